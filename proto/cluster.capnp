@@ -35,6 +35,11 @@ struct Status {
   leader @0 :UInt64;
   # 0 if there is none.
   members @1 :List(MemberStatus);
+  own @2 :UInt64;
+  # The number of the server that answers.
+  lastTerm @3 :UInt64;
+  lastIndex @4 :UInt64;
+  # The last entry of its log.
 }
 
 struct MemberStatus {

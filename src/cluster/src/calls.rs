@@ -106,6 +106,9 @@ impl peer::Server for Calls {
         };
         let mut out = results.get().init_status();
         out.set_leader(leader);
+        out.set_own(status.own);
+        out.set_last_term(status.last.term);
+        out.set_last_index(status.last.index);
         let count = status.members.by_number.len() as u32;
         let mut list = out.init_members(count);
         for (position, (number, (member, votes))) in (0..).zip(&status.members.by_number) {

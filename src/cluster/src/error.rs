@@ -57,7 +57,9 @@ pub enum ClusterError {
     #[error("{0}")]
     Call(#[from] capnp::Error),
     /// No server leads the cluster.
-    #[error("the cluster has no leader; more than half of its servers must be running")]
+    #[error(
+        "the cluster has no leader; more than half of its servers must be running. If they are lost for good, see `photondb cluster repair --help`"
+    )]
     NoLeader,
     /// Other servers can be reached, but not the leader.
     #[error("cannot reach the leader of the cluster at {address}: {reason}")]
@@ -67,6 +69,9 @@ pub enum ClusterError {
         /// The cause.
         reason: String,
     },
+    /// A repair is unnecessary, or would lose more data than necessary.
+    #[error("{0}")]
+    RepairRefused(String),
     /// The data could not be copied.
     #[error("copying the data failed: {0}")]
     Copy(#[from] BackupError),

@@ -1,9 +1,11 @@
 //! The files of a member, in the folder `cluster` of its data directory.
 
-use std::fs::{self, OpenOptions};
-use std::io::Write;
-use std::os::unix::fs::OpenOptionsExt;
+use std::fs::{self, File, OpenOptions};
+use std::io::{self, Write};
+use std::os::unix::fs::{MetadataExt, OpenOptionsExt, fchown};
 use std::path::{Path, PathBuf};
+
+use photondb_replica::Repair;
 
 use crate::certificates::{Authority, Identity};
 use crate::error::ClusterError;
@@ -31,6 +33,10 @@ const OTHERS: &str = "servers";
 const INCOMPLETE: &str = "copy-needed";
 /// Exists after the server has left the cluster.
 const LEFT: &str = "left";
+/// Exists after the server has learned that the cluster continues without it.
+const REMOVED: &str = "removed";
+/// Exists from the request for a repair until it is complete: the old and new number, and the address.
+const REPAIR: &str = "repair";
 
 impl MemberFiles {
     /// The folder in a data directory.
@@ -57,14 +63,14 @@ impl MemberFiles {
         let identity = Identity::parse(&read(IDENTITY)?)?;
         let number = read(NUMBER)?.trim().parse::<u64>().map_err(|error| ClusterError::File {
             path: folder.join(NUMBER),
-            source: std::io::Error::other(error),
+            source: io::Error::other(error),
         })?;
         Ok(Some(Self {
             number,
             authority: Authority::load(&identity, &read(AUTHORITY)?)?,
             identity,
             address: read(ADDRESS)?.trim().to_owned(),
-            others: read(OTHERS)?.lines().map(str::to_owned).collect(),
+            others: read(OTHERS)?.split_whitespace().map(str::to_owned).collect(),
         }))
     }
 
@@ -85,6 +91,11 @@ impl MemberFiles {
         Ok(())
     }
 
+    /// The addresses of all known servers, beginning with this one.
+    pub fn addresses(&self) -> Vec<String> {
+        std::iter::once(&self.address).chain(&self.others).cloned().collect()
+    }
+
     /// Whether the data must be copied before the server can start.
     pub fn needs_copy(directory: &Path) -> bool {
         Self::folder(directory).join(INCOMPLETE).exists()
@@ -95,7 +106,7 @@ impl MemberFiles {
         let path = Self::folder(directory).join(INCOMPLETE);
         match needs_copy {
             true => write(&path, ""),
-            false => fs::remove_file(&path).map_err(|source| ClusterError::File { path, source }),
+            false => delete(path),
         }
     }
 
@@ -107,6 +118,48 @@ impl MemberFiles {
     /// Records that the server has left its cluster.
     pub fn set_left(directory: &Path) -> Result<(), ClusterError> {
         write(&Self::folder(directory).join(LEFT), "")
+    }
+
+    /// Whether the cluster continues without this server.
+    pub fn is_removed(directory: &Path) -> bool {
+        Self::folder(directory).join(REMOVED).exists()
+    }
+
+    /// Records that the cluster continues without this server. Otherwise, servers that a repair has removed could later
+    /// form a second cluster.
+    pub fn set_removed(directory: &Path) -> Result<(), ClusterError> {
+        write(&Self::folder(directory).join(REMOVED), "")
+    }
+
+    /// Asks the server of a directory to carry out a repair.
+    pub fn request_repair(directory: &Path, repair: &Repair) -> Result<(), ClusterError> {
+        let Repair { old_number, new_number, address } = repair;
+        write(&Self::folder(directory).join(REPAIR), &format!("{old_number} {new_number} {address}"))
+    }
+
+    /// The repair that was requested and is not complete.
+    pub fn requested_repair(directory: &Path) -> Result<Option<Repair>, ClusterError> {
+        let path = Self::folder(directory).join(REPAIR);
+        let parse = |text: String| {
+            let [old, new, address] = text.split_whitespace().collect::<Vec<_>>()[..] else { return None };
+            Some(Repair {
+                old_number: old.parse().ok()?,
+                new_number: new.parse().ok()?,
+                address: address.to_owned(),
+            })
+        };
+        match fs::read_to_string(&path).and_then(|text| parse(text).ok_or(io::ErrorKind::InvalidData.into()))
+        {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+            read => read.map(Some).map_err(|source| ClusterError::File { path, source }),
+        }
+    }
+
+    /// Stores the number and the address of a server whose data is repaired, and removes the request.
+    pub fn finish_repair(&mut self, directory: &Path, repair: Repair) -> Result<(), ClusterError> {
+        (self.number, self.address, self.others) = (repair.new_number, repair.address, Vec::new());
+        self.write(directory)?;
+        [REMOVED, REPAIR].into_iter().try_for_each(|name| delete(Self::folder(directory).join(name)))
     }
 
     /// Removes the folder of a server that has left. If it is interrupted, the server has still left.
@@ -132,6 +185,14 @@ impl MemberFiles {
     }
 }
 
+/// Deletes a file if it exists.
+fn delete(path: PathBuf) -> Result<(), ClusterError> {
+    match fs::remove_file(&path) {
+        Err(source) if source.kind() != io::ErrorKind::NotFound => Err(ClusterError::File { path, source }),
+        _ => Ok(()),
+    }
+}
+
 /// Writes a file that only its owner can read. After a crash, it has either the old or the new content.
 fn write(path: &Path, text: &str) -> Result<(), ClusterError> {
     let partial = path.with_extension("new");
@@ -139,8 +200,14 @@ fn write(path: &Path, text: &str) -> Result<(), ClusterError> {
         let mut file =
             OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(&partial)?;
         writeln!(file, "{text}")?;
+        let folder = File::open(path.parent().unwrap_or(path))?;
+        if file.metadata()?.uid() == 0 {
+            // The server's user must be able to read what an administrator writes. Not all file systems have owners.
+            drop(fchown(&file, Some(folder.metadata()?.uid()), None));
+        }
         file.sync_all()?;
-        fs::rename(&partial, path)
+        fs::rename(&partial, path)?;
+        folder.sync_all()
     };
     store().map_err(|source| ClusterError::File { path: path.to_owned(), source })
 }

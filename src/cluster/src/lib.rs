@@ -26,6 +26,7 @@ mod positions;
 mod proxy;
 mod questions;
 mod relay;
+mod repair;
 mod tool;
 
 pub use certificates::{Authority, Identity};
@@ -37,4 +38,5 @@ pub use newcomer::{Census, Newcomer};
 pub use next_copy::{is_copying, prepare_copy, use_copy};
 pub use questions::Answerer;
 pub use relay::{Describe, LocalPorts, Stream, Target, relay_http};
+pub use repair::{RepairPlan, plan_repair};
 pub use tool::{MemberStatus, add, copy_data, forget, remove, status};

@@ -178,13 +178,13 @@ impl Mesh {
         self.failed.notified().await;
     }
 
-    /// Waits until this server learns that it was removed from the cluster. It asks now and then, because a removed
+    /// Waits until this server learns that it was removed from the cluster. It asks at once and then regularly, because a removed
     /// server receives no more messages.
-    pub async fn until_removed(&self) {
+    pub async fn until_removed(self: &Arc<Self>) {
         let asking = async {
             loop {
-                sleep(MEMBERSHIP_PERIOD).await;
                 self.check_membership().await;
+                sleep(MEMBERSHIP_PERIOD).await;
             }
         };
         tokio::select! {

@@ -10,11 +10,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use photondb_replica::{Replica, Role};
+use photondb_replica::Role;
 use quinn::{RecvStream, SendStream};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::sync::{Mutex, oneshot, watch};
-use tokio::task::{spawn_blocking, yield_now};
+use tokio::task::{JoinSet, spawn_blocking, yield_now};
 use tokio::time::timeout;
 
 use crate::feeds::FeedServer;
@@ -110,11 +110,14 @@ impl Mesh {
 
     /// Asks all others whether this server still belongs to the cluster, because a removed one does not learn who leads.
     /// Only the leader answers.
-    pub(crate) async fn check_membership(&self) {
+    pub(crate) async fn check_membership(self: &Arc<Self>) {
         let Some(status) = self.replica().map(|replica| replica.status()) else { return };
-        for number in status.members.by_number.into_keys().filter(|number| *number != status.own) {
-            drop(timeout(ANSWER_TIMEOUT, self.position_of(number)).await);
-        }
+        let others = status.members.by_number.into_keys().filter(|number| *number != status.own);
+        let ask = |number| {
+            let mesh = Arc::clone(self);
+            async move { drop(timeout(ANSWER_TIMEOUT, mesh.position_of(number)).await) }
+        };
+        others.map(ask).collect::<JoinSet<()>>().join_all().await;
     }
 
     /// Waits until this server has all changes that the leader has now, and uses its tables and users.
@@ -168,8 +171,12 @@ pub(crate) async fn send_position(mesh: &Mesh, mut output: SendStream, mut input
     while let Ok(asking) = input.read_u64().await {
         // The other server looks for the new leader.
         let Ok(position) = mesh.position_as_leader().await else { return };
-        let is_member = |replica: Arc<Replica>| replica.status().members.by_number.contains_key(&asking);
-        let answer = if mesh.replica().is_none_or(is_member) { position } else { UNKNOWN_MEMBER };
+        let Some(members) = mesh.replica().map(|replica| replica.status().members) else { return };
+        if asking > members.last_number {
+            // It was never removed. It is new, or belongs to the cluster that a repair has made.
+            return;
+        }
+        let answer = if members.by_number.contains_key(&asking) { position } else { UNKNOWN_MEMBER };
         if output.write_u64(answer).await.is_err() {
             return;
         }

@@ -168,10 +168,28 @@ pub fn remove(identity: &Identity, addresses: &[String], name: &str) -> Result<(
 
 /// The servers of a cluster, as a server sees them. Must not be called within a runtime.
 pub fn status(identity: &Identity, address: &str) -> Result<Vec<MemberStatus>, ClusterError> {
-    call(identity, address, async |peer: peer::Client| members_of(&peer).await)
+    Ok(report(identity, address)?.members)
+}
+
+/// What a server reports about itself and its cluster.
+pub(crate) struct Report {
+    /// The number of the server.
+    pub(crate) own: u64,
+    /// The term and the index of the last entry of its log. In this order, newer logs compare as greater.
+    pub(crate) last: (u64, u64),
+    pub(crate) members: Vec<MemberStatus>,
+}
+
+/// Asks a server for its report. Must not be called within a runtime.
+pub(crate) fn report(identity: &Identity, address: &str) -> Result<Report, ClusterError> {
+    call(identity, address, async |peer: peer::Client| report_of(&peer).await)
 }
 
 pub(crate) async fn members_of(peer: &peer::Client) -> Result<Vec<MemberStatus>, ClusterError> {
+    Ok(report_of(peer).await?.members)
+}
+
+async fn report_of(peer: &peer::Client) -> Result<Report, ClusterError> {
     let response = peer.status_request().send().promise.await?;
     let status = response.get()?.get_status()?;
     let leader = status.get_leader();
@@ -185,7 +203,8 @@ pub(crate) async fn members_of(peer: &peer::Client) -> Result<Vec<MemberStatus>,
             behind: member.get_behind(),
         })
     };
-    status.get_members()?.iter().map(member).collect()
+    let members = status.get_members()?.iter().map(member).collect::<Result<_, ClusterError>>()?;
+    Ok(Report { own: status.get_own(), last: (status.get_last_term(), status.get_last_index()), members })
 }
 
 /// Copies the data of the cluster into the directory of a member, and replaces the data there. The files

@@ -62,6 +62,8 @@ const REACH_TIMEOUT: Duration = Duration::from_secs(20);
 /// How long the certificate with which a server joins is valid.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(600);
 
+const REMOVED: &str = "this server was removed from the cluster. To let it join again, start it with --join and a new data directory";
+
 /// Options of a server in a cluster.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
@@ -137,6 +139,8 @@ pub enum Ended {
     Stopped,
     /// It was disconnected for so long that it has to copy all data again. The next start does that.
     Behind,
+    /// An administrator has requested a repair. The next start carries it out.
+    Repair,
 }
 
 /// An opened member of a cluster.
@@ -184,17 +188,26 @@ impl ClusterMember {
         };
         make_folder(directory)?;
         let had_files = directory.join("data").exists() || MemberFiles::folder(directory).exists();
-        let files = match MemberFiles::read(directory)? {
+        let mut files = match MemberFiles::read(directory)? {
             Some(files) => files,
             None if options.join.is_empty() => found_cluster(directory, database, options)?,
             None => join(directory, database, options)?,
         };
+        let repair = MemberFiles::requested_repair(directory)?;
+        if repair.is_none() && MemberFiles::is_removed(directory) {
+            return Err(MemberError::Cluster(REMOVED.to_owned()));
+        }
         if MemberFiles::needs_copy(directory) {
             copy_data(directory, &files)?;
             MemberFiles::set_needs_copy(directory, false)?;
         }
         use_copy(directory, |copy| is_newer(copy, directory))?;
         let (engine, log) = (open_engine(database)?, open_log(directory)?);
+        if let Some(repair) = repair {
+            repair.run(&engine, log.as_ref())?;
+            files.finish_repair(directory, repair)?;
+            tracing::warn!("the cluster was repaired: this server is its only member");
+        }
         // Keep the port that the other servers know.
         let port = files.address.rsplit(':').next().and_then(|port| port.parse().ok());
         let (directory, port) = (directory.clone(), port.unwrap_or(options.port));
@@ -356,6 +369,9 @@ impl ClusterMember {
                 noted = now;
             }
             replica.set_full(full(&self.directory));
+            if matches!(MemberFiles::requested_repair(&self.directory), Ok(Some(_))) {
+                break Ended::Repair;
+            }
             tokio::select! {
                 _ = upkeep.tick() => {}
                 () = reload.notified() => {
@@ -372,8 +388,8 @@ impl ClusterMember {
                     return Err(MemberError::Cluster(text.to_owned()));
                 }
                 () = &mut removed => {
-                    let text = "this server was removed from the cluster. To let it join again, delete its data directory, and start it with --join";
-                    return Err(MemberError::Cluster(text.to_owned()));
+                    MemberFiles::set_removed(&self.directory)?;
+                    return Err(MemberError::Cluster(REMOVED.to_owned()));
                 }
                 () = mesh.until_behind(), if copying.is_none() => {
                     tracing::warn!("this server was disconnected for too long, and copies all data again");

@@ -7,7 +7,7 @@ use std::collections::VecDeque;
 
 use photondb_storage::{Batch, Direction, Engine, KeyRange, TreeId};
 use protobuf::Message as _;
-use raft::eraftpb::{ConfState, Entry, HardState, Snapshot};
+use raft::eraftpb::{ConfState, Entry, EntryType, HardState, Snapshot};
 use raft::{GetEntriesContext, RaftState, Storage, StorageError, util};
 
 use crate::error::ReplicaError;
@@ -191,6 +191,18 @@ impl RaftLog {
         }
         batch.put(STATE, START, self.start.encode());
         Some(batch)
+    }
+
+    /// The last entry.
+    pub(crate) fn last(&self) -> EntryId {
+        self.entries.back().map_or(self.start, |entry| EntryId { index: entry.index, term: entry.term })
+    }
+
+    /// The entries after an index, committed or not, except those that change the members.
+    pub(crate) fn batches_after(&self, index: u64) -> impl Iterator<Item = &Entry> {
+        self.entries
+            .iter()
+            .filter(move |entry| entry.index > index && entry.entry_type == EntryType::EntryNormal)
     }
 
     fn end(&self) -> u64 {

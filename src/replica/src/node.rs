@@ -374,7 +374,7 @@ impl Node {
         self.full_since = is_full.then(|| self.full_since.unwrap_or(self.now));
     }
 
-    /// The entries of this server's current role.
+    /// This server's current role.
     pub fn role(&self) -> Role {
         self.role
     }

@@ -1,5 +1,6 @@
 //! What a replica reports about the cluster.
 
+use crate::log::EntryId;
 use crate::member::Members;
 
 /// The role of a server.
@@ -32,6 +33,8 @@ pub struct Status {
     pub is_elected: bool,
     /// All servers.
     pub members: Members,
+    /// The last entry of its log.
+    pub last: EntryId,
     /// The last committed entry.
     pub committed: u64,
     /// The last applied entry.

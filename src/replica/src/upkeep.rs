@@ -77,6 +77,7 @@ impl Node {
             role: self.role,
             is_elected: self.elected_term().is_some(),
             members: self.members.clone(),
+            last: self.raft.store().last(),
             committed: self.raft.raft.raft_log.committed,
             applied: self.applied.index,
             followers: if is_leader { self.followers() } else { Vec::new() },

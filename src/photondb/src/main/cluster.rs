@@ -1,12 +1,15 @@
 //! `photondb cluster`: the servers of a cluster.
 
 use std::fs;
+use std::num::NonZeroU16;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use clap::{Args, Subcommand};
-use photondb_cluster::{ClusterError, MemberFiles, MemberStatus, is_copying, remove, status};
+use photondb_cluster::{
+    ClusterError, MemberFiles, MemberStatus, RepairPlan, is_copying, plan_repair, remove, status,
+};
 use photondb_datum::Datum;
 
 use crate::command_error::{self, CommandError};
@@ -26,13 +29,15 @@ Examples:
       Remove a server for good, such as one that was lost.
   photondb cluster leave
       Remove the server of this data directory, before you stop it for good.
+  photondb cluster repair
+      Continue with this server alone, after half of the servers or more were lost for good.
 
 These commands use the data directory of a running member.";
 
-/// How long a server tries to leave.
-const LEAVE_TIMEOUT: Duration = Duration::from_secs(60);
+/// How long a command waits for a change of the members.
+const CHANGE_TIMEOUT: Duration = Duration::from_secs(60);
 /// Pause between two attempts.
-const LEAVE_PAUSE: Duration = Duration::from_secs(1);
+const RETRY_PAUSE: Duration = Duration::from_secs(1);
 /// How long a token is valid.
 const TOKEN_VALID: Duration = Duration::from_secs(3600);
 
@@ -71,6 +76,9 @@ enum ClusterVerb {
     Remove {
         /// Its name
         name: String,
+        /// The server is lost: refuse to remove it if it is running
+        #[arg(long)]
+        dead: bool,
         #[command(flatten)]
         confirmation: Confirmation,
     },
@@ -80,6 +88,17 @@ enum ClusterVerb {
         /// Stay unless this StatefulSet of Kubernetes was scaled down and no longer includes this pod
         #[arg(long, value_name = "NAME")]
         if_scaled_down: Option<String>,
+        #[command(flatten)]
+        confirmation: Confirmation,
+    },
+    /// Continue with this server alone, after half of the servers or more were lost for good
+    ///
+    /// All other servers are removed, and writes that had not reached this one are lost. Make sure that the lost
+    /// servers are switched off: if they still run in another part of the network, there would be two clusters.
+    Repair {
+        /// The new address of this server, if its data was moved to another machine
+        #[arg(long, value_name = "HOST:PORT", value_parser = parse_address)]
+        address: Option<String>,
         #[command(flatten)]
         confirmation: Confirmation,
     },
@@ -102,11 +121,17 @@ pub fn run(arguments: &ClusterArguments) -> ExitCode {
                 Err(CommandError::Refused("this server is copying the data of the leader".to_owned()))
             }
             ClusterVerb::Ready => arguments.output.report("ready", &[("ready", true.into())]),
-            ClusterVerb::Remove { name, confirmation } => {
+            ClusterVerb::Remove { name, dead, confirmation } => {
+                if *dead {
+                    check_dead(&files, name)?;
+                }
                 confirmation.ask(&format!("remove the server `{name}` from the cluster"))?;
-                remove(&files.identity, &addresses(&files), name).map_err(refused)?;
+                remove(&files.identity, &files.addresses(), name).map_err(refused)?;
                 let sentence = format!("Removed the server {name}. It must not be started again");
                 arguments.output.report(&sentence, &[("removed", name.as_str().into())])
+            }
+            ClusterVerb::Repair { address, confirmation } => {
+                repair(arguments, &files, address.as_ref(), *confirmation)
             }
             ClusterVerb::Leave { if_scaled_down, confirmation } => {
                 leave(arguments, &files, if_scaled_down.as_deref(), *confirmation)
@@ -115,9 +140,56 @@ pub fn run(arguments: &ClusterArguments) -> ExitCode {
     })
 }
 
-/// The addresses of all known servers of the cluster.
-fn addresses(files: &MemberFiles) -> Vec<String> {
-    std::iter::once(&files.address).chain(&files.others).cloned().collect()
+/// Refuses to remove a server as lost that the leader reaches.
+fn check_dead(files: &MemberFiles, name: &str) -> Result<(), CommandError> {
+    if members(files)?.iter().any(|member| member.member.name == name && member.is_connected) {
+        return Err(CommandError::Refused(format!(
+            "`{name}` is running. To remove it anyway, leave out --dead"
+        )));
+    }
+    Ok(())
+}
+
+fn repair(
+    arguments: &ClusterArguments,
+    files: &MemberFiles,
+    address: Option<&String>,
+    confirmation: Confirmation,
+) -> Result<(), CommandError> {
+    let (directory, output) = (&arguments.directory, arguments.output);
+    if MemberFiles::requested_repair(directory).map_err(refused)?.is_some() {
+        return Err(CommandError::Refused(
+            "a repair was already requested. Start the server to finish it".to_owned(),
+        ));
+    }
+    confirmation.ask("remove all other servers from the cluster, and lose the writes that only they have")?;
+    let RepairPlan { mut repair, is_running } = plan_repair(directory, files).map_err(refused)?;
+    repair.address = address.cloned().unwrap_or(repair.address);
+    MemberFiles::request_repair(directory, &repair).map_err(refused)?;
+    if !is_running {
+        let sentence =
+            "Requested the repair. Start the server, which then continues as the only one of its cluster";
+        return output.report(sentence, &[("repaired", false.into())]);
+    }
+    let leads = |member: &MemberStatus| member.is_leader && member.number == repair.new_number;
+    let end = Instant::now() + CHANGE_TIMEOUT;
+    while !status(&files.identity, &repair.address).is_ok_and(|members| members.iter().any(leads)) {
+        if Instant::now() >= end {
+            return Err(CommandError::Refused(
+                "the server has not finished the repair yet; see its log".to_owned(),
+            ));
+        }
+        std::thread::sleep(RETRY_PAUSE);
+    }
+    let sentence = "Repaired the cluster. This server has the only copy of the data until others join";
+    output.report(sentence, &[("repaired", true.into())])
+}
+
+fn parse_address(text: &str) -> Result<String, &'static str> {
+    let is_host = |host: &str| !host.is_empty() && host.chars().all(|letter| letter.is_ascii_graphic());
+    let is_valid =
+        text.rsplit_once(':').is_some_and(|(host, port)| is_host(host) && port.parse::<NonZeroU16>().is_ok());
+    is_valid.then(|| text.to_owned()).ok_or("expected a host and a port, such as db1:29015")
 }
 
 fn leave(
@@ -146,8 +218,8 @@ fn leave(
         return Err(CommandError::Refused(format!("`{name}` is the only server, which has the only data")));
     }
     confirmation.ask(&format!("remove the server `{name}` from the cluster"))?;
-    let end = Instant::now() + LEAVE_TIMEOUT;
-    while let Err(error) = remove(&files.identity, &addresses(files), name) {
+    let end = Instant::now() + CHANGE_TIMEOUT;
+    while let Err(error) = remove(&files.identity, &files.addresses(), name) {
         // The answer may have been lost.
         if is_removed(files) {
             break;
@@ -156,7 +228,7 @@ fn leave(
         if Instant::now() >= end {
             return Err(refused(error));
         }
-        std::thread::sleep(LEAVE_PAUSE);
+        std::thread::sleep(RETRY_PAUSE);
     }
     MemberFiles::set_left(&arguments.directory).map_err(refused)?;
     let sentence = format!("The server {name} has left the cluster. Stop it now");
@@ -182,14 +254,15 @@ fn refused(error: ClusterError) -> CommandError {
     CommandError::Refused(error.to_string())
 }
 
+/// The servers as the leader sees them, if there is one: only it knows their state.
+fn members(files: &MemberFiles) -> Result<Vec<MemberStatus>, CommandError> {
+    let members = status(&files.identity, &files.address).map_err(refused)?;
+    let leader = members.iter().find(|member| member.is_leader);
+    Ok(leader.and_then(|leader| status(&files.identity, &leader.member.address).ok()).unwrap_or(members))
+}
+
 fn print_status(files: &MemberFiles, output: OutputArguments) -> Result<(), CommandError> {
-    let mut members = status(&files.identity, &files.address).map_err(refused)?;
-    // Only the leader knows how far the others are behind.
-    if let Some(leader) = members.iter().find(|member| member.is_leader)
-        && let Ok(known) = status(&files.identity, &leader.member.address)
-    {
-        members = known;
-    }
+    let members = members(files)?;
     let has_leader = members.iter().any(|member| member.is_leader);
     let state = |member: &MemberStatus| match member {
         _ if !has_leader => "no leader",

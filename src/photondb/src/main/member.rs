@@ -107,9 +107,9 @@ pub fn serve(
     runtime.shutdown_background();
     match ended? {
         Ended::Stopped => Ok(()),
-        Ended::Behind if stop.has_arrived() => Ok(()),
+        _ if stop.has_arrived() => Ok(()),
         // Replace the whole process, because only that closes all files.
-        Ended::Behind => Err(restart().into()),
+        Ended::Behind | Ended::Repair => Err(restart().into()),
     }
 }
 

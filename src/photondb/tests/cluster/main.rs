@@ -1,5 +1,7 @@
 //! Three servers of a cluster as processes. Whichever of them is killed, no acknowledged write is lost.
 
+mod repair;
+
 use std::env;
 use std::fs::File;
 use std::io::{Read, Write};
@@ -76,6 +78,26 @@ impl Server {
         self.process = None;
     }
 
+    /// Waits until the server ends with an error. Returns its last line without a timestamp.
+    fn failure(&mut self) -> String {
+        let process = self.process.as_mut().expect("it was started");
+        let ended = wait("the end of a server", || process.try_wait().expect("its state is known"));
+        assert!(!ended.success());
+        self.process = None;
+        let log = std::fs::read_to_string(self.directory.with_extension("log")).expect("a log");
+        log.lines().rfind(|line| !line.starts_with(char::is_numeric)).unwrap_or_default().to_owned()
+    }
+
+    /// Starts the server with a token of a member.
+    fn join(&mut self, member: &Self) {
+        let token = String::from_utf8(tool(member, &["token"]).stdout).expect("a token");
+        self.start(&["--join", &member.address(), "--join-token", token.trim()]);
+    }
+
+    fn address(&self) -> String {
+        format!("127.0.0.1:{}", self.cluster_port)
+    }
+
     /// The same server, for another thread.
     fn for_client(&self) -> Self {
         let (program, name, directory) = (self.program.clone(), self.name.clone(), self.directory.clone());
@@ -121,6 +143,13 @@ fn tool(server: &Server, arguments: &[&str]) -> Output {
     command.expect("it runs")
 }
 
+/// The message of a command that must fail.
+fn refusal(server: &Server, arguments: &[&str]) -> String {
+    let output = tool(server, arguments);
+    assert!(!output.status.success(), "{output:?}");
+    String::from_utf8_lossy(&output.stderr).into_owned()
+}
+
 /// The state of each server by its name.
 fn states(server: &Server) -> Option<Vec<(String, String)>> {
     let output = tool(server, &["status"]);
@@ -147,10 +176,8 @@ fn cluster_of(folder: &Path, program: &Path) -> [Server; 3] {
     first.start(&[]);
     first.run(&Term::call(TermType::TableCreate, &[Term::db("test"), "scores".into()], &[]));
     first.run(&Term::table("scores").insert(Datum::object([("id", Datum::from("before"))])));
-    let token = String::from_utf8(tool(first, &["token"]).stdout).expect("a token");
-    let address = format!("127.0.0.1:{}", first.cluster_port);
     for (joined, server) in others.iter_mut().enumerate() {
-        server.start(&["--join", &address, "--join-token", token.trim()]);
+        server.join(first);
         wait_until_ready(first, joined + 2);
     }
     servers
@@ -214,7 +241,8 @@ fn servers_are_listed_and_removed() {
     let connected = first.run(&system("server_status").nth(0).field("network").field("connected_to"));
     let connected = ["bob", "eve"].map(|name| connected.get(name));
     assert_eq!(connected, [Some(Datum::Bool(true)), None]);
-    let removed = tool(first, &["remove", "eve", "--yes"]);
+    assert!(refusal(first, &["remove", "bob", "--dead", "--yes"]).contains("`bob` is running"));
+    let removed = tool(first, &["remove", "eve", "--dead", "--yes"]);
     assert!(removed.status.success(), "{removed:?}");
     wait_until_ready(first, 2);
     let unknown = tool(second, &["remove", "eve", "--yes"]);
@@ -223,10 +251,7 @@ fn servers_are_listed_and_removed() {
     // A removed server that still runs notices it, and ends.
     let removed = tool(first, &["remove", &second.name, "--yes"]);
     assert!(removed.status.success(), "{removed:?}");
-    wait("the end of the removed server", || {
-        let process = second.process.as_mut().expect("it was started");
-        process.try_wait().expect("its state is known").map(|status| assert!(!status.success()))
-    });
+    assert!(second.failure().contains("was removed"));
 }
 
 #[test]

@@ -1,0 +1,124 @@
+//! Deciding whether a server may continue alone, because the majority of its cluster is lost.
+//!
+//! The command line only requests a repair, with a file in the data directory. The server carries it out when it
+//! starts, and restarts itself if it finds the file while it runs.
+
+use std::path::Path;
+use std::thread;
+use std::time::SystemTime;
+
+use photondb_replica::Repair;
+
+use crate::error::ClusterError;
+use crate::files::MemberFiles;
+use crate::tool::{Report, report};
+
+/// After a repair, the numbers of servers continue at the time in seconds multiplied by this. So they differ from all
+/// numbers that the lost servers assign if they return, even if one of those is repaired, too.
+const NUMBERS_PER_SECOND: u64 = 1 << 16;
+
+/// A repair that has not been requested yet.
+pub struct RepairPlan {
+    /// The repair.
+    pub repair: Repair,
+    /// Whether the server answers at its old address.
+    pub is_running: bool,
+}
+
+/// Checks that the cluster cannot continue by itself, and that no running server has newer data than the one of the
+/// directory. Must not be called within a runtime.
+pub fn plan_repair(directory: &Path, files: &MemberFiles) -> Result<RepairPlan, ClusterError> {
+    if MemberFiles::needs_copy(directory) || MemberFiles::has_left(directory) {
+        return Err(refused(
+            "this server has left the cluster, or has not finished copying the data. Repair another one",
+        ));
+    }
+    let addresses = files.addresses();
+    let running: Vec<&String> = thread::scope(|scope| {
+        let ask = |address| {
+            scope.spawn(move || Some(address).filter(|at: &&String| report(&files.identity, at).is_ok()))
+        };
+        let asking: Vec<_> = addresses.iter().map(ask).collect();
+        asking.into_iter().filter_map(|asked| asked.join().ok().flatten()).collect()
+    });
+    // Waiting for the lost servers has taken longer than an election, so these reports name no former leader.
+    let reports = running.into_iter().filter_map(|address| report(&files.identity, address).ok());
+    let is_same_cluster = |report: &Report| report.members.iter().any(|member| member.number == files.number);
+    let reports: Vec<Report> = reports.filter(is_same_cluster).collect();
+    check(files.number, &reports)?;
+    let seconds = SystemTime::UNIX_EPOCH.elapsed().map_or(0, |time| time.as_secs());
+    let new_number = (seconds * NUMBERS_PER_SECOND).max(files.number + NUMBERS_PER_SECOND);
+    let repair = Repair { old_number: files.number, new_number, address: files.address.clone() };
+    Ok(RepairPlan { repair, is_running: reports.iter().any(|report| report.own == files.number) })
+}
+
+fn check(own: u64, reports: &[Report]) -> Result<(), ClusterError> {
+    let Some(newest) = reports.iter().max_by_key(|report| (report.last, report.own == own)) else {
+        return Ok(());
+    };
+    let is_running = |number| reports.iter().any(|report| report.own == number);
+    let voters = || newest.members.iter().filter(|member| member.votes);
+    let has_majority = voters().filter(|voter| is_running(voter.number)).count() > voters().count() / 2;
+    if has_majority || reports.iter().flat_map(|report| &report.members).any(|member| member.is_leader) {
+        return Err(refused(
+            "more than half of the servers are running, so the cluster needs no repair. `photondb cluster remove NAME` removes a lost server",
+        ));
+    }
+    let other = newest.members.iter().find(|member| member.number == newest.own && member.number != own);
+    match other.map(|other| &other.member.name) {
+        None => Ok(()),
+        Some(name) if is_running(own) => {
+            Err(refused(format!("the server `{name}` has newer data than this one. Run the repair there")))
+        }
+        Some(name) => Err(refused(format!(
+            "the server `{name}` is running and may have newer data. Start this server, so that they can be compared"
+        ))),
+    }
+}
+
+fn refused(reason: impl Into<String>) -> ClusterError {
+    ClusterError::RepairRefused(reason.into())
+}
+
+#[cfg(test)]
+mod tests {
+    use photondb_replica::Member;
+    use uuid::Uuid;
+
+    use super::*;
+    use crate::MemberStatus;
+
+    /// The report of one of five servers.
+    fn report(own: u64, last: (u64, u64), leader: u64) -> Report {
+        let member = |number| MemberStatus {
+            number,
+            member: Member { id: Uuid::nil(), name: format!("s{number}"), address: String::new() },
+            is_leader: number == leader,
+            votes: true,
+            is_connected: false,
+            behind: 0,
+        };
+        Report { own, last, members: (1..=5).map(member).collect() }
+    }
+
+    #[test]
+    fn only_the_newest_server_of_a_minority_is_repaired() {
+        let own = || report(1, (3, 10), 0);
+        for reports in
+            [vec![], vec![own()], vec![own(), report(2, (3, 10), 0)], vec![own(), report(2, (2, 99), 0)]]
+        {
+            check(1, &reports).expect("allowed");
+        }
+        for (reports, reason) in [
+            (vec![own(), report(2, (3, 11), 0)], "`s2` has newer data"),
+            (vec![own(), report(2, (4, 5), 0)], "`s2` has newer data"),
+            (vec![report(2, (1, 1), 0)], "Start this server"),
+            (vec![own(), report(2, (3, 9), 0), report(3, (3, 9), 0)], "needs no repair"),
+            // Only this machine is cut off from the leader.
+            (vec![own(), report(2, (3, 9), 4)], "needs no repair"),
+        ] {
+            let error = check(1, &reports).expect_err(reason).to_string();
+            assert!(error.contains(reason), "{error}");
+        }
+    }
+}
