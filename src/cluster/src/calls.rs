@@ -151,13 +151,13 @@ impl peer::Server for Calls {
         };
         change(|| replica.add(member.clone()), || number().is_some()).await?;
         let number = number().ok_or_else(|| Error::failed("The new server was removed.".to_owned()))?;
-        // Only proxies have none, and they accept no calls.
-        let authority = self.mesh.authority.as_ref();
-        let authority = authority.ok_or_else(|| Error::failed("This server has no data.".to_owned()))?;
-        let identity = authority.member().map_err(|error| Error::failed(error.to_string()))?;
         answer.set_number(number);
-        answer.set_identity(identity.text());
-        answer.set_authority_key(authority.key_text());
+        // Without an authority, the new server keeps the certificate that was provided to it.
+        if let Some(authority) = &self.mesh.authority {
+            let identity = authority.member().map_err(|error| Error::failed(error.to_string()))?;
+            answer.set_identity(identity.text());
+            answer.set_authority_key(authority.key_text());
+        }
         Ok(())
     }
 

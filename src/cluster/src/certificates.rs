@@ -1,27 +1,21 @@
-//! The certificates with which the servers of a cluster authenticate each other.
+//! A cluster's own certificate authority, and the certificates that it issues.
 
-use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use quinn::crypto::rustls::{QuicClientConfig, QuicServerConfig};
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
     KeyUsagePurpose, PKCS_ED25519,
 };
-use rustls::RootCertStore;
-use rustls::crypto::aws_lc_rs;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer};
-use rustls::server::WebPkiClientVerifier;
+use rustls::pki_types::PrivatePkcs8KeyDer;
 use sha2::{Digest, Sha256};
 
+use crate::credentials::Keys;
 use crate::error::ClusterError;
 
 /// The name in all certificates. Servers may have any host name and address.
 pub(crate) const NAME: &str = "photondb-cluster";
-/// The application protocol (ALPN).
-const PROTOCOL: &[u8] = b"photondb/1";
 /// Certificates are backdated by this time, because the clocks of servers differ.
 const CLOCK_DIFFERENCE_MAX: Duration = Duration::from_secs(24 * 3600);
 /// How long the authority and the certificates of members are valid.
@@ -31,8 +25,6 @@ const MEMBER_VALID: Duration = Duration::from_secs(30 * 365 * 24 * 3600);
 const SECRET_BYTES_MIN: usize = 32;
 /// Separates the key from other uses of the same secret.
 const SECRET_PURPOSE: &str = "photondb cluster authority 1\0";
-/// Separates the key for resets from other uses of a server's key.
-const RESET_PURPOSE: &str = "photondb cluster reset 1\0";
 /// The bytes before the seed of an Ed25519 key in PKCS #8 format.
 const ED25519_HEADER: &[u8] = &[0x30, 0x2e, 2, 1, 0, 0x30, 5, 6, 3, 0x2b, 0x65, 0x70, 4, 0x22, 4, 0x20];
 
@@ -138,50 +130,12 @@ impl Identity {
         }
     }
 
-    /// A key that only this server knows, and keeps. It authenticates the loss of earlier connections.
-    pub(crate) fn reset_key(&self) -> [u8; 32] {
-        Sha256::new().chain_update(RESET_PURPOSE).chain_update(&self.key).finalize().into()
-    }
-
-    fn roots(&self) -> Result<RootCertStore, ClusterError> {
-        let mut roots = RootCertStore::empty();
-        roots.add(CertificateDer::from(self.authority.clone())).map_err(ClusterError::certificate)?;
-        Ok(roots)
-    }
-
-    fn chain(&self) -> (Vec<CertificateDer<'static>>, PrivateKeyDer<'static>) {
-        let key = PrivatePkcs8KeyDer::from(self.key.clone());
-        (vec![CertificateDer::from(self.certificate.clone())], key.into())
-    }
-
-    pub(crate) fn server_config(&self) -> Result<quinn::ServerConfig, ClusterError> {
-        let provider = Arc::new(aws_lc_rs::default_provider());
-        let roots = Arc::new(self.roots()?);
-        let clients = WebPkiClientVerifier::builder_with_provider(roots, Arc::clone(&provider));
-        let (chain, key) = self.chain();
-        let mut tls = rustls::ServerConfig::builder_with_provider(provider)
-            .with_protocol_versions(&[&rustls::version::TLS13])
-            .map_err(ClusterError::certificate)?
-            .with_client_cert_verifier(clients.build().map_err(ClusterError::certificate)?)
-            .with_single_cert(chain, key)
-            .map_err(ClusterError::certificate)?;
-        tls.alpn_protocols = vec![PROTOCOL.to_vec()];
-        let crypto = QuicServerConfig::try_from(tls).map_err(ClusterError::certificate)?;
-        Ok(quinn::ServerConfig::with_crypto(Arc::new(crypto)))
-    }
-
-    pub(crate) fn client_config(&self) -> Result<quinn::ClientConfig, ClusterError> {
-        let provider = Arc::new(aws_lc_rs::default_provider());
-        let (chain, key) = self.chain();
-        let mut tls = rustls::ClientConfig::builder_with_provider(provider)
-            .with_protocol_versions(&[&rustls::version::TLS13])
-            .map_err(ClusterError::certificate)?
-            .with_root_certificates(self.roots()?)
-            .with_client_auth_cert(chain, key)
-            .map_err(ClusterError::certificate)?;
-        tls.alpn_protocols = vec![PROTOCOL.to_vec()];
-        let crypto = QuicClientConfig::try_from(tls).map_err(ClusterError::certificate)?;
-        Ok(quinn::ClientConfig::new(Arc::new(crypto)))
+    pub(crate) fn keys(&self) -> Keys {
+        Keys {
+            authorities: vec![self.authority.clone().into()],
+            chain: vec![self.certificate.clone().into()],
+            key: PrivatePkcs8KeyDer::from(self.key.clone()).into(),
+        }
     }
 }
 
@@ -194,7 +148,7 @@ mod tests {
         let secret = "a secret that is long enough for this";
         let [one, other] = [secret, &format!("{secret}\n")].map(|s| Authority::of_secret(s).expect("long"));
         assert_eq!(one.key_text(), other.key_text());
-        one.member().and_then(|member| member.client_config()).expect("usable");
+        one.member().and_then(|member| member.keys().client_config()).expect("usable");
         let different = Authority::of_secret(&secret.to_uppercase()).expect("long enough");
         assert_ne!(one.key_text(), different.key_text());
         assert!(matches!(Authority::of_secret("short"), Err(ClusterError::ShortSecret { .. })));
@@ -205,9 +159,9 @@ mod tests {
         let authority = Authority::create().expect("an authority");
         let identity = authority.member().expect("a certificate");
         assert_eq!(Identity::parse(&format!("{}\n", identity.text())).expect("a token"), identity);
-        identity.server_config().and(identity.client_config()).expect("usable");
+        identity.keys().server_config().and(identity.keys().client_config()).expect("usable");
         let again = Authority::load(&identity, &authority.key_text()).expect("an authority");
-        again.member().and_then(|other| other.server_config()).expect("usable");
+        again.member().and_then(|other| other.keys().server_config()).expect("usable");
         for text in ["", "a.b", "?.?.?", "a.b.c.d"] {
             assert!(matches!(Identity::parse(text), Err(ClusterError::Token)), "{text:?}");
         }

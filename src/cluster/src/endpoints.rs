@@ -20,7 +20,8 @@ use tokio::task::JoinSet;
 use tokio::time::{interval, timeout};
 use uuid::Uuid;
 
-use crate::certificates::{Identity, NAME};
+use crate::certificates::NAME;
+use crate::credentials::{Credentials, Keys, Renewed};
 use crate::error::ClusterError;
 
 /// Interval of the packets that keep connections open.
@@ -52,18 +53,18 @@ const CONNECTION_ID_BYTES: usize = 8;
 
 /// Listens on all addresses. Port 0 selects a free one, which is also returned.
 pub(crate) fn listen(
-    identity: &Identity,
+    credentials: &Credentials,
     addresses: &[IpAddr],
     port: u16,
 ) -> Result<(Vec<Endpoint>, u16), ClusterError> {
-    let mut config = identity.server_config()?;
-    config.transport_config(transport()?);
+    let keys = credentials.keys()?;
+    let config = server_config(&keys)?;
     let (mut sockets, mut port) = (Vec::new(), port);
     for ip in addresses {
         let address = SocketAddr::new(*ip, port);
         let opened = UdpSocket::bind(address).and_then(|socket| {
             let bound = socket.local_addr()?.port();
-            Ok((open(endpoint_config(identity), Some(config.clone()), socket)?, bound))
+            Ok((open(endpoint_config(&keys), Some(config.clone()), socket)?, bound))
         });
         match opened {
             Ok((endpoint, bound)) => {
@@ -101,8 +102,8 @@ fn open(
 
 /// After a restart, a server answers packets of earlier connections with a stateless reset. Without it, the peers
 /// would only notice the lost connections after [`SILENCE_MAX`].
-fn endpoint_config(identity: &Identity) -> EndpointConfig {
-    let mut config = EndpointConfig::new(Arc::new(ResetKey(identity.reset_key())));
+fn endpoint_config(keys: &Keys) -> EndpointConfig {
+    let mut config = EndpointConfig::new(Arc::new(ResetKey(keys.reset_key())));
     config.cid_generator(|| Box::new(RandomIds));
     config
 }
@@ -149,6 +150,18 @@ impl ConnectionIdGenerator for RandomIds {
     }
 }
 
+pub(crate) fn server_config(keys: &Keys) -> Result<quinn::ServerConfig, ClusterError> {
+    let mut config = keys.server_config()?;
+    config.transport_config(transport()?);
+    Ok(config)
+}
+
+fn client_config(keys: &Keys) -> Result<ClientConfig, ClusterError> {
+    let mut config = keys.client_config()?;
+    config.transport_config(transport()?);
+    Ok(config)
+}
+
 fn transport() -> Result<Arc<TransportConfig>, ClusterError> {
     let mut transport = TransportConfig::default();
     let silence = SILENCE_MAX.try_into().map_err(ClusterError::certificate)?;
@@ -166,7 +179,7 @@ fn transport() -> Result<Arc<TransportConfig>, ClusterError> {
 /// Opens connections to other servers.
 #[derive(Clone)]
 pub(crate) struct Dialer {
-    config: ClientConfig,
+    config: Arc<Renewed<ClientConfig>>,
     ipv4: Endpoint,
     /// Missing on machines without IPv6.
     ipv6: Option<Endpoint>,
@@ -178,9 +191,8 @@ pub(crate) struct Dialer {
 
 impl Dialer {
     /// Must be called within a Tokio runtime.
-    pub(crate) fn new(identity: &Identity) -> Result<Self, ClusterError> {
-        let mut config = identity.client_config()?;
-        config.transport_config(transport()?);
+    pub(crate) fn new(credentials: &Credentials) -> Result<Self, ClusterError> {
+        let config = Renewed::new(credentials, client_config)?;
         let endpoint = |ip: IpAddr| {
             UdpSocket::bind((ip, 0)).and_then(|socket| open(EndpointConfig::default(), None, socket))
         };
@@ -204,7 +216,7 @@ impl Dialer {
         for target in found {
             let endpoint = if target.is_ipv4() { Some(&self.ipv4) } else { self.ipv6.as_ref() };
             let Some(endpoint) = endpoint else { continue };
-            let connecting = endpoint.connect_with(self.config.clone(), target, NAME);
+            let connecting = endpoint.connect_with(self.config.current(), target, NAME);
             match connecting.map(|connecting| timeout(self.connect_timeout, connecting)) {
                 Ok(connecting) => match connecting.await {
                     Ok(Ok(connection)) => return Ok(connection),
@@ -241,6 +253,11 @@ impl Dialer {
     /// Whether the last connection to an address is open. `None` if there has been none.
     pub(crate) fn is_open(&self, address: &str) -> Option<bool> {
         self.open.lock().get(address).map(|last| last.close_reason().is_none())
+    }
+
+    /// The round-trip time of the open connection to an address.
+    pub(crate) fn round_trip(&self, address: &str) -> Option<Duration> {
+        self.open.lock().get(address).filter(|last| last.close_reason().is_none()).map(Connection::rtt)
     }
 
     /// Waits for the first answer on a stream to an address. If there is none soon, further streams use another
@@ -291,10 +308,10 @@ mod tests {
     use crate::Authority;
 
     /// Listens until the runtime is dropped, like a process that is killed.
-    fn server(identity: &Identity, port: u16) -> (Runtime, u16) {
+    fn server(credentials: &Credentials, port: u16) -> (Runtime, u16) {
         let runtime = Runtime::new().expect("a runtime");
         let guard = runtime.enter();
-        let (sockets, port) = listen(identity, &[Ipv4Addr::LOCALHOST.into()], port).expect("a port");
+        let (sockets, port) = listen(credentials, &[Ipv4Addr::LOCALHOST.into()], port).expect("a port");
         drop(guard);
         runtime.spawn(async move {
             let mut connections = Vec::new();
@@ -337,7 +354,7 @@ mod tests {
     #[test]
     fn connections_open_although_packets_are_lost() {
         let authority = Authority::create().expect("an authority");
-        let [own, other] = [(); 2].map(|()| authority.member().expect("a certificate"));
+        let [own, other] = [(); 2].map(|()| Credentials::Issued(authority.member().expect("a certificate")));
         let (process, port) = server(&other, 0);
         Runtime::new().expect("a runtime").block_on(async {
             let dialer = Dialer::new(&own).expect("a socket");
@@ -353,7 +370,7 @@ mod tests {
     #[test]
     fn connections_without_answers_are_replaced() {
         let authority = Authority::create().expect("an authority");
-        let [own, other] = [(); 2].map(|()| authority.member().expect("a certificate"));
+        let [own, other] = [(); 2].map(|()| Credentials::Issued(authority.member().expect("a certificate")));
         let runtime = Runtime::new().expect("a runtime");
         runtime.block_on(async {
             let (sockets, port) = listen(&other, &[Ipv4Addr::LOCALHOST.into()], 0).expect("a port");
@@ -380,7 +397,7 @@ mod tests {
     #[test]
     fn lost_connections_are_noticed_when_the_server_returns() {
         let authority = Authority::create().expect("an authority");
-        let [own, other] = [(); 2].map(|()| authority.member().expect("a certificate"));
+        let [own, other] = [(); 2].map(|()| Credentials::Issued(authority.member().expect("a certificate")));
         let client = Runtime::new().expect("a runtime");
         let dialer = client.block_on(async { Dialer::new(&own).expect("a socket") });
         let (process, port) = server(&other, 0);

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 
 use photondb_backup::BackupError;
 use photondb_replica::ReplicaError;
+use photondb_tls::TlsError;
 use thiserror::Error;
 
 /// Why an operation of a cluster failed.
@@ -21,6 +22,9 @@ pub enum ClusterError {
     /// A certificate cannot be issued or used.
     #[error("the certificate of the cluster cannot be used: {0}")]
     Certificate(String),
+    /// A certificate file is unusable.
+    #[error(transparent)]
+    CertificateFile(#[from] TlsError),
     /// The token is malformed.
     #[error("this is not a join token; `photondb cluster token` on a member prints one")]
     Token,

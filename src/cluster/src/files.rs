@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use photondb_replica::Repair;
 
 use crate::certificates::{Authority, Identity};
+use crate::credentials::{ClusterCertificate, Credentials};
 use crate::error::ClusterError;
 
 /// What a member stores besides the replicated data.
@@ -15,9 +16,9 @@ pub struct MemberFiles {
     /// The number of the server.
     pub number: u64,
     /// Its certificate.
-    pub identity: Identity,
-    /// The authority of the cluster.
-    pub authority: Authority,
+    pub credentials: Credentials,
+    /// The authority of the cluster, unless certificates are provided.
+    pub authority: Option<Authority>,
     /// The address at which other servers reach it.
     pub address: String,
     /// The addresses of other servers, to copy the data from.
@@ -27,6 +28,8 @@ pub struct MemberFiles {
 const NUMBER: &str = "member";
 const IDENTITY: &str = "certificate";
 const AUTHORITY: &str = "authority-key";
+/// The paths of a provided certificate, its key and the authorities, one in each line. It overrides the two above.
+const PROVIDED: &str = "certificate-files";
 const ADDRESS: &str = "address";
 const OTHERS: &str = "servers";
 /// Exists while the data has to be copied.
@@ -60,15 +63,27 @@ impl MemberFiles {
             let path = folder.join(name);
             fs::read_to_string(&path).map_err(|source| ClusterError::File { path, source })
         };
-        let identity = Identity::parse(&read(IDENTITY)?)?;
+        let (credentials, authority) = if folder.join(PROVIDED).exists() {
+            let paths: Vec<PathBuf> = read(PROVIDED)?.lines().map(PathBuf::from).collect();
+            let invalid = |_| ClusterError::File {
+                path: folder.join(PROVIDED),
+                source: io::ErrorKind::InvalidData.into(),
+            };
+            let [certificate, key, authorities] = paths.try_into().map_err(invalid)?;
+            (Credentials::Provided(ClusterCertificate { certificate, key, authorities }), None)
+        } else {
+            let identity = Identity::parse(&read(IDENTITY)?)?;
+            let authority = Authority::load(&identity, &read(AUTHORITY)?)?;
+            (Credentials::Issued(identity), Some(authority))
+        };
         let number = read(NUMBER)?.trim().parse::<u64>().map_err(|error| ClusterError::File {
             path: folder.join(NUMBER),
             source: io::Error::other(error),
         })?;
         Ok(Some(Self {
             number,
-            authority: Authority::load(&identity, &read(AUTHORITY)?)?,
-            identity,
+            credentials,
+            authority,
             address: read(ADDRESS)?.trim().to_owned(),
             others: read(OTHERS)?.split_whitespace().map(str::to_owned).collect(),
         }))
@@ -78,11 +93,26 @@ impl MemberFiles {
     pub fn write(&self, directory: &Path) -> Result<(), ClusterError> {
         let folder = Self::folder(directory);
         fs::create_dir_all(&folder).map_err(|source| ClusterError::File { path: folder.clone(), source })?;
+        if let Some(authority) = &self.authority {
+            write(&folder.join(AUTHORITY), &authority.key_text())?;
+        }
+        let credentials = match &self.credentials {
+            Credentials::Issued(identity) => (IDENTITY, identity.text()),
+            Credentials::Provided(ClusterCertificate { certificate, key, authorities }) => {
+                // Commands and later starts may have another working directory.
+                let absolute = |path: &PathBuf| std::path::absolute(path).unwrap_or_else(|_| path.clone());
+                (
+                    PROVIDED,
+                    [certificate, key, authorities]
+                        .map(|path| absolute(path).display().to_string())
+                        .join("\n"),
+                )
+            }
+        };
         let files = [
             (ADDRESS, self.address.clone()),
             (OTHERS, self.others.join("\n")),
-            (AUTHORITY, self.authority.key_text()),
-            (IDENTITY, self.identity.text()),
+            credentials,
             (NUMBER, self.number.to_string()),
         ];
         for (name, text) in files {
@@ -221,12 +251,12 @@ mod tests {
         let directory = tempfile::tempdir().expect("a folder");
         assert!(MemberFiles::read(directory.path()).expect("readable").is_none());
         let authority = Authority::create().expect("an authority");
-        let identity = authority.member().expect("a certificate");
+        let credentials = Credentials::Issued(authority.member().expect("a certificate"));
         let others = vec!["a:1".to_owned(), "b:2".to_owned()];
         let files = MemberFiles {
             number: 3,
-            identity: identity.clone(),
-            authority,
+            credentials: credentials.clone(),
+            authority: Some(authority),
             address: "d:4".to_owned(),
             others,
         };
@@ -238,7 +268,7 @@ mod tests {
             assert_eq!(MemberFiles::needs_copy(directory.path()), needs_copy);
         }
         let read = MemberFiles::read(directory.path()).expect("readable").expect("a member");
-        assert_eq!((read.number, read.identity, read.others), (3, identity, vec!["c:3".to_owned()]));
+        assert_eq!((read.number, read.credentials, read.others), (3, credentials, vec!["c:3".to_owned()]));
         assert!(!MemberFiles::has_left(directory.path()));
         MemberFiles::set_left(directory.path()).expect("written");
         assert!(MemberFiles::has_left(directory.path()));

@@ -1,8 +1,8 @@
 //! The servers of a cluster: how they find, trust and reach each other.
 //!
-//! Each pair of servers is connected by QUIC with certificates of the cluster's own authority. Streams
-//! carry Raft's messages, Cap'n Proto calls (`proto/cluster.capnp`), copies of the data for new
-//! servers, questions about a server, and connections of clients that are relayed to the leader.
+//! Each pair of servers is connected by QUIC with certificates of the cluster's own authority, or of one that
+//! the administrator provides. Streams carry Raft's messages, Cap'n Proto calls (`proto/cluster.capnp`), copies of
+//! the data for new servers, questions about a server, and connections of clients that are relayed to the leader.
 //!
 //! Invariants:
 //!
@@ -14,6 +14,7 @@
 mod calls;
 mod certificates;
 mod copy;
+mod credentials;
 mod endpoints;
 mod error;
 mod feeds;
@@ -30,6 +31,7 @@ mod repair;
 mod tool;
 
 pub use certificates::{Authority, Identity};
+pub use credentials::{ClusterCertificate, Credentials};
 pub use error::ClusterError;
 pub use feeds::FeedServer;
 pub use files::MemberFiles;

@@ -9,13 +9,14 @@ use std::time::Duration;
 use bytes::Bytes;
 use parking_lot::{Mutex, RwLock};
 use photondb_replica::{Links, Replica, Role, is_about_leadership};
-use quinn::{Connection, Endpoint, RecvStream, SendStream};
+use quinn::{Connection, Endpoint, RecvStream, SendStream, ServerConfig};
 use tokio::runtime::Handle;
 use tokio::sync::{Notify, mpsc, watch};
 use tokio::time::sleep;
 
-use crate::certificates::{Authority, Identity};
-use crate::endpoints::{Dialer, close, listen};
+use crate::certificates::Authority;
+use crate::credentials::{Credentials, Renewed};
+use crate::endpoints::{Dialer, close, listen, server_config};
 use crate::error::ClusterError;
 use crate::feeds::FeedServer;
 use crate::positions::{self, Waiting};
@@ -52,9 +53,9 @@ pub struct MeshOptions {
     /// The UDP port; 0 selects a free one.
     pub port: u16,
     /// The certificate.
-    pub identity: Identity,
-    /// The authority of the cluster.
-    pub authority: Authority,
+    pub credentials: Credentials,
+    /// The authority of the cluster, unless certificates are provided.
+    pub authority: Option<Authority>,
     /// Connects drivers to the server in this process.
     pub connect: Connect,
     /// Reports to the local server which HTTP client a relayed connection belongs to.
@@ -82,7 +83,7 @@ pub struct Mesh {
     replica: RwLock<Weak<Replica>>,
     /// The servers that a proxy knows.
     known: RwLock<Known>,
-    /// Missing in proxies.
+    /// Missing in proxies, and if certificates are provided.
     pub(crate) authority: Option<Authority>,
     pub(crate) connect: Connect,
     pub(crate) announce: Announce,
@@ -104,17 +105,18 @@ pub struct Mesh {
 impl Mesh {
     /// Starts listening. Must be called within a Tokio runtime.
     pub fn open(options: MeshOptions) -> Result<Arc<Self>, ClusterError> {
-        let (sockets, port) = listen(&options.identity, &options.addresses, options.port)?;
+        let (sockets, port) = listen(&options.credentials, &options.addresses, options.port)?;
         let mesh = Arc::new(Self {
             sockets,
             port,
-            authority: Some(options.authority),
+            authority: options.authority,
             connect: options.connect,
             announce: options.announce,
-            ..Self::new(Dialer::new(&options.identity)?.for_member())
+            ..Self::new(Dialer::new(&options.credentials)?.for_member())
         });
+        let config = Renewed::new(&options.credentials, server_config)?;
         for socket in &mesh.sockets {
-            tokio::spawn(accept(Arc::clone(&mesh), socket.clone()));
+            tokio::spawn(accept(Arc::clone(&mesh), socket.clone(), Arc::clone(&config)));
         }
         Ok(mesh)
     }
@@ -302,12 +304,12 @@ async fn deliver(dialer: Dialer, address: String, mut waiting: mpsc::Receiver<Ve
     }
 }
 
-async fn accept(mesh: Arc<Mesh>, socket: Endpoint) {
+async fn accept(mesh: Arc<Mesh>, socket: Endpoint, config: Arc<Renewed<ServerConfig>>) {
     while let Some(incoming) = socket.accept().await {
-        let mesh = Arc::clone(&mesh);
+        let (mesh, config) = (Arc::clone(&mesh), Arc::new(config.current()));
         tokio::spawn(async move {
             let client = incoming.remote_address();
-            match incoming.await {
+            match async { incoming.accept_with(config)?.await }.await {
                 Ok(connection) => serve(mesh, connection).await,
                 Err(error) => tracing::warn!(%client, %error, "another server could not connect"),
             }

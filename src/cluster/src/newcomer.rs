@@ -13,14 +13,12 @@ use tokio::task::JoinSet;
 use tokio::time::timeout;
 use uuid::Uuid;
 
-use crate::certificates::Authority;
+use crate::credentials::Credentials;
 use crate::endpoints::{Dialer, close, listen};
 use crate::error::ClusterError;
 use crate::files::MemberFiles;
 use crate::mesh::kind;
 
-/// How long the certificate of a newcomer is valid.
-const CERTIFICATE_VALID: Duration = Duration::from_secs(24 * 3600);
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// What the other servers have answered.
@@ -47,17 +45,16 @@ impl Newcomer {
     /// Answers others until the directory belongs to a cluster. Must not be called within a runtime.
     pub fn listen(
         directory: &Path,
-        authority: &Authority,
+        credentials: &Credentials,
         addresses: &[IpAddr],
         port: u16,
     ) -> Result<Self, ClusterError> {
         let runtime = Builder::new_multi_thread().worker_threads(1).enable_all().build();
         let runtime = runtime.map_err(|source| ClusterError::File { path: "the network".into(), source })?;
-        let identity = authority.issue(CERTIFICATE_VALID)?;
         let (id, directory) = (Uuid::new_v4(), Arc::new(directory.to_owned()));
         let guard = runtime.enter();
-        let dialer = Dialer::new(&identity)?;
-        let (sockets, _) = listen(&identity, addresses, port)?;
+        let dialer = Dialer::new(credentials)?;
+        let (sockets, _) = listen(credentials, addresses, port)?;
         for socket in sockets.clone() {
             let directory = Arc::clone(&directory);
             runtime.spawn(async move {
@@ -135,12 +132,14 @@ mod tests {
     use std::net::{Ipv4Addr, UdpSocket};
 
     use super::*;
+    use crate::Authority;
 
     #[test]
     fn servers_without_a_cluster_are_counted() {
         let folder = tempfile::tempdir().expect("a folder");
         let secret = "a secret that is long enough for this";
         let authority = Authority::of_secret(secret).expect("an authority");
+        let credentials = Credentials::Issued(authority.member().expect("a certificate"));
         let ports = [(); 3].map(|()| {
             let socket = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).expect("a port");
             socket.local_addr().expect("an address").port()
@@ -148,7 +147,7 @@ mod tests {
         let listen = |number: usize| {
             let directory = folder.path().join(number.to_string());
             let newcomer =
-                Newcomer::listen(&directory, &authority, &[Ipv4Addr::LOCALHOST.into()], ports[number]);
+                Newcomer::listen(&directory, &credentials, &[Ipv4Addr::LOCALHOST.into()], ports[number]);
             newcomer.expect("it listens")
         };
         let addresses = ports.map(|port| format!("127.0.0.1:{port}"));
@@ -161,11 +160,10 @@ mod tests {
         assert_eq!(second.count(&addresses), census(2, false));
 
         // The second server joins a cluster, and then ends.
-        let identity = authority.member().expect("a certificate");
         let files = MemberFiles {
             number: 2,
-            identity,
-            authority: Authority::of_secret(secret).expect("an authority"),
+            credentials: credentials.clone(),
+            authority: Some(authority),
             address: addresses[1].clone(),
             others: Vec::new(),
         };

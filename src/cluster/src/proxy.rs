@@ -9,6 +9,7 @@ use tokio::task::LocalSet;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::certificates::{Authority, Identity};
+use crate::credentials::Credentials;
 use crate::endpoints::Dialer;
 use crate::error::ClusterError;
 use crate::mesh::Mesh;
@@ -40,10 +41,10 @@ impl Identity {
 impl Mesh {
     /// The connections of a proxy, which asks the servers at these addresses for all others. Must be called within a
     /// Tokio runtime.
-    pub fn proxy(identity: &Identity, addresses: Vec<String>) -> Result<Arc<Self>, ClusterError> {
-        let mesh = Arc::new(Self::new(Dialer::new(identity)?.for_member()));
+    pub fn proxy(credentials: &Credentials, addresses: Vec<String>) -> Result<Arc<Self>, ClusterError> {
+        let mesh = Arc::new(Self::new(Dialer::new(credentials)?.for_member()));
         // These connections end soon if a server does not answer.
-        let dialer = Dialer::new(identity)?;
+        let dialer = Dialer::new(credentials)?;
         let follower = Follower { mesh: Arc::downgrade(&mesh), dialer, addresses };
         let runtime = runtime()?;
         // Cap'n Proto objects cannot move between threads.
@@ -139,7 +140,11 @@ mod tests {
     fn tokens_of_proxies_differ_from_those_of_servers() {
         let authority = Authority::create().expect("an authority");
         let token = authority.proxy_token().expect("a token");
-        Identity::of_proxy_token(&format!("{token}\n")).expect("a token").client_config().expect("usable");
+        Identity::of_proxy_token(&format!("{token}\n"))
+            .expect("a token")
+            .keys()
+            .client_config()
+            .expect("usable");
         assert!(matches!(Identity::parse(&token), Err(ClusterError::Token)));
         let ordinary = authority.issue(Duration::from_secs(60)).expect("a token").text();
         assert!(matches!(Identity::of_proxy_token(&ordinary), Err(ClusterError::ProxyToken)));

@@ -28,6 +28,11 @@ impl Mesh {
         self.dialer.is_open(&self.address_of(number)?)
     }
 
+    /// The round-trip time to a server, if it is connected.
+    pub fn round_trip(&self, number: u64) -> Option<Duration> {
+        self.dialer.round_trip(&self.address_of(number)?)
+    }
+
     /// Asks another server. `None` if it does not answer soon, for example because it is an earlier version.
     pub async fn ask(&self, number: u64, question: &[u8]) -> Option<Bytes> {
         let (mut output, mut input) = self.stream(number, kind::QUESTION).await.ok()?;

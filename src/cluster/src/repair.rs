@@ -33,16 +33,18 @@ pub fn plan_repair(directory: &Path, files: &MemberFiles) -> Result<RepairPlan, 
             "this server has left the cluster, or has not finished copying the data. Repair another one",
         ));
     }
+    // Without a usable certificate, all servers would seem to be lost.
+    files.credentials.check()?;
     let addresses = files.addresses();
     let running: Vec<&String> = thread::scope(|scope| {
         let ask = |address| {
-            scope.spawn(move || Some(address).filter(|at: &&String| report(&files.identity, at).is_ok()))
+            scope.spawn(move || Some(address).filter(|at: &&String| report(&files.credentials, at).is_ok()))
         };
         let asking: Vec<_> = addresses.iter().map(ask).collect();
         asking.into_iter().filter_map(|asked| asked.join().ok().flatten()).collect()
     });
     // Waiting for the lost servers has taken longer than an election, so these reports name no former leader.
-    let reports = running.into_iter().filter_map(|address| report(&files.identity, address).ok());
+    let reports = running.into_iter().filter_map(|address| report(&files.credentials, address).ok());
     let is_same_cluster = |report: &Report| report.members.iter().any(|member| member.number == files.number);
     let reports: Vec<Report> = reports.filter(is_same_cluster).collect();
     check(files.number, &reports)?;

@@ -17,6 +17,7 @@ use tokio::task::LocalSet;
 use crate::calls::{read_member, write_member};
 use crate::certificates::{Authority, Identity};
 use crate::copy::{BegunCopy, IncomingCopy, receive};
+use crate::credentials::Credentials;
 use crate::endpoints::Dialer;
 use crate::error::ClusterError;
 use crate::files::MemberFiles;
@@ -51,12 +52,12 @@ pub(crate) fn runtime() -> Result<Runtime, ClusterError> {
 
 /// Calls a server.
 fn call<T>(
-    identity: &Identity,
+    credentials: &Credentials,
     address: &str,
     calls: impl AsyncFnOnce(peer::Client) -> Result<T, ClusterError>,
 ) -> Result<T, ClusterError> {
     LocalSet::new().block_on(&runtime()?, async {
-        let (peer, _connection) = open_calls(&Dialer::new(identity)?, address).await?;
+        let (peer, _connection) = open_calls(&Dialer::new(credentials)?, address).await?;
         calls(peer).await
     })
 }
@@ -77,7 +78,7 @@ pub(crate) async fn open_calls(
 /// Calls the leader. If the called server does not lead, `attempt` returns the address of the leader as
 /// the inner error. That is empty if the leader is unknown.
 fn call_leader<T>(
-    identity: &Identity,
+    credentials: &Credentials,
     addresses: &[String],
     patience: Duration,
     attempt: impl AsyncFn(peer::Client) -> Result<Result<T, String>, ClusterError>,
@@ -90,7 +91,7 @@ fn call_leader<T>(
         for address in addresses {
             let mut next = address.clone();
             while !next.is_empty() {
-                match call(identity, &next, &attempt) {
+                match call(credentials, &next, &attempt) {
                     Ok(Ok(done)) => return Ok(done),
                     Ok(Err(leader)) => {
                         answer = Some(ClusterError::NoLeader);
@@ -126,12 +127,12 @@ fn call_leader<T>(
 /// Adds a server to a cluster. `patience` limits the time until one of the addresses can be reached and there is a
 /// leader. Must not be called within a runtime.
 pub fn add(
-    token: &Identity,
+    credentials: &Credentials,
     addresses: &[String],
     member: &Member,
     patience: Duration,
 ) -> Result<MemberFiles, ClusterError> {
-    call_leader(token, addresses, patience, async |peer: peer::Client| {
+    call_leader(credentials, addresses, patience, async |peer: peer::Client| {
         let mut request = peer.join_request();
         write_member(member, request.get().init_member());
         let response = request.send().promise.await?;
@@ -139,13 +140,25 @@ pub fn add(
         match answer.which().map_err(capnp::Error::from)? {
             join_answer::Leader(leader) => Ok(Err(text(leader?)?)),
             join_answer::Number(number) => {
-                let identity = Identity::parse(&text(answer.get_identity()?)?)?;
-                let authority = Authority::load(&identity, &text(answer.get_authority_key()?)?)?;
+                let (credentials, authority) = match credentials {
+                    Credentials::Provided(_) => (credentials.clone(), None),
+                    Credentials::Issued(_) => {
+                        let identity = Identity::parse(&text(answer.get_identity()?)?)?;
+                        let authority = Authority::load(&identity, &text(answer.get_authority_key()?)?)?;
+                        (Credentials::Issued(identity), Some(authority))
+                    }
+                };
                 // The data can only be copied from the leader, which `addresses` need not contain.
                 let members = members_of(&peer).await?;
                 let others = members.into_iter().filter(|other| other.number != number);
                 let others = others.map(|other| other.member.address).collect();
-                Ok(Ok(MemberFiles { number, identity, authority, address: member.address.clone(), others }))
+                Ok(Ok(MemberFiles {
+                    number,
+                    credentials,
+                    authority,
+                    address: member.address.clone(),
+                    others,
+                }))
             }
         }
     })
@@ -156,8 +169,8 @@ fn text(text: capnp::text::Reader<'_>) -> Result<String, ClusterError> {
 }
 
 /// Removes a server from its cluster. Must not be called within a runtime.
-pub fn remove(identity: &Identity, addresses: &[String], name: &str) -> Result<(), ClusterError> {
-    call_leader(identity, addresses, LEADER_TIMEOUT, async |peer: peer::Client| {
+pub fn remove(credentials: &Credentials, addresses: &[String], name: &str) -> Result<(), ClusterError> {
+    call_leader(credentials, addresses, LEADER_TIMEOUT, async |peer: peer::Client| {
         let mut request = peer.remove_request();
         request.get().set_name(name);
         let response = request.send().promise.await?;
@@ -167,8 +180,8 @@ pub fn remove(identity: &Identity, addresses: &[String], name: &str) -> Result<(
 }
 
 /// The servers of a cluster, as a server sees them. Must not be called within a runtime.
-pub fn status(identity: &Identity, address: &str) -> Result<Vec<MemberStatus>, ClusterError> {
-    Ok(report(identity, address)?.members)
+pub fn status(credentials: &Credentials, address: &str) -> Result<Vec<MemberStatus>, ClusterError> {
+    Ok(report(credentials, address)?.members)
 }
 
 /// What a server reports about itself and its cluster.
@@ -181,8 +194,8 @@ pub(crate) struct Report {
 }
 
 /// Asks a server for its report. Must not be called within a runtime.
-pub(crate) fn report(identity: &Identity, address: &str) -> Result<Report, ClusterError> {
-    call(identity, address, async |peer: peer::Client| report_of(&peer).await)
+pub(crate) fn report(credentials: &Credentials, address: &str) -> Result<Report, ClusterError> {
+    call(credentials, address, async |peer: peer::Client| report_of(&peer).await)
 }
 
 pub(crate) async fn members_of(peer: &peer::Client) -> Result<Vec<MemberStatus>, ClusterError> {
@@ -216,7 +229,7 @@ pub fn copy_data(directory: &Path, files: &MemberFiles) -> Result<(), ClusterErr
         let mut problem = ClusterError::NoLeader;
         for address in &files.others {
             let begun = runtime.block_on(async {
-                let dialer = Dialer::new(&files.identity)?;
+                let dialer = Dialer::new(&files.credentials)?;
                 let ((mut output, mut input), connection) = dialer.stream(address, kind::COPY).await?;
                 let number = files.number.to_be_bytes();
                 let sent = output.write_all(&number).await;

@@ -24,7 +24,8 @@ use std::time::Duration;
 
 use photondb_base::{Clock, SystemClock};
 use photondb_cluster::{
-    Authority, ClusterError, MemberFiles, Mesh, MeshOptions, Stream, Target, copy_data, use_copy,
+    Authority, ClusterCertificate, ClusterError, Credentials, MemberFiles, Mesh, MeshOptions, Stream, Target,
+    copy_data, use_copy,
 };
 use photondb_exec::MemoryPool;
 use photondb_replica::{Replica, ReplicaError, ReplicaOptions, Role, upgrade_log};
@@ -59,8 +60,6 @@ const LOG_BYTES_MIN: usize = 64 * 1024 * 1024;
 const UPKEEP_PERIOD: Duration = Duration::from_secs(1);
 /// How long a new server tries to reach others, unless the options determine it.
 const REACH_TIMEOUT: Duration = Duration::from_secs(20);
-/// How long the certificate with which a server joins is valid.
-const JOIN_TIMEOUT: Duration = Duration::from_secs(600);
 
 const REMOVED: &str = "this server was removed from the cluster. To let it join again, start it with --join and a new data directory";
 
@@ -79,6 +78,8 @@ pub struct ClusterOptions {
     pub token: Option<String>,
     /// A text that all servers of the cluster know. It replaces tokens.
     pub secret: Option<String>,
+    /// Certificate files, instead of the cluster's own authority. They replace tokens and the secret.
+    pub certificate: Option<ClusterCertificate>,
     /// How long to try to reach the servers to join.
     pub join_timeout: Duration,
 }
@@ -87,13 +88,32 @@ impl ClusterOptions {
     /// Options for a port and a host, to found a cluster.
     pub fn new(port: u16, host: impl Into<String>) -> Self {
         let (join, host, join_timeout) = (Vec::new(), host.into(), REACH_TIMEOUT);
-        Self { port, host, join, token: None, secret: None, join_timeout }
+        Self { port, host, join, token: None, secret: None, certificate: None, join_timeout }
+    }
+
+    /// The certificate with which a new server can reach others without a token, if the options provide one.
+    pub fn shared_credentials(&self) -> Result<Option<Credentials>, MemberError> {
+        shared_credentials(self.certificate.as_ref(), self.secret.as_deref())
     }
 
     /// The authority that is derived from the secret.
     fn authority(&self) -> Result<Option<Authority>, MemberError> {
         Ok(self.secret.as_deref().map(Authority::of_secret).transpose()?)
     }
+}
+
+/// The credentials that follow from certificate files or the secret of a cluster, after checking them.
+fn shared_credentials(
+    certificate: Option<&ClusterCertificate>,
+    secret: Option<&str>,
+) -> Result<Option<Credentials>, MemberError> {
+    let credentials = match (certificate, secret) {
+        (Some(files), _) => Credentials::Provided(files.clone()),
+        (None, Some(secret)) => Credentials::Issued(Authority::of_secret(secret)?.member()?),
+        (None, None) => return Ok(None),
+    };
+    credentials.check()?;
+    Ok(Some(credentials))
 }
 
 /// Why a server of a cluster cannot run.
@@ -193,6 +213,12 @@ impl ClusterMember {
             None if options.join.is_empty() => found_cluster(directory, database, options)?,
             None => join(directory, database, options)?,
         };
+        if let Some(provided) = shared_credentials(options.certificate.as_ref(), None)?
+            && provided != files.credentials
+        {
+            (files.credentials, files.authority) = (provided, None);
+            files.write(directory)?;
+        }
         let repair = MemberFiles::requested_repair(directory)?;
         if repair.is_none() && MemberFiles::is_removed(directory) {
             return Err(MemberError::Cluster(REMOVED.to_owned()));
@@ -268,7 +294,7 @@ impl ClusterMember {
         let mesh = Mesh::open(MeshOptions {
             addresses: options.addresses.clone(),
             port: self.port,
-            identity: self.files.identity,
+            credentials: self.files.credentials,
             authority: self.files.authority,
             connect: Arc::new(connect),
             announce: Arc::new(announce),

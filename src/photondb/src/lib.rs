@@ -44,6 +44,8 @@ pub use error::{OpenError, RunError};
 pub use log_keep::{LogKeep, LogKeepError};
 pub use photondb_backup::BackupError;
 pub use photondb_client::Term;
+#[cfg(feature = "cluster")]
+pub use photondb_cluster::ClusterCertificate;
 pub use photondb_datum::Datum;
 pub use photondb_exec::{Narrowing, Parallelism};
 pub use photondb_http::HttpOptions;

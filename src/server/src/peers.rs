@@ -1,11 +1,31 @@
 //! The other servers of a cluster, as the system tables see them.
 
-use std::time::SystemTime;
+use std::time::{Duration, SystemTime};
 
 use photondb_base::IdentifierFormat;
-use photondb_catalog::ServerId;
+use photondb_catalog::{ClusterMember, ServerId};
 use photondb_datum::Datum;
 use uuid::Uuid;
+
+/// The state of a cluster, as its leader sees it.
+pub struct Replication {
+    /// The Raft term, which every election increases.
+    pub term: u64,
+    /// All members, including the leader.
+    pub servers: Vec<ReplicaProgress>,
+}
+
+/// How well a server follows the leader.
+pub struct ReplicaProgress {
+    /// The server.
+    pub member: ClusterMember,
+    /// The host and the port at which other servers reach it.
+    pub address: String,
+    /// The number of committed changes that it has not stored. `None` if it has never reported that to this leader.
+    pub behind: Option<u64>,
+    /// The round-trip time from the leader, if they are connected.
+    pub round_trip: Option<Duration>,
+}
 
 /// Reaches the other servers of a cluster.
 pub trait Peers: Send + Sync {
@@ -16,6 +36,9 @@ pub trait Peers: Send + Sync {
     /// The rows of a system table, as the leader of the cluster returns them. `None` if there is no leader that knows
     /// the state of the others. May block.
     fn leader_rows(&self, table: &str, format: IdentifierFormat) -> Option<Vec<Datum>>;
+
+    /// The state of all servers, if this one leads.
+    fn replication(&self) -> Option<Replication>;
 
     /// Cancels a query, if it runs on another server.
     fn stop_query(&self, id: Uuid);

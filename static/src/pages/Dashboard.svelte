@@ -15,6 +15,7 @@
   import CircleCheck from "@lucide/svelte/icons/circle-check";
   import TriangleAlert from "@lucide/svelte/icons/triangle-alert";
   import Access from "../components/Access.svelte";
+  import Members from "../components/Members.svelte";
   import PollFailure from "../components/PollFailure.svelte";
   import Tour from "../components/Tour.svelte";
   import Load from "../history/Load.svelte";
@@ -115,6 +116,8 @@
       </div>
       <div class="tile card"><span>Disk</span><strong>{now?.storage ? formatBytes(diskBytes(now.storage)) : "–"}</strong><small>{formatBytes(now?.storage?.metadata_bytes ?? 0)} of log</small></div>
     </div>
+
+    {#if now && now.members.length > 0}<Members members={now.members} />{/if}
 
     <Load {columns} span_s={SPAN_S} />
 

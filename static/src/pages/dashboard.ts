@@ -29,6 +29,16 @@ export interface ServerStatus {
   process: { version: string; pid: number; cache_size_mb: number; time_started: Document; argv: string[] };
 }
 
+/** A row of the system table `replication`. */
+export interface Member {
+  id: string;
+  name: string;
+  address: string;
+  state: "leader" | "ready" | "copying" | "full" | "unreachable";
+  behind: number | null;
+  round_trip_sec: number | null;
+}
+
 /** The data of the dashboard at one time. */
 export interface Snapshot {
   reads: number;
@@ -44,6 +54,8 @@ export interface Snapshot {
   status: ServerStatus | null;
   /** The number of connected servers. */
   servers: number;
+  /** The servers of the cluster; none on a single server. */
+  members: Member[];
   /** Figures that only the metrics contain; null without permission. */
   metered: Metered | null;
 }
@@ -65,25 +77,26 @@ export interface Metered {
 const LOGS_SHOWN = 8;
 
 /** The system tables that the dashboard shows. */
-const TABLES = ["stats", "current_issues", "logs", "server_status"];
+const TABLES = ["stats", "current_issues", "logs", "server_status", "replication"];
 
 export async function fetchSnapshot(): Promise<Snapshot> {
   const metrics = fetchMetrics();
   // Show the tables that the user may read. If there are none, the server refuses the query.
   const seen = TABLES.filter((name) => session.sees(name));
   const rows = (name: string): Query => (seen.length === 0 || seen.includes(name) ? systemTable(name) : reql`${[]}`);
-  const answer = await run<{ stats: Document[]; issues: Issue[]; logs: LogMessage[]; status: ServerStatus[] }>(
+  const answer = await run<{ stats: Document[]; issues: Issue[]; logs: LogMessage[]; status: ServerStatus[]; members: Member[] }>(
     reql`r.expr({
       stats: r.expr(${rows("stats")}).coerceTo("array"),
       issues: r.expr(${rows("current_issues")}).coerceTo("array"),
       logs: r.expr(${rows("logs")}).orderBy(r.desc("timestamp"), r.desc("uptime")).limit(${LOGS_SHOWN}).coerceTo("array"),
+      members: r.expr(${rows("replication")}).orderBy("name").coerceTo("array"),
       status: r.expr(${rows("server_status")}).coerceTo("array")
     })`,
   );
   const text = await metrics;
   const metered = text === null ? null : meter(parseMetrics(text));
   const status = answer.status.find(({ id }) => id === session.server.id) ?? answer.status[0] ?? null;
-  return { ...digest(answer.stats, status?.id), issues: answer.issues, logs: answer.logs, status, servers: answer.status.length, metered };
+  return { ...digest(answer.stats, status?.id), issues: answer.issues, logs: answer.logs, status, servers: answer.status.length, members: answer.members, metered };
 }
 
 export function meter(metrics: Metrics): Metered {
@@ -104,7 +117,7 @@ export const REMEDIES: Record<string, { page: string; label: string }> = {
   admin_without_password: { page: "#/users", label: "Set a password" },
 };
 
-type Digest = Omit<Snapshot, "issues" | "logs" | "status" | "servers" | "metered">;
+type Digest = Omit<Snapshot, "issues" | "logs" | "status" | "servers" | "members" | "metered">;
 
 /** The figures of a server in the rows of `stats`; those of the first one without an id. */
 export function digest(stats: Document[], server?: string): Digest {

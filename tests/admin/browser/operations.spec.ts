@@ -54,3 +54,26 @@ test("a new server has no measurements yet", async ({ page }) => {
   await load.getByRole("button", { name: "Last day" }).click();
   await expect(load.getByText("The server measures once a minute").or(load.getByRole("img"))).toBeVisible();
 });
+
+test("the dashboard shows the servers of a cluster", async ({ page }) => {
+  const member = (name: string, state: string, behind: number) => ({ id: name, name, state, behind, address: `${name}:29015`, round_trip_sec: null });
+  let members = [member("ann", "leader", 0), member("bob", "ready", 0), member("eve", "ready", 0)];
+  // The server of these tests belongs to no cluster.
+  await page.route("**/api/query", async (route) => {
+    if (!route.request().postData()?.includes("replication")) return route.fallback();
+    const json = await (await route.fetch()).json();
+    return route.fulfill({ json: { ...json, result: { ...json.result, members } } });
+  });
+  await open(page, "dashboard");
+  const servers = page.getByRole("region", { name: "Servers" });
+  await expect(servers).toContainText("survives the failure of 1 server");
+  members = [...members.slice(0, 2), member("eve", "unreachable", 120)];
+  await expect(servers.getByRole("row", { name: "eve" })).toContainText(/Unreachable\s*120/);
+  await expect(servers).toContainText("If another server fails");
+  await expectAccessible(page, "servers");
+  await page.setViewportSize({ width: 360, height: 740 });
+  await expectFits(page, "servers at 360 px");
+  members = members.slice(0, 1);
+  await expect(servers).toContainText("a single copy");
+  await page.unrouteAll({ behavior: "ignoreErrors" });
+});

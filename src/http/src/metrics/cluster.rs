@@ -2,7 +2,7 @@
 
 use photondb_base::IdentifierFormat;
 use photondb_datum::Datum;
-use photondb_server::Context;
+use photondb_server::{Context, ReplicaProgress};
 
 use super::families::Families;
 
@@ -16,7 +16,15 @@ pub(super) fn collect(context: &Context, families: &mut Families) {
             queries,
         );
     }
-    for member in context.sources.catalog.state().members() {
+    let peers = context.sources.peers.read().clone();
+    let Some(replication) = peers.and_then(|peers| peers.replication()) else { return };
+    families.gauge(
+        "photondb_cluster_term",
+        "The Raft term, which every election increases.",
+        &[],
+        replication.term as f64,
+    );
+    for ReplicaProgress { member, behind, round_trip, .. } in replication.servers {
         let labels = [("server", member.name.as_str())];
         let gauges = [
             (
@@ -25,9 +33,18 @@ pub(super) fn collect(context: &Context, families: &mut Families) {
                 member.is_connected,
             ),
             ("photondb_server_full", "Whether the disk of a server of the cluster is full.", member.is_full),
+            ("photondb_server_leader", "Whether a server leads the cluster.", member.is_leader),
         ];
         for (name, help, value) in gauges {
             families.gauge(name, help, &labels, f64::from(u8::from(value)));
+        }
+        if let Some(behind) = behind {
+            let help = "Committed changes that a server of the cluster has not stored yet.";
+            families.gauge("photondb_server_lag_changes", help, &labels, behind as f64);
+        }
+        if let Some(time) = round_trip {
+            let help = "Round-trip time between the leader and another server.";
+            families.gauge("photondb_server_round_trip_seconds", help, &labels, time.as_secs_f64());
         }
     }
 }

@@ -4,11 +4,11 @@ use std::fs;
 use std::path::Path;
 
 use photondb_catalog::stored_server;
-use photondb_cluster::{Authority, ClusterError, Identity, MemberFiles, add};
+use photondb_cluster::{Authority, ClusterError, Credentials, Identity, MemberFiles, add};
 use photondb_replica::{Member, Replica};
 use uuid::Uuid;
 
-use super::{ClusterOptions, JOIN_TIMEOUT, MemberError, make_folder, open_log};
+use super::{ClusterOptions, MemberError, make_folder, open_log};
 use crate::database::{DatabaseOptions, open_engine};
 use crate::error::OpenError;
 
@@ -35,10 +35,15 @@ pub(super) fn found_cluster(
         member.name = database.server_name.clone().unwrap_or_else(|| stored.name.to_string());
     }
     let address = member.address.clone();
-    let authority = options.authority()?.map_or_else(Authority::create, Ok)?;
-    let identity = authority.member()?;
+    let (credentials, authority) = match options.shared_credentials()? {
+        Some(provided @ Credentials::Provided(_)) => (provided, None),
+        _ => {
+            let authority = options.authority()?.map_or_else(Authority::create, Ok)?;
+            (Credentials::Issued(authority.member()?), Some(authority))
+        }
+    };
     Replica::found(engine.as_ref(), open_log(directory)?.as_ref(), member)?;
-    let files = MemberFiles { number: 1, identity, authority, address, others: Vec::new() };
+    let files = MemberFiles { number: 1, credentials, authority, address, others: Vec::new() };
     files.write(directory)?;
     Ok(files)
 }
@@ -56,16 +61,16 @@ pub(super) fn join(
         );
         return Err(MemberError::Cluster(text));
     }
-    let token = match (&options.token, options.authority()?) {
-        (Some(token), _) => Identity::parse(token)?,
-        (None, Some(authority)) => authority.issue(JOIN_TIMEOUT)?,
+    let credentials = match (&options.token, options.shared_credentials()?) {
+        (Some(token), _) => Credentials::Issued(Identity::parse(token)?),
+        (None, Some(shared)) => shared,
         (None, None) => {
-            let text = "joining a cluster needs a token, which `photondb cluster token` prints, or the secret of the cluster";
+            let text = "joining a cluster needs a token, which `photondb cluster token` prints, the secret of the cluster, or certificate files";
             return Err(MemberError::Cluster(text.to_owned()));
         }
     };
     let id = joining_id(directory)?;
-    let files = match add(&token, &options.join, &member(id, database, options), options.join_timeout) {
+    let files = match add(&credentials, &options.join, &member(id, database, options), options.join_timeout) {
         Err(
             error @ (ClusterError::Unreachable { .. }
             | ClusterError::NoLeader

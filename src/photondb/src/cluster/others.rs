@@ -18,7 +18,7 @@ use photondb_datum::Datum;
 use photondb_exec::SystemTables;
 use photondb_gateway::ServerInfo;
 use photondb_replica::{Follower, Member, Replica, Role, Status};
-use photondb_server::{Peers, SystemCatalog};
+use photondb_server::{Peers, ReplicaProgress, Replication, SystemCatalog};
 use tokio::runtime::Handle;
 use tokio::task::{AbortHandle, JoinSet, spawn_blocking};
 use tokio::time::interval;
@@ -290,6 +290,28 @@ impl Peers for Others {
             drop(answered.send(mesh.ask(leader, &question).await));
         });
         answer.recv().ok().flatten().map(Question::decode_rows)
+    }
+
+    fn replication(&self) -> Option<Replication> {
+        let Leading { catalog, .. } = self.leading.lock().clone()?;
+        let status = self.replica.status();
+        let Role::Leader { term } = status.role else { return None };
+        let conditions =
+            members(&status, &catalog.state(), |number| self.mesh.is_open(number) == Some(false));
+        let progress = |(member, (number, (stored, _))): (CatalogMember, (&u64, &(Member, bool)))| {
+            let follower = status.followers.iter().find(|follower| follower.number == *number);
+            let matched = follower.map_or(status.committed, |follower| follower.matched);
+            ReplicaProgress {
+                address: stored.address.clone(),
+                behind: (matched > 0).then(|| status.committed.saturating_sub(matched)),
+                round_trip: self.mesh.round_trip(*number).filter(|_| member.is_connected),
+                member,
+            }
+        };
+        Some(Replication {
+            term,
+            servers: conditions.into_iter().zip(&status.members.by_number).map(progress).collect(),
+        })
     }
 
     fn stop_query(&self, id: Uuid) {

@@ -5,14 +5,14 @@ use std::sync::Arc;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use photondb_cluster::{Authority, ClusterError, Identity, Mesh, status};
+use photondb_cluster::{ClusterCertificate, ClusterError, Credentials, Identity, Mesh, status};
 use photondb_gateway::ServerInfo;
 use photondb_server::BoxFuture;
 use tokio::sync::Notify;
 use uuid::Uuid;
 
 use super::client_ports::ClientPorts;
-use super::{MemberError, OpenPorts, REACH_TIMEOUT};
+use super::{MemberError, OpenPorts, REACH_TIMEOUT, shared_credentials};
 use crate::server::ServerOptions;
 
 /// Pause between two attempts to reach a cluster.
@@ -28,11 +28,13 @@ pub struct ProxyOptions {
     pub token: Option<String>,
     /// A text that all servers of the cluster know. It replaces tokens.
     pub secret: Option<String>,
+    /// Certificate files. They replace tokens and the secret.
+    pub certificate: Option<ClusterCertificate>,
 }
 
 /// A server without data, which relays its clients to the leader of a cluster.
 pub struct ClusterProxy {
-    identity: Identity,
+    credentials: Credentials,
     /// The servers that it knew at its start.
     addresses: Vec<String>,
 }
@@ -40,11 +42,12 @@ pub struct ClusterProxy {
 impl ClusterProxy {
     /// Connects to a cluster. Must not be called within a runtime.
     pub fn open(options: &ProxyOptions) -> Result<Self, MemberError> {
-        let identity = match (&options.token, &options.secret) {
-            (Some(token), _) => Identity::of_proxy_token(token)?,
-            (None, Some(secret)) => Authority::of_secret(secret)?.member()?,
+        let shared = shared_credentials(options.certificate.as_ref(), options.secret.as_deref())?;
+        let credentials = match (&options.token, shared) {
+            (Some(token), _) => Credentials::Issued(Identity::of_proxy_token(token)?),
+            (None, Some(shared)) => shared,
             (None, None) => {
-                let text = "a proxy needs a token, which `photondb cluster token --proxy` prints, or the secret of the cluster";
+                let text = "a proxy needs a token, which `photondb cluster token --proxy` prints, the secret of the cluster, or certificate files";
                 return Err(MemberError::Cluster(text.to_owned()));
             }
         };
@@ -52,10 +55,10 @@ impl ClusterProxy {
         let mut problem = "a proxy needs the address of a server".to_owned();
         while Instant::now() < end && !options.join.is_empty() {
             for address in &options.join {
-                match status(&identity, address) {
+                match status(&credentials, address) {
                     Ok(members) => {
                         let addresses = members.into_iter().map(|member| member.member.address).collect();
-                        return Ok(Self { identity, addresses });
+                        return Ok(Self { credentials, addresses });
                     }
                     Err(error @ ClusterError::Certificate(_)) => return Err(error.into()),
                     Err(error) => problem = error.to_string(),
@@ -88,7 +91,7 @@ impl ClusterProxy {
         mut stop: Pin<&'a mut (dyn Future<Output = ()> + Send)>,
     ) -> BoxFuture<'a, Result<(), MemberError>> {
         Box::pin(async move {
-            let mesh = Mesh::proxy(&self.identity, self.addresses)?;
+            let mesh = Mesh::proxy(&self.credentials, self.addresses)?;
             let id = Uuid::new_v4().to_string();
             mesh.set_description(Some(Arc::new(move || ServerInfo { id: id.clone(), name: None })));
             let ports = ClientPorts::open(&mesh, options).await?;

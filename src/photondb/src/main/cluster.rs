@@ -110,9 +110,13 @@ pub fn run(arguments: &ClusterArguments) -> ExitCode {
         let files = member(&arguments.directory)?;
         match &arguments.verb {
             ClusterVerb::Token { proxy } => {
+                let Some(authority) = &files.authority else {
+                    let text = "this cluster has no tokens: servers and proxies join with --cluster-tls-cert, --cluster-tls-key and --cluster-tls-ca";
+                    return Err(CommandError::Refused(text.to_owned()));
+                };
                 let token = match proxy {
-                    true => files.authority.proxy_token(),
-                    false => files.authority.issue(TOKEN_VALID).map(|identity| identity.text()),
+                    true => authority.proxy_token(),
+                    false => authority.issue(TOKEN_VALID).map(|identity| identity.text()),
                 };
                 write_all(&format!("{}\n", token.map_err(refused)?))
             }
@@ -126,7 +130,7 @@ pub fn run(arguments: &ClusterArguments) -> ExitCode {
                     check_dead(&files, name)?;
                 }
                 confirmation.ask(&format!("remove the server `{name}` from the cluster"))?;
-                remove(&files.identity, &files.addresses(), name).map_err(refused)?;
+                remove(&files.credentials, &files.addresses(), name).map_err(refused)?;
                 let sentence = format!("Removed the server {name}. It must not be started again");
                 arguments.output.report(&sentence, &[("removed", name.as_str().into())])
             }
@@ -173,7 +177,7 @@ fn repair(
     }
     let leads = |member: &MemberStatus| member.is_leader && member.number == repair.new_number;
     let end = Instant::now() + CHANGE_TIMEOUT;
-    while !status(&files.identity, &repair.address).is_ok_and(|members| members.iter().any(leads)) {
+    while !status(&files.credentials, &repair.address).is_ok_and(|members| members.iter().any(leads)) {
         if Instant::now() >= end {
             return Err(CommandError::Refused(
                 "the server has not finished the repair yet; see its log".to_owned(),
@@ -209,7 +213,7 @@ fn leave(
             return output.report(&sentence, &[("left", false.into())]);
         }
     }
-    let members = status(&files.identity, &files.address).map_err(refused)?;
+    let members = status(&files.credentials, &files.address).map_err(refused)?;
     let own = members.iter().find(|member| member.number == files.number);
     let Some(name) = own.map(|own| own.member.name.as_str()) else {
         return Err(CommandError::Refused("this server does not belong to its cluster any more".to_owned()));
@@ -219,7 +223,7 @@ fn leave(
     }
     confirmation.ask(&format!("remove the server `{name}` from the cluster"))?;
     let end = Instant::now() + CHANGE_TIMEOUT;
-    while let Err(error) = remove(&files.identity, &files.addresses(), name) {
+    while let Err(error) = remove(&files.credentials, &files.addresses(), name) {
         // The answer may have been lost.
         if is_removed(files) {
             break;
@@ -237,7 +241,7 @@ fn leave(
 
 /// Whether another server reports that this one does not belong to the cluster.
 fn is_removed(files: &MemberFiles) -> bool {
-    let mut reports = files.others.iter().filter_map(|other| status(&files.identity, other).ok());
+    let mut reports = files.others.iter().filter_map(|other| status(&files.credentials, other).ok());
     reports.any(|members| members.iter().all(|member| member.number != files.number))
 }
 
@@ -256,9 +260,9 @@ fn refused(error: ClusterError) -> CommandError {
 
 /// The servers as the leader sees them, if there is one: only it knows their state.
 fn members(files: &MemberFiles) -> Result<Vec<MemberStatus>, CommandError> {
-    let members = status(&files.identity, &files.address).map_err(refused)?;
+    let members = status(&files.credentials, &files.address).map_err(refused)?;
     let leader = members.iter().find(|member| member.is_leader);
-    Ok(leader.and_then(|leader| status(&files.identity, &leader.member.address).ok()).unwrap_or(members))
+    Ok(leader.and_then(|leader| status(&files.credentials, &leader.member.address).ok()).unwrap_or(members))
 }
 
 fn print_status(files: &MemberFiles, output: OutputArguments) -> Result<(), CommandError> {

@@ -4,7 +4,7 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use photondb::{ClusterMember, ClusterOptions, DatabaseOptions, MemberError, ServerOptions};
-use photondb_cluster::{Authority, Census, ClusterError, Newcomer};
+use photondb_cluster::{Census, ClusterError, Newcomer};
 
 use crate::command_line::ServeArguments;
 use crate::member::CLUSTER_PORT;
@@ -20,7 +20,7 @@ const ENTRY_TIMEOUT: Duration = Duration::from_secs(600);
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(3);
 const ATTEMPT_PAUSE: Duration = Duration::from_millis(300);
 
-/// Opens the member of a cluster. New servers that know the cluster's secret can start in any order: they wait until
+/// Opens the member of a cluster. New servers that need no token can start in any order: they wait until
 /// there is a cluster to join. One of them may found it.
 pub fn open(
     arguments: &ServeArguments,
@@ -32,7 +32,7 @@ pub fn open(
         return Ok(ClusterMember::open(database, cluster)?);
     }
     let mut cluster = cluster.clone();
-    let Some(secret) = &cluster.secret else {
+    let Some(credentials) = cluster.shared_credentials()? else {
         if arguments.found_if_alone {
             return Err(ServeError::FoundingWithoutSecret);
         }
@@ -40,8 +40,7 @@ pub fn open(
         return Ok(ClusterMember::open(database, &cluster)?);
     };
     let refused = |error: ClusterError| MemberError::Cluster(error.to_string());
-    let authority = Authority::of_secret(secret).map_err(refused)?;
-    let newcomer = Newcomer::listen(&arguments.directory, &authority, &server.addresses, cluster.port);
+    let newcomer = Newcomer::listen(&arguments.directory, &credentials, &server.addresses, cluster.port);
     let newcomer = newcomer.map_err(refused)?;
     cluster.join_timeout = ATTEMPT_TIMEOUT;
     let (end, mut reported) = (Instant::now() + ENTRY_TIMEOUT, String::new());

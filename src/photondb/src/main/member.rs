@@ -55,6 +55,7 @@ pub fn options(
     let mut options = ClusterOptions::new(port, host);
     options.token = arguments.join_token.as_deref().map(text_or_file).transpose()?;
     options.secret = arguments.cluster_secret.as_deref().map(text_or_file).transpose()?;
+    options.certificate = arguments.tls.cluster_files(options.token.is_some() || options.secret.is_some())?;
     Ok(Some(options))
 }
 

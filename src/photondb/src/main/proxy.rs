@@ -107,6 +107,7 @@ fn serve(arguments: &ProxyArguments) -> Result<(), ServeError> {
     options.join = entry::servers(&arguments.join)?;
     options.token = arguments.join_token.as_deref().map(text_or_file).transpose()?;
     options.secret = arguments.cluster_secret.as_deref().map(text_or_file).transpose()?;
+    options.certificate = arguments.tls.cluster_files(options.token.is_some() || options.secret.is_some())?;
     let proxy = ClusterProxy::open(&options)?;
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
     let ready = |ports: OpenPorts| member::announce(&notices, ports, "Proxy ready");

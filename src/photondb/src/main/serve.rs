@@ -27,7 +27,7 @@ use crate::member;
 use crate::password;
 use crate::printable::printable;
 use crate::service_manager::{self, READY, STOPPING};
-use crate::tls_arguments::IncompleteTls;
+use crate::tls_arguments::{ClusterTlsError, IncompleteTls};
 use crate::version;
 
 /// The value of `--initial-password` that generates a password.
@@ -53,11 +53,13 @@ pub enum ServeError {
     )]
     ClusterAddress,
     #[error(
-        "--found-if-alone needs --cluster-secret, with which new servers of the same cluster recognise each other"
+        "--found-if-alone needs --cluster-secret or --cluster-tls-cert, with which new servers of the same cluster recognise each other"
     )]
     FoundingWithoutSecret,
     #[error(transparent)]
     Tls(#[from] IncompleteTls),
+    #[error(transparent)]
+    ClusterTls(#[from] ClusterTlsError),
     #[error(transparent)]
     Member(#[from] MemberError),
     #[error(transparent)]

@@ -3,14 +3,14 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use photondb::TlsFiles;
+use photondb::{ClusterCertificate, TlsFiles};
 use thiserror::Error;
 
 /// The PEM files with certificates, common to all ports or separate ones for each.
 #[derive(Debug, Args)]
 #[command(next_help_heading = "TLS")]
 pub struct TlsArguments {
-    /// Serve all ports over TLS with this certificate, followed by its intermediate certificates
+    /// Serve all clients over TLS with this certificate, followed by its intermediate certificates
     #[arg(long, value_name = "FILE", env = "PHOTONDB_TLS_CERT")]
     tls_cert: Option<PathBuf>,
 
@@ -41,6 +41,27 @@ pub struct TlsArguments {
     /// Like --tls-key, for the HTTP port only
     #[arg(long, value_name = "FILE", env = "PHOTONDB_HTTP_TLS_KEY")]
     http_tls_key: Option<PathBuf>,
+
+    /// Use this certificate between the servers of a cluster, instead of one that the cluster issues. Replaces tokens
+    #[arg(long, value_name = "FILE", env = "PHOTONDB_CLUSTER_TLS_CERT")]
+    cluster_tls_cert: Option<PathBuf>,
+
+    /// The private key of --cluster-tls-cert
+    #[arg(long, value_name = "FILE", env = "PHOTONDB_CLUSTER_TLS_KEY")]
+    cluster_tls_key: Option<PathBuf>,
+
+    /// The authorities of the cluster. Every certificate that they sign gives access to all data
+    #[arg(long, value_name = "FILE", env = "PHOTONDB_CLUSTER_TLS_CA")]
+    cluster_tls_ca: Option<PathBuf>,
+}
+
+/// A mistake in the options for certificates between servers.
+#[derive(Debug, Error)]
+pub enum ClusterTlsError {
+    #[error("--cluster-tls-cert, --cluster-tls-key and --cluster-tls-ca must be used together")]
+    Incomplete,
+    #[error("--cluster-tls-cert replaces --join-token and --cluster-secret; use only one of them")]
+    Ambiguous,
 }
 
 /// A certificate without a key or the reverse. Checked here because the rules of the command line
@@ -64,6 +85,21 @@ impl TlsArguments {
     /// Returns the files of the HTTP port; `None` without TLS.
     pub fn http_files(&self) -> Result<Option<TlsFiles>, IncompleteTls> {
         self.files("http", self.http_tls_cert.as_ref(), self.http_tls_key.as_ref(), None)
+    }
+
+    /// Returns the files for connections between servers; `None` if the cluster issues its own certificates.
+    pub fn cluster_files(
+        &self,
+        has_token_or_secret: bool,
+    ) -> Result<Option<ClusterCertificate>, ClusterTlsError> {
+        match (self.cluster_tls_cert.clone(), self.cluster_tls_key.clone(), self.cluster_tls_ca.clone()) {
+            (None, None, None) => Ok(None),
+            _ if has_token_or_secret => Err(ClusterTlsError::Ambiguous),
+            (Some(certificate), Some(key), Some(authorities)) => {
+                Ok(Some(ClusterCertificate { certificate, key, authorities }))
+            }
+            _ => Err(ClusterTlsError::Incomplete),
+        }
     }
 
     fn files(

@@ -1,5 +1,6 @@
 //! Three servers of a cluster as processes. Whichever of them is killed, no acknowledged write is lost.
 
+mod certificates;
 mod repair;
 
 use std::env;
@@ -255,6 +256,41 @@ fn servers_are_listed_and_removed() {
 }
 
 #[test]
+fn lag_is_reported() {
+    let folder = TempDir::new().expect("a folder");
+    let [ann, bob, mut eve] = cluster(folder.path());
+    let of_eve =
+        Term::db("rethinkdb").table_of("replication").filter(Datum::object([("name", "eve".into())])).nth(0);
+    let wait_for = |state: &str, is_behind: fn(Datum) -> bool| {
+        wait(state, || {
+            let row = bob.run(&of_eve);
+            (row.get("state")?.as_str()? == state && is_behind(row.get("behind")?)).then_some(())
+        });
+    };
+    eve.kill();
+    (0..5).for_each(|id| insert(&ann, id));
+    // It is unknown if a busy machine has changed the leader.
+    wait_for("unreachable", |behind| behind.is_null() || behind >= Datum::from(5));
+    eve.start(&[]);
+    wait_for("ready", |behind| behind == Datum::from(0));
+
+    let port: u16 = wait_for_line(&bob, "HTTP connections on port ").parse().expect("a port");
+    let expected = [
+        "photondb_cluster_term ",
+        "photondb_server_leader{server=\"eve\"} 0",
+        "photondb_server_lag_changes{server=\"eve\"} 0",
+        "photondb_server_round_trip_seconds{server=\"eve\"} 0.",
+    ];
+    let metrics = wait("the metrics", || {
+        let metrics = request(port, "GET /_metrics", "Accept: text/plain", "");
+        expected.iter().all(|line| metrics.contains(line)).then_some(metrics)
+    });
+    let dashboard = include_str!("../../../../docs/grafana-cluster.json");
+    let shown: Vec<&str> = dashboard.split('"').filter(|text| text.starts_with("photondb_")).collect();
+    assert!(!shown.is_empty() && shown.iter().all(|name| metrics.contains(name)), "{shown:?}");
+}
+
+#[test]
 fn server_leaves_and_joins_again() {
     let folder = TempDir::new().expect("a folder");
     let mut servers = cluster(folder.path());
@@ -311,11 +347,15 @@ fn wait_for_line(server: &Server, text: &str) -> String {
     wait(text, || rest(std::fs::read_to_string(&log).ok()?))
 }
 
-/// Sends an HTTP request, and returns the response.
 fn post(port: u16, path: &str, headers: &str, body: &str) -> String {
+    request(port, &format!("POST {path}"), headers, body)
+}
+
+/// Sends an HTTP request, and returns the response.
+fn request(port: u16, method_and_path: &str, headers: &str, body: &str) -> String {
     let mut stream = TcpStream::connect(("127.0.0.1", port)).expect("a connection");
     stream.set_read_timeout(Some(PATIENCE)).expect("a timeout");
-    let head = format!("POST {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n{headers}");
+    let head = format!("{method_and_path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n{headers}");
     write!(stream, "{head}\r\nContent-Length: {}\r\n\r\n{body}", body.len()).expect("sent");
     let mut response = String::new();
     stream.read_to_string(&mut response).expect("a response");

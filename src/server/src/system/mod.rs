@@ -11,6 +11,7 @@ mod jobs;
 mod leader_rows;
 mod logs;
 mod permissions;
+mod replication;
 mod rollup_targets;
 mod server_config;
 mod server_status;
@@ -199,7 +200,7 @@ const LISTED: [&str; 12] = [
 
 /// Tables that `tableList` does not return: one for debugging, and those that RethinkDB does not
 /// have.
-const UNLISTED: [&str; 4] = ["_debug_scratch", "audit_log", "slow_queries", "stats_history"];
+const UNLISTED: [&str; 5] = ["_debug_scratch", "audit_log", "replication", "slow_queries", "stats_history"];
 
 /// Returns the ids of the tables for which users may have permissions.
 pub(crate) fn system_table_ids() -> BTreeMap<TableId, &'static str> {
@@ -218,6 +219,7 @@ impl SystemCatalog {
             Box::new(jobs::JobsTable(Arc::clone(&sources))),
             Box::new(logs::LogsTable(Arc::clone(&sources))),
             Box::new(permissions::PermissionsTable::new(Arc::clone(&sources), system_table_ids())),
+            Box::new(replication::ReplicationTable(Arc::clone(&sources))),
             Box::new(server_config::ServerConfig(Arc::clone(&sources))),
             Box::new(server_status::ServerStatus(Arc::clone(&sources))),
             Box::new(slow_queries::SlowQueriesTable(Arc::clone(&sources))),

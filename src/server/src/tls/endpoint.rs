@@ -15,8 +15,8 @@ use tokio::time::timeout;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
 
-use super::files::{TlsError, TlsFiles};
 use crate::limits::HANDSHAKE_TIMEOUT;
+use photondb_tls::{TlsError, TlsFiles};
 
 /// The first byte of a TLS handshake.
 const HANDSHAKE_RECORD: u8 = 22;

@@ -5,9 +5,8 @@
 //! old one.
 
 mod endpoint;
-mod files;
 mod socket;
 
 pub use endpoint::{TlsEndpoint, TlsProtocol};
-pub use files::{TlsError, TlsFiles};
+pub use photondb_tls::{TlsError, TlsFiles};
 pub(crate) use socket::DriverSocket;

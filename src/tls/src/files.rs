@@ -80,13 +80,10 @@ impl TlsFiles {
     }
 
     /// Loads the files for connections that use one of `protocols`, the preferred one first.
-    pub(super) fn load(&self, protocols: &[&[u8]]) -> Result<ServerConfig, TlsError> {
+    pub fn load(&self, protocols: &[&[u8]]) -> Result<ServerConfig, TlsError> {
         let provider = Arc::new(aws_lc_rs::default_provider());
-        let chain = certificates(&self.certificate)?;
-        let key = PrivateKeyDer::from_pem_slice(&read(&self.key)?).map_err(|source| match source {
-            pem::Error::NoItemsFound => TlsError::NoKey(self.key.clone()),
-            source => TlsError::Pem { path: self.key.clone(), source },
-        })?;
+        let chain = read_certificates(&self.certificate)?;
+        let key = read_key(&self.key)?;
         check_time(&self.certificate, &chain, &provider)?;
         let builder = ServerConfig::builder_with_provider(Arc::clone(&provider))
             .with_safe_default_protocol_versions()
@@ -112,10 +109,21 @@ impl TlsFiles {
 }
 
 fn read(path: &Path) -> Result<Vec<u8>, TlsError> {
-    std::fs::read(path).map_err(|source| TlsError::Read { path: path.to_owned(), source })
+    let bytes = std::fs::read(path).map_err(|source| TlsError::Read { path: path.to_owned(), source })?;
+    // Some editors begin a file with a byte order mark, which would hide the first section.
+    Ok(bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&bytes).to_vec())
 }
 
-fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, TlsError> {
+/// Reads the first private key of a PEM file.
+pub fn read_key(path: &Path) -> Result<PrivateKeyDer<'static>, TlsError> {
+    PrivateKeyDer::from_pem_slice(&read(path)?).map_err(|source| match source {
+        pem::Error::NoItemsFound => TlsError::NoKey(path.to_owned()),
+        source => TlsError::Pem { path: path.to_owned(), source },
+    })
+}
+
+/// Reads all certificates of a PEM file. There must be at least one.
+pub fn read_certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, TlsError> {
     let bytes = read(path)?;
     let chain: Vec<_> = CertificateDer::pem_slice_iter(&bytes)
         .collect::<Result<_, _>>()
@@ -125,7 +133,7 @@ fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, TlsError> {
 
 fn authorities(path: &Path) -> Result<RootCertStore, TlsError> {
     let mut roots = RootCertStore::empty();
-    for certificate in certificates(path)? {
+    for certificate in read_certificates(path)? {
         roots.add(certificate).map_err(|error| unusable(path, &error))?;
     }
     Ok(roots)
@@ -200,6 +208,8 @@ mod tests {
         // The certificates and the key may be in one file.
         let both = format!("{key}{certificate}{certificate}");
         load(&both, &both, None).expect("good files");
+        let edited = |text: &str| format!("\u{feff}{}", text.replace('\n', "\r\n"));
+        load(&edited(&certificate), &edited(&key), None).expect("good files");
     }
 
     #[test]
