@@ -2,13 +2,14 @@
 
 use std::ops::Range;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering};
 
 use bytes::Bytes;
 
 use crate::datum::Datum;
 use crate::footprint::Footprint;
 use crate::set_index::{ENTRY_BYTES, SetIndex};
-use crate::view::{ArrayRef, ArrayView};
+use crate::view::{ArrayRef, ArrayView, DatumRef};
 
 /// An immutable list of values. It is either a slice of a packed document or a shared tree, without
 /// a difference for users. Cheap to clone.
@@ -26,6 +27,8 @@ enum Repr {
 pub(crate) struct ArrayTree {
     items: Vec<Datum>,
     depth: u32,
+    /// Number of items at the start that are known to contain no literal.
+    without_literals: AtomicU32,
     footprint: Footprint,
     /// Finds items by their hashes. Only present while the array is used as a set.
     set: Option<Box<SetIndex>>,
@@ -39,7 +42,8 @@ impl ArrayTree {
             depth = depth.max(item.depth());
             footprint.add(size_of::<Datum>(), item);
         }
-        Self { items, depth: u32::try_from(depth + 1).unwrap_or(u32::MAX), footprint, set: None }
+        let depth = u32::try_from(depth + 1).unwrap_or(u32::MAX);
+        Self { items, depth, without_literals: AtomicU32::new(0), footprint, set: None }
     }
 
     fn push(&mut self, item: Datum) {
@@ -50,6 +54,8 @@ impl ArrayTree {
         self.depth = self.depth.max(u32::try_from(item.depth() + 1).unwrap_or(u32::MAX));
         self.footprint.add(size_of::<Datum>(), &item);
         self.items.insert(index, item);
+        let known = self.without_literals.get_mut();
+        *known = u32::try_from(index).unwrap_or(u32::MAX).min(*known);
     }
 
     /// Appends an item unless the set contains it.
@@ -219,6 +225,18 @@ impl Array {
         {
             items.into_iter().for_each(|item| tree.push_distinct(item));
         }
+    }
+
+    /// Whether an item contains a literal. Repeated calls only examine the items that were appended in between.
+    pub(crate) fn contains_literal(&self) -> bool {
+        let Repr::Tree(tree) = &self.0 else { return DatumRef::Array(self.view()).contains_literal() };
+        let known = tree.without_literals.load(Ordering::Relaxed) as usize;
+        let found = tree.items.iter().skip(known).any(|item| item.view().contains_literal());
+        if !found {
+            tree.without_literals
+                .store(u32::try_from(tree.items.len()).unwrap_or(u32::MAX), Ordering::Relaxed);
+        }
+        found
     }
 
     /// Nesting depth. 1 if no item is an array or object.

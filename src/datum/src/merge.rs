@@ -4,6 +4,7 @@
 
 use photondb_base::stack::descend;
 
+use crate::array::Array;
 use crate::datum::Datum;
 use crate::error::DatumError;
 use crate::object::Object;
@@ -115,7 +116,7 @@ fn are_merged(old: ObjectRef<'_>, new: ObjectRef<'_>) -> bool {
 
 /// Removes literals from a value: each is replaced by its value, or omitted if it has none.
 fn without_literals(datum: Datum) -> Result<Option<Datum>, DatumError> {
-    if !datum.view().contains_literal() {
+    if !datum.as_array().map_or_else(|| datum.view().contains_literal(), Array::contains_literal) {
         return Ok(Some(datum));
     }
     descend(datum.depth(), || match datum {

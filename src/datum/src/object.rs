@@ -1,5 +1,6 @@
 //! Objects: fields by name.
 
+use std::convert::Infallible;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -277,6 +278,17 @@ impl Object {
         tree.change_field(name, change)?;
         self.0 = Repr::Tree(Arc::new(tree));
         Ok(())
+    }
+
+    /// Sets a field to null, so that another reference to its value can change it in place. Does nothing if the object is
+    /// packed or shared, because the value would stay shared then.
+    pub fn release_field(&mut self, name: Text) {
+        if let Repr::Tree(tree) = &mut self.0
+            && let Some(tree) = Arc::get_mut(tree)
+            && name.as_str() != REQL_TYPE
+        {
+            let Ok(()) = tree.change_field(name, |old| Ok::<_, Infallible>(old.map(|_| Datum::Null)));
+        }
     }
 
     /// Moves the values to `out` if this is the only reference to a tree.

@@ -1,21 +1,55 @@
 //! The variables that are visible for an expression.
 
-use std::cell::RefCell;
+use std::cell::{OnceCell, RefCell};
 
-use photondb_datum::Datum;
-use photondb_plan::Slot;
+use photondb_datum::{Datum, Object, Text};
+use photondb_plan::{FunctionTemplate, Input, Slot};
 
 /// A variable of a single call. Its last use takes the value out of it, so that the value can be changed in
 /// place.
-pub(crate) struct OwnVariable(RefCell<Option<Datum>>);
+pub(crate) struct OwnVariable {
+    value: RefCell<Option<Datum>>,
+    /// Whether the last use of a field releases it.
+    releases_fields: bool,
+    /// The field that the result of the call replaces, if its name is computed.
+    replaced: OnceCell<Text>,
+}
 
 impl OwnVariable {
     pub(crate) fn new(value: Datum) -> Self {
-        Self(RefCell::new(Some(value)))
+        Self { value: RefCell::new(Some(value)), releases_fields: false, replaced: OnceCell::new() }
     }
 
-    fn read(&self, is_last_use: bool) -> Datum {
-        let value = if is_last_use { self.0.take() } else { self.0.borrow().clone() };
+    /// The first argument of a function of `fold` or `reduce`.
+    pub(crate) fn accumulator(value: Datum, function: &FunctionTemplate) -> Self {
+        let has_fields =
+            |object: &Object| function.accumulator_fields.iter().all(|name| object.contains_key(name));
+        Self { releases_fields: value.as_object().is_some_and(has_fields), ..Self::new(value) }
+    }
+
+    pub(crate) fn is_plain_object(&self) -> bool {
+        self.value.borrow().as_ref().is_some_and(Datum::is_plain_object)
+    }
+
+    /// See [`Input::ReplacedName`].
+    pub(crate) fn set_replaced(&self, name: &Text) {
+        self.replaced.get_or_init(|| name.clone());
+    }
+
+    /// Drops the reference to a field that a term has read, if nothing needs the field later.
+    pub(crate) fn release_field(&self, name: Text, input: Input) {
+        let is_unused = match input {
+            Input::LastOfField => self.releases_fields,
+            Input::ReplacedField => self.replaced.get() == Some(&name),
+            _ => false,
+        };
+        if is_unused && let Some(Datum::Object(object)) = &mut *self.value.borrow_mut() {
+            object.release_field(name);
+        }
+    }
+
+    pub(crate) fn read(&self, is_last_use: bool) -> Datum {
+        let value = if is_last_use { self.value.take() } else { self.value.borrow().clone() };
         debug_assert!(value.is_some(), "a variable is read after its last use");
         value.unwrap_or(Datum::Null)
     }
@@ -54,7 +88,7 @@ impl<'a> Variables<'a> {
         match self {
             Self::Shared(values) => values.to_vec(),
             Self::Own(values) => {
-                values.iter().map(|value| value.0.borrow().clone().unwrap_or(Datum::Null)).collect()
+                values.iter().map(|own| own.value.borrow().clone().unwrap_or(Datum::Null)).collect()
             }
         }
     }
@@ -93,6 +127,11 @@ impl<'a> Frame<'a> {
     /// Whether the call owns its arguments. Then the caller counts the memory of the result.
     pub(crate) fn is_own(&self) -> bool {
         matches!(self.parameters, Variables::Own(_))
+    }
+
+    /// The first argument, if the call owns it.
+    pub(crate) fn accumulator(&self) -> Option<&'a OwnVariable> {
+        if let Variables::Own(parameters) = self.parameters { parameters.first() } else { None }
     }
 
     /// Borrows the value of a variable. `None` if the call owns it.

@@ -249,15 +249,12 @@ impl Function {
         }
     }
 
-    /// Calls the function for data. It may change the arguments in place, because the caller gives them up.
-    pub(crate) fn datum_of_own<const N: usize>(
-        &self,
-        env: &Arc<Environment>,
-        arguments: [Datum; N],
-    ) -> Result<Datum> {
+    /// Calls the function with an accumulator and a row. It may change them in place, because the caller gives them up.
+    pub(crate) fn datum_of_own(&self, env: &Arc<Environment>, arguments: [Datum; 2]) -> Result<Datum> {
         let Body::Closure { template, captures, .. } = &self.body else { return self.datum(env, &arguments) };
-        check_arity(template, N)?;
-        let parameters = arguments.map(OwnVariable::new);
+        check_arity(template, arguments.len())?;
+        let [accumulator, row] = arguments;
+        let parameters = [OwnVariable::accumulator(accumulator, template), OwnVariable::new(row)];
         evaluate::datum(env, &template.body, Frame::with_own_parameters(captures, &parameters))
     }
 

@@ -83,6 +83,7 @@ pub(crate) fn load(
             captures: Vec::new(),
             body: body.clone(),
             place: None,
+            accumulator_fields: Vec::new(),
         };
         LoadedIndexFunction::new(Arc::clone(env), Function::standalone(Arc::new(template)))
     };

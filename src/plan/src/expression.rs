@@ -100,6 +100,14 @@ pub enum Input {
     Row,
     /// It is `distinct` without an index, and the term only counts its rows. They need not be sorted.
     Distinct,
+    /// It is the accumulator, and the term reads a field for the last time. The accumulator may release the field.
+    LastOfField,
+    /// The same, provided that this is the field that the enclosing `r.object` replaces.
+    ReplacedField,
+    /// It is the last use of the accumulator, by `merge`. The other argument may be evaluated first.
+    Merged,
+    /// The term is `r.object`, and this is the name of the accumulator's field that it replaces.
+    ReplacedName,
 }
 
 impl Call {
@@ -175,6 +183,9 @@ pub struct FunctionTemplate {
     /// Where a run of the plan stores the function, if it is within another one but uses none of its
     /// variables.
     pub place: Option<u8>,
+    /// The fields that the first argument must have before it releases any: the error for a missing one shows all
+    /// others. See [`Input::LastOfField`].
+    pub accumulator_fields: Vec<Text>,
 }
 
 /// A variable of an enclosing function that a function captures.

@@ -3,16 +3,22 @@
 //! The functions of `fold` and `reduce` receive the result of the previous call. If they append to it, the
 //! value can be changed in place instead of being copied, provided that there is no other reference to it.
 //! So the last use of a variable takes the value out of it.
+//!
+//! That result, the accumulator, is often an object with several growing fields. So the last use of each of its fields
+//! is marked, too.
 
 use std::sync::Arc;
 
 use photondb_base::stack::descend;
+use photondb_datum::{Datum, Text};
 use photondb_reql::{Family, TermType};
 
-use crate::expression::{Call, Expression, FunctionTemplate, Operation, Slot};
+use crate::expression::{Call, Expression, FunctionTemplate, Input, Operation, Slot};
 
 /// Maximum number of expressions that are examined in a function. The uses before them are not marked.
 const EXPRESSIONS_MAX: usize = 4096;
+/// The variable whose fields are tracked.
+const ACCUMULATOR: Slot = Slot::Parameter(0);
 
 /// Marks the last uses of the parameters of a function. This includes uses by inner functions that are
 /// called immediately and once, such as that of `do`.
@@ -22,25 +28,62 @@ pub(crate) fn mark(function: &mut FunctionTemplate) {
 
 /// Returns how many more expressions may be examined.
 fn mark_within(function: &mut FunctionTemplate, expressions_left: usize) -> usize {
-    let mut uses = Uses { later: Vec::new(), expressions_left };
+    let mut uses = Uses { later: Vec::new(), fields: Vec::new(), expressions_left };
     uses.visit(&mut function.body);
+    function.accumulator_fields = uses.fields;
     uses.expressions_left
+}
+
+/// What an expression needs of a variable.
+#[derive(Clone, PartialEq, Eq)]
+enum Use {
+    Whole(Slot),
+    /// A field of the accumulator.
+    Field(Text),
+    /// All fields of the accumulator except these, which `merge` replaces.
+    Except(Vec<Text>),
+    /// All except one, whose name is computed.
+    ExceptComputed,
+}
+
+impl Use {
+    fn slot(&self) -> Slot {
+        if let Self::Whole(slot) = self { *slot } else { ACCUMULATOR }
+    }
+
+    fn may_need_field(&self, name: &Text) -> bool {
+        match self {
+            Self::Whole(_) | Self::ExceptComputed => true,
+            Self::Field(needed) => needed == name,
+            Self::Except(replaced) => !replaced.contains(name),
+        }
+    }
 }
 
 /// The variables that are used later, while a function is traversed from its end to its beginning.
 struct Uses {
-    later: Vec<Slot>,
+    later: Vec<Use>,
+    /// The fields of the accumulator that are read by name.
+    fields: Vec<Text>,
     expressions_left: usize,
 }
 
 impl Uses {
     /// Records the use of a variable. Returns whether there is no later one.
     fn read(&mut self, slot: Slot) -> bool {
-        let is_last = !self.later.contains(&slot);
-        if is_last {
-            self.later.push(slot);
+        self.record(Use::Whole(slot))
+    }
+
+    fn record(&mut self, new: Use) -> bool {
+        let is_last = self.later_of(new.slot()).next().is_none();
+        if !self.later.contains(&new) {
+            self.later.push(new);
         }
         is_last
+    }
+
+    fn later_of(&self, slot: Slot) -> impl Iterator<Item = &Use> {
+        self.later.iter().filter(move |later| later.slot() == slot)
     }
 
     fn visit(&mut self, expression: &mut Expression) {
@@ -70,11 +113,60 @@ impl Uses {
             TermType::Branch if call.arguments.len() % 2 == 1 => self.visit_branch(&mut call.arguments),
             TermType::Funcall => self.visit_funcall(&mut call.arguments),
             TermType::MakeObj => call.options.iter_mut().rev().for_each(|(_, option)| self.visit(option)),
+            TermType::Bracket | TermType::GetField if is_on_accumulator(call) => self.visit_field(call),
+            TermType::Merge if is_on_accumulator(call) && self.later_of(ACCUMULATOR).next().is_none() => {
+                self.visit_merge(call)
+            }
             term if call.options.is_empty() && is_in_order(term) => {
                 call.arguments.iter_mut().rev().for_each(|argument| self.visit(argument));
             }
             _ => self.visit_unordered(call),
         }
+    }
+
+    /// Visits a read of one of the accumulator's fields.
+    fn visit_field(&mut self, call: &mut Call) {
+        let [accumulator, key] = &mut call.arguments[..] else { return };
+        self.visit(key);
+        if self.expressions_left == 0 {
+            return;
+        }
+        let name =
+            if let Operation::Constant(Datum::String(name)) = &key.operation { Some(name) } else { None };
+        if self.later_of(ACCUMULATOR).eq([&Use::ExceptComputed]) {
+            call.input = Input::ReplacedField;
+        } else if name.is_some_and(|name| !self.later_of(ACCUMULATOR).any(|later| later.may_need_field(name)))
+        {
+            call.input = Input::LastOfField;
+        }
+        self.fields.extend(name.filter(|name| !self.fields.contains(name)).cloned());
+        accumulator.is_last_use = self.record(name.cloned().map_or(Use::Whole(ACCUMULATOR), Use::Field));
+    }
+
+    /// Visits a `merge` into the accumulator, after which that is not used.
+    fn visit_merge(&mut self, call: &mut Call) {
+        let [accumulator, patch] = &mut call.arguments[..] else { return };
+        let kept = match &mut patch.operation {
+            Operation::Call(object) if object.term == TermType::MakeObj => {
+                Use::Except(object.options.iter().map(|(name, _)| name.clone()).collect())
+            }
+            Operation::Call(object)
+                if object.term == TermType::Object
+                    && object.arguments.len() == 2
+                    && !object.spliced
+                    && !patch.grouped =>
+            {
+                object.input = Input::ReplacedName;
+                Use::ExceptComputed
+            }
+            _ => {
+                self.visit(patch);
+                return self.visit(accumulator);
+            }
+        };
+        call.input = Input::Merged;
+        self.record(kept);
+        self.visit(patch);
     }
 
     /// Only one of the values is evaluated, after the tests before it.
@@ -86,8 +178,8 @@ impl Uses {
             let [test, value] = pair else { continue };
             let further = std::mem::replace(&mut self.later, after.clone());
             self.visit(value);
-            for slot in further {
-                self.read(slot);
+            for later in further {
+                self.record(later);
             }
             self.visit(test);
         }
@@ -130,6 +222,12 @@ impl Uses {
             }
         }
     }
+}
+
+/// Whether a term is applied to the accumulator, with one more argument.
+fn is_on_accumulator(call: &Call) -> bool {
+    matches!(call.arguments[..], [Expression { operation: Operation::Variable(ACCUMULATOR), .. }, _])
+        && call.options.is_empty()
 }
 
 /// Whether a term without options evaluates its arguments in their order, and each at most once.

@@ -240,6 +240,7 @@ impl<'a> Lowering<'a> {
             captures: scope.captures.into_iter().map(capture).collect(),
             body,
             place,
+            accumulator_fields: Vec::new(),
         };
         // The functions of `fold` and `reduce` have several parameters.
         if template.parameters.len() > 1 {

@@ -1,11 +1,10 @@
 //! Evaluating compiled expressions.
 
-use photondb_base::inline_budget;
 use photondb_datum::packed::Writer;
 use photondb_datum::{Datum, DatumRef, FieldLookup, ObjectRef, PseudoType, Text};
 
+use super::elements::array;
 use super::{Answer, Arithmetic, Comparison, Fallback, RowExpression};
-use crate::terms::string;
 
 /// Up to this number, all whole numbers are exact as doubles.
 const INTEGER_MAX: f64 = 9_007_199_254_740_992.0;
@@ -44,15 +43,24 @@ impl RowExpression {
             Self::HasFields(object, path) => {
                 Ok(DatumRef::Bool(path.is_in(plain_object(object.answer(rows)?)?)))
             }
-            Self::Match(subject, pattern) => match is_match(subject, pattern, rows)? {
+            Self::Match(..) | Self::MatchComputed(..) => match self.holds_for_text(rows)? {
                 true => Err(Fallback::Unsure),
                 false => Ok(DatumRef::Null),
             },
+            Self::SameText(..) => self.holds_for_text(rows).map(DatumRef::Bool),
+            Self::Truth(operand) => operand.holds(rows).map(DatumRef::Bool),
+            Self::Any(elements) => elements.any(rows).map(DatumRef::Bool),
+            Self::CountOf(elements) => Ok(DatumRef::Number(elements.count(rows)? as f64)),
+            Self::Count(operand) => Ok(DatumRef::Number(count(operand.answer(rows)?)? as f64)),
+            Self::IsEmpty(operand) => Ok(DatumRef::Bool(array(operand.answer(rows)?)?.is_empty())),
             Self::Contains(array, wanted) => contains(array, wanted, rows),
             Self::Member(members, value) => Ok(DatumRef::Bool(members.contain(value.answer(rows)?))),
-            Self::Object(_) | Self::Array(_) | Self::Pluck(..) | Self::Without(..) | Self::Merge(..) => {
-                Err(Fallback::Unsure)
-            }
+            Self::Case(..)
+            | Self::Object(_)
+            | Self::Array(_)
+            | Self::Pluck(..)
+            | Self::Without(..)
+            | Self::Merge(..) => Err(Fallback::Unsure),
         }
     }
 
@@ -83,7 +91,7 @@ impl RowExpression {
     pub(crate) fn holds<'a>(&'a self, rows: &[DatumRef<'a>]) -> Result<bool, Fallback> {
         match self {
             Self::Comparison(comparison, operands) => compare(*comparison, operands, rows),
-            Self::Match(subject, pattern) => is_match(subject, pattern, rows),
+            Self::Match(..) | Self::MatchComputed(..) => self.holds_for_text(rows),
             Self::Not(operand) => operand.holds(rows).map(|holds| !holds),
             Self::And(operands) => until(operands, rows, false),
             Self::Or(operands) => until(operands, rows, true),
@@ -176,6 +184,11 @@ fn item(value: DatumRef<'_>, index: i64) -> Answer<'_> {
     usize::try_from(position).ok().and_then(|position| array.get(position)).ok_or(Fallback::Absent)
 }
 
+/// The number of elements of an array, or of code points in a text.
+fn count(value: DatumRef<'_>) -> Result<usize, Fallback> {
+    value.as_str().map_or_else(|| Ok(array(value)?.len()), |text| Ok(text.chars().count()))
+}
+
 /// The value as an object whose fields can be read.
 pub(crate) fn plain_object(value: DatumRef<'_>) -> Result<ObjectRef<'_>, Fallback> {
     value.as_object().filter(|object| object.pseudo_type().is_none()).ok_or(Fallback::Unsure)
@@ -258,14 +271,6 @@ fn integer(value: DatumRef<'_>) -> Result<i64, Fallback> {
         DatumRef::Number(number) if number.fract() == 0.0 && number.abs() <= INTEGER_MAX => Ok(number as i64),
         _ => Err(Fallback::Unsure),
     }
-}
-
-/// Whether a text matches a regular expression.
-fn is_match(subject: &RowExpression, pattern: &Text, rows: &[DatumRef<'_>]) -> Result<bool, Fallback> {
-    let subject = subject.answer(rows)?.as_str().ok_or(Fallback::Unsure)?;
-    // If this takes too long, or the expression is invalid, the evaluator raises the error.
-    inline_budget::before_steps(1 + subject.len() / 256).map_err(|_| Fallback::Unsure)?;
-    string::is_match(pattern, subject).map_err(|_| Fallback::Unsure)
 }
 
 /// Returns `wanted` if this is the truth of an operand. Operands after it are not evaluated.

@@ -1,5 +1,7 @@
 //! Compiling the body of a function.
 
+mod arrays;
+
 use std::sync::Arc;
 
 use photondb_base::stack::descend;
@@ -8,13 +10,14 @@ use photondb_plan::{Call, Expression, FunctionTemplate, Operation, Slot};
 use photondb_reql::TermType as T;
 
 use super::matching::{RowPattern, RowValuePattern, VALUES_MAX};
-use super::members::{MEMBERS_MIN, Members};
+use super::strings::any_of;
 use super::{Arithmetic, Comparison, RowExpression};
 use crate::environment::Environment;
 use crate::evaluate;
 use crate::frame::Frame;
 use crate::path::Path;
 use crate::pattern::ValuePattern;
+use crate::terms::string::Alternatives;
 use crate::value::integer;
 
 /// Maximum nesting of compiled terms.
@@ -28,7 +31,7 @@ pub(crate) fn compile(
     template: &FunctionTemplate,
     captures: &[Datum],
 ) -> Option<RowExpression> {
-    Compiler { env, captures }.expression(&template.body, 0)
+    Compiler::new(env, captures).expression(&template.body, 0)
 }
 
 /// Compiles the object that a closure returns, as a pattern for its argument.
@@ -39,31 +42,57 @@ pub(crate) fn compile_pattern(
 ) -> Option<RowPattern> {
     let Operation::Call(call) = &template.body.operation else { return None };
     let mut values = Vec::new();
-    let fields = Compiler { env, captures }.wanted_fields(call, &mut values, 0)?;
+    let fields = Compiler::new(env, captures).wanted_fields(call, &mut values, 0)?;
     Some(RowPattern { fields, values })
 }
 
+/// Compiles the body of one function.
 struct Compiler<'a> {
     env: &'a Arc<Environment>,
+    /// The values of the captured variables, as far as they are the same for all rows.
     captures: &'a [Datum],
+    /// In an inner function, the captured variables that are parameters of the compiled expression, with their positions.
+    captured_rows: Option<&'a [Option<usize>]>,
+    /// The argument of an inner function that is compiled for one element of a constant array. Otherwise empty.
+    arguments: &'a [Datum],
 }
 
-impl Compiler<'_> {
+impl<'a> Compiler<'a> {
+    fn new(env: &'a Arc<Environment>, captures: &'a [Datum]) -> Self {
+        Self { env, captures, captured_rows: None, arguments: &[] }
+    }
+
+    /// The position of a variable among the parameters of the compiled expression. `None` if it is constant.
+    fn parameter(&self, slot: Slot) -> Option<usize> {
+        match slot {
+            Slot::Parameter(position) => self.arguments.is_empty().then_some(position.into()),
+            Slot::Capture(position) => *self.captured_rows?.get(usize::from(position))?,
+        }
+    }
+
+    /// Whether the value of an expression depends on the rows.
+    fn varies(&self, expression: &Expression) -> bool {
+        reads_any(expression, &|slot| self.parameter(slot).is_some())
+    }
+
+    /// The values of the constant variables.
+    fn frame(&self) -> Frame<'a> {
+        Frame::new(self.captures, self.arguments)
+    }
+
     fn expression(&self, expression: &Expression, depth: usize) -> Option<RowExpression> {
         if expression.grouped || depth > DEPTH_MAX {
             return None;
         }
         match &expression.operation {
             Operation::Constant(datum) => Some(RowExpression::Constant(datum.clone())),
-            Operation::Variable(Slot::Parameter(position)) => {
-                Some(RowExpression::Parameter(usize::from(*position)))
-            }
-            Operation::Variable(Slot::Capture(position)) => {
-                self.captures.get(usize::from(*position)).cloned().map(RowExpression::Constant)
-            }
+            Operation::Variable(slot) => Some(match self.parameter(*slot) {
+                Some(position) => RowExpression::Parameter(position),
+                None => RowExpression::Constant(self.frame().read(*slot, false)),
+            }),
             Operation::Placeholder(position) => self.env.binding(*position).ok().map(RowExpression::Constant),
             Operation::Function(_) | Operation::StrayLiteral(_) => None,
-            Operation::Call(_) if !uses_parameters(expression) => self.constant(expression),
+            Operation::Call(_) if !self.varies(expression) => self.constant(expression),
             Operation::Call(call) if call.spliced => None,
             Operation::Call(call) => self.call(call, depth + 1),
         }
@@ -75,8 +104,7 @@ impl Compiler<'_> {
         if !expression.determinism.allows_folding() {
             return None;
         }
-        let frame = Frame::new(self.captures, &[]);
-        evaluate::datum(self.env, expression, frame).ok().map(RowExpression::Constant)
+        evaluate::datum(self.env, expression, self.frame()).ok().map(RowExpression::Constant)
     }
 
     fn call(&self, call: &Call, depth: usize) -> Option<RowExpression> {
@@ -95,7 +123,7 @@ impl Compiler<'_> {
                 index => RowExpression::Item(boxed(0)?, integer(index).ok()?),
             },
             T::Nth => RowExpression::Item(boxed(0)?, integer(constant_argument(call, 1)?).ok()?),
-            T::Eq => RowExpression::Comparison(Comparison::Equal, all()?),
+            T::Eq => equal(all()?),
             T::Ne => RowExpression::Comparison(Comparison::NotEqual, all()?),
             T::Lt => RowExpression::Comparison(Comparison::Less, all()?),
             T::Le => RowExpression::Comparison(Comparison::LessOrEqual, all()?),
@@ -112,26 +140,22 @@ impl Compiler<'_> {
             T::ToEpochTime => RowExpression::EpochTime(boxed(0)?),
             T::Not => RowExpression::Not(boxed(0)?),
             T::And => RowExpression::And(all()?),
-            T::Or => RowExpression::Or(all()?),
+            T::Or => any_of(all()?),
             T::Default => RowExpression::Default(boxed(0)?, boxed(1)?),
             T::Branch if call.arguments.len() % 2 == 1 => {
                 RowExpression::Branch(self.parts(&call.arguments, depth)?)
             }
             T::Match => match *boxed(1)? {
-                RowExpression::Constant(Datum::String(pattern)) => RowExpression::Match(boxed(0)?, pattern),
-                _ => return None,
-            },
-            T::HasFields => RowExpression::HasFields(boxed(0)?, path(call)?),
-            T::Contains => {
-                let (array, mut wanted) = (boxed(0)?, self.operands(call.arguments.get(1..)?, depth)?);
-                match (&*array, wanted.as_mut_slice()) {
-                    (RowExpression::Constant(Datum::Array(items)), [_]) if items.len() >= MEMBERS_MIN => {
-                        let value = wanted.pop().map(Box::new)?;
-                        RowExpression::Member(Members::new(self.env, items)?, value)
-                    }
-                    _ => RowExpression::Contains(array, wanted),
+                RowExpression::Constant(Datum::String(pattern)) => {
+                    RowExpression::Match(boxed(0)?, Box::new(Alternatives::new(vec![pattern])))
                 }
-            }
+                pattern => RowExpression::MatchComputed(boxed(0)?, Box::new(pattern)),
+            },
+            T::Upcase => RowExpression::Case(str::make_ascii_uppercase, boxed(0)?),
+            T::Downcase => RowExpression::Case(str::make_ascii_lowercase, boxed(0)?),
+            T::HasFields => RowExpression::HasFields(boxed(0)?, path(call)?),
+            T::Contains => self.contains(&call.arguments, depth)?,
+            T::Count | T::IsEmpty => self.size(call, depth)?,
             T::MakeArray if call.arguments.len() <= self.env.options.array_size_max => {
                 RowExpression::Array(self.parts(&call.arguments, depth)?)
             }
@@ -180,7 +204,7 @@ impl Compiler<'_> {
         let mut fields = Vec::with_capacity(call.options.len());
         for (name, expression) in &call.options {
             let wanted = match &expression.operation {
-                Operation::Call(inner) if inner.term == T::MakeObj && uses_parameters(expression) => {
+                Operation::Call(inner) if inner.term == T::MakeObj && self.varies(expression) => {
                     RowValuePattern::Object(self.wanted_fields(inner, values, depth + 1)?)
                 }
                 _ => match self.operand(expression, depth + 1)? {
@@ -214,6 +238,13 @@ impl Compiler<'_> {
     }
 }
 
+fn equal(mut operands: Vec<RowExpression>) -> RowExpression {
+    if let [RowExpression::Case(..), _] | [_, RowExpression::Case(..)] = operands[..] {
+        return RowExpression::SameText(Box::new(operands.remove(0)), Box::new(operands.remove(0)));
+    }
+    RowExpression::Comparison(Comparison::Equal, operands)
+}
+
 /// Sorts fields by name. Returns `None` if one of them needs checks.
 fn sorted<T>(mut fields: Vec<(Text, T)>) -> Option<Vec<(Text, T)>> {
     fields.sort_by(|(left, _), (right, _)| left.cmp(right));
@@ -241,11 +272,6 @@ fn path(call: &Call) -> Option<Path> {
     let arguments: Option<Vec<Datum>> =
         (1..call.arguments.len()).map(|position| constant_argument(call, position).cloned()).collect();
     Path::of_arguments(&arguments?).ok()
-}
-
-/// Whether the value of an expression depends on the parameters of its function.
-fn uses_parameters(expression: &Expression) -> bool {
-    reads_any(expression, &|slot| matches!(slot, Slot::Parameter(_)))
 }
 
 /// Whether an expression uses a variable.

@@ -9,8 +9,10 @@
 mod answer;
 mod bounds;
 mod compile;
+mod elements;
 mod matching;
 mod members;
+mod strings;
 #[cfg(test)]
 mod tests;
 
@@ -20,12 +22,14 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use photondb_datum::{Datum, DatumRef, FieldLookup, Text};
 
 use crate::path::Path;
+use crate::terms::string::Alternatives;
 
 pub(crate) use answer::{field, number_field, plain_object, truth};
 pub(crate) use bounds::Bounds;
 pub(crate) use compile::{compile, compile_pattern, reads};
 pub(crate) use matching::RowPattern;
 
+use elements::Elements;
 use members::Members;
 
 /// Number of calls before a function is compiled, because compiling costs about as much.
@@ -62,8 +66,22 @@ pub(crate) enum RowExpression {
     /// Conditions, each followed by a value, and the value if none is true.
     Branch(Vec<Self>),
     HasFields(Box<Self>, Path),
-    /// Whether a text matches a regular expression. The value of a match has to be built by the evaluator.
-    Match(Box<Self>, Text),
+    /// Whether a text matches any of some regular expressions. The value of a match has to be built by the evaluator.
+    Match(Box<Self>, Box<Alternatives>),
+    /// The same for an expression that depends on the row.
+    MatchComputed(Box<Self>, Box<Self>),
+    /// A text in upper or lower case. It can only be matched or compared.
+    Case(fn(&mut str), Box<Self>),
+    /// Whether two texts are equal, which may have to be built.
+    SameText(Box<Self>, Box<Self>),
+    /// Whether a value is true, as a boolean.
+    Truth(Box<Self>),
+    /// Whether an element of an array satisfies a predicate.
+    Any(Box<Elements>),
+    /// How many elements of an array satisfy a predicate.
+    CountOf(Box<Elements>),
+    Count(Box<Self>),
+    IsEmpty(Box<Self>),
     Contains(Box<Self>, Vec<Self>),
     /// Whether a value is in a constant array.
     Member(Members, Box<Self>),
@@ -96,24 +114,24 @@ pub(crate) enum Arithmetic {
 }
 
 /// The compiled form of a function, created after enough calls.
-pub(crate) struct Compiled<T> {
+pub(crate) struct Compiled<T, const CALLS: u32 = CALLS_BEFORE_COMPILING> {
     calls: AtomicU32,
     expression: OnceLock<Option<T>>,
 }
 
-impl<T> Default for Compiled<T> {
+impl<T, const CALLS: u32> Default for Compiled<T, CALLS> {
     fn default() -> Self {
         Self { calls: AtomicU32::new(0), expression: OnceLock::new() }
     }
 }
 
-impl<T> Compiled<T> {
+impl<T, const CALLS: u32> Compiled<T, CALLS> {
     /// The compiled expression. `None` after too few calls, or if the function cannot be compiled.
     pub(crate) fn get(&self, compile: impl FnOnce() -> Option<T>) -> Option<&T> {
         if let Some(expression) = self.expression.get() {
             return expression.as_ref();
         }
-        if self.calls.fetch_add(1, Ordering::Relaxed) < CALLS_BEFORE_COMPILING {
+        if self.calls.fetch_add(1, Ordering::Relaxed) < CALLS {
             return None;
         }
         self.now(compile)

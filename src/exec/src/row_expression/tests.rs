@@ -8,6 +8,7 @@ use photondb_datum::packed::{self, Writer};
 use photondb_datum::{Datum, DatumRef};
 use photondb_plan::{FunctionTemplate, lower_function};
 use photondb_reql::decode_term;
+use photondb_reql::text::TextQuery;
 use proptest::prelude::*;
 
 use super::{Fallback, RowExpression, compile};
@@ -96,7 +97,7 @@ fn body() -> impl Strategy<Value = String> {
             6 => (binary, two.clone()).prop_map(|(term, (a, b))| format!("[{term},[{a},{b}]]")),
             1 => (prop_oneof![17..23, 24..28], two.clone(), inner.clone())
                 .prop_map(|(term, (a, b), c)| format!("[{term},[{a},{b},{c}]]")),
-            1 => (prop_oneof![Just(23), 183..186, Just(52), Just(102)], inner.clone())
+            1 => (prop_oneof![Just(23), 183..186, Just(52), Just(102), Just(43), Just(86), 141..143], inner.clone())
                 .prop_map(|(term, a)| format!("[{term},[{a}]]")),
             2 => (inner.clone(), "[abcx]").prop_map(|(a, name)| format!("[170,[{a},\"{name}\"]]")),
             1 => (inner.clone(), -3..3).prop_map(|(a, at)| format!("[170,[{a},{at}]]")),
@@ -125,7 +126,7 @@ fn document() -> impl Strategy<Value = Datum> {
         1 => Just("1e308".to_owned()),
         1 => Just("null".to_owned()),
         1 => any::<bool>().prop_map(|value| value.to_string()),
-        2 => "[a-c]{0,2}".prop_map(|text| format!("\"{text}\"")),
+        2 => "[a-cA(]{0,2}".prop_map(|text| format!("\"{text}\"")),
         1 => Just(r#"{"$reql_type$":"TIME","epoch_time":1577836800,"timezone":"+01:00"}"#.to_owned()),
         1 => Just(r#"{"$reql_type$":"BINARY","data":"AAE="}"#.to_owned()),
     ];
@@ -169,6 +170,42 @@ proptest! {
             agree(&env, &body, &template, &packed);
             let trees: Vec<_> = packed.iter().map(unpacked).collect();
             agree(&env, &body, &template, &trees);
+        }
+    }
+}
+
+/// Conditions on texts and on the elements of arrays. The first row of the test below has results for all of them.
+const SEARCHES: &[&str] = &[
+    "x('a').downcase().match('^a').not()",
+    "x('a').match(x('b').add('.*', x('a').upcase()))",
+    "x('a').upcase().eq(x('b'))",
+    "x('a').match('c').or(x('a').match('b'), x('b').match('A'), x('b').upcase().match('C'), x('b').downcase().match('a'))",
+    "r.expr(['b', 'A', '(']).contains(word => x('a').match(word))",
+    "r.expr(['b', 'a']).contains(word => x('a').downcase().match(r.expr('^').add(word)))",
+    "r.expr(['b', 'A', 1]).contains(word => x('a').match(word))",
+    "r.expr(['b', 'a']).contains(word => word.match(x('b')))",
+    "r.expr([]).contains(word => x('d').match(word))",
+    "r.expr([1]).contains(n => x('a').gt(n))",
+    "x('c').contains(item => item('a').gt(y('b')))",
+    "x('c').contains(item => item.eq(x('a')))",
+    "x('c').count(item => item('a'))",
+    "x('c').filter(item => item('b').lt(x('b'))).count()",
+    "x('c').filter(item => item).isEmpty()",
+    "x('c').count().add(x('a').count())",
+    "x('c').isEmpty()",
+];
+
+proptest! {
+    #[test]
+    fn searches_agree_with_the_evaluator(documents in proptest::collection::vec(document(), 24)) {
+        let (env, row) = (environment(), parse(r#"{"a":"A","b":"b","c":[{"a":1},{"b":2}]}"#));
+        for body in SEARCHES {
+            let query = TextQuery::parse(&format!("r.expr((x, y) => {body})")).expect(body);
+            let template = lower_function(Arc::new(query.ast)).expect(body);
+            prop_assert!(agree(&env, body, &template, &[row.clone(), row.clone()]), "{body}");
+            for pair in documents.windows(2) {
+                agree(&env, body, &template, pair);
+            }
         }
     }
 }

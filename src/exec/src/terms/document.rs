@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use photondb_datum::packed::Writer;
 use photondb_datum::{Datum, DatumRef, Object, PseudoType, merge_into};
-use photondb_plan::{Determinism, Operation};
+use photondb_plan::{Determinism, Input, Operation};
 use photondb_reql::TermId;
 
 use crate::deferred::Deferred;
@@ -307,6 +307,13 @@ impl RowTransform for Merging {
 }
 
 pub(crate) fn merge(call: &Invocation<'_>) -> Result<Value> {
+    if call.call.input == Input::Merged
+        && let Some(accumulator) = call.frame.accumulator().filter(|own| own.is_plain_object())
+    {
+        // While the accumulator is not shared, the patch can change its fields in place.
+        let patch = Patch::of_value(call.value(1)?)?;
+        return answer_nested(call, patch.apply(call.env, accumulator.read(true))?);
+    }
     match subject(call.value(0)?, "merge", None)? {
         Subject::Object(mut row) => {
             for position in 1..call.count() {

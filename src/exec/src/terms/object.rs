@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use photondb_datum::{Datum, DatumRef, FieldLookup, Object, ObjectBuilder, PseudoType, Text, pseudo};
-use photondb_plan::Operation;
+use photondb_plan::{Input, Operation};
 use photondb_reql::{ErrorKind, TermId};
 
 use crate::encoding::{Decoded, Decoder, Encoder, part};
@@ -211,6 +211,9 @@ pub(crate) fn object(call: &Invocation<'_>) -> Result<Value> {
         "object",
         (0..count).step_by(2).map(|position| {
             let name = call.value(position)?.into_text()?;
+            if let (Input::ReplacedName, Some(accumulator)) = (call.call.input, call.frame.accumulator()) {
+                accumulator.set_replaced(&name);
+            }
             let value = call.datum(position + 1)?;
             held.grow(&call.env.memory, value.unguarded_bytes())?;
             Ok((name, value))
@@ -283,7 +286,15 @@ fn read_field(
     match subject {
         Subject::Object(row) => {
             let name = name?;
-            call.answer(row.get(&name).ok_or_else(|| missing(&name, &row))?)
+            let field = row.get(&name).ok_or_else(|| missing(&name, &row))?;
+            drop(row);
+            // Objects are kept: `merge` combines them with the new value instead of replacing them.
+            if let (Some(accumulator), Datum::Array(_) | Datum::String(_)) =
+                (call.frame.accumulator(), &field)
+            {
+                accumulator.release_field(name, call.call.input);
+            }
+            call.answer(field)
         }
         Subject::Rows(rows) => {
             let field = FieldOfRows { lookup: name.map(FieldLookup::new), term, site: call.site };

@@ -76,6 +76,7 @@ fn called_with_rows(
         captures: Vec::new(),
         body: expression(Operation::Variable(Slot::Parameter(0))),
         place: None,
+        accumulator_fields: Vec::new(),
     };
     expression(Operation::Function(Arc::new(template)))
 }

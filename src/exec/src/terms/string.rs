@@ -3,6 +3,7 @@
 mod expression;
 mod literal;
 mod matcher;
+mod prepared;
 mod template;
 
 use std::ops::Range;
@@ -14,6 +15,9 @@ use crate::error::{EvalError, Result};
 use crate::evaluate::Invocation;
 use crate::terms::array::Bounds;
 use crate::value::{Value, text, wrong_type};
+
+pub(crate) use matcher::is_match;
+pub(crate) use prepared::Alternatives;
 
 /// `match`: the first match of a regular expression with its groups, or null. Positions are in
 /// bytes.
@@ -34,11 +38,6 @@ pub(crate) fn match_term(call: &Invocation<'_>) -> Result<Value> {
     let mut result = part(found.whole);
     result.insert(Text::from_static("groups"), Datum::from(groups));
     call.answer(Datum::Object(result.build()))
-}
-
-/// Whether a text matches a regular expression.
-pub(crate) fn is_match(pattern: &Text, subject: &str) -> Result<bool> {
-    matcher::is_match(pattern, subject)
 }
 
 /// `upcase`, which changes only ASCII letters.

@@ -42,6 +42,17 @@ impl<'a> Literal<'a> {
         Some(Self { text, at_start, at_end, any_case })
     }
 
+    /// The same text, independent of its pattern.
+    pub(super) fn into_owned(self) -> Literal<'static> {
+        let Self { text, at_start, at_end, any_case } = self;
+        Literal { text: Cow::Owned(text.into_owned()), at_start, at_end, any_case }
+    }
+
+    /// The text, if it may be anywhere in a subject and its case matters.
+    pub(super) fn as_substring(&self) -> Option<&str> {
+        (!self.at_start && !self.at_end && !self.any_case).then_some(&self.text)
+    }
+
     /// The first place of the text in a subject.
     pub(super) fn find(&self, subject: &str) -> Result<Option<Range<usize>>, Undecided> {
         // `K` and `S` have forms outside of ASCII.
@@ -76,6 +87,9 @@ fn unescape(pattern: &str) -> Option<Cow<'_, str>> {
     let body = pattern.strip_suffix('$').unwrap_or(pattern);
     if !body.bytes().any(is_special) {
         return Some(Cow::Borrowed(pattern));
+    }
+    if !pattern.contains('\\') {
+        return None;
     }
     let mut text = String::with_capacity(pattern.len());
     let mut characters = pattern.chars();

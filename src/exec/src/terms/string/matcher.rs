@@ -35,7 +35,7 @@ const FIRST_ENGINE_BYTES_MAX: usize = 2048;
 /// The cost of starting a search, in bytes that could be searched instead.
 const SEARCH_BYTES: usize = 32;
 /// Number of patterns that a thread finds without asking the shared cache.
-const RECENT_MAX: usize = 64;
+const RECENT_MAX: usize = 512;
 
 /// A match and its groups. Groups that did not take part in the match are `None`.
 pub(super) struct Found {
@@ -44,7 +44,7 @@ pub(super) struct Found {
 }
 
 /// Returns the first match of a pattern.
-pub(super) fn find(pattern: &Text, subject: &str) -> Result<Option<Found>> {
+pub(super) fn find(pattern: &str, subject: &str) -> Result<Option<Found>> {
     if let Some(Ok(found)) = Literal::parse(pattern).map(|literal| literal.find(subject)) {
         return Ok(found.map(|whole| Found { whole, groups: SmallVec::new() }));
     }
@@ -65,15 +65,15 @@ pub(super) fn find(pattern: &Text, subject: &str) -> Result<Option<Found>> {
 }
 
 /// Whether a pattern has a match.
-pub(super) fn is_match(pattern: &Text, subject: &str) -> Result<bool> {
+pub(crate) fn is_match(pattern: &str, subject: &str) -> Result<bool> {
     if let Some(Ok(found)) = Literal::parse(pattern).map(|literal| literal.find(subject)) {
         return Ok(found.is_some());
     }
-    Ok(matcher(pattern)?.engine(subject.len()).is_match(subject))
+    Ok(matcher(pattern)?.is_match(subject))
 }
 
 /// A compiled pattern.
-struct Matcher {
+pub(super) struct Matcher {
     /// The pattern in the syntax of `regex_automata`.
     rewritten: String,
     first: Regex,
@@ -90,6 +90,10 @@ impl Matcher {
             expression::refused(pattern, if error.size_limit().is_some() { TOO_LARGE } else { INVALID })
         })?;
         Ok(Self { rewritten, first, second: OnceLock::new(), searched: AtomicUsize::new(0) })
+    }
+
+    pub(super) fn is_match(&self, subject: &str) -> bool {
+        self.engine(subject.len()).is_match(subject)
     }
 
     /// The engine for searching so many more bytes.
@@ -165,18 +169,18 @@ thread_local! {
 }
 
 /// Returns the compiled form of a pattern.
-fn matcher(pattern: &Text) -> Result<Arc<Matcher>> {
-    let place = FxBuildHasher.hash_one(pattern.as_str()) as usize % RECENT_MAX;
+pub(super) fn matcher(pattern: &str) -> Result<Arc<Matcher>> {
+    let place = FxBuildHasher.hash_one(pattern) as usize % RECENT_MAX;
     RECENT.with_borrow_mut(|recent| {
         if let Some((known, matcher)) = &recent[place]
-            && known == pattern
+            && known.as_str() == pattern
             && let Some(matcher) = matcher.upgrade()
         {
             return Ok(matcher);
         }
-        let matcher = shared_matcher(pattern)?;
-        // The pattern may be part of a large document.
-        recent[place] = Some((Text::from(pattern.as_str()), Arc::downgrade(&matcher)));
+        let pattern = Text::from(pattern);
+        let matcher = shared_matcher(&pattern)?;
+        recent[place] = Some((pattern, Arc::downgrade(&matcher)));
         Ok(matcher)
     })
 }
@@ -187,7 +191,7 @@ fn shared_matcher(pattern: &Text) -> Result<Arc<Matcher>> {
         return Ok(known);
     }
     let matcher = Arc::new(Matcher::new(pattern)?);
-    cache.lock().insert(Text::from(pattern.as_str()), Arc::clone(&matcher));
+    cache.lock().insert(pattern.clone(), Arc::clone(&matcher));
     Ok(matcher)
 }
 
