@@ -21,10 +21,9 @@ from pathlib import Path
 import debian_base
 import dockerfile
 import packages
+from files import File, ReleaseError, archive, run
 from image import image
 from program import ARCHITECTURES, PROJECT, Architecture, build, c_library_version, installation, stripped
-
-from files import File, ReleaseError, archive, run
 
 USER = 10001
 PASSWD = f"""\

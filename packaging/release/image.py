@@ -5,7 +5,7 @@ from __future__ import annotations
 import gzip
 import hashlib
 import json
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from typing import Any
 
 from files import File, archive
@@ -35,7 +35,7 @@ def image(
     tars = [archive(files, seconds) for files in layers]
     layer_entries = [blobs.add(gzip.compress(tar, mtime=0), "layer.v1.tar+gzip") for tar in tars]
     config = {
-        "created": datetime.fromtimestamp(seconds, timezone.utc).strftime("%Y-%m-%dT%H:%M:%SZ"),
+        "created": datetime.fromtimestamp(seconds, UTC).strftime("%Y-%m-%dT%H:%M:%SZ"),
         "architecture": architecture,
         "os": "linux",
         "config": settings,

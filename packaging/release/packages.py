@@ -5,9 +5,8 @@ from __future__ import annotations
 import tempfile
 from pathlib import Path
 
-from program import Architecture
-
 from files import File, run, write_tree
+from program import Architecture
 
 SUMMARY = "Document database that speaks RethinkDB's query language"
 DESCRIPTION = "RethinkDB's drivers connect to it unchanged. The service is photondb.service."

@@ -10,7 +10,7 @@ connection = sqlite3.connect(os.path.join(task["folder"], "fts5.sqlite"), isolat
 connection.execute("CREATE VIRTUAL TABLE texts USING fts5(text)")
 
 
-def insert(rows):
+def insert(rows: list[tuple[int, str]]) -> None:
     connection.executemany("INSERT INTO texts(rowid, text) VALUES (?, ?)", rows)
 
 
@@ -30,7 +30,7 @@ for key, _ in singles:
     connection.execute("DELETE FROM texts WHERE rowid = ?", (key,))
 
 
-def run(sql, query):
+def run(sql: str, query: str) -> tuple[list[int], float]:
     """Returns the rows, and the time of the fastest run."""
     seconds = []
     for _ in range(task["repetitions"]):

@@ -4,9 +4,8 @@ import os
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../e2e/scripts"))
-from harness import PORT, check, finish, r  # noqa: E402
-
-from rethinkdb.errors import ReqlNonExistenceError, ReqlOpFailedError, ReqlTimeoutError  # noqa: E402
+from harness import PORT, check, finish, r
+from rethinkdb.errors import ReqlNonExistenceError, ReqlOpFailedError, ReqlTimeoutError
 
 TASKS = 50
 FEED_TIMEOUT_SECONDS = 10

@@ -3,8 +3,8 @@ import os
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../e2e/scripts"))
-from harness import PORT, check, connect, finish, r  # noqa: E402
-from terminal import Terminal  # noqa: E402
+from harness import PORT, check, connect, finish, r
+from terminal import Terminal
 
 FOLDER = os.environ["WORK_FOLDER"]
 HISTORY = os.path.join(FOLDER, "history")
@@ -12,7 +12,7 @@ BINARY = os.environ["PHOTONDB_BINARY"]
 
 
 def start(*arguments):
-    command = [BINARY, *arguments, "-c", "127.0.0.1:%d" % PORT]
+    command = [BINARY, *arguments, "-c", f"127.0.0.1:{PORT}"]
     return Terminal(command, dict(os.environ, TERM="xterm", PHOTONDB_HISTORY_FILE=HISTORY))
 
 
@@ -72,7 +72,7 @@ def completion(repl):
     for begun, whole in [("r.tableCr", "r.tableCreate"), ("r.table('peo", "r.table('people"),
                          ("r.db('sho", "r.db('shop"), ("r.table('people')('nam", "('name")]:
         repl.type(begun + "\t")
-        sees("Tab completes %s" % begun, repl, whole)
+        sees(f"Tab completes {begun}", repl, whole)
         repl.type("\x03")
         repl.wait_for_prompt("test> ")
 

@@ -48,12 +48,12 @@ class Terminal:
         end = time.monotonic() + TIMEOUT_SECONDS
         while not self._is_at(prompt):
             if time.monotonic() > end or not self._read(0.05):
-                raise SystemExit("%r did not come, but:\n%s" % (prompt, self.text()))
+                raise SystemExit(f"{prompt!r} did not come, but:\n{self.text()}")
 
     def wait_for(self, text):
         """Returns the output since the last input, up to a text."""
         if not self.comes(text, TIMEOUT_SECONDS):
-            raise SystemExit("%r did not come, but:\n%s" % (text, self.text()))
+            raise SystemExit(f"{text!r} did not come, but:\n{self.text()}")
         return self.text()
 
     def comes(self, text, seconds):

@@ -13,7 +13,7 @@ import subprocess
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../e2e/scripts"))
-from harness import PORT, check, connect, finish, r  # noqa: E402
+from harness import PORT, check, connect, finish, r
 
 FOLDER = os.environ["WORK_FOLDER"]
 DOCUMENTS = 50_000
@@ -23,19 +23,19 @@ TOOL_TIMEOUT_SECONDS = 120
 
 def tool(name, *arguments):
     """Runs a tool and returns its output."""
-    command = [sys.executable, "-m", "rethinkdb." + name, "-c", "127.0.0.1:%d" % PORT, *arguments]
-    done = subprocess.run(command, capture_output=True, text=True, timeout=TOOL_TIMEOUT_SECONDS)
+    command = [sys.executable, "-m", "rethinkdb." + name, "-c", f"127.0.0.1:{PORT}", *arguments]
+    done = subprocess.run(command, check=False, capture_output=True, text=True, timeout=TOOL_TIMEOUT_SECONDS)
     if done.returncode != 0:
-        raise SystemExit("%s failed:\n%s\n%s" % (name, done.stdout, done.stderr))
+        raise SystemExit(f"{name} failed:\n{done.stdout}\n{done.stderr}")
     return done.stdout + done.stderr
 
 
 def own_tool(*arguments):
     """Runs PhotonDB's command line tool and returns its output."""
-    command = [os.environ["PHOTONDB_BINARY"], *arguments, "-c", "127.0.0.1:%d" % PORT]
-    done = subprocess.run(command, capture_output=True, text=True, timeout=TOOL_TIMEOUT_SECONDS)
+    command = [os.environ["PHOTONDB_BINARY"], *arguments, "-c", f"127.0.0.1:{PORT}"]
+    done = subprocess.run(command, check=False, capture_output=True, text=True, timeout=TOOL_TIMEOUT_SECONDS)
     if done.returncode != 0:
-        raise SystemExit("%s failed:\n%s\n%s" % (command, done.stdout, done.stderr))
+        raise SystemExit(f"{command} failed:\n{done.stdout}\n{done.stderr}")
     return done.stdout
 
 
@@ -45,8 +45,8 @@ def document(number, generator):
                            number % 60, number % 1000 * 1000, tzinfo=zone)
     words = ["äpfel", "日本", 'quote"', "tab\t", "back\\slash", "x" * (number % 100), "\u2028", "𝄞"]
     return {
-        "id": number if number % 3 else "order-%d" % number,
-        "customer": "c%d" % generator.randrange(500),
+        "id": number if number % 3 else f"order-{number}",
+        "customer": f"c{generator.randrange(500)}",
         "total": generator.random() * 1000,
         "tags": generator.sample(["red", "green", "blue", "old", "new"], generator.randrange(4)),
         "at": at,
@@ -76,12 +76,12 @@ def fill(conn):
         batch = [document(number, generator) for number in range(start, start + BATCH_DOCUMENTS)]
         answer = orders.insert(batch, durability="soft").run(conn)
         if answer["inserted"] != BATCH_DOCUMENTS:
-            raise SystemExit("filling: %s" % answer)
+            raise SystemExit(f"filling: {answer}")
     orders.index_wait().run(conn)
     people = shop.table("people")
     people.index_create("lower", r.row["email"].downcase()).run(conn)
     people.index_wait().run(conn)
-    people.insert([{"email": "P%d@x" % number, "number": number} for number in range(2_000)]).run(conn)
+    people.insert([{"email": f"P{number}@x", "number": number} for number in range(2_000)]).run(conn)
     # The hook does not change new rows, because the tools set it while their last inserts may be pending.
     people.set_write_hook(lambda context, old, new: r.branch(
         old.eq(None), new, new.merge({"seen": context["timestamp"]}))).run(conn)
@@ -186,7 +186,7 @@ def files_are_exchanged(conn, before):
         for table in tables:
             r.db("shop").table_drop(table).run(conn)
         restore(verb[restore] % "import", "-d", folder, "-i", "shop", "--clients", "4", "--hard-durability", "-q")
-        check("%s: exported, imported by the other side" % name, fingerprint(conn, tables), before)
+        check(f"{name}: exported, imported by the other side", fingerprint(conn, tables), before)
     rows = {}
     for name, export, verb in [("theirs.csv", tool, "_export"), ("ours.csv", own_tool, "export")]:
         folder = os.path.join(FOLDER, name)

@@ -103,7 +103,7 @@ async function cursors() {
 async function server() {
   check("tables", await r.tableList().run(), ["posts", "users"]);
   const status = await r.db("rethinkdb").table("server_status").nth(0).run();
-  check("the version that drivers look for", /^rethinkdb 2\.4\./.test(status.process.version), true);
+  check("the version that drivers look for", status.process.version.startsWith("rethinkdb 2.4."), true);
   const config = await r.table("posts").config().run();
   check("a table's settings", [config.primary_key, config.indexes.sort()],
     ["slug", ["author", "author_day", "tags"]]);

@@ -61,7 +61,7 @@ def grouping(conn):
     means = TABLE.group("state").avg("latitude").run(conn)
     check("group, avg: the groups", set(means), set(latitudes))
     for state, values in latitudes.items():
-        check_close("mean latitude of %s" % state, means.get(state), sum(values) / len(values))
+        check_close(f"mean latitude of {state}", means.get(state), sum(values) / len(values))
     north = TABLE.group("state").max("latitude")["iata"].run(conn)
     check("group, max", north, {s: max((a for a in AIRPORTS if a["state"] == s), key=lambda a: a["latitude"])["iata"]
                                 for s in PER_STATE})

@@ -7,9 +7,8 @@ import json
 import os
 import threading
 
-from rethinkdb.errors import ReqlOpFailedError, ReqlOpIndeterminateError
-
 from harness import connect, r
+from rethinkdb.errors import ReqlOpFailedError, ReqlOpIndeterminateError
 
 PHASE = os.environ["PHASE"]
 LAST = PHASE + "-last"
@@ -38,7 +37,7 @@ stored, unknown = [], []
 number = 0
 while control.get(PHASE).run(conn) is None:
     number += 1
-    document = {"id": "%s-%d" % (PHASE, number), "phase": PHASE}
+    document = {"id": f"{PHASE}-{number}", "phase": PHASE}
     try:
         assert ticks.insert(document).run(conn)["inserted"] == 1
         stored.append(document["id"])

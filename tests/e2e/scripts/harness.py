@@ -25,7 +25,7 @@ def check(name, got, expected):
         _passed += 1
         return
     _failed.append(name)
-    print("FAILED %s\n  expected %s\n  got      %s" % (name, _short(expected), _short(got)))
+    print(f"FAILED {name}\n  expected {_short(expected)}\n  got      {_short(got)}")
 
 
 def check_close(name, got, expected):
@@ -39,7 +39,7 @@ def check_error(name, query, conn, error_class, words):
     try:
         got = query.run(conn)
         got = list(got) if hasattr(got, "next") else got
-        check(name, got, "%s: …%s…" % (error_class.__name__, words))
+        check(name, got, f"{error_class.__name__}: …{words}…")
     except error_class as error:
         check(name, words if words in error.message else error.message, words)
 
@@ -50,7 +50,7 @@ def load(table, documents, conn, batch_documents=200):
     for start in range(0, len(documents), batch_documents):
         answer = table.insert(documents[start:start + batch_documents]).run(conn)
         if answer["errors"]:
-            raise SystemExit("loading: %s" % answer["first_error"])
+            raise SystemExit(f"loading: {answer['first_error']}")
         inserted += answer["inserted"]
     check("every document is inserted", inserted, len(documents))
 
@@ -59,13 +59,13 @@ def index(table, name, conn, *definition, **options):
     """Creates a secondary index and waits until it is ready."""
     table.index_create(name, *definition, **options).run(conn)
     status = table.index_wait(name).run(conn)
-    check("index %s is ready" % name, [(row["index"], row["ready"]) for row in status], [(name, True)])
+    check(f"index {name} is ready", [(row["index"], row["ready"]) for row in status], [(name, True)])
 
 
 def finish():
-    print("%d checks passed" % _passed)
+    print(f"{_passed} checks passed")
     if _failed:
-        print("%d checks failed: %s" % (len(_failed), ", ".join(_failed)))
+        print(f"{len(_failed)} checks failed: {', '.join(_failed)}")
         sys.exit(1)
 
 

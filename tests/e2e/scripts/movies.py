@@ -120,7 +120,7 @@ def aggregating(conn):
     means = TABLE.has_fields("IMDB Rating").group("MPAA Rating").avg("IMDB Rating").run(conn)
     check("group, avg: the groups", set(means), set(ratings))
     for group, values in ratings.items():
-        check_close("group, avg of %s" % group, means.get(group), sum(values) / len(values))
+        check_close(f"group, avg of {group}", means.get(group), sum(values) / len(values))
     pairs = collections.Counter((m["Major Genre"], m["MPAA Rating"]) for m in MOVIES)
     check("group by two fields", TABLE.group("Major Genre", "MPAA Rating").count().run(conn), dict(pairs))
     best = TABLE.has_fields("IMDB Rating").group("Major Genre").max("IMDB Rating")["IMDB Rating"].run(conn)

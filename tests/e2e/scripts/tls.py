@@ -3,9 +3,8 @@ import os
 import ssl
 import threading
 
-from rethinkdb.errors import ReqlDriverError
-
 from harness import check, connect, finish, r
+from rethinkdb.errors import ReqlDriverError
 
 TRUSTED, STRANGE = os.environ["TRUSTED_CERTIFICATES"], os.environ["STRANGE_CERTIFICATES"]
 CHARACTERS = 2_000_000

@@ -33,7 +33,7 @@ class PostgreSQL:
     def processor_seconds(self) -> float:
         # The server has a process for each connection and for each background task.
         children = Path(f"/proc/{self.process}/task/{self.process}/children").read_text().split()
-        return sum(seconds_of(int(process)) for process in [self.process, *children])
+        return sum(seconds_of(process) for process in [self.process, *map(int, children)])
 
 
 class DuckDB:

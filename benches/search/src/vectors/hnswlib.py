@@ -7,9 +7,10 @@ import time
 
 import hnswlib
 import numpy
+from numpy.typing import NDArray
 
 source, target = sys.argv[1:3]
-count, queries, repetitions = map(int, sys.argv[3:])
+count, query_count, repetitions = map(int, sys.argv[3:])
 DIMENSIONS = 100
 NEAREST = 10
 
@@ -22,11 +23,12 @@ if not os.path.exists(target):
     os.rename(target + ".part", target)
 
 floats = numpy.fromfile(target, dtype="<f4").reshape(-1, DIMENSIONS)
-vectors, queries = floats[:count], floats[count:count + queries]
+vectors, queries = floats[:count], floats[count:count + query_count]
 
 
-def normalized(rows):
-    return rows / numpy.linalg.norm(rows, axis=1, keepdims=True)
+def normalized(rows: NDArray[numpy.float32]) -> NDArray[numpy.floating]:
+    lengths: NDArray[numpy.float32] = numpy.linalg.norm(rows, axis=1, keepdims=True)
+    return rows / lengths
 
 
 units = normalized(vectors).T
