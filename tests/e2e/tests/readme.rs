@@ -1,4 +1,4 @@
-//! Runs the examples in the README, and those programs of the guide that need other packages.
+//! Runs the examples in the README.
 //!
 //! Every code block marked `python` or `javascript` is run in order, with one data directory. The
 //! server is killed and restarted between blocks. The output of a line must be the same as the
@@ -38,21 +38,6 @@ fn examples_of_the_readme_work() {
         run(session, &server, folder.path(), &javascript);
         server.kill().expect("the server can be killed");
     }
-}
-
-/// Downloads a language model, too.
-#[test]
-fn texts_are_found_by_their_meaning() {
-    let packages = ["rethinkdb@2.4.2", "@huggingface/transformers@4.3.2"];
-    let javascript = JavascriptClient::fetch_packages("javascript-2.4.2-transformers-4.3.2", &packages)
-        .expect("the npm packages can be fetched");
-    let folder = tempfile::tempdir().expect("a temporary folder");
-    let server = Server::start(&folder.path().join("data")).expect("the server starts");
-    let sessions = sessions("docs/guide/search.md");
-    let programs: Vec<_> =
-        sessions.iter().filter(|session| session.language == Language::Javascript).collect();
-    assert_eq!(programs.len(), 1);
-    run(programs[0], &server, folder.path(), &javascript);
 }
 
 fn run(session: &Session, server: &Server, folder: &Path, javascript: &JavascriptClient) {

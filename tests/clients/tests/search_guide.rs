@@ -1,0 +1,119 @@
+//! Runs the examples of `docs/guide/search.md` with four drivers, and compares the results with the page.
+
+use std::process::Command;
+use std::time::Duration;
+
+use photondb_clients::{file, suites_are_full};
+use photondb_test_support::{JavascriptClient, PythonClient, Script, Server, target_root, workspace_root};
+use serde_json::Value;
+
+const QUERIES_TIMEOUT: Duration = Duration::from_secs(120);
+/// Includes the download of the model.
+const PROGRAM_TIMEOUT: Duration = Duration::from_secs(900);
+const DEFAULT_PORT: &str = "28015";
+
+#[test]
+fn queries_with_the_python_driver() {
+    let mut python = PythonClient::fetch().expect("the driver can be fetched").command();
+    python.arg(file("scripts/search_guide.py")).arg(block("python", r#"r.table("films")"#));
+    check_queries(python);
+}
+
+#[test]
+fn queries_with_the_javascript_driver() {
+    check_queries(node_with_driver("rethinkdb", "2.4.2"));
+}
+
+#[test]
+fn queries_with_rethinkdb_ts() {
+    check_queries(node_with_driver("rethinkdb-ts", "3.0.0"));
+}
+
+#[test]
+fn queries_with_rethinkdbdash() {
+    check_queries(node_with_driver("rethinkdbdash", "2.3.31"));
+}
+
+#[test]
+fn semantic_search_in_python() {
+    if !suites_are_full() {
+        println!("not run: set PHOTONDB_CLIENT_SUITES=full");
+        return;
+    }
+    let packages = ["rethinkdb==2.4.10.post1", "fastembed==0.10.0"];
+    let mut python = PythonClient::fetch_packages("python-2.4.10.post1-fastembed-0.10.0", &packages)
+        .expect("the packages can be fetched")
+        .command();
+    python.env("FASTEMBED_CACHE_PATH", target_root().join("clients/fastembed-models")).arg("-c");
+    check_program(python, "python", "  # ");
+}
+
+#[test]
+fn semantic_search_in_javascript() {
+    if !suites_are_full() {
+        println!("not run: set PHOTONDB_CLIENT_SUITES=full");
+        return;
+    }
+    let packages = ["rethinkdb@2.4.2", "@huggingface/transformers@4.3.2"];
+    let mut node = JavascriptClient::fetch_packages("javascript-2.4.2-transformers-4.3.2", &packages)
+        .expect("the packages can be fetched")
+        .command();
+    node.arg("-e");
+    check_program(node, "javascript", "  // ");
+}
+
+fn node_with_driver(name: &str, version: &str) -> Command {
+    let mut node =
+        JavascriptClient::fetch_packages(&format!("{name}-{version}"), &[&format!("{name}@{version}")])
+            .expect("the driver can be fetched")
+            .command();
+    node.arg(file("scripts/search_guide.js")).arg(name).arg(blocks("sh").concat());
+    node
+}
+
+/// Runs a script that must print the results of all queries on the page.
+fn check_queries(mut script: Command) {
+    let printed = run_with_server(QUERIES_TIMEOUT, |port| {
+        script.env("PHOTONDB_PORT", port);
+        script
+    });
+    let results = |text: &str| -> Vec<Value> {
+        let lines = text.lines().filter(|line| !line.starts_with("Created table"));
+        lines.map(|line| serde_json::from_str(line).expect("a line of JSON")).collect()
+    };
+    assert_eq!(results(&printed), results(&blocks("output").concat()));
+}
+
+/// Runs the complete program in `language`. It must print the comments at the ends of its lines.
+fn check_program(mut interpreter: Command, language: &str, comment_marker: &str) {
+    let code = block(language, DEFAULT_PORT);
+    let expected: Vec<_> = code.lines().filter_map(|line| line.split(comment_marker).nth(1)).collect();
+    assert!(!expected.is_empty(), "the program shows no results");
+    let datasets = JavascriptClient::fetch().expect("the data sets can be fetched");
+    let printed = run_with_server(PROGRAM_TIMEOUT, |port| {
+        interpreter.arg(code.replace(DEFAULT_PORT, port)).current_dir(datasets.folder());
+        interpreter
+    });
+    assert_eq!(printed.lines().collect::<Vec<_>>(), expected);
+}
+
+/// Starts a server, runs the command for its port, and returns the command's output.
+fn run_with_server(timeout: Duration, command: impl FnOnce(&str) -> Command) -> String {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let server = Server::start(&folder.path().join("data")).expect("the server starts");
+    let output = Script::new(command(&server.port().to_string()), timeout).run().expect("the script starts");
+    assert!(output.success, "{}\n{}\nserver:\n{}", output.stdout, output.stderr, server.output());
+    output.stdout
+}
+
+/// Returns the first code block in `language` that contains `text`.
+fn block(language: &str, text: &str) -> String {
+    blocks(language).into_iter().find(|code| code.contains(text)).expect("the page has the example")
+}
+
+/// Returns the page's code blocks in `language`.
+fn blocks(language: &str) -> Vec<String> {
+    let page = std::fs::read_to_string(workspace_root().join("docs/guide/search.md")).expect("the page");
+    let opening = format!("{language}\n");
+    page.split("```").filter_map(|part| part.strip_prefix(&opening)).map(str::to_owned).collect()
+}
