@@ -52,6 +52,7 @@ async function vectors(connection) {
   const nearest = (query) => colors.getNearest(query, { index: "look", maxResults: 1 });
   await colors.insert([{ id: "lime", rgb: binary(0, 255, 0) }, { id: "short", rgb: [0, 250] }]).run(connection);
   await expect(nearest([0, 250, 0])("doc")("id"), ["lime"]);
+  await expect(nearest(binary(0, 250, 0))("dist"), [5]);
   await expect(nearest({ vector: binary(0, 250, 0) })("dist"), [5]);
   await expect(nearest({ vector: [0, 250, 0], where: { id: "red" } })("doc")("id"), ["red"]);
   await expect(colors.indexStatus("look")("skipped"), [1]);

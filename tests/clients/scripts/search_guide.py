@@ -85,6 +85,7 @@ def vectors():
 
     colors.insert([{"id": "lime", "rgb": struct.pack("<3f", 0, 255, 0)}, {"id": "short", "rgb": [0, 250]}]).run(conn)
     expect(nearest([0, 250, 0])["doc"]["id"], ["lime"])
+    expect(nearest(struct.pack("<3f", 0, 250, 0))["dist"], [5])
     expect(nearest({"vector": struct.pack("<3f", 0, 250, 0)})["dist"], [5])
     expect(nearest({"vector": [0, 250, 0], "where": {"id": "red"}})["doc"]["id"], ["red"])
     expect(colors.index_status("look")["skipped"], [1])

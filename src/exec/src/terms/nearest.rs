@@ -319,8 +319,10 @@ fn query_and_condition(call: &Invocation<'_>) -> Result<(Datum, Option<Arc<Funct
 /// Checks that each field of a query object is read by one of the indexes, and that each index has the
 /// field with its name. Kinds check values that are no objects themselves.
 fn check_fields(indexes: &[SearchedIndex], query: &Datum) -> Result<()> {
-    // For example a point, which only a geospatial index could search.
-    if let (Some(_), [SearchedIndex { name, kind, .. }, ..]) = (query.pseudo_type(), indexes) {
+    // For example a point, which only a geospatial index could search. Binary data can be a vector.
+    if query.as_object().is_some_and(|object| object.is_pseudo())
+        && let [SearchedIndex { name, kind, .. }, ..] = indexes
+    {
         let found = query.type_name();
         let message = format!("Index `{name}` is of the kind `{kind}`.  It cannot be searched with {found}.");
         return Err(EvalError::logic(message));
