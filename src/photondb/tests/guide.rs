@@ -122,7 +122,7 @@ fn read(page: &Path) -> usize {
                 last = output;
             }
             "output" => assert_eq!(last, block.text, "{place}"),
-            // `tests/e2e` runs the programs in JavaScript.
+            // `tests/e2e` and `tests/clients` run the programs.
             "python" | "toml" | "js" | "javascript" => {}
             other => panic!("{place}: what is a block of {other:?}?"),
         }

@@ -45,7 +45,7 @@
   const advice = $derived(plan ? adviseOn(plan, catalog.tables, database) : []);
   const last = $derived(momentOf(query.last_time));
   /** Whether the text was shortened, so that it cannot run. */
-  const whole = $derived(/^r\b/.test(query.query) && !/\.\.\.$/.test(query.query));
+  const whole = $derived(/^r\b/.test(query.query) && !query.query.endsWith("..."));
 
   async function turn(): Promise<void> {
     open = !open;
