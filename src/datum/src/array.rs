@@ -8,6 +8,7 @@ use bytes::Bytes;
 
 use crate::datum::Datum;
 use crate::footprint::Footprint;
+use crate::items::Items;
 use crate::set_index::{ENTRY_BYTES, SetIndex};
 use crate::view::{ArrayRef, ArrayView, DatumRef};
 
@@ -25,7 +26,7 @@ enum Repr {
 
 /// Items with their own memory.
 pub(crate) struct ArrayTree {
-    items: Vec<Datum>,
+    items: Items,
     depth: u32,
     /// Number of items at the start that are known to contain no literal.
     without_literals: AtomicU32,
@@ -43,7 +44,7 @@ impl ArrayTree {
             footprint.add(size_of::<Datum>(), item);
         }
         let depth = u32::try_from(depth + 1).unwrap_or(u32::MAX);
-        Self { items, depth, without_literals: AtomicU32::new(0), footprint, set: None }
+        Self { items: Items::new(items), depth, without_literals: AtomicU32::new(0), footprint, set: None }
     }
 
     fn push(&mut self, item: Datum) {
@@ -69,7 +70,7 @@ impl ArrayTree {
 
 impl Drop for ArrayTree {
     fn drop(&mut self) {
-        crate::datum_drop::drop_items(self.depth, &mut self.items);
+        crate::datum_drop::drop_items(self.depth, || self.items.take());
     }
 }
 
@@ -145,8 +146,8 @@ impl Array {
     pub fn into_vec(self) -> Vec<Datum> {
         match self.0 {
             Repr::Tree(tree) => match Arc::try_unwrap(tree) {
-                Ok(mut tree) => std::mem::take(&mut tree.items),
-                Err(tree) => tree.items.clone(),
+                Ok(mut tree) => tree.items.take(),
+                Err(tree) => tree.items.to_vec(),
             },
             Repr::Packed(_) => self.to_vec(),
         }
@@ -161,7 +162,7 @@ impl Array {
             && let Some(tree) = Arc::get_mut(tree)
             && range.end <= tree.items.len()
         {
-            let mut items = std::mem::take(&mut tree.items);
+            let mut items = tree.items.take();
             items.truncate(range.end);
             items.drain(..range.start.min(range.end));
             return Self::from(items);
@@ -328,7 +329,7 @@ impl Array {
         if let Repr::Tree(tree) = self.0
             && let Ok(mut tree) = Arc::try_unwrap(tree)
         {
-            out.append(&mut tree.items);
+            out.append(&mut tree.items.take());
         }
     }
 }

@@ -1,18 +1,17 @@
 //! Dropping deep trees without recursion.
 
 use crate::datum::Datum;
-use crate::text::Text;
 
 /// Trees up to this depth are dropped recursively.
 const RECURSION_DEPTH_MAX: u32 = 128;
 
 /// Empties `items`, the children of a node with nesting depth `depth`. Deep trees are dismantled
 /// with a work list, because every level of a recursive drop needs stack.
-pub(crate) fn drop_items(depth: u32, items: &mut Vec<Datum>) {
+pub(crate) fn drop_items(depth: u32, take: impl FnOnce() -> Vec<Datum>) {
     if depth <= RECURSION_DEPTH_MAX {
         return;
     }
-    let mut pending = std::mem::take(items);
+    let mut pending = take();
     while let Some(datum) = pending.pop() {
         match datum {
             // `into_vec` would copy shared or packed arrays. Dropping those frees nothing deep.
@@ -21,13 +20,4 @@ pub(crate) fn drop_items(depth: u32, items: &mut Vec<Datum>) {
             _ => {}
         }
     }
-}
-
-/// [`drop_items`] for the fields of an object.
-pub(crate) fn drop_fields(depth: u32, fields: &mut Vec<(Text, Datum)>) {
-    if depth <= RECURSION_DEPTH_MAX {
-        return;
-    }
-    let mut items = std::mem::take(fields).into_iter().map(|(_, value)| value).collect();
-    drop_items(depth, &mut items);
 }

@@ -23,6 +23,7 @@ mod error;
 mod field_lookup;
 mod footprint;
 mod grouped;
+mod items;
 pub mod json;
 pub mod key;
 pub mod limits;
@@ -33,6 +34,7 @@ mod order;
 pub mod packed;
 pub mod pseudo;
 mod set_index;
+mod sorted_fields;
 mod text;
 mod view;
 

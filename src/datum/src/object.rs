@@ -11,6 +11,7 @@ use crate::field_lookup::FieldLookup;
 use crate::footprint::Footprint;
 use crate::packed::PackedObject;
 use crate::pseudo::{self, PseudoType, REQL_TYPE};
+use crate::sorted_fields::SortedFields;
 use crate::text::Text;
 use crate::view::{ObjectRef, ObjectView};
 
@@ -28,7 +29,7 @@ enum Repr {
 
 /// Fields with their own memory, sorted by name.
 pub(crate) struct ObjectTree {
-    pub(crate) fields: Vec<(Text, Datum)>,
+    pub(crate) fields: SortedFields,
     pub(crate) depth: u32,
     pub(crate) pseudo_type: Option<PseudoType>,
     footprint: Footprint,
@@ -36,7 +37,6 @@ pub(crate) struct ObjectTree {
 
 impl ObjectTree {
     fn new(fields: Vec<(Text, Datum)>) -> Self {
-        debug_assert!(fields.is_sorted_by(|a, b| a.0 < b.0));
         let mut footprint = Footprint::of(size_of::<Self>());
         let mut depth = 0;
         for (name, value) in &fields {
@@ -47,7 +47,12 @@ impl ObjectTree {
             .ok()
             .and_then(|at| fields[at].1.as_str())
             .and_then(PseudoType::from_object_name);
+        let fields = SortedFields::new(fields);
         Self { fields, depth: u32::try_from(depth + 1).unwrap_or(u32::MAX), pseudo_type, footprint }
+    }
+
+    fn take_values(&mut self) -> Vec<Datum> {
+        std::mem::take(&mut self.fields).into_vec().into_iter().map(|(_, value)| value).collect()
     }
 
     /// See [`Object::change_field`].
@@ -57,8 +62,8 @@ impl ObjectTree {
         change: impl FnOnce(Option<Datum>) -> Result<Option<Datum>, E>,
     ) -> Result<(), E> {
         let place_bytes = size_of::<(Text, Datum)>() + name.len();
-        let found = position(&self.fields, &name);
-        let old = found.ok().map(|at| std::mem::replace(&mut self.fields[at].1, Datum::Null));
+        let found = self.fields.position(name.as_bytes());
+        let old = found.ok().map(|at| std::mem::replace(self.fields.value_mut(at), Datum::Null));
         if let Some(old) = &old {
             self.footprint.remove(place_bytes, old);
         }
@@ -69,13 +74,13 @@ impl ObjectTree {
             self.depth = self.depth.max(u32::try_from(new.depth() + 1).unwrap_or(u32::MAX));
         }
         match (found, new) {
-            (Ok(at), Some(new)) => self.fields[at].1 = new,
-            (Ok(at), None) => drop(self.fields.remove(at)),
+            (Ok(at), Some(new)) => *self.fields.value_mut(at) = new,
+            (Ok(at), None) => self.fields.remove(at),
             (Err(at), Some(new)) => self.fields.insert(at, (name, new)),
             (Err(_), None) => {}
         }
         if self.footprint.is_stale() {
-            *self = Self::new(std::mem::take(&mut self.fields));
+            *self = Self::new(std::mem::take(&mut self.fields).into_vec());
         }
         Ok(())
     }
@@ -83,12 +88,12 @@ impl ObjectTree {
 
 impl Drop for ObjectTree {
     fn drop(&mut self) {
-        crate::datum_drop::drop_fields(self.depth, &mut self.fields);
+        crate::datum_drop::drop_items(self.depth, || self.take_values());
     }
 }
 
 /// The index of a field, or where it would be inserted.
-pub(crate) fn position(fields: &[(Text, Datum)], key: &str) -> Result<usize, usize> {
+fn position(fields: &[(Text, Datum)], key: &str) -> Result<usize, usize> {
     fields.binary_search_by(|(name, _)| name.as_bytes().cmp(key.as_bytes()))
 }
 
@@ -144,7 +149,7 @@ impl Object {
     /// The value of a field. A binary search without allocation.
     pub fn get(&self, key: &str) -> Option<Datum> {
         match &self.0 {
-            Repr::Tree(tree) => position(&tree.fields, key).ok().map(|at| tree.fields[at].1.clone()),
+            Repr::Tree(tree) => tree.fields.find(key).cloned(),
             Repr::Packed(bytes) => {
                 PackedObject::trusted(bytes).get(key).map(|value| value.into_datum_of(bytes))
             }
@@ -223,8 +228,8 @@ impl Object {
     pub fn into_builder(self) -> ObjectBuilder {
         let fields = match self.0 {
             Repr::Tree(tree) => match Arc::try_unwrap(tree) {
-                Ok(mut tree) => std::mem::take(&mut tree.fields),
-                Err(tree) => tree.fields.clone(),
+                Ok(mut tree) => std::mem::take(&mut tree.fields).into_vec(),
+                Err(tree) => tree.fields.clone().into_vec(),
             },
             Repr::Packed(_) => self.iter().collect(),
         };
@@ -296,7 +301,7 @@ impl Object {
         if let Repr::Tree(tree) = self.0
             && let Ok(mut tree) = Arc::try_unwrap(tree)
         {
-            out.extend(std::mem::take(&mut tree.fields).into_iter().map(|(_, value)| value));
+            out.extend(tree.take_values());
         }
     }
 }

@@ -1,5 +1,7 @@
 //! Borrowed values: references to a tree or to packed bytes.
 
+use std::ops::Range;
+
 use bytes::Bytes;
 use photondb_base::stack::descend;
 
@@ -10,6 +12,7 @@ use crate::limits;
 use crate::object::{Object, ObjectTree};
 use crate::packed::{self, PackedArray, PackedFields, PackedObject};
 use crate::pseudo::PseudoType;
+use crate::sorted_fields::SortedFields;
 use crate::text::Text;
 
 /// A borrowed value. Reading it needs no allocation and no reference counts. It is used to compare,
@@ -114,9 +117,7 @@ impl<'a> ObjectRef<'a> {
     pub fn get(self, key: &str) -> Option<DatumRef<'a>> {
         match self.0 {
             ObjectView::Packed(object) => object.get(key),
-            ObjectView::Tree(tree) => {
-                crate::object::position(&tree.fields, key).ok().map(|at| tree.fields[at].1.view())
-            }
+            ObjectView::Tree(tree) => tree.fields.find(key).map(Datum::view),
         }
     }
 
@@ -124,7 +125,7 @@ impl<'a> ObjectRef<'a> {
     pub fn position(self, name: &[u8]) -> Result<usize, usize> {
         match self.0 {
             ObjectView::Packed(object) => object.position(name, object.len() / 2),
-            ObjectView::Tree(tree) => tree.fields.binary_search_by(|(key, _)| key.as_bytes().cmp(name)),
+            ObjectView::Tree(tree) => tree.fields.position(name),
         }
     }
 
@@ -144,7 +145,7 @@ impl<'a> ObjectRef<'a> {
     pub fn iter(self) -> Fields<'a> {
         Fields(match self.0 {
             ObjectView::Packed(object) => FieldsView::Packed(object.fields()),
-            ObjectView::Tree(tree) => FieldsView::Tree(tree.fields.iter()),
+            ObjectView::Tree(tree) => FieldsView::Tree(&tree.fields, 0..tree.fields.len()),
         })
     }
 
@@ -170,7 +171,7 @@ pub struct Fields<'a>(FieldsView<'a>);
 
 enum FieldsView<'a> {
     Packed(PackedFields<'a>),
-    Tree(std::slice::Iter<'a, (Text, Datum)>),
+    Tree(&'a SortedFields, Range<usize>),
 }
 
 fn tree_field((key, value): &(Text, Datum)) -> (&[u8], DatumRef<'_>) {
@@ -184,14 +185,14 @@ impl<'a> Iterator for Fields<'a> {
     fn next(&mut self) -> Option<Self::Item> {
         match &mut self.0 {
             FieldsView::Packed(fields) => fields.next(),
-            FieldsView::Tree(fields) => fields.next().map(tree_field),
+            FieldsView::Tree(fields, indexes) => fields.get(indexes.next()?).map(tree_field),
         }
     }
 
     fn size_hint(&self) -> (usize, Option<usize>) {
         match &self.0 {
             FieldsView::Packed(fields) => fields.size_hint(),
-            FieldsView::Tree(fields) => fields.size_hint(),
+            FieldsView::Tree(_, indexes) => indexes.size_hint(),
         }
     }
 }
@@ -200,7 +201,7 @@ impl DoubleEndedIterator for Fields<'_> {
     fn next_back(&mut self) -> Option<Self::Item> {
         match &mut self.0 {
             FieldsView::Packed(fields) => fields.next_back(),
-            FieldsView::Tree(fields) => fields.next_back().map(tree_field),
+            FieldsView::Tree(fields, indexes) => fields.get(indexes.next_back()?).map(tree_field),
         }
     }
 }

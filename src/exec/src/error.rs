@@ -12,6 +12,10 @@ use photondb_table::{ProgramError, RemoteErrorKind, TableError};
 /// The result of an evaluation.
 pub(crate) type Result<T> = std::result::Result<T, EvalError>;
 
+/// If an object that lacks a field contains `r.minval` or `r.maxval`, RethinkDB reports that it cannot print them. Larger
+/// objects are not searched for them, because every failed lookup would read the whole object.
+const CHECKED_BYTES_MAX: usize = 1024;
+
 /// An error. It is boxed to keep results small, because evaluation returns very many of them.
 #[derive(Clone, Debug)]
 pub(crate) struct EvalError(Box<Body>);
@@ -42,7 +46,9 @@ impl EvalError {
     /// The error for a missing field. Filters and aggregations ignore very many of these errors, so
     /// the object is only printed if the message is read.
     pub(crate) fn no_attribute(name: &str, object: &Datum) -> Self {
-        if let Err(error) = object.check_printable() {
+        if object.memory_bytes() <= CHECKED_BYTES_MAX
+            && let Err(error) = object.check_printable()
+        {
             return error.into();
         }
         let missing = Some((Text::from(name), object.clone()));
