@@ -136,6 +136,15 @@ impl Object {
         }
     }
 
+    /// Whether both objects have the same memory, and are therefore equal. Constant time.
+    pub fn is_clone_of(&self, other: &Self) -> bool {
+        match (&self.0, &other.0) {
+            (Repr::Packed(own), Repr::Packed(other)) => own.as_ptr_range() == other.as_ptr_range(),
+            (Repr::Tree(own), Repr::Tree(other)) => Arc::ptr_eq(own, other),
+            _ => false,
+        }
+    }
+
     /// The number of fields.
     pub fn len(&self) -> usize {
         self.view().len()

@@ -13,7 +13,7 @@ use crate::environment::{Environment, Observer};
 use crate::error::{EvalError, Result};
 use crate::frame::Frame;
 use crate::function::{Function, Shortcut};
-use crate::kept::KeptValue;
+use crate::kept::{KeptValue, KeptValues};
 use crate::memory::{Purpose, Reservation};
 use crate::sequence::Sequence;
 use crate::terms;
@@ -48,10 +48,20 @@ pub(crate) fn value(env: &Arc<Environment>, expression: &Expression, frame: Fram
             }
             Err(EvalError::from(DatumError::StrayLiteral).at(site))
         }
-        Operation::Call(call) => match call.constancy {
-            Constancy::Kept(place) => kept(env, expression, call, frame, place),
-            Constancy::Varies | Constancy::Constant => term(env, expression, call, frame),
+        Operation::Call(call) => match kept_at(env, call, frame) {
+            Some(place) => kept(env, expression, call, frame, place),
+            None => term(env, expression, call, frame),
         },
+    }
+}
+
+/// Where the value of a term is stored for later calls, if it is the same in all of them.
+#[inline]
+fn kept_at<'a>(env: &'a Environment, call: &Call, frame: Frame<'a>) -> Option<(&'a KeptValues, u8)> {
+    match call.constancy {
+        Constancy::Varies | Constancy::Constant => None,
+        Constancy::Kept(place) => Some((&env.kept, place)),
+        Constancy::KeptByClosure(place) => Some((frame.kept()?, place)),
     }
 }
 
@@ -61,14 +71,14 @@ fn kept(
     expression: &Expression,
     call: &Call,
     frame: Frame<'_>,
-    place: u8,
+    (values, place): (&KeptValues, u8),
 ) -> Result<Value> {
-    if let Some(kept) = env.kept.get(place) {
+    if let Some(kept) = values.get(place) {
         return Ok(Value::datum(kept.datum.clone(), kept.site));
     }
     let value = term(env, expression, call, frame)?;
     if let Kind::Datum(datum) = &value.kind {
-        env.kept.set(place, datum, value.site);
+        values.set(place, datum, value.site);
     }
     Ok(value)
 }
@@ -193,10 +203,8 @@ impl<'a> Invocation<'a> {
     /// The stored value of an argument that is the same in each call. `None` before it is evaluated.
     pub(crate) fn kept(&self, position: usize) -> Option<&'a KeptValue> {
         let Operation::Call(argument) = &self.call.arguments.get(position)?.operation else { return None };
-        match argument.constancy {
-            Constancy::Kept(place) if position > 0 || self.first.is_none() => self.env.kept.get(place),
-            _ => None,
-        }
+        let (values, place) = kept_at(self.env, argument, self.frame)?;
+        values.get(place).filter(|_| position > 0 || self.first.is_none())
     }
 
     /// Whether the arguments include `r.args`.

@@ -1,9 +1,33 @@
 //! The variables that are visible for an expression.
 
 use std::cell::{OnceCell, RefCell};
+use std::ops::Deref;
+use std::sync::Arc;
 
 use photondb_datum::{Datum, Object, Text};
 use photondb_plan::{FunctionTemplate, Input, Slot};
+
+use crate::kept::KeptValues;
+
+/// The variables that a closure has captured, and the values that only depend on them.
+pub(crate) struct Captures {
+    values: Arc<[Datum]>,
+    kept: KeptValues,
+}
+
+impl Captures {
+    pub(crate) fn new(values: Arc<[Datum]>) -> Self {
+        Self { values, kept: KeptValues::default() }
+    }
+}
+
+impl Deref for Captures {
+    type Target = [Datum];
+
+    fn deref(&self) -> &[Datum] {
+        &self.values
+    }
+}
 
 /// A variable of a single call. Its last use takes the value out of it, so that the value can be changed in
 /// place.
@@ -59,6 +83,7 @@ impl OwnVariable {
 enum Variables<'a> {
     Shared(&'a [Datum]),
     Own(&'a [OwnVariable]),
+    Captured(&'a Captures),
 }
 
 impl<'a> Variables<'a> {
@@ -66,12 +91,14 @@ impl<'a> Variables<'a> {
         match self {
             Self::Shared(values) => values.is_empty(),
             Self::Own(values) => values.is_empty(),
+            Self::Captured(values) => values.is_empty(),
         }
     }
 
     fn borrow(self, position: u16) -> Option<&'a Datum> {
         match self {
             Self::Shared(values) => Some(&values[usize::from(position)]),
+            Self::Captured(values) => Some(&values[usize::from(position)]),
             Self::Own(_) => None,
         }
     }
@@ -79,6 +106,7 @@ impl<'a> Variables<'a> {
     fn read(self, position: u16, is_last_use: bool) -> Datum {
         match self {
             Self::Shared(values) => values[usize::from(position)].clone(),
+            Self::Captured(values) => values[usize::from(position)].clone(),
             Self::Own(values) => values[usize::from(position)].read(is_last_use),
         }
     }
@@ -87,6 +115,7 @@ impl<'a> Variables<'a> {
     fn to_vec(self) -> Vec<Datum> {
         match self {
             Self::Shared(values) => values.to_vec(),
+            Self::Captured(values) => values.to_vec(),
             Self::Own(values) => {
                 values.iter().map(|own| own.value.borrow().clone().unwrap_or(Datum::Null)).collect()
             }
@@ -109,9 +138,19 @@ impl<'a> Frame<'a> {
         Self { captures: Variables::Shared(captures), parameters: Variables::Shared(parameters) }
     }
 
+    /// The frame of one of many calls of a closure.
+    pub(crate) fn of_closure(captures: &'a Captures, parameters: &'a [Datum]) -> Self {
+        Self { captures: Variables::Captured(captures), parameters: Variables::Shared(parameters) }
+    }
+
+    /// The values that all calls of the closure share.
+    pub(crate) fn kept(&self) -> Option<&'a KeptValues> {
+        if let Variables::Captured(captures) = self.captures { Some(&captures.kept) } else { None }
+    }
+
     /// The frame of a call that owns its arguments.
-    pub(crate) fn with_own_parameters(captures: &'a [Datum], parameters: &'a [OwnVariable]) -> Self {
-        Self { captures: Variables::Shared(captures), parameters: Variables::Own(parameters) }
+    pub(crate) fn with_own_parameters(captures: &'a Captures, parameters: &'a [OwnVariable]) -> Self {
+        Self { captures: Variables::Captured(captures), parameters: Variables::Own(parameters) }
     }
 
     /// The frame of the only call of a function, which owns all variables.

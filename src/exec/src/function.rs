@@ -14,7 +14,7 @@ use crate::encoding::{Encoder, part};
 use crate::environment::Environment;
 use crate::error::{EvalError, Result};
 use crate::evaluate;
-use crate::frame::{Frame, OwnVariable};
+use crate::frame::{Captures, Frame, OwnVariable};
 use crate::pattern::{Match, Pattern, PatternSites};
 use crate::row_expression::{self, Answer, Bounds, Compiled, Fallback, RowExpression, RowPattern};
 use crate::terms::object;
@@ -29,7 +29,7 @@ pub(crate) struct Function {
 enum Body {
     Closure {
         template: Arc<FunctionTemplate>,
-        captures: Arc<[Datum]>,
+        captures: Captures,
         compiled: Compiled<RowExpression>,
     },
     /// `group("a")`: returns a field of the argument.
@@ -109,7 +109,7 @@ impl Function {
     }
 
     fn of_template(template: Arc<FunctionTemplate>, captures: Arc<[Datum]>) -> Self {
-        let site = template.site;
+        let (site, captures) = (template.site, Captures::new(captures));
         Self { body: Body::Closure { template, captures, compiled: Compiled::default() }, site }
     }
 
@@ -214,7 +214,7 @@ impl Function {
         match &self.body {
             Body::Closure { template, captures, .. } => {
                 check_arity(template, arguments.len())?;
-                let frame = Frame::new(captures, arguments);
+                let frame = Frame::of_closure(captures, arguments);
                 evaluate::value(env, &template.body, frame)
             }
             _ => self.datum(env, arguments).map(|datum| Value::datum(datum, self.site)),
@@ -226,7 +226,7 @@ impl Function {
         match &self.body {
             Body::Closure { template, captures, .. } => {
                 check_arity(template, arguments.len())?;
-                let frame = Frame::new(captures, arguments);
+                let frame = Frame::of_closure(captures, arguments);
                 evaluate::datum(env, &template.body, frame)
             }
             Body::Field(lookup) => {

@@ -12,7 +12,10 @@ use crate::function::Function;
 
 type Place = OnceLock<Kept>;
 
-/// What a run of a plan has evaluated. Errors are not stored, because their backtraces may differ.
+/// Number of places after those of the plan. They store geometries that are variables or literals.
+const GEOMETRIES_MAX: u8 = 4;
+
+/// What a run of a plan, or a closure, has evaluated. Errors are not stored, because their backtraces may differ.
 #[derive(Default)]
 pub(crate) struct KeptValues(OnceLock<Box<[Place]>>);
 
@@ -33,7 +36,7 @@ pub(crate) struct KeptValue {
 
 impl KeptValues {
     fn place(&self, place: u8) -> Option<&Place> {
-        let places = self.0.get_or_init(|| (0..KEPT_MAX).map(|_| Place::new()).collect());
+        let places = self.0.get_or_init(|| (0..KEPT_MAX + GEOMETRIES_MAX).map(|_| Place::new()).collect());
         places.get(usize::from(place))
     }
 
@@ -52,6 +55,17 @@ impl KeptValues {
             // Another thread may have stored the same value.
             place.get_or_init(|| Kept::Value(Box::new(value())));
         }
+    }
+
+    /// The entry for the first geometry that an argument has had. `None` if it is another one now.
+    pub(crate) fn geometry(&self, geometry: &Datum, site: TermId) -> Option<&KeptValue> {
+        let mut entries = (KEPT_MAX..KEPT_MAX + GEOMETRIES_MAX).filter_map(|place| {
+            self.set(place, geometry, site);
+            self.get(place)
+        });
+        entries.find(|kept| kept.site == site).filter(|kept| {
+            kept.datum.as_object().zip(geometry.as_object()).is_some_and(|(old, new)| old.is_clone_of(new))
+        })
     }
 
     /// The function at a position. `create` returns it if it is not stored yet.

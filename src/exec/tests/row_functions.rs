@@ -120,3 +120,26 @@ fn compiled_transformations_return_the_same_rows() {
         assert!(found.ends_with(end), "{transformation}: {found}");
     }
 }
+
+#[test]
+fn terms_of_captured_variables_belong_to_their_closure() {
+    let points = "r.range(8).map(x => r.point(x, 0))";
+    let of_radius =
+        format!("r.expr([150000, 450000]).map(n => {points}.count(p => p.intersects(r.circle([0, 0], n))))");
+    let circles = "r.expr([150000, 450000]).map(n => ({area: r.circle([0, 0], n)}))";
+    let of_field = format!("{circles}.map(c => {points}.count(p => c('area').includes(p)))");
+    let of_second = format!("{circles}.fold([], (all, c) => all.append(c('area').includes(r.point(3, 0))))");
+    let cases = [
+        (of_radius.as_str(), "[2,5]"),
+        (&of_field, "[2,5]"),
+        (&of_second, "[false,true]"),
+        (
+            "r.expr(['a b', 'c d']).map(s => r.expr([0, 1]).map(n => s.split()(n)))",
+            r#"[["a","b"],["c","d"]]"#,
+        ),
+        ("r.expr(1).do(a => r.expr([2, 3]).map(n => [r.expr([a]).map(b => b.add(n))]))", "[[[3]],[[4]]]"),
+        ("r.expr(0).do(a => r.expr([1, 2]).map(n => r.branch(n.lt(3), n, r.expr(1).div(a))))", "[1,2]"),
+        ("r.expr(1e15).do(a => r.range(3).map(n => n.mul(0).add(r.random(a))).distinct().count())", "3"),
+    ];
+    texts(&executor(Arc::new(Absent)), &cases);
+}

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use photondb_base::stack::{descend, is_shallow};
 use photondb_datum::{Datum, Text};
-use photondb_reql::{Ast, Determinism, TermId, TermType};
+use photondb_reql::{Ast, Determinism, Parameters, TermId, TermType};
 use smallvec::SmallVec;
 
 /// A query that is ready for evaluation.
@@ -85,6 +85,9 @@ pub enum Constancy {
     /// Its value is the same. Each run of the plan evaluates the term once, and stores its value at this
     /// position.
     Kept(u8),
+    /// Its value only depends on the variables that the innermost function captures. Each closure stores it at this
+    /// position.
+    KeptByClosure(u8),
 }
 
 /// How the first argument of a term is evaluated.
@@ -175,7 +178,7 @@ pub struct FunctionTemplate {
     /// The term to which errors of the function refer.
     pub site: TermId,
     /// The numbers of the variables in the query.
-    pub parameters: Vec<i64>,
+    pub parameters: Parameters,
     /// The variables of enclosing functions that it uses.
     pub captures: Vec<Capture>,
     /// The expression that each call evaluates.

@@ -11,6 +11,7 @@
 //!
 //! Does not know about: where data is stored, how an expression is evaluated.
 
+mod captured_parts;
 mod explain;
 mod expression;
 pub mod feed;

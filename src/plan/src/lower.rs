@@ -5,15 +5,15 @@ use std::sync::Arc;
 use photondb_base::stack::descend;
 use photondb_datum::Text;
 use photondb_reql::{
-    Ast, Backtrace, Grouping, Node, ReqlError, TermId, TermInfo, TermType, VARIABLE_NOT_FOUND, Variable,
-    binds_row, row_mistake,
+    Ast, Backtrace, Grouping, Node, Parameters, ReqlError, TermId, TermInfo, TermType, VARIABLE_NOT_FOUND,
+    Variable, binds_row, row_mistake,
 };
 use smallvec::SmallVec;
 
 use crate::expression::{
     Arguments, Call, Capture, Constancy, Expression, FunctionTemplate, Input, Operation, Plan, Slot,
 };
-use crate::last_uses;
+use crate::{captured_parts, last_uses};
 
 /// Maximum number of constant terms and functions that a run of a plan stores.
 pub const KEPT_MAX: u8 = 32;
@@ -85,7 +85,7 @@ pub fn lower_function(ast: Arc<Ast>) -> Result<Arc<FunctionTemplate>, ReqlError>
 /// A function that is being lowered.
 #[derive(Default)]
 struct Scope {
-    parameters: Vec<Variable>,
+    parameters: Parameters,
     /// The captured variables with their slots, and the scopes whose parameters they are.
     captures: Vec<(Variable, Slot, usize)>,
 }
@@ -229,6 +229,9 @@ impl<'a> Lowering<'a> {
         let scope = self.scopes.pop().unwrap_or_default();
         let mut body = body?;
         self.keep(&mut body);
+        if !scope.captures.is_empty() {
+            captured_parts::mark(&mut body);
+        }
         let (determinism, grouped) = (body.determinism, body.grouped);
         let is_same = !self.scopes.is_empty() && scope.captures.is_empty();
         let place = if is_same { self.take_place() } else { None };
@@ -236,7 +239,7 @@ impl<'a> Lowering<'a> {
         let mut template = FunctionTemplate {
             ast: Arc::clone(self.ast),
             site: id,
-            parameters: scope.parameters.into_iter().map(|variable| variable.0).collect(),
+            parameters: scope.parameters,
             captures: scope.captures.into_iter().map(capture).collect(),
             body,
             place,

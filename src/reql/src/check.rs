@@ -4,7 +4,7 @@
 use photondb_base::stack::descend;
 use photondb_datum::Text;
 
-use crate::{Ast, Node, ReqlError, TermId, TermType, Variable};
+use crate::{Ast, Node, Parameters, ReqlError, TermId, TermType, Variable};
 
 type Checked = Result<(), ReqlError>;
 
@@ -82,7 +82,7 @@ fn check_placement(ast: &Ast, id: TermId, above: Above, writes_allowed: bool) ->
 struct Signatures<'a> {
     ast: &'a Ast,
     /// The parameters of the enclosing functions, outermost first.
-    scopes: Vec<Vec<Variable>>,
+    scopes: Vec<Parameters>,
     /// Whether the tree is a whole query, so that no variable can be bound outside.
     is_whole: bool,
 }

@@ -39,6 +39,6 @@ pub use encode::{
 };
 pub use error::{Backtrace, ErrorKind, Frame, ReqlError, response_type};
 pub use print::{print_function, print_index_create, print_term, print_write_hook};
-pub use scope::{FreeVariables, Variable};
+pub use scope::{FreeVariables, Parameters, Variable};
 pub use shape::{Bindings, Shape};
 pub use term::{Arity, Determinism, Effect, Family, GLOBAL_OPTARGS, Grouping, TERMS, TermInfo, TermType};

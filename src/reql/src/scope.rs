@@ -3,6 +3,7 @@
 use photondb_base::stack::descend;
 use photondb_datum::json::exact_number;
 use photondb_datum::{Datum, DatumRef};
+use smallvec::SmallVec;
 
 use crate::{Ast, Node, TermId, TermType};
 
@@ -44,6 +45,9 @@ impl FreeVariables {
     }
 }
 
+/// The parameters of a function. Most have at most two, which need no allocation.
+pub type Parameters = SmallVec<[Variable; 2]>;
+
 impl Ast {
     /// The parameters of a `FUNC` node, in order. `None` if the node is not a function, or if its
     /// parameters are not a literal list of numbers.
@@ -51,11 +55,11 @@ impl Ast {
         if self.term_type(id) != TermType::Func {
             return None;
         }
-        self.parameter_names(*self.args(id).first()?).ok()
+        self.parameter_names(*self.args(id).first()?).ok().map(Parameters::into_vec)
     }
 
     /// The parameters in the first argument of a function, or the error about it.
-    pub fn parameter_names(&self, names: TermId) -> Result<Vec<Variable>, &'static str> {
+    pub fn parameter_names(&self, names: TermId) -> Result<Parameters, &'static str> {
         const NO_ARRAY: &str = "CLIENT ERROR: FUNC variables must be a literal *array* of numbers.";
         const NO_NUMBERS: &str = "CLIENT ERROR: FUNC variables must be a literal array of *numbers*.";
         const NO_LITERALS: &str = "CLIENT ERROR: FUNC variables must be a *literal* array of numbers.";
@@ -67,7 +71,7 @@ impl Ast {
         match self.node(names) {
             Node::Constant(value) => match value.view() {
                 DatumRef::Array(items) => {
-                    let mut variables = Vec::with_capacity(items.len());
+                    let mut variables = Parameters::new();
                     for item in items.iter() {
                         variables.push(number(item)?);
                     }

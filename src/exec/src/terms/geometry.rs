@@ -12,6 +12,7 @@ use photondb_base::inline_budget;
 use photondb_datum::json::exact_number;
 use photondb_datum::{Datum, PseudoType, Text, pseudo};
 use photondb_geometry::{Position, Shape};
+use photondb_plan::Slot;
 
 use crate::encoding::{Decoded, Decoder, Encoder, part};
 use crate::environment::Environment;
@@ -19,6 +20,7 @@ use crate::error::{EvalError, Result};
 use crate::evaluate::Invocation;
 use crate::explain::is_unknown;
 use crate::function::{Function, NativeFunction};
+use crate::row_expression::reads;
 use crate::sequence::{FilterDefault, Stage};
 use crate::terms::object::{Subject, element, subject};
 use crate::value::{Value, wrong_type};
@@ -177,22 +179,27 @@ pub(crate) fn distance(call: &Invocation<'_>, left: Value, right: Value) -> Resu
     let right = geometry(right)?;
     let (point, other) = if is_point { (left, right) } else { (right, left) };
     let point = geojson::parse_point(&point)?;
-    let other = shape(call, usize::from(is_point), || geojson::parse(&other))?;
+    let other = shape(call, usize::from(is_point), &other, geojson::parse)?;
     let metres = ellipsoid.distance(point, &other);
     call.answer(Datum::number(metres * (1.0 / unit))?)
 }
 
-/// The shape of an argument. That of a constant argument is converted only once.
+/// The shape of an argument. If it is the same in each call of a function, it is converted only once.
 fn shape<'a>(
     call: &Invocation<'a>,
     position: usize,
-    convert: impl FnOnce() -> Result<Shape>,
+    geometry: &Datum,
+    convert: impl FnOnce(&Datum) -> Result<Shape>,
 ) -> Result<Cow<'a, Shape>> {
-    let Some(kept) = call.kept(position) else { return convert().map(Cow::Owned) };
+    let argument = call.expression(position)?;
+    let repeated = || {
+        call.frame.kept().filter(|_| !reads(argument, Slot::Parameter(0)))?.geometry(geometry, argument.site)
+    };
+    let Some(kept) = call.kept(position).or_else(repeated) else { return convert(geometry).map(Cow::Owned) };
     if let Some(shape) = kept.shape.get() {
         return Ok(Cow::Borrowed(shape));
     }
-    let shape = convert()?;
+    let shape = convert(geometry)?;
     Ok(Cow::Borrowed(kept.shape.get_or_init(|| shape)))
 }
 
@@ -300,9 +307,9 @@ fn relate(call: &Invocation<'_>, relation: Relation) -> Result<Value> {
         }
         Subject::Object(row) => {
             let other = other?;
-            let other = shape(call, 1, || geojson::parse(&other))?;
+            let other = shape(call, 1, &other, geojson::parse)?;
             before_comparing(&row)?;
-            let row = shape(call, 0, || relation.subject(&row))?;
+            let row = shape(call, 0, &row, |row| relation.subject(row))?;
             call.answer(Datum::Bool(relation.holds(&row, &other)))
         }
         Subject::Rows(rows) => {

@@ -141,8 +141,7 @@ fn source(function: &Function) -> Result<String> {
         value.check_printable()?;
         captures.push_str(&format!(", {}: {}", capture.name, value.print()));
     }
-    let parameters: Vec<String> =
-        template.parameters.iter().map(|name| Variable(*name).to_string()).collect();
+    let parameters: Vec<String> = template.parameters.iter().map(Variable::to_string).collect();
     let (parameters, body) = (parameters.join(", "), print_term(&template.ast, template.body.site));
     Ok(format!("function (captures = [{captures}]) (args = [{parameters}]) {body}"))
 }

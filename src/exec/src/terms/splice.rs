@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use photondb_datum::{Array, Datum};
 use photondb_plan::{Arguments, Call, Constancy, Expression, FunctionTemplate, Operation, Slot};
-use photondb_reql::{Arity, TermType as T};
+use photondb_reql::{Arity, TermType as T, Variable};
 
 use crate::error::{EvalError, Result};
 use crate::evaluate::{self, Invocation};
@@ -72,7 +72,7 @@ fn called_with_rows(
     let template = FunctionTemplate {
         ast: Arc::clone(&call.env.ast),
         site: call.site,
-        parameters: (0..).take(position).collect(),
+        parameters: (0..).map(Variable).take(position).collect(),
         captures: Vec::new(),
         body: expression(Operation::Variable(Slot::Parameter(0))),
         place: None,
