@@ -1,5 +1,6 @@
 //! Terms on strings.
 
+mod backtracker;
 mod expression;
 mod literal;
 mod matcher;

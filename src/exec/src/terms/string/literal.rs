@@ -2,8 +2,10 @@
 
 use std::borrow::Cow;
 use std::ops::Range;
+use std::sync::LazyLock;
 
 use memchr::{memchr2_iter, memmem};
+use regex_syntax::hir::{Class, Hir, HirKind};
 
 /// Maximum length of a text that is found in any case. The time for longer ones could grow with the
 /// product of both lengths.
@@ -40,6 +42,25 @@ impl<'a> Literal<'a> {
             return None;
         }
         Some(Self { text, at_start, at_end, any_case })
+    }
+
+    /// The longest text that every match of a pattern contains, in upper or lower case.
+    pub(super) fn required_by(pattern: &Hir) -> Option<Self> {
+        let HirKind::Concat(parts) = pattern.kind() else { return None };
+        let mut texts = vec![String::new()];
+        for part in parts {
+            let text = texts.last_mut()?;
+            match part.kind() {
+                HirKind::Literal(literal) if literal.0.is_ascii() => {
+                    text.extend(literal.0.iter().map(|byte| char::from(*byte)))
+                }
+                HirKind::Class(class) if let Some(letter) = letter_of(class) => text.push(letter),
+                _ => texts.push(String::new()),
+            }
+        }
+        let mut text = texts.into_iter().max_by_key(String::len).filter(|text| !text.is_empty())?;
+        text.truncate(ANY_CASE_BYTES_MAX);
+        Some(Self { text: text.into(), at_start: false, at_end: false, any_case: true })
     }
 
     /// The same text, independent of its pattern.
@@ -103,6 +124,18 @@ fn unescape(pattern: &str) -> Option<Cow<'_, str>> {
     Some(Cow::Owned(text))
 }
 
+/// The ASCII letter of which a class contains nothing but the cases.
+fn letter_of(class: &Class) -> Option<char> {
+    let Class::Unicode(class) = class else { return None };
+    let letter =
+        Some(class.ranges().first()?.start().to_ascii_lowercase()).filter(char::is_ascii_alphabetic)?;
+    let is_case = |other: char| {
+        other.to_ascii_lowercase() == letter
+            || matches!((letter, other), ('k', '\u{212a}') | ('s', '\u{17f}'))
+    };
+    class.iter().all(|range| range.start() == range.end() && is_case(range.start())).then_some(letter)
+}
+
 fn find_in_any_case(subject: &[u8], text: &[u8]) -> Option<usize> {
     let Some(offset) = rarest(text) else { return Some(0) };
     let (lower, upper) = (text[offset].to_ascii_lowercase(), text[offset].to_ascii_uppercase());
@@ -114,11 +147,13 @@ fn find_in_any_case(subject: &[u8], text: &[u8]) -> Option<usize> {
 /// The position of the character that probably occurs least in other texts.
 fn rarest(text: &[u8]) -> Option<usize> {
     const MOST_FREQUENT_FIRST: &[u8] = b" etaoinsrhldcumfpgwybvkxjqz";
-    let rank = |byte: &u8| {
-        let position = MOST_FREQUENT_FIRST.iter().position(|other| *other == byte.to_ascii_lowercase());
-        position.unwrap_or(MOST_FREQUENT_FIRST.len())
-    };
-    (0..text.len()).max_by_key(|position| rank(&text[*position]))
+    static RANKS: LazyLock<[u8; 256]> = LazyLock::new(|| {
+        let rank =
+            |byte: u8| MOST_FREQUENT_FIRST.iter().position(|other| *other == byte.to_ascii_lowercase());
+        std::array::from_fn(|byte| rank(byte as u8).unwrap_or(MOST_FREQUENT_FIRST.len()) as u8)
+    });
+    let ranks = &*RANKS;
+    (0..text.len()).max_by_key(|position| ranks[usize::from(text[*position])])
 }
 
 #[cfg(test)]

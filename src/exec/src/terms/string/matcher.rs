@@ -9,21 +9,22 @@ use std::cell::RefCell;
 use std::hash::BuildHasher;
 use std::ops::Range;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, OnceLock, Weak};
+use std::sync::{Arc, LazyLock, OnceLock, Weak};
 
 use hashbrown::HashMap;
 use parking_lot::Mutex;
 use photondb_datum::Text;
-use regex_automata::meta::{BuildError, Config, Regex};
+use regex_automata::meta::{Config, Regex};
+use regex_automata::util::primitives::NonMaxUsize;
+use regex_automata::util::syntax;
 use rustc_hash::FxBuildHasher;
 use smallvec::{SmallVec, smallvec};
 
+use super::backtracker::{Backtracker, PATTERN_BYTES_MAX};
 use super::expression;
 use super::literal::Literal;
 use crate::error::Result;
 
-/// Maximum size of a compiled pattern in bytes.
-const PATTERN_BYTES_MAX: usize = 10 << 20;
 /// Maximum memory for the states of an automaton, for each thread that uses it at the same time.
 const STATES_BYTES_MAX: usize = 1 << 20;
 /// Estimated memory for the states of an automaton.
@@ -31,11 +32,11 @@ const STATES_BYTES: usize = 16 << 10;
 /// Memory of the cached patterns of one generation. There are two.
 const GENERATION_BYTES_MAX: usize = 4 << 20;
 /// Bytes to search with the first engine, until compiling the second one is worthwhile.
-const FIRST_ENGINE_BYTES_MAX: usize = 2048;
+const FIRST_ENGINE_BYTES_MAX: usize = 32 << 10;
 /// The cost of starting a search, in bytes that could be searched instead.
 const SEARCH_BYTES: usize = 32;
 /// Number of patterns that a thread finds without asking the shared cache.
-const RECENT_MAX: usize = 512;
+const RECENT_MAX: usize = 256;
 
 /// A match and its groups. Groups that did not take part in the match are `None`.
 pub(super) struct Found {
@@ -49,14 +50,8 @@ pub(super) fn find(pattern: &str, subject: &str) -> Result<Option<Found>> {
         return Ok(found.map(|whole| Found { whole, groups: SmallVec::new() }));
     }
     let matcher = matcher(pattern)?;
-    let regex = matcher.engine(subject.len());
-    if regex.captures_len() == 1 {
-        let found = regex.find(subject);
-        return Ok(found.map(|found| Found { whole: found.range(), groups: SmallVec::new() }));
-    }
-    // Two slots for each group, the first of which is the whole match.
-    let mut slots: SmallVec<[Option<_>; 12]> = smallvec![None; regex.captures_len() * 2];
-    if regex.search_slots(&subject.into(), &mut slots).is_none() {
+    let mut slots: SmallVec<[Option<_>; 12]> = smallvec![None; matcher.first.slot_count()];
+    if !matcher.search(subject, &mut slots) {
         return Ok(None);
     }
     let mut ranges = slots.chunks_exact(2).map(|ends| Some(ends[0]?.get()..ends[1]?.get()));
@@ -76,59 +71,69 @@ pub(crate) fn is_match(pattern: &str, subject: &str) -> Result<bool> {
 pub(super) struct Matcher {
     /// The pattern in the syntax of `regex_automata`.
     rewritten: String,
-    first: Regex,
+    /// The first engine only searches subjects that contain this text.
+    required: Option<Literal<'static>>,
+    first: Backtracker,
     /// `None` if it cannot be compiled, because it would be too large.
     second: OnceLock<Option<Regex>>,
-    /// Number of bytes searched so far.
+    /// The cost of the searches so far, in bytes that the first engine has read.
     searched: AtomicUsize,
 }
 
 impl Matcher {
     fn new(pattern: &str) -> Result<Self> {
         let rewritten = expression::rewrite(pattern)?;
-        let first = compile(&rewritten, false).map_err(|error| {
+        let parsed = syntax::parse(&rewritten).map_err(|_| expression::refused(pattern, INVALID))?;
+        let first = Backtracker::new(&parsed).map_err(|error| {
             expression::refused(pattern, if error.size_limit().is_some() { TOO_LARGE } else { INVALID })
         })?;
-        Ok(Self { rewritten, first, second: OnceLock::new(), searched: AtomicUsize::new(0) })
+        let required = Literal::required_by(&parsed);
+        Ok(Self { rewritten, required, first, second: OnceLock::new(), searched: AtomicUsize::new(0) })
     }
 
     pub(super) fn is_match(&self, subject: &str) -> bool {
-        self.engine(subject.len()).is_match(subject)
+        self.search(subject, &mut [])
     }
 
-    /// The engine for searching so many more bytes.
-    fn engine(&self, bytes: usize) -> &Regex {
-        if let Some(second) = self.second.get() {
-            return second.as_ref().unwrap_or(&self.first);
+    /// See [`Backtracker::search`].
+    fn search(&self, subject: &str, slots: &mut [Option<NonMaxUsize>]) -> bool {
+        if self.second.get().is_none() {
+            let may_match = self.required.as_ref().is_none_or(|text| text.find(subject) != Ok(None));
+            // The first engine tries all alternatives at each position, so large patterns cost more.
+            let cost =
+                if may_match { (SEARCH_BYTES + subject.len()) * (1 + self.rewritten.len() / 64) } else { 1 };
+            if self.searched.fetch_add(cost, Ordering::Relaxed) + cost <= FIRST_ENGINE_BYTES_MAX {
+                return may_match && self.first.search(subject, slots);
+            }
         }
-        let searched = self.searched.fetch_add(bytes + SEARCH_BYTES, Ordering::Relaxed);
-        if searched + bytes <= FIRST_ENGINE_BYTES_MAX {
-            return &self.first;
+        match self.second.get_or_init(|| self.compile_second()) {
+            Some(second) if slots.is_empty() => second.is_match(subject),
+            Some(second) => second.search_slots(&subject.into(), slots).is_some(),
+            None => self.first.search(subject, slots),
         }
-        let second = self.second.get_or_init(|| compile(&self.rewritten, true).ok());
-        second.as_ref().unwrap_or(&self.first)
     }
 
-    /// Memory that the pattern will need.
+    fn compile_second(&self) -> Option<Regex> {
+        let config =
+            Config::new().nfa_size_limit(Some(PATTERN_BYTES_MAX)).hybrid_cache_capacity(STATES_BYTES_MAX);
+        let second = Regex::builder().configure(config).build(&self.rewritten).ok()?;
+        CACHE.lock().count(second.memory_usage() + STATES_BYTES);
+        Some(second)
+    }
+
+    /// Memory of the engines that are compiled.
     fn bytes(&self) -> usize {
-        // The second engine is about twice as large as the first one.
-        3 * self.first.memory_usage() + STATES_BYTES
+        let second = self
+            .second
+            .get()
+            .and_then(Option::as_ref)
+            .map_or(0, |second| second.memory_usage() + STATES_BYTES);
+        size_of::<Self>() + self.rewritten.len() + self.first.bytes() + second
     }
 }
 
 const TOO_LARGE: &str = "pattern too large - compile failed";
 const INVALID: &str = "invalid perl operator";
-
-/// Compiles a pattern for few searches or for many.
-fn compile(rewritten: &str, for_many: bool) -> std::result::Result<Regex, Box<BuildError>> {
-    let config = Config::new()
-        .nfa_size_limit(Some(PATTERN_BYTES_MAX))
-        .hybrid_cache_capacity(STATES_BYTES_MAX)
-        .auto_prefilter(for_many)
-        .hybrid(for_many)
-        .onepass(for_many);
-    Regex::builder().configure(config).build(rewritten).map_err(Box::new)
-}
 
 /// The compiled patterns that were used last. When the first generation is full, it becomes the
 /// second one, whose patterns are removed unless they are used again.
@@ -150,22 +155,27 @@ impl Cache {
     }
 
     fn insert(&mut self, pattern: Text, matcher: Arc<Matcher>) {
+        self.count(pattern.len() + matcher.bytes());
+        self.first.insert(pattern, matcher);
+    }
+
+    /// Adds memory to the first generation.
+    fn count(&mut self, bytes: usize) {
         if self.first_bytes > GENERATION_BYTES_MAX {
             self.second = std::mem::take(&mut self.first);
             self.first_bytes = 0;
         }
-        self.first_bytes += pattern.len() + matcher.bytes();
-        self.first.insert(pattern, matcher);
+        self.first_bytes += bytes;
     }
 }
 
-static CACHE: OnceLock<Mutex<Cache>> = OnceLock::new();
+static CACHE: LazyLock<Mutex<Cache>> = LazyLock::new(Mutex::default);
 
 /// Patterns that a thread has used, by their hashes. They belong to the shared cache.
-type Recent = [Option<(Text, Weak<Matcher>)>; RECENT_MAX];
+type Recent = Vec<Option<(Text, Weak<Matcher>)>>;
 
 thread_local! {
-    static RECENT: RefCell<Recent> = const { RefCell::new([const { None }; RECENT_MAX]) };
+    static RECENT: RefCell<Recent> = RefCell::new(vec![None; RECENT_MAX]);
 }
 
 /// Returns the compiled form of a pattern.
@@ -186,12 +196,11 @@ pub(super) fn matcher(pattern: &str) -> Result<Arc<Matcher>> {
 }
 
 fn shared_matcher(pattern: &Text) -> Result<Arc<Matcher>> {
-    let cache = CACHE.get_or_init(Mutex::default);
-    if let Some(known) = cache.lock().get(pattern) {
+    if let Some(known) = CACHE.lock().get(pattern) {
         return Ok(known);
     }
     let matcher = Arc::new(Matcher::new(pattern)?);
-    cache.lock().insert(pattern.clone(), Arc::clone(&matcher));
+    CACHE.lock().insert(pattern.clone(), Arc::clone(&matcher));
     Ok(matcher)
 }
 
@@ -225,7 +234,7 @@ mod tests {
         for pattern in
             ["a", "^ab", "b$", "^abab$", "(?i)AB", "(?i)ask", "(?i)B$", "a\\+", "", "$", "^", "(?i)"]
         {
-            let regex = Matcher::new(pattern).unwrap().first;
+            let regex = Regex::new(&expression::rewrite(pattern).unwrap()).unwrap();
             for subject in
                 ["", "a", "abab", "xABab", "task", "TASK a+", "\u{17f}a\u{17f}\u{212a}", "ab\n", "\nab"]
             {
@@ -234,6 +243,29 @@ mod tests {
                 assert_eq!(found, expected, "{pattern} in {subject}");
             }
         }
+    }
+
+    proptest::proptest! {
+        #[test]
+        fn engines_agree(
+            pattern in r"(\(\?i\))?([aksé.|^$]|\[aA\]|\[kKé\]|\\b|\(a\|k\)|[ak.][*+?]){0,5}",
+            subjects in proptest::collection::vec("[aAkKs é\u{212a}\u{17f}]{0,6}", 20),
+        ) {
+            let matcher = Matcher::new(&pattern).unwrap();
+            let second = Regex::new(&matcher.rewritten).unwrap();
+            for subject in &subjects {
+                let [mut slots, mut expected] = [(); 2].map(|()| vec![None; matcher.first.slot_count()]);
+                let expected = second.search_slots(&subject.into(), &mut expected).map(|_| expected);
+                assert_eq!(matcher.is_match(subject), expected.is_some(), "{pattern} in {subject}");
+                assert_eq!(matcher.search(subject, &mut slots).then_some(slots), expected, "{pattern} in {subject}");
+            }
+        }
+    }
+
+    #[test]
+    fn first_engine_searches_long_subjects() {
+        let subject = "-".repeat(100_000) + &"a".repeat(100);
+        assert!(Matcher::new("[ab]{100}").unwrap().first.search(&subject, &mut []));
     }
 
     #[test]
