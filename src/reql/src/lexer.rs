@@ -119,6 +119,16 @@ impl<'a> Lexer<'a> {
         if known { Ok(text) } else { Err(Malformed) }
     }
 
+    /// Reads the number of a term, if it is written with at most four digits. The caller must check what follows.
+    pub(crate) fn term_number(&mut self) -> Option<u64> {
+        self.kind().ok()?;
+        let digits = self.text.get(self.position..)?.iter().take(4).take_while(|byte| byte.is_ascii_digit());
+        let (count, number) =
+            digits.fold((0, 0), |(count, number), digit| (count + 1, number * 10 + u64::from(digit - b'0')));
+        self.position += count;
+        (count > 0).then_some(number)
+    }
+
     /// Reads a whole value of any nesting depth. Returns its text and its depth.
     pub(crate) fn value(&mut self) -> Result<(&'a [u8], usize), Malformed> {
         self.kind()?;

@@ -72,8 +72,7 @@ impl TermDecoder<'_> {
     /// Decodes `[number]`, `[number, arguments]` or `[number, arguments, options]`.
     fn usual_term(&mut self, levels: usize, tries: usize) -> Option<TermId> {
         self.lexer.expect(b'[').ok()?;
-        let (number, _) = self.number().ok()?;
-        let term = TermType::from_id(number?)?;
+        let term = TermType::from_id(self.lexer.term_number()?)?;
         if matches!(term, TermType::Datum | TermType::MakeObj) {
             return None;
         }
