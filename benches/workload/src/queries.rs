@@ -163,6 +163,15 @@ pub static WORKLOADS: &[Workload] = &[
             "r.db('bench').table('docs').filter(doc => doc('field0').match(doc('tag').add('.*z'))).count()",
         )
     }),
+    scan("match_unique", "count of 10,000 documents that each have another expression", |maker| {
+        maker.reql("r.db('bench').table('docs').limit(10000).filter(doc => doc('field0').match(doc('id').add('.*z'))).count()")
+    }),
+    scan("captured_part", "count of the points in a circle around a variable", |maker| {
+        maker.reql(
+            "r.point(50, 0).do(center => r.db('bench').table('docs').filter(doc => r.circle(center, 1000000) \
+             .intersects(r.point(doc('k').div(10), 0))).count())",
+        )
+    }),
     scan("constant_part", "count of the points in a circle that the filter computes", |maker| {
         maker.reql(
             "r.db('bench').table('docs').filter(doc => r.circle([50, 0], 1000000).intersects(r.point( \
@@ -171,6 +180,9 @@ pub static WORKLOADS: &[Workload] = &[
     }),
     scan("fold_append", "an array of 10,000 numbers, built one by one", |maker| {
         maker.reql("r.range(10000).fold([], (all, n) => all.append(n)).count()")
+    }),
+    scan("fold_field", "the same in a field of an object", |maker| {
+        maker.reql("r.range(10000).fold({all: []}, (sum, n) => sum.merge({all: sum('all').append(n)}))('all').count()")
     }),
     scan("group_rows", "50,000 rows in 50 groups, counted", |maker| {
         maker.reql(
