@@ -23,6 +23,26 @@ async fn values(fixture: &Fixture) -> BTreeMap<String, f64> {
 }
 
 #[tokio::test]
+async fn builds_of_indexes_are_reported() {
+    let fixture = Fixture::start().await;
+    fixture.result("r.tableCreate('t')").await;
+    fixture.result("r.table('t').insert([{v: [1, 2]}, {v: [1, 2]}])").await;
+    fixture.result("r.table('t').indexCreate('near', row => ({vector: row('v'), dimensions: 2}))").await;
+    fixture.result("r.table('t').indexWait()").await;
+    // This one never becomes ready.
+    fixture.result("r.table('t').indexCreate('v', {unique: true})").await;
+    let values = values(&fixture).await;
+    let value = |name: &str, index: &str| {
+        values[&format!(r#"photondb_index_{name}{{db="test",index="{index}",table="t"}}"#)]
+    };
+    assert_eq!(
+        [value("ready", "near"), value("build_progress_ratio", "near"), value("ready", "v")],
+        [1.0, 1.0, 0.0]
+    );
+    fixture.stop().await;
+}
+
+#[tokio::test]
 async fn queries_and_rows_are_counted() {
     let fixture = Fixture::start().await;
     fixture.result("r.tableCreate('t')").await;

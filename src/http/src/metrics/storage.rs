@@ -157,5 +157,13 @@ pub(super) fn tables(context: &Context, families: &mut Families) {
             &labels,
             statistics.rows_written as f64,
         );
+        for index in table.indexes.values() {
+            let Ok(progress) = context.sources.shards.index_progress(table.id, index.id) else { continue };
+            let labels = [labels[0], ("index", index.name.as_str()), labels[1]];
+            let help = "Whether an index can be read. A vector index builds its graphs first.";
+            families.gauge("photondb_index_ready", help, &labels, f64::from(u8::from(progress.ready)));
+            let help = "Fraction of the documents that the build of an index has processed.";
+            families.gauge("photondb_index_build_progress_ratio", help, &labels, progress.fraction());
+        }
     }
 }
