@@ -23,6 +23,7 @@ use uuid::Uuid;
 use crate::certificates::NAME;
 use crate::credentials::{Credentials, Keys, Renewed};
 use crate::error::ClusterError;
+use crate::stream_limit::STREAMS_AT_FIRST;
 
 /// Interval of the packets that keep connections open.
 const KEEP_ALIVE: Duration = Duration::from_secs(1);
@@ -172,7 +173,7 @@ fn transport() -> Result<Arc<TransportConfig>, ClusterError> {
         .initial_rtt(FIRST_ROUND_TRIP)
         .keep_alive_interval(Some(KEEP_ALIVE))
         .max_idle_timeout(Some(silence))
-        .max_concurrent_bidi_streams(VarInt::from_u32(100_000));
+        .max_concurrent_bidi_streams(VarInt::from_u32(STREAMS_AT_FIRST));
     Ok(Arc::new(transport))
 }
 

@@ -28,6 +28,7 @@ mod proxy;
 mod questions;
 mod relay;
 mod repair;
+mod stream_limit;
 mod tool;
 
 pub use certificates::{Authority, Identity};

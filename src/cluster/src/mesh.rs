@@ -23,6 +23,7 @@ use crate::positions::{self, Waiting};
 use crate::proxy::Known;
 use crate::questions::{self, Answerer};
 use crate::relay::{self, Announce, Connect, Describe, Port, Target};
+use crate::stream_limit::serve_streams;
 use crate::{calls, copy, frames};
 
 /// Maximum number of queued message batches for a server. Further ones are dropped, and Raft repeats
@@ -330,11 +331,7 @@ async fn serve(mesh: Arc<Mesh>, connection: Connection) {
             });
         }
     };
-    let streams = async {
-        while let Ok((output, input)) = connection.accept_bi().await {
-            tokio::spawn(open(Arc::clone(&mesh), output, input));
-        }
-    };
+    let streams = serve_streams(&connection, |output, input| open(Arc::clone(&mesh), output, input));
     tokio::join!(messages, streams);
 }
 
