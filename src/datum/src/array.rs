@@ -2,7 +2,6 @@
 
 use std::ops::Range;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU32, Ordering};
 
 use bytes::Bytes;
 
@@ -28,8 +27,8 @@ enum Repr {
 pub(crate) struct ArrayTree {
     items: Items,
     depth: u32,
-    /// Number of items at the start that are known to contain no literal.
-    without_literals: AtomicU32,
+    /// Whether the items are known to contain no literal.
+    has_no_literal: bool,
     footprint: Footprint,
     /// Finds items by their hashes. Only present while the array is used as a set.
     set: Option<Box<SetIndex>>,
@@ -44,7 +43,7 @@ impl ArrayTree {
             footprint.add(size_of::<Datum>(), item);
         }
         let depth = u32::try_from(depth + 1).unwrap_or(u32::MAX);
-        Self { items: Items::new(items), depth, without_literals: AtomicU32::new(0), footprint, set: None }
+        Self { items: Items::new(items), depth, has_no_literal: false, footprint, set: None }
     }
 
     fn push(&mut self, item: Datum) {
@@ -52,11 +51,23 @@ impl ArrayTree {
     }
 
     fn insert(&mut self, index: usize, item: Datum) {
-        self.depth = self.depth.max(u32::try_from(item.depth() + 1).unwrap_or(u32::MAX));
-        self.footprint.add(size_of::<Datum>(), &item);
+        self.account_for(&item);
         self.items.insert(index, item);
-        let known = self.without_literals.get_mut();
-        *known = u32::try_from(index).unwrap_or(u32::MAX).min(*known);
+    }
+
+    fn replace(&mut self, index: usize, item: Datum) {
+        self.account_for(&item);
+        self.footprint.remove(size_of::<Datum>(), &self.items.replace(index, item));
+        if self.footprint.is_stale() {
+            *self = Self::new(self.items.take());
+        }
+    }
+
+    /// Updates the facts about all items for a new one. After a replacement, the depth is an upper bound.
+    fn account_for(&mut self, item: &Datum) {
+        self.depth = self.depth.max(u32::try_from(item.depth() + 1).unwrap_or(u32::MAX));
+        self.footprint.add(size_of::<Datum>(), item);
+        self.has_no_literal = self.has_no_literal && !item.view().contains_literal();
     }
 
     /// Appends an item unless the set contains it.
@@ -191,6 +202,36 @@ impl Array {
         self.change(other.len(), |tree| other.iter().for_each(|item| tree.push(item)));
     }
 
+    /// Concatenates two arrays. Copies only the shorter one, unless the longer one is packed or shared.
+    #[must_use]
+    pub fn concatenated(mut self, mut other: Self) -> Self {
+        if self.len() < other.len() && other.is_unshared() {
+            other.change(self.len(), |tree| self.iter().rev().for_each(|item| tree.insert(0, item)));
+            return other;
+        }
+        self.extend(&other);
+        self
+    }
+
+    /// Replaces the item at a position, which must exist. Copies the list only when it is packed or shared.
+    pub fn replace(&mut self, index: usize, item: Datum) {
+        self.change(0, |tree| tree.replace(index, item));
+    }
+
+    /// Whether the array can be changed without being copied.
+    pub fn is_unshared(&self) -> bool {
+        matches!(&self.0, Repr::Tree(tree) if Arc::strong_count(tree) == 1)
+    }
+
+    /// See [`Datum::is_clone_of`].
+    pub(crate) fn is_clone_of(&self, other: &Self) -> bool {
+        match (&self.0, &other.0) {
+            (Repr::Packed(own), Repr::Packed(other)) => own.as_ptr_range() == other.as_ptr_range(),
+            (Repr::Tree(own), Repr::Tree(other)) => Arc::ptr_eq(own, other),
+            _ => false,
+        }
+    }
+
     /// Changes the list, which grows by `added` items. Copies it if it is packed or shared.
     fn change(&mut self, added: usize, change: impl FnOnce(&mut ArrayTree)) {
         if let Repr::Tree(tree) = &mut self.0
@@ -228,16 +269,21 @@ impl Array {
         }
     }
 
-    /// Whether an item contains a literal. Repeated calls only examine the items that were appended in between.
-    pub(crate) fn contains_literal(&self) -> bool {
-        let Repr::Tree(tree) = &self.0 else { return DatumRef::Array(self.view()).contains_literal() };
-        let known = tree.without_literals.load(Ordering::Relaxed) as usize;
-        let found = tree.items.iter().skip(known).any(|item| item.view().contains_literal());
-        if !found {
-            tree.without_literals
-                .store(u32::try_from(tree.items.len()).unwrap_or(u32::MAX), Ordering::Relaxed);
+    /// Prepares an array that is changed and merged into an object many times: from now on, only new items are searched
+    /// for literals. Does nothing if it is packed or shared.
+    pub fn track_literals(&mut self) {
+        if let Repr::Tree(tree) = &mut self.0
+            && let Some(tree) = Arc::get_mut(tree)
+            && !tree.has_no_literal
+        {
+            tree.has_no_literal = !tree.items.iter().any(|item| item.view().contains_literal());
         }
-        found
+    }
+
+    /// Whether an item contains a literal.
+    pub(crate) fn contains_literal(&self) -> bool {
+        !matches!(&self.0, Repr::Tree(tree) if tree.has_no_literal)
+            && DatumRef::Array(self.view()).contains_literal()
     }
 
     /// Nesting depth. 1 if no item is an array or object.

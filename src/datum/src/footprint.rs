@@ -101,6 +101,15 @@ impl Datum {
         bytes(self).1
     }
 
+    /// Whether two arrays or objects have the same memory, and are therefore equal. Constant time.
+    pub fn is_clone_of(&self, other: &Self) -> bool {
+        match (self, other) {
+            (Self::Array(own), Self::Array(other)) => own.is_clone_of(other),
+            (Self::Object(own), Self::Object(other)) => own.is_clone_of(other),
+            _ => false,
+        }
+    }
+
     /// Attaches a guard for the unguarded bytes of an array or object. Does nothing for values that
     /// are shared or not trees, because their memory is accounted for elsewhere.
     pub fn guard_with<E>(&mut self, make: impl FnOnce(usize) -> Result<Guard, E>) -> Result<(), E> {

@@ -32,6 +32,10 @@ impl Items {
         self.slots[self.padding] = item;
     }
 
+    pub(crate) fn replace(&mut self, index: usize, item: Datum) -> Datum {
+        std::mem::replace(&mut self.slots[self.padding + index], item)
+    }
+
     /// Moves all items out.
     pub(crate) fn take(&mut self) -> Vec<Datum> {
         let Self { mut slots, padding } = std::mem::take(self);

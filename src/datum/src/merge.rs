@@ -217,6 +217,16 @@ mod tests {
     }
 
     #[test]
+    fn literals_are_found_in_arrays_that_track_them() {
+        let mut array = Array::from(vec![Datum::from(1)]);
+        array.track_literals();
+        assert!(!array.contains_literal());
+        array.push(json("NOTHING"));
+        array.track_literals();
+        assert_eq!(without_literals(Datum::Array(array)), Ok(Some(json("[1]"))));
+    }
+
+    #[test]
     fn merge_is_recursive_except_for_literals() {
         let cases = [
             (r#"{"a":1}"#, r#"{"b":2}"#, r#"{"a":1,"b":2}"#),

@@ -136,8 +136,8 @@ impl Object {
         }
     }
 
-    /// Whether both objects have the same memory, and are therefore equal. Constant time.
-    pub fn is_clone_of(&self, other: &Self) -> bool {
+    /// See [`Datum::is_clone_of`].
+    pub(crate) fn is_clone_of(&self, other: &Self) -> bool {
         match (&self.0, &other.0) {
             (Repr::Packed(own), Repr::Packed(other)) => own.as_ptr_range() == other.as_ptr_range(),
             (Repr::Tree(own), Repr::Tree(other)) => Arc::ptr_eq(own, other),

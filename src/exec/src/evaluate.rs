@@ -6,7 +6,7 @@ use std::sync::Arc;
 use photondb_base::inline_budget;
 use photondb_base::limits::THREAD_STACK_BYTES;
 use photondb_datum::{Datum, DatumError, Text};
-use photondb_plan::{Call, Constancy, Expression, Operation};
+use photondb_plan::{Call, Constancy, Expression, Operation, Slot};
 use photondb_reql::{TermId, TermType};
 
 use crate::environment::{Environment, Observer};
@@ -15,6 +15,7 @@ use crate::frame::Frame;
 use crate::function::{Function, Shortcut};
 use crate::kept::{KeptValue, KeptValues};
 use crate::memory::{Purpose, Reservation};
+use crate::row_expression::reads;
 use crate::sequence::Sequence;
 use crate::terms;
 use crate::value::{Kind, Value};
@@ -200,11 +201,15 @@ impl<'a> Invocation<'a> {
         datum(self.env, self.expression(position)?, self.frame)
     }
 
-    /// The stored value of an argument that is the same in each call. `None` before it is evaluated.
-    pub(crate) fn kept(&self, position: usize) -> Option<&'a KeptValue> {
-        let Operation::Call(argument) = &self.call.arguments.get(position)?.operation else { return None };
-        let (values, place) = kept_at(self.env, argument, self.frame)?;
-        values.get(place).filter(|_| position > 0 || self.first.is_none())
+    /// Where to store what is derived from an argument, if that has the same value in each call of the function.
+    pub(crate) fn kept(&self, position: usize, value: &Datum) -> Option<&'a KeptValue> {
+        let argument = self.call.arguments.get(position)?;
+        if let Operation::Call(call) = &argument.operation
+            && let Some((values, place)) = kept_at(self.env, call, self.frame)
+        {
+            return values.get(place).filter(|kept| kept.datum.is_clone_of(value));
+        }
+        self.frame.kept().filter(|_| !reads(argument, Slot::Parameter(0)))?.repeated(value, argument.site)
     }
 
     /// Whether the arguments include `r.args`.

@@ -61,14 +61,30 @@ impl OwnVariable {
     }
 
     /// Drops the reference to a field that a term has read, if nothing needs the field later.
-    pub(crate) fn release_field(&self, name: Text, input: Input) {
-        let is_unused = match input {
-            Input::LastOfField => self.releases_fields,
-            Input::ReplacedField => self.replaced.get() == Some(&name),
+    pub(crate) fn release_field(&self, name: Text, value: &mut Datum, input: Input) {
+        let is_unused = match (input, &*value) {
+            (Input::LastOfField, Datum::Object(_))
+            | (Input::LastOfField | Input::MergedField, Datum::Array(_) | Datum::String(_)) => {
+                self.releases_fields
+            }
+            (Input::ReplacedField, Datum::Array(_) | Datum::String(_)) => self.replaced.get() == Some(&name),
             _ => false,
         };
         if is_unused && let Some(Datum::Object(object)) = &mut *self.value.borrow_mut() {
             object.release_field(name);
+            if let (Input::MergedField | Input::ReplacedField, Datum::Array(array)) = (input, value) {
+                array.track_literals();
+            }
+        }
+    }
+
+    /// Drops the reference to an item that a term has read for the last time.
+    pub(crate) fn release_item(&self, index: usize) {
+        if let Some(Datum::Array(items)) = &mut *self.value.borrow_mut()
+            && items.is_unshared()
+            && index < items.len()
+        {
+            items.replace(index, Datum::Null);
         }
     }
 

@@ -9,11 +9,12 @@ use photondb_plan::KEPT_MAX;
 use photondb_reql::TermId;
 
 use crate::function::Function;
+use crate::row_expression::{Compiled, Members};
 
 type Place = OnceLock<Kept>;
 
-/// Number of places after those of the plan. They store geometries that are variables or literals.
-const GEOMETRIES_MAX: u8 = 4;
+/// Number of places after those of the plan. They store arguments that are variables or literals.
+const REPEATED_MAX: u8 = 4;
 
 /// What a run of a plan, or a closure, has evaluated. Errors are not stored, because their backtraces may differ.
 #[derive(Default)]
@@ -32,11 +33,13 @@ pub(crate) struct KeptValue {
     pub(crate) site: TermId,
     /// The shape of a geometry, if it has been converted.
     pub(crate) shape: OnceLock<Shape>,
+    /// The elements of an array, if it is searched often.
+    pub(crate) members: Compiled<Members>,
 }
 
 impl KeptValues {
     fn place(&self, place: u8) -> Option<&Place> {
-        let places = self.0.get_or_init(|| (0..KEPT_MAX + GEOMETRIES_MAX).map(|_| Place::new()).collect());
+        let places = self.0.get_or_init(|| (0..KEPT_MAX + REPEATED_MAX).map(|_| Place::new()).collect());
         places.get(usize::from(place))
     }
 
@@ -50,22 +53,21 @@ impl KeptValues {
     }
 
     pub(crate) fn set(&self, place: u8, value: &Datum, site: TermId) {
-        let value = || KeptValue { datum: value.clone(), site, shape: OnceLock::new() };
+        let value =
+            || KeptValue { datum: value.clone(), site, shape: OnceLock::new(), members: Compiled::default() };
         if let Some(place) = self.place(place) {
             // Another thread may have stored the same value.
             place.get_or_init(|| Kept::Value(Box::new(value())));
         }
     }
 
-    /// The entry for the first geometry that an argument has had. `None` if it is another one now.
-    pub(crate) fn geometry(&self, geometry: &Datum, site: TermId) -> Option<&KeptValue> {
-        let mut entries = (KEPT_MAX..KEPT_MAX + GEOMETRIES_MAX).filter_map(|place| {
-            self.set(place, geometry, site);
+    /// The entry for the first value that an argument has had. `None` if it is another one now.
+    pub(crate) fn repeated(&self, value: &Datum, site: TermId) -> Option<&KeptValue> {
+        let mut entries = (KEPT_MAX..KEPT_MAX + REPEATED_MAX).filter_map(|place| {
+            self.set(place, value, site);
             self.get(place)
         });
-        entries.find(|kept| kept.site == site).filter(|kept| {
-            kept.datum.as_object().zip(geometry.as_object()).is_some_and(|(old, new)| old.is_clone_of(new))
-        })
+        entries.find(|kept| kept.site == site).filter(|kept| kept.datum.is_clone_of(value))
     }
 
     /// The function at a position. `create` returns it if it is not stored yet.

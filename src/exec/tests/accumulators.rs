@@ -33,6 +33,7 @@ fn results_do_not_depend_on_changes_in_place() {
         "acc.do(own => own.merge({a: own('a').append(x), b: acc('a')}))",
         "r.expr({a: acc('a').append(x), b: acc('b').add(acc('a')), s: acc('s').add('x')})",
         "r.expr({a: acc('a').append(x), b: acc(KEY)})",
+        "r.expr({o: acc('o').merge(r.object(KEY, x)), s: acc('s')})",
         "acc.merge(r.object(KEY, acc(KEY).append(x)))",
         "acc.merge(r.object(KEY, acc('a').append(x)))",
         "acc.merge(r.object(KEY, acc(KEY).append(acc('b').count())))",
@@ -54,4 +55,20 @@ fn earlier_accumulators_stay_unchanged() {
     let of_old = format!("{fold}, {{emit: (old, x, next) => [old]}})('a')");
     let of_new = format!("{fold}, {{emit: (old, x, next) => [next('a')]}})");
     texts(&executor(Arc::new(Absent)), &[(&of_old, "[[],[0],[0,1]]"), (&of_new, "[[0],[0,1],[0,1,2]]")]);
+}
+
+#[test]
+fn arrays_change_in_place() {
+    let fold = |base: &str, body: &str| format!("r.range(3).fold({base}, (a, x) => {body})");
+    let cases = [
+        (fold("[[], []]", "[a(0).append(x), a(1).prepend(x)]"), "[[0,1,2],[2,1,0]]"),
+        (fold("[[], []]", "[a(0).append(x), a(0)]"), "[[0,1,2],[0,1]]"),
+        (fold("[[], []]", "[a(0).append(x), a(-2)]"), "[[0,1,2],[0,1]]"),
+        (fold("[{n: 5}, {}]", "[a(0), {all: a('n')}]"), r#"[{"n":5},{"all":[5]}]"#),
+        (fold("[[], 9]", "a.changeAt(0, a(0).append(x))"), "[[0,1,2],9]"),
+        (fold("[7, 8, 9]", "r.expr([x, 'x']).add(a)"), r#"[2,"x",1,"x",0,"x",7,8,9]"#),
+        (fold("[]", "a.spliceAt(-1, [x, x])"), "[0,0,1,1,2,2]"),
+        (fold("[]", "a.setInsert(1).changeAt(-1, x.add(5))"), "[5,6,7]"),
+    ];
+    texts(&executor(Arc::new(Absent)), &cases.each_ref().map(|(query, result)| (query.as_str(), *result)));
 }

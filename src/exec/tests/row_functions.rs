@@ -132,6 +132,10 @@ fn terms_of_captured_variables_belong_to_their_closure() {
     let cases = [
         (of_radius.as_str(), "[2,5]"),
         (&of_field, "[2,5]"),
+        (
+            "r.expr([20, 30]).map(n => r.range(n).coerceTo('array')).map(a => r.range(50).count(n => a.contains(r.expr([n]).sum())))",
+            "[20,30]",
+        ),
         (&of_second, "[false,true]"),
         (
             "r.expr(['a b', 'c d']).map(s => r.expr([0, 1]).map(n => s.split()(n)))",

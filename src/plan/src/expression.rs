@@ -103,8 +103,10 @@ pub enum Input {
     Row,
     /// It is `distinct` without an index, and the term only counts its rows. They need not be sorted.
     Distinct,
-    /// It is the accumulator, and the term reads a field for the last time. The accumulator may release the field.
+    /// It is the accumulator, and the term reads a field or an item for the last time. The accumulator may release it.
     LastOfField,
+    /// The same for a field into which a new value is merged. That replaces any value except an object.
+    MergedField,
     /// The same, provided that this is the field that the enclosing `r.object` replaces.
     ReplacedField,
     /// It is the last use of the accumulator, by `merge`. The other argument may be evaluated first.

@@ -40,6 +40,8 @@ enum Use {
     Whole(Slot),
     /// A field of the accumulator.
     Field(Text),
+    /// An item of the accumulator, counted from the start.
+    Item(u64),
     /// All fields of the accumulator except these, which `merge` replaces.
     Except(Vec<Text>),
     /// All except one, whose name is computed.
@@ -53,7 +55,7 @@ impl Use {
 
     fn may_need_field(&self, name: &Text) -> bool {
         match self {
-            Self::Whole(_) | Self::ExceptComputed => true,
+            Self::Whole(_) | Self::Item(_) | Self::ExceptComputed => true,
             Self::Field(needed) => needed == name,
             Self::Except(replaced) => !replaced.contains(name),
         }
@@ -124,11 +126,19 @@ impl Uses {
         }
     }
 
-    /// Visits a read of one of the accumulator's fields.
+    /// Visits a read of one of the accumulator's fields or items.
     fn visit_field(&mut self, call: &mut Call) {
         let [accumulator, key] = &mut call.arguments[..] else { return };
         self.visit(key);
         if self.expressions_left == 0 {
+            return;
+        }
+        if let Operation::Constant(Datum::Number(index @ 0.0..)) = key.operation {
+            let index = index as u64;
+            if self.later_of(ACCUMULATOR).all(|later| matches!(later, Use::Item(other) if *other != index)) {
+                call.input = Input::LastOfField;
+            }
+            accumulator.is_last_use = self.record(Use::Item(index));
             return;
         }
         let name =
@@ -137,7 +147,8 @@ impl Uses {
             call.input = Input::ReplacedField;
         } else if name.is_some_and(|name| !self.later_of(ACCUMULATOR).any(|later| later.may_need_field(name)))
         {
-            call.input = Input::LastOfField;
+            let is_merged = self.later_of(ACCUMULATOR).any(|later| matches!(later, Use::Except(_)));
+            call.input = if is_merged { Input::MergedField } else { Input::LastOfField };
         }
         self.fields.extend(name.filter(|name| !self.fields.contains(name)).cloned());
         accumulator.is_last_use = self.record(name.cloned().map_or(Use::Whole(ACCUMULATOR), Use::Field));

@@ -23,13 +23,13 @@ pub(crate) struct Members {
 
 impl Members {
     /// Returns `None` if there is not enough memory.
-    pub(super) fn new(env: &Arc<Environment>, array: &Array) -> Option<Self> {
+    pub(crate) fn new(env: &Arc<Environment>, array: &Array) -> Option<Self> {
         let mut memory = Reservation::new(Purpose::Distinct);
         memory.grow(&env.memory, array.len() * ENTRY_BYTES).ok()?;
         Some(Self { elements: array.iter().collect(), _memory: memory })
     }
 
-    pub(super) fn contain(&self, value: DatumRef<'_>) -> bool {
+    pub(crate) fn contain(&self, value: DatumRef<'_>) -> bool {
         self.elements.contains(&KeyRef(value))
     }
 }

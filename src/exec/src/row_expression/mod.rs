@@ -28,9 +28,9 @@ pub(crate) use answer::{field, number_field, plain_object, truth};
 pub(crate) use bounds::Bounds;
 pub(crate) use compile::{compile, compile_pattern, reads};
 pub(crate) use matching::RowPattern;
+pub(crate) use members::Members;
 
 use elements::Elements;
-use members::Members;
 
 /// Number of calls before a function is compiled, because compiling costs about as much.
 const CALLS_BEFORE_COMPILING: u32 = 4;

@@ -7,6 +7,7 @@ use photondb_datum::{Array, Datum, Object, PseudoType, Text, pseudo};
 use crate::environment::Environment;
 use crate::error::{EvalError, Result};
 use crate::evaluate::Invocation;
+use crate::terms::array::into_array;
 use crate::terms::comparison::operand;
 use crate::value::{Value, integer, number, text, wrong_type};
 
@@ -15,18 +16,18 @@ const EXACT_INTEGER_END: i64 = 1 << 53;
 
 /// Combines the arguments from left to right.
 fn fold(call: &Invocation<'_>, operator: fn(&Environment, &Datum, &Datum) -> Result<Datum>) -> Result<Value> {
-    call.answer(fold_into(call, |left, right| operator(call.env, &left, right))?)
+    call.answer(fold_into(call, |left, right| operator(call.env, &left, &right))?)
 }
 
-/// The same for an operator that may change its first argument in place.
+/// The same for an operator that may change its arguments in place.
 fn fold_into(
     call: &Invocation<'_>,
-    operator: impl Fn(Cow<'_, Datum>, &Datum) -> Result<Datum>,
+    operator: impl Fn(Cow<'_, Datum>, Cow<'_, Datum>) -> Result<Datum>,
 ) -> Result<Datum> {
     let mut result: Cow<'_, Datum> = operand(call, 0)?;
     for position in 1..call.count() {
         let right = operand(call, position)?;
-        result = Cow::Owned(operator(result, &right)?);
+        result = Cow::Owned(operator(result, right)?);
     }
     Ok(result.into_owned())
 }
@@ -57,7 +58,8 @@ pub(crate) fn div(call: &Invocation<'_>) -> Result<Value> {
     })
 }
 
-fn sum(call: &Invocation<'_>, left: Cow<'_, Datum>, right: &Datum) -> Result<Datum> {
+fn sum(call: &Invocation<'_>, left: Cow<'_, Datum>, addend: Cow<'_, Datum>) -> Result<Datum> {
+    let right = &*addend;
     match (&*left, right) {
         (Datum::Number(left), Datum::Number(right)) => Ok(Datum::number(left + right)?),
         _ if left.is_time() || right.is_time() => match (as_time(&left), as_time(right)) {
@@ -71,11 +73,9 @@ fn sum(call: &Invocation<'_>, left: Cow<'_, Datum>, right: &Datum) -> Result<Dat
             joined(call, left, &right)
         }
         (Datum::Array(_), _) => {
-            let Datum::Array(right) = right else { return Err(wrong_type("ARRAY", right)) };
-            let Datum::Array(mut items) = left.into_owned() else { return Ok(Datum::Null) };
-            call.env.check_new_array_size(items.len() + right.len())?;
-            items.extend(right);
-            Ok(Datum::Array(items))
+            let (left, right) = (into_array(left.into_owned())?, into_array(addend.into_owned())?);
+            call.env.check_new_array_size(left.len() + right.len())?;
+            Ok(Datum::Array(left.concatenated(right)))
         }
         _ => Err(wrong_type("NUMBER", if matches!(*left, Datum::Number(_)) { right } else { &left })),
     }

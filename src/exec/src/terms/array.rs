@@ -80,7 +80,7 @@ fn array(call: &Invocation<'_>, position: usize) -> Result<Array> {
     into_array(call.datum(position)?)
 }
 
-fn into_array(datum: Datum) -> Result<Array> {
+pub(super) fn into_array(datum: Datum) -> Result<Array> {
     match datum {
         Datum::Array(array) => Ok(array),
         other => Err(wrong_type("ARRAY", &other)),
@@ -163,6 +163,9 @@ pub(crate) fn splice_at(call: &Invocation<'_>) -> Result<Value> {
         return Err(out_of_bounds(index, target.len()));
     }
     let inserted = into_array(inserted)?;
+    if index == target.len() {
+        return answer_array(call, target.concatenated(inserted));
+    }
     let mut items = target.into_vec();
     items.splice(index..index, inserted.into_vec());
     answer(call, items)
@@ -197,16 +200,14 @@ pub(crate) fn delete_at(call: &Invocation<'_>) -> Result<Value> {
 }
 
 pub(crate) fn change_at(call: &Invocation<'_>) -> Result<Value> {
-    let array = array(call, 0)?;
+    let mut array = array(call, 0)?;
     let index = canonical(&*operand(call, 1)?, array.len(), Places::Elements)?;
     let item = call.datum(2)?;
-    let len = array.len();
-    let mut items = array.into_vec();
-    match items.get_mut(index) {
-        Some(place) => *place = item,
-        None => return Err(out_of_bounds(index, len)),
+    if index >= array.len() {
+        return Err(out_of_bounds(index, array.len()));
     }
-    answer(call, items)
+    array.replace(index, item);
+    answer_array(call, array)
 }
 
 /// Two arrays, in the order of the arguments.

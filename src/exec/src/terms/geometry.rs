@@ -12,7 +12,6 @@ use photondb_base::inline_budget;
 use photondb_datum::json::exact_number;
 use photondb_datum::{Datum, PseudoType, Text, pseudo};
 use photondb_geometry::{Position, Shape};
-use photondb_plan::Slot;
 
 use crate::encoding::{Decoded, Decoder, Encoder, part};
 use crate::environment::Environment;
@@ -20,7 +19,6 @@ use crate::error::{EvalError, Result};
 use crate::evaluate::Invocation;
 use crate::explain::is_unknown;
 use crate::function::{Function, NativeFunction};
-use crate::row_expression::reads;
 use crate::sequence::{FilterDefault, Stage};
 use crate::terms::object::{Subject, element, subject};
 use crate::value::{Value, wrong_type};
@@ -191,11 +189,7 @@ fn shape<'a>(
     geometry: &Datum,
     convert: impl FnOnce(&Datum) -> Result<Shape>,
 ) -> Result<Cow<'a, Shape>> {
-    let argument = call.expression(position)?;
-    let repeated = || {
-        call.frame.kept().filter(|_| !reads(argument, Slot::Parameter(0)))?.geometry(geometry, argument.site)
-    };
-    let Some(kept) = call.kept(position).or_else(repeated) else { return convert(geometry).map(Cow::Owned) };
+    let Some(kept) = call.kept(position, geometry) else { return convert(geometry).map(Cow::Owned) };
     if let Some(shape) = kept.shape.get() {
         return Ok(Cow::Borrowed(shape));
     }

@@ -286,13 +286,10 @@ fn read_field(
     match subject {
         Subject::Object(row) => {
             let name = name?;
-            let field = row.get(&name).ok_or_else(|| missing(&name, &row))?;
+            let mut field = row.get(&name).ok_or_else(|| missing(&name, &row))?;
             drop(row);
-            // Objects are kept: `merge` combines them with the new value instead of replacing them.
-            if let (Some(accumulator), Datum::Array(_) | Datum::String(_)) =
-                (call.frame.accumulator(), &field)
-            {
-                accumulator.release_field(name, call.call.input);
+            if let Some(accumulator) = call.frame.accumulator() {
+                accumulator.release_field(name, &mut field, call.call.input);
             }
             call.answer(field)
         }
@@ -358,7 +355,13 @@ pub(crate) fn bracket(call: &Invocation<'_>) -> Result<Value> {
     let site = key.site;
     match key.into_datum()? {
         Datum::String(name) => read_field(call, subject(value, BRACKET, None)?, Ok(name), BRACKET),
-        index @ Datum::Number(_) => transform::nth_of(call, value, Value::datum(index, site)),
+        Datum::Number(index) => {
+            let item = transform::nth_of(call, value, Value::datum(Datum::Number(index), site))?;
+            if let (Input::LastOfField, Some(accumulator)) = (call.call.input, call.frame.accumulator()) {
+                accumulator.release_item(index as usize);
+            }
+            Ok(item)
+        }
         other => {
             let found = other.type_name();
             let message =

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use hashbrown::HashMap;
 use photondb_base::inline_budget;
 use photondb_datum::{Datum, DatumRef};
-use photondb_plan::Determinism;
 use photondb_plan::feed::FeedKind;
+use photondb_plan::{Determinism, Operation};
 use photondb_reql::TermId;
 use photondb_table::Budget;
 
@@ -15,7 +15,7 @@ use crate::environment::Environment;
 use crate::error::Result;
 use crate::evaluate::Invocation;
 use crate::function::{Function, NativeFunction};
-use crate::row_expression::Answer;
+use crate::row_expression::{Answer, Members};
 use crate::sequence::{Batch, FilterDefault, INNER_BUDGET, RowRef, RowStream, Sequence, keeps};
 use crate::value::{Kind, Value};
 
@@ -141,8 +141,15 @@ impl Missing {
 /// `contains`: whether all given elements occur and each function accepts an element. Without
 /// arguments, whether the sequence has any element.
 pub(crate) fn contains(call: &Invocation<'_>) -> Result<Value> {
-    let sequence = call.sequence(0)?;
+    let rows = call.value(0)?;
+    let members = rows.as_datum().and_then(|rows| members(call, rows));
+    let sequence = Sequence::from_value(rows)?;
     let mut missing = Missing::of_arguments(call)?;
+    if let (Some(members), Elements::Few(wanted)) = (members, &missing.elements)
+        && let [wanted] = &wanted[..]
+    {
+        return call.answer(Datum::Bool(members.contain(wanted.view())));
+    }
     sequence.refuse_infinite()?;
     let mut stream = sequence.open(call.env)?;
     let mut rows = Vec::new();
@@ -160,6 +167,15 @@ pub(crate) fn contains(call: &Invocation<'_>) -> Result<Value> {
             return call.answer(Datum::Bool(false));
         }
     }
+}
+
+/// A hash table of the elements, if each call of a function searches the same array for one value.
+fn members<'a>(call: &Invocation<'a>, rows: &Datum) -> Option<&'a Members> {
+    let [_, wanted] = &call.call.arguments[..] else { return None };
+    let array = rows
+        .as_array()
+        .filter(|array| array.len() >= HASHED_FROM && !matches!(wanted.operation, Operation::Function(_)))?;
+    call.kept(0, rows)?.members.get(|| Members::new(call.env, array))
 }
 
 /// `offsetsOf`: the positions of the elements that a predicate accepts, as an array for an array

@@ -79,12 +79,10 @@ impl Compiler<'_> {
 
     /// Whether a term is a filter that no option affects.
     fn is_plain_filter(&self, call: &Call) -> bool {
-        let options = &self.env.options;
         call.term == T::Filter
             && call.options.is_empty()
             && !call.spliced
-            && options.global("default").is_none()
-            && options.array_size_max >= ELEMENTS_MAX
+            && self.env.options.array_size_max >= ELEMENTS_MAX
     }
 
     /// Compiles an inner function for a constant argument, or without one for [`Elements`].
