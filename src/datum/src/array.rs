@@ -11,6 +11,9 @@ use crate::items::Items;
 use crate::set_index::{ENTRY_BYTES, SetIndex};
 use crate::view::{ArrayRef, ArrayView, DatumRef};
 
+/// If a deeper item is replaced, the depth of its array is computed again. Otherwise the upper bound could grow forever.
+const STALE_DEPTH_MAX: usize = 16;
+
 /// An immutable list of values. It is either a slice of a packed document or a shared tree, without
 /// a difference for users. Cheap to clone.
 #[derive(Clone)]
@@ -57,8 +60,9 @@ impl ArrayTree {
 
     fn replace(&mut self, index: usize, item: Datum) {
         self.account_for(&item);
-        self.footprint.remove(size_of::<Datum>(), &self.items.replace(index, item));
-        if self.footprint.is_stale() {
+        let old = self.items.replace(index, item);
+        self.footprint.remove(size_of::<Datum>(), &old);
+        if self.footprint.is_stale() || old.depth() > STALE_DEPTH_MAX {
             *self = Self::new(self.items.take());
         }
     }

@@ -78,7 +78,9 @@ fn kept(
         return Ok(Value::datum(kept.datum.clone(), kept.site));
     }
     let value = term(env, expression, call, frame)?;
-    if let Kind::Datum(datum) = &value.kind {
+    if let Kind::Datum(datum) = &value.kind
+        && env.memory.may_keep(datum)
+    {
         values.set(place, datum, value.site);
     }
     Ok(value)
@@ -209,7 +211,10 @@ impl<'a> Invocation<'a> {
         {
             return values.get(place).filter(|kept| kept.datum.is_clone_of(value));
         }
-        self.frame.kept().filter(|_| !reads(argument, Slot::Parameter(0)))?.repeated(value, argument.site)
+        self.frame
+            .kept()
+            .filter(|_| !reads(argument, Slot::Parameter(0)) && self.env.memory.may_keep(value))?
+            .repeated(value, argument.site)
     }
 
     /// Whether the arguments include `r.args`.

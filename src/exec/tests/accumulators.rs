@@ -67,6 +67,7 @@ fn arrays_change_in_place() {
         (fold("[{n: 5}, {}]", "[a(0), {all: a('n')}]"), r#"[{"n":5},{"all":[5]}]"#),
         (fold("[[], 9]", "a.changeAt(0, a(0).append(x))"), "[[0,1,2],9]"),
         (fold("[7, 8, 9]", "r.expr([x, 'x']).add(a)"), r#"[2,"x",1,"x",0,"x",7,8,9]"#),
+        ("r.range(30000).fold([0, 0], (a, x) => a.changeAt(0, a).changeAt(0, x))".to_owned(), "[29999,0]"),
         (fold("[]", "a.spliceAt(-1, [x, x])"), "[0,0,1,1,2,2]"),
         (fold("[]", "a.setInsert(1).changeAt(-1, x.add(5))"), "[5,6,7]"),
     ];

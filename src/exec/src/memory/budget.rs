@@ -73,6 +73,11 @@ impl MemoryBudget {
         SORTED_BYTES_MAX.min(self.bytes_max / 4)
     }
 
+    /// Whether a value may be stored to save time. Large ones must leave most of the memory to the rest of the query.
+    pub(crate) fn may_keep(&self, value: &Datum) -> bool {
+        value.memory_bytes() <= self.bytes_max / 1024 || self.usage.used_bytes() <= self.bytes_max / 4
+    }
+
     /// The memory use of the query.
     #[cfg(test)]
     pub(crate) fn usage(&self) -> &MemoryUse {

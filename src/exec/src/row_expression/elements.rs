@@ -1,12 +1,12 @@
 //! Predicates on the elements of an array, as in `row('tags').contains(tag => tag.match('^a'))`.
 
-use photondb_base::inline_budget;
+use photondb_base::{Cancel, inline_budget};
 use photondb_datum::{ArrayRef, DatumRef};
 use smallvec::SmallVec;
 
 use super::{Fallback, RowExpression};
 
-/// Longer arrays are left to the evaluator, which can be cancelled between their elements.
+/// Longer arrays are left to the evaluator, which checks the array limit.
 pub(super) const ELEMENTS_MAX: usize = 4096;
 
 /// An array with a predicate.
@@ -14,6 +14,7 @@ pub(crate) struct Elements {
     pub(super) array: RowExpression,
     /// Its first parameter is the element, followed by the parameters of the enclosing function.
     pub(super) predicate: RowExpression,
+    pub(super) cancel: Cancel,
 }
 
 impl Elements {
@@ -42,7 +43,7 @@ impl Elements {
             [DatumRef::Null].iter().chain(rows).copied().collect();
         Ok(array.iter().map(move |element| {
             parameters[0] = element;
-            self.predicate.holds(&parameters)
+            if self.cancel.is_cancelled() { Err(Fallback::Unsure) } else { self.predicate.holds(&parameters) }
         }))
     }
 }

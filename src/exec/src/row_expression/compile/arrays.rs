@@ -25,12 +25,14 @@ impl Compiler<'_> {
                     return Some(RowExpression::Truth(Box::new(keywords)));
                 }
                 let predicate = self.predicate(function, &[], depth)?;
-                Some(RowExpression::Any(Box::new(Elements { array, predicate })))
+                Some(RowExpression::Any(self.elements(array, predicate)))
             }
             ([value], Some(items)) if items.len() >= MEMBERS_MIN => {
                 let value = Box::new(self.operand(value, depth)?);
                 Some(RowExpression::Member(Members::new(self.env, items)?, value))
             }
+            // Within an inner function, the evaluator builds a hash table for the array of each row.
+            (_, None) if self.captured_rows.is_some() => None,
             _ => Some(RowExpression::Contains(Box::new(array), self.operands(wanted, depth)?)),
         }
     }
@@ -68,13 +70,17 @@ impl Compiler<'_> {
         let predicate = self
             .predicate(function, &[], depth)
             .filter(|body| !matches!(body, RowExpression::Constant(_)))?;
-        let count = RowExpression::CountOf(Box::new(Elements { array, predicate }));
+        let count = RowExpression::CountOf(self.elements(array, predicate));
         Some(match is_count {
             true => count,
             false => {
                 RowExpression::Comparison(Comparison::Equal, vec![count, RowExpression::Constant(0.into())])
             }
         })
+    }
+
+    fn elements(&self, array: RowExpression, predicate: RowExpression) -> Box<Elements> {
+        Box::new(Elements { array, predicate, cancel: self.env.cancel.clone() })
     }
 
     /// Whether a term is a filter that no option affects.
@@ -92,7 +98,7 @@ impl Compiler<'_> {
         arguments: &[Datum],
         depth: usize,
     ) -> Option<RowExpression> {
-        // Nested loops could take long, and only the evaluator can be cancelled.
+        // The evaluator runs nested loops, because it computes their invariant parts only once.
         if function.parameters.len() != 1 || self.captured_rows.is_some() {
             return None;
         }

@@ -73,6 +73,9 @@ pub(super) struct Matcher {
     rewritten: String,
     /// The first engine only searches subjects that contain this text.
     required: Option<Literal<'static>>,
+    /// False for patterns with `\B`: the library's `is_match` can stop at an empty match within a character, discard it,
+    /// and miss a real one.
+    may_stop_early: bool,
     first: Backtracker,
     /// `None` if it cannot be compiled, because it would be too large.
     second: OnceLock<Option<Regex>>,
@@ -88,7 +91,15 @@ impl Matcher {
             expression::refused(pattern, if error.size_limit().is_some() { TOO_LARGE } else { INVALID })
         })?;
         let required = Literal::required_by(&parsed);
-        Ok(Self { rewritten, required, first, second: OnceLock::new(), searched: AtomicUsize::new(0) })
+        let may_stop_early = !rewritten.contains("\\B");
+        Ok(Self {
+            rewritten,
+            required,
+            may_stop_early,
+            first,
+            second: OnceLock::new(),
+            searched: AtomicUsize::new(0),
+        })
     }
 
     pub(super) fn is_match(&self, subject: &str) -> bool {
@@ -107,7 +118,7 @@ impl Matcher {
             }
         }
         match self.second.get_or_init(|| self.compile_second()) {
-            Some(second) if slots.is_empty() => second.is_match(subject),
+            Some(second) if slots.is_empty() && self.may_stop_early => second.is_match(subject),
             Some(second) => second.search_slots(&subject.into(), slots).is_some(),
             None => self.first.search(subject, slots),
         }
@@ -260,6 +271,11 @@ mod tests {
                 assert_eq!(matcher.search(subject, &mut slots).then_some(slots), expected, "{pattern} in {subject}");
             }
         }
+    }
+
+    #[test]
+    fn empty_matches_within_characters_hide_no_others() {
+        assert!((0..FIRST_ENGINE_BYTES_MAX / SEARCH_BYTES).all(|_| is_match("\\B|é", "aéa").unwrap()));
     }
 
     #[test]
