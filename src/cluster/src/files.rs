@@ -40,6 +40,8 @@ const LEFT: &str = "left";
 const REMOVED: &str = "removed";
 /// Exists from the request for a repair until it is complete: the old and new number, and the address.
 const REPAIR: &str = "repair";
+/// Exists once a repair may have changed the data, so that it has to be completed.
+const REPAIRING: &str = "repairing";
 
 impl MemberFiles {
     /// The folder in a data directory.
@@ -163,6 +165,7 @@ impl MemberFiles {
 
     /// Asks the server of a directory to carry out a repair.
     pub fn request_repair(directory: &Path, repair: &Repair) -> Result<(), ClusterError> {
+        Self::forget_repair(directory)?;
         let Repair { old_number, new_number, address } = repair;
         write(&Self::folder(directory).join(REPAIR), &format!("{old_number} {new_number} {address}"))
     }
@@ -189,7 +192,20 @@ impl MemberFiles {
     pub fn finish_repair(&mut self, directory: &Path, repair: Repair) -> Result<(), ClusterError> {
         (self.number, self.address, self.others) = (repair.new_number, repair.address, Vec::new());
         self.write(directory)?;
-        [REMOVED, REPAIR].into_iter().try_for_each(|name| delete(Self::folder(directory).join(name)))
+        delete(Self::folder(directory).join(REMOVED))?;
+        Self::forget_repair(directory)
+    }
+
+    pub(crate) fn is_repairing(directory: &Path) -> bool {
+        Self::folder(directory).join(REPAIRING).exists()
+    }
+
+    pub(crate) fn set_repairing(directory: &Path) -> Result<(), ClusterError> {
+        write(&Self::folder(directory).join(REPAIRING), "")
+    }
+
+    pub(crate) fn forget_repair(directory: &Path) -> Result<(), ClusterError> {
+        [REPAIR, REPAIRING].into_iter().try_for_each(|name| delete(Self::folder(directory).join(name)))
     }
 
     /// Removes the folder of a server that has left. If it is interrupted, the server has still left.

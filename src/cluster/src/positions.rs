@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use photondb_replica::Role;
+use photondb_replica::{Role, Status};
 use quinn::{RecvStream, SendStream};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::sync::{Mutex, oneshot, watch};
@@ -21,7 +21,7 @@ use crate::feeds::FeedServer;
 use crate::mesh::{Mesh, kind};
 use crate::relay::{Answer, Target};
 
-/// The answer to a server that does not belong to the cluster.
+/// The answer to a server that does not belong to the cluster. The id of the leader follows it.
 const UNKNOWN_MEMBER: u64 = u64::MAX;
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 /// Interval at which a server checks whether it has the changes of the leader, if nothing notifies it.
@@ -82,7 +82,7 @@ impl Mesh {
 
     /// The last entry that another server has applied, if it leads.
     async fn position_of(&self, server: u64) -> io::Result<u64> {
-        let own = self.replica().ok_or(io::ErrorKind::NotConnected)?.status().own;
+        let Status { own, members, .. } = self.replica().ok_or(io::ErrorKind::NotConnected)?.status();
         // If this is cancelled, the stream is not used again, because its answer may still arrive.
         let open = self.waiting.open.lock().take().filter(|open| open.server == server);
         let mut stream = match open {
@@ -98,7 +98,11 @@ impl Mesh {
         };
         match self.answered(server, position).await? {
             UNKNOWN_MEMBER => {
-                self.was_removed();
+                // A server of another cluster with the same certificates may have taken over the address.
+                let id = self.answered(server, stream.input.read_u128()).await?;
+                if members.by_number.get(&server).is_some_and(|(expected, _)| expected.id.as_u128() == id) {
+                    self.was_removed();
+                }
                 Err(io::Error::other("the leader does not know this server"))
             }
             position => {
@@ -171,13 +175,21 @@ pub(crate) async fn send_position(mesh: &Mesh, mut output: SendStream, mut input
     while let Ok(asking) = input.read_u64().await {
         // The other server looks for the new leader.
         let Ok(position) = mesh.position_as_leader().await else { return };
-        let Some(members) = mesh.replica().map(|replica| replica.status().members) else { return };
+        let Some(Status { own, members, .. }) = mesh.replica().map(|replica| replica.status()) else {
+            return;
+        };
         if asking > members.last_number {
             // It was never removed. It is new, or belongs to the cluster that a repair has made.
             return;
         }
-        let answer = if members.by_number.contains_key(&asking) { position } else { UNKNOWN_MEMBER };
-        if output.write_u64(answer).await.is_err() {
+        if !members.by_number.contains_key(&asking) {
+            let id = members.by_number.get(&own).map(|(own, _)| own.id).unwrap_or_default();
+            // The other server asks again if this is lost.
+            return drop(
+                output.write_all(&[&UNKNOWN_MEMBER.to_be_bytes()[..], id.as_bytes()].concat()).await,
+            );
+        }
+        if output.write_u64(position).await.is_err() {
             return;
         }
         // The other server waits until it has applied the log up to there.

@@ -33,6 +33,28 @@ pub fn plan_repair(directory: &Path, files: &MemberFiles) -> Result<RepairPlan, 
             "this server has left the cluster, or has not finished copying the data. Repair another one",
         ));
     }
+    let reports = ask_members(files)?;
+    check(files.number, &reports)?;
+    let seconds = SystemTime::UNIX_EPOCH.elapsed().map_or(0, |time| time.as_secs());
+    let new_number = (seconds * NUMBERS_PER_SECOND).max(files.number + NUMBERS_PER_SECOND);
+    let repair = Repair { old_number: files.number, new_number, address: files.address.clone() };
+    Ok(RepairPlan { repair, is_running: reports.iter().any(|report| report.own == files.number) })
+}
+
+/// The repair that a starting server has to carry out. Withdraws the request if the lost servers have returned since,
+/// because they may have accepted writes. Must not be called within a runtime.
+pub fn begin_repair(directory: &Path, files: &MemberFiles) -> Result<Option<Repair>, ClusterError> {
+    let Some(repair) = MemberFiles::requested_repair(directory)? else { return Ok(None) };
+    if !MemberFiles::is_repairing(directory) && can_continue(files.number, &ask_members(files)?) {
+        tracing::warn!("the repair was cancelled, because more than half of the servers are running again");
+        return MemberFiles::forget_repair(directory).map(|()| None);
+    }
+    MemberFiles::set_repairing(directory)?;
+    Ok(Some(repair))
+}
+
+/// The reports of all running servers of the same cluster.
+fn ask_members(files: &MemberFiles) -> Result<Vec<Report>, ClusterError> {
     // Without a usable certificate, all servers would seem to be lost.
     files.credentials.check()?;
     let addresses = files.addresses();
@@ -46,12 +68,17 @@ pub fn plan_repair(directory: &Path, files: &MemberFiles) -> Result<RepairPlan, 
     // Waiting for the lost servers has taken longer than an election, so these reports name no former leader.
     let reports = running.into_iter().filter_map(|address| report(&files.credentials, address).ok());
     let is_same_cluster = |report: &Report| report.members.iter().any(|member| member.number == files.number);
-    let reports: Vec<Report> = reports.filter(is_same_cluster).collect();
-    check(files.number, &reports)?;
-    let seconds = SystemTime::UNIX_EPOCH.elapsed().map_or(0, |time| time.as_secs());
-    let new_number = (seconds * NUMBERS_PER_SECOND).max(files.number + NUMBERS_PER_SECOND);
-    let repair = Repair { old_number: files.number, new_number, address: files.address.clone() };
-    Ok(RepairPlan { repair, is_running: reports.iter().any(|report| report.own == files.number) })
+    Ok(reports.filter(is_same_cluster).collect())
+}
+
+/// Whether there is a leader, or the running servers and this one can elect one.
+fn can_continue(own: u64, reports: &[Report]) -> bool {
+    let is_running = |number| number == own || reports.iter().any(|report| report.own == number);
+    reports.iter().any(|Report { members, .. }| {
+        let voters = || members.iter().filter(|member| member.votes);
+        let has_majority = voters().filter(|voter| is_running(voter.number)).count() > voters().count() / 2;
+        has_majority || members.iter().any(|member| member.is_leader)
+    })
 }
 
 fn check(own: u64, reports: &[Report]) -> Result<(), ClusterError> {
@@ -59,11 +86,9 @@ fn check(own: u64, reports: &[Report]) -> Result<(), ClusterError> {
         return Ok(());
     };
     let is_running = |number| reports.iter().any(|report| report.own == number);
-    let voters = || newest.members.iter().filter(|member| member.votes);
-    let has_majority = voters().filter(|voter| is_running(voter.number)).count() > voters().count() / 2;
-    if has_majority || reports.iter().flat_map(|report| &report.members).any(|member| member.is_leader) {
+    if can_continue(own, reports) {
         return Err(refused(
-            "more than half of the servers are running, so the cluster needs no repair. `photondb cluster remove NAME` removes a lost server",
+            "with this one, more than half of the servers are available, so the cluster needs no repair. `photondb cluster remove NAME` removes a lost server",
         ));
     }
     let other = newest.members.iter().find(|member| member.number == newest.own && member.number != own);

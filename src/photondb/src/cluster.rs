@@ -25,7 +25,7 @@ use std::time::Duration;
 use photondb_base::{Clock, SystemClock};
 use photondb_cluster::{
     Authority, ClusterCertificate, ClusterError, Credentials, MemberFiles, Mesh, MeshOptions, Stream, Target,
-    copy_data, use_copy,
+    begin_repair, copy_data, use_copy,
 };
 use photondb_exec::MemoryPool;
 use photondb_replica::{Replica, ReplicaError, ReplicaOptions, Role, upgrade_log};
@@ -219,7 +219,7 @@ impl ClusterMember {
             (files.credentials, files.authority) = (provided, None);
             files.write(directory)?;
         }
-        let repair = MemberFiles::requested_repair(directory)?;
+        let repair = begin_repair(directory, &files)?;
         if repair.is_none() && MemberFiles::is_removed(directory) {
             return Err(MemberError::Cluster(REMOVED.to_owned()));
         }

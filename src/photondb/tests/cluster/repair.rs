@@ -71,3 +71,37 @@ fn data_directory_is_recovered_at_another_address() {
     wait_until_ready(&moved, 2);
     assert_eq!(count(&new), Datum::from(2));
 }
+
+#[test]
+fn repair_is_cancelled_if_the_majority_has_returned() {
+    let folder = TempDir::new().expect("a folder");
+    let mut servers = cluster(folder.path());
+    servers.iter_mut().for_each(Server::kill);
+    repair(&servers[0], &[]);
+    servers[1..].iter_mut().for_each(|server| server.start(&[]));
+    insert(&servers[1], 1);
+    servers[0].start(&[]);
+    wait_until_ready(&servers[0], 3);
+    assert_eq!(count(&servers[0]), Datum::from(2));
+}
+
+#[test]
+fn repaired_stranger_at_the_address_of_a_member_is_ignored() {
+    let folder = TempDir::new().expect("a folder");
+    let [mut ann, bob, mut old] = cluster(folder.path());
+    old.kill();
+    assert!(tool(&ann, &["remove", "eve", "--yes"]).status.success());
+    let mut new = Server::new(folder.path(), "new");
+    new.cluster_port = old.cluster_port;
+    new.join(&ann);
+    wait_until_ready(&ann, 3);
+    new.kill();
+    repair(&old, &[]);
+    old.start(&[]);
+    wait_until_ready(&old, 1);
+    // At its start, a server asks all others whether it is still a member.
+    ann.kill();
+    ann.start(&[]);
+    insert(&ann, 1);
+    assert_eq!([count(&bob), count(&old)], [Datum::from(2), Datum::from(1)]);
+}
