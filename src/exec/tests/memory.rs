@@ -71,6 +71,10 @@ const HARMLESS: &[&str] = &[
     "r.range(200000).orderBy(x => x).limit(10)",
     "r.range(200000).map(x => x.mod(10)).distinct()",
     "r.range(2000).fold([], (a, x) => a.append(x))",
+    // Storing all of these texts for the next call would exceed the limit.
+    "r.range(17).fold('abcdefgh', (a, x) => a.add(a)).do(s => r.range(2).map(x => [ \
+     s.add(s, s).slice(x, 2).count(), s.add(s, s).slice(x, 2).count(), s.add(s, s).slice(x, 2).count(), \
+     s.add(s, s).slice(x, 2).count(), s.add(s, s).slice(x, 2).count(), s.add(s, s).slice(x, 2).count()]))",
 ];
 
 fn executor(total_bytes_max: usize) -> (Executor, Arc<MemoryPool>) {
