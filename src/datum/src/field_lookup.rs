@@ -8,9 +8,9 @@ use crate::view::{DatumRef, ObjectRef, ObjectView};
 
 /// The name of a field that is looked up in many objects.
 ///
-/// The documents of a table mostly have the same fields, so the search in a packed object begins at
-/// the position where the field was last found. Threads may share a lookup. The position of another
-/// thread costs at most a few comparisons.
+/// The documents of a table mostly have the same fields, so a packed object is only searched if the
+/// field is not at the position where it was last found. Threads may share a lookup. The position of
+/// another thread costs at most one comparison.
 #[derive(Debug)]
 pub struct FieldLookup {
     name: Text,

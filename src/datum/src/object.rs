@@ -9,7 +9,7 @@ use crate::datum::Datum;
 use crate::error::DatumError;
 use crate::field_lookup::FieldLookup;
 use crate::footprint::Footprint;
-use crate::packed::PackedObject;
+use crate::packed::{self, PackedObject};
 use crate::pseudo::{self, PseudoType, REQL_TYPE};
 use crate::sorted_fields::SortedFields;
 use crate::text::Text;
@@ -271,6 +271,20 @@ impl Object {
         let mut builder = self.into_builder();
         builder.insert(key, value);
         builder.build()
+    }
+
+    /// Like [`Object::with`] for a string. A packed object stays packed if the field is new and the string short.
+    #[must_use]
+    pub fn with_string(&self, key: &Text, text: &str) -> Self {
+        if let ObjectView::Packed(object) = self.view().0
+            && object.pseudo_type().is_none()
+            && key.as_str() != REQL_TYPE
+            && let Err(position) = object.search(key.as_bytes())
+            && let Some(bytes) = packed::with_string(object, position, key, text)
+        {
+            return Self::from_packed(bytes.into());
+        }
+        self.clone().with(key.clone(), Datum::string(text))
     }
 
     /// Replaces or removes a field, depending on what `change` returns for its current value. Copies the

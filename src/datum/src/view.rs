@@ -124,7 +124,7 @@ impl<'a> ObjectRef<'a> {
     /// The index of a field in the order of names, or where it would be inserted.
     pub fn position(self, name: &[u8]) -> Result<usize, usize> {
         match self.0 {
-            ObjectView::Packed(object) => object.position(name, object.len() / 2),
+            ObjectView::Packed(object) => object.search(name),
             ObjectView::Tree(tree) => tree.fields.position(name),
         }
     }

@@ -47,6 +47,25 @@ proptest! {
     }
 
     #[test]
+    fn decimals_are_rounded_correctly(text in "-?(0|[1-9][0-9]{0,17})\\.[0-9]{1,18}(e-?[0-9])?") {
+        let expected: f64 = text.parse().unwrap();
+        prop_assert_eq!(parse(&text).as_number().map(f64::to_bits), Some(expected.to_bits()));
+    }
+
+    #[test]
+    fn times_are_checked_like_objects_of_terms(
+        seconds in "-?[1-9][0-9]{0,10}(\\.[0-9]{1,5})?",
+        zone in "[-+0Z]([0-3][0-9]:?[0-7][0-9]|00:00)?",
+    ) {
+        let text = format!(r#"{{"timezone":"{zone}","$reql_type$":"TIME","epoch_time":{seconds}}}"#);
+        let fields = [("$reql_type$", "TIME".into()), ("epoch_time", parse(&seconds)), ("timezone", Datum::string(zone))];
+        let Datum::Object(object) = Datum::object(fields) else { unreachable!("an object") };
+        let expected = photondb_datum::pseudo::sanitize(object).map(|time| (time.pseudo_type(), written(&time)));
+        let read = json::parse(text.as_bytes(), ParseLimits::default()).map(|time| (time.pseudo_type(), written(&time)));
+        prop_assert_eq!(read.map_err(|error| error.to_string()), expected.map_err(|error| error.to_string()));
+    }
+
+    #[test]
     fn any_text_is_read_without_a_panic(text in "[\\[\\]{}\",:0-9a-fenultr\\\\ .+-]{0,40}") {
         let ours = json::parse(text.as_bytes(), ParseLimits::default());
         let theirs = serde_json::from_str::<serde_json::Value>(&text);

@@ -39,6 +39,7 @@ fn exercise(value: &Datum) {
     assert!(packed::decode(repacked).is_ok());
     if let Datum::Object(object) = value {
         assert_eq!(object.iter().rev().count(), object.len());
+        walk(Datum::Object(object.with_string(&"id".into(), "key")).view());
     }
 }
 
@@ -146,6 +147,19 @@ proptest! {
             let written = writer.take_datum().unwrap();
             prop_assert_eq!(packed::encode(&written), packed::encode(&expected));
         }
+    }
+
+    #[test]
+    fn strings_are_added_to_packed_objects(
+        fields in proptest::collection::btree_map("[a-e]{0,3}", datum(), 0..8),
+        name in "[a-e]{0,3}",
+        text in "[a-zé]{0,300}",
+    ) {
+        let tree = Datum::object(fields.iter().map(|(name, value)| (name.as_str(), value.clone())));
+        let stored = packed::decode(packed::encode(&tree)).unwrap();
+        let expected = tree.as_object().unwrap().clone().with(name.as_str().into(), Datum::string(&text));
+        let added = stored.as_object().unwrap().with_string(&name.as_str().into(), &text);
+        prop_assert_eq!(packed::encode(&Datum::Object(added)), packed::encode(&Datum::Object(expected)));
     }
 
     #[test]

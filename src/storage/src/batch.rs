@@ -142,9 +142,13 @@ impl Batch {
                 None => break,
             }
         }
-        places.sort_by(|(left_tree, left_head, left, _), (right_tree, right_head, right, _)| {
-            (left_tree, left_head).cmp(&(right_tree, right_head)).then_with(|| left.cmp(right))
-        });
+        // Each tree is sorted on its own, which takes a single pass if its keys ascend already.
+        places.sort_by_key(|(tree, ..)| *tree);
+        for of_tree in places.chunk_by_mut(|left, right| left.0 == right.0) {
+            of_tree.sort_by(|(_, left_head, left, _), (_, right_head, right, _)| {
+                left_head.cmp(right_head).then_with(|| left.cmp(right))
+            });
+        }
         let mut sorted = Vec::with_capacity(self.encoded.len());
         for (.., place) in places {
             sorted.extend_from_slice(self.encoded.get(place).unwrap_or_default());

@@ -52,6 +52,9 @@ pub struct Reader<'a> {
 
 /// Maximum length of the text that errors quote, in bytes.
 const QUOTED_BYTES_MAX: usize = 500;
+/// Whole numbers below the last of these powers are exact as doubles.
+const POWERS_OF_TEN: [f64; 16] =
+    [1e0, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9, 1e10, 1e11, 1e12, 1e13, 1e14, 1e15];
 
 impl<'a> Reader<'a> {
     /// Reads text with the default limits. Fails if it is not UTF-8.
@@ -196,14 +199,21 @@ impl<'a> Reader<'a> {
         }
         if self.byte() == Some(b'.') {
             self.at += 1;
-            self.digits(JsonErrorKind::Fraction)?;
+            let fraction_start = self.at;
+            let scaled = self.digits(whole, JsonErrorKind::Fraction)?;
+            let decimals = self.at - fraction_start;
+            if digits + decimals < POWERS_OF_TEN.len() && !matches!(self.byte(), Some(b'e' | b'E')) {
+                // Both operands are exact, so the quotient is rounded correctly.
+                let number = scaled as f64 / POWERS_OF_TEN[decimals];
+                return Ok(if negative { -number } else { number });
+            }
         }
         if let Some(b'e' | b'E') = self.byte() {
             self.at += 1;
             if let Some(b'+' | b'-') = self.byte() {
                 self.at += 1;
             }
-            self.digits(JsonErrorKind::Exponent)?;
+            self.digits(0, JsonErrorKind::Exponent)?;
         }
         match self.text[start..self.at].parse::<f64>() {
             Ok(number) if number.is_finite() => Ok(number),
@@ -215,12 +225,14 @@ impl<'a> Reader<'a> {
         }
     }
 
-    fn digits(&mut self, missing: JsonErrorKind) -> Result<(), DatumError> {
+    /// Reads at least one digit. Returns `number` with the digits appended, which wraps around if it is too large.
+    fn digits(&mut self, mut number: u64, missing: JsonErrorKind) -> Result<u64, DatumError> {
         let start = self.at;
-        while let Some(b'0'..=b'9') = self.byte() {
+        while let Some(digit @ b'0'..=b'9') = self.byte() {
+            number = number.wrapping_mul(10).wrapping_add(u64::from(digit - b'0'));
             self.at += 1;
         }
-        if self.at == start { Err(self.error(missing)) } else { Ok(()) }
+        if self.at == start { Err(self.error(missing)) } else { Ok(number) }
     }
 
     /// Reads a string.

@@ -48,7 +48,7 @@ pub fn encode_primary(datum: &Datum) -> Result<Bytes, KeyError> {
 /// A bound for a range of primary keys. Like [`encode_primary`], but without a length limit.
 pub fn encode_primary_bound(datum: &Datum) -> Result<Bytes, KeyError> {
     let value = datum.view();
-    let mut out = Vec::with_capacity(32);
+    let mut out = Vec::with_capacity(usual_bytes(value));
     match encode(value, PRIMARY, &mut out) {
         Ok(()) => Ok(Bytes::from(out)),
         Err(refusal) => Err(refusal.into_error(|| wrong_primary(value))),
@@ -66,10 +66,22 @@ pub fn encode_secondary_bound(datum: &Datum) -> Result<SecondaryKey, KeyError> {
     secondary(datum, true)
 }
 
+/// Like [`encode_secondary`], in a buffer with space for `more_bytes` after the key. Also returns whether the key was
+/// truncated.
+pub fn encode_secondary_before(datum: &Datum, more_bytes: usize) -> Result<(Vec<u8>, bool), KeyError> {
+    secondary_bytes(datum, false, more_bytes)
+}
+
 fn secondary(datum: &Datum, extrema: bool) -> Result<SecondaryKey, KeyError> {
+    let (bytes, truncated) = secondary_bytes(datum, extrema, 0)?;
+    Ok(SecondaryKey { bytes: Bytes::from(bytes), truncated })
+}
+
+#[inline]
+fn secondary_bytes(datum: &Datum, extrema: bool, more_bytes: usize) -> Result<(Vec<u8>, bool), KeyError> {
     let value = datum.view();
     let rules = Rules { null_bytes: true, extrema, bytes_max: SECONDARY_KEY_BYTES_MAX };
-    let mut out = Vec::with_capacity(32);
+    let mut out = Vec::with_capacity(usual_bytes(value) + more_bytes);
     encode(value, rules, &mut out).map_err(|refusal| {
         let type_name = datum.type_name();
         refusal.into_error(|| match extrema {
@@ -79,7 +91,17 @@ fn secondary(datum: &Datum, extrema: bool) -> Result<SecondaryKey, KeyError> {
     })?;
     let truncated = out.len() > SECONDARY_KEY_BYTES_MAX;
     out.truncate(SECONDARY_KEY_BYTES_MAX);
-    Ok(SecondaryKey { bytes: Bytes::from(out), truncated })
+    Ok((out, truncated))
+}
+
+/// The capacity for a key. It is exact for most keys, because a full vector becomes [`Bytes`] without an allocation.
+#[inline]
+fn usual_bytes(value: DatumRef<'_>) -> usize {
+    match value {
+        DatumRef::Number(_) | DatumRef::Object(_) => 1 + size_of::<f64>(),
+        DatumRef::String(bytes) | DatumRef::Binary(bytes) => 3 + bytes.len().min(SECONDARY_KEY_BYTES_MAX),
+        _ => 32,
+    }
 }
 
 /// Appends a key without a length limit. `r.minval`, `r.maxval` and strings with zero bytes are

@@ -40,6 +40,7 @@
 
 mod fields;
 mod header;
+mod insertion;
 mod layout;
 mod object;
 mod walk;
@@ -53,6 +54,7 @@ use crate::error::DatumError;
 use crate::object::Object;
 pub use crate::view::DatumRef as PackedRef;
 
+pub(crate) use insertion::with_string;
 pub(crate) use layout::{PackedArray, array_bytes, blob_bytes, number_bytes, object_bytes};
 pub(crate) use object::{PackedFields, PackedObject, Shape};
 pub(crate) use walk::{Visitor, find_in_array, find_in_object, walk_array, walk_object, walk_values};

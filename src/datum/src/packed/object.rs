@@ -143,29 +143,30 @@ impl<'a> PackedObject<'a> {
     /// The value of a field.
     #[inline]
     pub(crate) fn get(self, key: &str) -> Option<DatumRef<'a>> {
-        self.position(key.as_bytes(), self.header.count() / 2).ok().map(|position| self.value(position))
+        self.search(key.as_bytes()).ok().map(|position| self.value(position))
     }
 
-    /// The index of a field, or where it would be inserted. A binary search that begins at index
-    /// `first`.
+    /// The index of a field, or where it would be inserted.
     #[inline]
-    pub(crate) fn position(self, key: &[u8], first: usize) -> Result<usize, usize> {
-        let (mut low, mut high) = (0, self.header.count());
-        let mut probe = first;
-        if probe >= high {
-            probe = high / 2;
-        } else if self.key(probe) == key {
-            return Ok(probe);
-        }
+    pub(crate) fn search(self, key: &[u8]) -> Result<usize, usize> {
+        let (mut low, mut high) = (0, self.len());
         while low < high {
-            match self.key(probe).cmp(key) {
+            let probe = low + (high - low) / 2;
+            let name = self.key(probe);
+            // Most names differ in their first byte, which saves the call that compares all of them.
+            match name.first().cmp(&key.first()).then_with(|| name.cmp(key)) {
                 Ordering::Less => low = probe + 1,
                 Ordering::Greater => high = probe,
                 Ordering::Equal => return Ok(probe),
             }
-            probe = low + (high - low) / 2;
         }
         Err(low)
+    }
+
+    /// The same, if the field is probably at index `expected`.
+    #[inline]
+    pub(crate) fn position(self, key: &[u8], expected: usize) -> Result<usize, usize> {
+        if expected < self.len() && self.key(expected) == key { Ok(expected) } else { self.search(key) }
     }
 }
 

@@ -97,9 +97,8 @@ pub(crate) fn find_in_array(array: PackedArray<'_>, wanted: Transients) -> Optio
 pub(crate) fn find_in_object(object: PackedObject<'_>, wanted: Transients) -> Option<Transient> {
     let names = object.names();
     object
-        .fields()
-        .raw()
-        .find_map(|(_, offset)| find(child_bytes(object.bytes(), offset, names), object.depth(), wanted))
+        .offsets()
+        .find_map(|offset| find(child_bytes(object.bytes(), offset, names), object.depth(), wanted))
 }
 
 fn find(bytes: &[u8], parent_depth: usize, wanted: Transients) -> Option<Transient> {

@@ -371,6 +371,10 @@ impl Writer {
         let Some((view @ DatumRef::Object(object), _)) = read(&self.buffer[start..], u16::MAX) else {
             return Ok(depth);
         };
+        if pseudo::is_normal_time(object) {
+            self.set_tag(start, Some(PseudoType::Time));
+            return Ok(depth);
+        }
         if let Some(literals) = check
             && let Datum::Object(owned) = view.to_datum()
             && let Some(changed) = pseudo::sanitize_changed(&owned, literals)?
@@ -380,11 +384,14 @@ impl Writer {
             return Ok(u16::try_from(changed.depth()).unwrap_or(u16::MAX));
         }
         let name = object.get(REQL_TYPE).and_then(DatumRef::as_str);
-        let tag = object_tag(name.and_then(PseudoType::from_object_name));
-        if let Some(width) = Width::of_tag(self.buffer[start]) {
-            self.buffer[start] = with_width(tag, width);
-        }
+        self.set_tag(start, name.and_then(PseudoType::from_object_name));
         Ok(depth)
+    }
+
+    fn set_tag(&mut self, start: usize, pseudo_type: Option<PseudoType>) {
+        if let Some(width) = Width::of_tag(self.buffer[start]) {
+            self.buffer[start] = with_width(object_tag(pseudo_type), width);
+        }
     }
 
     /// Writes any value. Pseudo-types are not checked.

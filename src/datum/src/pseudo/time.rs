@@ -6,7 +6,7 @@ use crate::datum::Datum;
 use crate::error::DatumError;
 use crate::object::{Object, ObjectBuilder};
 use crate::text::Text;
-use crate::view::ObjectRef;
+use crate::view::{DatumRef, ObjectRef};
 
 /// Seconds since 1970.
 const EPOCH_TIME: &str = "epoch_time";
@@ -240,7 +240,10 @@ pub fn epoch_time(time: &Object) -> f64 {
 }
 
 pub(crate) fn epoch_time_of(time: ObjectRef<'_>) -> f64 {
-    number_field(time, EPOCH_TIME).unwrap_or(0.0)
+    match time.field(1) {
+        Some((name, DatumRef::Number(seconds))) if name == EPOCH_TIME.as_bytes() => seconds,
+        _ => number_field(time, EPOCH_TIME).unwrap_or(0.0),
+    }
 }
 
 /// The time zone of a time, as text.
@@ -355,6 +358,23 @@ pub fn time_of_day(time: &Object) -> Result<f64, TimeError> {
     let parts = time_parts(time)?;
     let seconds = f64::from(parts.hours * 3600 + parts.minutes * 60) + parts.seconds;
     Ok(round_to_milliseconds(seconds))
+}
+
+/// Whether an object is a valid time that [`sanitize`] would not change, as nearly all are that drivers send. Does not
+/// allocate. `false` for some unusual valid times.
+pub(crate) fn is_normal_time(object: ObjectRef<'_>) -> bool {
+    let mut fields = object.iter();
+    let mut value =
+        |wanted: &str| fields.next().filter(|(name, _)| *name == wanted.as_bytes()).map(|field| field.1);
+    object.len() == 3
+        && matches!(value(REQL_TYPE), Some(DatumRef::String(b"TIME")))
+        && matches!(value(EPOCH_TIME), Some(DatumRef::Number(seconds)) if round_to_milliseconds(seconds) == seconds)
+        && matches!(value(TIMEZONE), Some(DatumRef::String(zone)) if is_normal_zone(zone))
+}
+
+fn is_normal_zone(zone: &[u8]) -> bool {
+    matches!(zone, [b'+' | b'-', b'0' | b'1', b'0'..=b'9', b':', b'0'..=b'5', b'0'..=b'9'])
+        && zone != b"-00:00"
 }
 
 /// Checks the object form of a time. Returns the normalised time if it differs.

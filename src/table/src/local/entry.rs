@@ -12,8 +12,7 @@
 
 use bytes::Bytes;
 use photondb_base::TreeId;
-use photondb_datum::Datum;
-use photondb_datum::key::SecondaryKey;
+use photondb_datum::{Datum, key};
 use photondb_storage::Batch;
 
 use super::keys;
@@ -33,19 +32,28 @@ pub(crate) struct Entry {
 }
 
 impl Entry {
-    fn new(secondary: &SecondaryKey, payload: Bytes, primary: &[u8]) -> Self {
-        let mut key = Vec::with_capacity(secondary.bytes.len() + primary.len());
-        key.extend_from_slice(&secondary.bytes);
-        key.extend_from_slice(primary);
-        let [s0, s1] = (secondary.bytes.len() as u16).to_le_bytes();
+    /// The entry of a document for an index value. `None` if the value cannot be a key.
+    fn new(value: IndexValue, primary: &[u8]) -> Option<Self> {
+        let ((mut key, truncated), payload) = match value {
+            IndexValue::Datum(datum) => {
+                (key::encode_secondary_before(&datum, primary.len()).ok()?, Bytes::new())
+            }
+            IndexValue::Raw(entry) if entry.key.len() > INDEX_KEY_BYTES_MAX => return None,
+            IndexValue::Raw(entry) => {
+                let mut key = Vec::with_capacity(entry.key.len() + primary.len());
+                key.extend_from_slice(&entry.key);
+                ((key, false), entry.payload)
+            }
+        };
+        let [s0, s1] = (key.len() as u16).to_le_bytes();
         let [p0, p1] = (primary.len() as u16).to_le_bytes();
-        Self { key, head: [s0, s1, p0, p1, u8::from(secondary.truncated)], payload }
+        key.extend_from_slice(primary);
+        Some(Self { key, head: [s0, s1, p0, p1, u8::from(truncated)], payload })
     }
 
     /// An entry that belongs to the index and not to a document. `None` if its key is too long.
     pub(crate) fn of_index(entry: IndexEntry) -> Option<Self> {
-        let secondary = SecondaryKey { bytes: entry.key, truncated: false };
-        (secondary.bytes.len() <= INDEX_KEY_BYTES_MAX).then(|| Self::new(&secondary, entry.payload, &[]))
+        Self::new(IndexValue::Raw(entry), &[])
     }
 
     /// The encoded value.
@@ -92,21 +100,11 @@ pub(crate) fn entries_of(
     values.truncate(INDEX_ENTRIES_PER_ROW_MAX);
     for value in values.drain(..) {
         // Documents whose value cannot be a key are not indexed, as in RethinkDB.
-        let Some((secondary, payload)) = parts_of(value) else { continue };
-        out.push(Entry::new(&secondary, payload, primary));
+        out.extend(Entry::new(value, primary));
     }
     if out.len() > 1 {
         out.sort_unstable();
         number_equal_entries(out);
-    }
-}
-
-/// The key bytes of an index value and its payload. `None` if it cannot be a key.
-fn parts_of(value: IndexValue) -> Option<(SecondaryKey, Bytes)> {
-    match value {
-        IndexValue::Datum(datum) => Some((keys::secondary(&datum).ok()?, Bytes::new())),
-        IndexValue::Raw(IndexEntry { key, payload }) => (key.len() <= INDEX_KEY_BYTES_MAX)
-            .then(|| (SecondaryKey { bytes: key, truncated: false }, payload)),
     }
 }
 

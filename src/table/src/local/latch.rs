@@ -20,10 +20,11 @@ impl Latches {
     /// Takes the latches of some keys. All writers take latches in the same order, which prevents
     /// deadlocks.
     pub(crate) fn lock<'a, K: AsRef<[u8]>>(&'a self, keys: impl Iterator<Item = K>) -> Held<'a> {
-        let mut wanted: Vec<usize> = keys.map(|key| stripe_of(key.as_ref())).collect();
-        wanted.sort_unstable();
-        wanted.dedup();
-        Held { _guards: wanted.into_iter().map(|stripe| self.stripes[stripe].lock()).collect() }
+        let mut wanted = StripeSet::default();
+        keys.for_each(|key| wanted.insert(stripe_of(key.as_ref())));
+        let mut guards = Vec::with_capacity(wanted.0.iter().map(|word| word.count_ones() as usize).sum());
+        wanted.for_each(|stripe| guards.push(self.stripes[stripe].lock()));
+        Held { _guards: guards }
     }
 
     /// The number of the latch for a hash.
@@ -57,6 +58,16 @@ impl StripeSet {
 
     pub(crate) fn insert(&mut self, stripe: usize) {
         self.0[stripe / 64] |= 1 << (stripe % 64);
+    }
+
+    /// Calls `visit` for each latch, in ascending order.
+    fn for_each(&self, mut visit: impl FnMut(usize)) {
+        for (position, mut word) in self.0.into_iter().enumerate() {
+            while word != 0 {
+                visit(position * 64 + word.trailing_zeros() as usize);
+                word &= word - 1;
+            }
+        }
     }
 }
 

@@ -4,7 +4,6 @@
 //! order, each insert would change another page.
 
 use photondb_base::Random;
-use photondb_datum::Datum;
 use uuid::Uuid;
 
 /// The random bits after the time.
@@ -23,13 +22,13 @@ pub(super) struct KeyGenerator {
 
 impl KeyGenerator {
     /// The key for the next document, given the current time in seconds since 1970.
-    pub(super) fn next(&mut self, now_seconds: f64, random: &dyn Random) -> Datum {
+    pub(super) fn next(&mut self, now_seconds: f64, random: &dyn Random) -> Uuid {
         let bits = random.next_u128();
         self.last = match self.last {
             0 => (((now_seconds * 1000.0) as u128) << RANDOM_BITS) | (bits >> (u128::BITS - RANDOM_BITS)),
             last => last + 1 + (bits >> (u128::BITS - STEP_BITS)),
         };
-        Datum::string(uuid_of(self.last).to_string())
+        uuid_of(self.last)
     }
 }
 
@@ -55,8 +54,7 @@ mod tests {
             keys.extend((0..50).map(|_| generator.next(f64::from(second) + 0.25, &random)));
         }
         assert!(keys.is_sorted_by(|left, right| left < right));
-        for (position, key) in keys.iter().enumerate() {
-            let uuid = Uuid::parse_str(key.as_str().expect("a string")).expect("a UUID");
+        for (position, uuid) in keys.iter().enumerate() {
             assert_eq!((uuid.get_version_num(), uuid.get_variant()), (7, uuid::Variant::RFC4122));
             let seconds = uuid.get_timestamp().expect("a time").to_unix();
             assert_eq!(seconds, (1_700_000_000 + position as u64 / 50, 250_000_000));

@@ -3,8 +3,10 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use photondb_datum::packed::Writer;
 use photondb_datum::{Datum, FieldLookup, merge};
 use photondb_table::{Budget, ByteReader, Conflict, ConflictFunction, Evaluator, RowError, WriteKind};
+use uuid::Uuid;
 
 use super::generated_key::KeyGenerator;
 use super::system::SystemRows;
@@ -147,7 +149,7 @@ struct Inserter<'a> {
     conflict: Conflict,
     written: Written,
     keys: KeyGenerator,
-    generated: Vec<Datum>,
+    generated: Vec<Uuid>,
     generated_count: usize,
     key_field: FieldLookup,
 }
@@ -179,9 +181,10 @@ impl Inserter<'_> {
         let key = self.keys.next(self.env.now_seconds(), random);
         self.generated_count += 1;
         if self.generated.len() < self.env.options.array_size_max {
-            self.generated.push(key.clone());
+            self.generated.push(key);
         }
-        *document = Datum::Object(object.clone().with(self.table.primary_key.clone(), key));
+        let mut text = Uuid::encode_buffer();
+        *object = object.with_string(&self.table.primary_key, key.hyphenated().encode_lower(&mut text));
         Ok(true)
     }
 
@@ -199,7 +202,19 @@ impl Inserter<'_> {
                 self.generated.len()
             ));
         }
-        let keys = (!self.generated.is_empty()).then(|| Datum::Array(self.generated.into()));
+        let keys = (!self.generated.is_empty()).then(|| array_of(&self.generated)).transpose()?;
         self.written.answer(call, &self.options, keys)
     }
+}
+
+/// Packs generated keys, which takes one allocation for all of them.
+fn array_of(keys: &[Uuid]) -> Result<Datum> {
+    Ok(Writer::lent(|out| {
+        out.begin_array();
+        for key in keys {
+            out.string(key.hyphenated().encode_lower(&mut Uuid::encode_buffer()));
+        }
+        out.end_array();
+        out.take_datum()
+    })?)
 }
