@@ -4,7 +4,7 @@ use std::ops::Bound;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use photondb_base::{TreeId, inline_budget};
+use photondb_base::{LogPosition, TreeId, inline_budget};
 use photondb_datum::{Datum, packed};
 use photondb_storage::{Cursor, Direction, KeyRange, Snapshot, StorageError};
 
@@ -244,6 +244,12 @@ impl<'a> IndexReader<'a> {
     pub fn entries(&self, keys: KeyRange) -> IndexEntries {
         let cursor = self.snapshot.range(self.tree, keys.clone(), Direction::Forward);
         IndexEntries { cursor, keys }
+    }
+
+    /// Identifies the entries: readers with the same version read the same ones. A method can use it to cache what it
+    /// has computed from them.
+    pub fn version(&self) -> (TreeId, LogPosition) {
+        (self.tree, self.snapshot.position())
     }
 
     /// Number of entries in a range of keys. Reads none of them.

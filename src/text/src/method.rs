@@ -15,6 +15,7 @@ use crate::highlight::Highlighter;
 use crate::language::Language;
 use crate::payload::{self, WORD_END};
 use crate::query::{Query, refused};
+use crate::statistics::StatisticsCache;
 use crate::{matching, ranking, statistics};
 
 /// The key of the entry with the version of the analyzer. No word begins with this byte.
@@ -31,24 +32,29 @@ const HIGHLIGHTS: &str = "highlights";
 /// An index that finds documents by the words of their texts.
 pub struct TextMethod {
     language: Option<Language>,
+    statistics: StatisticsCache,
 }
 
 impl TextMethod {
     /// An index with these options. The only one is `language`.
     pub fn new(options: &Datum) -> Result<Self, RowError> {
-        let Datum::Object(options) = options else { return Ok(Self { language: None }) };
+        let Datum::Object(options) = options else { return Ok(Self::of(None)) };
         if let Some(unknown) = options.keys().find(|name| name.as_str() != LANGUAGE) {
             let message = format!("A text index has no option `{unknown}`.  It can have `{LANGUAGE}`.");
             return Err(RowError::new(message));
         }
-        let Some(name) = options.get(LANGUAGE) else { return Ok(Self { language: None }) };
+        let Some(name) = options.get(LANGUAGE) else { return Ok(Self::of(None)) };
         let language = name.as_str().and_then(Language::named);
         let language = language.ok_or_else(|| {
             let known: Vec<&str> = Language::all().iter().map(|language| language.name).collect();
             let name = name.print_truncated();
             RowError::new(format!("Unknown language {name}.  Known ones are {}.", known.join(", ")))
         })?;
-        Ok(Self { language: Some(language) })
+        Ok(Self::of(Some(language)))
+    }
+
+    fn of(language: Option<Language>) -> Self {
+        Self { language, statistics: StatisticsCache::default() }
     }
 
     fn analyzer(&self) -> Analyzer {
@@ -132,7 +138,7 @@ impl IndexMethod for TextMethod {
             }
         }
         let query = Query::of(&text_of(query), &mut self.analyzer())?;
-        ranking::nearest(index, &query, matches_max, filter)
+        ranking::nearest(index, self.statistics.get(index)?, &query, matches_max, filter)
     }
 
     fn query_fields(&self) -> &'static [&'static str] {

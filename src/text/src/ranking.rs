@@ -61,11 +61,11 @@ impl Scored {
 /// Returns the best matches, the best first. A document matches if it contains any of the words.
 pub(crate) fn nearest(
     index: &IndexReader<'_>,
+    statistics: Statistics,
     query: &Query,
     matches_max: usize,
     mut filter: Option<&mut DocumentFilter<'_>>,
 ) -> Result<Vec<IndexMatch>, TableError> {
-    let statistics = Statistics::read(index)?;
     let mean_length = statistics.mean_length();
     let scored = query.wanted.iter().map(|phrase| Scored::new(index, &statistics, phrase));
     let scored = scored.collect::<Result<Vec<_>, _>>()?;

@@ -4,7 +4,11 @@
 //! digit of its length. To add up all lengths, the number of entries for each digit is multiplied by the
 //! value of the digit. Both figures are exact in every snapshot, and no writes compete for a common counter.
 
-use bytes::{BufMut, BytesMut};
+use std::ops::Bound;
+
+use bytes::{BufMut, Bytes, BytesMut};
+use parking_lot::Mutex;
+use photondb_base::{LogPosition, TreeId};
 use photondb_table::{IndexReader, KeyRange, TableError};
 
 /// The first byte of the keys. No word begins with it.
@@ -39,30 +43,45 @@ pub(crate) struct Statistics {
 }
 
 impl Statistics {
-    pub(crate) fn read(index: &IndexReader<'_>) -> Result<Self, TableError> {
-        let documents = index.count(&KeyRange::prefix(vec![MARK, 0]))?;
-        let mut words = 0;
+    fn read(index: &IndexReader<'_>) -> Result<Self, TableError> {
+        // Each count is the difference of two positions in the tree, which neighbouring digits share.
+        let before = |key: &[u8]| {
+            index.count(&KeyRange::new(Bound::Unbounded, Bound::Excluded(Bytes::copy_from_slice(key))))
+        };
+        let (first, end) = (before(&[MARK])?, before(&[MARK + 1])?);
+        let (mut statistics, mut start) = (Self { documents: 0, words: 0 }, before(&[MARK, 0, 1])?);
         for place in 0..u32::BITS.div_ceil(DIGIT_BITS) as u8 {
-            let mut left = index.count(&KeyRange::half_open(vec![MARK, place, 1], vec![MARK, place + 1]))?;
-            if left == 0 && index.count(&KeyRange::half_open(vec![MARK, place + 1], vec![MARK + 1]))? == 0 {
-                break;
-            }
             for digit in 1..DIGITS {
-                // The count of the last digit follows from the others.
-                let count = match digit {
-                    _ if left == 0 => break,
-                    digit if digit == DIGITS - 1 => left,
-                    digit => index.count(&KeyRange::prefix(vec![MARK, place, digit]))?,
-                };
-                left -= count.min(left);
-                words += (count * u64::from(digit)) << (DIGIT_BITS * u32::from(place));
+                let next = if start == end { end } else { before(&[MARK, place, digit + 1])? };
+                statistics.words += ((next - start) * u64::from(digit)) << (DIGIT_BITS * u32::from(place));
+                start = next;
+            }
+            if place == 0 {
+                statistics.documents = start - first;
             }
         }
-        Ok(Self { documents, words })
+        Ok(statistics)
     }
 
     /// The mean number of words in a document.
     pub(crate) fn mean_length(&self) -> f64 {
         self.words as f64 / self.documents.max(1) as f64
+    }
+}
+
+/// The statistics of the last search, which are valid until the next write.
+#[derive(Default)]
+pub(crate) struct StatisticsCache(Mutex<Option<((TreeId, LogPosition), Statistics)>>);
+
+impl StatisticsCache {
+    pub(crate) fn get(&self, index: &IndexReader<'_>) -> Result<Statistics, TableError> {
+        if let Some((version, statistics)) = *self.0.lock()
+            && version == index.version()
+        {
+            return Ok(statistics);
+        }
+        let statistics = Statistics::read(index)?;
+        *self.0.lock() = Some((index.version(), statistics));
+        Ok(statistics)
     }
 }
