@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use photondb_base::stack::descend;
-use photondb_datum::Text;
+use photondb_datum::{Datum, Text};
 use photondb_reql::{
     Ast, Backtrace, Grouping, Node, Parameters, ReqlError, TermId, TermInfo, TermType, VARIABLE_NOT_FOUND,
     Variable, binds_row, row_mistake,
@@ -112,10 +112,7 @@ impl<'a> Lowering<'a> {
     fn expression(&mut self, id: TermId, literals: bool) -> Result<Expression, ReqlError> {
         let ast = self.ast;
         match ast.node(id) {
-            Node::Constant(datum) => {
-                let constant = || Operation::Constant(datum.clone());
-                Ok(Expression::new(self.placeholder(id).unwrap_or_else(constant), id))
-            }
+            Node::Constant(datum) => Ok(self.constant(id, datum)),
             Node::Term { term, args, optargs } => descend(ast.len(), || match term {
                 TermType::Func => self.function(id, args, literals),
                 TermType::Var => self.variable(id, args),
@@ -132,6 +129,11 @@ impl<'a> Lowering<'a> {
                 _ => self.call(id, *term, args, optargs, literals),
             }),
         }
+    }
+
+    #[inline]
+    fn constant(&self, id: TermId, datum: &Datum) -> Expression {
+        Expression::new(self.placeholder(id).unwrap_or_else(|| Operation::Constant(datum.clone())), id)
     }
 
     fn placeholder(&self, id: TermId) -> Option<Operation> {
@@ -156,8 +158,18 @@ impl<'a> Lowering<'a> {
         let may_contain_literals = literals || term.takes_literals();
         let (mut spliced, mut depth) = (false, 0);
         let reach_before = std::mem::replace(&mut self.reach, NO_SCOPE);
-        let mut arguments = Arguments::with_capacity(args.len());
+        let mut arguments = Arguments::new();
+        if args.len() > arguments.inline_size() {
+            arguments.reserve_exact(args.len());
+        }
+        // Whether a part may be worth storing. Options are not examined, because they are rare.
+        let mut has_constant_call = !optargs.is_empty();
         for (position, arg) in args.iter().enumerate() {
+            if let Node::Constant(datum) = self.ast.node(*arg) {
+                // Constants affect no property of the call.
+                arguments.push(self.constant(*arg, datum));
+                continue;
+            }
             let allowed =
                 may_contain_literals && allows_literal_as_argument(self.ast, term, position, *arg, literals);
             let argument = self.expression(*arg, allowed)?;
@@ -166,21 +178,19 @@ impl<'a> Lowering<'a> {
                 Operation::Call(inner) => {
                     depth = depth.max(inner.depth);
                     spliced |= inner.term == TermType::Args;
+                    has_constant_call |= inner.constancy == Constancy::Constant;
                 }
                 _ => depth = depth.max(argument.depth()),
             }
             arguments.push(argument);
         }
-        let mut options = Vec::with_capacity(optargs.len());
-        for (name, arg) in optargs {
-            let option = self.expression(*arg, literals && term == TermType::MakeObj)?;
-            determinism = determinism.join(option.determinism);
-            depth = depth.max(option.depth());
-            options.push((name.clone(), option));
-        }
-        if term == TermType::MakeObj {
-            // Fields are evaluated in the order of their names, which matters if they write.
-            options.sort_by(|(left, _), (right, _)| left.cmp(right));
+        let mut options = Vec::new();
+        if !optargs.is_empty() {
+            options = self.options(term, optargs, literals)?;
+            for (_, option) in &options {
+                determinism = determinism.join(option.determinism);
+                depth = depth.max(option.depth());
+            }
         }
         self.writes |= info.effect.is_write();
         let grouped = may_return_groups(info, &arguments);
@@ -188,7 +198,7 @@ impl<'a> Lowering<'a> {
         if !self.scopes.is_empty() {
             if self.reach >= self.scopes.len() && determinism.allows_folding() && !grouped {
                 constancy = Constancy::Constant;
-            } else {
+            } else if has_constant_call {
                 let parts = arguments.iter_mut().chain(options.iter_mut().map(|(_, option)| option));
                 parts.for_each(|part| self.keep(part));
             }
@@ -198,6 +208,25 @@ impl<'a> Lowering<'a> {
         let call = Call { term, arguments, options, spliced, constancy, input, depth: depth + 1 };
         let operation = Operation::Call(Box::new(call));
         Ok(Expression { grouped, determinism, ..Expression::new(operation, id) })
+    }
+
+    /// Lowers the options of a term, or the fields of an object.
+    #[inline(never)]
+    fn options(
+        &mut self,
+        term: TermType,
+        optargs: &[(Text, TermId)],
+        literals: bool,
+    ) -> Result<Vec<(Text, Expression)>, ReqlError> {
+        let mut options = Vec::with_capacity(optargs.len());
+        for (name, arg) in optargs {
+            options.push((name.clone(), self.expression(*arg, literals && term == TermType::MakeObj)?));
+        }
+        if term == TermType::MakeObj {
+            // Fields are evaluated in the order of their names, which matters if they write.
+            options.sort_by(|(left, _), (right, _)| left.cmp(right));
+        }
+        Ok(options)
     }
 
     /// Assigns a position to a constant part of an expression that varies, if there is one left.
@@ -236,11 +265,15 @@ impl<'a> Lowering<'a> {
         let is_same = !self.scopes.is_empty() && scope.captures.is_empty();
         let place = if is_same { self.take_place() } else { None };
         let capture = |(name, slot, _): (Variable, _, _)| Capture { name: name.0, slot, is_last_use: false };
+        let captures = match scope.captures.is_empty() {
+            true => Vec::new(),
+            false => scope.captures.into_iter().map(capture).collect(),
+        };
         let mut template = FunctionTemplate {
             ast: Arc::clone(self.ast),
             site: id,
             parameters: scope.parameters,
-            captures: scope.captures.into_iter().map(capture).collect(),
+            captures,
             body,
             place,
             accumulator_fields: Vec::new(),
