@@ -16,7 +16,8 @@ use crate::apply::Committed;
 use crate::error::ReplicaError;
 use crate::node::{Node, Refusal, TICK};
 use crate::progress::Role;
-use crate::replica::{Input, Links, Proposal, Shared};
+use crate::proposals::Proposal;
+use crate::replica::{Input, Links, Shared};
 use crate::save::Save;
 
 /// Maximum number of inputs that are handled together. Their entries share one sync to disk.
@@ -49,7 +50,7 @@ pub(crate) struct Driver {
     pub(crate) confirming: Vec<(u64, WhenReached)>,
     /// When the first proposal has arrived that the node does not know yet, or when it could have been proposed.
     pub(crate) proposed_at: Option<Instant>,
-    /// Number of the proposals that are under way.
+    /// Number of writers whose batches are proposed and not committed.
     pub(crate) under_way: usize,
     /// When the first change was committed that the other servers do not know to be committed.
     pub(crate) committed_at: Option<Instant>,
@@ -65,7 +66,7 @@ impl Driver {
         // The Raft library panics when it finds a contradiction.
         let result = catch_unwind(AssertUnwindSafe(|| self.work(inputs)));
         self.shared.set_lease(Default::default());
-        self.shared.end_proposals();
+        self.shared.proposals.end();
         self.end_confirmations(u64::MAX, &Err(StorageError::LeadershipLost));
         let reason = match result {
             Ok(Ok(())) => return,
@@ -148,17 +149,17 @@ impl Driver {
         let is_proposing = self.node.is_proposing();
         if !is_proposing && self.under_way > 0 {
             let returning = std::mem::take(&mut self.under_way);
-            self.shared.expect_proposals(if returning < GROUP_MIN { 0 } else { returning });
+            self.shared.proposals.expect(if returning < GROUP_MIN { 0 } else { returning });
             self.proposed_at = self.proposed_at.map(|_| Instant::now());
         }
         let left = remaining(self.proposed_at, self.gathering_max());
-        let is_due = |left: Duration| left.is_zero() || !is_proposing && self.shared.are_proposals_complete();
+        let is_due = |left: Duration| left.is_zero() || !is_proposing && self.shared.proposals.are_complete();
         if !left.is_some_and(is_due) {
             return;
         }
         self.proposed_at = None;
-        let proposals = self.shared.take_proposals();
-        self.under_way += proposals.len();
+        let (proposals, writers) = self.shared.proposals.take();
+        self.under_way += writers;
         let mut proposals = proposals.into_iter().peekable();
         while let Some(Proposal { term, .. }) = proposals.peek() {
             let term = *term;
@@ -176,7 +177,7 @@ impl Driver {
             Err(Refusal::Full) => self.shared.full(),
         };
         let refused = refused.unwrap_or(StorageError::LeadershipLost);
-        numbers.into_iter().for_each(|number| self.shared.finish(number, Err(refused.clone())));
+        numbers.into_iter().for_each(|number| self.shared.proposals.finish(number, Err(refused.clone())));
     }
 
     /// Sends the other servers the position up to which the log is committed, unless the next change soon contains it.
@@ -196,14 +197,14 @@ impl Driver {
         self.shared.set_lease(self.node.lease());
         if let Some(role) = ready.role {
             if !matches!(role, Role::Leader { .. }) {
-                self.shared.abandon_proposals();
+                self.shared.proposals.abandon();
                 self.end_confirmations(u64::MAX, &Err(StorageError::LeadershipLost));
             }
             *self.shared.status.lock() = self.node.status();
             self.links.role_changed(role);
         }
         if ready.abandons_proposals {
-            self.shared.abandon_proposals();
+            self.shared.proposals.abandon();
         }
         send(self.links.as_ref(), ready.messages);
         for save in ready.saves {

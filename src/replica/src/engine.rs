@@ -54,7 +54,7 @@ impl Engine for ReplicatedEngine {
         let mut number = [0; 16];
         number[..8].copy_from_slice(&self.run.to_be_bytes());
         number[8..].copy_from_slice(&self.next.fetch_add(1, Ordering::Relaxed).to_be_bytes());
-        let (done, applied) = mpsc::channel();
+        let (done, applied) = mpsc::sync_channel(1);
         self.replica.propose(self.term, number, data.into(), done);
         applied.recv().unwrap_or(Err(StorageError::LeadershipLost))
     }

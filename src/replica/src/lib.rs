@@ -28,6 +28,7 @@ mod log;
 mod member;
 mod node;
 mod progress;
+mod proposals;
 mod reads;
 mod repair;
 mod replica;

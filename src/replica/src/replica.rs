@@ -1,6 +1,5 @@
 //! The replica of a server: a [`Node`] with its threads.
 
-use std::collections::HashMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::mpsc::{self, Sender};
@@ -8,7 +7,7 @@ use std::sync::mpsc::{self, Sender};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use photondb_base::{Clock, Random, SystemClock, SystemRandom};
-use photondb_storage::{Engine, LogPosition, StorageError, WhenReached};
+use photondb_storage::{Engine, StorageError, WhenReached};
 
 use crate::apply::{self, Applied, Applier};
 use crate::driver::{Driver, spawn};
@@ -17,6 +16,7 @@ use crate::log::{EntryId, RaftLog};
 use crate::member::{Member, Members};
 use crate::node::{Node, NodeOptions};
 use crate::progress::{Role, Status};
+use crate::proposals::{Done, Proposal, Proposals};
 use crate::reads::Lease;
 use crate::save::Save;
 use crate::workers::{ApplyWorker, SaveWorker};
@@ -52,10 +52,7 @@ pub struct ReplicaOptions {
     pub log_bytes_max: usize,
 }
 
-/// Receives the position of a proposed batch in the engine's log when it is applied, or why it is not.
-pub(crate) type Done = Sender<Result<LogPosition, StorageError>>;
-
-/// Who has found that the disk is full.
+/// The part of a server that has found the disk full.
 #[derive(Clone, Copy)]
 pub(crate) enum Finder {
     /// The thread that stores the Raft log.
@@ -66,31 +63,12 @@ pub(crate) enum Finder {
     Server,
 }
 
-/// A batch that a leader has evaluated in a term, with a number that identifies it.
-pub(crate) struct Proposal {
-    pub(crate) term: u64,
-    pub(crate) number: [u8; 16],
-    pub(crate) batch: Vec<u8>,
-}
-
-#[derive(Default)]
-struct Proposals {
-    /// Those that the thread of the node has not taken yet.
-    new: Vec<Proposal>,
-    /// How many arrive together, as far as known. The thread of the node is woken when they are complete.
-    expected: usize,
-    /// Those that have not been applied yet, by their number.
-    waiting: HashMap<[u8; 16], Done>,
-    /// Whether the replica has stopped, so that nothing is applied any more.
-    have_ended: bool,
-}
-
 /// What the threads and the users of a replica share.
 #[derive(Default)]
 pub(crate) struct Shared {
     clock: SystemClock,
     pub(crate) status: Mutex<Status>,
-    proposals: Mutex<Proposals>,
+    pub(crate) proposals: Proposals,
     /// Why writes are refused, by [`Finder`].
     full: Mutex<[Option<StorageError>; 3]>,
     lease_term: AtomicU64,
@@ -118,7 +96,7 @@ impl Shared {
             && self.lease_term.load(Ordering::Acquire) == term
     }
 
-    /// Notes whether the disk is full. Returns whether that is true for anybody.
+    /// Notes whether the disk is full. Returns whether any [`Finder`] considers it full.
     pub(crate) fn note_full(&self, finder: Finder, error: Option<StorageError>) -> bool {
         let mut full = self.full.lock();
         full[finder as usize] = error;
@@ -128,57 +106,6 @@ impl Shared {
     /// Why writes are refused, if the disk is full.
     pub(crate) fn full(&self) -> Option<StorageError> {
         self.full.lock().iter().flatten().next().cloned()
-    }
-
-    /// Adds a proposal. Returns whether the thread of the node must know: it is the first one since they were last taken,
-    /// or the last one that is expected. `done` receives the result, or an error if the replica has stopped.
-    fn add_proposal(&self, proposal: Proposal, done: Done) -> bool {
-        let mut proposals = self.proposals.lock();
-        if proposals.have_ended {
-            drop(done.send(Err(StorageError::LeadershipLost)));
-            return false;
-        }
-        proposals.waiting.insert(proposal.number, done);
-        proposals.new.push(proposal);
-        proposals.new.len() == 1 || proposals.new.len() == proposals.expected
-    }
-
-    /// Sets how many proposals arrive together, in addition to those that have arrived already.
-    pub(crate) fn expect_proposals(&self, more: usize) {
-        let mut proposals = self.proposals.lock();
-        proposals.expected = proposals.new.len() + more;
-    }
-
-    /// Whether as many proposals have arrived as expected.
-    pub(crate) fn are_proposals_complete(&self) -> bool {
-        let proposals = self.proposals.lock();
-        proposals.new.len() >= proposals.expected
-    }
-
-    /// Takes the new proposals, oldest first.
-    pub(crate) fn take_proposals(&self) -> Vec<Proposal> {
-        std::mem::take(&mut self.proposals.lock().new)
-    }
-
-    /// Ends the waiting of a proposer.
-    pub(crate) fn finish(&self, number: [u8; 16], result: Result<LogPosition, StorageError>) {
-        if let Some(done) = self.proposals.lock().waiting.remove(&number) {
-            // Sending fails if the proposer no longer waits.
-            drop(done.send(result));
-        }
-    }
-
-    /// Ends the waiting of all proposers, whose changes may or may not be committed later.
-    pub(crate) fn abandon_proposals(&self) {
-        for (_, done) in self.proposals.lock().waiting.drain() {
-            drop(done.send(Err(StorageError::LeadershipLost)));
-        }
-    }
-
-    /// The same for all future proposers, because the replica has stopped.
-    pub(crate) fn end_proposals(&self) {
-        self.proposals.lock().have_ended = true;
-        self.abandon_proposals();
     }
 }
 
@@ -285,7 +212,7 @@ impl Replica {
     /// Proposes an encoded batch. It is refused unless this server still leads in the given term. `done`
     /// receives the result.
     pub(crate) fn propose(&self, term: u64, number: [u8; 16], batch: Vec<u8>, done: Done) {
-        if self.shared.add_proposal(Proposal { term, number, batch }, done) {
+        if self.shared.proposals.add(Proposal { term, number, batch }, done) {
             self.send(Input::Proposed);
         }
     }
@@ -375,33 +302,5 @@ impl Replica {
 impl Drop for Replica {
     fn drop(&mut self) {
         self.stop();
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn proposals_are_announced_when_they_are_complete() {
-        let shared = Shared::default();
-        let add = || {
-            let (done, _) = mpsc::channel();
-            let proposal = Proposal { term: 1, number: next_number(&shared), batch: Vec::new() };
-            (shared.add_proposal(proposal, done), shared.are_proposals_complete())
-        };
-        assert_eq!([add(), add()], [(true, true), (false, true)], "none are expected");
-        // Two writers have arrived while three others were waiting, which may return.
-        shared.expect_proposals(3);
-        assert_eq!([add(), add(), add()], [(false, false), (false, false), (true, true)]);
-        assert_eq!(shared.take_proposals().len(), 5);
-        shared.expect_proposals(2);
-        assert_eq!([add(), add()], [(true, false), (true, true)]);
-        shared.end_proposals();
-        assert_eq!(add(), (false, true), "the replica has stopped");
-    }
-
-    fn next_number(shared: &Shared) -> [u8; 16] {
-        (shared.proposals.lock().waiting.len() as u128).to_be_bytes()
     }
 }

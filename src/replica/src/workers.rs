@@ -78,7 +78,7 @@ impl ApplyWorker {
                         };
                         unsynced = Some((applied.position, applied.id.index));
                         if let Some(number) = applied.proposal {
-                            self.shared.finish(number, Ok(applied.position));
+                            self.shared.proposals.finish(number, Ok(applied.position));
                         }
                         // One message for all of them, because each would wake the other thread.
                         last = Some(match last.take() {
