@@ -1,5 +1,8 @@
 //! Which queries can be repeated after their outcome was lost.
 
+use std::sync::LazyLock;
+
+use memchr::memmem::Finder;
 use photondb_reql::{Query, StartQuery, TERMS, decode_query};
 
 /// What is known about a query that was sent and not answered.
@@ -30,7 +33,8 @@ pub(crate) fn changes_something(query: &StartQuery) -> bool {
 /// Whether a query has the option `noreply`, so that it gets no answer.
 pub(crate) fn is_noreply(request: &[u8]) -> bool {
     // Decoding is only necessary for queries that contain the word.
-    memchr::memmem::find(request, b"noreply").is_some()
+    static WORD: LazyLock<Finder<'_>> = LazyLock::new(|| Finder::new("noreply"));
+    WORD.find(request).is_some()
         && matches!(decode_query(request), Ok(Query::Start(query)) if query.flag("noreply", false))
 }
 

@@ -1,11 +1,14 @@
 //! Which queries can run on the server that a driver is connected to, although another server leads.
 
+use std::sync::LazyLock;
+
+use memchr::memmem::Finder;
 use photondb_reql::{Ast, Effect, Query, StartQuery, TermId, TermType, decode_query};
 
 use crate::effects::changes_something;
 
 /// The term `changes` in the wire form.
-const CHANGES: &[u8] = b"152";
+static CHANGES: LazyLock<Finder<'_>> = LazyLock::new(|| Finder::new("152"));
 const SYSTEM_DATABASE: &str = "rethinkdb";
 /// The beginning of most queries in the wire form. The number of the outermost term follows.
 const START: &[u8] = b"[1,[";
@@ -17,7 +20,7 @@ const OUTDATED: &str = "outdated";
 pub fn is_feed(request: &[u8]) -> bool {
     // Decoding is only necessary if an array begins with the number of the term.
     let begins_array = |at: usize| request[..at].trim_ascii_end().ends_with(b"[");
-    if !memchr::memmem::find_iter(request, CHANGES).any(begins_array) {
+    if is_plain_write(request) || !CHANGES.find_iter(request).any(begins_array) {
         return false;
     }
     let Ok(Query::Start(query)) = decode_query(request) else { return false };
@@ -39,7 +42,8 @@ pub fn is_read_of_tables(request: &[u8]) -> bool {
 /// Whether a query accepts old data of all its tables.
 pub fn accepts_old_data(request: &[u8]) -> bool {
     // Decoding is only necessary for queries that contain the word.
-    if memchr::memmem::find(request, OUTDATED.as_bytes()).is_none() {
+    static WORD: LazyLock<Finder<'_>> = LazyLock::new(|| Finder::new(OUTDATED));
+    if WORD.find(request).is_none() {
         return false;
     }
     let Ok(Query::Start(query)) = decode_query(request) else { return false };

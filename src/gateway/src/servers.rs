@@ -7,8 +7,10 @@ use bytes::BytesMut;
 use photondb_wire::{Frame, HEADER_BYTES, take_frame};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
-/// Number of bytes for which a read has room.
-const READ_BYTES: usize = 16 * 1024;
+/// Number of bytes for which the first read of a frame has room, and for which further reads have. Small buffers are much
+/// cheaper to allocate, and most frames fit into one.
+const FIRST_READ_BYTES: usize = 4 * 1024;
+const READ_BYTES: usize = 64 * 1024;
 /// Frames up to this length are copied, to be sent together with others.
 const COPIED_BYTES_MAX: usize = 16 * 1024;
 
@@ -90,10 +92,11 @@ pub(crate) async fn read(
     buffer: &mut BytesMut,
 ) -> std::io::Result<bool> {
     if buffer.is_empty() {
-        // Most connections are idle, so keep no memory while waiting.
-        *buffer = BytesMut::new();
+        // Most connections are idle, so keep little memory while waiting.
+        *buffer = BytesMut::with_capacity(FIRST_READ_BYTES);
+    } else if buffer.capacity() - buffer.len() < FIRST_READ_BYTES {
+        buffer.reserve(READ_BYTES);
     }
-    buffer.reserve(READ_BYTES);
     Ok(input.read_buf(buffer).await? > 0)
 }
 
