@@ -19,7 +19,7 @@ enum Fault {
     PowerFailure,
     /// The network is divided.
     Partition,
-    /// The leader cannot reach anybody.
+    /// The leader cannot reach any other server.
     IsolatedLeader,
     /// A server reaches another one, but not the other way round.
     OneWay,
@@ -37,9 +37,11 @@ enum Fault {
     Resign,
     /// A server is lost for good and replaced.
     Replace,
+    /// All servers but one are lost for good.
+    Disaster,
 }
 
-const FAULTS: [Fault; 12] = [
+const FAULTS: [Fault; 13] = [
     Fault::Crash,
     Fault::PowerFailure,
     Fault::Partition,
@@ -52,6 +54,7 @@ const FAULTS: [Fault; 12] = [
     Fault::Pause,
     Fault::Resign,
     Fault::Replace,
+    Fault::Disaster,
 ];
 
 /// What ends a failure.
@@ -64,15 +67,15 @@ pub(crate) enum Cure {
 }
 
 impl World {
-    pub(crate) fn begin_fault(&mut self) {
+    pub(crate) fn begin_fault(&mut self) -> Result<(), String> {
         if self.is_peaceful {
-            return;
+            return Ok(());
         }
         self.after(self.random.below(PAUSE_US_MAX), Event::Fault);
         let fault = FAULTS[self.random.below(FAULTS.len() as u64) as usize];
         let is_selected = (self.run.seed >> (fault as u64 % 6)) & 1 == 0;
         if !is_selected {
-            return;
+            return Ok(());
         }
         let all: Vec<u64> = self.servers.keys().copied().collect();
         let any = |world: &Self| all[world.random.below(all.len() as u64) as usize];
@@ -119,15 +122,21 @@ impl World {
                     }
                 }
             }
+            Fault::Disaster => self.lose_majority().map_err(|error| format!("the repair fails: {error}"))?,
         }
+        Ok(())
+    }
+
+    /// Chooses what a disk loses when its machine stops.
+    pub(crate) fn any_cut(&self) -> Cut {
+        [Cut::DropUnsynced, Cut::Prefix, Cut::Reorder, Cut::KeepAll][self.random.below(4) as usize]
     }
 
     fn interrupt(&mut self, number: u64, time_us: u64) {
         if self.operator.removing == Some(number) {
             return;
         }
-        let cuts = [Cut::DropUnsynced, Cut::Prefix, Cut::Reorder, Cut::KeepAll];
-        self.crash(number, cuts[self.random.below(4) as usize]);
+        self.crash(number, self.any_cut());
         self.after(time_us, Event::Restart { server: number });
     }
 

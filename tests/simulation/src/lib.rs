@@ -8,6 +8,7 @@
 //! Does not know about: how the servers elect a leader and replicate changes.
 
 mod clients;
+mod disaster;
 mod disk_work;
 mod faults;
 mod history;
@@ -52,6 +53,8 @@ pub struct Summary {
     pub terms: u64,
     /// Number of times that a server has copied the data of another one.
     pub copies: u64,
+    /// Number of times that a server was repaired after the loss of all others.
+    pub repairs: u64,
 }
 
 /// An error that a run has found.

@@ -22,7 +22,7 @@ const COPY_US_MAX: u64 = 3_000_000;
 pub(crate) struct Operator {
     pub(crate) servers_wanted: usize,
     /// The server that is being added, and since when.
-    joining: Option<(Uuid, u64)>,
+    pub(crate) joining: Option<(Uuid, u64)>,
     /// The server that is being removed.
     pub(crate) removing: Option<u64>,
     last_id: u128,

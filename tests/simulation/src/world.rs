@@ -93,8 +93,9 @@ pub(crate) struct World {
     pub(crate) clients: Clients,
     pub(crate) operator: Operator,
     pub(crate) trace: Trace,
-    /// The leader of each term.
-    leaders: BTreeMap<u64, u64>,
+    /// The leader of each term, by the number of repairs before it: a repaired server can use a term again.
+    leaders: BTreeMap<(u64, u64), u64>,
+    repairs: u64,
     pub(crate) copies: u64,
     log_bytes_max: usize,
     pub(crate) is_peaceful: bool,
@@ -117,6 +118,7 @@ impl World {
             operator: Operator::default(),
             trace: Trace::new(run.is_verbose),
             leaders: BTreeMap::new(),
+            repairs: 0,
             copies: 0,
             log_bytes_max,
             is_peaceful: true,
@@ -163,6 +165,12 @@ impl World {
         self.servers.insert(1, server);
         self.start(1);
         Ok(())
+    }
+
+    /// Forgets what concerned the servers from before a repair.
+    pub(crate) fn begin_again(&mut self) {
+        self.repairs += 1;
+        (self.operator.joining, self.operator.removing) = (None, None);
     }
 
     /// Handles events until `is_done`, or until the time has come. Returns whether it is done.
@@ -272,7 +280,7 @@ impl World {
     /// Handles an event from outside of the servers.
     fn intervene(&mut self, event: Event) -> Result<(), String> {
         match event {
-            Event::Fault => self.begin_fault(),
+            Event::Fault => return self.begin_fault(),
             Event::Cure(cure) => self.cure(cure),
             Event::Operator => self.operate(),
             Event::Copy(copy) => return self.copy(copy),
@@ -329,7 +337,7 @@ impl World {
         if let Some(role) = ready.role {
             let term = if let Role::Leader { term } = role { term } else { 0 };
             self.trace.note(self.now_us, &[3, number, term], || format!("{number} becomes {role:?}"));
-            if term > 0 && *self.leaders.entry(term).or_insert(number) != number {
+            if term > 0 && *self.leaders.entry((self.repairs, term)).or_insert(number) != number {
                 return Err(format!("the term {term} has two leaders"));
             }
             self.abandon(number);
@@ -382,7 +390,7 @@ impl World {
         let (writes, reads) = self.clients.answers();
         let terms = self.leaders.len() as u64;
         let (trace, events, copies) = (self.trace.hash, self.trace.count, self.copies);
-        Ok(Summary { trace, events, writes, reads, terms, copies })
+        Ok(Summary { trace, events, writes, reads, terms, copies, repairs: self.repairs })
     }
 }
 

@@ -54,10 +54,13 @@ fn clusters_survive_all_failures() {
     let sum = |number: fn(&Summary) -> u64| summaries.iter().map(number).sum::<u64>();
     let (writes, reads, terms, copies) =
         (sum(|s| s.writes), sum(|s| s.reads), sum(|s| s.terms), sum(|s| s.copies));
-    println!("{count} clusters: {writes} writes, {reads} reads, {terms} terms, {copies} copies");
+    let repairs = sum(|s| s.repairs);
+    println!(
+        "{count} clusters: {writes} writes, {reads} reads, {terms} terms, {copies} copies, {repairs} repairs"
+    );
     // Otherwise, the failures would prevent what the checks are about.
     let is_enough = writes > 50 * count && reads > 50 * count && terms > 2 * count && copies > 2 * count;
-    assert!(is_enough || count < SEEDS);
+    assert!(is_enough && repairs > count / 4 || count < SEEDS);
 }
 
 #[test]
