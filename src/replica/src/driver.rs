@@ -25,9 +25,9 @@ const INPUTS_PER_ROUND_MAX: usize = 4096;
 /// While earlier changes are under way, further ones wait up to this time. Then they share messages and syncs, which
 /// cost more than the changes themselves.
 const GATHER_MAX: Duration = Duration::from_millis(4);
-/// When these are committed, the writers that have waited for them often write again. The next changes wait for theirs
-/// up to this time.
-const REGROUP_MAX: Duration = Duration::from_micros(800);
+/// After a commit, its writers often write again. The next proposal waits for them at most as long as the commit took,
+/// which is what they would lose by missing it. That limit is at least this time, and at most [`GATHER_MAX`].
+const REGROUP_MIN: Duration = Duration::from_micros(800);
 /// Fewer writers are not waited for, because they probably work independently.
 const GROUP_MIN: usize = 4;
 /// The other servers learn from the next change that earlier ones are committed. If none follows within this time, they
@@ -52,6 +52,10 @@ pub(crate) struct Driver {
     pub(crate) proposed_at: Option<Instant>,
     /// Number of writers whose batches are proposed and not committed.
     pub(crate) under_way: usize,
+    /// When the node received the last proposals.
+    pub(crate) handed_over_at: Instant,
+    /// How long it took to commit the last proposals that are committed.
+    pub(crate) commit_time: Duration,
     /// When the first change was committed that the other servers do not know to be committed.
     pub(crate) committed_at: Option<Instant>,
 }
@@ -141,13 +145,14 @@ impl Driver {
 
     /// How long proposals wait for further ones.
     fn gathering_max(&self) -> Duration {
-        if self.node.is_proposing() { GATHER_MAX } else { REGROUP_MAX }
+        if self.node.is_proposing() { GATHER_MAX } else { self.commit_time.clamp(REGROUP_MIN, GATHER_MAX) }
     }
 
     /// Proposes the batches that have arrived, unless they should wait for earlier or further ones.
     fn propose_if_due(&mut self) {
         let is_proposing = self.node.is_proposing();
         if !is_proposing && self.under_way > 0 {
+            self.commit_time = self.handed_over_at.elapsed();
             let returning = std::mem::take(&mut self.under_way);
             self.shared.proposals.expect(if returning < GROUP_MIN { 0 } else { returning });
             self.proposed_at = self.proposed_at.map(|_| Instant::now());
@@ -157,7 +162,7 @@ impl Driver {
         if !left.is_some_and(is_due) {
             return;
         }
-        self.proposed_at = None;
+        (self.proposed_at, self.handed_over_at) = (None, Instant::now());
         let (proposals, writers) = self.shared.proposals.take();
         self.under_way += writers;
         let mut proposals = proposals.into_iter().peekable();

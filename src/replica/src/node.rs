@@ -230,7 +230,7 @@ impl Node {
         match message.msg_type {
             // Changes are only valid on the server that has evaluated them, so followers forward none.
             MessageType::MsgPropose | MessageType::MsgReadIndex => return,
-            // Before it was restarted, this server may have confirmed a leader, who relies on that.
+            // Before it was restarted, this server may have confirmed a leader, whose lease relies on that.
             MessageType::MsgRequestVote | MessageType::MsgRequestPreVote
                 if self.ticks < ELECTION_TICKS as u64 && message.context != CAMPAIGN_TRANSFER =>
             {

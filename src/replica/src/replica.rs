@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::mpsc::{self, Sender};
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use parking_lot::Mutex;
@@ -185,6 +186,8 @@ impl Replica {
             confirming: Vec::new(),
             proposed_at: None,
             under_way: 0,
+            handed_over_at: Instant::now(),
+            commit_time: Duration::ZERO,
             committed_at: None,
         };
         spawn("replica-log", move || saver.run(&to_save))?;

@@ -152,6 +152,31 @@ fn writes_reach_all_servers() {
 }
 
 #[test]
+fn concurrent_writes_share_entries() {
+    const WRITERS: u32 = 16;
+    const WRITES: u32 = 50;
+    let (_network, servers) = cluster();
+    let (_, writer) = leader(&servers.each_ref());
+    let entries = || Replica::applied_in(&writer).expect("a position");
+    let before = entries();
+    thread::scope(|scope| {
+        for first in (0..WRITERS).map(|number| 10 + number * WRITES) {
+            let writer = &writer;
+            scope.spawn(move || {
+                for key in first..first + WRITES {
+                    put(writer, key).expect("a write");
+                    assert!(writer.snapshot().get(TREE, &key.to_be_bytes()).expect("a read").is_some());
+                }
+            });
+        }
+    });
+    assert!(entries() - before < u64::from(WRITERS * WRITES), "each write has an entry of its own");
+    for server in &servers {
+        wait("all writes", || (10..10 + WRITERS * WRITES).all(|key| has(server, key)).then_some(()));
+    }
+}
+
+#[test]
 fn acknowledged_writes_survive_their_leader() {
     let (network, servers) = cluster();
     let mut key = 10;
