@@ -149,6 +149,28 @@ impl<'a> ObjectRef<'a> {
         })
     }
 
+    /// The values that are arrays or objects. Other values of a packed object are not decoded.
+    #[inline]
+    pub fn nested(self) -> impl Iterator<Item = DatumRef<'a>> {
+        let value = move |index| match self.0 {
+            ObjectView::Packed(object) => object.is_nested(index).then(|| object.value(index)),
+            ObjectView::Tree(tree) => tree.fields.get(index).map(|(_, value)| value.view()),
+        };
+        (0..self.len())
+            .filter_map(value)
+            .filter(|value| matches!(value, DatumRef::Array(_) | DatumRef::Object(_)))
+    }
+
+    /// The seconds and the zone of a packed time whose zone has six characters, as in `+02:00`. This is faster than
+    /// looking up the fields. `None` for all other objects, including other times.
+    #[inline]
+    pub fn usual_time(self) -> Option<(f64, &'a [u8; 6])> {
+        match self.0 {
+            ObjectView::Packed(object) => object.usual_time(),
+            ObjectView::Tree(_) => None,
+        }
+    }
+
     /// The pseudo-type that `$reql_type$` specifies.
     pub fn pseudo_type(self) -> Option<PseudoType> {
         match self.0 {

@@ -3,8 +3,8 @@
 mod strategy;
 
 use photondb_datum::json::{self, JsonType, ParseLimits, Reader};
-use photondb_datum::packed::{Duplicates, Writer};
-use photondb_datum::{Datum, Grouped};
+use photondb_datum::packed::{self, Duplicates, Writer};
+use photondb_datum::{Datum, Grouped, pseudo};
 use proptest::prelude::*;
 use strategy::{datum, repacked};
 
@@ -54,15 +54,25 @@ proptest! {
 
     #[test]
     fn times_are_checked_like_objects_of_terms(
-        seconds in "-?[1-9][0-9]{0,10}(\\.[0-9]{1,5})?",
-        zone in "[-+0Z]([0-3][0-9]:?[0-7][0-9]|00:00)?",
+        seconds in "-?[1-9][0-9]{0,11}(\\.[0-9]{1,5})?",
+        zone in "[-+][01][0-9]:[0-5][0-9]|[-+0Z]([0-3][0-9]:?[0-7][0-9]|00:00)?",
     ) {
-        let text = format!(r#"{{"timezone":"{zone}","$reql_type$":"TIME","epoch_time":{seconds}}}"#);
-        let fields = [("$reql_type$", "TIME".into()), ("epoch_time", parse(&seconds)), ("timezone", Datum::string(zone))];
+        let fields = [("$reql_type$", "TIME".into()), ("epoch_time", parse(&seconds)), ("timezone", Datum::string(&zone))];
         let Datum::Object(object) = Datum::object(fields) else { unreachable!("an object") };
-        let expected = photondb_datum::pseudo::sanitize(object).map(|time| (time.pseudo_type(), written(&time)));
-        let read = json::parse(text.as_bytes(), ParseLimits::default()).map(|time| (time.pseudo_type(), written(&time)));
-        prop_assert_eq!(read.map_err(|error| error.to_string()), expected.map_err(|error| error.to_string()));
+        let expected = pseudo::sanitize(object).map(|time| Datum::array([Datum::Null, time]));
+        let expected = expected.map(|value| packed::encode(&value)).map_err(|error| error.to_string());
+        for time in [
+            format!(r#"{{"$reql_type$":"TIME","epoch_time":{seconds},"timezone":"{zone}"}}"#),
+            format!(r#"{{"timezone":"{zone}","$reql_type$":"TIME","epoch_time":{seconds}}}"#),
+        ] {
+            let read = json::parse(format!("[null,{time}]").as_bytes(), ParseLimits::default());
+            if let Some(Datum::Object(time)) = read.as_ref().ok().and_then(|read| read.as_array()?.get(1)) {
+                let (seconds, zone) = time.view().usual_time().expect("a normalised time");
+                prop_assert_eq!(time.get("epoch_time"), Some(Datum::Number(seconds)));
+                prop_assert_eq!(pseudo::time_zone(&time).into_bytes(), &zone[..]);
+            }
+            prop_assert_eq!(&read.map(|value| packed::encode(&value)).map_err(|error| error.to_string()), &expected);
+        }
     }
 
     #[test]

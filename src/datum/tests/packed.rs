@@ -39,6 +39,8 @@ fn exercise(value: &Datum) {
     assert!(packed::decode(repacked).is_ok());
     if let Datum::Object(object) = value {
         assert_eq!(object.iter().rev().count(), object.len());
+        let is_nested = |value: &Datum| matches!(value, Datum::Array(_) | Datum::Object(_));
+        assert_eq!(object.view().nested().count(), object.values().filter(is_nested).count());
         walk(Datum::Object(object.with_string(&"id".into(), "key")).view());
     }
 }

@@ -51,6 +51,7 @@ fn read(text: &str, writer: &mut Writer) -> Result<Option<Literal>, DatumError> 
                 writer.begin_array();
                 open.push(Open::Array(0));
             }
+            JsonType::Object if reader.usual_time_into(writer) => {}
             JsonType::Object => {
                 reader.begin_object()?;
                 writer.begin_object();
@@ -122,6 +123,12 @@ mod tests {
         let cases = [
             (r#"{"a":1,"b":{"c":null}},5"#, r#"{"a":1,"b":{"c":null}}"#, 22, 0),
             (r#"[2,[1,{"a":[2,["x",true,3]]}]]]"#, r#"[1,{"a":["x",true,3]}]"#, 30, 3),
+            (
+                r#"{"$reql_type$":"TIME","epoch_time":1.5,"timezone":"-03:30"}]"#,
+                r#"{"timezone":"-0330","epoch_time":1.5,"$reql_type$":"TIME"}"#,
+                59,
+                0,
+            ),
             (r#"[2, [ ] ]"#, "[]", 9, 0),
             (r#"{ "é" : "\u00e9" }x"#, r#"{"é":"é"}"#, 19, 0),
             (r#"{"$reql_type$":"BINARY","data":"YQ=="}"#, r#"{"$reql_type$":"BINARY","data":"YQ=="}"#, 38, 0),

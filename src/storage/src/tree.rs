@@ -274,7 +274,8 @@ impl Writer<'_> {
                 (inserted.added, index + 1)
             }
         };
-        let split = (node.bytes() > NODE_BYTES_MAX && node.count() > 1).then(|| split(node, at, self.epoch));
+        let split = (node.bytes() > NODE_BYTES_MAX && node.count() > 1)
+            .then(|| split(node, at, end.is_none(), self.epoch));
         self.account(before, node.memory_bytes());
         if let Some(Split { node: NodeRef::Memory(right), .. }) = &split {
             self.account(0, right.memory_bytes());
@@ -425,8 +426,8 @@ impl Writer<'_> {
 }
 
 /// Splits a node around an insertion. Ascending and descending inserts leave full nodes. Otherwise
-/// the node is split in the middle.
-fn split(node: &mut MemoryNode, inserted_at: usize, epoch: u64) -> Split {
+/// the node is split in the middle. `is_last` is whether it contains the highest keys of its tree.
+fn split(node: &mut MemoryNode, inserted_at: usize, is_last: bool, epoch: u64) -> Split {
     let count = node.count();
     let at = |middle: usize| {
         if inserted_at + 1 == count {
@@ -440,7 +441,10 @@ fn split(node: &mut MemoryNode, inserted_at: usize, epoch: u64) -> Split {
     let level = node.level;
     let (key, right) = match &mut node.body {
         Body::Leaf(leaf) => {
-            let right = leaf.split_off(at(leaf.middle()));
+            let mut right = leaf.split_off(at(leaf.middle()));
+            if inserted_at + 1 == count && is_last {
+                right.reserve_like(leaf);
+            }
             let (low, high) = (leaf.key(leaf.count().saturating_sub(1)), right.key(0));
             (separator(&low, &high), MemoryNode::leaf(epoch, right))
         }

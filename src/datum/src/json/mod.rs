@@ -10,6 +10,7 @@ mod known_names;
 mod number;
 mod print;
 mod reader;
+mod time;
 mod write;
 
 use crate::datum::Datum;

@@ -6,6 +6,7 @@ use photondb_base::stack::descend;
 
 use super::ParseLimits;
 use super::error::JsonErrorKind;
+use super::write::{escape_marks, plain_prefix};
 use crate::datum::Datum;
 use crate::error::DatumError;
 use crate::packed::Writer;
@@ -99,6 +100,25 @@ impl<'a> Reader<'a> {
     /// The text between two positions.
     pub fn text_between(&self, start: Position, end: Position) -> &'a str {
         self.text.get(start.at..end.at).unwrap_or_default()
+    }
+
+    /// Consumes some bytes if they are next.
+    #[inline]
+    pub(super) fn take<const LENGTH: usize>(&mut self, wanted: &[u8; LENGTH]) -> bool {
+        let is_next = self.upcoming() == Some(wanted);
+        self.at += if is_next { LENGTH } else { 0 };
+        is_next
+    }
+
+    /// The next bytes, if there are enough.
+    #[inline]
+    pub(super) fn upcoming<const LENGTH: usize>(&self) -> Option<&'a [u8; LENGTH]> {
+        self.bytes().get(self.at..)?.first_chunk()
+    }
+
+    /// Whether an array or object may begin here.
+    pub(super) fn can_deepen(&self) -> bool {
+        self.depth < self.limits.depth_max
     }
 
     fn bytes(&self) -> &'a [u8] {
@@ -259,7 +279,10 @@ impl<'a> Reader<'a> {
     /// Moves to the next quote, backslash or control character.
     #[inline]
     fn skip_plain(&mut self) {
-        self.at += super::plain_prefix(self.bytes().get(self.at..).unwrap_or(&[]));
+        let rest = self.bytes().get(self.at..).unwrap_or(&[]);
+        // Names and short values end within the first bytes.
+        let marks = rest.first_chunk().map_or(0, |first| escape_marks(u64::from_le_bytes(*first)));
+        self.at += if marks == 0 { plain_prefix(rest) } else { marks.trailing_zeros() as usize / 8 };
     }
 
     /// Reads the rest of a string, from the first character that needs special treatment.
@@ -428,6 +451,7 @@ impl<'a> Reader<'a> {
                 writer.end_array();
                 writer.check_copied()?;
             }
+            JsonType::Object if self.usual_time_into(writer) => {}
             JsonType::Object => {
                 self.deepen()?;
                 writer.begin_object();

@@ -170,7 +170,7 @@ const HEX: &[u8; 16] = b"0123456789ABCDEF";
 /// Sets the high bit of the first of eight bytes that needs escaping, and possibly of some after
 /// it. Zero if there is none.
 #[inline]
-fn escape_marks(chunk: u64) -> u64 {
+pub(super) fn escape_marks(chunk: u64) -> u64 {
     const ONES: u64 = 0x0101_0101_0101_0101;
     const HIGHS: u64 = 0x8080_8080_8080_8080;
     let zero_byte = |word: u64| word.wrapping_sub(ONES) & !word & HIGHS;

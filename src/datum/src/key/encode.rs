@@ -10,7 +10,7 @@ use super::{
 };
 use crate::datum::Datum;
 use crate::pseudo::{self, PseudoType};
-use crate::view::DatumRef;
+use crate::view::{ArrayView, DatumRef};
 
 /// What a key may contain.
 #[derive(Clone, Copy)]
@@ -77,7 +77,7 @@ fn secondary(datum: &Datum, extrema: bool) -> Result<SecondaryKey, KeyError> {
     Ok(SecondaryKey { bytes: Bytes::from(bytes), truncated })
 }
 
-#[inline]
+#[inline(always)]
 fn secondary_bytes(datum: &Datum, extrema: bool, more_bytes: usize) -> Result<(Vec<u8>, bool), KeyError> {
     let value = datum.view();
     let rules = Rules { null_bytes: true, extrema, bytes_max: SECONDARY_KEY_BYTES_MAX };
@@ -166,7 +166,13 @@ fn encode(value: DatumRef<'_>, rules: Rules, out: &mut Vec<u8>) -> Result<(), Re
         }
         DatumRef::Array(array) => {
             out.push(ARRAY);
-            descend(array.depth(), || array.iter().try_for_each(|item| encode_item(item, rules, out)))?;
+            descend(array.depth(), || match array.0 {
+                // Compound keys are usually built by an index function, and so are not packed.
+                ArrayView::Tree(items, _) => {
+                    items.iter().try_for_each(|item| encode_item(item.view(), rules, out))
+                }
+                ArrayView::Packed(_) => array.iter().try_for_each(|item| encode_item(item, rules, out)),
+            })?;
             out.push(END);
         }
         DatumRef::Null => return Err(Refusal::Type),

@@ -43,6 +43,7 @@ mod header;
 mod insertion;
 mod layout;
 mod object;
+mod time;
 mod walk;
 mod writer;
 
@@ -57,6 +58,7 @@ pub use crate::view::DatumRef as PackedRef;
 pub(crate) use insertion::with_string;
 pub(crate) use layout::{PackedArray, array_bytes, blob_bytes, number_bytes, object_bytes};
 pub(crate) use object::{PackedFields, PackedObject, Shape};
+pub(crate) use time::Zone;
 pub(crate) use walk::{Visitor, find_in_array, find_in_object, walk_array, walk_object, walk_values};
 pub use writer::{Checkpoint, Duplicates, Writer};
 

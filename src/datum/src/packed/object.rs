@@ -6,7 +6,8 @@ use std::ops::Range;
 use crate::pseudo::PseudoType;
 use crate::view::DatumRef;
 
-use super::layout::{Header, OBJECT, child, number, pseudo_type_of};
+use super::layout::{ARRAY, Header, OBJECT, child, number, pseudo_type_of};
+use super::time::{self, Zone};
 
 /// The bytes of a packed object.
 #[derive(Clone, Copy)]
@@ -56,6 +57,18 @@ impl<'a> PackedObject<'a> {
     #[inline]
     pub(crate) fn pseudo_type(self) -> Option<PseudoType> {
         self.bytes.first().and_then(|tag| pseudo_type_of(*tag))
+    }
+
+    /// See [`ObjectRef::usual_time`](crate::ObjectRef::usual_time).
+    #[inline]
+    pub(crate) fn usual_time(self) -> Option<(f64, &'a Zone)> {
+        time::read(self.bytes)
+    }
+
+    /// Whether the value at an index, which must be less than the length, may be an array or object.
+    #[inline]
+    pub(crate) fn is_nested(self, index: usize) -> bool {
+        self.value_start(index).and_then(|start| self.bytes.get(start)).is_some_and(|tag| *tag >= ARRAY)
     }
 
     /// Offset of the names.
@@ -166,7 +179,16 @@ impl<'a> PackedObject<'a> {
     /// The same, if the field is probably at index `expected`.
     #[inline]
     pub(crate) fn position(self, key: &[u8], expected: usize) -> Result<usize, usize> {
-        if expected < self.len() && self.key(expected) == key { Ok(expected) } else { self.search(key) }
+        if expected < self.len() && self.key(expected) == key {
+            Ok(expected)
+        } else {
+            self.search_elsewhere(key)
+        }
+    }
+
+    #[cold]
+    fn search_elsewhere(self, key: &[u8]) -> Result<usize, usize> {
+        self.search(key)
     }
 }
 

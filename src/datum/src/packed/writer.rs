@@ -19,6 +19,7 @@ use super::layout::{
     STRING_LONG, STRING_SHORT, TRUE, Width, object_tag, read, small_integer, with_width,
 };
 use super::object::PackedObject;
+use super::time::{self, Zone};
 
 /// Larger writers, in bytes, are not kept for the next value.
 const SPARE_BYTES_MAX: usize = 256 << 10;
@@ -202,6 +203,11 @@ impl Writer {
     pub fn number(&mut self, number: f64) {
         debug_assert!(number.is_finite());
         self.begin_value();
+        self.number_alone(number);
+    }
+
+    #[inline]
+    fn number_alone(&mut self, number: f64) {
         match small_integer(number) {
             Some(integer) => {
                 if let Ok(integer) = i8::try_from(integer) {
@@ -219,6 +225,15 @@ impl Writer {
                 self.buffer.extend_from_slice(&number.to_le_bytes());
             }
         }
+    }
+
+    /// Writes a time that is known to be normalised.
+    pub(crate) fn time(&mut self, seconds: f64, zone: &Zone) {
+        self.begin_value();
+        time::write_start(seconds, &mut self.buffer);
+        self.number_alone(seconds);
+        time::write_end(zone, &mut self.buffer);
+        self.raise_depth(1);
     }
 
     /// Writes a string.
@@ -371,7 +386,7 @@ impl Writer {
         let Some((view @ DatumRef::Object(object), _)) = read(&self.buffer[start..], u16::MAX) else {
             return Ok(depth);
         };
-        if pseudo::is_normal_time(object) {
+        if object.usual_time().is_some_and(|(seconds, zone)| pseudo::is_normal_time(seconds, zone)) {
             self.set_tag(start, Some(PseudoType::Time));
             return Ok(depth);
         }

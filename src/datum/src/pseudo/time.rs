@@ -5,8 +5,9 @@ use super::{REQL_TYPE, number_field, print_object};
 use crate::datum::Datum;
 use crate::error::DatumError;
 use crate::object::{Object, ObjectBuilder};
+use crate::packed::Zone;
 use crate::text::Text;
-use crate::view::{DatumRef, ObjectRef};
+use crate::view::ObjectRef;
 
 /// Seconds since 1970.
 const EPOCH_TIME: &str = "epoch_time";
@@ -240,9 +241,9 @@ pub fn epoch_time(time: &Object) -> f64 {
 }
 
 pub(crate) fn epoch_time_of(time: ObjectRef<'_>) -> f64 {
-    match time.field(1) {
-        Some((name, DatumRef::Number(seconds))) if name == EPOCH_TIME.as_bytes() => seconds,
-        _ => number_field(time, EPOCH_TIME).unwrap_or(0.0),
+    match time.usual_time() {
+        Some((seconds, _)) => seconds,
+        None => number_field(time, EPOCH_TIME).unwrap_or(0.0),
     }
 }
 
@@ -360,21 +361,12 @@ pub fn time_of_day(time: &Object) -> Result<f64, TimeError> {
     Ok(round_to_milliseconds(seconds))
 }
 
-/// Whether an object is a valid time that [`sanitize`] would not change, as nearly all are that drivers send. Does not
-/// allocate. `false` for some unusual valid times.
-pub(crate) fn is_normal_time(object: ObjectRef<'_>) -> bool {
-    let mut fields = object.iter();
-    let mut value =
-        |wanted: &str| fields.next().filter(|(name, _)| *name == wanted.as_bytes()).map(|field| field.1);
-    object.len() == 3
-        && matches!(value(REQL_TYPE), Some(DatumRef::String(b"TIME")))
-        && matches!(value(EPOCH_TIME), Some(DatumRef::Number(seconds)) if round_to_milliseconds(seconds) == seconds)
-        && matches!(value(TIMEZONE), Some(DatumRef::String(zone)) if is_normal_zone(zone))
-}
-
-fn is_normal_zone(zone: &[u8]) -> bool {
+/// Whether [`sanitize`] accepts a time with these fields and changes nothing, as for nearly all that drivers send. `false`
+/// for some unusual valid zones.
+pub(crate) fn is_normal_time(seconds: f64, zone: &Zone) -> bool {
     matches!(zone, [b'+' | b'-', b'0' | b'1', b'0'..=b'9', b':', b'0'..=b'5', b'0'..=b'9'])
         && zone != b"-00:00"
+        && round_to_milliseconds(seconds) == seconds
 }
 
 /// Checks the object form of a time. Returns the normalised time if it differs.

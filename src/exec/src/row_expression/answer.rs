@@ -30,7 +30,9 @@ impl RowExpression {
             Self::EpochTime(time) => {
                 let time = time.answer(rows)?.as_object();
                 let time = time.filter(|time| time.pseudo_type() == Some(PseudoType::Time));
-                time.and_then(|time| time.get("epoch_time")).ok_or(Fallback::Unsure)
+                let time = time.ok_or(Fallback::Unsure)?;
+                let usual = time.usual_time().map(|(seconds, _)| DatumRef::Number(seconds));
+                usual.or_else(|| time.get("epoch_time")).ok_or(Fallback::Unsure)
             }
             Self::Not(operand) => Ok(DatumRef::Bool(!operand.holds(rows)?)),
             Self::And(operands) => decide(operands, rows, true),

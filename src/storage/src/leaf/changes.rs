@@ -92,6 +92,12 @@ impl Leaf {
         right
     }
 
+    /// Reserves as much space as another leaf uses. Ascending keys then fill this one without moving it.
+    pub(crate) fn reserve_like(&mut self, full: &Self) {
+        self.cells.reserve_exact(full.cells.len());
+        self.places.reserve_exact(full.places.len());
+    }
+
     /// Appends the entries of the leaf to the right.
     pub(crate) fn append(&mut self, mut right: Self) {
         let shared = shared_prefix(&self.prefix, &right.prefix);
@@ -111,7 +117,7 @@ impl Leaf {
     fn cell_of(&mut self, value: Value) -> (Cell, u16) {
         match value {
             Value::Inline(bytes) if bytes.len() >= KEPT_BYTES_MIN => {
-                // Copy: the buffer that this is a slice of is to be freed.
+                // Copied, so that the larger buffer that contains the value can be freed.
                 let bytes = Bytes::copy_from_slice(&bytes);
                 let number = self.kept.put(Kept { bytes, is_of_page: false });
                 (Cell::Mark((KEPT_BIT | number as u64).to_le_bytes()), SLOT_BIT)

@@ -27,7 +27,7 @@ pub(crate) fn check(value: DatumRef<'_>) -> Result<(), RowError> {
             }
             match object.depth() {
                 0 | 1 => Ok(()),
-                depth => descend(depth, || object.iter().try_for_each(|(_, value)| check(value))),
+                depth => descend(depth, || object.nested().try_for_each(check)),
             }
         }
         _ => Ok(()),
@@ -39,6 +39,7 @@ fn is_well_formed(object: ObjectRef<'_>) -> bool {
     match object.pseudo_type() {
         // Names are in byte order, so `$reql_type$` is usually the first one if it exists.
         None => object.field(0).is_none_or(|(first, _)| first > REQL_TYPE.as_bytes()),
+        Some(PseudoType::Time) if object.usual_time().is_some() => true,
         Some(PseudoType::Time) => {
             object.len() == 3
                 && matches!(object.get("epoch_time"), Some(DatumRef::Number(_)))

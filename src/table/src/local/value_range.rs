@@ -75,7 +75,9 @@ impl ValueRange {
                 .of(document)
                 .and_then(DatumRef::as_object)
                 .filter(|time| time.pseudo_type() == Some(PseudoType::Time))
-                .and_then(|time| instant.number_of(time)),
+                .and_then(|time| {
+                    time.usual_time().map(|(seconds, _)| seconds).or_else(|| instant.number_of(time))
+                }),
         };
         number.is_some_and(|number| self.range.contains(&number))
     }
