@@ -310,7 +310,7 @@ fn a_damaged_directory_is_ignored() {
         }
     }
     server.catalog.list_tables().unwrap();
-    assert_eq!(directory(server.engine.as_ref()), Some(good), "the next stop writes it anew");
+    assert_eq!(directory(server.engine.as_ref()), Some(good), "the next stop rewrites it");
     let found = checked(server.engine.as_ref()).unwrap();
     assert_eq!(found.problem_count(), 0);
 }

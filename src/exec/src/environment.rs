@@ -43,7 +43,7 @@ pub(crate) struct Environment {
 
 /// What observes the evaluation.
 pub(crate) enum Observer {
-    /// Usually nothing.
+    /// Nothing observes it, as for most queries.
     None,
     /// A profile was requested.
     Profiler(Box<Profiler>),

@@ -11,7 +11,7 @@ use photondb_table::{DatumRange, Direction};
 
 /// An order with a limit.
 pub(crate) struct Order {
-    /// `None` for the primary key, whose field is `primary_key`.
+    /// The index that defines the order. `None` orders by the field `primary_key`.
     pub(crate) index: Option<IndexId>,
     pub(crate) primary_key: Text,
     pub(crate) range: DatumRange,

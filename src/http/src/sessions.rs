@@ -71,9 +71,9 @@ impl Sessions {
         Ok((key, session))
     }
 
-    /// The cookies of a request whose sessions another server of the cluster has to confirm, each for a request of its
-    /// own: some of them may belong to other servers on the same host, which must not become valid here. There are none if
-    /// one session was confirmed lately.
+    /// Returns the cookies of a request that another server of the cluster has to confirm. Each needs a request of its
+    /// own, because some may belong to unrelated servers on the same host and must not become valid here. Returns none if
+    /// one of the sessions was confirmed recently.
     pub(crate) fn unconfirmed(&self, headers: &HeaderMap) -> Vec<HeaderValue> {
         let keys: BTreeSet<&str> = cookies(headers).collect();
         let open = self.open.lock();

@@ -9,7 +9,7 @@ use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
 
-/// Shared by all snapshots that are taken between two sweeps. Its reference count tells whether any
+/// Shared by all snapshots that are taken between two sweeps. Its reference count shows whether any
 /// of them still exists.
 #[derive(Debug, Default)]
 pub(crate) struct SweepGuard;

@@ -303,7 +303,7 @@ impl Log {
     }
 
     /// Syncs a segment. After a failed sync it is unknown what is on the disk, and a second sync
-    /// would not tell either, so the engine stops writing.
+    /// would not reveal that either, so the engine stops writing.
     fn sync_segment(&self, segment: &Segment) -> Result<(), StorageError> {
         let began = Instant::now();
         let failed = |error| self.poison.set(StorageError::io(&segment.name, "sync", error));

@@ -8,7 +8,7 @@ use crate::suite::Report;
 const HEADER: &str = "\
 # Checks in which this server differs from RethinkDB, one a line: file:n reason.
 # The suite fails when a check that is not here fails, and when one that is here passes.
-# PHOTONDB_BLESS=1 writes the list anew and keeps the reasons that are there.
+# PHOTONDB_BLESS=1 rewrites the list and keeps the existing reasons.
 ";
 /// Maximum length of a reason in the list, in characters. The test prints the whole text.
 const REASON_CHARACTERS_MAX: usize = 120;

@@ -22,7 +22,7 @@ const OVERHEAD_BYTES_MAX: u64 = 32 * 1024 * 1024;
 /// Minimum and maximum interval at which the size of the process is checked.
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 const CHECK_INTERVAL_MAX: Duration = Duration::from_secs(1);
-/// No scan fills the cache faster.
+/// An upper bound for the rate at which a scan fills the cache.
 const FILLED_BYTES_PER_SECOND: f64 = 2e9;
 /// Interval above the maximum cache size, because a scan can fill the rest of the cache very fast.
 const CHECK_INTERVAL_SHORT: Duration = Duration::from_millis(20);

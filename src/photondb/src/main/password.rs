@@ -26,7 +26,7 @@ pub fn from_file(path: &Path) -> Result<String, CommandError> {
     Ok(first_line(&text))
 }
 
-/// Reads the password of a new database. An empty one would let everybody in.
+/// Reads the password of a new database. An empty one would let any client log in.
 pub fn initial(path: &Path) -> Result<String, CommandError> {
     let password = from_file(path)?;
     match password.is_empty() {

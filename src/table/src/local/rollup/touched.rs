@@ -1,4 +1,4 @@
-//! What a write leaves behind for the rollups of its table, in the batch of its documents.
+//! Records which rollup windows a write affects. The records are stored in the same batch as its documents.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
