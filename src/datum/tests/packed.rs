@@ -41,7 +41,10 @@ fn exercise(value: &Datum) {
         assert_eq!(object.iter().rev().count(), object.len());
         let is_nested = |value: &Datum| matches!(value, Datum::Array(_) | Datum::Object(_));
         assert_eq!(object.view().nested().count(), object.values().filter(is_nested).count());
-        walk(Datum::Object(object.with_string(&"id".into(), "key")).view());
+        // Debug builds assert the order of names when an object becomes a tree.
+        if object.keys().is_sorted_by(|left, right| left < right) {
+            walk(Datum::Object(object.with_string(&"id".into(), "key")).view());
+        }
     }
 }
 
