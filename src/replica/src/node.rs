@@ -238,14 +238,17 @@ impl Node {
             }
             MessageType::MsgTimeoutNow if !self.saving.is_empty() => return,
             MessageType::MsgSnapshot => {
-                let wanted = message.get_snapshot().get_metadata();
+                let wanted = message.take_snapshot().take_metadata();
                 let is_known = wanted.index <= committed
                     || self.raft.raft.raft_log.match_term(wanted.index, wanted.term);
                 if !is_known {
                     self.out.is_behind |= message.term >= self.raft.raft.term;
                     return;
                 }
-                // An old message. Raft answers that this server has the data already.
+                // This server has the entries already. As a snapshot, the message would commit them, although the
+                // leader may not have applied them yet. An empty append gets the same answer without that.
+                message.msg_type = MessageType::MsgAppend;
+                (message.index, message.log_term) = (wanted.index, wanted.term);
             }
             // The leader sends them again.
             MessageType::MsgAppend if self.unapplied_bytes > UNAPPLIED_BYTES_MAX => return,
@@ -648,6 +651,25 @@ mod tests {
         server.node.raft.raft.become_follower(50, 0);
         let answers = server.receive(MessageType::MsgRequestVote, 60, Vec::new());
         assert!(answers.iter().any(is_vote), "{answers:?}");
+    }
+
+    #[test]
+    fn a_needless_request_to_copy_the_data_commits_nothing() {
+        let mut server = Server::new();
+        server.work();
+        let EntryId { index: last, term } = server.node.status().last;
+        let from_leader = |msg_type| Message { msg_type, to: 1, from: 2, term: 5, ..Message::default() };
+        let entries = vec![Entry { index: last + 1, term: 5, ..Entry::default() }].into();
+        let append = Message { index: last, log_term: term, entries, ..from_leader(MessageType::MsgAppend) };
+        let mut request = from_leader(MessageType::MsgSnapshot);
+        let wanted = request.mut_snapshot().mut_metadata();
+        (wanted.index, wanted.term) = (last + 1, 5);
+        wanted.mut_conf_state().voters = vec![1, 2];
+        for message in [append, request] {
+            server.node.receive(encoded(&message).into());
+            let answers: Vec<_> = server.work().iter().map(|answer| (answer.index, answer.reject)).collect();
+            assert_eq!((answers, server.node.status().applied), (vec![(last + 1, false)], last));
+        }
     }
 
     fn is_vote(message: &Message) -> bool {
