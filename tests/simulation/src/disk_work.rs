@@ -4,7 +4,7 @@ use photondb_base::Random;
 use photondb_replica::ReplicaError;
 use photondb_storage::StorageError;
 
-use crate::server::Server;
+use crate::rows;
 use crate::world::{Event, RETRY_US, SYNC_US, World};
 
 impl World {
@@ -109,18 +109,21 @@ impl World {
         self.check_order(number)
     }
 
-    /// Fails if a server has applied a change before a leader that answers reads. Clients of both could see this.
+    /// Fails if a server has applied a write before a leader that answers reads. Clients of both could see this. They do
+    /// not see changes of the members, which the leader announces as soon as they are committed.
     fn check_order(&self, number: u64) -> Result<(), ReplicaError> {
-        let applied = |server: &Server| server.process.as_ref().map(|process| process.node.status().applied);
-        let answers_reads = |server: &&Server| {
-            let lease = server.process.as_ref().map(|process| process.node.lease());
-            lease.is_some_and(|lease| lease.until > server.clock(self.now_us))
-        };
-        let own = applied(&self.servers[&number]);
-        match self.servers.values().filter(answers_reads).any(|leader| applied(leader) < own) {
-            true => Err(ReplicaError::Damaged("it has applied a change before the leader")),
-            false => Ok(()),
+        let Some(own) = &self.servers[&number].process else { return Ok(()) };
+        for server in self.servers.values() {
+            let Some(leader) = &server.process else { continue };
+            if leader.node.lease().until > server.clock(self.now_us)
+                && leader.node.status().applied < own.node.status().applied
+                && rows::written(leader.engine.snapshot().as_ref())?
+                    != rows::written(own.engine.snapshot().as_ref())?
+            {
+                return Err(ReplicaError::Damaged("it has applied a write before the leader"));
+            }
         }
+        Ok(())
     }
 
     pub(crate) fn sync_data(&mut self, number: u64) -> Result<(), ReplicaError> {

@@ -37,6 +37,13 @@ pub(crate) fn content(snapshot: &dyn Snapshot) -> Result<Content, StorageError> 
     Ok(content)
 }
 
+/// The keys and values that clients have written.
+pub(crate) fn written(snapshot: &dyn Snapshot) -> Result<Content, StorageError> {
+    let mut content = content(snapshot)?;
+    content.retain(|(tree, _), _| [ROWS, BALLAST].contains(&TreeId(*tree)));
+    Ok(content)
+}
+
 /// Copies all trees into an empty engine, durably.
 pub(crate) fn copy(from: &dyn Snapshot, to: &dyn Engine) -> Result<(), StorageError> {
     for ((tree, key), value) in content(from)? {
