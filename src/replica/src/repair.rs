@@ -3,11 +3,15 @@
 use std::sync::Arc;
 
 use photondb_storage::Engine;
+use uuid::Uuid;
 
 use crate::apply::{self, Applier};
 use crate::error::ReplicaError;
 use crate::log::{EntryId, RaftLog};
 use crate::member::{Member, Members};
+
+/// The name of a repaired server that had been removed from its cluster.
+const NAME: &str = "repaired";
 
 /// How a server becomes the only member of its cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -31,7 +35,9 @@ impl Repair {
             return Ok(());
         }
         let own = members.by_number.get(&self.old_number).map(|(own, _)| own.clone());
-        let own = own.ok_or(ReplicaError::Damaged("this server is missing in the list of members"))?;
+        // A server that has applied its own removal no longer knows its id and name.
+        let new = || Member { id: Uuid::new_v4(), name: NAME.to_owned(), address: String::new() };
+        let own = own.unwrap_or_else(new);
         let mut last = applied;
         if let Some(stored) = RaftLog::load(log, applied, members.conf_state())? {
             let mut applier = Applier::open(Arc::clone(engine))?;
@@ -53,7 +59,6 @@ impl Repair {
 mod tests {
     use photondb_storage::{Batch, MemoryEngine, TreeId};
     use raft::eraftpb::{Entry, Message, MessageType};
-    use uuid::Uuid;
 
     use super::*;
     use crate::format::encoded;
@@ -102,6 +107,14 @@ mod tests {
                 Member { id: Uuid::from_u128(2), name: "s2".to_owned(), address: "elsewhere:2".to_owned() };
             assert_eq!((applied.index, members.by_number), (7, [(1000, (own, true))].into()));
         }
+    }
+
+    #[test]
+    fn a_removed_server_gets_a_new_name() {
+        let (engine, log) = survivor();
+        Repair { old_number: 4, ..repair() }.run(&engine, &log).expect("repaired");
+        let (_, members) = apply::read(engine.as_ref()).expect("readable").expect("a member");
+        assert_eq!((members.by_number.len(), members.named(NAME)), (1, Some(1000)));
     }
 
     #[test]
