@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use quinn::crypto::{CryptoError, HmacKey};
 use quinn::{
     AckFrequencyConfig, ClientConfig, Connection, ConnectionId, ConnectionIdGenerator, Endpoint,
-    EndpointConfig, RecvStream, SendStream, TransportConfig, VarInt, default_runtime,
+    EndpointConfig, MtuDiscoveryConfig, RecvStream, SendStream, TransportConfig, VarInt, default_runtime,
 };
 use rustix::net::sockopt::set_socket_recv_buffer_size;
 use sha2::Sha256;
@@ -49,6 +49,9 @@ const ATTEMPT_PERIOD: Duration = Duration::from_secs(1);
 /// Packets that arrive faster than they are read wait in a buffer of this size, if the system allows it. Others
 /// are lost and sent again.
 const RECEIVE_BUFFER_BYTES: usize = 4 * 1024 * 1024;
+/// Packets grow up to this size in bytes if the network carries them, as in many data centres. Each costs about the same
+/// time. The library passes ten packets to the system at once, which accepts at most 65,507 bytes.
+const PACKET_BYTES_MAX: u16 = 6500;
 /// Size of the connection ids that a server chooses.
 const CONNECTION_ID_BYTES: usize = 8;
 
@@ -90,13 +93,14 @@ pub(crate) async fn close(sockets: &[Endpoint]) {
 }
 
 fn open(
-    config: EndpointConfig,
+    mut config: EndpointConfig,
     server: Option<quinn::ServerConfig>,
     socket: UdpSocket,
 ) -> io::Result<Endpoint> {
     if let Err(error) = set_socket_recv_buffer_size(&socket, RECEIVE_BUFFER_BYTES) {
         tracing::debug!(%error, "the receive buffer keeps its size");
     }
+    config.max_udp_payload_size(PACKET_BYTES_MAX).map_err(io::Error::other)?;
     let runtime = default_runtime().ok_or_else(|| io::Error::other("there is no runtime"))?;
     Endpoint::new(config, server, socket, runtime)
 }
@@ -168,7 +172,10 @@ fn transport() -> Result<Arc<TransportConfig>, ClusterError> {
     let silence = SILENCE_MAX.try_into().map_err(ClusterError::certificate)?;
     let mut acknowledgements = AckFrequencyConfig::default();
     acknowledgements.ack_eliciting_threshold(VarInt::from_u32(PACKETS_PER_ACKNOWLEDGEMENT));
+    let mut discovery = MtuDiscoveryConfig::default();
+    discovery.upper_bound(PACKET_BYTES_MAX);
     transport
+        .mtu_discovery_config(Some(discovery))
         .ack_frequency_config(Some(acknowledgements))
         .initial_rtt(FIRST_ROUND_TRIP)
         .keep_alive_interval(Some(KEEP_ALIVE))
