@@ -8,10 +8,11 @@ use std::sync::mpsc;
 use photondb_base::inline_budget;
 use photondb_storage::{
     BATCH_BYTES_MAX, Batch, Engine, Health, LogHistory, LogMark, LogPosition, LogRecords, MemoryLoan,
-    ScrubReport, Snapshot, Statistics, StorageError, WhenReached,
+    ScrubReport, Snapshot, StagedWrite, Statistics, StorageError, WhenReached,
 };
 use uuid::Uuid;
 
+use crate::proposals::Done;
 use crate::replica::Replica;
 
 /// Room for what replicas add to a batch.
@@ -35,6 +36,30 @@ impl ReplicatedEngine {
         let (run, _) = Uuid::new_v4().as_u64_pair();
         Self { replica, inner, term, run, next: AtomicU64::new(0) }
     }
+
+    /// Proposes a batch. `done` receives the result.
+    fn propose(&self, batch: Batch, done: Done) {
+        let data = match self.seal(batch) {
+            Ok(data) => data,
+            Err(error) => return done(Err(error)),
+        };
+        let mut number = [0; 16];
+        number[..8].copy_from_slice(&self.run.to_be_bytes());
+        number[8..].copy_from_slice(&self.next.fetch_add(1, Ordering::Relaxed).to_be_bytes());
+        self.replica.propose(self.term, number, data, done);
+    }
+
+    /// Encodes a batch, unless it has to be refused.
+    fn seal(&self, batch: Batch) -> Result<Vec<u8>, StorageError> {
+        if let Some(full) = self.replica.full() {
+            return Err(full);
+        }
+        if batch.bytes() > BATCH_BYTES_MAX - ADDED_BYTES_MAX {
+            let (bytes, bytes_max) = (batch.bytes(), BATCH_BYTES_MAX - ADDED_BYTES_MAX);
+            return Err(StorageError::BatchTooLarge { bytes, bytes_max });
+        }
+        batch.seal().map(Vec::from)
+    }
 }
 
 impl Engine for ReplicatedEngine {
@@ -43,20 +68,13 @@ impl Engine for ReplicatedEngine {
             return Ok(self.inner.applied());
         }
         inline_budget::before_waiting()?;
-        if let Some(full) = self.replica.full() {
-            return Err(full);
-        }
-        if batch.bytes() > BATCH_BYTES_MAX - ADDED_BYTES_MAX {
-            let (bytes, bytes_max) = (batch.bytes(), BATCH_BYTES_MAX - ADDED_BYTES_MAX);
-            return Err(StorageError::BatchTooLarge { bytes, bytes_max });
-        }
-        let data = batch.seal()?;
-        let mut number = [0; 16];
-        number[..8].copy_from_slice(&self.run.to_be_bytes());
-        number[8..].copy_from_slice(&self.next.fetch_add(1, Ordering::Relaxed).to_be_bytes());
         let (done, applied) = mpsc::sync_channel(1);
-        self.replica.propose(self.term, number, data.into(), done);
+        self.propose(batch, Box::new(move |result| drop(done.send(result))));
         applied.recv().unwrap_or(Err(StorageError::LeadershipLost))
+    }
+
+    fn append_then(&self, batch: Batch, done: WhenReached) {
+        self.propose(batch, Box::new(move |result| done(result.map(drop))));
     }
 
     fn commit(&self, batch: Batch) -> Result<LogPosition, StorageError> {
@@ -109,6 +127,7 @@ impl Engine for ReplicatedEngine {
     }
 
     fn snapshot(&self) -> Arc<dyn Snapshot> {
+        StagedWrite::before_reading();
         self.inner.snapshot()
     }
 

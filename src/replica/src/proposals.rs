@@ -4,7 +4,6 @@
 //! costs more than its content. None of their writers has received an answer, so they may take effect at the same moment.
 
 use std::collections::HashMap;
-use std::sync::mpsc::SyncSender;
 
 use parking_lot::Mutex;
 use photondb_storage::{LogPosition, StorageError};
@@ -12,9 +11,9 @@ use photondb_storage::{LogPosition, StorageError};
 /// Batches are concatenated up to this size in bytes.
 const JOINED_BYTES_MAX: usize = 256 * 1024;
 
-/// Receives the position of a proposed batch in the engine's log when it is applied, or why it is not. The channel has
-/// room for this one message, so sending never blocks.
-pub(crate) type Done = SyncSender<Result<LogPosition, StorageError>>;
+/// Receives the position of a proposed batch in the engine's log when it is applied, or why it is not. Runs on a thread
+/// of the replica and must not block.
+pub(crate) type Done = Box<dyn FnOnce(Result<LogPosition, StorageError>) + Send>;
 
 /// An encoded batch that a leader has evaluated in a term, with a number that identifies it.
 pub(crate) struct Proposal {
@@ -47,7 +46,8 @@ impl Proposals {
     pub(crate) fn add(&self, proposal: Proposal, done: Done) -> bool {
         let mut state = self.0.lock();
         if state.have_ended {
-            drop(done.send(Err(StorageError::LeadershipLost)));
+            drop(state);
+            done(Err(StorageError::LeadershipLost));
             return false;
         }
         let number = match state.new.last_mut() {
@@ -91,15 +91,15 @@ impl Proposals {
     pub(crate) fn finish(&self, number: [u8; 16], result: Result<LogPosition, StorageError>) {
         let writers = self.0.lock().waiting.remove(&number);
         for done in writers.into_iter().flatten() {
-            // Sending fails if the writer no longer waits.
-            drop(done.send(result.clone()));
+            done(result.clone());
         }
     }
 
     /// Sends an error to all writers, whose changes may or may not be committed later.
     pub(crate) fn abandon(&self) {
-        for done in self.0.lock().waiting.drain().flat_map(|(_, writers)| writers) {
-            drop(done.send(Err(StorageError::LeadershipLost)));
+        let waiting = std::mem::take(&mut self.0.lock().waiting);
+        for done in waiting.into_values().flatten() {
+            done(Err(StorageError::LeadershipLost));
         }
     }
 
@@ -120,7 +120,7 @@ mod tests {
     fn proposals_are_announced_when_they_are_complete() {
         let proposals = Proposals::default();
         let add = || {
-            let (done, _) = mpsc::sync_channel(1);
+            let done = Box::new(drop);
             (
                 proposals.add(Proposal { term: 1, number: [0; 16], batch: Vec::new() }, done),
                 proposals.are_complete(),
@@ -142,7 +142,8 @@ mod tests {
         let proposals = Proposals::default();
         let added = [(1, 1, 2), (1, 2, 1), (2, 3, 1), (2, 4, JOINED_BYTES_MAX)];
         let results = added.map(|(term, number, bytes)| {
-            let (done, result) = mpsc::sync_channel(1);
+            let (sender, result) = mpsc::channel();
+            let done = Box::new(move |result| drop(sender.send(result)));
             proposals.add(Proposal { term, number: [number; 16], batch: vec![number; bytes] }, done);
             result
         });

@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use photondb_reql::ReqlError;
-use photondb_storage::{Acknowledgement, Engine, StorageError, WhenReached};
+use photondb_storage::{Acknowledgement, Engine, StagedWrite, StorageError, WhenReached};
+use photondb_table::TableError;
 use tokio::sync::oneshot;
 use tokio::task::yield_now;
 use tokio::time::sleep;
@@ -30,6 +31,23 @@ pub(crate) async fn wait_for_log(
         true => Ok(()),
         false => confirm(engine, acknowledgement != Acknowledgement::default()).await,
     }
+}
+
+/// The error of a query whose staged write has failed. It is the same as if the query had waited for the write.
+pub(crate) fn not_applied(error: StorageError) -> ReqlError {
+    match TableError::from(error) {
+        error if error.is_outcome_unknown() => ReqlError::op_indeterminate(error.to_string()),
+        error if error.is_unavailable() => ReqlError::op_failed(error.to_string()),
+        error => ReqlError::internal(error.to_string()),
+    }
+}
+
+/// Appends a staged write, and waits until it is applied.
+pub(crate) async fn apply(engine: &dyn Engine, write: StagedWrite) -> Result<(), ReqlError> {
+    let (done, applied) = oneshot::channel();
+    // The receiver is gone if the connection was closed.
+    write.append(engine, Box::new(move |result| drop(done.send(result))));
+    applied.await.unwrap_or(Err(StorageError::LeadershipLost)).map_err(not_applied)
 }
 
 /// Waits until the other servers of the cluster have confirmed that this one still leads.

@@ -2,8 +2,8 @@
 //!
 //! Queries that are probably short run on the thread of their connection, and their plans are
 //! cached. A query that takes longer than expected is stopped there before it has changed anything,
-//! and runs again on a worker like all other queries. In a cluster, writes begin on a worker, because they
-//! wait for other servers.
+//! and runs again on a worker like all other queries. In a cluster, short writes are staged, because
+//! they wait for other servers.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -15,7 +15,7 @@ use photondb_base::inline_budget::run_inline;
 use photondb_datum::Text;
 use photondb_exec::{Answer, Executor, Failure, MemoryUse, Request};
 use photondb_reql::{Bindings, Query, ReqlError, StartQuery, decode_query};
-use photondb_storage::Acknowledgement;
+use photondb_storage::{Acknowledgement, StagedWrite};
 
 use crate::admission::Admitted;
 use crate::batch::BatchLimits;
@@ -45,6 +45,16 @@ pub(crate) enum ReadyQuery {
     Long(Box<StartQuery>),
 }
 
+/// Where a query begins.
+pub(crate) enum Start {
+    /// On the thread of its connection.
+    Inline,
+    /// The same, with a write that other servers have to store.
+    Staged,
+    /// On a worker, because it may take long.
+    OnWorker,
+}
+
 impl ReadyQuery {
     /// Finds the cached plan of a query in its wire form, before the query is decoded.
     pub(crate) fn recognize(wire: &[u8]) -> Option<Self> {
@@ -62,13 +72,12 @@ impl ReadyQuery {
         }
     }
 
-    /// Whether the query has to run on a worker from the beginning: it may take long, or it is known to write, and
-    /// every change waits for other servers.
-    pub(crate) fn needs_worker(&self, context: &Context) -> bool {
+    /// Where the query begins.
+    pub(crate) fn start(&self, context: &Context) -> Start {
         match self {
-            Self::Known(known, _) => known.writes && context.engine.is_replicated(),
-            Self::Short(_) => false,
-            Self::Long(_) => true,
+            Self::Known(known, _) if known.writes && context.engine.is_replicated() => Start::Staged,
+            Self::Known(..) | Self::Short(_) => Start::Inline,
+            Self::Long(_) => Start::OnWorker,
         }
     }
 
@@ -125,6 +134,18 @@ impl QueryRunner {
         let audit = &self.context.sources.audit;
         let work = || respond(audit.attribute(&self.user, self.client, run)?);
         run_inline(INLINE_BUDGET, || guarded(work).unwrap_or_else(failure)).ok()
+    }
+
+    /// [`QueryRunner::run_short`] for a query that may stage a write. The caller must append that write, and hold back
+    /// the response until it is applied.
+    pub(crate) fn run_staged<T>(
+        &self,
+        query: ReadyQuery,
+        cancel: &Cancel,
+        respond: impl FnOnce(Answer) -> Result<T, Failure>,
+    ) -> Option<(Result<T, Failure>, Option<StagedWrite>)> {
+        let (started, write) = StagedWrite::collect(|| self.run_short(query, cancel, respond));
+        Some((started?, write))
     }
 
     /// Runs a query on a worker, where it is listed as a job. `respond` reads the first rows and

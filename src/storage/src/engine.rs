@@ -76,6 +76,11 @@ pub trait Engine: Send + Sync {
     /// applied position.
     fn append(&self, batch: Batch) -> Result<LogPosition, StorageError>;
 
+    /// [`Engine::append`], which calls `done` with the result. An engine that waits for other servers returns before.
+    fn append_then(&self, batch: Batch, done: WhenReached) {
+        done(self.append(batch).map(drop));
+    }
+
     /// [`Engine::append`] followed by [`Engine::wait_written`]: when this returns, the record
     /// survives a killed process. If it was applied but cannot be written, the engine stops
     /// writing.

@@ -2,6 +2,7 @@
 
 mod certificates;
 mod repair;
+mod writes;
 
 use std::env;
 use std::fs::File;
@@ -15,8 +16,9 @@ use std::time::{Duration, Instant};
 
 use photondb_client::{Connection, Options, Term};
 use photondb_datum::Datum;
-use photondb_datum::json::{ParseLimits, parse};
+use photondb_datum::json::{ParseLimits, parse, to_string};
 use photondb_reql::TermType;
+use photondb_reql::text::TextQuery;
 use tempfile::TempDir;
 
 /// Far longer than any step takes.
@@ -132,6 +134,17 @@ fn wait<T>(what: &str, mut ready: impl FnMut() -> Option<T>) -> T {
         assert!(Instant::now() < end, "{what}");
         thread::sleep(Duration::from_millis(20));
     }
+}
+
+/// A query in ReQL's text form.
+fn term(text: &str) -> Term {
+    Term::from(&TextQuery::parse(text).unwrap_or_else(|error| panic!("{}", error.render(text))).ast)
+}
+
+/// The result of such a query as JSON, or its error.
+fn ask(connection: &mut Connection, text: &str) -> Result<String, String> {
+    let value = connection.run_value(&term(text).start()).map_err(|error| error.to_string())?;
+    Ok(to_string(&value).expect("JSON"))
 }
 
 fn tool(server: &Server, arguments: &[&str]) -> Output {
@@ -312,32 +325,6 @@ fn server_leaves_and_joins_again() {
     servers[leaving].start(&["--join", &address, "--join-token", token.trim()]);
     wait_until_ready(&servers[other], 3);
     assert_eq!(servers[leaving].run(&Term::table("scores").count()), Datum::from(2));
-}
-
-/// Many writers wait for each other's locks while their changes are replicated.
-#[test]
-fn concurrent_writers_do_not_stop_the_leader() {
-    const WRITERS: u32 = 48;
-    const WRITES: u32 = 40;
-    let folder = TempDir::new().expect("a folder");
-    let servers = cluster(folder.path());
-    let write = |writer: u32| {
-        let server = &servers[writer as usize % 3];
-        let mut connection = wait("a connection", || server.connect());
-        let insert = |n: u32| {
-            Term::table("scores").insert(Datum::object([("writer", writer.into()), ("n", n.into())]))
-        };
-        (0..WRITES).filter(|n| connection.run_value(&insert(*n).start()).is_err()).count()
-    };
-    // A busy machine can change the leader once in a while.
-    let failed = (0..5).map(|_| {
-        thread::scope(|scope| {
-            let writers: Vec<_> = (0..WRITERS).map(|writer| scope.spawn(move || write(writer))).collect();
-            writers.into_iter().map(|writer| writer.join().expect("no panic")).sum::<usize>()
-        })
-    });
-    let failed: Vec<usize> = failed.take_while(|failed| *failed > 0).collect();
-    assert!(failed.len() < 5, "in each attempt, writes have failed: {failed:?}");
 }
 
 /// Waits for a text in the log of a server, and returns the rest of its line.

@@ -21,10 +21,10 @@ use super::feed::{FeedBatch, FeedReader};
 use super::relayed_query::{Gateway, RelayedQuery, RelayedRows};
 use crate::batch::BatchLimits;
 use crate::context::Context;
-use crate::durability::wait_for_log;
+use crate::durability::{apply, wait_for_log};
 use crate::gateway::Ticket;
 use crate::metrics::{ProtocolMetrics, QueryKind};
-use crate::query_runner::{QueryRunner, ReadyQuery, decode_again, failure};
+use crate::query_runner::{QueryRunner, ReadyQuery, Start, decode_again, failure};
 
 /// Runs queries of an authenticated user.
 #[derive(Clone)]
@@ -237,14 +237,22 @@ impl ClientSession {
             Some(known) => known,
             None => ReadyQuery::new(query, &wire, context),
         };
-        let query = if ready.needs_worker(context) {
-            ready
-        } else {
-            let respond = |answer| start(answer, limits, cancel);
-            if let Some(started) = self.runner.run_short(ready, cancel, respond) {
-                return started;
-            }
-            decode_again(&wire).or_else(failure)?
+        let respond = |answer| start(answer, limits, cancel);
+        let query = match ready.start(context) {
+            Start::Inline => match self.runner.run_short(ready, cancel, respond) {
+                Some(started) => return started,
+                None => decode_again(&wire).or_else(failure)?,
+            },
+            Start::Staged => match self.runner.run_staged(ready, cancel, respond) {
+                Some((started, write)) => {
+                    if let Some(write) = write {
+                        apply(context.engine.as_ref(), write).await.or_else(failure)?;
+                    }
+                    return started;
+                }
+                None => decode_again(&wire).or_else(failure)?,
+            },
+            Start::OnWorker => ready,
         };
         let admitted = context.admission.admit(wire.len(), async || ()).await;
         let token = cancel.clone();

@@ -6,6 +6,7 @@ mod compaction;
 mod feed;
 mod held;
 mod open_query;
+mod staged;
 mod start;
 
 use std::collections::HashMap;
@@ -28,7 +29,7 @@ use crate::limits::{
     CONTINUES_PER_CURSOR_MAX, CURSORS_PER_CONNECTION_MAX, INLINE_QUERY_BYTES_MAX, QUERIES_PER_CONNECTION_MAX,
 };
 use crate::outbox::Outbox;
-use crate::query_runner::{QueryRunner, ReadyQuery, decode_again};
+use crate::query_runner::{QueryRunner, ReadyQuery, Start, decode_again};
 use feed::FeedDispatcher;
 use held::HeldAnswers;
 use open_query::{OpenQuery, Rows, RowsGuard};
@@ -121,10 +122,12 @@ impl Session {
         if let Err(error) = self.check_start(token) {
             return self.send_error(token, &error);
         }
-        if query.needs_worker(&self.context) {
-            return self.start_on_worker(token, query, body, admitted).await;
-        }
-        if self.start_inline(token, query).is_some() {
+        let answered = match query.start(&self.context) {
+            Start::Inline => self.start_inline(token, query),
+            Start::Staged => self.start_staged(token, query),
+            Start::OnWorker => return self.start_on_worker(token, query, body, admitted).await,
+        };
+        if answered.is_some() {
             if self.held.is_full() {
                 self.release_answers().await;
             }

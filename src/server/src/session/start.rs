@@ -19,6 +19,7 @@ use crate::admission::Admitted;
 use crate::batch::BatchLimits;
 use crate::durability::wait_for_log;
 use crate::metrics::QueryKind;
+use crate::outbox::Outbox;
 use crate::query_runner::ReadyQuery;
 
 /// Estimated number of bytes that a row needs in a response in addition to its packed size.
@@ -45,6 +46,11 @@ impl Started {
         let acknowledgement = Acknowledgement::default();
         Self { answer, kind: QueryKind::Value, rows: 1, acknowledgement, rest: Rest::Nothing }
     }
+
+    /// Returns the response, if no further ones follow.
+    pub(super) fn into_whole_answer(self) -> Option<Vec<u8>> {
+        matches!(self.rest, Rest::Nothing).then_some(self.answer)
+    }
 }
 
 /// The remaining results of a query.
@@ -63,6 +69,20 @@ impl Session {
         let cancel = Cancel::default();
         let respond = |answer| first_answer(token, answer, limits, &cancel);
         let started = self.runner.run_short(query, &cancel, respond)?;
+        self.answer_inline(token, began, noreply, limits, started);
+        Some(())
+    }
+
+    /// Sends the response of a query that has run on this thread, now or as soon as its writes are logged.
+    #[inline]
+    pub(super) fn answer_inline(
+        self: &Arc<Self>,
+        token: Token,
+        began: Instant,
+        noreply: bool,
+        limits: BatchLimits,
+        started: Result<Started, Failure>,
+    ) {
         let (rest, acknowledgement) = match &started {
             Ok(started) => (&started.rest, started.acknowledgement),
             Err(failure) => (&Rest::Nothing, failure.acknowledgement),
@@ -80,27 +100,25 @@ impl Session {
                 });
                 self.send_first_response(token, answer);
             }
-            return Some(());
+            return;
         }
         if matches!(rest, Rest::Nothing) && engine.durable() >= acknowledgement.durable {
             let (kind, rows) = figures(&started);
             let answer = started.map(|started| started.answer).map_err(|failure| failure.error);
             let answer = HeldAnswer { token, began, kind, rows, answer, noreply };
             self.held.hold(answer, acknowledgement.written);
-            return Some(());
+            return;
         }
         let (open, rows) = OpenQuery::new(token, limits, began, self.runner.metrics.queries.enter());
         let guard = noreply.then(|| self.fence.enter());
         if let Err(error) = self.keep(&open) {
-            self.send_error(token, &error);
-            return Some(());
+            return self.send_error(token, &error);
         }
         let session = Arc::clone(self);
         tokio::spawn(async move {
             session.finish_start(&open, rows, started, noreply).await;
             drop(guard);
         });
-        Some(())
     }
 
     /// Runs a query on a worker.
@@ -203,12 +221,7 @@ impl Session {
     }
 
     pub(super) fn send_first_response(&self, token: Token, answer: Result<Vec<u8>, ReqlError>) {
-        self.outbox.append(|out| match answer {
-            // Reuse the buffer instead of copying it.
-            Ok(answer) if out.is_empty() => *out = answer,
-            Ok(answer) => out.extend_from_slice(&answer),
-            Err(error) => write_error(token, &error, None, out),
-        });
+        send_first_response(&self.outbox, token, answer);
     }
 
     /// Answers a request for the next batch of a stream.
@@ -247,9 +260,19 @@ impl Session {
     }
 }
 
+/// Appends the first response of a query to an outbox.
+pub(super) fn send_first_response(outbox: &Outbox, token: Token, answer: Result<Vec<u8>, ReqlError>) {
+    outbox.append(|out| match answer {
+        // Reuse the buffer instead of copying it.
+        Ok(answer) if out.is_empty() => *out = answer,
+        Ok(answer) => out.extend_from_slice(&answer),
+        Err(error) => write_error(token, &error, None, out),
+    });
+}
+
 /// Creates the first response of a query, including its first rows. Blocks unless the query is
 /// cheap.
-fn first_answer(
+pub(super) fn first_answer(
     token: Token,
     answer: Answer,
     limits: BatchLimits,
@@ -321,7 +344,7 @@ pub(super) fn first_rows(
 }
 
 /// Returns the kind of the result and the number of rows in the response.
-fn figures(started: &Result<Started, Failure>) -> (QueryKind, usize) {
+pub(super) fn figures(started: &Result<Started, Failure>) -> (QueryKind, usize) {
     match started {
         Ok(started) => (started.kind, started.rows),
         Err(_) => (QueryKind::Error, 0),

@@ -304,6 +304,7 @@ impl Builder {
         keys: &[Bytes],
     ) -> Result<Option<Duplicate>, TableError> {
         let _latches = table.latches.lock(keys.iter());
+        table.gate.in_flight.wait_for(keys.iter());
         let values = index.unique.then(|| ValueLatches::new(table.value_latches()));
         let mut cover = Cover {
             engine: self.engine.as_ref(),

@@ -125,7 +125,7 @@ impl Expirer {
     }
 
     /// Deletes a batch of a table's expired documents. Returns whether there may be more.
-    fn sweep_table(&self, table: &OpenTable, now: u64) -> Result<bool, TableError> {
+    fn sweep_table(&self, table: &Arc<OpenTable>, now: u64) -> Result<bool, TableError> {
         let state = table.state();
         let Some(expiry) = &state.expiry else { return Ok(false) };
         // Only the index of a rollup keeps the numbers of expired documents. As long as a restart would

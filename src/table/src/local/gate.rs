@@ -4,6 +4,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::{Condvar, Mutex, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
+use super::in_flight::InFlight;
+
 /// Separates writes from changes of the table's state. A write thus sees the same state from its
 /// first read to its commit.
 #[derive(Default)]
@@ -14,6 +16,8 @@ pub(crate) struct Gate {
     is_paused: AtomicBool,
     paused: Mutex<()>,
     resumed: Condvar,
+    /// Writes that have left the gate, but count as running until they are applied.
+    pub(crate) in_flight: InFlight,
 }
 
 impl Gate {
@@ -29,6 +33,11 @@ impl Gate {
         }
     }
 
+    /// Enters the gate to write, if that is possible without waiting.
+    pub(crate) fn try_enter(&self) -> Option<RwLockReadGuard<'_, ()>> {
+        self.lock.try_read().filter(|_| !self.is_paused())
+    }
+
     /// Whether writes are held back, because trees are being dropped.
     pub(crate) fn is_paused(&self) -> bool {
         self.is_paused.load(Ordering::Acquire)
@@ -42,14 +51,16 @@ impl Gate {
 
     /// Waits until no write is running. No write starts until the returned guard is dropped.
     pub(crate) fn close(&self) -> RwLockWriteGuard<'_, ()> {
-        self.lock.write()
+        let alone = self.lock.write();
+        self.in_flight.wait_for_all();
+        alone
     }
 
     /// Waits until no write is running, and holds back further ones until [`Gate::resume`].
     pub(crate) fn pause(&self) {
         self.is_paused.store(true, Ordering::Release);
         // Writes that are already running may not have seen the flag, so wait for them.
-        drop(self.lock.write());
+        drop(self.close());
     }
 
     pub(crate) fn resume(&self) {

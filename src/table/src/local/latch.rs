@@ -27,6 +27,11 @@ impl Latches {
         Held { _guards: guards }
     }
 
+    /// Takes the latch of a key if it is free.
+    pub(crate) fn try_lock(&self, key: &[u8]) -> Option<MutexGuard<'_, ()>> {
+        self.try_lock_stripe(stripe_of(key))
+    }
+
     /// The number of the latch for a hash.
     pub(crate) fn stripe_of_hash(hash: u64) -> usize {
         (hash >> 32) as usize % LATCHES

@@ -3,12 +3,13 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 
-use parking_lot::RwLock;
+use parking_lot::{RwLock, RwLockReadGuard};
 use photondb_base::{IndexId, LogPosition};
 use photondb_datum::Datum;
 use photondb_storage::{Batch, Engine, StorageError};
 
 use super::effect::Effect;
+use super::in_flight::InFlight;
 use super::snapshots::{LOG, to_read_snapshot};
 use super::table::{OpenIndex, TableState};
 use crate::change::{Change, ChangeSource, CloseReason, IndexValues, Subscriber, Subscription};
@@ -23,6 +24,11 @@ use crate::limits::SUBSCRIBERS_MAX;
 /// and the first change that it receives.
 pub(crate) struct Listeners {
     list: RwLock<Vec<Listener>>,
+}
+
+/// Holds back new subscribers until it is dropped.
+pub(crate) struct NoListeners<'a> {
+    _list: RwLockReadGuard<'a, Vec<Listener>>,
 }
 
 struct Listener {
@@ -51,6 +57,11 @@ impl Listeners {
 
     pub(crate) fn len(&self) -> usize {
         self.list.read().iter().filter(|listener| !listener.has_ended()).count()
+    }
+
+    /// Holds back new subscribers, if there are none and that is possible without waiting.
+    pub(crate) fn try_keep_empty(&self) -> Option<NoListeners<'_>> {
+        self.list.try_read().filter(|list| list.is_empty()).map(|list| NoListeners { _list: list })
     }
 
     /// Appends a batch to the log and sends its changes to the subscribers.
@@ -84,6 +95,7 @@ impl Listeners {
     pub(crate) fn subscribe(
         self: &Arc<Self>,
         engine: &dyn Engine,
+        in_flight: &InFlight,
         subscriber: Arc<dyn Subscriber>,
     ) -> Result<Subscription, TableError> {
         let options = Arc::new(ListenerOptions::default());
@@ -92,6 +104,8 @@ impl Listeners {
         if list.len() >= SUBSCRIBERS_MAX {
             return Err(TableError::Limit { what: "subscribers of one table", max: SUBSCRIBERS_MAX });
         }
+        // Their changes are not sent to anyone, so the snapshot must contain them.
+        in_flight.wait_for_all();
         let snapshot = to_read_snapshot(engine.snapshot());
         list.push(Listener { subscriber, options: options.clone() });
         drop(list);

@@ -8,6 +8,7 @@ mod entry;
 mod expiry;
 mod follow;
 mod gate;
+mod in_flight;
 mod index_walk;
 mod key_lookup;
 mod keys;
@@ -302,7 +303,7 @@ impl Shards for LocalShards {
     fn subscribe(&self, table: TableId, subscriber: Arc<dyn Subscriber>) -> Result<Subscription, TableError> {
         let table = self.table(table)?;
         let mut watched = self.following.as_ref().map(Mutex::lock);
-        let subscription = table.listeners.subscribe(self.engine(), subscriber)?;
+        let subscription = table.listeners.subscribe(self.engine(), &table.gate.in_flight, subscriber)?;
         if let Some(watched) = &mut watched
             && !watched.iter().any(|other| Arc::ptr_eq(other, &table))
         {

@@ -11,6 +11,7 @@ use rustc_hash::{FxBuildHasher, FxHashMap};
 
 use super::effect::{Effect, Scratch};
 use super::expiry::NEVER_DUE;
+use super::in_flight::StageLocks;
 use super::keys;
 use super::rollup::Touched;
 use super::row;
@@ -27,19 +28,19 @@ const SORTED_ROWS_MIN: usize = 16;
 /// Executes a write.
 pub(crate) fn write(
     engine: &dyn Engine,
-    table: &OpenTable,
+    table: &Arc<OpenTable>,
     op: &WriteOp,
 ) -> Result<WriteSummary, TableError> {
-    run(Writer { engine, table, op, expires: false, summary: WriteSummary::default() })
+    run(Writer { engine, table, op, expires: false, staged: None, summary: WriteSummary::default() })
 }
 
 /// Executes a deletion of expired documents, which remain in rollups.
 pub(crate) fn expire(
     engine: &dyn Engine,
-    table: &OpenTable,
+    table: &Arc<OpenTable>,
     op: &WriteOp,
 ) -> Result<WriteSummary, TableError> {
-    run(Writer { engine, table, op, expires: true, summary: WriteSummary::default() })
+    run(Writer { engine, table, op, expires: true, staged: None, summary: WriteSummary::default() })
 }
 
 fn run(mut writer: Writer<'_>) -> Result<WriteSummary, TableError> {
@@ -67,10 +68,12 @@ enum TaskKind<'a> {
 
 struct Writer<'a> {
     engine: &'a dyn Engine,
-    table: &'a OpenTable,
+    table: &'a Arc<OpenTable>,
     op: &'a WriteOp,
     /// Whether documents are deleted because they have expired.
     expires: bool,
+    /// The locks of the row, if its change will be staged instead of appended.
+    staged: Option<StageLocks<'a>>,
     summary: WriteSummary,
 }
 
@@ -133,18 +136,37 @@ impl<'a> Writer<'a> {
         if tasks.is_empty() {
             return Ok(());
         }
-        if self.engine.is_replicated() {
+        let keys = || tasks.iter().filter_map(|task| task.key.as_ref().ok());
+        let is_replicated = self.engine.is_replicated();
+        if is_replicated {
+            if let [Task { key: Ok(key), .. }] = tasks
+                && let Some(locks) = StageLocks::try_take(self.table, key)
+            {
+                self.staged = Some(locks);
+                let written = self.rows(tasks);
+                self.staged = None;
+                return written;
+            }
             // Writers keep their locks until other servers have stored the change. A thread that sends and receives
             // these changes must not wait for the locks.
             inline_budget::before_waiting().map_err(StorageError::from)?;
         }
-        let _shared = self.table.gate.enter();
+        let table = self.table;
+        let _shared = table.gate.enter();
+        let _latches = table.latches.lock(keys());
+        if is_replicated {
+            table.gate.in_flight.wait_for(keys());
+        }
+        self.rows(tasks)
+    }
+
+    /// Writes some rows whose latches are held.
+    fn rows(&mut self, tasks: &[Task<'_>]) -> Result<(), TableError> {
         self.table.check_open()?;
         let state = self.table.state();
         if let Some(error) = state.hook_error.as_ref().filter(|_| !self.op.ignore_write_hook) {
             return Err(TableError::WriteHookBroken(error.clone()));
         }
-        let _latches = self.table.latches.lock(tasks.iter().filter_map(|task| task.key.as_ref().ok()));
         let mut pending = Pending::new(self.engine, self.table, &state, tasks);
         for task in tasks {
             let key = match &task.key {
@@ -340,23 +362,45 @@ impl<'a> Writer<'a> {
             batch.sort();
         }
         pending.forget_snapshot();
-        let rows = effects.len() as u64;
-        let position = self.table.listeners.append(self.engine, pending.state, batch, effects)?;
-        if let Some(values) = &mut pending.values {
-            values.committed();
-        }
-        if pending.due != NEVER_DUE {
-            // Must follow the commit: see `Expirer::sweep_table`.
-            self.table.due.fetch_min(std::mem::replace(&mut pending.due, NEVER_DUE), Ordering::AcqRel);
-        }
-        if changes_windows {
-            // Must follow the commit: see `Roller::work`.
-            self.table.has_changed_windows.store(true, Ordering::Release);
-        }
-        self.table.rows_written.fetch_add(rows, Ordering::Relaxed);
+        let due = std::mem::replace(&mut pending.due, NEVER_DUE);
+        let committed = Committed { rows: effects.len() as u64, due, changes_windows };
+        let position = if let Some(locks) = self.staged.take() {
+            locks.stage(batch, move |table| committed.note(table));
+            // Its position is unknown. Whoever appends the batch waits for it.
+            self.engine.applied()
+        } else {
+            let position = self.table.listeners.append(self.engine, pending.state, batch, effects)?;
+            if let Some(values) = &mut pending.values {
+                values.committed();
+            }
+            committed.note(self.table);
+            position
+        };
         self.summary.acknowledgement =
             self.summary.acknowledgement.and(Acknowledgement::of(position, durability));
         Ok(())
+    }
+}
+
+/// What a table has to know about a batch after its commit.
+struct Committed {
+    rows: u64,
+    /// The earliest expiry time of the changed documents.
+    due: u64,
+    changes_windows: bool,
+}
+
+impl Committed {
+    fn note(self, table: &OpenTable) {
+        if self.due != NEVER_DUE {
+            // Must follow the commit: see `Expirer::sweep_table`.
+            table.due.fetch_min(self.due, Ordering::AcqRel);
+        }
+        if self.changes_windows {
+            // Must follow the commit: see `Roller::work`.
+            table.has_changed_windows.store(true, Ordering::Release);
+        }
+        table.rows_written.fetch_add(self.rows, Ordering::Relaxed);
     }
 }
 

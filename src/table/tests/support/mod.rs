@@ -41,9 +41,14 @@ impl Fixture {
 
     /// A fixture without tables.
     pub fn over(engine: Arc<MemoryEngine>) -> Self {
+        Self::through(engine.clone(), engine)
+    }
+
+    /// A fixture without tables, which reaches its engine through another one.
+    pub fn through(outer: Arc<dyn Engine>, engine: Arc<MemoryEngine>) -> Self {
         let clock = Arc::new(ManualClock::default());
         let options = LocalShardsOptions { cursor_snapshot_ms_max: 1000 };
-        let shards = LocalShards::new(engine.clone(), Arc::new(Functions), clock.clone(), options);
+        let shards = LocalShards::new(outer, Arc::new(Functions), clock.clone(), options);
         Self { engine, clock, shards: Arc::new(shards), layouts: Mutex::default() }
     }
 
