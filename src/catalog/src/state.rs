@@ -101,6 +101,11 @@ impl State {
         id == self.server.id || self.member(id).is_some_and(|member| member.is_connected)
     }
 
+    /// Whether this server describes a cluster that has lost its majority, and so has no leader.
+    pub fn is_majority_lost(&self) -> bool {
+        !self.members.is_empty() && !self.members.iter().any(|member| member.is_leader)
+    }
+
     /// The servers of the cluster. Empty for a server outside of a cluster.
     pub fn members(&self) -> &[ClusterMember] {
         &self.members

@@ -41,5 +41,5 @@ pub use newcomer::{Census, Newcomer};
 pub use next_copy::{is_copying, prepare_copy, use_copy};
 pub use questions::Answerer;
 pub use relay::{Describe, LocalPorts, Stream, Target, relay_http};
-pub use repair::{RepairPlan, begin_repair, plan_repair};
+pub use repair::{RepairPlan, begin_repair, plan_repair, repair_running};
 pub use tool::{MemberStatus, add, copy_data, forget, remove, status};

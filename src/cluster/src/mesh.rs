@@ -91,6 +91,8 @@ pub struct Mesh {
     roles: watch::Sender<Role>,
     /// Where clients are served.
     pub(crate) target: watch::Sender<Target>,
+    /// Whether there has been no leader for longer than an election takes.
+    pub(crate) majority_lost: watch::Sender<bool>,
     /// The part of this server that runs changefeeds and reads.
     pub(crate) feeds: RwLock<Option<FeedServer>>,
     pub(crate) waiting: Waiting,
@@ -137,6 +139,7 @@ impl Mesh {
             announce: Arc::new(|_, _| Box::new(())),
             roles: watch::Sender::new(Role::Unknown),
             target: watch::Sender::new(Target::NoLeader),
+            majority_lost: watch::Sender::new(false),
             feeds: RwLock::default(),
             waiting: Waiting::default(),
             answerer: RwLock::default(),
@@ -169,6 +172,11 @@ impl Mesh {
     /// Sets where clients are served.
     pub fn set_target(&self, target: Target) {
         self.target.send_if_modified(|old| std::mem::replace(old, target) != target);
+    }
+
+    /// Notes whether the cluster has lost its majority. This server then answers what needs no leader.
+    pub fn set_majority_lost(&self, is_lost: bool) {
+        self.majority_lost.send_if_modified(|old| std::mem::replace(old, is_lost) != is_lost);
     }
 
     /// Waits until this server is so far behind that it must copy all data again.

@@ -115,7 +115,9 @@ impl Servers for Mesh {
 
     async fn feeds(&self, client: SocketAddr, ticket: &[u8]) -> Link {
         // The user may be new. Without a leader, this server can still return old data.
-        drop(timeout(USER_TIMEOUT, self.catch_up_with_leader()).await);
+        if self.is_majority_lost() || timeout(USER_TIMEOUT, self.catch_up_with_leader()).await.is_err() {
+            self.refresh().await;
+        }
         loop {
             let port = self.feeds.read().as_ref().map(|feeds| feeds.port);
             if let Some(port) = port
@@ -129,6 +131,15 @@ impl Servers for Mesh {
 
     async fn catch_up(&self) {
         self.catch_up_with_leader().await;
+    }
+
+    fn is_majority_lost(&self) -> bool {
+        *self.majority_lost.borrow() && self.has_feeds()
+    }
+
+    async fn until_majority_lost(&self) {
+        // The sender lives as long as `self`.
+        drop(self.majority_lost.subscribe().wait_for(|is_lost| *is_lost && self.has_feeds()).await);
     }
 }
 

@@ -1,13 +1,14 @@
 //! Deciding whether a server may continue alone, because the majority of its cluster is lost.
 //!
 //! The command line only requests a repair, with a file in the data directory. The server carries it out when it
-//! starts, and restarts itself if it finds the file while it runs.
+//! starts, and restarts itself if it finds the file while it runs. A query repairs its server without a restart. It
+//! writes the same file, so that the next start completes the repair after a crash.
 
 use std::path::Path;
 use std::thread;
 use std::time::SystemTime;
 
-use photondb_replica::Repair;
+use photondb_replica::{Repair, Replica};
 
 use crate::error::ClusterError;
 use crate::files::MemberFiles;
@@ -51,6 +52,17 @@ pub fn begin_repair(directory: &Path, files: &MemberFiles) -> Result<Option<Repa
     }
     MemberFiles::set_repairing(directory)?;
     Ok(Some(repair))
+}
+
+/// Repairs the running server of a directory, after the checks of [`plan_repair`]. Must not be called within a runtime.
+pub fn repair_running(directory: &Path, replica: &Replica) -> Result<(), ClusterError> {
+    let mut files =
+        MemberFiles::read(directory)?.ok_or_else(|| refused("the files of this server are missing"))?;
+    let RepairPlan { repair, .. } = plan_repair(directory, &files)?;
+    MemberFiles::request_repair(directory, &repair)?;
+    MemberFiles::set_repairing(directory)?;
+    replica.repair(repair.clone())?;
+    files.finish_repair(directory, repair)
 }
 
 /// The reports of all running servers of the same cluster.

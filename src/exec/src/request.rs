@@ -82,6 +82,16 @@ pub trait SystemTables: Send + Sync {
     fn primary_key(&self, table: &str) -> Option<&'static str>;
     /// The sorted names of all system tables.
     fn names(&self) -> &'static [&'static str];
+
+    /// Makes this server the only one of a cluster that has lost its majority. May block.
+    fn repair_cluster(&self) -> Result<(), ReqlError> {
+        Err(ReqlError::op_failed("This server belongs to no cluster."))
+    }
+
+    /// Whether that has happened, and no server has joined since.
+    fn is_cluster_repaired(&self) -> bool {
+        false
+    }
 }
 
 /// A START query of a session.

@@ -16,7 +16,7 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::time::timeout;
 
 use crate::lane::{Driver, Lane};
-use crate::login::log_in;
+use crate::login::{Login, log_in};
 use crate::outgoing::Outgoing;
 use crate::places::{is_feed, is_read_of_tables};
 use crate::servers::{ServerInfo, Servers, read};
@@ -83,20 +83,16 @@ async fn run(
 ) -> io::Result<()> {
     // The nonce is for a handshake, which the leader executes.
     let mut protocol = ServerProtocol::new("", [0; NONCE_BYTES]).logged_in();
-    let (session, ticket) = match ticket {
-        Some(ticket) => (None, ticket),
+    let Login { session, ticket, expects_order } = match ticket {
+        Some(ticket) => Login { session: None, ticket, expects_order: false },
         None => {
-            let login = log_in(client, servers, &mut input, protocol.input(), outgoing);
-            let session = timeout(LOGIN_TIMEOUT, login).await??;
-            let ticket = session.ticket.clone();
-            (Some(session), ticket)
+            timeout(LOGIN_TIMEOUT, log_in(client, servers, &mut input, protocol.input(), outgoing)).await??
         }
     };
-    let expects_order = session.as_ref().is_some_and(|session| session.expects_order);
     let driver = Driver { client, servers, outgoing, ticket: Mutex::new(ticket), expects_order };
     let leader = Lane::to_leader(&driver);
     let own = Lane::to_own_server(&driver, &leader);
-    let (mut leading, mut reading) = (pin!(leader.run(session)), pin!(own.run(None)));
+    let (mut leading, mut reading) = (pin!(leader.run(session, Some(&own))), pin!(own.run(None, None)));
     let result = tokio::select! {
         result = receive(input, protocol, &leader, &own, &driver) => result,
         error = &mut leading => return Err(error),

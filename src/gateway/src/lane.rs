@@ -20,6 +20,7 @@ use tokio::time::{sleep, timeout};
 use crate::login::{Session, resume};
 use crate::new_queries::NewQueries;
 use crate::outgoing::Outgoing;
+use crate::places::needs_no_leader;
 use crate::queries::Queries;
 use crate::servers::{Answers, Servers, send};
 
@@ -123,13 +124,13 @@ impl<'a, S: Servers> Lane<'a, S> {
     }
 
     /// Relays requests and responses until the client's session can no longer be continued. `session` is the
-    /// connection to the server if there is one.
-    pub(crate) async fn run(&self, mut session: Option<Session>) -> io::Error {
+    /// connection to the server if there is one. While the majority is lost, `own` gets the queries that need no leader.
+    pub(crate) async fn run(&self, mut session: Option<Session>, own: Option<&Self>) -> io::Error {
         let Driver { outgoing, .. } = self.driver;
         loop {
             let mut connected = match session.take() {
                 Some(session) => session,
-                None => match self.connect().await {
+                None => match self.connect(own).await {
                     Ok(session) => session,
                     Err(reason) => {
                         let error = ReqlError::permission(reason);
@@ -151,23 +152,45 @@ impl<'a, S: Servers> Lane<'a, S> {
 
     /// Connects to the server as soon as there are requests. Those that wait too long get an error. Fails if the
     /// server refuses the client's ticket.
-    async fn connect(&self) -> Result<Session, String> {
+    async fn connect(&self, own: Option<&Self>) -> Result<Session, String> {
         let Driver { client, servers, outgoing, ticket, .. } = self.driver;
         loop {
             while !self.queries.lock().has_waiting() {
                 self.changed.notified().await;
             }
             let ticket = ticket.lock().clone();
-            let connected = match self.leader {
-                None => timeout(LEADER_TIMEOUT, resume(|| servers.leader(*client, &ticket))).await,
-                Some(_) => timeout(LEADER_TIMEOUT, resume(|| servers.feeds(*client, &ticket))).await,
+            let connecting = async {
+                match self.leader {
+                    None => resume(|| servers.leader(*client, &ticket)).await,
+                    Some(_) => resume(|| servers.feeds(*client, &ticket)).await,
+                }
             };
-            match connected {
-                Ok(connected) => return connected,
-                Err(_) => outgoing.append(|out| self.queries.lock().give_up(out)),
+            tokio::select! {
+                connected = timeout(LEADER_TIMEOUT, connecting) => match connected {
+                    Ok(connected) => return connected,
+                    Err(_) => outgoing.append(|out| self.queries.lock().give_up(out)),
+                },
+                () = self.pass_on(own) => {}
             }
             self.ended.notify_waiters();
             self.room.notify_one();
+        }
+    }
+
+    /// While the majority is lost, passes the queries that need no leader on to another lane. Returns when no others wait.
+    async fn pass_on(&self, own: Option<&Self>) {
+        let Some(own) = own.filter(|_| !self.driver.expects_order) else { return pending().await };
+        loop {
+            self.driver.servers.until_majority_lost().await;
+            let requests = self.queries.lock().take_waiting(needs_no_leader);
+            for request in requests {
+                self.driver.outgoing.append(|out| own.take_over(request, out));
+            }
+            if !self.queries.lock().has_waiting() {
+                return;
+            }
+            self.room.notify_one();
+            self.changed.notified().await;
         }
     }
 
@@ -190,7 +213,7 @@ impl<'a, S: Servers> Lane<'a, S> {
         loop {
             let mut frames = self.queries.lock().take_sending();
             if self.leader.is_some() {
-                frames = new.hold_back(frames);
+                frames = new.hold_back(frames, self.driver.servers.is_majority_lost());
             }
             if !frames.is_empty() {
                 self.room.notify_one();
@@ -225,7 +248,8 @@ impl<'a, S: Servers> Lane<'a, S> {
     }
 
     async fn receive_responses(&self, answers: &mut Answers) {
-        let outgoing = self.driver.outgoing;
+        let Driver { outgoing, servers, .. } = self.driver;
+        let stays_here = |request: &[u8]| servers.is_majority_lost() && needs_no_leader(request);
         let mut can_leave = false;
         while !can_leave {
             outgoing.wait_for_room().await;
@@ -235,7 +259,9 @@ impl<'a, S: Servers> Lane<'a, S> {
                 for frame in std::iter::once(first).chain(std::iter::from_fn(|| answers.ready())) {
                     match Notice::of(&frame) {
                         None => {
-                            match self.leader.and_then(|leader| Some((leader, queries.take_back(&frame)?))) {
+                            let mut take_back =
+                                |leader| Some((leader, queries.take_back(&frame, stays_here)?));
+                            match self.leader.and_then(&mut take_back) {
                                 Some((leader, request)) => leader.take_over(request, out),
                                 None => queries.answered(frame, out),
                             }

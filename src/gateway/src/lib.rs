@@ -2,7 +2,8 @@
 //!
 //! Changefeeds and queries that only read tables run on the server of the gateway itself, so they do not depend on
 //! the leader. All others are passed on to the leader. The gateway remembers those without an answer. When another
-//! server leads, it repeats the ones that change nothing there, and reports the writes whose outcome is unknown.
+//! server leads, it repeats the ones that change nothing there, and reports the writes whose outcome is unknown. While
+//! the cluster has lost its majority, the gateway's own server checks passwords, describes the cluster and repairs it.
 //!
 //! Invariants:
 //!

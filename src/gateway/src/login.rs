@@ -1,4 +1,5 @@
-//! Logging in: the leader checks the password, and the gateway only passes the messages on.
+//! Logging in: the leader checks the password, and the gateway only passes the messages on. If the majority is lost, the
+//! gateway's own server checks it.
 
 use std::io;
 use std::net::SocketAddr;
@@ -33,6 +34,13 @@ pub(crate) struct Session {
     pub(crate) replaced: Pin<Box<dyn Future<Output = ()> + Send>>,
     /// Continues the session at another server.
     pub(crate) ticket: Bytes,
+}
+
+/// A client that has logged in.
+pub(crate) struct Login {
+    /// Its connection to the leader, unless another server has checked the password.
+    pub(crate) session: Option<Session>,
+    pub(crate) ticket: Bytes,
     /// Whether the client uses the oldest version of the protocol.
     pub(crate) expects_order: bool,
 }
@@ -40,7 +48,7 @@ pub(crate) struct Session {
 impl From<Link> for Session {
     fn from(link: Link) -> Self {
         let Link { input, output, replaced } = link;
-        Self { answers: Answers::new(input), output, replaced, ticket: Bytes::new(), expects_order: false }
+        Self { answers: Answers::new(input), output, replaced, ticket: Bytes::new() }
     }
 }
 
@@ -52,20 +60,27 @@ pub(crate) async fn log_in(
     input: &mut (impl AsyncRead + Unpin),
     received: &mut BytesMut,
     outgoing: &Outgoing,
-) -> io::Result<Session> {
+) -> io::Result<Login> {
     // Many connections are only probes, which send nothing.
     if !read(input, received).await? {
         return Err(io::ErrorKind::UnexpectedEof.into());
     }
     loop {
-        let Ok(link) = timeout(LEADER_TIMEOUT, servers.leader(client, &[])).await else {
+        let connecting = async {
+            tokio::select! {
+                link = servers.leader(client, &[]) => (link, true),
+                () = servers.until_majority_lost() => (servers.feeds(client, &[]).await, false),
+            }
+        };
+        let Ok((link, is_leader)) = timeout(LEADER_TIMEOUT, connecting).await else {
             outgoing.append(|out| out.extend_from_slice(no_leader(received).as_bytes()));
             return Err(io::Error::new(io::ErrorKind::NotConnected, "the cluster has no leader"));
         };
         let mut session = Session::from(link);
         match shake_hands(&mut session, input, received, outgoing).await? {
             Outcome::LoggedIn { ticket, expects_order } => {
-                return Ok(Session { ticket, expects_order, ..session });
+                let session = is_leader.then(|| Session { ticket: ticket.clone(), ..session });
+                return Ok(Login { session, ticket, expects_order });
             }
             // The client has the reason, or cannot begin again with another server.
             Outcome::Ended { answered: true } => return Err(io::ErrorKind::ConnectionAborted.into()),

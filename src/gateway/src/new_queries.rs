@@ -6,7 +6,7 @@ use photondb_wire::Frame;
 use photondb_wire::gateway::RequestKind;
 use tokio::time::error::Elapsed;
 
-use crate::places::accepts_old_data;
+use crate::places::{accepts_old_data, needs_no_leader};
 
 /// Requests that start queries. They are held back until this server has all changes before them.
 #[derive(Default)]
@@ -20,10 +20,12 @@ pub(crate) type CatchingUp<'a> = Pin<Box<dyn Future<Output = Result<(), Elapsed>
 
 impl<'a> NewQueries<'a> {
     /// Keeps the requests that start queries, and later ones for the same queries. Returns the others.
-    pub(crate) fn hold_back(&mut self, frames: Vec<Frame>) -> Vec<Frame> {
+    pub(crate) fn hold_back(&mut self, frames: Vec<Frame>, is_majority_lost: bool) -> Vec<Frame> {
         let mut others = Vec::new();
         for frame in frames {
-            let is_new = RequestKind::of(&frame.body) == RequestKind::Other && !accepts_old_data(&frame.body);
+            let runs_at_once =
+                || accepts_old_data(&frame.body) || is_majority_lost && needs_no_leader(&frame.body);
+            let is_new = RequestKind::of(&frame.body) == RequestKind::Other && !runs_at_once();
             let is_held = is_new || self.held.iter().any(|other| other.token == frame.token);
             if is_held { self.held.push(frame) } else { others.push(frame) }
         }
@@ -71,8 +73,10 @@ mod tests {
     #[tokio::test]
     async fn each_query_waits_for_changes_before_it() {
         let mut new = NewQueries::default();
-        let passed =
-            new.hold_back(vec![frame(1, READ), frame(2, "[2]"), frame(1, "[3]"), frame(3, OUTDATED_READ)]);
+        let passed = new.hold_back(
+            vec![frame(1, READ), frame(2, "[2]"), frame(1, "[3]"), frame(3, OUTDATED_READ)],
+            false,
+        );
         assert_eq!(tokens(&passed), [2, 3]);
         let never = timeout(Duration::ZERO, new.ready(|| Box::pin(timeout(Duration::MAX, pending()))));
         assert!(never.await.is_err());
@@ -81,11 +85,11 @@ mod tests {
         assert_eq!((tokens(&first), caught_up.is_ok(), new.is_empty()), (vec![1, 1], true, true));
 
         // A query that arrives while the server catches up needs another position of the leader.
-        new.hold_back(vec![frame(4, READ)]);
+        new.hold_back(vec![frame(4, READ)], false);
         let begun =
             timeout(Duration::ZERO, new.ready(|| Box::pin(timeout(Duration::from_millis(1), pending()))));
         assert!(begun.await.is_err());
-        new.hold_back(vec![frame(5, READ)]);
+        new.hold_back(vec![frame(5, READ)], false);
         let (late, caught_up) = new.ready(|| unreachable!("it has begun")).await;
         assert_eq!((tokens(&late), caught_up.is_err(), new.is_empty()), (vec![4], true, false));
     }

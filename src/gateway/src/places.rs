@@ -56,6 +56,36 @@ pub fn accepts_old_data(request: &[u8]) -> bool {
     })
 }
 
+/// Whether a server can answer a query by itself while the cluster has lost its majority: it reads no documents of
+/// stored tables, and changes nothing except by an emergency repair.
+pub(crate) fn needs_no_leader(request: &[u8]) -> bool {
+    let Ok(Query::Start(query)) = decode_query(request) else { return false };
+    let ast = &query.ast;
+    let is_system = |db: TermId| {
+        let name = || ast.args(db).first().and_then(|name| ast.constant(*name)?.as_str());
+        ast.term_type(db) == TermType::Db && name() == Some(SYSTEM_DATABASE)
+    };
+    let is_stored_table = |node: &TermId| {
+        let database =
+            || if let [database, _] = ast.args(*node) { Some(*database) } else { query.optarg("db") };
+        ast.term_type(*node) == TermType::Table && !database().is_some_and(is_system)
+    };
+    let is_possible = |node: TermId| {
+        let options = || ast.optargs(node).iter();
+        match ast.term_type(node) {
+            TermType::Config | TermType::Status | TermType::Wait | TermType::IndexList => true,
+            TermType::Reconfigure => options().any(|(name, _)| name.as_str() == "emergency_repair"),
+            TermType::Changes => false,
+            term => {
+                let mut operands = ast.args(node).iter().chain(options().map(|(_, option)| option));
+                matches!(term.info().effect, Effect::Read | Effect::Describe)
+                    && !operands.any(is_stored_table)
+            }
+        }
+    };
+    !query.flag("noreply", false) && !is_stored_table(&ast.root()) && all_terms(&query, is_possible)
+}
+
 /// Whether the outermost term writes. That is the case for most writes, which therefore need not be decoded here.
 fn is_plain_write(request: &[u8]) -> bool {
     let digits =
@@ -157,6 +187,29 @@ mod tests {
             (request_of("r.db(r.expr({a: 'rethinkdb'})('a')).table('jobs')", "{}"), false),
         ] {
             assert_eq!(is_read_of_tables(request.as_bytes()), expected, "{request}");
+        }
+    }
+
+    #[test]
+    fn queries_without_a_leader() {
+        const SYSTEM: &str = r#"{"db":[14,["rethinkdb"]]}"#;
+        for (query, options, expected) in [
+            ("r.expr(1).add(1)", "{}", true),
+            ("r.tableList().map(name => r.table(name).status())", "{}", true),
+            ("r.db('rethinkdb').table('current_issues').count()", "{}", true),
+            ("r.table('table_status')", SYSTEM, true),
+            ("r.table('t').reconfigure({emergencyRepair: 'unsafe_rollback'})", "{}", true),
+            ("r.table('t').wait()", "{}", true),
+            ("r.table('t').wait()", r#"{"noreply":true}"#, false),
+            ("r.table('t').reconfigure({shards: 1, replicas: 1})", "{}", false),
+            ("r.table('t')", "{}", false),
+            ("r.db('test').table('t').count()", SYSTEM, false),
+            ("r.table(r.table('names').nth(0)).status()", "{}", false),
+            ("r.expr({rows: r.table('t')})", "{}", false),
+            ("r.db('rethinkdb').table('users').delete()", "{}", false),
+            ("r.db('rethinkdb').table('jobs').changes()", "{}", false),
+        ] {
+            assert_eq!(needs_no_leader(request_of(query, options).as_bytes()), expected, "{query}");
         }
     }
 

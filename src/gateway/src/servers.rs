@@ -44,6 +44,16 @@ pub trait Servers: Send + Sync {
 
     /// Waits until this server has all changes that the leader has now.
     fn catch_up(&self) -> impl Future<Output = ()> + Send;
+
+    /// Whether there has been no leader for longer than an election takes, and this server answers what needs none.
+    fn is_majority_lost(&self) -> bool {
+        false
+    }
+
+    /// Waits until that is the case.
+    fn until_majority_lost(&self) -> impl Future<Output = ()> + Send {
+        std::future::pending()
+    }
 }
 
 /// A connection to a server.

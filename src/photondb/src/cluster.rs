@@ -10,6 +10,7 @@ mod joining;
 mod leading;
 mod member_gateway;
 mod metadata;
+mod minority;
 mod others;
 mod proxy;
 mod question;
@@ -45,6 +46,7 @@ use disk::{copy_again, finished, full, has_room_for_copy, is_newer};
 use feeds::{Feeds, FollowedEngine};
 use joining::{found_cluster, join};
 use leading::{Leading, hand_over, lead, local_options, step_down};
+use minority::Minority;
 use others::{Others, reachable_at, settings};
 pub use proxy::{ClusterProxy, ProxyOptions};
 pub(crate) use rpc_port::RpcPort;
@@ -324,7 +326,8 @@ impl ClusterMember {
             cluster_port: Some(self.port),
             cluster_addresses: reachable_at(&self.files.address, &options.addresses, self.port),
         };
-        let (others, _watching) = Others::watch(own, &mesh, &replica, Arc::clone(&ports.clients));
+        let minority = Minority::new(self.directory.clone(), &mesh, &replica);
+        let (others, _watching) = Others::watch(own, &mesh, &replica, Arc::clone(&ports.clients), minority);
         let described = Arc::clone(&others);
         mesh.set_description(Some(Arc::new(move || described.describe())));
         let mut roles = mesh.roles();
@@ -334,6 +337,7 @@ impl ClusterMember {
         let mut noted = self.files.others;
         // Ends when a copy of the data is complete.
         let mut copying: Option<JoinHandle<bool>> = None;
+        let mut is_behind = false;
         let mut removed = std::pin::pin!(mesh.until_removed());
         let ended = loop {
             let role = *roles.borrow_and_update();
@@ -387,16 +391,24 @@ impl ClusterMember {
             if let (Some(leading), Some(feeds)) = (&leading, &feeds) {
                 feeds.help(&leading.server);
             }
-            let now = addresses_of_others(&replica);
-            if now != noted {
-                if let Err(error) = MemberFiles::note_others(&self.directory, &now) {
-                    tracing::warn!(%error, "the addresses of other servers cannot be stored");
-                }
-                noted = now;
-            }
             replica.set_full(full(&self.directory));
-            if matches!(MemberFiles::requested_repair(&self.directory), Ok(Some(_))) {
-                break Ended::Repair;
+            // A query may be repairing this server, which changes the same files.
+            if let Some(mut is_copying) = others.minority.try_hold() {
+                note_others(&self.directory, &replica, &mut noted);
+                if matches!(MemberFiles::requested_repair(&self.directory), Ok(Some(_))) {
+                    break Ended::Repair;
+                }
+                // After a repair, this server has the newest data.
+                if std::mem::take(&mut is_behind) && !others.minority.is_repaired() {
+                    tracing::warn!("this server was disconnected for too long, and copies all data again");
+                    if !has_room_for_copy(&self.directory) {
+                        // The old data has to be removed first, so this server cannot vote meanwhile.
+                        MemberFiles::set_needs_copy(&self.directory, true)?;
+                        break Ended::Behind;
+                    }
+                    copying = Some(copy_again(self.directory.clone()));
+                }
+                *is_copying = copying.is_some();
             }
             tokio::select! {
                 _ = upkeep.tick() => {}
@@ -417,15 +429,7 @@ impl ClusterMember {
                     MemberFiles::set_removed(&self.directory)?;
                     return Err(MemberError::Cluster(REMOVED.to_owned()));
                 }
-                () = mesh.until_behind(), if copying.is_none() => {
-                    tracing::warn!("this server was disconnected for too long, and copies all data again");
-                    if !has_room_for_copy(&self.directory) {
-                        // The old data has to be removed first, so this server cannot vote meanwhile.
-                        MemberFiles::set_needs_copy(&self.directory, true)?;
-                        break Ended::Behind;
-                    }
-                    copying = Some(copy_again(self.directory.clone()));
-                }
+                () = mesh.until_behind(), if copying.is_none() => is_behind = true,
                 is_complete = finished(&mut copying) => {
                     copying = None;
                     if is_complete {
@@ -451,11 +455,17 @@ impl ClusterMember {
     }
 }
 
-/// The addresses from which data can be copied.
-fn addresses_of_others(replica: &Replica) -> Vec<String> {
+/// Stores the addresses from which data can be copied, if they differ from those that were `noted` last.
+fn note_others(directory: &Path, replica: &Replica, noted: &mut Vec<String>) {
     let status = replica.status();
     let others = status.members.by_number.iter().filter(|(number, _)| **number != status.own);
-    others.map(|(_, (member, _))| member.address.clone()).collect()
+    let now: Vec<String> = others.map(|(_, (member, _))| member.address.clone()).collect();
+    if now != *noted {
+        if let Err(error) = MemberFiles::note_others(directory, &now) {
+            tracing::warn!(%error, "the addresses of other servers cannot be stored");
+        }
+        *noted = now;
+    }
 }
 
 fn make_folder(folder: &Path) -> Result<(), MemberError> {

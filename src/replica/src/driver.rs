@@ -6,7 +6,6 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender};
-use std::thread;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
@@ -17,6 +16,7 @@ use crate::error::ReplicaError;
 use crate::node::{Node, Refusal, TICK};
 use crate::progress::Role;
 use crate::proposals::Proposal;
+use crate::repair::Repair;
 use crate::replica::{Input, Links, Shared};
 use crate::save::Save;
 
@@ -36,28 +36,27 @@ const ANNOUNCEMENT_DELAY: Duration = Duration::from_millis(2);
 /// Interval at which the status is updated.
 const STATUS_PERIOD: Duration = Duration::from_millis(500);
 
-pub(crate) fn spawn(name: &str, work: impl FnOnce() + Send + 'static) -> Result<(), ReplicaError> {
-    thread::Builder::new().name(name.to_owned()).spawn(work).map(drop).map_err(ReplicaError::Thread)
-}
+/// A repair, and who waits for it.
+pub(crate) type RepairRequest = (Repair, Sender<()>);
 
 pub(crate) struct Driver {
-    pub(crate) node: Node,
-    pub(crate) links: Arc<dyn Links>,
-    pub(crate) saves: Sender<Save>,
-    pub(crate) committed: Sender<Vec<Committed>>,
-    pub(crate) shared: Arc<Shared>,
+    node: Node,
+    links: Arc<dyn Links>,
+    saves: Sender<Save>,
+    committed: Sender<Vec<Committed>>,
+    shared: Arc<Shared>,
     /// The callers that wait for a confirmation, by its number.
-    pub(crate) confirming: Vec<(u64, WhenReached)>,
+    confirming: Vec<(u64, WhenReached)>,
     /// When the first proposal has arrived that the node does not know yet, or when it could have been proposed.
-    pub(crate) proposed_at: Option<Instant>,
+    proposed_at: Option<Instant>,
     /// Number of writers whose batches are proposed and not committed.
-    pub(crate) under_way: usize,
+    under_way: usize,
     /// When the node received the last proposals.
-    pub(crate) handed_over_at: Instant,
+    handed_over_at: Instant,
     /// How long it took to commit the last proposals that are committed.
-    pub(crate) commit_time: Duration,
+    commit_time: Duration,
     /// When the first change was committed that the other servers do not know to be committed.
-    pub(crate) committed_at: Option<Instant>,
+    committed_at: Option<Instant>,
 }
 
 /// How much of a time is left that has begun at a moment. `None` if it has not begun.
@@ -66,26 +65,39 @@ fn remaining(begun: Option<Instant>, time: Duration) -> Option<Duration> {
 }
 
 impl Driver {
-    pub(crate) fn run(mut self, inputs: &Receiver<Input>) {
+    pub(crate) fn new(
+        node: Node,
+        links: Arc<dyn Links>,
+        saves: Sender<Save>,
+        committed: Sender<Vec<Committed>>,
+        shared: Arc<Shared>,
+    ) -> Self {
+        Self {
+            node,
+            links,
+            saves,
+            committed,
+            shared,
+            confirming: Vec::new(),
+            proposed_at: None,
+            under_way: 0,
+            handed_over_at: Instant::now(),
+            commit_time: Duration::ZERO,
+            committed_at: None,
+        }
+    }
+
+    /// Returns when the replica is stopped, or with a repair that was requested.
+    pub(crate) fn run(mut self, inputs: &Receiver<Input>) -> Result<Option<RepairRequest>, ReplicaError> {
         // The Raft library panics when it finds a contradiction.
         let result = catch_unwind(AssertUnwindSafe(|| self.work(inputs)));
         self.shared.set_lease(Default::default());
-        self.shared.proposals.end();
+        self.shared.proposals.abandon();
         self.end_confirmations(u64::MAX, &Err(StorageError::LeadershipLost));
-        let reason = match result {
-            Ok(Ok(())) => return,
-            Ok(Err(error)) => error.to_string(),
-            Err(_) => "its state is contradictory".to_owned(),
-        };
-        // As this server is silent from now on, the others elect another leader.
-        tracing::error!(reason, "replication has stopped");
-        self.shared.status.lock().role = Role::Unknown;
-        self.links.role_changed(Role::Unknown);
-        self.links.has_failed();
+        result.unwrap_or(Err(ReplicaError::Contradiction))
     }
 
-    /// Returns when the replica is stopped.
-    fn work(&mut self, inputs: &Receiver<Input>) -> Result<(), ReplicaError> {
+    fn work(&mut self, inputs: &Receiver<Input>) -> Result<Option<RepairRequest>, ReplicaError> {
         let (mut ticked_at, mut stated_at) = (Instant::now(), Instant::now());
         loop {
             let until_tick = TICK.saturating_sub(ticked_at.elapsed());
@@ -98,14 +110,15 @@ impl Driver {
                     let more = inputs.try_iter().take(INPUTS_PER_ROUND_MAX);
                     for input in std::iter::once(input).chain(more) {
                         match input {
-                            Input::Stop => return Ok(()),
+                            Input::Stop => return Ok(None),
+                            Input::Repair(request) => return Ok(Some(request)),
                             Input::Failed => return Err(ReplicaError::Stopped),
                             input => self.handle(input),
                         }
                     }
                 }
                 Err(RecvTimeoutError::Timeout) => {}
-                Err(RecvTimeoutError::Disconnected) => return Ok(()),
+                Err(RecvTimeoutError::Disconnected) => return Ok(None),
             }
             if ticked_at.elapsed() >= TICK {
                 ticked_at = Instant::now();
@@ -139,7 +152,7 @@ impl Driver {
             Input::Copied { to, ok } => self.node.copied(to, ok),
             Input::Resign => self.node.resign(),
             Input::Announce => self.node.announce(),
-            Input::Failed | Input::Stop => {}
+            Input::Repair(_) | Input::Failed | Input::Stop => {}
         }
     }
 

@@ -18,6 +18,9 @@ pub enum ReplicaError {
     /// An engine can no longer be used.
     #[error("the data or the replication log can no longer be read or written")]
     Stopped,
+    /// The Raft library has found a contradiction.
+    #[error("the state of the replica is contradictory")]
+    Contradiction,
     /// A thread cannot be started.
     #[error("cannot start a thread: {0}")]
     Thread(std::io::Error),

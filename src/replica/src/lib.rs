@@ -33,6 +33,7 @@ mod reads;
 mod repair;
 mod replica;
 mod save;
+mod threads;
 mod upkeep;
 mod workers;
 

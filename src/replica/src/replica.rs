@@ -3,24 +3,23 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::mpsc::{self, Sender};
-use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use parking_lot::Mutex;
 use photondb_base::{Clock, Random, SystemClock, SystemRandom};
 use photondb_storage::{Engine, StorageError, WhenReached};
 
-use crate::apply::{self, Applied, Applier};
-use crate::driver::{Driver, spawn};
+use crate::apply::{self, Applied};
+use crate::driver::RepairRequest;
 use crate::error::ReplicaError;
 use crate::log::{EntryId, RaftLog};
 use crate::member::{Member, Members};
-use crate::node::{Node, NodeOptions};
+use crate::node::NodeOptions;
 use crate::progress::{Role, Status};
 use crate::proposals::{Done, Proposal, Proposals};
 use crate::reads::Lease;
-use crate::save::Save;
-use crate::workers::{ApplyWorker, SaveWorker};
+use crate::repair::Repair;
+use crate::threads::Threads;
 
 /// Sends the messages of a replica, and is notified of changes. The calls must not block.
 pub trait Links: Send + Sync {
@@ -133,6 +132,7 @@ pub(crate) enum Input {
     },
     Resign,
     Announce,
+    Repair(RepairRequest),
     /// An engine can no longer be used.
     Failed,
     Stop,
@@ -159,40 +159,16 @@ impl Replica {
         let seed = SystemRandom::default().next_u64();
         let mut node = NodeOptions::new(number, seed);
         node.log_bytes_during_copy_max = node.log_bytes_during_copy_max.min(log_bytes_max);
-        let node = Node::open(node, engine.as_ref(), log.as_ref())?;
-        let shared = Arc::new(Shared::default());
-        *shared.status.lock() = node.status();
-        let (inputs, received) = mpsc::channel();
-        let (saves, to_save) = mpsc::channel::<Save>();
-        let (committed, to_apply) = mpsc::channel();
-        let saver = SaveWorker {
-            log,
-            links: Arc::clone(&links),
-            inputs: inputs.clone(),
-            shared: Arc::clone(&shared),
-        };
-        let applier = ApplyWorker {
-            applier: Applier::open(Arc::clone(&engine))?,
+        let (shared, (inputs, received)) = (Arc::<Shared>::default(), mpsc::channel());
+        let threads = Threads {
+            options: node,
             engine: Arc::clone(&engine),
+            log,
+            links,
             inputs: inputs.clone(),
             shared: Arc::clone(&shared),
         };
-        let driver = Driver {
-            node,
-            links,
-            saves,
-            committed,
-            shared: Arc::clone(&shared),
-            confirming: Vec::new(),
-            proposed_at: None,
-            under_way: 0,
-            handed_over_at: Instant::now(),
-            commit_time: Duration::ZERO,
-            committed_at: None,
-        };
-        spawn("replica-log", move || saver.run(&to_save))?;
-        spawn("replica-apply", move || applier.run(&to_apply))?;
-        spawn("replica", move || driver.run(&received))?;
+        threads.start(received)?;
         Ok(Self { inputs, shared, engine })
     }
 
@@ -279,6 +255,14 @@ impl Replica {
     /// Hands the leadership over, before this server stops.
     pub fn resign(&self) {
         self.send(Input::Resign);
+    }
+
+    /// Makes this server the only member, and waits for that. It continues with its new number. After an error, the
+    /// replica has stopped.
+    pub fn repair(&self, repair: Repair) -> Result<(), ReplicaError> {
+        let (done, repaired) = mpsc::channel();
+        self.send(Input::Repair((repair, done)));
+        repaired.recv().map_err(|_| ReplicaError::Stopped)
     }
 
     /// Stops replication: proposals that still wait end with an error, and their outcome is unknown.

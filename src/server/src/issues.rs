@@ -1,6 +1,6 @@
 //! Problems that an administrator should know about, each with its consequences and a solution.
 //!
-//! In a cluster, the leader reports them.
+//! In a cluster, the leader reports them. If the majority is lost, each server does.
 
 use photondb_catalog::ClusterMember;
 use photondb_datum::Datum;
@@ -95,21 +95,26 @@ fn remedy(error: &StorageError) -> &'static str {
     }
 }
 
-/// The servers that the leader of a cluster cannot reach, or whose disks are full.
+/// The servers of a cluster that cannot be reached, or whose disks are full.
 fn of_members(members: &[ClusterMember]) -> Vec<Issue> {
-    let count = members.len();
+    let (count, has_leader) = (members.len(), members.iter().any(|member| member.is_leader));
     let lost = members.iter().filter(|member| !member.is_connected).count();
     // How many more servers can fail until less than half of them are left.
     let spare = (count.saturating_sub(1) / 2).saturating_sub(lost);
     let unreachable = members.iter().filter(|member| !member.is_connected).map(|member| {
         let name = &member.name;
+        let remedy = match has_leader {
+            true => format!("run `photondb cluster remove {name}` and join a new one"),
+            false => "use `emergency_repair` or `photondb cluster repair`".to_owned(),
+        };
         let risk = match spare {
+            _ if !has_leader => "The cluster has lost its majority.".to_owned(),
             0 => "If another server fails, the cluster stops.".to_owned(),
             1 => "The cluster survives the failure of one more server.".to_owned(),
             _ => format!("The cluster survives the failure of {spare} more servers."),
         };
         let description = format!(
-            "The server `{name}` cannot be reached. {risk} Start it, or check the network between the servers. If it is lost for good, run `photondb cluster remove {name}` and join a new one."
+            "The server `{name}` cannot be reached. {risk} Start it, or check the network between the servers. If it is lost for good, {remedy}."
         );
         ("unreachable_server", spare == 0, description, member)
     });

@@ -46,6 +46,13 @@ pub trait Peers: Send + Sync {
     /// Removes an entry from the slow queries of all other servers.
     fn forget_slow_query(&self, id: Uuid);
 
+    /// Makes this server the only member of a cluster that has lost its majority. The error is the reason why not. May
+    /// block.
+    fn repair(&self) -> Result<(), String>;
+
+    /// Whether that has happened, and no server has joined since.
+    fn is_repaired(&self) -> bool;
+
     /// The servers that this one has reached lately.
     fn reached(&self) -> Vec<ServerId>;
 

@@ -143,6 +143,10 @@ impl SystemTables for WithoutEffects<Arc<dyn SystemTables>> {
     fn names(&self) -> &'static [&'static str] {
         self.0.names()
     }
+
+    fn repair_cluster(&self) -> Result<(), ReqlError> {
+        Err(refused())
+    }
 }
 
 impl FeedOpener for WithoutEffects<()> {

@@ -25,7 +25,7 @@ const STORED_BYTES_MAX: usize = 16 * 1024 * 1024;
 const CONTINUE: Bytes = Bytes::from_static(b"[2]");
 const NOREPLY_WAIT: Bytes = Bytes::from_static(b"[4]");
 
-const NO_LEADER: &str = "The cluster has no leader, so the query was not run. More than half of the servers must be running and reach each other.";
+const NO_LEADER: &str = "The cluster has no leader, so the query was not run. More than half of the servers must be running and reach each other. If they are lost for good, use `emergency_repair` or `photondb cluster repair`.";
 const OUTCOME_UNKNOWN: &str = "The server that ran this query no longer leads the cluster, and its answer is lost. The changes of the query may or may not have taken effect.";
 const NOREPLY_LOST: &str = "The server that ran the queries with `noreply` no longer leads the cluster. Their changes may or may not have taken effect.";
 const NOT_REPEATED: &str =
@@ -111,6 +111,22 @@ impl Queries {
     /// Whether requests wait for a leader.
     pub(crate) fn has_waiting(&self) -> bool {
         !self.waiting.is_empty()
+    }
+
+    /// Removes some queries that wait for a leader, and the other requests that need none: those for the removed queries,
+    /// and those for which there is nothing to do.
+    pub(crate) fn take_waiting(&mut self, is_wanted: impl Fn(&[u8]) -> bool) -> Vec<Frame> {
+        let (has_noreply, mut kept) = (self.has_noreply(), Vec::new());
+        let is_taken = |frame: &mut Frame| {
+            let is_taken = match RequestKind::of(&frame.body) {
+                RequestKind::Continue | RequestKind::Stop => !kept.contains(&frame.token),
+                RequestKind::NoreplyWait => !has_noreply,
+                _ => is_wanted(&frame.body),
+            };
+            kept.extend((!is_taken).then_some(frame.token));
+            is_taken
+        };
+        self.waiting.extract_if(.., is_taken).collect()
     }
 
     /// Whether the client may send more requests.
@@ -209,13 +225,13 @@ impl Queries {
     }
 
     /// Removes a read that has failed because of the state of its server, for example because an index is not ready
-    /// there. Returns the request for the leader, whose state counts.
-    pub(crate) fn take_back(&mut self, answer: &Frame) -> Option<Frame> {
+    /// there. Returns the request for the leader, whose state counts, unless `stays` is true for it.
+    pub(crate) fn take_back(&mut self, answer: &Frame, stays: impl Fn(&[u8]) -> bool) -> Option<Frame> {
         let code = error_code(&answer.body)?;
         let depends_on_server = [ErrorKind::OpFailed, ErrorKind::Permission].map(ErrorKind::code);
         let query = self.open.get(&answer.token).filter(|_| depends_on_server.contains(&Some(code)))?;
         let State::New { request, .. } = &query.state else { return None };
-        if query.asked > 1 || query.is_stopped || is_feed(request) {
+        if query.asked > 1 || query.is_stopped || is_feed(request) || stays(request) {
             return None;
         }
         let request = Frame { token: answer.token, body: request.clone() };

@@ -246,3 +246,20 @@ fn lost_queries_without_an_answer_are_reported_once() {
     // The request to wait was sent before the query, but both may have been lost.
     client.expect_error(5, "4200000");
 }
+
+#[test]
+fn requests_that_need_no_leader_are_taken() {
+    let taken = |client: &mut Client| -> Vec<u64> {
+        let taken = client.queries.take_waiting(|request| request == READ.as_bytes());
+        taken.iter().map(|frame| frame.token.0).collect()
+    };
+    let mut client = Client::default();
+    // The third query has ended before.
+    for (token, request) in [(1, READ), (2, WRITE), (1, "[2]"), (2, "[3]"), (3, "[2]"), (4, "[4]")] {
+        client.ask(token, request);
+    }
+    assert_eq!(taken(&mut client), [1, 1, 3, 4]);
+    client.ask(5, NOREPLY);
+    client.ask(6, "[4]");
+    assert_eq!(taken(&mut client), [0; 0]);
+}

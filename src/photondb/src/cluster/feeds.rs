@@ -123,6 +123,7 @@ impl Feeds {
     /// What answers the questions of other servers.
     pub(super) fn answerer(&self, others: &Arc<Others>, facts: &ListenerFacts) -> Answerer {
         let sources = &self.follower.database.sources;
+        others.minority.describe_in(&sources.catalog);
         *sources.listeners.write() = facts.clone();
         *sources.peers.write() = Some(Arc::clone(others) as _);
         let (follower, others) = (Arc::clone(&self.follower), Arc::clone(others));

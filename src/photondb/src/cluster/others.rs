@@ -17,7 +17,7 @@ use photondb_cluster::Mesh;
 use photondb_datum::Datum;
 use photondb_exec::SystemTables;
 use photondb_gateway::ServerInfo;
-use photondb_replica::{Follower, Member, Replica, Role, Status};
+use photondb_replica::{Member, Replica, Role, Status};
 use photondb_server::{Peers, ReplicaProgress, Replication, SystemCatalog};
 use tokio::runtime::Handle;
 use tokio::task::{AbortHandle, JoinSet, spawn_blocking};
@@ -25,6 +25,7 @@ use tokio::time::interval;
 use uuid::Uuid;
 
 use super::MemberError;
+use super::minority::Minority;
 use super::question::Question;
 use crate::cache_size::CacheSize;
 use crate::database::{Database, DatabaseOptions};
@@ -50,6 +51,7 @@ pub(super) struct Others {
     contacts: Mutex<Contacts>,
     /// The database, while this server leads.
     leading: Mutex<Option<Leading>>,
+    pub(super) minority: Minority,
 }
 
 /// The database of a server that leads.
@@ -88,6 +90,7 @@ impl Others {
         mesh: &Arc<Mesh>,
         replica: &Arc<Replica>,
         clients: Arc<AtomicU64>,
+        minority: Minority,
     ) -> (Arc<Self>, JoinSet<()>) {
         let others = Arc::new(Self {
             own,
@@ -97,6 +100,7 @@ impl Others {
             clients,
             contacts: Mutex::new(Contacts { heard: BTreeMap::new(), since: SystemTime::now() }),
             leading: Mutex::default(),
+            minority,
         });
         let mut watching = JoinSet::new();
         watching.spawn(Arc::clone(&others).run());
@@ -143,6 +147,7 @@ impl Others {
     /// Compares the state of the servers with the catalog.
     fn check(&self) {
         self.resize_cache();
+        self.minority.check(&self.reached());
         let Some(Leading { catalog, .. }) = self.leading.lock().clone() else { return };
         register(&catalog, &self.own);
         let status = self.update_members(&catalog);
@@ -242,19 +247,34 @@ impl Others {
         }
     }
 
+    /// The numbers of the servers that are connected to this one.
+    fn connected(&self) -> Vec<u64> {
+        let Status { role, members, followers, .. } = self.replica.status();
+        let heard: Vec<ServerId> = self.contacts.lock().reached().collect();
+        let is_connected = |number: &u64, member: &Member| match role {
+            Role::Leader { .. } => {
+                followers.iter().any(|other| other.number == *number && other.is_connected)
+            }
+            Role::Follower { .. } => false,
+            Role::Unknown => heard.contains(&id(member)),
+        };
+        let connected = members.by_number.iter().filter(|(number, (member, _))| is_connected(number, member));
+        connected
+            .map(|(number, _)| *number)
+            .filter(|number| self.mesh.is_open(*number) == Some(true))
+            .collect()
+    }
+
     /// Asks all connected servers, and returns the answers that arrive soon. Blocks meanwhile, so it must not be called
     /// on a thread of the runtime, which transports the answers.
     fn ask_all(&self, question: &Question) -> Vec<Bytes> {
         let question: Arc<[u8]> = question.encode().into();
         let (answered, answers) = mpsc::channel();
-        let followers = self.replica.status().followers;
-        let is_reached =
-            |follower: &Follower| follower.is_connected && self.mesh.is_open(follower.number) == Some(true);
-        for follower in followers.into_iter().filter(is_reached) {
+        for number in self.connected() {
             let (mesh, question, answered) =
                 (Arc::clone(&self.mesh), Arc::clone(&question), answered.clone());
             self.runtime.spawn(async move {
-                if let Some(answer) = mesh.ask(follower.number, &question).await {
+                if let Some(answer) = mesh.ask(number, &question).await {
                     // Sending fails if the receiver was dropped.
                     drop(answered.send(answer));
                 }
@@ -320,6 +340,14 @@ impl Peers for Others {
 
     fn forget_slow_query(&self, id: Uuid) {
         self.ask_all(&Question::ForgetSlowQuery(id));
+    }
+
+    fn repair(&self) -> Result<(), String> {
+        self.minority.repair()
+    }
+
+    fn is_repaired(&self) -> bool {
+        self.minority.is_repaired()
     }
 
     fn reached(&self) -> Vec<ServerId> {

@@ -1,11 +1,11 @@
 //! Recovery after the majority of the servers is lost.
 
-use photondb_client::Term;
+use photondb_client::{Connection, Options, Term};
 use photondb_datum::Datum;
 use photondb_reql::TermType;
 use tempfile::TempDir;
 
-use super::{Server, cluster, insert, refusal, states, tool, wait_until_ready};
+use super::{Server, ask, cluster, insert, refusal, states, term, tool, wait, wait_until_ready};
 
 fn repair(server: &Server, arguments: &[&str]) {
     let output = tool(server, &[&["repair", "--yes"], arguments].concat());
@@ -104,4 +104,55 @@ fn repaired_stranger_at_the_address_of_a_member_is_ignored() {
     ann.start(&[]);
     insert(&ann, 1);
     assert_eq!([count(&bob), count(&old)], [Datum::from(2), Datum::from(1)]);
+}
+
+#[test]
+fn survivor_describes_the_cluster_and_is_repaired_by_a_query() {
+    let folder = TempDir::new().expect("a folder");
+    let [mut ann, mut bob, mut eve] = cluster(folder.path());
+    for query in [
+        "r.tableCreate('other')",
+        "r.db('rethinkdb').table('users').insert({id: 'joe', password: false})",
+        "r.db('test').grant('joe', {config: true})",
+    ] {
+        bob.run(&term(query));
+    }
+    assert_eq!(count(&bob), Datum::from(1));
+    ann.kill();
+    eve.kill();
+
+    let mut admin = wait("a login without a leader", || bob.connect());
+    let mut run = |query: &str| ask(&mut admin, query);
+    let status = "r.table('scores').status()('status').values()";
+    assert_eq!(run(status), Ok("[false,true,false,false]".to_owned()));
+    assert_eq!(run("r.table('scores', {readMode: 'outdated'}).count()"), Ok("1".to_owned()));
+    let issues = "r.db('rethinkdb').table('current_issues').filter({critical: true})('type').distinct()";
+    assert_eq!(run(issues), Ok(r#"["table_availability","unreachable_server"]"#.to_owned()));
+    let servers = "r.db('rethinkdb').table('server_status')('network')('connected_to').coerceTo('array')";
+    assert_eq!(run(servers), Ok("[{}]".to_owned()));
+
+    // None of these may repair anything.
+    let repair = |table: &str, options: &str| {
+        format!("r.table('{table}').reconfigure({{emergencyRepair: 'unsafe_rollback'{options}}})('repaired')")
+    };
+    assert_eq!(run(&repair("scores", ", dryRun: true")), Ok("0".to_owned()));
+    assert!(run(&repair("missing", "")).is_err_and(|error| error.contains("does not exist")));
+    assert_eq!(run(&format!("r.branch(false, {}, 7)", repair("scores", ""))), Ok("7".to_owned()));
+    let mut options = Options::new("127.0.0.1", bob.driver_port);
+    options.user = "joe".into();
+    let refused = ask(&mut Connection::open(&options).expect("a connection"), &repair("scores", ""));
+    assert!(refused.is_err_and(|error| error.contains("`config` permission")));
+    assert_eq!(run(status), Ok("[false,true,false,false]".to_owned()));
+
+    assert_eq!(
+        [run(&repair("scores", "")), run(&repair("other", ""))],
+        [Ok("1".to_owned()), Ok("1".to_owned())]
+    );
+    assert_eq!(run("r.db('test').wait()('ready')"), Ok("2".to_owned()));
+    assert_eq!(run("r.table('scores').insert({id: 1})('inserted')"), Ok("1".to_owned()));
+    bob.kill();
+    bob.start(&[]);
+    assert_eq!(count(&bob), Datum::from(2));
+    ann.start(&[]);
+    assert!(ann.failure().contains("was removed"));
 }

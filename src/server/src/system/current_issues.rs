@@ -60,18 +60,24 @@ fn row(id: Uuid, kind: &'static str, is_critical: bool, description: String, inf
     ])
 }
 
-/// The issue of a table with replicas on servers that cannot be reached.
+/// The issue of a table with replicas on servers that cannot be reached, or of any table if the majority is lost.
 fn incomplete_table(state: &State, table: &Table, format: IdentifierFormat) -> Option<Datum> {
     const KIND: &str = "table_availability";
     let availability = Availability::of(state, table);
-    let lost = availability.disconnected();
+    let is_critical = state.is_majority_lost();
+    let (lost, available) = if is_critical {
+        let lost = state.members().iter().filter(|member| !member.is_connected);
+        (lost.map(|member| member.id).collect(), "outdated reads, but not up-to-date reads or writes")
+    } else {
+        (availability.disconnected(), "all operations, but some replicas are not ready")
+    };
     if lost.is_empty() {
         return None;
     }
     let names = lost.iter().filter_map(|server| state.server_by_id(*server));
     let names: Vec<&str> = names.map(|server| server.name.as_str()).collect();
     let description = format!(
-        "Table `{}.{}` is available for all operations, but some replicas are not ready. The following servers are not reachable: {}",
+        "Table `{}.{}` is available for {available}. The following servers are not reachable: {}",
         state.database_name(table),
         table.name,
         names.join(", ")
@@ -79,5 +85,5 @@ fn incomplete_table(state: &State, table: &Table, format: IdentifierFormat) -> O
     let mut info = vec![("db", database_label(state, table, format)), ("table", table_label(table, format))];
     info.extend(availability.fields(state, format));
     let id = Uuid::new_v5(&Uuid::from_u128(table.id.0), KIND.as_bytes());
-    Some(row(id, KIND, false, description, Datum::object(info)))
+    Some(row(id, KIND, is_critical, description, Datum::object(info)))
 }

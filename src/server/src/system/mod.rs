@@ -161,6 +161,7 @@ trait SystemTable: Send + Sync {
 /// The tables of the `rethinkdb` database.
 pub struct SystemCatalog {
     tables: Vec<(TableId, Arc<Watched>)>,
+    sources: Arc<Sources>,
     watchers: Arc<Watchers>,
 }
 
@@ -236,7 +237,7 @@ impl SystemCatalog {
             let leader = LeaderRows::default();
             (id, Arc::new(Watched { table, watchers: Arc::clone(&watchers), sources, leader }))
         });
-        Self { tables: tables.collect(), watchers }
+        Self { tables: tables.collect(), sources, watchers }
     }
 
     /// Returns the rows of a table in which this server describes itself.
@@ -263,8 +264,17 @@ impl RowTables for SystemCatalog {
 }
 
 impl Watched {
+    /// Whether queries get the rows of another server. If the majority is lost, this one describes what it sees.
+    fn asks_leader(&self) -> bool {
+        self.sources.follows.load(Ordering::Relaxed) && !self.sources.catalog.state().is_majority_lost()
+    }
+
+    fn rows_for_query(&self, format: IdentifierFormat) -> Result<Vec<Datum>, ReqlError> {
+        if self.asks_leader() { RowTable::rows(self, format) } else { self.table.rows(format) }
+    }
+
     fn row(&self, key: &Datum, format: IdentifierFormat) -> Result<Datum, ReqlError> {
-        match self.sources.follows.load(Ordering::Relaxed) {
+        match self.asks_leader() {
             true => Ok(find_row(RowTable::rows(self, format)?, key)),
             false => self.table.row(key, format),
         }
@@ -292,7 +302,7 @@ impl RowTable for Watched {
 
 impl SystemTables for SystemCatalog {
     fn rows(&self, table: &str, format: IdentifierFormat) -> Option<Result<Vec<Datum>, ReqlError>> {
-        self.find(table).map(|table| RowTable::rows(table, format))
+        self.find(table).map(|table| table.rows_for_query(format))
     }
 
     fn row(&self, table: &str, key: &Datum, format: IdentifierFormat) -> Option<Result<Datum, ReqlError>> {
@@ -317,6 +327,17 @@ impl SystemTables for SystemCatalog {
 
     fn names(&self) -> &'static [&'static str] {
         &LISTED
+    }
+
+    fn repair_cluster(&self) -> Result<(), ReqlError> {
+        let peers = self.sources.peers.read().clone();
+        let repaired =
+            peers.ok_or_else(|| "it has a single server".to_owned()).and_then(|peers| peers.repair());
+        repaired.map_err(|reason| ReqlError::op_failed(format!("The cluster was not repaired: {reason}.")))
+    }
+
+    fn is_cluster_repaired(&self) -> bool {
+        self.sources.peers.read().as_ref().is_some_and(|peers| peers.is_repaired())
     }
 }
 

@@ -61,8 +61,8 @@ impl ServerStatus {
             [] => peers.as_ref().map(|peers| peers.reached()).unwrap_or_default(),
             // The leader notices lost connections first.
             members => {
-                let others = members.iter().filter(|member| member.is_connected && !member.is_leader);
-                others.map(|member| member.id).collect()
+                let connected = members.iter().filter(|member| member.is_connected).map(|member| member.id);
+                connected.filter(|id| *id != state.server().id).collect()
             }
         };
         let connected = reached.into_iter().filter(|id| state.server_by_id(*id).is_some());

@@ -1,7 +1,7 @@
 //! `table_status`: whether tables are available, and on which servers.
 //!
 //! Every server has the data of all tables, and the leader runs their queries. So a table is available whatever
-//! happens to its replicas, and the states of these are the states of their servers.
+//! happens to its replicas, as long as there is a leader. The states of replicas are the states of their servers.
 
 use std::cmp::Reverse;
 use std::sync::Arc;
@@ -55,7 +55,8 @@ pub(super) struct Availability {
 }
 
 struct Shard {
-    primary: ServerId,
+    /// `None` if the majority is lost.
+    primary: Option<ServerId>,
     /// The replicas with their states.
     replicas: Vec<(ServerId, &'static str)>,
 }
@@ -86,20 +87,21 @@ impl Availability {
                 Datum::object([("server", label(server)), ("state", Datum::from(*condition))])
             });
             Datum::object([
-                ("primary_replicas", Datum::array([label(&shard.primary)])),
+                ("primary_replicas", Datum::array(shard.primary.iter().map(label))),
                 ("replicas", Datum::array(replicas)),
             ])
         });
         let shards = Datum::array(shards);
+        let has_leader = !state.is_majority_lost();
         let all_ready = self.replicas().all(|(_, condition)| *condition == READY);
-        let ready = Datum::Bool(true);
         let status = Datum::object([
             ("all_replicas_ready", Datum::Bool(all_ready)),
-            ("ready_for_outdated_reads", ready.clone()),
-            ("ready_for_reads", ready.clone()),
-            ("ready_for_writes", ready),
+            ("ready_for_outdated_reads", Datum::Bool(true)),
+            ("ready_for_reads", Datum::Bool(has_leader)),
+            ("ready_for_writes", Datum::Bool(has_leader)),
         ]);
-        [("raft_leader", label(&state.server().id)), ("shards", shards), ("status", status)]
+        let leader = if has_leader { label(&state.server().id) } else { Datum::Null };
+        [("raft_leader", leader), ("shards", shards), ("status", status)]
     }
 }
 
@@ -109,13 +111,13 @@ impl Shard {
         let mut replicas: Vec<_> = shard.replicas.iter().map(with_state).collect();
         let is_ready = |server: &ServerId| condition(state, *server) == READY;
         let ready = std::iter::once(shard.primary).chain(shard.voting()).find(is_ready);
-        let primary = ready.unwrap_or_else(|| {
+        let primary = ready.or_else(|| {
             // The leader has the data, too.
-            let leader = state.server().id;
+            let leader = Some(state.server().id).filter(|_| !state.is_majority_lost())?;
             if !shard.replicas.contains(&leader) {
                 replicas.push((leader, READY));
             }
-            leader
+            Some(leader)
         });
         // RethinkDB lists the servers that it cannot reach last.
         replicas.sort_by_key(|(server, condition)| (*condition == DISCONNECTED, Reverse(*server)));
@@ -126,6 +128,7 @@ impl Shard {
 /// The state of all replicas on a server.
 fn condition(state: &State, server: ServerId) -> &'static str {
     match state.member(server) {
+        Some(member) if member.is_connected && state.is_majority_lost() => "waiting_for_primary",
         _ if server == state.server().id => READY,
         None => DISCONNECTED,
         Some(member) if !member.is_connected => DISCONNECTED,

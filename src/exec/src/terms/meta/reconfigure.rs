@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use photondb_catalog::{ShardConfig, Table, TableEdit};
+use photondb_catalog::{Permission, Scope, ShardConfig, Table, TableEdit};
 use photondb_datum::{Datum, Text};
 
 use super::{Placement, Target, change, described_table, special, system_row};
@@ -13,8 +13,7 @@ use crate::value::Value;
 
 /// Writes the same configuration again, which has no effect.
 const RECOMMIT: &str = "_debug_recommit";
-/// Repair modes for tables that have lost replicas. Both have the same effect, because no data is lost as long as the
-/// cluster answers queries.
+/// Repair modes for tables that have lost replicas. Both have the same effect, because every server has all shards.
 const REPAIRS: [&str; 2] = ["unsafe_rollback", "unsafe_rollback_or_erase"];
 
 /// The effects of a term on tables. For a database without tables, the summary is empty.
@@ -88,13 +87,25 @@ fn repair(
     }
     let tables = target.tables(&call.env.query()?.catalog())?;
     target.check_config(call, &tables)?;
+    let query = call.env.query()?;
+    let is_majority_lost = query.catalog().is_majority_lost();
+    if is_majority_lost && !dry_run && mode.as_str() != RECOMMIT {
+        // It affects all tables.
+        query.check_permission(Permission::Config, Scope::Global)?;
+        query.services.system_tables.repair_cluster()?;
+        // This database only reads. After this kind of error, the gateway passes the query on to the leader.
+        return Err(EvalError::failed("The cluster has a leader again. Run the query again."));
+    }
+    // Without a majority, all tables are unavailable. Scripts repair each of them, although the first repair is enough.
+    let is_affected = is_majority_lost || query.services.system_tables.is_cluster_repaired();
     let mut outcome = Outcome::default();
     for table in &tables {
-        let state = call.env.query()?.catalog();
+        let state = query.catalog();
         let shards = match mode.as_str() {
             RECOMMIT => state.placement(table),
             _ => state
                 .repaired_placement(table)
+                .or_else(|| is_affected.then(|| state.placement(table)))
                 .ok_or_else(|| EvalError::failed("This table doesn't need to be repaired."))?,
         };
         outcome.place(call, table, shards, dry_run)?;
