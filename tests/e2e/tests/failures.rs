@@ -5,8 +5,12 @@
 //! `PHOTONDB_FAILURES=100` repeats each kind of failure so often, and `PHOTONDB_FAILURE_KIND=killed` selects one.
 //! The test prints how long writes were interrupted. It does not judge that, because other programs use the machine,
 //! too.
+//!
+//! In another test, an administrator changes shards, indexes and servers under the same clients. `PHOTONDB_FAILURES`
+//! also repeats each of these steps.
 
 mod failures {
+    pub mod administrator;
     pub mod clients;
     pub mod follower;
     pub mod reader;
@@ -14,11 +18,12 @@ mod failures {
 }
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::thread;
 use std::time::Duration;
 
+use failures::administrator::STEPS;
 use failures::clients::{EndClients, PATIENCE, PERFECT, Progress, SERVERS, Servers};
 use failures::follower::{Feed, follow, last_document};
 use failures::reader::read;
@@ -182,13 +187,40 @@ fn variable(name: &str) -> Option<String> {
     std::env::var(name).ok()
 }
 
+fn number(name: &str) -> Option<u64> {
+    variable(name).map(|text| text.parse().expect("a number"))
+}
+
 #[test]
 fn clients_survive_failures_of_the_leader() {
-    let number = |name: &str| variable(name).map(|text| text.parse::<u64>().expect("a number"));
+    let (count, only) = (number("PHOTONDB_FAILURES").unwrap_or(1), variable("PHOTONDB_FAILURE_KIND"));
+    with_clients(|trial| {
+        for (name, kind) in KINDS.iter().filter(|(name, _)| only.as_deref().is_none_or(|only| only == *name))
+        {
+            print(name, (0..count).map(|_| trial.fail(*kind)).collect());
+        }
+    });
+}
+
+#[test]
+fn clients_survive_random_administration() {
+    with_clients(|trial| {
+        let mut steps = STEPS.repeat(number("PHOTONDB_FAILURES").unwrap_or(1) as usize);
+        while !steps.is_empty() {
+            let step = steps.swap_remove(trial.random.below(steps.len() as u64) as usize);
+            println!("{step:?}");
+            trial.administer(step);
+        }
+    });
+}
+
+/// Does something to a cluster while clients use it, and checks what they have seen.
+fn with_clients(work: impl FnOnce(&mut Trial<'_>)) {
+    /// Several clusters at a time are too much for small machines.
+    static TURN: Mutex<()> = Mutex::new(());
+    let _turn = TURN.lock().unwrap_or_else(PoisonError::into_inner);
     let seed = number("PHOTONDB_FAILURE_SEED").unwrap_or_else(|| SystemRandom::default().next_u64());
     println!("PHOTONDB_FAILURE_SEED={seed}");
-    let count = number("PHOTONDB_FAILURES").unwrap_or(1);
-    let only = variable("PHOTONDB_FAILURE_KIND");
     let folder = tempfile::tempdir().expect("a folder");
     let network = Arc::new(Network::new(seed));
     let create = |server: &Server| {
@@ -212,10 +244,7 @@ fn clients_survive_failures_of_the_leader() {
         let writing: Vec<_> = writing.collect();
         let reading: Vec<_> =
             (0..SERVERS).map(|server| scope.spawn(move || read(server, servers, writers))).collect();
-        for (name, kind) in KINDS.iter().filter(|(name, _)| only.as_deref().is_none_or(|only| only == *name))
-        {
-            print(name, (0..count).map(|_| trial.fail(*kind)).collect());
-        }
+        work(&mut trial);
         servers.is_over.store(true, Ordering::SeqCst);
         let written: Vec<Written> =
             writing.into_iter().map(|writer| writer.join().expect("a writer")).collect();

@@ -1,7 +1,8 @@
 //! Three servers of a cluster on this machine.
 
+use std::io;
 use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::process::{Command, Output};
 use std::sync::Arc;
 use std::thread;
 use std::time::{Duration, Instant};
@@ -98,13 +99,13 @@ impl Member {
 
     /// The state of each server, as this one sees it. `None` if it does not answer.
     pub fn states(&self) -> Option<Vec<MemberState>> {
-        let status = Command::new(server_binary())
-            .args(["cluster", "-o", "json", "-d"])
-            .arg(&self.directory)
-            .arg("status")
-            .output()
-            .ok()?;
-        serde_json::from_slice(&status.stdout).ok()
+        serde_json::from_slice(&self.command(&["status"]).ok()?.stdout).ok()
+    }
+
+    /// Runs `photondb cluster` with the directory of this server.
+    pub fn command(&self, arguments: &[&str]) -> io::Result<Output> {
+        let mut command = Command::new(server_binary());
+        command.args(["cluster", "-o", "json", "-d"]).arg(&self.directory).args(arguments).output()
     }
 }
 
@@ -121,12 +122,17 @@ impl Cluster {
         let mut cluster = Self { members: [first?, second?, third?] };
         cluster.members[0].start()?;
         cluster.members[0].server.iter().for_each(prepare);
-        let join = vec!["--join".to_owned(), cluster.members[0].address()];
         for number in 1..NAMES.len() {
-            cluster.members[number].start_with(join.clone())?;
+            cluster.join(number, 0)?;
             cluster.wait_until_ready(number + 1)?;
         }
         Ok(cluster)
+    }
+
+    /// Starts a server without data, which joins the cluster of another one.
+    pub fn join(&mut self, new: usize, known: usize) -> Result<(), SupportError> {
+        let join = vec!["--join".to_owned(), self.members[known].address()];
+        self.members[new].start_with(join)
     }
 
     /// Starts a proxy, which knows only one of the servers.

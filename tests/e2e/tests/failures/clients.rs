@@ -117,10 +117,15 @@ impl Progress {
 
     /// Waits until a write has succeeded that was begun after the failure.
     pub fn wait_until_resumed(&self) {
-        let end = Instant::now() + PATIENCE;
-        while self.pauses().failure.is_some() {
-            assert!(Instant::now() < end, "writes do not resume");
-            thread::sleep(POLL_PAUSE);
-        }
+        wait("the next write", || self.pauses().failure.is_none());
+    }
+}
+
+/// Waits until a condition is true.
+pub fn wait(what: &str, is_done: impl Fn() -> bool) {
+    let end = Instant::now() + PATIENCE;
+    while !is_done() {
+        assert!(Instant::now() < end, "waited in vain for {what}");
+        thread::sleep(POLL_PAUSE);
     }
 }
