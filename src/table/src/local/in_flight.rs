@@ -1,5 +1,5 @@
-//! The rows whose changes are staged. Their writers hold no locks while other servers store these changes, so whoever
-//! needs the same rows, or the whole table, waits here.
+//! The rows whose changes are staged. Their writers hold no locks while other servers store these changes, so work
+//! that needs the same rows, or the whole table, waits here.
 
 use std::sync::Arc;
 

@@ -366,7 +366,7 @@ impl<'a> Writer<'a> {
         let committed = Committed { rows: effects.len() as u64, due, changes_windows };
         let position = if let Some(locks) = self.staged.take() {
             locks.stage(batch, move |table| committed.note(table));
-            // Its position is unknown. Whoever appends the batch waits for it.
+            // Its position is not known yet. The caller that appends the batch waits for it.
             self.engine.applied()
         } else {
             let position = self.table.listeners.append(self.engine, pending.state, batch, effects)?;
