@@ -1,6 +1,8 @@
 //! An administrator who changes the shards, the indexes and the servers of a cluster while clients use it.
 
 use std::sync::atomic::Ordering;
+use std::thread;
+use std::time::{Duration, Instant};
 
 use photondb_base::Random;
 use photondb_test_support::Failure;
@@ -11,6 +13,7 @@ use super::writer::table;
 use crate::Trial;
 
 const SHARDS_MAX: u64 = 8;
+const RETRY_PAUSE: Duration = Duration::from_millis(100);
 
 /// Something that the administrator does.
 #[derive(Clone, Copy, Debug)]
@@ -48,7 +51,7 @@ impl Trial<'_> {
             Step::Reconfigure => {
                 let [shards, replicas] = [SHARDS_MAX, SERVERS as u64].map(|max| 1 + self.random.below(max));
                 let done =
-                    self.ask(server, json!([176, [table()], {"shards": shards, "replicas": replicas}]));
+                    self.place(server, json!([176, [table()], {"shards": shards, "replicas": replicas}]));
                 let placed = done["config_changes"][0]["new_val"]["shards"].as_array().map(Vec::len);
                 assert_eq!(placed, Some(shards as usize), "{done}");
             }
@@ -56,8 +59,7 @@ impl Trial<'_> {
             Step::Move => {
                 let name = self.cluster.members[server].name;
                 let shard = json!({"primary_replica": name, "replicas": [2, [name]]});
-                let done = self.ask(server, json!([53, [[174, [table()]], {"shards": [2, [shard, shard]]}]]));
-                assert_eq!(done["errors"], 0, "{done}");
+                self.place(server, json!([53, [[174, [table()]], {"shards": [2, [shard, shard]]}]]));
             }
             Step::Index => self.compare_index(server),
             Step::Restart => {
@@ -95,6 +97,18 @@ impl Trial<'_> {
 
     fn ask(&self, server: usize, term: Value) -> Value {
         self.try_ask(server, &term).unwrap_or_else(|error| panic!("{term}: {error}"))
+    }
+
+    /// Places replicas. A server that has just joined or returned can take some only a moment later.
+    fn place(&self, server: usize, term: Value) -> Value {
+        let end = Instant::now() + PATIENCE;
+        loop {
+            match self.try_ask(server, &term) {
+                Ok(done) if done["first_error"].is_null() => return done,
+                failed => assert!(Instant::now() < end, "{term}: {failed:?}"),
+            }
+            thread::sleep(RETRY_PAUSE);
+        }
     }
 
     fn compare_index(&self, server: usize) {
