@@ -169,10 +169,13 @@ impl Engine for ReplicatedEngine {
     }
 
     fn log_mark(&self, position: LogPosition) -> Result<LogMark, StorageError> {
+        // Unlike a change, its record in the log of this server is not durable as soon as it is applied.
+        self.inner.wait_durable(position)?;
         self.inner.log_mark(position)
     }
 
     fn log_after(&self, mark: LogMark) -> Result<LogHistory, StorageError> {
+        self.inner.wait_durable(self.inner.applied())?;
         self.inner.log_after(mark)
     }
 }
