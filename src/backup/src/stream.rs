@@ -1,11 +1,15 @@
 //! Creating a backup of a running engine.
 
 use std::collections::VecDeque;
+use std::ops::Bound;
 use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
 use photondb_base::{Clock, LogPosition, TreeId};
-use photondb_storage::{Cursor, Direction, Engine, KeyRange, LogHistory, LogMark, Snapshot, StorageError};
+use photondb_storage::stub::{Fetcher, STUB_RANGES, first_keys, has_stubs, is_exchange};
+use photondb_storage::{
+    Batch, Cursor, Direction, Engine, KeyRange, LogHistory, LogMark, Snapshot, StorageError,
+};
 
 use crate::block::{BlockWriter, CONTENT_BYTES_MAX};
 use crate::content::{put_entry, put_record, put_time, put_tree};
@@ -30,22 +34,59 @@ pub struct BackupStream {
 }
 
 enum Source {
-    Trees { snapshot: Arc<dyn Snapshot>, left: VecDeque<TreeId>, cursor: Option<Cursor> },
+    Trees { snapshot: Arc<dyn Snapshot>, left: VecDeque<TreeId>, entries: Option<Entries>, stubs: Stubs },
     Log { history: LogHistory, end: LogPosition },
 }
 
+/// What a base contains for values that other servers store.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Stubs {
+    Fetched,
+    Kept,
+}
+
+/// The entries of a tree.
+struct Entries {
+    tree: TreeId,
+    cursor: Cursor,
+    /// Present if the tree contains stubs whose values are needed.
+    fetcher: Option<Fetcher>,
+}
+
+impl Entries {
+    fn next(&mut self, snapshot: &dyn Snapshot) -> Result<Option<(Bytes, Bytes)>, StorageError> {
+        let Some((key, stored)) = self.cursor.next()? else { return Ok(None) };
+        let Some(fetcher) = &mut self.fetcher else { return Ok(Some((key, stored))) };
+        let rest = || KeyRange::new(Bound::Excluded(key.clone()), Bound::Unbounded);
+        let upcoming = |count| first_keys(snapshot, self.tree, rest(), Direction::Forward, count);
+        let value = fetcher.resolve(snapshot, self.tree, &key, stored, &upcoming)?;
+        Ok(Some((key, value)))
+    }
+}
+
 impl BackupStream {
-    /// Begins a base with the current state of all trees. Waits until that state is durable.
+    /// Begins a base with the current state of all trees, including the values that other servers store. Waits until that
+    /// state is durable.
     pub fn base(engine: &dyn Engine, clock: &dyn Clock) -> Result<Self, BackupError> {
+        Self::of_trees(engine, clock, Stubs::Fetched)
+    }
+
+    /// The same with stubs instead of such values, for another server of the same cluster.
+    pub fn copy(engine: &dyn Engine, clock: &dyn Clock) -> Result<Self, BackupError> {
+        Self::of_trees(engine, clock, Stubs::Kept)
+    }
+
+    fn of_trees(engine: &dyn Engine, clock: &dyn Clock, stubs: Stubs) -> Result<Self, BackupError> {
         // Keeps the log for later increments.
         engine.keep_history()?;
         let (snapshot, mark) = durable_snapshot(engine)?;
         let time_ms = now_ms(clock);
-        let trees = snapshot.trees()?;
+        let mut trees = snapshot.trees()?;
+        trees.retain(|(tree, _)| *tree != STUB_RANGES || stubs == Stubs::Kept);
         let items = trees.iter().map(|(_, entries)| entries).sum();
         let header = FileHeader { kind: BackupKind::Base, start: mark, end: mark, time_ms, items };
         let left = trees.iter().map(|(tree, _)| *tree).collect();
-        Ok(Self::new(header, Source::Trees { snapshot, left, cursor: None }))
+        Ok(Self::new(header, Source::Trees { snapshot, left, entries: None, stubs }))
     }
 
     /// Begins an increment with the log after a mark. Returns `None` if nothing was written since
@@ -121,18 +162,20 @@ impl BackupStream {
     /// Adds an item to the content. Returns `false` if there is none left.
     fn fill(&mut self) -> Result<bool, BackupError> {
         match &mut self.source {
-            Source::Trees { snapshot, left, cursor } => {
-                let Some(entries) = cursor else {
+            Source::Trees { snapshot, left, entries, stubs } => {
+                let Some(current) = entries else {
                     let Some(tree) = left.pop_front() else { return Ok(false) };
                     put_tree(&mut self.content, tree);
                     self.totals.trees += 1;
-                    *cursor = Some(snapshot.range(tree, KeyRange::all(), Direction::Forward));
+                    let cursor = snapshot.range(tree, KeyRange::all(), Direction::Forward);
+                    let fetches = *stubs == Stubs::Fetched && has_stubs(snapshot.as_ref(), tree)?;
+                    *entries = Some(Entries { tree, cursor, fetcher: fetches.then(Fetcher::default) });
                     return Ok(true);
                 };
-                match entries.next()? {
+                match current.next(snapshot.as_ref())? {
                     Some((key, value)) => put_entry(&mut self.content, &key, &value),
                     None => {
-                        *cursor = None;
+                        *entries = None;
                         return Ok(true);
                     }
                 }
@@ -152,13 +195,21 @@ impl BackupStream {
                         self.totals.first_time_ms = time_ms;
                     }
                 }
-                put_record(&mut self.content, &entry.record);
+                let record = if is_exchange(&entry.record) { record_without_effect()? } else { entry.record };
+                put_record(&mut self.content, &record);
             }
         }
         self.totals.items += 1;
         self.items_pending += 1;
         Ok(true)
     }
+}
+
+/// Takes the place of a record that has only changed which values this server stores. Positions must have no gaps.
+fn record_without_effect() -> Result<Bytes, StorageError> {
+    let mut batch = Batch::new();
+    batch.drop_tree(STUB_RANGES);
+    batch.seal()
 }
 
 /// A durable snapshot and its mark.

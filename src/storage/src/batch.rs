@@ -164,6 +164,14 @@ impl Batch {
         })
     }
 
+    /// The keys that are set or removed, with their trees.
+    pub fn keys(&self) -> impl Iterator<Item = (TreeId, &[u8])> {
+        OperationRefs::new(&self.encoded).filter_map(|operation| match operation {
+            OperationRef::Put { tree, key, .. } | OperationRef::Delete { tree, key } => Some((tree, key)),
+            OperationRef::DropTree { .. } => None,
+        })
+    }
+
     /// Whether there is no operation.
     pub fn is_empty(&self) -> bool {
         self.operations == 0

@@ -13,6 +13,7 @@ use crate::log_history::{LogHistory, LogMark};
 use crate::lookup::Lookup;
 use crate::memory_loan::MemoryLoan;
 use crate::range::{Direction, KeyRange};
+use crate::stub::Stubbed;
 
 /// What an acknowledged write survives.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -217,6 +218,18 @@ pub trait Snapshot: Send + Sync {
 
     /// The trees that are not empty, in ascending order, with their number of keys.
     fn trees(&self) -> Result<Vec<(TreeId, u64)>, StorageError>;
+
+    /// Fetches the values of [stubs](crate::stub) from other servers. Those that cannot be reached are `None`. Only the
+    /// first one is worth waiting for a server that does not answer. Blocks.
+    fn fetch(&self, _tree: TreeId, stubs: &[Stubbed]) -> Result<Vec<Option<Bytes>>, StorageError> {
+        Ok(vec![None; stubs.len()])
+    }
+
+    /// Sends a request to a server that stores the value of a key, and has all changes of this snapshot. Returns its
+    /// answer, or `None` if no server has one. Blocks.
+    fn scan_elsewhere(&self, _tree: TreeId, _key: &[u8], _request: Vec<u8>) -> Option<Bytes> {
+        None
+    }
 }
 
 /// Figures of an engine. In bytes unless the name says otherwise.

@@ -91,6 +91,9 @@ pub enum StorageError {
     /// This server no longer leads its cluster. Whether the write takes effect is unknown.
     #[error("this server no longer leads the cluster, and the write may or may not take effect")]
     LeadershipLost,
+    /// A value is stored on other servers, none of which has returned it.
+    #[error("a shard of the table is not available, because none of its replicas can be reached")]
+    Unreachable,
     /// A key is above the limit.
     #[error("a key of {bytes} bytes is above the limit of {bytes_max}")]
     KeyTooLarge {

@@ -61,6 +61,7 @@ mod staged;
 mod state;
 mod state_cell;
 mod store;
+pub mod stub;
 mod superblock;
 mod sweep;
 mod tree;

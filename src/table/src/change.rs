@@ -61,7 +61,7 @@ pub trait Subscriber: Send + Sync {
 /// Why a subscription ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CloseReason {
-    /// The table was dropped.
+    /// The table was dropped, or a shard that a change needs cannot be reached.
     TableDropped,
     /// An index of the table was dropped. Feeds that use the index report this, not the table.
     IndexDropped,

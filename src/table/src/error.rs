@@ -69,7 +69,7 @@ impl TableError {
     pub fn is_unavailable(&self) -> bool {
         match self {
             Self::NoTable(_) | Self::NoIndex(_) | Self::IndexNotReady(_) | Self::IndexBroken { .. } => true,
-            Self::Storage(error) => error.is_full(),
+            Self::Storage(error) => error.is_full() || matches!(error, StorageError::Unreachable),
             Self::Remote(error) => error.kind == RemoteErrorKind::Unavailable,
             Self::IndexQuery(_)
             | Self::WriteHookBroken(_)

@@ -4,6 +4,9 @@
 //! Operations and their results have a [byte form](byte_form), so that a table can be stored on other
 //! servers: see [`Shards`].
 //!
+//! In a cluster, the tree of a table can contain [stubs](photondb_storage::stub) instead of documents. Their documents
+//! are fetched from other servers, or the program of a scan is sent there.
+//!
 //! Invariants:
 //! * One storage batch holds a document's new bytes and every index entry that changes with it, so
 //!   that no crash can separate them.
@@ -29,6 +32,7 @@ pub mod limits;
 mod local;
 mod read;
 mod rollup;
+mod shard_map;
 mod shards;
 mod write;
 
@@ -45,8 +49,8 @@ pub use index_method::{
 };
 pub use layout::{ExpiryLayout, IndexLayout, TableLayout, TableLayouts};
 pub use local::{
-    IndexChange, IndexUpkeep, LocalShards, LocalShardsOptions, TableProblem, TableReport, check_replacement,
-    check_table, duplicate_key, primary_key_of,
+    IndexChange, IndexUpkeep, LocalShards, LocalShardsOptions, TableProblem, TableReport, answer_scan,
+    check_replacement, check_table, duplicate_key, primary_key_of,
 };
 pub use photondb_storage::{Acknowledgement, Direction, Durability, KeyRange, MemoryLoan};
 pub use read::{
@@ -54,6 +58,7 @@ pub use read::{
     ShardStream, SnapshotToken, Source,
 };
 pub use rollup::{RollupError, RollupRule};
+pub use shard_map::{SHARD_MAPS, Shard, ShardMap};
 pub use shards::{
     IndexObserver, IndexProgress, KeyVisitor, RollupTargets, Shards, TableSizes, TableStatistics, Tables,
     WritePause,

@@ -13,6 +13,10 @@ pub const SNAPSHOT_SWEEP_MS: u64 = 5_000;
 pub const SCAN_ROWS_MAX: usize = 8192;
 /// Maximum size in bytes of the documents that a call of `next_batch` examines.
 pub const SCAN_BYTES_MAX: usize = 16 * 1024 * 1024;
+/// Maximum number of documents that another server examines for one request of a scan.
+pub const REMOTE_SCAN_ROWS_MAX: usize = 65_536;
+/// Maximum size of these documents in bytes.
+pub const REMOTE_SCAN_BYTES_MAX: usize = 64 * 1024 * 1024;
 /// Number of documents that an index build processes in one storage batch.
 pub const INDEX_BUILD_ROWS_MAX: usize = 256;
 /// Size of documents in bytes after which an index build begins another storage batch.

@@ -19,7 +19,8 @@ use parking_lot::{Mutex, RwLock};
 use photondb_base::limits::THREAD_STACK_BYTES;
 use photondb_base::{IndexId, TableId, TreeId};
 use photondb_datum::{Datum, packed};
-use photondb_storage::{Batch, Direction, Engine, KeyRange, Snapshot};
+use photondb_storage::stub::Fetcher;
+use photondb_storage::{Batch, Direction, Engine, KeyRange, Snapshot, StorageError};
 
 use self::upkeep::UpkeepQueue;
 pub use self::upkeep::{IndexChange, IndexUpkeep};
@@ -235,10 +236,20 @@ impl Builder {
             if !self.is_wanted(table, index) {
                 return Ok(Built::Unwanted);
             }
-            if let Some(duplicate) = self.cover(table, index, &keys)? {
-                drop(shared);
-                self.give_up(table, index, &duplicate)?;
-                return Ok(Built::Unwanted);
+            let covered = self.cover(table, index, &keys);
+            drop(shared);
+            match covered {
+                Ok(None) => {}
+                Ok(Some(duplicate)) => {
+                    self.give_up(table, index, &duplicate)?;
+                    return Ok(Built::Unwanted);
+                }
+                // A build in the background continues here when the shard is back.
+                Err(TableError::Storage(StorageError::Unreachable)) if batches_max == usize::MAX => {
+                    std::thread::sleep(INDEX_BUILD_RETRY);
+                    continue;
+                }
+                Err(error) => return Err(error),
             }
             index.rows_processed.fetch_add(keys.len() as u64, Ordering::Relaxed);
             after = Bound::Excluded(last);
@@ -315,10 +326,14 @@ impl Builder {
             scratch: Scratch::default(),
             values,
         };
-        for key in keys {
-            if let Some(bytes) = cover.snapshot().get(cover.tree, key)?
-                && let Some(duplicate) = cover.add(key, &packed::decode(bytes)?)?
-            {
+        let mut fetcher = Fetcher::default();
+        for (position, key) in keys.iter().enumerate() {
+            let snapshot = cover.snapshot();
+            let Some(stored) = snapshot.get(cover.tree, key)? else { continue };
+            let upcoming = |_| Ok(keys[position..].to_vec());
+            let bytes = fetcher.resolve(snapshot.as_ref(), cover.tree, key, stored, &upcoming)?;
+            drop(snapshot);
+            if let Some(duplicate) = cover.add(key, &packed::decode(bytes)?)? {
                 return Ok(Some(duplicate));
             }
             if cover.batch.bytes() >= INDEX_BUILD_BYTES_MAX {

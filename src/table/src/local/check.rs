@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use photondb_datum::{Datum, Text, packed};
+use photondb_storage::stub::is_stub;
 use photondb_storage::{Direction, KeyRange, Snapshot, StorageError};
 
 use super::effect::{Scratch, entries_for};
@@ -170,6 +171,10 @@ impl Check<'_> {
             if self.report.documents.is_multiple_of(CHECK_PROGRESS_ROWS) {
                 progress(self.report.documents);
             }
+            if is_stub(&bytes) {
+                // Other servers have the document, and can check it.
+                continue;
+            }
             let Ok(document) = packed::decode(bytes) else {
                 self.problem(TableProblem::Document { key: shown_key(&key) });
                 continue;
@@ -200,11 +205,15 @@ impl Check<'_> {
                 let name = index.name.read().clone();
                 problems.push(TableProblem::MissingEntry { index: name, key: shown_key(key) });
             }
-            if index.unique
-                && let Some(duplicate) =
-                    duplicate(self.snapshot, self.state.layout.tree, index, entry, key, document)?
-            {
-                problems.push(TableProblem::Duplicate { error: duplicate.failure(index) });
+            if !index.unique {
+                continue;
+            }
+            match duplicate(self.snapshot, self.state.layout.tree, index, entry, key, document) {
+                Ok(Some(duplicate)) => {
+                    problems.push(TableProblem::Duplicate { error: duplicate.failure(index) })
+                }
+                Ok(None) | Err(TableError::Storage(StorageError::Unreachable)) => {}
+                Err(error) => return Err(error),
             }
         }
         problems.into_iter().for_each(|problem| self.problem(problem));
@@ -225,6 +234,9 @@ impl Check<'_> {
             }
             let primary = entry.primary();
             let stored = self.snapshot.get(self.state.layout.tree, &primary)?;
+            if stored.as_deref().is_some_and(is_stub) {
+                continue;
+            }
             let document = stored.and_then(|bytes| packed::decode(bytes).ok());
             let known = document.is_some_and(|document| {
                 entries_for(index, &primary, &document, &mut self.scratch);

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use photondb_base::TreeId;
+use photondb_storage::stub::{Fetcher, Upcoming};
 use photondb_storage::{Lookup, Snapshot, StorageError};
 
 /// Looks up documents of a table.
@@ -11,11 +12,12 @@ pub(crate) struct Documents {
     tree: TreeId,
     /// Holds the snapshot.
     lookup: Option<Lookup>,
+    fetcher: Fetcher,
 }
 
 impl Documents {
     pub(crate) fn new(tree: TreeId) -> Self {
-        Self { tree, lookup: None }
+        Self { tree, lookup: None, fetcher: Fetcher::default() }
     }
 
     pub(crate) fn tree(&self) -> TreeId {
@@ -27,11 +29,30 @@ impl Documents {
         snapshot: &Arc<dyn Snapshot>,
         key: &[u8],
     ) -> Result<Option<Bytes>, StorageError> {
-        self.lookup.get_or_insert_with(|| snapshot.lookup(self.tree)).get(key)
+        self.get_before(snapshot, key, &|_| Ok(Vec::new()))
+    }
+
+    /// The same if it is known which keys follow. Documents on other servers are fetched together then.
+    #[inline]
+    pub(crate) fn get_before(
+        &mut self,
+        snapshot: &Arc<dyn Snapshot>,
+        key: &[u8],
+        upcoming: Upcoming<'_>,
+    ) -> Result<Option<Bytes>, StorageError> {
+        let stored = self.lookup.get_or_insert_with(|| snapshot.lookup(self.tree)).get(key)?;
+        stored
+            .map(|stored| self.fetcher.resolve(snapshot.as_ref(), self.tree, key, stored, upcoming))
+            .transpose()
     }
 
     /// Releases the snapshot.
     pub(crate) fn release(&mut self) {
         self.lookup = None;
     }
+}
+
+/// The first of some keys.
+pub(crate) fn first<'a>(keys: impl Iterator<Item = &'a Bytes>, count: usize) -> Vec<Bytes> {
+    keys.take(count).cloned().collect()
 }

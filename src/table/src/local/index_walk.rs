@@ -1,6 +1,6 @@
 //! Reading documents by an index.
 //!
-//! Documents are fetched one by one, in the order of their entries. Fetching them in batches sorted
+//! Documents are read one by one, in the order of their entries. Reading them in batches sorted
 //! by primary key was not faster in measurements, neither with all pages cached nor with 5% of
 //! them.
 
@@ -124,7 +124,8 @@ impl IndexWalk {
                 }
                 value => value,
             };
-            let Some(bytes) = self.documents.get(snapshot, &key)? else { continue };
+            let upcoming = |count| upcoming(snapshot.as_ref(), &self.walk, &self.following, count);
+            let Some(bytes) = self.documents.get_before(snapshot, &key, &upcoming)? else { continue };
             let mut found = Found::new(key, bytes)?;
             found.index_value = value.map(|value| self.with_time_zones(value, &entry, &found)).transpose()?;
             return Ok(Some(found));
@@ -275,7 +276,8 @@ impl IndexWalk {
         run: &mut Vec<(Datum, Found)>,
     ) -> Result<(), TableError> {
         let key = entry.primary();
-        let Some(bytes) = self.documents.get(snapshot, &key)? else { return Ok(()) };
+        let upcoming = |count| upcoming(snapshot.as_ref(), &self.walk, &self.following, count);
+        let Some(bytes) = self.documents.get_before(snapshot, &key, &upcoming)? else { return Ok(()) };
         let mut found = Found::new(key, bytes)?;
         let mut values = values_with_key(&self.index, &entry.secondary(), &found.document()?);
         // Several values of a document may have the same truncated bytes. Each has its own entry,
@@ -345,6 +347,27 @@ impl IndexWalk {
             _ => Ok(key),
         }
     }
+}
+
+/// The primary keys in the next entries of a walk, and of the ranges that follow it.
+fn upcoming(
+    snapshot: &dyn Snapshot,
+    walk: &RangeWalk,
+    following: &VecDeque<IndexRange>,
+    count: usize,
+) -> Result<Vec<Bytes>, StorageError> {
+    let mut cursor = snapshot.range(walk.tree(), walk.rest(), walk.direction());
+    let (mut keys, mut following) = (Vec::new(), following.iter().take(count));
+    while keys.len() < count {
+        match cursor.next()? {
+            Some((key, value)) => keys.extend(FoundEntry::parse(key, &value).map(|entry| entry.primary())),
+            None => match following.next() {
+                Some(range) => cursor.restart(range.keys.clone()),
+                None => break,
+            },
+        }
+    }
+    Ok(keys)
 }
 
 fn has_time(value: &Datum) -> bool {

@@ -7,7 +7,7 @@ use photondb_base::{IndexId, inline_budget};
 use photondb_datum::key::SecondaryKey;
 use photondb_storage::{Direction, Snapshot, StorageError};
 
-use super::documents::Documents;
+use super::documents::{Documents, first};
 use super::index_walk::{Contents, IndexWalk};
 use super::keys;
 use super::scan::Found;
@@ -40,10 +40,13 @@ fn by_primary_key(
     let compare = |a: &usize, b: &usize| encoded[*a].cmp(&encoded[*b]);
     let mut documents = Documents::new(state.layout.tree);
     let mut rows = 0;
-    for positions in sorted(encoded.len(), compare).chunk_by(|a, b| compare(a, b).is_eq()) {
+    let (order, mut passed) = (sorted(encoded.len(), compare), 0);
+    for positions in order.chunk_by(|a, b| compare(a, b).is_eq()) {
         inline_budget::before_row(0).map_err(StorageError::from)?;
         let key = &encoded[positions[0]];
-        let Some(bytes) = documents.get(snapshot, key)? else { continue };
+        passed += positions.len();
+        let upcoming = |count| Ok(first(order[passed..].iter().map(|position| &encoded[*position]), count));
+        let Some(bytes) = documents.get_before(snapshot, key, &upcoming)? else { continue };
         rows += 1;
         if visit(positions, Found::new(key.clone(), bytes)?.document()?) == Flow::Stop {
             break;

@@ -8,7 +8,7 @@ use photondb_base::{TreeId, inline_budget};
 use photondb_datum::Datum;
 use photondb_storage::{Snapshot, StorageError};
 
-use super::documents::Documents;
+use super::documents::{Documents, first};
 use super::scan::Found;
 use super::table::OpenIndex;
 use crate::error::TableError;
@@ -50,7 +50,8 @@ impl Matches {
         while let Some(key) = self.next_key(snapshot)? {
             inline_budget::before_row(0).map_err(StorageError::from)?;
             // A later snapshot may no longer contain the document.
-            if let Some(bytes) = self.documents.get(snapshot, &key)? {
+            let upcoming = |count| Ok(first(self.found.iter(), count));
+            if let Some(bytes) = self.documents.get_before(snapshot, &key, &upcoming)? {
                 return Found::new(key, bytes).map(Some);
             }
         }

@@ -20,6 +20,7 @@ mod nearest;
 mod ordered;
 mod outdated;
 mod position;
+mod remote_scan;
 mod replicated;
 mod rollup;
 mod row;
@@ -42,7 +43,7 @@ use std::sync::{Arc, OnceLock};
 use parking_lot::Mutex;
 use photondb_base::{Clock, IndexId, IndexKind, LogPosition, TableId, inline_budget};
 use photondb_datum::{Datum, packed};
-use photondb_storage::{Engine, KeyRange, Snapshot, StorageError};
+use photondb_storage::{Engine, KeyRange, Snapshot, StorageError, stub};
 
 use self::build::Builder;
 pub use self::build::{IndexChange, IndexUpkeep};
@@ -53,6 +54,7 @@ use self::expiry::Expirer;
 pub(crate) use self::index_walk::malformed;
 use self::outdated::is_current;
 use self::position::Sweeper;
+pub use self::remote_scan::answer_scan;
 use self::rollup::Roller;
 pub use self::row::{check_replacement, duplicate_key, primary_key_of};
 use self::scan::Scan;
@@ -115,7 +117,9 @@ impl LocalShards {
         let tables = Arc::new(Served::default());
         let roller = Roller::new(engine.clone(), evaluator.clone(), tables.clone(), builder.clone());
         let metadata = OnceLock::new();
-        let context = Arc::new(StreamContext { engine, clock, snapshot_us_max, sweeper, metadata });
+        let context =
+            StreamContext { engine, evaluator: evaluator.clone(), clock, snapshot_us_max, sweeper, metadata };
+        let context = Arc::new(context);
         Self { context, evaluator, tables, builder, expirer, roller, following: None }
     }
 
@@ -186,10 +190,7 @@ impl LocalShards {
         snapshot: &Arc<dyn Snapshot>,
         (scan, values): (Scan, Option<ValueRange>),
     ) -> Box<dyn ShardStream> {
-        let machine = op.program.as_ref().map(|program| program.start());
-        let pinned = op.snapshot.is_some();
-        let (context, table) = (self.context.clone(), table.clone());
-        Box::new(LocalStream::new(context, table, snapshot.clone(), pinned, scan, values, machine))
+        Box::new(LocalStream::new(self.context.clone(), table.clone(), snapshot.clone(), op, scan, values))
     }
 
     /// Number of documents that an index omits because of a mistake.
@@ -236,7 +237,7 @@ impl Shards for LocalShards {
         let key = keys::primary(key)?;
         let snapshot = self.snapshot_for(&table, mode, snapshot)?;
         table.rows_read.fetch_add(1, Ordering::Relaxed);
-        match snapshot.get(table.state().layout.tree, &key)? {
+        match stub::get(snapshot.as_ref(), table.state().layout.tree, &key)? {
             Some(bytes) => {
                 inline_budget::before_row(bytes.len()).map_err(StorageError::from)?;
                 Ok(Some(packed::decode(bytes)?))

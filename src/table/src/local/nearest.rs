@@ -6,7 +6,7 @@ use std::sync::Arc;
 use photondb_base::{TreeId, inline_budget};
 use photondb_storage::{Snapshot, StorageError};
 
-use super::documents::Documents;
+use super::documents::{Documents, first};
 use super::scan::Found;
 use super::table::OpenIndex;
 use crate::error::TableError;
@@ -37,8 +37,11 @@ impl Nearest {
         }
         while let Some(found) = self.found.as_mut().and_then(VecDeque::pop_front) {
             inline_budget::before_row(0).map_err(StorageError::from)?;
+            let upcoming = |count| Ok(first(self.found.iter().flatten().map(|next| &next.document), count));
             // A later snapshot may no longer contain the document.
-            let Some(bytes) = self.documents.get(snapshot, &found.document)? else { continue };
+            let Some(bytes) = self.documents.get_before(snapshot, &found.document, &upcoming)? else {
+                continue;
+            };
             let mut row = Found::new(found.document, bytes)?;
             let document = row.document()?;
             let definition = self.index.usable_definition()?;

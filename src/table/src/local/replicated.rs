@@ -7,17 +7,20 @@ use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
-use photondb_base::{LogPosition, TableId};
+use photondb_base::{LogPosition, TableId, TreeId};
 use photondb_datum::{Datum, packed};
-use photondb_storage::{Batch, Engine, Operation, StorageError};
+use photondb_storage::stub::Fetcher;
+use photondb_storage::{Batch, Engine, Operation, Operations, StorageError};
 
 use super::LocalShards;
 use super::effect::Effect;
 use super::stream::MetadataCheck;
 use super::table::{OpenTable, TableState};
 use super::watch::Watcher;
+use crate::change::CloseReason;
 use crate::error::TableError;
 use crate::layout::TableLayout;
+use crate::limits::WRITE_CHUNK_ROWS_MAX;
 
 /// A table with subscribers, and the changes of its documents in a batch.
 struct Affected {
@@ -26,6 +29,9 @@ struct Affected {
     effects: Vec<Effect>,
     /// The documents that the batch has changed so far.
     latest: HashMap<Bytes, Option<Datum>>,
+    fetcher: Fetcher,
+    /// Whether an old document could not be fetched from other servers.
+    is_incomplete: bool,
 }
 
 impl LocalShards {
@@ -61,14 +67,19 @@ impl LocalShards {
                 table,
                 effects: Vec::new(),
                 latest: HashMap::new(),
+                fetcher: Fetcher::default(),
+                is_incomplete: false,
             })
             .collect();
         if !affected.is_empty() {
             collect(engine, &batch, &mut affected)?;
         }
         let position = engine.append(batch)?;
-        for Affected { table, state, effects, .. } in affected {
-            if !effects.is_empty() {
+        for Affected { table, state, effects, is_incomplete, .. } in affected {
+            if is_incomplete {
+                // Feeds report that the table is unavailable.
+                table.listeners.close(CloseReason::TableDropped);
+            } else if !effects.is_empty() {
                 table.listeners.send(&state, position, effects);
             }
         }
@@ -113,22 +124,44 @@ impl TableState {
 /// Collects the changes of documents in a batch that has not been applied yet.
 fn collect(engine: &dyn Engine, batch: &Batch, affected: &mut [Affected]) -> Result<(), StorageError> {
     let snapshot = engine.snapshot();
-    for operation in batch.operations() {
+    let mut operations = batch.operations();
+    while let Some(operation) = operations.next() {
         let (tree, key, new) = match operation {
             Operation::Put { tree, key, value } => (tree, key, document(value)),
             Operation::Delete { tree, key } => (tree, key, None),
             Operation::DropTree { .. } => continue,
         };
-        let Some(table) = affected.iter_mut().find(|table| table.state.layout.tree == tree) else { continue };
+        let is_wanted = |table: &&mut Affected| table.state.layout.tree == tree && !table.is_incomplete;
+        let Some(table) = affected.iter_mut().find(is_wanted) else { continue };
         let old = match table.latest.insert(key.clone(), new.clone()) {
             Some(earlier) => earlier,
-            None => snapshot.get(tree, &key)?.and_then(document),
+            None => {
+                let upcoming = |_| Ok(keys_in(operations.clone(), tree));
+                let resolve =
+                    |stored| table.fetcher.resolve(snapshot.as_ref(), tree, &key, stored, &upcoming);
+                match snapshot.get(tree, &key)?.map(resolve).transpose() {
+                    Err(StorageError::Unreachable) => {
+                        table.is_incomplete = true;
+                        continue;
+                    }
+                    stored => stored?.and_then(document),
+                }
+            }
         };
         if old.is_some() || new.is_some() {
             table.effects.push(Effect { key, old, new });
         }
     }
     Ok(())
+}
+
+/// The next keys that operations change in a tree.
+fn keys_in(operations: Operations, wanted: TreeId) -> Vec<Bytes> {
+    let key = |operation| match operation {
+        Operation::Put { tree, key, .. } | Operation::Delete { tree, key } => (tree == wanted).then_some(key),
+        Operation::DropTree { .. } => None,
+    };
+    operations.filter_map(key).take(WRITE_CHUNK_ROWS_MAX).collect()
 }
 
 /// Reads a stored document. The other server has checked it.

@@ -6,9 +6,10 @@ use std::sync::{Arc, LazyLock};
 use bytes::Bytes;
 use photondb_base::inline_budget;
 use photondb_datum::{Datum, packed};
+use photondb_storage::stub::{Fetcher, first_keys};
 use photondb_storage::{Direction, Snapshot, StorageError};
 
-use super::documents::Documents;
+use super::documents::{Documents, first};
 use super::index_walk::{Contents, IndexRange, IndexWalk};
 use super::keys;
 use super::matches::Matches;
@@ -60,7 +61,12 @@ pub(crate) struct Scan {
 /// How documents are found.
 enum Path {
     Primary(Box<RangeWalk>),
-    Keys { documents: Documents, keys: VecDeque<Bytes> },
+    /// The same, if some documents are on other servers.
+    Fetching(Box<RangeWalk>, Fetcher),
+    Keys {
+        documents: Documents,
+        keys: VecDeque<Bytes>,
+    },
     Index(Box<IndexWalk>),
     Matches(Box<Matches>),
     Nearest(Box<Nearest>),
@@ -76,6 +82,9 @@ impl Scan {
     }
 
     /// The next document. It is borrowed until the next call.
+    ///
+    /// A scan in the order of primary keys does not check for stubs, so that other tables do not pay for them. It fails at
+    /// one, as at any value that is not packed: see [`Scan::return_to_stub`].
     #[inline]
     pub(crate) fn next(&mut self, snapshot: &Arc<dyn Snapshot>) -> Result<Option<Row<'_>>, TableError> {
         if !matches!(self.path, Path::Primary(_)) {
@@ -88,6 +97,21 @@ impl Scan {
         Ok(Some(Row { document, storage, index_value: None }))
     }
 
+    /// If the scan has failed at a stub, makes that its next entry again. Returns the walk and the key.
+    pub(crate) fn return_to_stub(&mut self) -> Option<(&mut RangeWalk, Bytes)> {
+        let Path::Primary(walk) = &mut self.path else { return None };
+        let key = walk.last_stub()?;
+        walk.start_at(key.clone());
+        Some((walk, key))
+    }
+
+    /// Makes a scan in the order of primary keys fetch the documents of stubs.
+    pub(crate) fn fetch_from_now_on(&mut self) {
+        let Path::Primary(walk) = &mut self.path else { return };
+        let rest = RangeWalk::new(walk.tree(), walk.rest(), walk.direction());
+        self.path = Path::Fetching(Box::new(rest), Fetcher::default());
+    }
+
     /// The next document of a path that owns what it finds.
     fn next_found(&mut self, snapshot: &Arc<dyn Snapshot>) -> Result<Option<Row<'_>>, TableError> {
         self.found = match &mut self.path {
@@ -95,6 +119,7 @@ impl Scan {
             Path::Index(walk) => walk.next(snapshot)?,
             Path::Matches(matches) => matches.next(snapshot)?,
             Path::Nearest(nearest) => nearest.next(snapshot)?,
+            Path::Fetching(walk, fetcher) => next_fetched(snapshot, walk, fetcher)?,
             Path::Primary(_) => None,
         };
         self.found.as_ref().map(Found::row).transpose()
@@ -104,7 +129,7 @@ impl Scan {
     pub(crate) fn release(&mut self) {
         self.found = None;
         match &mut self.path {
-            Path::Primary(walk) => walk.release(),
+            Path::Primary(walk) | Path::Fetching(walk, _) => walk.release(),
             Path::Keys { documents, .. } => documents.release(),
             Path::Index(walk) => walk.release(),
             Path::Matches(matches) => matches.release(),
@@ -118,14 +143,14 @@ impl Scan {
             Path::Index(walk) => walk.check_present(),
             Path::Matches(matches) => matches.check_present(),
             Path::Nearest(nearest) => nearest.check_present(),
-            Path::Primary(_) | Path::Keys { .. } => Ok(()),
+            Path::Primary(_) | Path::Fetching(..) | Path::Keys { .. } => Ok(()),
         }
     }
 
     /// Skips `n` documents, or all that are left. Returns how many were skipped.
     pub(crate) fn skip(&mut self, snapshot: &Arc<dyn Snapshot>, n: u64) -> Result<u64, TableError> {
         match &mut self.path {
-            Path::Primary(walk) => Ok(walk.skip(snapshot, n)?),
+            Path::Primary(walk) | Path::Fetching(walk, _) => Ok(walk.skip(snapshot, n)?),
             Path::Keys { documents, keys } => {
                 let mut skipped = 0;
                 while skipped < n && next_of_keys(snapshot, documents, keys)?.is_some() {
@@ -147,7 +172,7 @@ impl Scan {
 
     pub(crate) fn count(mut self, snapshot: &Arc<dyn Snapshot>) -> Result<u64, TableError> {
         match self.path {
-            Path::Primary(mut walk) => Ok(walk.count(snapshot)?),
+            Path::Primary(mut walk) | Path::Fetching(mut walk, _) => Ok(walk.count(snapshot)?),
             Path::Keys { .. } | Path::Matches(_) | Path::Nearest(_) => self.skip(snapshot, u64::MAX),
             Path::Index(walk) => walk.count(snapshot),
         }
@@ -173,11 +198,23 @@ fn next_of_keys(
 ) -> Result<Option<Found>, TableError> {
     while let Some(key) = keys.pop_front() {
         inline_budget::before_row(0).map_err(StorageError::from)?;
-        if let Some(bytes) = documents.get(snapshot, &key)? {
+        if let Some(bytes) = documents.get_before(snapshot, &key, &|count| Ok(first(keys.iter(), count)))? {
             return Found::new(key, bytes).map(Some);
         }
     }
     Ok(None)
+}
+
+/// The next document of a walk, wherever it is stored.
+fn next_fetched(
+    snapshot: &Arc<dyn Snapshot>,
+    walk: &mut RangeWalk,
+    fetcher: &mut Fetcher,
+) -> Result<Option<Found>, TableError> {
+    let Some((key, stored)) = walk.next(snapshot)? else { return Ok(None) };
+    let upcoming = |count| first_keys(snapshot.as_ref(), walk.tree(), walk.rest(), walk.direction(), count);
+    let bytes = fetcher.resolve(snapshot.as_ref(), walk.tree(), &key, stored, &upcoming)?;
+    Found::new(key, bytes).map(Some)
 }
 
 impl Path {
@@ -269,7 +306,7 @@ impl Path {
                 let walks = walk.split(snapshot, parts)?;
                 Ok(walks.into_iter().map(|walk| Self::Index(Box::new(walk))).collect())
             }
-            Self::Matches(_) | Self::Nearest(_) => Ok(vec![self]),
+            Self::Fetching(..) | Self::Matches(_) | Self::Nearest(_) => Ok(vec![self]),
         }
     }
 }

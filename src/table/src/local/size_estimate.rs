@@ -3,7 +3,7 @@
 
 use parking_lot::Mutex;
 use photondb_base::TreeId;
-use photondb_storage::{KeyRange, Snapshot, StorageError};
+use photondb_storage::{KeyRange, Snapshot, StorageError, stub};
 
 /// Maximum number of documents in a sample. They are evenly distributed over the table.
 const SAMPLE_ROWS_MAX: u64 = 32;
@@ -54,7 +54,7 @@ fn bytes_per_row(snapshot: &dyn Snapshot, tree: TreeId, rows: u64) -> Result<f64
         let Some(key) = snapshot.nth_key(tree, &KeyRange::all(), nth)? else { continue };
         let Some(value) = snapshot.get(tree, &key)? else { continue };
         looked += 1;
-        bytes += (key.len() + value.len()) as u64;
+        bytes += (key.len() + stub::value_bytes(&value)) as u64;
         if bytes >= SAMPLE_BYTES_MAX {
             break;
         }

@@ -9,17 +9,19 @@ use photondb_datum::Datum;
 use photondb_storage::{Engine, Snapshot};
 
 use super::position::{Position, Sweeper};
+use super::remote_scan::RemoteScan;
 use super::scan::Scan;
 use super::table::OpenTable;
 use super::value_range::ValueRange;
 use crate::error::TableError;
-use crate::function::{Flow, RowMachine};
+use crate::function::{Evaluator, Flow, Program, RowMachine};
 use crate::limits::{SCAN_BYTES_MAX, SCAN_ROWS_MAX};
-use crate::read::{Budget, ShardStream};
+use crate::read::{Budget, ReadOp, ShardStream};
 
 /// State shared by all streams of a server.
 pub(crate) struct StreamContext {
     pub(crate) engine: Arc<dyn Engine>,
+    pub(crate) evaluator: Arc<dyn Evaluator>,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) snapshot_us_max: u64,
     pub(crate) sweeper: Arc<Sweeper>,
@@ -50,6 +52,9 @@ pub(crate) struct LocalStream {
     /// The values that documents must have, if the scan finds others, too.
     values: Option<ValueRange>,
     machine: Option<Box<dyn RowMachine>>,
+    /// The program of the machine, if other servers may run it.
+    program: Option<Arc<dyn Program>>,
+    remote: Option<Box<RemoteScan>>,
     watched: bool,
 }
 
@@ -58,13 +63,17 @@ impl LocalStream {
         context: Arc<StreamContext>,
         table: Arc<OpenTable>,
         snapshot: Arc<dyn Snapshot>,
-        pinned: bool,
+        op: &ReadOp,
         scan: Scan,
         values: Option<ValueRange>,
-        machine: Option<Box<dyn RowMachine>>,
     ) -> Self {
-        let position = Position::new(scan, snapshot, pinned, context.clock.monotonic_us());
-        Self { context, table, position: Arc::new(Mutex::new(position)), values, machine, watched: false }
+        let pinned = op.snapshot.is_some();
+        let position =
+            Arc::new(Mutex::new(Position::new(scan, snapshot, pinned, context.clock.monotonic_us())));
+        let machine = op.program.as_ref().map(|program| program.start());
+        // Other servers read their newest state.
+        let program = op.program.as_ref().filter(|_| !pinned && values.is_none()).cloned();
+        Self { context, table, position, values, machine, program, remote: None, watched: false }
     }
 
     /// The snapshot for the next batch. Fails if the stream may not continue.
@@ -90,7 +99,17 @@ impl LocalStream {
             if full || scanned >= SCAN_ROWS_MAX || scanned_bytes >= SCAN_BYTES_MAX {
                 break true;
             }
-            let Some(row) = position.scan.next(&snapshot)? else { break false };
+            let row = match position.scan.next(&snapshot) {
+                Ok(Some(row)) => row,
+                Ok(None) => break false,
+                Err(error) => {
+                    let left = Budget { rows_max: rows_end - out.len(), bytes_max: budget.bytes_max - bytes };
+                    match self.continue_elsewhere(&mut position.scan, &snapshot, left, out, error)? {
+                        Some(more) => break more,
+                        None => continue,
+                    }
+                }
+            };
             scanned += 1;
             // Stored documents are packed.
             let row_bytes = row.document.packed_length().unwrap_or_default();
@@ -120,6 +139,37 @@ impl LocalStream {
             machine.finish(out)?;
         }
         Ok(more)
+    }
+
+    /// Handles the error of a scan that has reached a stub. Another server runs the program for the next documents, if
+    /// possible; this returns whether more follow then. Otherwise, the scan fetches documents from now on.
+    #[cold]
+    fn continue_elsewhere(
+        &mut self,
+        scan: &mut Scan,
+        snapshot: &Arc<dyn Snapshot>,
+        budget: Budget,
+        out: &mut Vec<Datum>,
+        error: TableError,
+    ) -> Result<Option<bool>, TableError> {
+        let (walk, key) = scan.return_to_stub().ok_or(error)?;
+        if let Some(program) = &self.program {
+            self.remote = self.remote.take().or_else(|| RemoteScan::new(program.as_ref()).map(Box::new));
+            if let Some(remote) = &self.remote
+                && let Some(part) =
+                    remote.run(snapshot, self.context.evaluator.as_ref(), walk, &key, budget)?
+            {
+                // The results for earlier documents must precede those of the other server.
+                if let Some(mut machine) = self.machine.replace(program.start()) {
+                    machine.finish(out)?;
+                }
+                out.extend(part.rows);
+                self.table.rows_read.fetch_add(part.scanned, Ordering::Relaxed);
+                return Ok(Some(part.more));
+            }
+        }
+        scan.fetch_from_now_on();
+        Ok(None)
     }
 }
 

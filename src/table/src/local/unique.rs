@@ -16,7 +16,7 @@ use bytes::Bytes;
 use parking_lot::MutexGuard;
 use photondb_base::TreeId;
 use photondb_datum::{Datum, json, key, packed};
-use photondb_storage::{Direction, KeyRange, Snapshot};
+use photondb_storage::{Direction, KeyRange, Snapshot, stub};
 use rustc_hash::{FxHashSet, FxHasher};
 
 use super::entry::{Entry, FoundEntry, values_with_key};
@@ -131,7 +131,7 @@ pub(crate) fn duplicate(
         let Some(value) = (if found.truncated {
             // The entries only show that the values begin with the same bytes, so compare the whole
             // values.
-            let Some(bytes) = snapshot.get(documents, &other)? else { continue };
+            let Some(bytes) = stub::get(snapshot.as_ref(), documents, &other)? else { continue };
             let theirs = values_with_key(index, secondary, &packed::decode(bytes)?);
             mine.into_iter().find(|value| theirs.contains(value))
         } else {

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use photondb_base::IndexKind;
 use photondb_datum::{Datum, DatumRef, FieldLookup, PseudoType};
-use photondb_storage::{KeyRange, Snapshot};
+use photondb_storage::{KeyRange, Snapshot, stub};
 
 use super::keys;
 use super::table::TableState;
@@ -59,6 +59,10 @@ impl ValueRange {
         if rows < TABLE_ROWS_MIN
             || snapshot.count(index.tree, &keys::secondary_range(range)?.keys)? * ROWS_PER_ENTRY_MAX < rows
         {
+            return Ok(None);
+        }
+        if stub::has_stubs(snapshot.as_ref(), state.layout.tree)? {
+            // All documents would have to be fetched from other servers.
             return Ok(None);
         }
         let instant = is_time.then(|| FieldLookup::new(EPOCH_TIME.into()));

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use photondb_base::TreeId;
+use photondb_storage::stub::is_stub;
 use photondb_storage::{Cursor, Direction, KeyRange, Snapshot, StorageError, StoredValue};
 
 /// The entries of a range of a tree, in order.
@@ -55,6 +56,23 @@ impl RangeWalk {
             self.range = nothing();
         }
         Ok(cursor.value())
+    }
+
+    /// The key of the last entry, if its value is a stub.
+    pub(crate) fn last_stub(&self) -> Option<Bytes> {
+        let cursor = self.cursor.as_ref()?;
+        cursor.last_key().filter(|_| cursor.value().is_some_and(|value| is_stub(value.bytes)))
+    }
+
+    /// The range of the entries that have not been returned yet.
+    pub(crate) fn rest(&self) -> KeyRange {
+        let mut rest = self.range.clone();
+        match (self.cursor.as_ref().and_then(Cursor::last_key), self.direction) {
+            (None, _) => {}
+            (Some(last), Direction::Forward) => rest.start = Bound::Excluded(last),
+            (Some(last), Direction::Backward) => rest.end = Bound::Excluded(last),
+        }
+        rest
     }
 
     fn cursor(&mut self, snapshot: &Arc<dyn Snapshot>) -> &mut Cursor {
@@ -113,6 +131,10 @@ impl RangeWalk {
 
     pub(crate) fn tree(&self) -> TreeId {
         self.tree
+    }
+
+    pub(crate) fn direction(&self) -> Direction {
+        self.direction
     }
 }
 

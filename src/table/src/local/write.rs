@@ -6,6 +6,7 @@ use std::sync::atomic::Ordering;
 use bytes::Bytes;
 use photondb_base::inline_budget;
 use photondb_datum::{Datum, FieldLookup, packed, pseudo};
+use photondb_storage::stub::{Fetcher, is_stub};
 use photondb_storage::{Acknowledgement, Batch, Durability, Engine, Lookup, Snapshot, StorageError};
 use rustc_hash::{FxBuildHasher, FxHashMap};
 
@@ -168,7 +169,7 @@ impl<'a> Writer<'a> {
             return Err(TableError::WriteHookBroken(error.clone()));
         }
         let mut pending = Pending::new(self.engine, self.table, &state, tasks);
-        for task in tasks {
+        for (position, task) in tasks.iter().enumerate() {
             let key = match &task.key {
                 Ok(key) => key,
                 Err(error) => {
@@ -176,7 +177,7 @@ impl<'a> Writer<'a> {
                     continue;
                 }
             };
-            let old = pending.current(key)?;
+            let old = pending.current(key, &tasks[position..])?;
             match self.new_row(&state, task, &old) {
                 Ok(new) => self.accepted(&mut pending, key, old, new)?,
                 Err(error) => self.refused(&old, error)?,
@@ -411,6 +412,7 @@ struct Pending<'a> {
     snapshot: Option<Arc<dyn Snapshot>>,
     /// Looks up documents in the snapshot. The keys of a write are often close to each other.
     lookup: Option<Lookup>,
+    fetcher: Fetcher,
     state: &'a TableState,
     batch: Batch,
     effects: Vec<Effect>,
@@ -436,6 +438,7 @@ impl<'a> Pending<'a> {
             engine,
             snapshot: None,
             lookup: None,
+            fetcher: Fetcher::default(),
             state,
             batch: Batch::new(),
             effects: Vec::with_capacity(tasks.len()),
@@ -448,8 +451,8 @@ impl<'a> Pending<'a> {
         }
     }
 
-    /// The current row. Null if it does not exist.
-    fn current(&mut self, key: &Bytes) -> Result<Datum, TableError> {
+    /// The current row. Null if it does not exist. The rows of the tasks that are `left` will be needed, too.
+    fn current(&mut self, key: &Bytes, left: &[Task<'_>]) -> Result<Datum, TableError> {
         if let Some(row) = self.written.as_ref().and_then(|written| written.get(key)) {
             return Ok(row.clone());
         }
@@ -463,6 +466,11 @@ impl<'a> Pending<'a> {
             None => self.snapshot().get(tree, key)?,
         };
         match found {
+            Some(stored) if is_stub(&stored) => {
+                let upcoming = |_| Ok(left.iter().filter_map(|task| task.key.clone().ok()).collect());
+                let snapshot = self.snapshot().clone();
+                Ok(packed::decode(self.fetcher.resolve(snapshot.as_ref(), tree, key, stored, &upcoming)?)?)
+            }
             Some(bytes) => Ok(packed::decode(bytes)?),
             None => Ok(Datum::Null),
         }

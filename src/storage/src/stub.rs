@@ -1,0 +1,160 @@
+//! Stubs: short values that stand in for values which other servers of a cluster store.
+//!
+//! A stub consists of a tag, the length of its value (4 bytes, little endian) and a hash of it (16 bytes). To the engine,
+//! it is a value like any other. Only trees whose other values never begin with the tag can contain stubs.
+
+use std::collections::HashMap;
+
+use bytes::Bytes;
+use photondb_base::{TreeId, inline_budget};
+
+use crate::batch::{OperationRef, OperationRefs};
+use crate::engine::Snapshot;
+use crate::error::StorageError;
+use crate::range::{Direction, KeyRange};
+
+/// For each tree with stubs, the ranges of keys that can have them. Unlike all other trees, it differs between the servers
+/// of a cluster.
+pub const STUB_RANGES: TreeId = TreeId(3);
+/// Maximum total size of the values that are fetched together, in bytes. A single one can be larger.
+pub const FETCH_BYTES_MAX: usize = 4 * 1024 * 1024;
+
+const TAG: u8 = 0xff;
+const STUB_BYTES: usize = 21;
+/// Number of keys that a reader looks ahead at first, and at most. Many reads need only a few values.
+const AHEAD_KEYS_MIN: usize = 16;
+const AHEAD_KEYS_MAX: usize = 4096;
+
+/// A key with its stub.
+pub type Stubbed = (Bytes, Bytes);
+
+/// Returns up to the given number of keys that a reader will probably need next.
+pub type Upcoming<'a> = &'a dyn Fn(usize) -> Result<Vec<Bytes>, StorageError>;
+
+/// The stub for a value with a hash.
+pub fn stub(value: &[u8], hash: u128) -> Bytes {
+    [&[TAG][..], &(value.len() as u32).to_le_bytes(), &hash.to_le_bytes()].concat().into()
+}
+
+/// Whether a stored value is a stub.
+#[inline]
+pub fn is_stub(stored: &[u8]) -> bool {
+    stored.len() == STUB_BYTES && stored.first() == Some(&TAG)
+}
+
+/// The length of a value in bytes, even if only its stub is stored.
+pub fn value_bytes(stored: &[u8]) -> usize {
+    let length = stored.get(1..).and_then(<[u8]>::first_chunk).filter(|_| is_stub(stored));
+    length.map_or(stored.len(), |length| u32::from_le_bytes(*length) as usize)
+}
+
+/// The key of a tree in [`STUB_RANGES`].
+pub fn ranges_key(tree: TreeId) -> [u8; 8] {
+    tree.0.to_be_bytes()
+}
+
+/// Whether a tree can contain stubs.
+pub fn has_stubs(snapshot: &dyn Snapshot, tree: TreeId) -> Result<bool, StorageError> {
+    Ok(snapshot.get(STUB_RANGES, &ranges_key(tree))?.is_some())
+}
+
+/// Whether a record of the log only replaces values by their stubs, or stubs by their values. Such records begin with a
+/// change of [`STUB_RANGES`].
+pub fn is_exchange(record: &[u8]) -> bool {
+    matches!(
+        OperationRefs::new(record).next(),
+        Some(OperationRef::Put { tree: STUB_RANGES, .. } | OperationRef::Delete { tree: STUB_RANGES, .. })
+    )
+}
+
+/// The first keys of a range.
+pub fn first_keys(
+    snapshot: &dyn Snapshot,
+    tree: TreeId,
+    range: KeyRange,
+    direction: Direction,
+    count: usize,
+) -> Result<Vec<Bytes>, StorageError> {
+    let mut cursor = snapshot.range(tree, range, direction);
+    std::iter::from_fn(|| cursor.next_key().transpose()).take(count).collect()
+}
+
+/// Fetches the values of stubs, together with those that its reader will need next. It can be used with several snapshots,
+/// because a stub identifies its value.
+#[derive(Default)]
+pub struct Fetcher(Option<Box<Ahead>>);
+
+struct Ahead {
+    /// Values by their stubs.
+    values: HashMap<Bytes, Bytes>,
+    keys_max: usize,
+}
+
+impl Fetcher {
+    /// The value that a key has in a snapshot, given what is stored there.
+    #[inline]
+    pub fn resolve(
+        &mut self,
+        snapshot: &dyn Snapshot,
+        tree: TreeId,
+        key: &[u8],
+        stored: Bytes,
+        upcoming: Upcoming<'_>,
+    ) -> Result<Bytes, StorageError> {
+        if is_stub(&stored) { self.fetch(snapshot, tree, key, stored, upcoming) } else { Ok(stored) }
+    }
+
+    #[cold]
+    fn fetch(
+        &mut self,
+        snapshot: &dyn Snapshot,
+        tree: TreeId,
+        key: &[u8],
+        stub: Bytes,
+        upcoming: Upcoming<'_>,
+    ) -> Result<Bytes, StorageError> {
+        let new = || Box::new(Ahead { values: HashMap::new(), keys_max: AHEAD_KEYS_MIN });
+        let ahead = self.0.get_or_insert_with(new);
+        if let Some(value) = ahead.values.get(&stub) {
+            return Ok(value.clone());
+        }
+        inline_budget::before_waiting()?;
+        let mut bytes = value_bytes(&stub);
+        let mut wanted = vec![(Bytes::copy_from_slice(key), stub.clone())];
+        let mut lookup = snapshot.lookup(tree);
+        for key in upcoming(ahead.keys_max)? {
+            let Some(other) = lookup.get(&key)?.filter(|other| is_stub(other) && *other != stub) else {
+                continue;
+            };
+            bytes += value_bytes(&other);
+            if bytes > FETCH_BYTES_MAX {
+                break;
+            }
+            wanted.push((key, other));
+        }
+        ahead.keys_max = (ahead.keys_max * 4).min(AHEAD_KEYS_MAX);
+        let values = snapshot.fetch(tree, &wanted)?;
+        let found = wanted.into_iter().zip(values).filter_map(|((_, stub), value)| Some((stub, value?)));
+        ahead.values = found.collect();
+        ahead.values.get(&stub).cloned().ok_or(StorageError::Unreachable)
+    }
+}
+
+/// The value of a key, fetched from another server if necessary.
+#[inline]
+pub fn get(snapshot: &dyn Snapshot, tree: TreeId, key: &[u8]) -> Result<Option<Bytes>, StorageError> {
+    match snapshot.get(tree, key)? {
+        Some(stored) if is_stub(&stored) => get_elsewhere(snapshot, tree, key, stored).map(Some),
+        stored => Ok(stored),
+    }
+}
+
+#[cold]
+fn get_elsewhere(
+    snapshot: &dyn Snapshot,
+    tree: TreeId,
+    key: &[u8],
+    stub: Bytes,
+) -> Result<Bytes, StorageError> {
+    Fetcher::default().fetch(snapshot, tree, key, stub, &|_| Ok(Vec::new()))
+}

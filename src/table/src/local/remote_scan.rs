@@ -1,0 +1,136 @@
+//! Running the program of a scan on a server that stores the documents.
+//!
+//! Each request is a complete run over consecutive documents. So the other server keeps no state, and the next request can
+//! go to another replica.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use photondb_base::{TreeId, inline_budget};
+use photondb_datum::{Datum, packed};
+use photondb_storage::stub::is_stub;
+use photondb_storage::{Direction, KeyRange, Snapshot, StorageError};
+
+use super::walk::RangeWalk;
+use crate::byte_form::{decode, encode};
+use crate::error::TableError;
+use crate::function::{Evaluator, Flow, Program, Row, RowOrder};
+use crate::limits::{REMOTE_SCAN_BYTES_MAX, REMOTE_SCAN_ROWS_MAX};
+use crate::read::Budget;
+
+/// The keys, their order, the encoded program, and the limit for its results.
+type Request = (KeyRange, Direction, Bytes, Budget);
+
+/// The results; the key of each of them, or none; the number of examined documents; and the key at which the scan
+/// continues, unless it has ended.
+type Answer = (Vec<Datum>, Vec<Bytes>, u64, Option<Bytes>);
+
+/// The program of a scan in the form for other servers.
+pub(crate) struct RemoteScan {
+    program: Bytes,
+}
+
+/// What another server has done for a scan.
+pub(crate) struct RemotePart {
+    pub(crate) rows: Vec<Datum>,
+    /// Number of examined documents.
+    pub(crate) scanned: u64,
+    /// Whether the scan continues.
+    pub(crate) more: bool,
+}
+
+impl RemoteScan {
+    /// Returns `None` if the program can only run in this process.
+    pub(crate) fn new(program: &dyn Program) -> Option<Self> {
+        Some(Self { program: program.encode()?.into() })
+    }
+
+    /// Runs the program from `key`, the next one of the walk, and moves the walk behind the examined documents. Returns
+    /// `None` if no server has done that.
+    pub(crate) fn run(
+        &self,
+        snapshot: &Arc<dyn Snapshot>,
+        evaluator: &dyn Evaluator,
+        walk: &mut RangeWalk,
+        key: &[u8],
+        budget: Budget,
+    ) -> Result<Option<RemotePart>, TableError> {
+        inline_budget::before_waiting().map_err(StorageError::from)?;
+        let request: Request = (walk.range().clone(), walk.direction(), self.program.clone(), budget);
+        let answer = encode(&request).and_then(|request| snapshot.scan_elsewhere(walk.tree(), key, request));
+        let Some(Ok((mut rows, keys, scanned, next))) =
+            answer.map(|answer| decode::<Answer>(answer, evaluator))
+        else {
+            return Ok(None);
+        };
+        if !keys.is_empty() {
+            // Otherwise, a query that inserts its results into the same table would find them again.
+            let (mut lookup, mut older) = (snapshot.lookup(walk.tree()), Vec::with_capacity(rows.len()));
+            for (row, key) in rows.into_iter().zip(keys) {
+                older.extend(lookup.get(&key)?.map(|_| row));
+            }
+            rows = older;
+        }
+        let more = next.is_some();
+        next.into_iter().for_each(|next| walk.start_at(next));
+        Ok(Some(RemotePart { rows, scanned, more }))
+    }
+}
+
+/// Runs a part of another server's scan, up to the first document that this server lacks. `is_newer` is whether the
+/// snapshot can contain changes that the other server's does not.
+///
+/// Returns `None` if it lacks the first document, and after any error. The other server then runs the program itself, and
+/// reports the error where it occurs.
+pub fn answer_scan(
+    snapshot: &dyn Snapshot,
+    tree: TreeId,
+    evaluator: &dyn Evaluator,
+    request: Bytes,
+    is_newer: bool,
+) -> Option<Vec<u8>> {
+    let (range, direction, program, budget): Request = decode(request, evaluator).ok()?;
+    let program = evaluator.program(program).ok()?;
+    let sends_keys = is_newer && program.row_order() == RowOrder::Kept;
+    let (mut machine, mut cursor) = (program.start(), snapshot.range(tree, range, direction));
+    let (mut rows, mut keys) = (Vec::new(), Vec::new());
+    let (mut bytes, mut scanned, mut scanned_bytes) = (0, 0, 0);
+    let next = loop {
+        if !cursor.advance().ok()? {
+            break None;
+        }
+        let value = cursor.value()?;
+        let is_full = rows.len() >= budget.rows_max.max(1) || bytes >= budget.bytes_max.max(1);
+        if is_stub(value.bytes) && scanned == 0 {
+            return None;
+        }
+        if is_stub(value.bytes)
+            || is_full
+            || scanned >= REMOTE_SCAN_ROWS_MAX
+            || scanned_bytes >= REMOTE_SCAN_BYTES_MAX
+        {
+            break Some(cursor.last_key()?);
+        }
+        scanned += 1;
+        scanned_bytes += value.bytes.len();
+        let row =
+            Row { document: packed::view(value.bytes).ok()?, storage: value.storage, index_value: None };
+        let before = rows.len();
+        let flow = machine.row(row, &mut rows).ok()?;
+        if rows.len() > before {
+            bytes += rows[before..].iter().map(Datum::packed_bytes).sum::<usize>();
+            if sends_keys {
+                keys.resize(rows.len(), cursor.last_key()?);
+            }
+        }
+        if flow == Flow::Stop {
+            break None;
+        }
+    };
+    machine.finish(&mut rows).ok()?;
+    if keys.len() != rows.len() {
+        keys.clear();
+    }
+    let answer: Answer = (rows, keys, scanned as u64, next);
+    encode(&answer)
+}
