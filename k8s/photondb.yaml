@@ -159,7 +159,7 @@ spec:
       serviceAccountName: photondb
       # The variables of a service such as `photondb-http` would look like settings of the server.
       enableServiceLinks: false
-      terminationGracePeriodSeconds: 120
+      terminationGracePeriodSeconds: 600
       securityContext:
         runAsNonRoot: true
         runAsUser: 10001
@@ -201,6 +201,7 @@ spec:
             - {name: PHOTONDB_CANONICAL_ADDRESS, value: $(POD_NAME).photondb-servers.default.svc}
             - {name: PHOTONDB_JOIN, value: "kubernetes:photondb-servers"}
             - {name: PHOTONDB_CLUSTER_SECRET, value: /secrets/cluster/secret}
+            - {name: PHOTONDB_AUTO_REBALANCE, value: "true"}
           ports:
             - {name: driver, containerPort: 28015}
             - {name: http, containerPort: 8080}

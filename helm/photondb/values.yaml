@@ -1,5 +1,9 @@
-# Number of servers: 1, 3, 5 or 7. All of them have all data.
+# Number of servers: 1, 3, 5 or 7.
 replicas: 3
+# Whether the shards of each table are kept at similar sizes, and their replicas evenly on all servers.
+autoRebalance: true
+# How long a server may take to stop. After scaling down, that includes moving its replicas to the others.
+terminationGracePeriodSeconds: 600
 
 image:
   repository: photondb

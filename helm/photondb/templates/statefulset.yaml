@@ -24,7 +24,7 @@ spec:
       serviceAccountName: {{ $name }}
       # The variables of a service such as `photondb-http` would look like settings of the server.
       enableServiceLinks: false
-      terminationGracePeriodSeconds: 120
+      terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
       {{- with include "photondb.placement" . }}
       {{- . | nindent 6 }}
       {{- end }}
@@ -56,6 +56,7 @@ spec:
             - {name: PHOTONDB_CANONICAL_ADDRESS, value: $(POD_NAME).{{ $name }}-servers.{{ .Release.Namespace }}.svc}
             - {name: PHOTONDB_JOIN, value: "kubernetes:{{ $name }}-servers"}
             - {name: PHOTONDB_CLUSTER_SECRET, value: /secrets/cluster/secret}
+            - {name: PHOTONDB_AUTO_REBALANCE, value: "{{ .Values.autoRebalance }}"}
             {{- if $tlsSecret }}
             - {name: PHOTONDB_TLS_CERT, value: /secrets/tls/tls.crt}
             - {name: PHOTONDB_TLS_KEY, value: /secrets/tls/tls.key}

@@ -9,7 +9,7 @@ use photondb_base::{IndexId, LogPosition, Random, TableId, TreeId};
 use photondb_datum::Text;
 use photondb_scram::{ITERATIONS_DEFAULT, SALT_BYTES, ScramCredentials};
 use photondb_storage::{Batch, Engine};
-use photondb_table::{IndexObserver, TableLayout, TableLayouts, Tables, WritePause};
+use photondb_table::{IndexObserver, ShardMap, TableLayout, TableLayouts, Tables, WritePause};
 
 use crate::codec::{self, METADATA_TREE};
 use crate::command::{Command, Edit};
@@ -193,12 +193,16 @@ impl Catalog {
     pub(crate) fn execute(&self, command: Command) -> Result<Done, CatalogError> {
         let _one_by_one = self.commands.lock();
         let old = self.state();
-        let mut edit = Edit { state: (*old).clone(), batch: Batch::new() };
+        let mut edit = Edit { state: (*old).clone(), batch: Batch::new(), engine: Arc::clone(&self.engine) };
         command.apply(&mut edit)?;
-        let Edit { mut state, mut batch } = edit;
+        let Edit { mut state, mut batch, .. } = edit;
         state.version = old.version + 1;
         codec::put_header(&mut batch, &state);
         let changed = old.changed_tables(&state);
+        if state.format_version >= codec::FORMAT_VERSION_SHARD_MAPS {
+            let dropped = changed.iter().filter_map(|(old, new)| old.filter(|_| new.is_none()));
+            dropped.for_each(|table| ShardMap::delete(&mut batch, table.tree));
+        }
         let losing = changed.iter().filter(|(old, new)| loses_trees(*old, *new));
         let losing: Vec<TableId> = losing.filter_map(|(old, _)| Some(old.as_ref()?.id)).collect();
         let layouts: Vec<(TableId, Option<TableLayout>)> = changed

@@ -7,7 +7,7 @@ use photondb_base::TreeId;
 use photondb_storage::Snapshot;
 use photondb_table::{Evaluator, TableReport, check_table};
 
-use crate::codec::METADATA_TREE;
+use crate::catalog::FIRST_TREE;
 use crate::directory_record;
 use crate::error::CatalogError;
 use crate::load;
@@ -66,14 +66,10 @@ pub fn check(
     report.is_directory_wrong = directory_record::is_wrong(snapshot.as_ref(), &state);
     let owned = owned_trees(&state);
     let trees = snapshot.trees()?.into_iter().map(|(tree, _)| tree);
-    report.trees_unowned = trees.filter(|tree| !owned.contains(tree)).collect();
+    report.trees_unowned = trees.filter(|tree| tree.0 >= FIRST_TREE && !owned.contains(tree)).collect();
     Ok(report)
 }
 
 fn owned_trees(state: &State) -> HashSet<TreeId> {
-    let mut owned = HashSet::from([METADATA_TREE]);
-    for table in state.tables() {
-        owned.extend(table.trees());
-    }
-    owned
+    state.tables().flat_map(|table| table.trees()).collect()
 }

@@ -32,11 +32,13 @@ pub(crate) const METADATA_TREE: TreeId = TreeId(0);
 
 /// The newest version that this server reads and writes. A data directory keeps the lowest version
 /// that can represent its contents, so that earlier servers can open it, too.
-const FORMAT_VERSION: u64 = FORMAT_VERSION_NAMED_KINDS;
+const FORMAT_VERSION: u64 = FORMAT_VERSION_SHARD_MAPS;
 /// The version of a new data directory.
 pub(crate) const FORMAT_VERSION_FIRST: u64 = 1;
 /// The version since which indexes can have named kinds, and tables can have rollups.
 pub(crate) const FORMAT_VERSION_NAMED_KINDS: u64 = 2;
+/// The version since which tables can have shard maps, and stubs instead of documents.
+pub(crate) const FORMAT_VERSION_SHARD_MAPS: u64 = 3;
 pub(crate) const HEADER: u8 = 0;
 pub(crate) const DATABASE: u8 = 1;
 pub(crate) const TABLE: u8 = 2;
@@ -215,6 +217,7 @@ pub(crate) fn read_header(fields: &Fields<'_>) -> Result<State> {
             Some(_) => CacheSetting { bytes: Some(fields.whole("server_cache_bytes")?), is_temporary: false },
         },
         started_ms: 0,
+        level: 0,
     };
     Ok(State {
         format_version: found,

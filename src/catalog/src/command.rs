@@ -1,21 +1,25 @@
 //! Commands: changes of the metadata as data.
 
+use std::sync::Arc;
+
+use bytes::Bytes;
 use photondb_base::{DatabaseId, IndexId, TableId, TreeId};
 use photondb_datum::Text;
 use photondb_scram::ScramCredentials;
-use photondb_storage::Batch;
+use photondb_storage::{Batch, Engine};
 
 use crate::error::CatalogError;
 use crate::indexes::IndexOptions;
 use crate::model::{ClusterConfig, Server, ServerId, WriteHookConfig};
 use crate::permissions::{PermissionsEdit, Scope};
+use crate::replica_moves::ReplicaMoves;
 use crate::server::ServerEdit;
 use crate::state::State;
 use crate::tables::{TableEdit, TableOptions};
-use crate::{databases, indexes, server, tables, users};
+use crate::{databases, indexes, replica_moves, server, shard_maps, tables, users};
 
 /// A change of the metadata. It contains everything that is random, so that the same command turns
-/// the same state into the same next one, on every server.
+/// the same data into the same next state, on every server.
 #[derive(Clone, Debug)]
 pub enum Command {
     /// Changes the settings of a server.
@@ -72,6 +76,24 @@ pub enum Command {
         expiry: IndexId,
         /// The ids of the indexes of new rollups.
         rollups: Vec<IndexId>,
+    },
+    /// Gives all shards of a table equally many documents.
+    RebalanceTable(TableId),
+    /// Moves replicas of a table to other servers. Does nothing if it was dropped.
+    MoveReplicas {
+        /// The table.
+        table: TableId,
+        /// The reasons.
+        moves: ReplicaMoves,
+    },
+    /// Deletes documents that no server has any more, and builds the indexes of their table again.
+    EraseDocuments {
+        /// The table.
+        table: TableId,
+        /// The encoded primary keys.
+        keys: Vec<Bytes>,
+        /// New ids for the indexes, including those of rollups and expiry times.
+        indexes: Vec<IndexId>,
     },
     /// Drops a table.
     DropTable(TableChoice),
@@ -179,6 +201,8 @@ pub struct NewPassword {
 pub(crate) struct Edit {
     pub(crate) state: State,
     pub(crate) batch: Batch,
+    /// Only for reading.
+    pub(crate) engine: Arc<dyn Engine>,
 }
 
 impl Edit {
@@ -217,6 +241,9 @@ impl Command {
             Self::ConfigureTable { id, edit: changes, expiry, rollups } => {
                 tables::configure(edit, id, *changes, expiry, &rollups)
             }
+            Self::RebalanceTable(id) => shard_maps::rebalance(edit, id),
+            Self::MoveReplicas { table, moves } => replica_moves::apply(edit, table, &moves),
+            Self::EraseDocuments { table, keys, indexes } => shard_maps::erase(edit, table, &keys, &indexes),
             Self::DropTable(choice) => tables::remove(edit, &choice),
             Self::CreateIndex { id, table, options } => indexes::create(edit, id, table, *options),
             Self::DropIndex { table, name } => indexes::remove(edit, table, &name),

@@ -98,7 +98,7 @@ pub(crate) fn create(
         return Err(CatalogError::IndexExists { index: name.to_string(), database, table });
     }
     if let IndexKind::Named(_) = kind {
-        edit.state.format_version = codec::FORMAT_VERSION_NAMED_KINDS;
+        edit.state.require_format(codec::FORMAT_VERSION_NAMED_KINDS);
     }
     let tree = edit.new_tree();
     let index = Index { id, name: name.clone(), tree, kind, function, query, ready: false };

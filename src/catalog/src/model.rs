@@ -184,6 +184,8 @@ pub struct Server {
     pub cache: CacheSetting,
     /// When its process started, in milliseconds since 1970. 0 outside of a cluster.
     pub started_ms: u64,
+    /// The [`LEVEL`](crate::LEVEL) of its program. 0 outside of a cluster.
+    pub level: u64,
 }
 
 /// The size of a server's page cache.

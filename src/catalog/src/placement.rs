@@ -1,7 +1,7 @@
 //! The servers on which the shards of tables are placed.
 //!
-//! Every server of a cluster has all data, so a placement moves nothing. It is what administrators and their
-//! tools have asked for, and it is chosen by RethinkDB's rules.
+//! They are chosen by RethinkDB's rules. If a table has several shards, they decide where its documents are stored: see
+//! [`shard_maps`](crate::shard_maps).
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, VecDeque};
@@ -18,6 +18,9 @@ pub const SHARDS_MAX: usize = 64;
 
 /// The initial tag of every server.
 pub const DEFAULT_TAG: &str = "default";
+
+/// Maximum number of documents in a table whose shards a repair merges.
+const MERGED_ROWS_MAX: u64 = 10_000;
 
 /// The work of a primary replica, in relation to that of another one.
 const PRIMARY_WORK: u64 = 5;
@@ -317,14 +320,17 @@ impl State {
     }
 
     /// The placement of a table without the voting replicas that cannot be reached, for shards that have lost
-    /// at least half of them. `None` if there are no such shards.
-    pub fn repaired_placement(&self, table: &Table) -> Option<Vec<ShardConfig>> {
+    /// at least half of them. `None` if there are no such shards. As in RethinkDB, neighbours with the same replicas become one
+    /// shard, but only if the table has so few `rows` that all servers can store it.
+    pub fn repaired_placement(&self, table: &Table, rows: u64) -> Option<Vec<ShardConfig>> {
         let placement = self.placement(table);
         let mut repaired: Vec<ShardConfig> = placement.iter().map(|shard| self.repair(shard)).collect();
         if repaired == placement {
             return None;
         }
-        repaired.dedup();
+        if rows <= MERGED_ROWS_MAX {
+            repaired.dedup();
+        }
         Some(repaired)
     }
 
@@ -337,7 +343,6 @@ impl State {
         let own = self.server().id;
         let alone = ShardConfig { primary: own, replicas: vec![own], nonvoting: Vec::new() };
         if shard.replicas.iter().all(is_lost) {
-            // This server has the data, too.
             return alone;
         }
         let mut nonvoting = shard.nonvoting.clone();

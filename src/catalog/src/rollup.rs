@@ -60,7 +60,7 @@ pub(crate) fn set(edit: &mut Edit, table: &mut Table, rules: Vec<RollupRule>, id
     }
     former.iter().for_each(|rollup| edit.batch.drop_tree(rollup.tree));
     if !table.rollups.is_empty() {
-        edit.state.format_version = crate::codec::FORMAT_VERSION_NAMED_KINDS;
+        edit.state.require_format(crate::codec::FORMAT_VERSION_NAMED_KINDS);
     }
 }
 

@@ -81,7 +81,7 @@ pub(crate) fn register(edit: &mut Edit, new: Server) {
     let server = match edit.state.server_by_id(new.id) {
         Some(known) => {
             let cache = known.cache.after_start(new.cache);
-            Server { cache, started_ms: new.started_ms, ..Server::clone(known) }
+            Server { cache, started_ms: new.started_ms, level: new.level, ..Server::clone(known) }
         }
         None => new,
     };

@@ -54,6 +54,7 @@ fn server_record(server: &Server) -> Datum {
         ("cache_bytes", server.cache.bytes.map_or(Datum::Null, whole)),
         ("cache_is_temporary", Datum::Bool(server.cache.is_temporary)),
         ("id", uuid(server.id.0)),
+        ("level", whole(server.level)),
         ("name", Datum::String(server.name.clone())),
         ("started_ms", whole(server.started_ms)),
         ("tags", Datum::array(server.tags.iter().cloned().map(Datum::String))),
@@ -70,6 +71,8 @@ fn read_server(fields: &Fields<'_>) -> Result<Arc<Server>> {
             is_temporary: fields.bool("cache_is_temporary")?,
         },
         id: ServerId(fields.uuid("id")?),
+        // Servers without levels do not store it.
+        level: fields.find("level").map_or(Ok(0), |_| fields.whole("level"))?,
         name: fields.text("name")?,
         started_ms: fields.whole("started_ms")?,
         tags: read_tags(fields, "tags")?,

@@ -47,7 +47,7 @@ pub struct State {
     pub(crate) members: Arc<[ClusterMember]>,
 }
 
-/// The condition of a server of a cluster. All servers have the data of every table.
+/// The condition of a server of a cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClusterMember {
     /// Its id.
@@ -56,7 +56,7 @@ pub struct ClusterMember {
     pub name: Text,
     /// Whether it runs the queries.
     pub is_leader: bool,
-    /// Whether it is connected and has all data.
+    /// Whether it is connected and has copied the data.
     pub is_ready: bool,
     /// Whether the leader reaches it.
     pub is_connected: bool,
@@ -104,6 +104,11 @@ impl State {
     /// Whether this server describes a cluster that has lost its majority, and so has no leader.
     pub fn is_majority_lost(&self) -> bool {
         !self.members.is_empty() && !self.members.iter().any(|member| member.is_leader)
+    }
+
+    /// Whether a table has several shards, and belongs to a cluster.
+    pub fn is_spread(&self, table: TableId) -> bool {
+        self.is_member && self.table_by_id(table).is_some_and(|table| table.shards.len() > 1)
     }
 
     /// The servers of the cluster. Empty for a server outside of a cluster.
@@ -284,6 +289,11 @@ impl State {
         if let Some(new) = new {
             work.add(new);
         }
+    }
+
+    /// Makes versions refuse the data that do not know a format.
+    pub(crate) fn require_format(&mut self, version: u64) {
+        self.format_version = self.format_version.max(version);
     }
 
     pub(crate) fn put_database(&mut self, database: Arc<Database>) {

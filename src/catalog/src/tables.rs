@@ -16,6 +16,7 @@ use crate::model::{ShardConfig, Table, WriteAcks};
 use crate::names::{NameKind, check_name};
 use crate::placement::{Replicas, check_shards, place};
 use crate::rollup;
+use crate::shard_maps::{self, Starts};
 use crate::state::{SYSTEM_DATABASE, State};
 use crate::users;
 
@@ -230,6 +231,7 @@ pub(crate) fn create(
     };
     rollup::set(edit, &mut table, options.rollups, rollups);
     rollup::check(&table)?;
+    shard_maps::update(edit, &table, Starts::Kept)?;
     store(edit, table);
     Ok(())
 }
@@ -272,6 +274,7 @@ pub(crate) fn configure(
     if let Some(shards) = changes.shards {
         check_shards(&shards)?;
         table.shards = shards;
+        shard_maps::update(edit, &table, Starts::Kept)?;
     }
     let parent = edit.state.database_by_id(table.database).ok_or(CatalogError::DatabaseGone)?.clone();
     match edit.state.table_in(&parent, &table.name) {
@@ -289,7 +292,7 @@ pub(crate) fn configure(
     Ok(())
 }
 
-fn store(edit: &mut Edit, table: Table) {
+pub(crate) fn store(edit: &mut Edit, table: Table) {
     codec::put_table(&mut edit.batch, &table);
     if edit.state.work.is_some() {
         let old = edit.state.table_by_id(table.id).cloned();

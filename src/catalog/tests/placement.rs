@@ -10,11 +10,13 @@ use std::sync::Arc;
 
 use photondb_base::IdentifierFormat;
 use photondb_catalog::{
-    CacheSetting, CatalogError, CatalogOptions, ClusterMember, Replicas, Server as Settings, ServerEdit,
-    ServerId, ShardConfig, TableEdit, TableOptions, stored_server, stored_servers,
+    CacheSetting, CatalogError, CatalogOptions, ClusterMember, LEVEL, ReplicaMoves, Replicas,
+    Server as Settings, ServerEdit, ServerId, ShardConfig, TableEdit, TableOptions, stored_server,
+    stored_servers,
 };
 use photondb_datum::Text;
 use photondb_storage::{Engine, MemoryEngine};
+use photondb_table::ShardMap;
 
 use support::{Server, open};
 
@@ -152,7 +154,7 @@ fn lost_servers_get_no_replicas() {
     };
     let repaired = |table: &str| {
         let state = catalog.state();
-        state.repaired_placement(state.table("test", table).unwrap()).map(|shards| print(&shards))
+        state.repaired_placement(state.table("test", table).unwrap(), 0).map(|shards| print(&shards))
     };
     for table in ["all", "two", "one"] {
         create(table, 1).unwrap();
@@ -168,6 +170,8 @@ fn lost_servers_get_no_replicas() {
     assert_eq!(repaired("two").as_deref(), Some("b:bc-c"));
     // The leader takes the place of the only replica, and equal shards become one.
     assert_eq!(repaired("one").as_deref(), Some("a:a"));
+    let large = catalog.state().repaired_placement(catalog.state().table("test", "one").unwrap(), 1_000_000);
+    assert_eq!(large.map(|shards| print(&shards)).as_deref(), Some("a:a a:a"));
     // Servers that have left for good disappear from all placements.
     catalog.forget_servers(vec![ServerId(2)]).unwrap();
     let state = catalog.state();
@@ -258,4 +262,64 @@ fn data_of_single_servers_and_clusters_can_be_exchanged() {
     let restored = open(engine, 3, CatalogOptions::default());
     assert_eq!(restored.catalog.state().servers().count(), 1);
     assert!(describe(&restored).contains(r#""primary_replica":	"new""#), "{}", describe(&restored));
+}
+
+/// The replicas in the shard map of the table `t`.
+fn mapped(server: &Server) -> Option<Vec<Vec<u128>>> {
+    let tree = server.catalog.state().table("test", "t").unwrap().tree;
+    let map = ShardMap::read(server.engine.snapshot().as_ref(), tree).unwrap()?;
+    Some(map.shards.into_iter().map(|shard| shard.replicas).collect())
+}
+
+fn upgrade(server: &Server, name: &str) {
+    server.catalog.register_server(Settings { level: LEVEL, ..settings(name) }).unwrap();
+}
+
+#[test]
+fn tables_get_shard_maps_when_all_servers_can_follow_them() {
+    let server = cluster();
+    ["a", "b"].into_iter().for_each(|name| upgrade(&server, name));
+    let created =
+        server.catalog.create_table("test", "t", TableOptions { shards: 3, ..TableOptions::default() });
+    let table = created.unwrap().outcome.new.unwrap();
+    server.catalog.rebalance_table(table.id).unwrap();
+    assert_eq!(mapped(&server), None);
+    upgrade(&server, "c");
+    server.catalog.rebalance_table(table.id).unwrap();
+    assert_eq!(mapped(&server), Some(table.shards.iter().map(|shard| vec![shard.primary.0]).collect()));
+
+    let shards = Some(table.shards[..1].to_vec());
+    server.catalog.configure_table(table.id, TableEdit { shards, ..TableEdit::default() }).unwrap();
+    assert_eq!(mapped(&server), Some(vec![Vec::new()]), "a single shard is on all servers");
+    server.catalog.drop_database("test").unwrap();
+    assert_eq!(ShardMap::read_all(server.engine.snapshot().as_ref()).unwrap(), []);
+}
+
+#[test]
+fn replicas_move_away_from_servers_that_leave() {
+    let server = cluster();
+    SERVERS.into_iter().for_each(|(name, ..)| upgrade(&server, name));
+    let shard = |replicas: &[u128]| ShardConfig {
+        primary: ServerId(replicas[0]),
+        replicas: replicas.iter().copied().map(ServerId).collect(),
+        nonvoting: replicas.iter().skip(1).copied().map(ServerId).collect(),
+    };
+    let placement = Some(vec![shard(&[2]), shard(&[2]), shard(&[3, 2]), shard(&[3, 2, 1])]);
+    let created =
+        server.catalog.create_table("test", "t", TableOptions { placement, ..TableOptions::default() });
+    let table = created.unwrap().outcome.new.unwrap().id;
+    let moved = |leaving: &[u128], balances| {
+        let moves = ReplicaMoves { leaving: leaving.iter().copied().map(ServerId).collect(), balances };
+        server.catalog.move_replicas(table, &moves).unwrap().then(|| mapped(&server).unwrap())
+    };
+    assert_eq!(moved(&[], true), None, "the servers have different tags");
+    // No other server can take the last replica.
+    assert_eq!(moved(&[2], false), Some(vec![vec![1], vec![1], vec![3, 1], vec![3, 2, 1]]));
+    assert_eq!(print(&server.catalog.state().table("test", "t").unwrap().shards[2..3]), "b:ba-a");
+    assert_eq!(moved(&[2], false), None);
+
+    let tags = Some(settings("a").tags.into_iter().collect());
+    server.catalog.configure_server(ServerId(2), ServerEdit { tags, ..ServerEdit::default() }).unwrap();
+    assert_eq!(moved(&[], false), None);
+    assert_eq!(moved(&[], true), Some(vec![vec![2], vec![1], vec![3, 1], vec![3, 2, 1]]));
 }

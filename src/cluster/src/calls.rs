@@ -15,6 +15,7 @@ use tokio::task::LocalSet;
 use tokio::time::{Instant, sleep};
 
 use crate::mesh::Mesh;
+use crate::shards::Evacuation;
 
 /// Maximum time until a change of the members takes effect.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -24,6 +25,8 @@ const HANDOVER_TIMEOUT: Duration = Duration::from_secs(2);
 const PROPOSAL_PERIOD: Duration = Duration::from_secs(3);
 /// Interval at which the members are compared with the requested change.
 const POLL: Duration = Duration::from_millis(10);
+/// Interval at which a removal checks whether the replicas of its server have moved.
+const EVACUATION_POLL: Duration = Duration::from_millis(200);
 
 /// Serves the calls of a stream on a thread of its own, because Cap'n Proto objects cannot move
 /// between threads. There are few such streams.
@@ -114,7 +117,11 @@ impl peer::Server for Calls {
         for (position, (number, (member, votes))) in (0..).zip(&status.members.by_number) {
             let mut entry = list.reborrow().get(position);
             entry.set_number(*number);
-            entry.set_votes(*votes);
+            // The entry that registers a new server also makes the others store that it votes. Until then, it could not
+            // help to elect a leader after a power failure.
+            let is_registered =
+                || self.mesh.shard_host().is_some_and(|host| host.can_take_replicas(member.id));
+            entry.set_votes(*votes && (leader != status.own || *number == status.own || is_registered()));
             let follower = status.followers.iter().find(|follower| follower.number == *number);
             entry.set_is_connected(*number == status.own || follower.is_some_and(|f| f.is_connected));
             entry.set_behind(follower.map_or(0, |f| status.committed.saturating_sub(f.matched)));
@@ -188,6 +195,17 @@ impl peer::Server for Calls {
             return Err(Error::failed(format!(
                 "`{name}` leads the cluster, and no other server can take over. At least one must be connected and have all data."
             )));
+        }
+        let id = status.members.by_number.get(&number).map(|(member, _)| member.id).unwrap_or_default();
+        loop {
+            if let Some(leader) = redirection(&replica) {
+                return redirect(&mut results, &leader);
+            }
+            match self.mesh.shard_host().map(|host| host.evacuate(id)) {
+                Some(Evacuation::Done) => break,
+                Some(Evacuation::Refused(reason)) => return Err(Error::failed(reason)),
+                Some(Evacuation::Running) | None => sleep(EVACUATION_POLL).await,
+            }
         }
         change(|| replica.remove(number), || !replica.status().members.by_number.contains_key(&number)).await
     }

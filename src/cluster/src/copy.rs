@@ -32,7 +32,7 @@ pub(crate) async fn send(mesh: &Mesh, mut output: SendStream, mut input: RecvStr
     let (pieces, mut ready) = mpsc::channel::<Bytes>(PIECES_AHEAD);
     let engine = std::sync::Arc::clone(replica.engine());
     let reading = tokio::task::spawn_blocking(move || {
-        let mut stream = BackupStream::base(engine.as_ref(), &SystemClock::default())?;
+        let mut stream = BackupStream::copy(engine.as_ref(), &SystemClock::default())?;
         while let Some(piece) = stream.next_piece()? {
             if pieces.blocking_send(piece).is_err() {
                 return Err(BackupError::Cancelled);

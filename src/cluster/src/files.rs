@@ -42,6 +42,8 @@ const REMOVED: &str = "removed";
 const REPAIR: &str = "repair";
 /// Exists once a repair may have changed the data, so that it has to be completed.
 const REPAIRING: &str = "repairing";
+/// Exists once the shards of other survivors have been copied for the repair.
+const GATHERED: &str = "gathered";
 
 impl MemberFiles {
     /// The folder in a data directory.
@@ -196,6 +198,20 @@ impl MemberFiles {
         Self::forget_repair(directory)
     }
 
+    /// Whether a repair was requested, for which the server should first copy the shards of other survivors. A server that
+    /// was removed or has moved to another machine does not reach them.
+    pub fn must_gather(&self, directory: &Path) -> Result<bool, ClusterError> {
+        let is_requested =
+            Self::requested_repair(directory)?.is_some_and(|repair| repair.address == self.address);
+        let is_past = Self::is_repairing(directory) || Self::folder(directory).join(GATHERED).exists();
+        Ok(is_requested && !is_past && !Self::is_removed(directory))
+    }
+
+    /// Records that these shards have been copied.
+    pub fn set_gathered(directory: &Path) -> Result<(), ClusterError> {
+        write(&Self::folder(directory).join(GATHERED), "")
+    }
+
     pub(crate) fn is_repairing(directory: &Path) -> bool {
         Self::folder(directory).join(REPAIRING).exists()
     }
@@ -204,8 +220,11 @@ impl MemberFiles {
         write(&Self::folder(directory).join(REPAIRING), "")
     }
 
-    pub(crate) fn forget_repair(directory: &Path) -> Result<(), ClusterError> {
-        [REPAIR, REPAIRING].into_iter().try_for_each(|name| delete(Self::folder(directory).join(name)))
+    /// Removes the request for a repair.
+    pub fn forget_repair(directory: &Path) -> Result<(), ClusterError> {
+        [REPAIR, REPAIRING, GATHERED]
+            .into_iter()
+            .try_for_each(|name| delete(Self::folder(directory).join(name)))
     }
 
     /// Removes the folder of a server that has left. If it is interrupted, the server has still left.

@@ -2,7 +2,7 @@
 //!
 //! Each pair of servers is connected by QUIC with certificates of the cluster's own authority, or of one that
 //! the administrator provides. Streams carry Raft's messages, Cap'n Proto calls (`proto/cluster.capnp`), copies of
-//! the data for new servers, questions about a server, and connections of clients that are relayed to the leader.
+//! the data for new servers, questions about a server, messages about shards, and connections of clients that are relayed to the leader.
 //!
 //! Invariants:
 //!
@@ -28,6 +28,7 @@ mod proxy;
 mod questions;
 mod relay;
 mod repair;
+mod shards;
 mod stream_limit;
 mod tool;
 
@@ -42,4 +43,5 @@ pub use next_copy::{is_copying, prepare_copy, use_copy};
 pub use questions::Answerer;
 pub use relay::{Describe, LocalPorts, Stream, Target, relay_http};
 pub use repair::{RepairPlan, begin_repair, plan_repair, repair_running};
+pub use shards::{Evacuation, ShardHost};
 pub use tool::{MemberStatus, add, copy_data, forget, remove, status};

@@ -23,6 +23,7 @@ use crate::positions::{self, Waiting};
 use crate::proxy::Known;
 use crate::questions::{self, Answerer};
 use crate::relay::{self, Announce, Connect, Describe, Port, Target};
+use crate::shards::{self, ShardHost};
 use crate::stream_limit::serve_streams;
 use crate::{calls, copy, frames};
 
@@ -45,6 +46,7 @@ pub(crate) mod kind {
     pub(crate) const NEWCOMER: u8 = b'N';
     pub(crate) const POSITION: u8 = b'P';
     pub(crate) const QUESTION: u8 = b'Q';
+    pub(crate) const SHARDS: u8 = b'S';
 }
 
 /// Options of a server's connections.
@@ -98,6 +100,7 @@ pub struct Mesh {
     pub(crate) waiting: Waiting,
     /// What answers the questions of other servers.
     pub(crate) answerer: RwLock<Option<Answerer>>,
+    pub(crate) shard_host: RwLock<Option<Arc<dyn ShardHost>>>,
     /// Describes this server to its drivers.
     pub(crate) describe: RwLock<Option<Describe>>,
     behind: Notify,
@@ -143,6 +146,7 @@ impl Mesh {
             feeds: RwLock::default(),
             waiting: Waiting::default(),
             answerer: RwLock::default(),
+            shard_host: RwLock::default(),
             describe: RwLock::default(),
             behind: Notify::new(),
             failed: Notify::new(),
@@ -355,6 +359,7 @@ async fn open(mesh: Arc<Mesh>, output: SendStream, mut input: RecvStream) {
         kind::HTTP => relay::arrive(&mesh, Port::Http, output, input).await,
         kind::POSITION => positions::send_position(&mesh, output, input).await,
         kind::QUESTION => questions::answer(&mesh, output, input).await,
+        kind::SHARDS => shards::answer(&mesh, output, input).await.unwrap_or_default(),
         _ => {}
     }
 }

@@ -34,16 +34,19 @@ pub fn prepare_copy(directory: &Path) -> Result<(), ClusterError> {
     copy_data(&next, &files)
 }
 
-/// Replaces the data of a directory by a complete copy, if there is one and `is_newer` confirms that it is
-/// newer. No server may use the directory. If this is interrupted, the next call continues.
-pub fn use_copy(directory: &Path, is_newer: impl FnOnce(&Path) -> bool) -> Result<(), ClusterError> {
+/// Replaces the data of a directory by a complete copy, if there is one and `accept` agrees. That can still change the
+/// copy. No server may use the directory. If this is interrupted, the next call continues.
+pub fn use_copy<E: From<ClusterError>>(
+    directory: &Path,
+    accept: impl FnOnce(&Path) -> Result<bool, E>,
+) -> Result<(), E> {
     let next = folder(directory);
     if !next.exists() {
         return Ok(());
     }
     let failed = |source| ClusterError::File { path: next.clone(), source };
     let has = |name: &str| next.join(name).exists();
-    if !has(CHOSEN) && has("data") && is_newer(&next) {
+    if !has(CHOSEN) && has("data") && accept(&next)? {
         mark(&next, CHOSEN).map_err(failed)?;
     }
     if has(CHOSEN) {
@@ -56,7 +59,7 @@ pub fn use_copy(directory: &Path, is_newer: impl FnOnce(&Path) -> bool) -> Resul
         fs::remove_file(next.join(CHOSEN)).map_err(failed)?;
         File::open(&next).and_then(|folder| folder.sync_all()).map_err(failed)?;
     }
-    fs::remove_dir_all(&next).map_err(failed)
+    Ok(fs::remove_dir_all(&next).map_err(failed)?)
 }
 
 /// Creates a file durably.
@@ -127,17 +130,18 @@ mod tests {
             (vec![CHOSEN, CLEARED], true),
         ] {
             let directory = directory(&marks, moved);
-            use_copy(directory.path(), |_| marks.is_empty()).expect("replaced");
+            use_copy::<ClusterError>(directory.path(), |_| Ok(marks.is_empty())).expect("replaced");
             assert_eq!(content(directory.path()), new, "{marks:?}");
             assert!(!folder(directory.path()).exists());
-            use_copy(directory.path(), |_| panic!("there is no copy")).expect("nothing to do");
+            use_copy::<ClusterError>(directory.path(), |_| panic!("there is no copy"))
+                .expect("nothing to do");
         }
     }
 
     #[test]
     fn older_copies_are_removed() {
         let directory = directory(&[], false);
-        use_copy(directory.path(), |_| false).expect("removed");
+        use_copy::<ClusterError>(directory.path(), |_| Ok(false)).expect("removed");
         let old = [("data".to_owned(), "old".to_owned()), ("log-1".to_owned(), "old".to_owned())];
         assert_eq!(content(directory.path()), old);
         assert!(!folder(directory.path()).exists());

@@ -25,6 +25,9 @@ use crate::mesh::kind;
 
 /// Maximum time to wait until a server can be reached and the cluster has a leader.
 const LEADER_TIMEOUT: Duration = Duration::from_secs(20);
+/// A call that takes longer has reached a leader that was working on it, such as a removal that moves shards. Waiting for the
+/// next leader then begins anew.
+const WORKING_TIME_MIN: Duration = Duration::from_secs(10);
 /// Pause between two attempts.
 const RETRY_PAUSE: Duration = Duration::from_millis(300);
 
@@ -83,7 +86,7 @@ fn call_leader<T>(
     patience: Duration,
     attempt: impl AsyncFn(peer::Client) -> Result<Result<T, String>, ClusterError>,
 ) -> Result<T, ClusterError> {
-    let end = Instant::now() + patience;
+    let mut end = Instant::now() + patience;
     let mut problem = ClusterError::NoLeader;
     // What the servers that can be reached know about the leader is more useful than who cannot be reached.
     let mut answer = None;
@@ -91,7 +94,12 @@ fn call_leader<T>(
         for address in addresses {
             let mut next = address.clone();
             while !next.is_empty() {
-                match call(credentials, &next, &attempt) {
+                let begun = Instant::now();
+                let outcome = call(credentials, &next, &attempt);
+                if begun.elapsed() > WORKING_TIME_MIN {
+                    end = Instant::now() + patience;
+                }
+                match outcome {
                     Ok(Ok(done)) => return Ok(done),
                     Ok(Err(leader)) => {
                         answer = Some(ClusterError::NoLeader);

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use photondb_base::{Cancel, Clock, DatabaseId, IdentifierFormat, Random, TableId};
-use photondb_catalog::Catalog;
+use photondb_catalog::{Catalog, Table};
 use photondb_datum::{Datum, Text};
 use photondb_plan::feed::{FeedOpener, FeedStream};
 use photondb_reql::{ReqlError, StartQuery};
@@ -91,6 +91,16 @@ pub trait SystemTables: Send + Sync {
     /// Whether that has happened, and no server has joined since.
     fn is_cluster_repaired(&self) -> bool {
         false
+    }
+
+    /// Whether only servers that cannot be reached have some documents of a table.
+    fn has_lost_documents(&self, _table: &Table) -> bool {
+        false
+    }
+
+    /// Deletes these documents. May block.
+    fn erase_lost_documents(&self, _table: &Table) -> Result<(), ReqlError> {
+        Err(ReqlError::op_failed("This server belongs to no cluster."))
     }
 }
 

@@ -1,6 +1,6 @@
 //! A server of a cluster.
 //!
-//! All servers have the same data. One of them leads: it runs the database and serves the clients. The
+//! All servers apply the same changes. One of them leads: it runs the database and serves the clients. The
 //! others relay their clients to it, and one of them takes over when it fails.
 
 mod client_ports;
@@ -12,9 +12,11 @@ mod member_gateway;
 mod metadata;
 mod minority;
 mod others;
+mod placement;
 mod proxy;
 mod question;
 mod rpc_port;
+mod shard_network;
 
 use std::any::Any;
 use std::net::SocketAddr;
@@ -31,7 +33,11 @@ use photondb_cluster::{
 use photondb_exec::MemoryPool;
 use photondb_replica::{Replica, ReplicaError, ReplicaOptions, Role, upgrade_log};
 use photondb_server::{BoxFuture, ListenerFacts, ServerError, relay_for};
-use photondb_storage::{DiskEngine, Engine, OpenOptions, RealDisk, StorageError, TreeId, create_directory};
+use photondb_sharding::{ShardedEngine, ShardingThreads};
+use photondb_storage::stub::STUB_RANGES;
+use photondb_storage::{
+    DiskEngine, Engine, KeyRange, OpenOptions, RealDisk, StorageError, TreeId, create_directory,
+};
 use thiserror::Error;
 use tokio::sync::Notify;
 use tokio::task::JoinHandle;
@@ -42,14 +48,16 @@ use crate::database::{CommonParts, Database, DatabaseOptions, Place, open_engine
 use crate::error::OpenError;
 use crate::server::{RpcOptions, ServerOptions};
 use client_ports::ClientPorts;
-use disk::{copy_again, finished, full, has_room_for_copy, is_newer};
+use disk::{CopyPlan, accept_copy, copy_again, copy_plan, finished, full};
 use feeds::{Feeds, FollowedEngine};
 use joining::{found_cluster, join};
 use leading::{Leading, hand_over, lead, local_options, step_down};
-use minority::Minority;
+use minority::{Minority, gather_for_repair};
 use others::{Others, reachable_at, settings};
+use placement::Placement;
 pub use proxy::{ClusterProxy, ProxyOptions};
 pub(crate) use rpc_port::RpcPort;
+use shard_network::open_sharding;
 
 /// The tree with the databases, tables and users.
 const METADATA: TreeId = TreeId(0);
@@ -84,13 +92,25 @@ pub struct ClusterOptions {
     pub certificate: Option<ClusterCertificate>,
     /// How long to try to reach the servers to join.
     pub join_timeout: Duration,
+    /// Whether this server, while it leads, keeps the shards of each table at similar sizes, and their replicas evenly on
+    /// all servers with the same tags.
+    pub auto_rebalance: bool,
 }
 
 impl ClusterOptions {
     /// Options for a port and a host, to found a cluster.
     pub fn new(port: u16, host: impl Into<String>) -> Self {
         let (join, host, join_timeout) = (Vec::new(), host.into(), REACH_TIMEOUT);
-        Self { port, host, join, token: None, secret: None, certificate: None, join_timeout }
+        Self {
+            port,
+            host,
+            join,
+            token: None,
+            secret: None,
+            certificate: None,
+            join_timeout,
+            auto_rebalance: false,
+        }
     }
 
     /// The certificate with which a new server can reach others without a token, if the options provide one.
@@ -175,6 +195,7 @@ pub struct ClusterMember {
     database: DatabaseOptions,
     rpc: Option<RpcOptions>,
     is_new: bool,
+    auto_rebalance: bool,
     /// When the process has started, in milliseconds since 1970.
     started_ms: u64,
 }
@@ -221,28 +242,37 @@ impl ClusterMember {
             (files.credentials, files.authority) = (provided, None);
             files.write(directory)?;
         }
-        let repair = begin_repair(directory, &files)?;
-        if repair.is_none() && MemberFiles::is_removed(directory) {
-            return Err(MemberError::Cluster(REMOVED.to_owned()));
+        let check_removed = || match MemberFiles::is_removed(directory) {
+            true => Err(MemberError::Cluster(REMOVED.to_owned())),
+            false => Ok(()),
+        };
+        if MemberFiles::requested_repair(directory)?.is_none() {
+            check_removed()?;
         }
         if MemberFiles::needs_copy(directory) {
             copy_data(directory, &files)?;
             MemberFiles::set_needs_copy(directory, false)?;
         }
-        use_copy(directory, |copy| is_newer(copy, directory))?;
+        use_copy(directory, |copy| accept_copy(copy, directory))?;
         let (engine, log) = (open_engine(database)?, open_log(directory)?);
-        if let Some(repair) = repair {
+        let has_stubs = engine.snapshot().count(STUB_RANGES, &KeyRange::all())? > 0;
+        if has_stubs && files.must_gather(directory)? {
+            tracing::info!(
+                "before the repair, this server looks for other survivors and copies their shards"
+            );
+        } else if let Some(repair) = begin_repair(directory, &files)? {
             repair.run(&engine, log.as_ref())?;
             files.finish_repair(directory, repair)?;
             tracing::warn!("the cluster was repaired: this server is its only member");
         }
+        check_removed()?;
         // Keep the port that the other servers know.
         let port = files.address.rsplit(':').next().and_then(|port| port.parse().ok());
         let (directory, port) = (directory.clone(), port.unwrap_or(options.port));
         let is_new = !had_files && files.others.is_empty();
         let started_ms = (SystemClock::default().now_seconds() * 1000.0) as u64;
-        let (database, rpc) = (database.clone(), None);
-        Ok(Self { files, directory, port, engine, log, database, rpc, is_new, started_ms })
+        let (database, rpc, auto_rebalance) = (database.clone(), None, options.auto_rebalance);
+        Ok(Self { files, directory, port, engine, log, database, rpc, is_new, auto_rebalance, started_ms })
     }
 
     /// Also serves Cap'n Proto clients.
@@ -304,7 +334,8 @@ impl ClusterMember {
         let ports = ClientPorts::open(&mesh, options).await?;
         let open_rpc = |rpc: RpcOptions| RpcPort::open(&mesh, &options.addresses, &rpc);
         let mut rpc = self.rpc.map(open_rpc).transpose()?;
-        let engine = Arc::new(FollowedEngine::new(self.engine));
+        let sharding = open_sharding(self.engine, &mesh)?;
+        let engine = Arc::new(FollowedEngine::new(Arc::new(ShardedEngine(Arc::clone(&sharding)))));
         let replica = Arc::new(Replica::start(ReplicaOptions {
             number: self.files.number,
             engine: Arc::clone(&engine) as _,
@@ -326,8 +357,12 @@ impl ClusterMember {
             cluster_port: Some(self.port),
             cluster_addresses: reachable_at(&self.files.address, &options.addresses, self.port),
         };
-        let minority = Minority::new(self.directory.clone(), &mesh, &replica);
-        let (others, _watching) = Others::watch(own, &mesh, &replica, Arc::clone(&ports.clients), minority);
+        let minority = Minority::new(self.directory.clone(), &mesh, &replica, &sharding);
+        let (clients, placement) =
+            (Arc::clone(&ports.clients), Placement::new(&sharding, self.auto_rebalance));
+        let (others, _watching) = Others::watch(own, &mesh, &replica, clients, minority, placement);
+        mesh.set_shard_host(Some(Arc::clone(&others) as _));
+        let _moving = ShardingThreads::start(&sharding).map_err(ReplicaError::Thread)?;
         let described = Arc::clone(&others);
         mesh.set_description(Some(Arc::new(move || described.describe())));
         let mut roles = mesh.roles();
@@ -339,7 +374,7 @@ impl ClusterMember {
         let mut copying: Option<JoinHandle<bool>> = None;
         let mut is_behind = false;
         let mut removed = std::pin::pin!(mesh.until_removed());
-        let ended = loop {
+        let mut ended = loop {
             let role = *roles.borrow_and_update();
             let term = leading.as_ref().map(|leading| leading.term);
             match role {
@@ -400,13 +435,15 @@ impl ClusterMember {
                 }
                 // After a repair, this server has the newest data.
                 if std::mem::take(&mut is_behind) && !others.minority.is_repaired() {
-                    tracing::warn!("this server was disconnected for too long, and copies all data again");
-                    if !has_room_for_copy(&self.directory) {
-                        // The old data has to be removed first, so this server cannot vote meanwhile.
-                        MemberFiles::set_needs_copy(&self.directory, true)?;
-                        break Ended::Behind;
+                    match copy_plan(&self.directory, &sharding) {
+                        CopyPlan::Beside => copying = Some(copy_again(self.directory.clone())),
+                        CopyPlan::Instead => {
+                            MemberFiles::set_needs_copy(&self.directory, true)?;
+                            break Ended::Behind;
+                        }
+                        // The leader repeats its request.
+                        CopyPlan::Wait => {}
                     }
-                    copying = Some(copy_again(self.directory.clone()));
                 }
                 *is_copying = copying.is_some();
             }
@@ -439,6 +476,13 @@ impl ClusterMember {
                 _ = roles.changed() => {}
             }
         };
+        if ended == Ended::Repair {
+            tokio::select! {
+                gathered = gather_for_repair(self.directory.clone(), sharding) => gathered?,
+                // The next start continues.
+                () = &mut stop => ended = Ended::Stopped,
+            }
+        }
         // New clients and queries wait for the next leader.
         mesh.set_target(Target::NoLeader);
         others.lead(None);
@@ -448,6 +492,7 @@ impl ClusterMember {
         drop(ports);
         mesh.set_feeds(None);
         mesh.set_answerer(None);
+        mesh.set_shard_host(None);
         mesh.set_description(None);
         drop(feeds);
         mesh.close().await;

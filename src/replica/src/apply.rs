@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use photondb_storage::{Batch, Engine, LogPosition, Snapshot, TreeId};
+use photondb_storage::{Batch, Engine, LogPosition, Snapshot, StorageError, TreeId};
 use protobuf::Message as _;
 use raft::eraftpb::{ConfChange, Entry, EntryType};
 
@@ -29,10 +29,11 @@ pub(crate) fn read(engine: &dyn Engine) -> Result<Option<(EntryId, Members)>, Re
 }
 
 /// Reads the last applied entry. `None` if the engine does not belong to a cluster.
-pub(crate) fn read_applied(snapshot: &dyn Snapshot) -> Result<Option<EntryId>, ReplicaError> {
+pub(crate) fn read_applied(snapshot: &dyn Snapshot) -> Result<Option<EntryId>, StorageError> {
     let Some(applied) = snapshot.get(STATE, APPLIED)? else { return Ok(None) };
-    let applied = EntryId::decode(&applied);
-    applied.map(Some).ok_or(ReplicaError::Damaged("the position of the last applied entry is unreadable"))
+    let detail = "the position of the last replicated change is unreadable";
+    let damaged = || StorageError::Corrupt { file: "the data".to_owned(), offset: 0, detail };
+    EntryId::decode(&applied).map(Some).ok_or_else(damaged)
 }
 
 /// Writes the state of a new cluster.

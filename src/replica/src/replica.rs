@@ -7,7 +7,7 @@ use std::sync::mpsc::{self, Sender};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use photondb_base::{Clock, Random, SystemClock, SystemRandom};
-use photondb_storage::{Engine, StorageError, WhenReached};
+use photondb_storage::{Engine, Snapshot, StorageError, WhenReached};
 
 use crate::apply::{self, Applied};
 use crate::driver::RepairRequest;
@@ -175,7 +175,12 @@ impl Replica {
     /// The index of the last entry that an engine contains, or 0 if it belongs to no cluster. A copy of another
     /// server's data must only replace data that is older.
     pub fn applied_in(engine: &dyn Engine) -> Result<u64, ReplicaError> {
-        Ok(apply::read_applied(engine.snapshot().as_ref())?.map_or(0, |applied| applied.index))
+        Ok(Self::index_of(engine.snapshot().as_ref())?)
+    }
+
+    /// The same for a snapshot.
+    pub fn index_of(snapshot: &dyn Snapshot) -> Result<u64, StorageError> {
+        Ok(apply::read_applied(snapshot)?.map_or(0, |applied| applied.index))
     }
 
     /// The last entry whose changes the engine contains.

@@ -3,7 +3,7 @@
 use std::time::{Duration, SystemTime};
 
 use photondb_base::IdentifierFormat;
-use photondb_catalog::{ClusterMember, ServerId};
+use photondb_catalog::{ClusterMember, ServerId, State, Table};
 use photondb_datum::Datum;
 use uuid::Uuid;
 
@@ -25,6 +25,18 @@ pub struct ReplicaProgress {
     pub behind: Option<u64>,
     /// The round-trip time from the leader, if they are connected.
     pub round_trip: Option<Duration>,
+    /// The number of shards of which it has all documents, among those of tables with several. `None` if it has never
+    /// reported that to this server.
+    pub shards: Option<u64>,
+}
+
+/// Which servers have the documents of a shard.
+#[derive(Clone, Debug, Default)]
+pub struct ShardState {
+    /// The connected servers that lack some of them.
+    pub incomplete: Vec<ServerId>,
+    /// Whether only servers that cannot be reached have some of them.
+    pub is_unavailable: bool,
 }
 
 /// Reaches the other servers of a cluster.
@@ -39,6 +51,12 @@ pub trait Peers: Send + Sync {
 
     /// The state of all servers, if this one leads.
     fn replication(&self) -> Option<Replication>;
+
+    /// The state of each shard of a table. Empty if all servers have all of its documents.
+    fn shards(&self, state: &State, table: &Table) -> Vec<ShardState>;
+
+    /// Deletes the documents of a table that no connected server has. The error is the reason why not. May block.
+    fn erase_lost(&self, table: &Table) -> Result<(), String>;
 
     /// Cancels a query, if it runs on another server.
     fn stop_query(&self, id: Uuid);

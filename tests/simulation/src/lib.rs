@@ -1,7 +1,8 @@
 //! Simulates whole clusters: several servers with their disks, the network between them, and clients. First,
 //! everything fails that can fail. Then the failures end, and the cluster must heal by itself.
 //!
-//! The servers run the code of `photondb-replica` that real ones run. Only its threads are replaced.
+//! The servers run the code of `photondb-replica` that real ones run. Only its threads are replaced. [`run_shards`] does
+//! the same for `photondb-sharding`.
 //!
 //! Invariants: a seed determines a whole run. A run uses no threads and no real time.
 //!
@@ -16,6 +17,7 @@ mod membership;
 mod network;
 mod rows;
 mod server;
+mod shards;
 mod trace;
 mod world;
 
@@ -23,6 +25,7 @@ use std::fmt;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 pub use history::{History, Operation, Outcome};
+pub use shards::{ShardSummary, run_shards};
 pub use world::Mistake;
 
 use world::World;

@@ -286,7 +286,11 @@ pub(crate) fn document_estimates(call: &Invocation<'_>, table: &TableRef) -> Res
         return Ok(Datum::array([Datum::Number(count as f64)]));
     }
     call.env.query()?.check_table(Permission::Read, table)?;
-    let shards = existing(&call.env.query()?.catalog(), table)?.shards.len().max(1) as u64;
+    let stored = existing(&call.env.query()?.catalog(), table)?.clone();
+    if let Some(rows) = call.env.query()?.services.catalog.rows_by_shard(&stored)? {
+        return Ok(Datum::array(rows.into_iter().map(|rows| Datum::Number(rows as f64))));
+    }
+    let shards = stored.shards.len().max(1) as u64;
     let rows = call.env.query()?.services.shards.statistics(table.id)?.rows;
     let share = |shard| rows / shards + u64::from(shard < rows % shards);
     Ok(Datum::array((0..shards).map(|shard| Datum::Number(share(shard) as f64))))

@@ -4,9 +4,12 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use photondb_cluster::prepare_copy;
-use photondb_replica::{Replica, ReplicaError};
-use photondb_storage::{DiskEngine, OpenOptions, RealDisk, StorageError};
+use photondb_replica::Replica;
+use photondb_sharding::{Sharding, rescue_documents};
+use photondb_storage::{DiskEngine, Engine, OpenOptions, RealDisk, StorageError};
 use tokio::task::{JoinHandle, spawn_blocking};
+
+use super::MemberError;
 
 /// The last space on a disk is reserved for elections and for writes that are under way: this many bytes, or on
 /// a small disk this part of it.
@@ -32,18 +35,28 @@ pub(super) async fn finished(copying: &mut Option<JoinHandle<bool>>) -> bool {
     }
 }
 
-/// Whether the copy of a server's data is newer than what it has. Unreadable data counts as old.
-pub(super) fn is_newer(copy: &Path, own: &Path) -> bool {
-    let applied = |directory: &Path| {
+/// Returns whether the copy of a server's data is newer than what it has. If so, adds the documents that the copy lacks.
+/// Damaged data counts as old.
+pub(super) fn accept_copy(copy: &Path, own: &Path) -> Result<bool, MemberError> {
+    let open = |directory: &Path| {
         let engine = DiskEngine::open(OpenOptions::new(Arc::new(RealDisk::open(directory)?)))?;
-        let applied = Replica::applied_in(&engine)?;
-        engine.close()?;
-        Ok::<_, ReplicaError>(applied)
+        Ok::<_, StorageError>((Replica::index_of(engine.snapshot().as_ref())?, engine))
     };
-    match (applied(copy), applied(own)) {
-        (Ok(copied), Ok(own)) => copied > own,
-        (copied, _) => copied.is_ok(),
-    }
+    let Ok((copied, copy)) = open(copy) else { return Ok(false) };
+    let is_newer = match open(own) {
+        Ok((applied, own)) => {
+            if copied > applied {
+                rescue_documents(own.snapshot().as_ref(), &copy)?;
+            }
+            own.close()?;
+            copied > applied
+        }
+        Err(StorageError::Corrupt { .. } | StorageError::LogMissing { .. }) => true,
+        // This server may have the only replica of a shard.
+        Err(error) => return Err(error.into()),
+    };
+    copy.close()?;
+    Ok(is_newer)
 }
 
 /// The free and the total space of the disk of a directory, in bytes.
@@ -59,8 +72,32 @@ pub(super) fn full(directory: &Path) -> Option<StorageError> {
     is_full.then(|| StorageError::Full { file: directory.display().to_string(), operation: "add data to" })
 }
 
-/// Whether the data can be copied before the old data is removed. The copy arrives as a backup first.
-pub(super) fn has_room_for_copy(directory: &Path) -> bool {
+/// How a server that was disconnected for too long copies all data.
+pub(super) enum CopyPlan {
+    /// Beside its old data, with which it continues to vote.
+    Beside,
+    /// After removing its old data.
+    Instead,
+    /// Not until there is more space, because the old data may contain the only copies of documents.
+    Wait,
+}
+
+/// Decides how to copy the data, and logs that.
+pub(super) fn copy_plan(directory: &Path, sharding: &Sharding) -> CopyPlan {
     let data_bytes = directory.join("data").metadata().map_or(0, |data| data.len());
-    disk_space(directory).is_some_and(|(available, _)| available > 3 * data_bytes + RESERVED_BYTES)
+    // The copy arrives as a backup first.
+    let needed_bytes = 3 * data_bytes + RESERVED_BYTES;
+    let plan = match disk_space(directory) {
+        Some((available, _)) if available > needed_bytes => CopyPlan::Beside,
+        _ if sharding.is_redundant() => CopyPlan::Instead,
+        _ => {
+            tracing::error!(
+                needed_bytes,
+                "this server was disconnected for too long and must copy all data, but has the only replica of a shard and too little free space"
+            );
+            return CopyPlan::Wait;
+        }
+    };
+    tracing::warn!("this server was disconnected for too long, and copies all data again");
+    plan
 }

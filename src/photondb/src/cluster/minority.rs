@@ -9,17 +9,25 @@ use std::time::{Duration, Instant};
 
 use parking_lot::{Mutex, MutexGuard};
 use photondb_catalog::{Catalog, ClusterMember, ServerId};
-use photondb_cluster::{Mesh, repair_running};
+use photondb_cluster::{MemberFiles, Mesh, repair_running};
 use photondb_replica::{Replica, Role, Status};
+use photondb_sharding::Sharding;
+use tokio::task::spawn_blocking;
+use tokio::time::sleep;
+
+use super::MemberError;
 
 /// Without a leader for so long, the majority counts as lost. Elections take much less.
 const ELECTION_TIME_MAX: Duration = Duration::from_secs(5);
+/// Other survivors have sent a report within this time after the start of this server.
+const DISCOVERY_TIME: Duration = Duration::from_secs(3);
 
 /// What a server does without a majority.
 pub(super) struct Minority {
     directory: PathBuf,
     mesh: Arc<Mesh>,
     replica: Arc<Replica>,
+    sharding: Arc<Sharding>,
     /// The catalog of the database that runs this server's changefeeds and reads.
     catalog: OnceLock<Arc<Catalog>>,
     /// Since when there has been no leader.
@@ -30,11 +38,17 @@ pub(super) struct Minority {
 }
 
 impl Minority {
-    pub(super) fn new(directory: PathBuf, mesh: &Arc<Mesh>, replica: &Arc<Replica>) -> Self {
+    pub(super) fn new(
+        directory: PathBuf,
+        mesh: &Arc<Mesh>,
+        replica: &Arc<Replica>,
+        sharding: &Arc<Sharding>,
+    ) -> Self {
         Self {
             directory,
             mesh: Arc::clone(mesh),
             replica: Arc::clone(replica),
+            sharding: Arc::clone(sharding),
             catalog: OnceLock::new(),
             since: Mutex::default(),
             is_copying: Mutex::default(),
@@ -82,9 +96,13 @@ impl Minority {
                 return Err("this server is copying the data. Use `photondb cluster repair`".to_owned());
             }
             // Calls of other servers need a thread without a runtime.
-            let repairing = || repair_running(&self.directory, &self.replica);
+            let repairing = || {
+                gather(&self.sharding)?;
+                repair_running(&self.directory, &self.replica).map_err(|error| error.to_string())
+            };
             let repaired = thread::scope(|scope| scope.spawn(repairing).join());
-            repaired.map_err(|_| "see the server's log".to_owned())?.map_err(|error| error.to_string())?;
+            self.sharding.resume_eviction();
+            repaired.map_err(|_| "see the server's log".to_owned())??;
             self.is_repaired.store(true, Ordering::Release);
             tracing::warn!("the cluster was repaired: this server is its only member");
         }
@@ -95,6 +113,30 @@ impl Minority {
     /// Whether this server is the only member since [`Minority::repair`].
     pub(super) fn is_repaired(&self) -> bool {
         self.is_repaired.load(Ordering::Acquire) && self.replica.status().members.by_number.len() == 1
+    }
+}
+
+/// Copies the shards of other survivors, because they stop after the repair.
+fn gather(sharding: &Sharding) -> Result<(), String> {
+    sharding.gather_documents().map_err(|error| {
+        format!("the shards of the other survivors could not be copied: {error}. To repair without these shards, stop their servers")
+    })
+}
+
+/// The same for a repair that the next start carries out. Withdraws the request if that fails.
+pub(super) async fn gather_for_repair(
+    directory: PathBuf,
+    sharding: Arc<Sharding>,
+) -> Result<(), MemberError> {
+    if sharding.is_used() {
+        sleep(DISCOVERY_TIME).await;
+    }
+    match spawn_blocking(move || gather(&sharding)).await.unwrap_or_else(|error| Err(error.to_string())) {
+        Ok(()) => Ok(MemberFiles::set_gathered(&directory)?),
+        Err(reason) => {
+            tracing::error!("the repair was cancelled, because {reason}");
+            Ok(MemberFiles::forget_repair(&directory)?)
+        }
     }
 }
 

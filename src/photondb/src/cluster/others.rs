@@ -10,15 +10,15 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use photondb_base::IdentifierFormat;
 use photondb_catalog::{
-    CacheSetting, Catalog, ClusterMember as CatalogMember, DEFAULT_TAG, Server, ServerId, State,
-    stored_servers,
+    CacheSetting, Catalog, ClusterMember as CatalogMember, DEFAULT_TAG, LEVEL, Server, ServerId, State,
+    Table, stored_servers,
 };
-use photondb_cluster::Mesh;
+use photondb_cluster::{Evacuation, Mesh, ShardHost};
 use photondb_datum::Datum;
 use photondb_exec::SystemTables;
 use photondb_gateway::ServerInfo;
 use photondb_replica::{Member, Replica, Role, Status};
-use photondb_server::{Peers, ReplicaProgress, Replication, SystemCatalog};
+use photondb_server::{Peers, ReplicaProgress, Replication, ShardState, SystemCatalog};
 use tokio::runtime::Handle;
 use tokio::task::{AbortHandle, JoinSet, spawn_blocking};
 use tokio::time::interval;
@@ -26,6 +26,7 @@ use uuid::Uuid;
 
 use super::MemberError;
 use super::minority::Minority;
+use super::placement::Placement;
 use super::question::Question;
 use crate::cache_size::CacheSize;
 use crate::database::{Database, DatabaseOptions};
@@ -52,6 +53,7 @@ pub(super) struct Others {
     /// The database, while this server leads.
     leading: Mutex<Option<Leading>>,
     pub(super) minority: Minority,
+    placement: Placement,
 }
 
 /// The database of a server that leads.
@@ -91,6 +93,7 @@ impl Others {
         replica: &Arc<Replica>,
         clients: Arc<AtomicU64>,
         minority: Minority,
+        placement: Placement,
     ) -> (Arc<Self>, JoinSet<()>) {
         let others = Arc::new(Self {
             own,
@@ -101,6 +104,7 @@ impl Others {
             contacts: Mutex::new(Contacts { heard: BTreeMap::new(), since: SystemTime::now() }),
             leading: Mutex::default(),
             minority,
+            placement,
         });
         let mut watching = JoinSet::new();
         watching.spawn(Arc::clone(&others).run());
@@ -156,9 +160,11 @@ impl Others {
             |server: &ServerId| !status.members.by_number.values().any(|(other, _)| id(other) == *server);
         let gone: Vec<ServerId> = state.servers().map(|server| server.id).filter(is_gone).collect();
         if !gone.is_empty() {
+            self.placement.forget(&gone);
             // If this fails, another server leads soon.
             drop(catalog.forget_servers(gone));
         }
+        self.placement.maintain(&catalog);
         for (number, (member, _)) in &status.members.by_number {
             let server = state.server_by_id(id(member)).filter(|server| server.name.as_str() != member.name);
             if let Some(server) = server {
@@ -287,6 +293,22 @@ impl Others {
     }
 }
 
+impl ShardHost for Others {
+    fn answer(&self, from: Uuid, message: Bytes) -> Option<Vec<u8>> {
+        self.placement.sharding.answer(from.as_u128(), message)
+    }
+
+    fn can_take_replicas(&self, server: Uuid) -> bool {
+        let Some(Leading { catalog, .. }) = self.leading.lock().clone() else { return false };
+        catalog.state().server_by_id(ServerId(server.as_u128())).is_some()
+    }
+
+    fn evacuate(&self, server: Uuid) -> Evacuation {
+        let Some(Leading { catalog, .. }) = self.leading.lock().clone() else { return Evacuation::Running };
+        self.placement.evacuate(&catalog, ServerId(server.as_u128()))
+    }
+}
+
 impl Peers for Others {
     fn rows(&self, table: &str, format: IdentifierFormat) -> Vec<Datum> {
         let question = Question::Rows { table: table.to_owned(), format };
@@ -325,6 +347,7 @@ impl Peers for Others {
                 address: stored.address.clone(),
                 behind: (matched > 0).then(|| status.committed.saturating_sub(matched)),
                 round_trip: self.mesh.round_trip(*number).filter(|_| member.is_connected),
+                shards: self.placement.sharding.complete_shards(member.id.0).ok().flatten(),
                 member,
             }
         };
@@ -332,6 +355,19 @@ impl Peers for Others {
             term,
             servers: conditions.into_iter().zip(&status.members.by_number).map(progress).collect(),
         })
+    }
+
+    fn shards(&self, state: &State, table: &Table) -> Vec<ShardState> {
+        self.placement.shards(state, table)
+    }
+
+    fn erase_lost(&self, table: &Table) -> Result<(), String> {
+        let Leading { catalog, since, .. } =
+            self.leading.lock().clone().ok_or("this server does not lead")?;
+        // At first, a new leader has not heard of the others, and would take them for lost.
+        std::thread::sleep(SILENCE_MAX.saturating_sub(since.elapsed()));
+        self.update_members(&catalog);
+        self.placement.erase_lost(&catalog, table).map_err(|error| error.to_string())
     }
 
     fn stop_query(&self, id: Uuid) {
@@ -370,8 +406,8 @@ impl Peers for Others {
 
 /// Stores the settings of a server that has started.
 pub(super) fn register(catalog: &Catalog, server: &Server) {
-    let known = catalog.state().server_by_id(server.id).map(|known| known.started_ms);
-    if known != Some(server.started_ms)
+    let known = catalog.state().server_by_id(server.id).map(|known| (known.started_ms, known.level));
+    if known != Some((server.started_ms, server.level))
         && let Err(error) = catalog.register_server(server.clone())
     {
         // The next check or the next leader tries again.
@@ -397,6 +433,7 @@ pub(super) fn settings(
         tags: tags.into_iter().map(Into::into).collect(),
         cache: CacheSetting::given(options.cache_size.given_bytes()),
         started_ms,
+        level: LEVEL,
     })
 }
 

@@ -1,6 +1,5 @@
 //! `photondb cluster`: the servers of a cluster.
 
-use std::fs;
 use std::num::NonZeroU16;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -14,7 +13,7 @@ use photondb_datum::Datum;
 
 use crate::command_error::{self, CommandError};
 use crate::confirm::Confirmation;
-use crate::entry::HOST_NAME;
+use crate::entry::pod_name;
 use crate::output::{OutputArguments, number, write_all};
 
 pub const EXAMPLES: &str = "\
@@ -72,7 +71,7 @@ enum ClusterVerb {
     Status,
     /// Fail if the server of the data directory has old data, and is copying that of the leader. Asks no other server
     Ready,
-    /// Remove a server
+    /// Remove a server, after its replicas of sharded tables have moved to the others
     Remove {
         /// Its name
         name: String,
@@ -204,10 +203,9 @@ fn leave(
 ) -> Result<(), CommandError> {
     let output = arguments.output;
     if let Some(stateful_set) = stateful_set {
-        let host = Path::new(HOST_NAME);
-        let pod = fs::read_to_string(host).map_err(CommandError::file("read", host))?;
-        let pod = pod.trim();
-        let keeps = photondb_discovery::keeps(stateful_set, pod);
+        let pod = pod_name()
+            .map_err(|error| CommandError::Refused(format!("the name of this pod is unknown: {error}")))?;
+        let keeps = photondb_discovery::keeps(stateful_set, &pod);
         if keeps.map_err(|error| CommandError::Refused(error.to_string()))? {
             let sentence = format!("{pod} stays in the cluster");
             return output.report(&sentence, &[("left", false.into())]);

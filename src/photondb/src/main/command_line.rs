@@ -185,6 +185,10 @@ pub struct ServeArguments {
     #[arg(long, value_name = "ADDRESS", value_delimiter = ',', env = "PHOTONDB_BIND")]
     pub bind: Vec<Bind>,
 
+    /// Listen only on the addresses of --bind, without the loopback addresses
+    #[arg(long, env = "PHOTONDB_NO_DEFAULT_BIND", value_parser = FalseyValueParser::new())]
+    pub no_default_bind: bool,
+
     /// Port for drivers; 0 selects a free one
     #[arg(long, value_name = "PORT", default_value_t = 28015, env = "PHOTONDB_DRIVER_PORT")]
     pub driver_port: u16,
@@ -221,6 +225,11 @@ pub struct ServeArguments {
     /// one server only
     #[arg(long, env = "PHOTONDB_FOUND_IF_ALONE", value_parser = FalseyValueParser::new())]
     pub found_if_alone: bool,
+
+    /// Keep the shards of each table at similar sizes, and their replicas evenly on all servers with the same tags. Set
+    /// this for all servers of a cluster
+    #[arg(long, env = "PHOTONDB_AUTO_REBALANCE", value_parser = FalseyValueParser::new())]
+    pub auto_rebalance: bool,
 
     /// Host name or address by which the other servers of a cluster reach this one; the first address of
     /// --bind by default

@@ -12,8 +12,8 @@ use crate::serve::ServeError;
 
 /// The prefix of a Kubernetes service in `--join`.
 const KUBERNETES: &str = "kubernetes:";
-/// The file with the host name, which is the name of the pod in Kubernetes.
-pub const HOST_NAME: &str = "/proc/sys/kernel/hostname";
+/// The file with the host name.
+const HOST_NAME: &str = "/proc/sys/kernel/hostname";
 /// How long a new server waits for a cluster.
 const ENTRY_TIMEOUT: Duration = Duration::from_secs(600);
 /// How long it tries each time to reach others. Then it looks for new addresses.
@@ -89,8 +89,7 @@ fn may_found(
     }
     if arguments.join.iter().any(|address| address.starts_with(KUBERNETES)) {
         // Pods that do not run may have no address.
-        let pod = std::fs::read_to_string(HOST_NAME)?;
-        all = all.max(photondb_discovery::wanted(pod.trim())?.unwrap_or_default());
+        all = all.max(photondb_discovery::wanted(&pod_name()?)?.unwrap_or_default());
     }
     Ok(if new > all / 2 {
         Ok(())
@@ -99,6 +98,11 @@ fn may_found(
             "{new} of {all} servers are new, and a cluster is only founded if that is true for more than half of them"
         ))
     })
+}
+
+/// The name of this pod in Kubernetes: the variable that the chart sets, or else the host name.
+pub fn pod_name() -> std::io::Result<String> {
+    std::env::var("POD_NAME").or_else(|_| Ok(std::fs::read_to_string(HOST_NAME)?.trim().to_owned()))
 }
 
 /// The addresses of the servers to join, as they are given on the command line.

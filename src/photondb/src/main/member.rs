@@ -53,6 +53,7 @@ pub fn options(
         (None, None) => "127.0.0.1".to_owned(),
     };
     let mut options = ClusterOptions::new(port, host);
+    options.auto_rebalance = arguments.auto_rebalance;
     options.token = arguments.join_token.as_deref().map(text_or_file).transpose()?;
     options.secret = arguments.cluster_secret.as_deref().map(text_or_file).transpose()?;
     options.certificate = arguments.tls.cluster_files(options.token.is_some() || options.secret.is_some())?;

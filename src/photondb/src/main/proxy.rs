@@ -97,7 +97,7 @@ fn serve(arguments: &ProxyArguments) -> Result<(), ServeError> {
     allow_many_files();
     let moved = |port| moved(port, arguments.port_offset);
     let server = ServerOptions {
-        addresses: addresses(&arguments.bind),
+        addresses: addresses(&arguments.bind, true),
         driver_port: moved(arguments.driver_port)?,
         http_port: if arguments.no_http_admin { None } else { Some(moved(arguments.http_port)?) },
         driver_tls: arguments.tls.driver_files()?,

@@ -327,7 +327,7 @@ fn rpc_options(arguments: &ServeArguments, server: &ServerOptions) -> Result<Opt
 fn server_options(arguments: &ServeArguments) -> Result<ServerOptions, ServeError> {
     let moved = |port| moved(port, arguments.port_offset);
     Ok(ServerOptions {
-        addresses: addresses(&arguments.bind),
+        addresses: addresses(&arguments.bind, !arguments.no_default_bind || arguments.bind.is_empty()),
         driver_port: moved(arguments.driver_port)?,
         http_port: if arguments.no_http_admin { None } else { Some(moved(arguments.http_port)?) },
         http: HttpOptions {
@@ -339,8 +339,8 @@ fn server_options(arguments: &ServeArguments) -> Result<ServerOptions, ServeErro
     })
 }
 
-/// Returns the loopback addresses and the additional ones.
-pub fn addresses(bind: &[Bind]) -> Vec<IpAddr> {
+/// Returns the addresses to listen on.
+pub fn addresses(bind: &[Bind], adds_loopback: bool) -> Vec<IpAddr> {
     let has_v6 = |ip: Ipv6Addr| TcpListener::bind((ip, 0)).is_ok();
     if bind.contains(&Bind::All) {
         // An IPv6 socket can accept IPv4 connections too.
@@ -350,8 +350,8 @@ pub fn addresses(bind: &[Bind]) -> Vec<IpAddr> {
             IpAddr::V4(Ipv4Addr::UNSPECIFIED)
         }];
     }
-    let mut addresses = vec![IpAddr::V4(Ipv4Addr::LOCALHOST)];
-    if has_v6(Ipv6Addr::LOCALHOST) {
+    let mut addresses = Vec::from_iter(adds_loopback.then_some(IpAddr::V4(Ipv4Addr::LOCALHOST)));
+    if adds_loopback && has_v6(Ipv6Addr::LOCALHOST) {
         addresses.push(IpAddr::V6(Ipv6Addr::LOCALHOST));
     }
     for bind in bind {

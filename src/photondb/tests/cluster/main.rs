@@ -1,7 +1,9 @@
 //! Three servers of a cluster as processes. Whichever of them is killed, no acknowledged write is lost.
 
 mod certificates;
+mod pods;
 mod repair;
+mod shards;
 mod writes;
 
 use std::env;

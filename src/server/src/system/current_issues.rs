@@ -30,8 +30,11 @@ impl SystemTable for CurrentIssues {
         let state = self.0.catalog.state();
         let server = Uuid::from_u128(state.server().id.0);
         let mut rows: Vec<Datum> = issues(&self.0).into_iter().map(|issue| describe(server, issue)).collect();
-        if state.members().iter().any(|member| !member.is_connected) {
-            let tables = state.tables().filter_map(|table| incomplete_table(&state, table, format));
+        if !state.members().is_empty() {
+            // A shard can also be lost with a server that has been removed.
+            let is_any_missing = state.members().iter().any(|member| !member.is_connected);
+            let tables = state.tables().filter(|table| is_any_missing || table.shards.len() > 1);
+            let tables = tables.filter_map(|table| incomplete_table(&self.0, &state, table, format));
             rows.extend(tables.take(TABLES_MAX));
         }
         Ok(rows)
@@ -61,27 +64,35 @@ fn row(id: Uuid, kind: &'static str, is_critical: bool, description: String, inf
 }
 
 /// The issue of a table with replicas on servers that cannot be reached, or of any table if the majority is lost.
-fn incomplete_table(state: &State, table: &Table, format: IdentifierFormat) -> Option<Datum> {
+fn incomplete_table(
+    sources: &Sources,
+    state: &State,
+    table: &Table,
+    format: IdentifierFormat,
+) -> Option<Datum> {
     const KIND: &str = "table_availability";
-    let availability = Availability::of(state, table);
-    let is_critical = state.is_majority_lost();
-    let (lost, available) = if is_critical {
-        let lost = state.members().iter().filter(|member| !member.is_connected);
-        (lost.map(|member| member.id).collect(), "outdated reads, but not up-to-date reads or writes")
-    } else {
-        (availability.disconnected(), "all operations, but some replicas are not ready")
+    let availability = Availability::of(sources, state, table);
+    let is_critical = state.is_majority_lost() || availability.has_unavailable_shard();
+    let lost = match is_critical {
+        true => {
+            state.members().iter().filter(|member| !member.is_connected).map(|member| member.id).collect()
+        }
+        false => availability.disconnected(),
     };
-    if lost.is_empty() {
-        return None;
+    let condition = match is_critical {
+        true if availability.has_unavailable_shard() => {
+            "is not available for operations that need one of its shards, whose documents no connected server has. If they are lost for good, reconfigure the table with `emergency_repair: \"unsafe_rollback_or_erase\"`"
+        }
+        true => "is available for outdated reads, but not up-to-date reads or writes",
+        false if lost.is_empty() => return None,
+        false => "is available for all operations, but some replicas are not ready",
+    };
+    let mut description = format!("Table `{}.{}` {condition}.", state.database_name(table), table.name);
+    if !lost.is_empty() {
+        let names = lost.iter().filter_map(|server| state.server_by_id(*server));
+        let names: Vec<&str> = names.map(|server| server.name.as_str()).collect();
+        description.push_str(&format!(" The following servers are not reachable: {}", names.join(", ")));
     }
-    let names = lost.iter().filter_map(|server| state.server_by_id(*server));
-    let names: Vec<&str> = names.map(|server| server.name.as_str()).collect();
-    let description = format!(
-        "Table `{}.{}` is available for {available}. The following servers are not reachable: {}",
-        state.database_name(table),
-        table.name,
-        names.join(", ")
-    );
     let mut info = vec![("db", database_label(state, table, format)), ("table", table_label(table, format))];
     info.extend(availability.fields(state, format));
     let id = Uuid::new_v5(&Uuid::from_u128(table.id.0), KIND.as_bytes());

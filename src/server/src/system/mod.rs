@@ -339,6 +339,17 @@ impl SystemTables for SystemCatalog {
     fn is_cluster_repaired(&self) -> bool {
         self.sources.peers.read().as_ref().is_some_and(|peers| peers.is_repaired())
     }
+
+    fn has_lost_documents(&self, table: &Table) -> bool {
+        table_status::Availability::of(&self.sources, &self.sources.catalog.state(), table)
+            .has_unavailable_shard()
+    }
+
+    fn erase_lost_documents(&self, table: &Table) -> Result<(), ReqlError> {
+        let peers = self.sources.peers.read().clone();
+        let erased = peers.map_or(Ok(()), |peers| peers.erase_lost(table));
+        erased.map_err(|reason| ReqlError::op_failed(format!("The table was not repaired: {reason}.")))
+    }
 }
 
 impl Sources {

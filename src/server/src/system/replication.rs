@@ -42,6 +42,7 @@ fn describe(server: ReplicaProgress) -> Datum {
         ("id", Datum::string(server.member.id.to_string())),
         ("name", Datum::String(server.member.name)),
         ("round_trip_sec", server.round_trip.map_or(Datum::Null, |time| Datum::Number(time.as_secs_f64()))),
+        ("shards", server.shards.map_or(Datum::Null, number)),
         ("state", state.into()),
     ])
 }

@@ -1,7 +1,7 @@
 //! `table_status`: whether tables are available, and on which servers.
 //!
-//! Every server has the data of all tables, and the leader runs their queries. So a table is available whatever
-//! happens to its replicas, as long as there is a leader. The states of replicas are the states of their servers.
+//! A table is available as long as there is a leader, and the connected servers have all of its documents between them.
+//! Unless it has several shards, each of them has all.
 
 use std::cmp::Reverse;
 use std::sync::Arc;
@@ -12,8 +12,10 @@ use photondb_datum::Datum;
 use photondb_reql::ReqlError;
 
 use super::{Sources, SystemTable, database_label};
+use crate::peers::ShardState;
 
 const READY: &str = "ready";
+const BACKFILLING: &str = "backfilling";
 const DISCONNECTED: &str = "disconnected";
 
 pub(super) struct TableStatus(pub(super) Arc<Sources>);
@@ -29,23 +31,23 @@ impl SystemTable for TableStatus {
 
     fn rows(&self, format: IdentifierFormat) -> Result<Vec<Datum>, ReqlError> {
         let state = self.0.catalog.state();
-        Ok(state.tables().map(|table| describe(&state, table, format)).collect())
+        Ok(state.tables().map(|table| describe(&self.0, &state, table, format)).collect())
     }
 
     fn row(&self, key: &Datum, format: IdentifierFormat) -> Result<Datum, ReqlError> {
         let state = self.0.catalog.state();
         let table = key.as_str().and_then(TableId::parse).and_then(|id| state.table_by_id(id));
-        Ok(table.map_or(Datum::Null, |table| describe(&state, table, format)))
+        Ok(table.map_or(Datum::Null, |table| describe(&self.0, &state, table, format)))
     }
 }
 
-fn describe(state: &State, table: &Table, format: IdentifierFormat) -> Datum {
+fn describe(sources: &Sources, state: &State, table: &Table, format: IdentifierFormat) -> Datum {
     let mut fields = vec![
         ("db", database_label(state, table, format)),
         ("id", Datum::string(table.id.to_string())),
         ("name", Datum::String(table.name.clone())),
     ];
-    fields.extend(Availability::of(state, table).fields(state, format));
+    fields.extend(Availability::of(sources, state, table).fields(state, format));
     Datum::object(fields)
 }
 
@@ -55,15 +57,24 @@ pub(super) struct Availability {
 }
 
 struct Shard {
-    /// `None` if the majority is lost.
+    /// `None` if the majority or some documents are lost.
     primary: Option<ServerId>,
+    is_unavailable: bool,
     /// The replicas with their states.
     replicas: Vec<(ServerId, &'static str)>,
 }
 
 impl Availability {
-    pub(super) fn of(state: &State, table: &Table) -> Self {
-        Self { shards: state.placement(table).iter().map(|shard| Shard::of(state, shard)).collect() }
+    pub(super) fn of(sources: &Sources, state: &State, table: &Table) -> Self {
+        let peers = sources.peers.read().clone();
+        let mut stored = peers.map(|peers| peers.shards(state, table)).unwrap_or_default().into_iter();
+        let shard = |config: &ShardConfig| Shard::of(state, config, &stored.next().unwrap_or_default());
+        Self { shards: state.placement(table).iter().map(shard).collect() }
+    }
+
+    /// Whether only servers that cannot be reached have some of the documents.
+    pub(super) fn has_unavailable_shard(&self) -> bool {
+        self.shards.iter().any(|shard| shard.is_unavailable)
     }
 
     fn replicas(&self) -> impl Iterator<Item = &(ServerId, &'static str)> {
@@ -93,12 +104,13 @@ impl Availability {
         });
         let shards = Datum::array(shards);
         let has_leader = !state.is_majority_lost();
-        let all_ready = self.replicas().all(|(_, condition)| *condition == READY);
+        let is_whole = !self.has_unavailable_shard();
+        let all_ready = is_whole && self.replicas().all(|(_, condition)| *condition == READY);
         let status = Datum::object([
             ("all_replicas_ready", Datum::Bool(all_ready)),
-            ("ready_for_outdated_reads", Datum::Bool(true)),
-            ("ready_for_reads", Datum::Bool(has_leader)),
-            ("ready_for_writes", Datum::Bool(has_leader)),
+            ("ready_for_outdated_reads", Datum::Bool(is_whole)),
+            ("ready_for_reads", Datum::Bool(is_whole && has_leader)),
+            ("ready_for_writes", Datum::Bool(is_whole && has_leader)),
         ]);
         let leader = if has_leader { label(&state.server().id) } else { Datum::Null };
         [("raft_leader", leader), ("shards", shards), ("status", status)]
@@ -106,22 +118,29 @@ impl Availability {
 }
 
 impl Shard {
-    fn of(state: &State, shard: &ShardConfig) -> Self {
-        let with_state = |server: &ServerId| (*server, condition(state, *server));
-        let mut replicas: Vec<_> = shard.replicas.iter().map(with_state).collect();
-        let is_ready = |server: &ServerId| condition(state, *server) == READY;
+    fn of(state: &State, shard: &ShardConfig, stored: &ShardState) -> Self {
+        let is_complete = |server: &ServerId| !stored.incomplete.contains(server);
+        let condition = |server: &ServerId| match condition(state, *server) {
+            READY if !is_complete(server) => BACKFILLING,
+            other => other,
+        };
+        let mut replicas: Vec<_> = shard.replicas.iter().map(|server| (*server, condition(server))).collect();
+        let is_ready = |server: &ServerId| condition(server) == READY;
         let ready = std::iter::once(shard.primary).chain(shard.voting()).find(is_ready);
         let primary = ready.or_else(|| {
-            // The leader has the data, too.
-            let leader = Some(state.server().id).filter(|_| !state.is_majority_lost())?;
-            if !shard.replicas.contains(&leader) {
-                replicas.push((leader, READY));
+            // Another server has the documents: the leader, or a former replica. If several have a part each, the leader
+            // fetches them.
+            let leader =
+                Some(state.server().id).filter(|_| !state.is_majority_lost() && !stored.is_unavailable)?;
+            let other = state.servers().map(|server| server.id).find(is_ready).unwrap_or(leader);
+            if !shard.replicas.contains(&other) {
+                replicas.push((other, condition(&other)));
             }
-            Some(leader)
+            Some(other)
         });
         // RethinkDB lists the servers that it cannot reach last.
         replicas.sort_by_key(|(server, condition)| (*condition == DISCONNECTED, Reverse(*server)));
-        Self { primary, replicas }
+        Self { primary, is_unavailable: stored.is_unavailable, replicas }
     }
 }
 
@@ -136,6 +155,6 @@ fn condition(state: &State, server: ServerId) -> &'static str {
         Some(member) if member.is_full => "transitioning",
         Some(member) if member.is_ready => READY,
         // It still copies changes.
-        Some(_) => "backfilling",
+        Some(_) => BACKFILLING,
     }
 }

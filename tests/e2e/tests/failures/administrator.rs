@@ -2,7 +2,7 @@
 
 use std::sync::atomic::Ordering;
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use photondb_base::Random;
 use photondb_test_support::Failure;
@@ -13,7 +13,7 @@ use super::writer::table;
 use crate::Trial;
 
 const SHARDS_MAX: u64 = 8;
-const RETRY_PAUSE: Duration = Duration::from_millis(100);
+const EVICTION_PAUSE: Duration = Duration::from_secs(2);
 
 /// Something that the administrator does.
 #[derive(Clone, Copy, Debug)]
@@ -51,7 +51,7 @@ impl Trial<'_> {
             Step::Reconfigure => {
                 let [shards, replicas] = [SHARDS_MAX, SERVERS as u64].map(|max| 1 + self.random.below(max));
                 let done =
-                    self.place(server, json!([176, [table()], {"shards": shards, "replicas": replicas}]));
+                    self.ask(server, json!([176, [table()], {"shards": shards, "replicas": replicas}]));
                 let placed = done["config_changes"][0]["new_val"]["shards"].as_array().map(Vec::len);
                 assert_eq!(placed, Some(shards as usize), "{done}");
             }
@@ -59,16 +59,19 @@ impl Trial<'_> {
             Step::Move => {
                 let name = self.cluster.members[server].name;
                 let shard = json!({"primary_replica": name, "replicas": [2, [name]]});
-                self.place(server, json!([53, [[174, [table()]], {"shards": [2, [shard, shard]]}]]));
+                let done = self.ask(server, json!([53, [[174, [table()]], {"shards": [2, [shard, shard]]}]]));
+                assert_eq!(done["errors"], 0, "{done}");
             }
             Step::Index => self.compare_index(server),
             Step::Restart => {
+                self.require_replicas(server, 2);
                 self.servers.set_port(server, 0);
                 let running = self.cluster.members[server].server.take().expect("it runs");
                 assert!(running.stop("TERM").expect("it stops").success());
                 self.start(server);
             }
             Step::Replace => {
+                self.require_replicas(server, 2);
                 self.lose(server);
                 let (name, other) = (self.cluster.members[server].name, (server + 1) % SERVERS);
                 // It counts as running for some seconds.
@@ -76,11 +79,28 @@ impl Trial<'_> {
                 wait("the removal", || remove().expect("it runs").status.success());
                 self.join(server, other);
             }
-            Step::Repair => self.repair(),
+            Step::Repair => {
+                self.require_replicas(server, SERVERS);
+                self.repair();
+            }
         }
         self.cluster.wait_until_ready(SERVERS).expect("all servers are ready");
         assert_eq!(self.ask(server, json!([177, [table()]]))["ready"], 1);
         self.wait_for_writes();
+        // Long enough for evicting documents, so that the next step has to move them.
+        thread::sleep(EVICTION_PAUSE);
+    }
+
+    /// Gives all shards enough replicas for the loss of servers.
+    fn require_replicas(&self, server: usize, count: usize) {
+        let config = self.ask(server, json!([174, [table()]]));
+        let shards = config["shards"].as_array().expect("shards");
+        let has_few =
+            |shard: &Value| shard["replicas"].as_array().is_some_and(|replicas| replicas.len() < count);
+        if shards.iter().any(has_few) {
+            self.ask(server, json!([176, [table()], {"shards": shards.len(), "replicas": count}]));
+            self.ask(server, json!([177, [table()]]));
+        }
     }
 
     fn wait_for_writes(&self) {
@@ -97,18 +117,6 @@ impl Trial<'_> {
 
     fn ask(&self, server: usize, term: Value) -> Value {
         self.try_ask(server, &term).unwrap_or_else(|error| panic!("{term}: {error}"))
-    }
-
-    /// Places replicas. A server that has just joined or returned can take some only a moment later.
-    fn place(&self, server: usize, term: Value) -> Value {
-        let end = Instant::now() + PATIENCE;
-        loop {
-            match self.try_ask(server, &term) {
-                Ok(done) if done["first_error"].is_null() => return done,
-                failed => assert!(Instant::now() < end, "{term}: {failed:?}"),
-            }
-            thread::sleep(RETRY_PAUSE);
-        }
     }
 
     fn compare_index(&self, server: usize) {

@@ -62,7 +62,8 @@ fn store(
 ) -> Option<Failure> {
     let number = progress.next.load(Ordering::SeqCst);
     let id = id(writer, number);
-    let document = json!({"id": id, "writer": writer, "number": number});
+    // Shorter documents would stay on all servers.
+    let document = json!({"id": id, "writer": writer, "number": number, "text": "x".repeat(100)});
     let begun = Instant::now();
     let outcome = connection.value(&json!([56, [table(), document]]).to_string());
     progress.next.store(number + 1, Ordering::SeqCst);

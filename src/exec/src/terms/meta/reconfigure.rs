@@ -13,8 +13,10 @@ use crate::value::Value;
 
 /// Writes the same configuration again, which has no effect.
 const RECOMMIT: &str = "_debug_recommit";
-/// Repair modes for tables that have lost replicas. Both have the same effect, because every server has all shards.
-const REPAIRS: [&str; 2] = ["unsafe_rollback", "unsafe_rollback_or_erase"];
+/// Repairs shards that have lost some of their replicas.
+const ROLL_BACK: &str = "unsafe_rollback";
+/// Also erases the documents of shards that have lost all of them.
+const ERASE: &str = "unsafe_rollback_or_erase";
 
 /// The effects of a term on tables. For a database without tables, the summary is empty.
 #[derive(Default)]
@@ -63,7 +65,7 @@ fn repair(
     dry_run: bool,
     site: photondb_reql::TermId,
 ) -> Result<Value> {
-    if mode.as_str() != RECOMMIT && !REPAIRS.contains(&mode.as_str()) {
+    if ![RECOMMIT, ROLL_BACK, ERASE].contains(&mode.as_str()) {
         return Err(EvalError::logic(
             "`emergency_repair` should be \"unsafe_rollback\" or \"unsafe_rollback_or_erase\"",
         )
@@ -101,13 +103,24 @@ fn repair(
     let mut outcome = Outcome::default();
     for table in &tables {
         let state = query.catalog();
+        let is_lost = mode.as_str() != RECOMMIT && query.services.system_tables.has_lost_documents(table);
         let shards = match mode.as_str() {
             RECOMMIT => state.placement(table),
+            ROLL_BACK if is_lost => {
+                return Err(EvalError::failed(
+                    "One or more shards of this table have no available replicas. To continue without their documents, \
+                     repeat the repair with `unsafe_rollback_or_erase`. They are lost for good then, even if their \
+                     servers return.",
+                ));
+            }
             _ => state
-                .repaired_placement(table)
-                .or_else(|| is_affected.then(|| state.placement(table)))
+                .repaired_placement(table, query.services.shards.statistics(table.id)?.rows)
+                .or_else(|| (is_affected || is_lost).then(|| state.placement(table)))
                 .ok_or_else(|| EvalError::failed("This table doesn't need to be repaired."))?,
         };
+        if is_lost && !dry_run {
+            query.services.system_tables.erase_lost_documents(table)?;
+        }
         outcome.place(call, table, shards, dry_run)?;
     }
     call.answer(outcome.describe("repaired"))
@@ -125,7 +138,12 @@ pub(crate) fn rebalance(call: &Invocation<'_>) -> Result<Value> {
         // Shards are divided between documents, so there must be enough of them.
         let documents = call.env.query()?.services.shards.statistics(table.id)?.rows;
         let rebalanced = documents >= table.shards.len() as u64;
-        outcome.status_changes.push(change(status(call, table)?, status_after(call, table, rebalanced)?));
+        let old_status = status(call, table)?;
+        if rebalanced && table.shards.len() > 1 {
+            let query = call.env.query()?;
+            query.wrote(query.services.catalog.rebalance_table(table.id)?.position);
+        }
+        outcome.status_changes.push(change(old_status, status_after(call, table, rebalanced)?));
         outcome.count += usize::from(rebalanced);
     }
     call.answer(outcome.describe("rebalanced"))

@@ -1,7 +1,8 @@
 //! Primary keys for documents without one: random UUIDs that begin with the time (version 7).
 //!
 //! The tree stores new documents next to each other, and so do indexes on times that lead to them. With keys in no
-//! order, each insert would change another page.
+//! order, each insert would change another page. But in a table whose shards are on several servers, ascending keys
+//! would all be in one shard, so they are completely random there (version 4).
 
 use photondb_base::Random;
 use uuid::Uuid;
@@ -18,12 +19,22 @@ const STEP_BITS: u32 = 48;
 pub(super) struct KeyGenerator {
     /// The time in milliseconds and the random bits of the last key.
     last: u128,
+    /// Whether keys are completely random instead.
+    is_scattered: bool,
 }
 
 impl KeyGenerator {
+    /// For a table whose shards are on several servers.
+    pub(super) fn scattered() -> Self {
+        Self { last: 0, is_scattered: true }
+    }
+
     /// The key for the next document, given the current time in seconds since 1970.
     pub(super) fn next(&mut self, now_seconds: f64, random: &dyn Random) -> Uuid {
         let bits = random.next_u128();
+        if self.is_scattered {
+            return uuid::Builder::from_random_bytes(bits.to_be_bytes()).into_uuid();
+        }
         self.last = match self.last {
             0 => (((now_seconds * 1000.0) as u128) << RANDOM_BITS) | (bits >> (u128::BITS - RANDOM_BITS)),
             last => last + 1 + (bits >> (u128::BITS - STEP_BITS)),

@@ -177,7 +177,11 @@ impl Inserter<'_> {
         if self.key_field.of(view).is_some() || view.pseudo_type().is_some() {
             return Ok(false);
         }
-        let random = self.env.query()?.services.random.as_ref();
+        let query = self.env.query()?;
+        if self.generated_count == 0 && query.catalog().is_spread(self.table.id) {
+            self.keys = KeyGenerator::scattered();
+        }
+        let random = query.services.random.as_ref();
         let key = self.keys.next(self.env.now_seconds(), random);
         self.generated_count += 1;
         if self.generated.len() < self.env.options.array_size_max {

@@ -1,0 +1,100 @@
+//! Moving the replicas of sharded tables when servers leave or join a cluster.
+
+use photondb_base::TableId;
+
+use crate::catalog::Catalog;
+use crate::command::{Command, Edit};
+use crate::error::CatalogError;
+use crate::model::{Server, ServerId, ShardConfig};
+use crate::shard_maps::{self, Starts};
+use crate::state::State;
+use crate::tables::store;
+
+/// Why replicas move, apart from servers that have been removed.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ReplicaMoves {
+    /// The servers that are about to be removed.
+    pub leaving: Vec<ServerId>,
+    /// Whether servers with the same tags should have equally many replicas of each table.
+    pub balances: bool,
+}
+
+impl Catalog {
+    /// Moves the replicas of a table from servers that are gone or leaving to others, as far as there are enough. The
+    /// remaining ones move when further servers have joined. Returns whether any has moved.
+    pub fn move_replicas(&self, table: TableId, moves: &ReplicaMoves) -> Result<bool, CatalogError> {
+        let state = self.state();
+        let is_needed =
+            state.table_by_id(table).is_some_and(|table| moved(&state, &table.shards, moves) != table.shards);
+        if is_needed {
+            self.execute(Command::MoveReplicas { table, moves: moves.clone() })?;
+        }
+        Ok(is_needed)
+    }
+}
+
+pub(crate) fn apply(edit: &mut Edit, id: TableId, moves: &ReplicaMoves) -> Result<(), CatalogError> {
+    let Some(mut table) = edit.state.table_by_id(id).map(|table| (**table).clone()) else { return Ok(()) };
+    table.shards = moved(&edit.state, &table.shards, moves);
+    shard_maps::update(edit, &table, Starts::Kept)?;
+    store(edit, table);
+    Ok(())
+}
+
+/// A placement after the moves.
+fn moved(state: &State, placement: &[ShardConfig], moves: &ReplicaMoves) -> Vec<ShardConfig> {
+    let mut shards = placement.to_vec();
+    if shards.len() == 1 {
+        // All servers have its documents.
+        return shards;
+    }
+    let is_ready = |server: &&Server| state.member(server.id).is_some_and(|member| member.is_ready);
+    let staying =
+        state.servers().map(AsRef::as_ref).filter(|server: &&Server| !moves.leaving.contains(&server.id));
+    let targets: Vec<&Server> = staying.filter(is_ready).collect();
+    for number in 0..shards.len() {
+        for from in shards[number].replicas.clone() {
+            let known = state.server_by_id(from);
+            if known.is_some() && !moves.leaving.contains(&from) {
+                continue;
+            }
+            let free = targets.iter().filter(|server| !shards[number].replicas.contains(&server.id));
+            let has_other_tags = |server: &Server| known.is_some_and(|from| from.tags != server.tags);
+            if let Some(to) =
+                free.min_by_key(|server| (has_other_tags(server), load(&shards, server.id), server.id))
+            {
+                shards[number].replace(from, to.id);
+            }
+        }
+    }
+    while let Some((number, from, to)) = moves.balances.then(|| balancing_move(&shards, &targets)).flatten() {
+        shards[number].replace(from, to);
+    }
+    shards
+}
+
+/// The number of replicas on a server.
+fn load(shards: &[ShardConfig], server: ServerId) -> usize {
+    shards.iter().filter(|shard| shard.replicas.contains(&server)).count()
+}
+
+/// A shard, a server with a replica of it, and one with the same tags and at least two replicas fewer.
+fn balancing_move(shards: &[ShardConfig], servers: &[&Server]) -> Option<(usize, ServerId, ServerId)> {
+    let pairs = servers.iter().flat_map(|from| servers.iter().map(move |to| (from, to)));
+    let pairs = pairs.filter(|(from, to)| from.tags == to.tags).map(|(from, to)| (from.id, to.id));
+    let difference =
+        |(from, to): &(ServerId, ServerId)| load(shards, *from).saturating_sub(load(shards, *to));
+    let (from, to) = pairs.max_by_key(difference).filter(|pair| difference(pair) > 1)?;
+    let number =
+        shards.iter().position(|shard| shard.replicas.contains(&from) && !shard.replicas.contains(&to))?;
+    Some((number, from, to))
+}
+
+impl ShardConfig {
+    /// Gives a server the replica of another one, with the same role.
+    fn replace(&mut self, from: ServerId, to: ServerId) {
+        let servers = self.replicas.iter_mut().chain(&mut self.nonvoting).chain([&mut self.primary]);
+        servers.filter(|server| **server == from).for_each(|server| *server = to);
+        self.sort();
+    }
+}

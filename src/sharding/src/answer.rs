@@ -1,0 +1,85 @@
+//! Answering the messages of other servers.
+
+use std::sync::Arc;
+use std::thread;
+use std::time::Duration;
+
+use bytes::Bytes;
+use photondb_base::TreeId;
+use photondb_storage::stub::{Stubbed, is_stub, stub, value_bytes};
+use photondb_storage::{Snapshot, StorageError};
+use photondb_table::answer_scan;
+use photondb_table::byte_form::{decode, encode};
+use twox_hash::XxHash3_128;
+
+use crate::message::Message;
+use crate::sharding::Sharding;
+
+/// A scan waits this often and this long for changes that only the other server has applied.
+const CATCH_UP_PAUSES_MAX: u32 = 1000;
+const CATCH_UP_PAUSE: Duration = Duration::from_micros(500);
+
+/// The stub that replaces a document.
+pub(crate) fn stub_of(document: &[u8]) -> Bytes {
+    stub(document, XxHash3_128::oneshot(document))
+}
+
+/// Whether a stored value is the document of a stub.
+pub(crate) fn is_document_of(stub: &[u8], stored: &[u8]) -> bool {
+    !is_stub(stored) && stored.len() == value_bytes(stub) && stub_of(stored) == stub
+}
+
+impl Sharding {
+    /// Handles a message from another server. Returns `None` if there is no answer. Blocks.
+    pub fn answer(&self, from: u128, message: Bytes) -> Option<Vec<u8>> {
+        match decode(message, self.evaluator.as_ref()).ok()? {
+            Message::Report(report) => {
+                self.note_report(from, report);
+                None
+            }
+            Message::Fetch { tree, stubs } => encode(&self.find(tree, &stubs).ok()?),
+            Message::Scan { tree, index, request } => {
+                let (snapshot, own_index) = self.snapshot_from(index)?;
+                // A table that was dropped would look empty.
+                self.placed(tree)?;
+                answer_scan(snapshot.as_ref(), tree, self.evaluator.as_ref(), request, own_index > index)
+            }
+        }
+    }
+
+    /// The documents of stubs, as far as this server has them now or in a retained state.
+    pub(crate) fn find(&self, tree: TreeId, stubs: &[Stubbed]) -> Result<Vec<Option<Bytes>>, StorageError> {
+        let mut found = vec![None; stubs.len()];
+        let mut search = |snapshot: Arc<dyn Snapshot>| {
+            let mut lookup = snapshot.lookup(tree);
+            for ((key, stub), found) in stubs.iter().zip(&mut found).filter(|(_, found)| found.is_none()) {
+                *found = lookup.get(key)?.filter(|stored| is_document_of(stub, stored));
+            }
+            Ok::<_, StorageError>(found.iter().all(Option::is_some))
+        };
+        // In this order, because a state is retained before it is changed.
+        if !search(self.engine.snapshot())? {
+            let retained = self.retained.lock().snapshots();
+            for snapshot in retained {
+                if search(snapshot)? {
+                    break;
+                }
+            }
+        }
+        Ok(found)
+    }
+
+    /// A snapshot that includes the changes up to an index, and its own index.
+    fn snapshot_from(&self, wanted: u64) -> Option<(Arc<dyn Snapshot>, u64)> {
+        for _ in 0..CATCH_UP_PAUSES_MAX {
+            let snapshot = self.engine.snapshot();
+            let index = (self.index_of)(snapshot.as_ref()).ok()?;
+            if index >= wanted {
+                return Some((snapshot, index));
+            }
+            drop(snapshot);
+            thread::sleep(CATCH_UP_PAUSE);
+        }
+        None
+    }
+}

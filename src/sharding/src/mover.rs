@@ -1,0 +1,258 @@
+//! Making the documents of this server agree with the shard maps: backfilling and evicting them.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use photondb_base::TreeId;
+use photondb_storage::stub::{FETCH_BYTES_MAX, Stubbed, is_stub, value_bytes};
+use photondb_storage::{Direction, Snapshot, StorageError};
+use photondb_table::ShardMap;
+
+use crate::answer::stub_of;
+use crate::fetch::Silent;
+use crate::key_set::{KeySet, key_range};
+use crate::sharding::{Placed, Sharding};
+
+/// Maximum number of keys that one step examines.
+const STEP_KEYS_MAX: usize = 4096;
+/// Documents up to this size in bytes stay on all servers, because their stubs would save little.
+const KEPT_BYTES_MAX: usize = 64;
+/// Pause after a pass over a table, and in addition for each key that it has examined. So searching a large table for a few
+/// new documents takes only a small part of the time.
+const REST_US: u64 = 1_000_000;
+const REST_PER_KEY_US: u64 = 10;
+
+/// The progress for each table.
+#[derive(Default)]
+pub(crate) struct Mover {
+    tables: BTreeMap<TreeId, Progress>,
+    /// Whether nothing may be evicted.
+    pub(crate) keeps_all: bool,
+}
+
+#[derive(Default)]
+struct Progress {
+    /// Identifies the shard map: see [`Placed::since`].
+    since: Option<u64>,
+    backfill: Pass,
+    eviction: Pass,
+}
+
+/// A pass over the keys of a table.
+#[derive(Default)]
+struct Pass {
+    /// The key at which it continues. `None` between two passes.
+    next: Option<Bytes>,
+    examined: u64,
+    rests_until_us: u64,
+}
+
+impl Pass {
+    /// The rest of the first range of `wanted` that is left, within one shard. Ends the pass if there is none.
+    fn next_range(&mut self, wanted: &KeySet, map: &ShardMap, now_us: u64) -> Option<(Bytes, Option<Bytes>)> {
+        let left = wanted.and(&KeySet::range(self.next.clone()?, None));
+        let Some((start, _)) = left.ranges().next() else {
+            self.continue_at(None, now_us);
+            return None;
+        };
+        left.and(&KeySet::of_shard(map, map.shard_of(&start))).ranges().next()
+    }
+
+    /// `None` ends the pass.
+    fn continue_at(&mut self, next: Option<Bytes>, now_us: u64) {
+        if next.is_none() {
+            self.rests_until_us = now_us + REST_US + std::mem::take(&mut self.examined) * REST_PER_KEY_US;
+        }
+        self.next = next;
+    }
+
+    fn may_begin(&self, now_us: u64) -> bool {
+        self.next.is_none() && now_us >= self.rests_until_us
+    }
+}
+
+/// Consecutive entries of a tree.
+pub(crate) struct Step {
+    /// The entries that were selected.
+    pub(crate) entries: Vec<(Bytes, Bytes)>,
+    /// The key after the examined ones. `None` at the end of the tree.
+    pub(crate) end: Option<Bytes>,
+    examined: u64,
+}
+
+impl Step {
+    /// Examines the first entries of a range, and selects some by their stored values.
+    pub(crate) fn read(
+        snapshot: &dyn Snapshot,
+        tree: TreeId,
+        (start, end): (Bytes, Option<Bytes>),
+        is_selected: fn(&[u8]) -> bool,
+    ) -> Result<Self, StorageError> {
+        let mut cursor = snapshot.range(tree, key_range(start, end.clone()), Direction::Forward);
+        let (mut entries, mut bytes, mut examined) = (Vec::new(), 0, 0);
+        while let Some((key, stored)) = cursor.next()? {
+            if examined >= STEP_KEYS_MAX as u64 || bytes >= FETCH_BYTES_MAX {
+                // A copy, because a slice would keep the whole page in memory.
+                return Ok(Self { entries, end: Some(Bytes::copy_from_slice(&key)), examined });
+            }
+            examined += 1;
+            if is_selected(&stored) {
+                bytes += value_bytes(&stored);
+                entries.push((key, stored));
+            }
+        }
+        Ok(Self { entries, end, examined })
+    }
+}
+
+/// The keys of the shards that a server should store.
+pub(crate) fn keys_on(map: &ShardMap, server: u128) -> KeySet {
+    let own = map.shards.iter().enumerate().filter(|(_, shard)| shard.is_on(server));
+    own.fold(KeySet::default(), |keys, (number, _)| keys.or(&KeySet::of_shard(map, number)))
+}
+
+fn all_keys() -> KeySet {
+    KeySet::range(Bytes::new(), None)
+}
+
+impl Sharding {
+    /// Backfills and evicts a few megabytes of each table. Returns whether more is left to do at once. Blocks.
+    pub fn move_documents(&self) -> Result<bool, StorageError> {
+        // The members are read afterwards, because a repair changes them before eviction resumes.
+        let mut mover = self.mover.lock();
+        let Some((own, others)) = self.is_used().then(|| self.network.members()).flatten() else {
+            return Ok(false);
+        };
+        self.keep_reports_of(&others);
+        let Mover { tables, keeps_all } = &mut *mover;
+        let with_stubs: BTreeMap<TreeId, KeySet> = self.forget_dropped()?.into_iter().collect();
+        tables.retain(|tree, _| self.placed(*tree).is_some());
+        let mut is_busy = false;
+        for placed in self.all_placed() {
+            let (tree, now_us) = (placed.map.tree, self.clock.monotonic_us());
+            let progress = tables.entry(tree).or_default();
+            if progress.since != Some(placed.since) {
+                *progress = Progress { since: Some(placed.since), ..Progress::default() };
+                self.writes.lock().changed.insert(tree);
+            }
+            let Progress { backfill, eviction, .. } = progress;
+            let own_keys = keys_on(&placed.map, own);
+            let missing = with_stubs.get(&tree).map(|stubs| stubs.and(&own_keys)).unwrap_or_default();
+            if backfill.may_begin(now_us) && !missing.is_empty() {
+                backfill.next = Some(Bytes::new());
+            }
+            self.backfill(&placed.map, &missing, backfill)?;
+            if !*keeps_all {
+                if eviction.may_begin(now_us) && self.writes.lock().changed.remove(&tree) {
+                    eviction.next = Some(Bytes::new());
+                }
+                self.evict(&placed, &all_keys().without(&own_keys), eviction)?;
+                is_busy |= eviction.next.is_some();
+            }
+            is_busy |= backfill.next.is_some();
+        }
+        Ok(is_busy)
+    }
+
+    /// Removes the ranges of tables that were dropped. Returns those of the others.
+    fn forget_dropped(&self) -> Result<Vec<(TreeId, KeySet)>, StorageError> {
+        let all = KeySet::all_stubs(self.engine.snapshot().as_ref())?;
+        let (kept, dropped): (Vec<_>, Vec<_>) =
+            all.into_iter().partition(|(tree, _)| self.placed(*tree).is_some());
+        for (tree, _) in dropped {
+            self.engine.append(KeySet::default().begin_exchange(tree))?;
+        }
+        Ok(kept)
+    }
+
+    /// Replaces the next stubs among the `missing` keys by their documents.
+    fn backfill(&self, map: &ShardMap, missing: &KeySet, pass: &mut Pass) -> Result<(), StorageError> {
+        let Some((start, end)) = pass.next_range(missing, map, self.clock.monotonic_us()) else {
+            return Ok(());
+        };
+        let step =
+            Step::read(self.engine.snapshot().as_ref(), map.tree, (start.clone(), end.clone()), is_stub)?;
+        let documents = self.fetch(map.tree, &step.entries, Silent::Skipped)?;
+        let examined = KeySet::range(start, step.end.clone());
+        let is_complete =
+            self.store_documents(map.tree, &examined, step.entries.into_iter().zip(documents))?;
+        // The rest of the shard is probably out of reach, too.
+        pass.continue_at(if is_complete { step.end } else { end }, self.clock.monotonic_us());
+        Ok(())
+    }
+
+    /// Stores what was fetched for the stubs among some keys. Returns whether no stub is left there.
+    pub(crate) fn store_documents(
+        &self,
+        tree: TreeId,
+        keys: &KeySet,
+        fetched: impl Iterator<Item = (Stubbed, Option<Bytes>)>,
+    ) -> Result<bool, StorageError> {
+        let _alone = self.writes.lock();
+        let snapshot = self.engine.snapshot();
+        let (mut lookup, mut documents, mut is_complete) = (snapshot.lookup(tree), Vec::new(), true);
+        for ((key, stub), document) in fetched {
+            // Otherwise, it has been written meanwhile.
+            if lookup.get(&key)? == Some(stub) {
+                is_complete &= document.is_some();
+                documents.extend(document.map(|document| (key, document)));
+            }
+        }
+        if !is_complete && documents.is_empty() {
+            return Ok(false);
+        }
+        let stubs = KeySet::stubs(snapshot.as_ref(), tree)?;
+        drop((lookup, snapshot));
+        let mut batch = if is_complete { stubs.without(keys) } else { stubs }.begin_exchange(tree);
+        documents.into_iter().for_each(|(key, document)| batch.put(tree, key, document));
+        self.engine.append(batch).map(|_| is_complete)
+    }
+
+    /// Replaces the next documents among the `foreign` keys by stubs.
+    fn evict(&self, placed: &Placed, foreign: &KeySet, pass: &mut Pass) -> Result<(), StorageError> {
+        let (tree, now_us) = (placed.map.tree, self.clock.monotonic_us());
+        let Some((start, end)) = pass.next_range(foreign, &placed.map, now_us) else { return Ok(()) };
+        let shard = placed.map.shard_of(&start);
+        let snapshot = self.engine.snapshot();
+        let Some(confirmed) = self.confirmed(placed, shard, (self.index_of)(snapshot.as_ref())?) else {
+            self.writes.lock().changed.insert(tree);
+            pass.continue_at(end, now_us);
+            return Ok(());
+        };
+        let step = Step::read(snapshot.as_ref(), tree, (start, end), |stored| stored.len() > KEPT_BYTES_MAX)?;
+        let stubs = KeySet::stubs(snapshot.as_ref(), tree)?.or(&KeySet::of_shard(&placed.map, shard));
+        drop(snapshot);
+        let mut replaced: Vec<Stubbed> =
+            step.entries.into_iter().map(|(key, document)| (key, stub_of(&document))).collect();
+
+        let mut writes = self.writes.lock();
+        if self.placed(tree).is_none_or(|now| now.since != placed.since) {
+            return Ok(());
+        }
+        let count = replaced.len();
+        replaced.retain(|(key, _)| writes.is_unchanged_since(tree, key, confirmed));
+        if replaced.len() < count {
+            writes.changed.insert(tree);
+        }
+        if !replaced.is_empty() {
+            let mut batch = stubs.begin_exchange(tree);
+            replaced.into_iter().for_each(|(key, stub)| batch.put(tree, key, stub));
+            self.engine.append(batch)?;
+        }
+        pass.examined += step.examined;
+        pass.continue_at(step.end, self.clock.monotonic_us());
+        Ok(())
+    }
+
+    /// The index up to which all replicas of a shard have reported that they store its documents. `own` is the index of this
+    /// server: at a later one, they may have another shard map.
+    fn confirmed(&self, placed: &Placed, shard: usize, own: u64) -> Option<u64> {
+        let keys = KeySet::of_shard(&placed.map, shard);
+        let confirmed = |replica: &u128| {
+            let report = self.recent_report(*replica)?;
+            let is_complete = !report.stubs(placed.map.tree).overlaps(&keys);
+            (is_complete && (placed.since..=own).contains(&report.index)).then_some(report.index)
+        };
+        placed.map.shards[shard].replicas.iter().map(confirmed).min().flatten()
+    }
+}
