@@ -73,6 +73,9 @@ struct Arguments {
     /// default. PHOTONDB_BIN is the program; otherwise it is built
     #[arg(long)]
     cluster: bool,
+    /// Start two clusters of three, and run each workload on a table with one shard and on one with eight
+    #[arg(long, conflicts_with = "cluster")]
+    shards: bool,
     /// List the workloads and exit
     #[arg(long)]
     list: bool,
@@ -128,18 +131,27 @@ fn measure(arguments: &Arguments) -> Result<(), LoadError> {
         reports.push(report);
     };
     let shared = run::Shared::new(arguments.documents);
-    if arguments.cluster {
-        let names = match arguments.run.is_empty() {
-            true => cluster::WORKLOADS.map(str::to_owned).to_vec(),
-            false => arguments.run.clone(),
+    let chosen = |defaults: &[&str]| match arguments.run.is_empty() {
+        true => tasks(&defaults.iter().map(|name| (*name).to_owned()).collect::<Vec<_>>()),
+        false => tasks(&arguments.run),
+    };
+    let mut work_at = |place: &str, plan: &run::Plan, loads: bool, tasks: &[Task]| {
+        let mut print_place = |report: Report| {
+            let name = format!("{} ({place})", report.name);
+            print(Report { name, ..report });
         };
-        let tasks = tasks(&names)?;
-        cluster::compare(&plan, |place, plan, loads| {
-            let mut print_place = |report: Report| {
-                let name = format!("{} ({place})", report.name);
-                print(Report { name, ..report });
-            };
-            work(plan, &shared, loads, &tasks, &mut print_place)
+        work(plan, &shared, loads, tasks, &mut print_place)
+    };
+    if arguments.cluster {
+        let tasks = chosen(&cluster::WORKLOADS)?;
+        cluster::compare(&plan, |place, plan, loads| work_at(place, plan, loads, &tasks))?;
+    } else if arguments.shards {
+        let tasks = chosen(&cluster::SHARD_WORKLOADS)?;
+        cluster::compare_shards(&plan, |cases, loads| {
+            // Each workload runs on both clusters in turn, so that the machine changes little in between.
+            let turns: Vec<&[Task]> = if loads { vec![&[]] } else { tasks.chunks(1).collect() };
+            let mut turns = turns.into_iter().flat_map(|tasks| cases.iter().map(move |case| (case, tasks)));
+            turns.try_for_each(|((name, plan), tasks)| work_at(name, plan, loads, tasks))
         })?;
     } else {
         work(&plan, &shared, arguments.load, &tasks(&arguments.run)?, &mut print)?;
