@@ -188,6 +188,8 @@ fn lost_replicas_are_replaced() {
 fn only_replica_is_waited_for_or_erased() {
     let folder = TempDir::new().expect("a folder");
     let [ann, bob, mut eve] = sharded(folder.path(), 3, 1);
+    let warned = "r.db('rethinkdb').table('current_issues').filter({type: 'single_copy'})('info')('table').coerceTo('array')";
+    assert_eq!(run(&bob, warned), r#"["t"]"#);
     let readiness = "r.table('t').status()('status').values()";
     let lose = |eve: &mut Server| {
         eve.kill();

@@ -34,8 +34,12 @@ impl SystemTable for CurrentIssues {
             // A shard can also be lost with a server that has been removed.
             let is_any_missing = state.members().iter().any(|member| !member.is_connected);
             let tables = state.tables().filter(|table| is_any_missing || table.shards.len() > 1);
-            let tables = tables.filter_map(|table| incomplete_table(&self.0, &state, table, format));
-            rows.extend(tables.take(TABLES_MAX));
+            let issue = |table: &Arc<Table>| {
+                let availability = Availability::of(&self.0, &state, table);
+                incomplete_table(&state, table, &availability, format)
+                    .or_else(|| single_copy(&state, table, &availability, format))
+            };
+            rows.extend(tables.filter_map(issue).take(TABLES_MAX));
         }
         Ok(rows)
     }
@@ -65,13 +69,12 @@ fn row(id: Uuid, kind: &'static str, is_critical: bool, description: String, inf
 
 /// The issue of a table with replicas on servers that cannot be reached, or of any table if the majority is lost.
 fn incomplete_table(
-    sources: &Sources,
     state: &State,
     table: &Table,
+    availability: &Availability,
     format: IdentifierFormat,
 ) -> Option<Datum> {
     const KIND: &str = "table_availability";
-    let availability = Availability::of(sources, state, table);
     let is_critical = state.is_majority_lost() || availability.has_unavailable_shard();
     let lost = match is_critical {
         true => {
@@ -97,4 +100,25 @@ fn incomplete_table(
     info.extend(availability.fields(state, format));
     let id = Uuid::new_v5(&Uuid::from_u128(table.id.0), KIND.as_bytes());
     Some(row(id, KIND, is_critical, description, Datum::object(info)))
+}
+
+/// The issue of a table whose documents would be lost with a single server.
+fn single_copy(
+    state: &State,
+    table: &Table,
+    availability: &Availability,
+    format: IdentifierFormat,
+) -> Option<Datum> {
+    const KIND: &str = "single_copy";
+    availability.has_single_copy().then(|| {
+        let description = format!(
+            "Some shards of table `{}.{}` have a single replica, so their documents are lost if its server is. To keep two copies, reconfigure the table with `shards: {}` and `replicas: 2`.",
+            state.database_name(table),
+            table.name,
+            table.shards.len()
+        );
+        let info = [("db", database_label(state, table, format)), ("table", table_label(table, format))];
+        let id = Uuid::new_v5(&Uuid::from_u128(table.id.0), KIND.as_bytes());
+        row(id, KIND, false, description, Datum::object(info))
+    })
 }

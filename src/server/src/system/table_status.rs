@@ -60,6 +60,8 @@ struct Shard {
     /// `None` if the majority or some documents are lost.
     primary: Option<ServerId>,
     is_unavailable: bool,
+    /// Whether it has one replica, and other servers have evicted its documents.
+    is_single: bool,
     /// The replicas with their states.
     replicas: Vec<(ServerId, &'static str)>,
 }
@@ -75,6 +77,11 @@ impl Availability {
     /// Whether only servers that cannot be reached have some of the documents.
     pub(super) fn has_unavailable_shard(&self) -> bool {
         self.shards.iter().any(|shard| shard.is_unavailable)
+    }
+
+    /// Whether a shard is stored on a single one of several servers.
+    pub(super) fn has_single_copy(&self) -> bool {
+        self.shards.iter().any(|shard| shard.is_single)
     }
 
     fn replicas(&self) -> impl Iterator<Item = &(ServerId, &'static str)> {
@@ -140,7 +147,8 @@ impl Shard {
         });
         // RethinkDB lists the servers that it cannot reach last.
         replicas.sort_by_key(|(server, condition)| (*condition == DISCONNECTED, Reverse(*server)));
-        Self { primary, is_unavailable: stored.is_unavailable, replicas }
+        let is_single = shard.replicas.len() == 1 && !stored.incomplete.is_empty();
+        Self { primary, is_unavailable: stored.is_unavailable, is_single, replicas }
     }
 }
 
