@@ -28,12 +28,18 @@ pub(crate) struct Mover {
     tables: BTreeMap<TreeId, Progress>,
     /// Whether nothing may be evicted.
     pub(crate) keeps_all: bool,
+    /// Whether it has looked for tables that were dropped before this process started.
+    has_begun: bool,
 }
 
 #[derive(Default)]
 struct Progress {
     /// Identifies the shard map: see [`Placed::since`].
     since: Option<u64>,
+    /// The keys of this server's shards.
+    own: KeySet,
+    /// Whether it is known to have all their documents.
+    is_complete: bool,
     backfill: Pass,
     eviction: Pass,
 }
@@ -111,10 +117,6 @@ pub(crate) fn keys_on(map: &ShardMap, server: u128) -> KeySet {
     own.fold(KeySet::default(), |keys, (number, _)| keys.or(&KeySet::of_shard(map, number)))
 }
 
-fn all_keys() -> KeySet {
-    KeySet::range(Bytes::new(), None)
-}
-
 impl Sharding {
     /// Backfills and evicts a few megabytes of each table. Returns whether more is left to do at once. Blocks.
     pub fn move_documents(&self) -> Result<bool, StorageError> {
@@ -124,45 +126,66 @@ impl Sharding {
             return Ok(false);
         };
         self.keep_reports_of(&others);
-        let Mover { tables, keeps_all } = &mut *mover;
-        let with_stubs: BTreeMap<TreeId, KeySet> = self.forget_dropped()?.into_iter().collect();
-        tables.retain(|tree, _| self.placed(*tree).is_some());
+        let Mover { tables, keeps_all, has_begun } = &mut *mover;
+        if !*has_begun || tables.keys().any(|tree| self.placed(*tree).is_none()) {
+            self.forget_dropped()?;
+            tables.retain(|tree, _| self.placed(*tree).is_some());
+            *has_begun = true;
+        }
         let mut is_busy = false;
         for placed in self.all_placed() {
-            let (tree, now_us) = (placed.map.tree, self.clock.monotonic_us());
+            let tree = placed.map.tree;
             let progress = tables.entry(tree).or_default();
             if progress.since != Some(placed.since) {
-                *progress = Progress { since: Some(placed.since), ..Progress::default() };
+                *progress = Progress {
+                    since: Some(placed.since),
+                    own: keys_on(&placed.map, own),
+                    ..Progress::default()
+                };
                 self.writes.lock().changed.insert(tree);
             }
-            let Progress { backfill, eviction, .. } = progress;
-            let own_keys = keys_on(&placed.map, own);
-            let missing = with_stubs.get(&tree).map(|stubs| stubs.and(&own_keys)).unwrap_or_default();
-            if backfill.may_begin(now_us) && !missing.is_empty() {
-                backfill.next = Some(Bytes::new());
-            }
-            self.backfill(&placed.map, &missing, backfill)?;
-            if !*keeps_all {
-                if eviction.may_begin(now_us) && self.writes.lock().changed.remove(&tree) {
-                    eviction.next = Some(Bytes::new());
-                }
-                self.evict(&placed, &all_keys().without(&own_keys), eviction)?;
-                is_busy |= eviction.next.is_some();
-            }
-            is_busy |= backfill.next.is_some();
+            is_busy |= self.continue_backfill(&placed.map, progress)?;
+            is_busy |= !*keeps_all && self.continue_eviction(&placed, progress)?;
         }
         Ok(is_busy)
     }
 
-    /// Removes the ranges of tables that were dropped. Returns those of the others.
-    fn forget_dropped(&self) -> Result<Vec<(TreeId, KeySet)>, StorageError> {
-        let all = KeySet::all_stubs(self.engine.snapshot().as_ref())?;
-        let (kept, dropped): (Vec<_>, Vec<_>) =
-            all.into_iter().partition(|(tree, _)| self.placed(*tree).is_some());
-        for (tree, _) in dropped {
-            self.engine.append(KeySet::default().begin_exchange(tree))?;
+    /// Returns whether a pass is under way.
+    fn continue_backfill(&self, map: &ShardMap, progress: &mut Progress) -> Result<bool, StorageError> {
+        let Progress { own, is_complete, backfill, .. } = progress;
+        if !*is_complete && backfill.may_begin(self.clock.monotonic_us()) {
+            backfill.next = Some(Bytes::new());
         }
-        Ok(kept)
+        if backfill.next.is_some() {
+            let missing = KeySet::stubs(self.engine.snapshot().as_ref(), map.tree)?.and(own);
+            *is_complete = missing.is_empty();
+            self.backfill(map, &missing, backfill)?;
+        }
+        Ok(backfill.next.is_some())
+    }
+
+    /// Returns whether a pass is under way.
+    fn continue_eviction(&self, placed: &Placed, progress: &mut Progress) -> Result<bool, StorageError> {
+        let Progress { own, eviction, .. } = progress;
+        if eviction.may_begin(self.clock.monotonic_us())
+            && self.writes.lock().changed.remove(&placed.map.tree)
+        {
+            eviction.next = Some(Bytes::new());
+        }
+        if eviction.next.is_some() {
+            self.evict(placed, &KeySet::range(Bytes::new(), None).without(own), eviction)?;
+        }
+        Ok(eviction.next.is_some())
+    }
+
+    /// Removes the ranges of tables that were dropped.
+    fn forget_dropped(&self) -> Result<(), StorageError> {
+        for (tree, _) in KeySet::all_stubs(self.engine.snapshot().as_ref())? {
+            if self.placed(tree).is_none() {
+                self.engine.append(KeySet::default().begin_exchange(tree))?;
+            }
+        }
+        Ok(())
     }
 
     /// Replaces the next stubs among the `missing` keys by their documents.
