@@ -117,7 +117,7 @@ impl Cursor {
     }
 
     /// The value of the entry to which [`Cursor::advance`] moved.
-    #[inline]
+    #[inline(always)]
     pub fn value(&self) -> Option<StoredValue<'_>> {
         match &self.fetched {
             Some(storage) => Some(StoredValue { bytes: storage, storage }),

@@ -17,6 +17,8 @@ pub const SCAN_BYTES_MAX: usize = 16 * 1024 * 1024;
 pub const REMOTE_SCAN_ROWS_MAX: usize = 65_536;
 /// Maximum size of these documents in bytes.
 pub const REMOTE_SCAN_BYTES_MAX: usize = 64 * 1024 * 1024;
+/// Size of the results in bytes after which it answers, unless the query's batches are larger.
+pub const REMOTE_RESULT_BYTES: usize = 1024 * 1024;
 /// Number of documents that an index build processes in one storage batch.
 pub const INDEX_BUILD_ROWS_MAX: usize = 256;
 /// Size of documents in bytes after which an index build begins another storage batch.

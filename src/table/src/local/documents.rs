@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use photondb_base::TreeId;
-use photondb_storage::stub::{Fetcher, Upcoming};
+use photondb_storage::stub::{Fetcher, Upcoming, is_stub};
 use photondb_storage::{Lookup, Snapshot, StorageError};
 
 /// Looks up documents of a table.
@@ -33,17 +33,20 @@ impl Documents {
     }
 
     /// The same if it is known which keys follow. Documents on other servers are fetched together then.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn get_before(
         &mut self,
         snapshot: &Arc<dyn Snapshot>,
         key: &[u8],
         upcoming: Upcoming<'_>,
     ) -> Result<Option<Bytes>, StorageError> {
-        let stored = self.lookup.get_or_insert_with(|| snapshot.lookup(self.tree)).get(key)?;
-        stored
-            .map(|stored| self.fetcher.resolve(snapshot.as_ref(), self.tree, key, stored, upcoming))
-            .transpose()
+        let mut found = self.lookup.get_or_insert_with(|| snapshot.lookup(self.tree)).get(key);
+        if let Ok(Some(stub)) = &found
+            && is_stub(stub)
+        {
+            found = self.fetcher.resolve(snapshot.as_ref(), self.tree, key, stub.clone(), upcoming).map(Some);
+        }
+        found
     }
 
     /// Releases the snapshot.

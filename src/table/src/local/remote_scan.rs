@@ -3,6 +3,7 @@
 //! Each request is a complete run over consecutive documents. So the other server keeps no state, and the next request can
 //! go to another replica.
 
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -15,7 +16,7 @@ use super::walk::RangeWalk;
 use crate::byte_form::{decode, encode};
 use crate::error::TableError;
 use crate::function::{Evaluator, Flow, Program, Row, RowOrder};
-use crate::limits::{REMOTE_SCAN_BYTES_MAX, REMOTE_SCAN_ROWS_MAX};
+use crate::limits::{REMOTE_RESULT_BYTES, REMOTE_SCAN_BYTES_MAX, REMOTE_SCAN_ROWS_MAX};
 use crate::read::Budget;
 
 /// The keys, their order, the encoded program, and the limit for its results.
@@ -25,37 +26,40 @@ type Request = (KeyRange, Direction, Bytes, Budget);
 /// continues, unless it has ended.
 type Answer = (Vec<Datum>, Vec<Bytes>, u64, Option<Bytes>);
 
-/// The program of a scan in the form for other servers.
+/// Each request asks for so many times as many results as the one before, because requests are expensive, but many queries
+/// need only their first results.
+const GROWTH: usize = 4;
+
+/// The part of a scan that other servers run.
 pub(crate) struct RemoteScan {
     program: Bytes,
-}
-
-/// What another server has done for a scan.
-pub(crate) struct RemotePart {
-    pub(crate) rows: Vec<Datum>,
-    /// Number of examined documents.
-    pub(crate) scanned: u64,
-    /// Whether the scan continues.
-    pub(crate) more: bool,
+    /// The number of results that the last request has asked for.
+    rows_max: usize,
+    /// Results that have not been taken yet.
+    rows: VecDeque<Datum>,
+    /// Whether the scan continues after them.
+    more: bool,
 }
 
 impl RemoteScan {
     /// Returns `None` if the program can only run in this process.
     pub(crate) fn new(program: &dyn Program) -> Option<Self> {
-        Some(Self { program: program.encode()?.into() })
+        Some(Self { program: program.encode()?.into(), rows_max: 0, rows: VecDeque::new(), more: true })
     }
 
     /// Runs the program from `key`, the next one of the walk, and moves the walk behind the examined documents. Returns
-    /// `None` if no server has done that.
+    /// their number, or `None` if no server has done that. The results have to be taken afterwards.
     pub(crate) fn run(
-        &self,
+        &mut self,
         snapshot: &Arc<dyn Snapshot>,
         evaluator: &dyn Evaluator,
         walk: &mut RangeWalk,
         key: &[u8],
         budget: Budget,
-    ) -> Result<Option<RemotePart>, TableError> {
+    ) -> Result<Option<u64>, TableError> {
         inline_budget::before_waiting().map_err(StorageError::from)?;
+        self.rows_max = (self.rows_max * GROWTH).max(budget.rows_max).min(REMOTE_SCAN_ROWS_MAX);
+        let budget = Budget { rows_max: self.rows_max, bytes_max: budget.bytes_max.max(REMOTE_RESULT_BYTES) };
         let request: Request = (walk.range().clone(), walk.direction(), self.program.clone(), budget);
         let answer = encode(&request).and_then(|request| snapshot.scan_elsewhere(walk.tree(), key, request));
         let Some(Ok((mut rows, keys, scanned, next))) =
@@ -71,9 +75,27 @@ impl RemoteScan {
             }
             rows = older;
         }
-        let more = next.is_some();
+        (self.rows, self.more) = (rows.into(), next.is_some());
         next.into_iter().for_each(|next| walk.start_at(next));
-        Ok(Some(RemotePart { rows, scanned, more }))
+        Ok(Some(scanned))
+    }
+
+    /// Whether there are results to take.
+    pub(crate) fn has_rows(&self) -> bool {
+        !self.rows.is_empty()
+    }
+
+    /// Appends results, within the budget. Returns whether more may follow.
+    pub(crate) fn take(&mut self, budget: Budget, out: &mut Vec<Datum>) -> bool {
+        let (end, mut bytes) = (out.len().saturating_add(budget.rows_max.max(1)), 0);
+        while out.len() < end
+            && bytes < budget.bytes_max.max(1)
+            && let Some(row) = self.rows.pop_front()
+        {
+            bytes += row.packed_bytes();
+            out.push(row);
+        }
+        self.more || self.has_rows()
     }
 }
 

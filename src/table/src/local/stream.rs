@@ -92,6 +92,9 @@ impl LocalStream {
         out: &mut Vec<Datum>,
     ) -> Result<bool, TableError> {
         let snapshot = self.snapshot(position)?;
+        if let Some(remote) = self.remote.as_mut().filter(|remote| remote.has_rows()) {
+            return Ok(remote.take(budget, out));
+        }
         let rows_end = out.len().saturating_add(budget.rows_max.max(1));
         let (mut bytes, mut scanned, mut scanned_bytes) = (0, 0, 0);
         let more = loop {
@@ -155,17 +158,16 @@ impl LocalStream {
         let (walk, key) = scan.return_to_stub().ok_or(error)?;
         if let Some(program) = &self.program {
             self.remote = self.remote.take().or_else(|| RemoteScan::new(program.as_ref()).map(Box::new));
-            if let Some(remote) = &self.remote
-                && let Some(part) =
+            if let Some(remote) = &mut self.remote
+                && let Some(scanned) =
                     remote.run(snapshot, self.context.evaluator.as_ref(), walk, &key, budget)?
             {
                 // The results for earlier documents must precede those of the other server.
                 if let Some(mut machine) = self.machine.replace(program.start()) {
                     machine.finish(out)?;
                 }
-                out.extend(part.rows);
-                self.table.rows_read.fetch_add(part.scanned, Ordering::Relaxed);
-                return Ok(Some(part.more));
+                self.table.rows_read.fetch_add(scanned, Ordering::Relaxed);
+                return Ok(Some(remote.take(budget, out)));
             }
         }
         scan.fetch_from_now_on();
