@@ -58,7 +58,7 @@ pub enum ClusterError {
         reason: String,
     },
     /// A call failed.
-    #[error("{0}")]
+    #[error("{}", describe_call(.0))]
     Call(#[from] capnp::Error),
     /// No server leads the cluster.
     #[error(
@@ -92,4 +92,11 @@ impl ClusterError {
     pub(crate) fn certificate(reason: impl ToString) -> Self {
         Self::Certificate(reason.to_string())
     }
+}
+
+/// Only the reason, if another server has refused a call.
+fn describe_call(error: &capnp::Error) -> String {
+    let reason =
+        error.extra.strip_prefix("remote exception: ").filter(|_| error.kind == capnp::ErrorKind::Failed);
+    reason.map_or_else(|| error.to_string(), str::to_owned)
 }

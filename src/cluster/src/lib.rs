@@ -2,7 +2,8 @@
 //!
 //! Each pair of servers is connected by QUIC with certificates of the cluster's own authority, or of one that
 //! the administrator provides. Streams carry Raft's messages, Cap'n Proto calls (`proto/cluster.capnp`), copies of
-//! the data for new servers, questions about a server, messages about shards, and connections of clients that are relayed to the leader.
+//! the data for new servers, questions about a server, messages about shards, and connections of clients that are
+//! relayed to the leader.
 //!
 //! Invariants:
 //!

@@ -204,7 +204,10 @@ fn only_replica_is_waited_for_or_erased() {
     assert_eq!(run(&bob, "r.table('t').count()"), ROWS.to_string());
     let issue = "r.db('rethinkdb').table('current_issues').filter({type: 'table_availability', critical: true})('info')('table').coerceTo('array')";
     assert_eq!(run(&bob, issue), r#"["t"]"#);
-    assert!(refusal(&bob, &["remove", "eve", "--yes"]).contains("some documents of the table `test.t`"));
+    assert!(
+        refusal(&bob, &["remove", "eve", "--yes"])
+            .starts_with("photondb: Only servers that cannot be reached")
+    );
     eve.start(&[]);
     run(&bob, "r.table('t').wait()");
     assert_same_documents(&bob);
