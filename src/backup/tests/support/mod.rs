@@ -78,7 +78,7 @@ impl Server {
 /// A batch that inserts, overwrites, deletes and drops trees. Some batches contain a large value.
 pub fn batch(n: u64) -> Batch {
     let mut batch = Batch::new();
-    let tree = TreeId(n % 3 + 1);
+    let tree = TreeId(n % 3 + 16);
     batch.put(tree, n.to_be_bytes(), vec![n as u8; (n % 97) as usize * 7]);
     batch.put(tree, b"last", n.to_be_bytes());
     if n.is_multiple_of(5) {
