@@ -320,8 +320,8 @@ impl State {
     }
 
     /// The placement of a table without the voting replicas that cannot be reached, for shards that have lost
-    /// at least half of them. `None` if there are no such shards. As in RethinkDB, neighbours with the same replicas become one
-    /// shard, but only if the table has so few `rows` that all servers can store it.
+    /// at least half of them. `None` if there are no such shards. As in RethinkDB, neighbours with the same replicas
+    /// become one shard, but only if the table has so few `rows` that all servers can store it.
     pub fn repaired_placement(&self, table: &Table, rows: u64) -> Option<Vec<ShardConfig>> {
         let placement = self.placement(table);
         let mut repaired: Vec<ShardConfig> = placement.iter().map(|shard| self.repair(shard)).collect();

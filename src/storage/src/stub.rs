@@ -1,4 +1,4 @@
-//! Stubs: short values that stand in for values which other servers of a cluster store.
+//! Stubs: short placeholders for values that other servers of a cluster store.
 //!
 //! A stub consists of a tag, the length of its value (4 bytes, little endian) and a hash of it (16 bytes). To the engine,
 //! it is a value like any other. Only trees whose other values never begin with the tag can contain stubs.
