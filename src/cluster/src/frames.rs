@@ -1,12 +1,13 @@
 //! Frames on a stream: a length, and then that many bytes.
 
 use bytes::Bytes;
-use quinn::{ReadExactError, RecvStream, SendStream, WriteError};
+use quinn::{RecvStream, SendStream, WriteError};
+use tokio::io::AsyncReadExt;
 
 /// Maximum length of a frame in bytes. The largest entry of the log is smaller.
 const FRAME_BYTES_MAX: usize = 1024 * 1024 * 1024;
-/// Memory for a frame is allocated in steps of this size, as its bytes arrive.
-const STEP_BYTES: usize = 1024 * 1024;
+/// Further memory for a frame is only allocated as its bytes arrive.
+const RESERVED_BYTES_MAX: usize = 8 * 1024 * 1024;
 
 pub(crate) async fn write(stream: &mut SendStream, frame: &[u8]) -> Result<(), WriteError> {
     write_all(stream, vec![Bytes::copy_from_slice(frame)]).await
@@ -25,12 +26,13 @@ pub(crate) async fn read(stream: &mut RecvStream) -> Option<Bytes> {
     stream.read_exact(&mut length).await.ok()?;
     let length =
         usize::try_from(u32::from_le_bytes(length)).ok().filter(|length| *length <= FRAME_BYTES_MAX)?;
-    let mut frame = Vec::new();
+    let mut frame = Vec::with_capacity(length.min(RESERVED_BYTES_MAX));
+    let mut rest = stream.take(length as u64);
     while frame.len() < length {
-        let start = frame.len();
-        frame.resize(length.min(start + STEP_BYTES), 0);
-        let read: Result<(), ReadExactError> = stream.read_exact(&mut frame[start..]).await;
-        read.ok()?;
+        if frame.len() == frame.capacity() {
+            frame.reserve_exact(frame.len().min(length - frame.len()));
+        }
+        rest.read_buf(&mut frame).await.ok().filter(|bytes| *bytes > 0)?;
     }
     Some(frame.into())
 }

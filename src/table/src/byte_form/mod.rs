@@ -12,7 +12,7 @@ mod operations;
 mod results;
 mod values;
 
-use bytes::Bytes;
+use bytes::{Buf, Bytes};
 use photondb_datum::{Datum, Text, packed};
 use thiserror::Error;
 
@@ -58,7 +58,12 @@ pub enum ByteFormError {
 
 /// Encodes a value. Returns `None` if it contains something that only this process can use.
 pub fn encode(value: &impl ByteForm) -> Option<Vec<u8>> {
-    let mut out = ByteWriter::default();
+    encode_with_capacity(value, 0)
+}
+
+/// The same for a long value whose size in bytes is roughly known, so that its buffer is not copied as it grows.
+pub fn encode_with_capacity(value: &impl ByteForm, bytes: usize) -> Option<Vec<u8>> {
+    let mut out = ByteWriter(Vec::with_capacity(bytes));
     out.byte(VERSION);
     value.write(&mut out)?;
     Some(out.into_bytes())
@@ -143,7 +148,7 @@ impl<'a> ByteReader<'a> {
 
     /// Reads a byte.
     pub fn byte(&mut self) -> Result<u8, ByteFormError> {
-        Ok(self.raw(1)?[0])
+        self.array().map(|[byte]| byte)
     }
 
     /// Reads a number.
@@ -173,8 +178,9 @@ impl<'a> ByteReader<'a> {
 
     /// Reads an array of bytes.
     pub fn array<const N: usize>(&mut self) -> Result<[u8; N], ByteFormError> {
-        let bytes = self.raw(N)?;
-        bytes.as_ref().try_into().map_err(|_| ByteFormError::Malformed("it ends early"))
+        let array = *self.rest.first_chunk().ok_or(ByteFormError::Malformed("it ends early"))?;
+        self.rest.advance(N);
+        Ok(array)
     }
 
     /// Reads bytes with their number.

@@ -1,4 +1,4 @@
-//! Running the program of a scan on a server that stores the documents.
+//! Running a part of a scan, with its program, on a server that stores the documents.
 //!
 //! Each request is a complete run over consecutive documents. So the other server keeps no state, and the next request can
 //! go to another replica.
@@ -12,14 +12,14 @@ use photondb_datum::{Datum, packed};
 use photondb_storage::stub::is_stub;
 use photondb_storage::{Direction, KeyRange, Snapshot, StorageError};
 
-use super::walk::RangeWalk;
-use crate::byte_form::{decode, encode};
+use super::walk::{RangeWalk, nothing};
+use crate::byte_form::{decode, encode, encode_with_capacity};
 use crate::error::TableError;
 use crate::function::{Evaluator, Flow, Program, Row, RowOrder};
 use crate::limits::{REMOTE_RESULT_BYTES, REMOTE_SCAN_BYTES_MAX, REMOTE_SCAN_ROWS_MAX};
 use crate::read::Budget;
 
-/// The keys, their order, the encoded program, and the limit for its results.
+/// The keys, their order, the encoded program, and the limit for its results. An empty program returns the documents.
 type Request = (KeyRange, Direction, Bytes, Budget);
 
 /// The results; the key of each of them, or none; the number of examined documents; and the key at which the scan
@@ -29,6 +29,9 @@ type Answer = (Vec<Datum>, Vec<Bytes>, u64, Option<Bytes>);
 /// Each request asks for so many times as many results as the one before, because requests are expensive, but many queries
 /// need only their first results.
 const GROWTH: usize = 4;
+/// Room in an answer for what precedes each result and key, and for its other fields.
+const FRAMING_BYTES: usize = 8;
+const FIELDS_BYTES: usize = 1024;
 
 /// The part of a scan that other servers run.
 pub(crate) struct RemoteScan {
@@ -43,8 +46,9 @@ pub(crate) struct RemoteScan {
 
 impl RemoteScan {
     /// Returns `None` if the program can only run in this process.
-    pub(crate) fn new(program: &dyn Program) -> Option<Self> {
-        Some(Self { program: program.encode()?.into(), rows_max: 0, rows: VecDeque::new(), more: true })
+    pub(crate) fn new(program: Option<&dyn Program>) -> Option<Self> {
+        let program = program.map_or(Some(Vec::new()), Program::encode)?.into();
+        Some(Self { program, rows_max: 0, rows: VecDeque::new(), more: true })
     }
 
     /// Runs the program from `key`, the next one of the walk, and moves the walk behind the examined documents. Returns
@@ -76,13 +80,23 @@ impl RemoteScan {
             rows = older;
         }
         (self.rows, self.more) = (rows.into(), next.is_some());
-        next.into_iter().for_each(|next| walk.start_at(next));
+        match next {
+            Some(next) => walk.start_at(next),
+            None => *walk.range() = nothing(),
+        }
         Ok(Some(scanned))
     }
 
     /// Whether there are results to take.
     pub(crate) fn has_rows(&self) -> bool {
         !self.rows.is_empty()
+    }
+
+    /// Drops up to `n` of them. Returns their number.
+    pub(crate) fn skip(&mut self, n: u64) -> u64 {
+        let count = n.min(self.rows.len() as u64);
+        self.rows.drain(..count as usize);
+        count
     }
 
     /// Appends results, within the budget. Returns whether more may follow.
@@ -112,9 +126,10 @@ pub fn answer_scan(
     is_newer: bool,
 ) -> Option<Vec<u8>> {
     let (range, direction, program, budget): Request = decode(request, evaluator).ok()?;
-    let program = evaluator.program(program).ok()?;
-    let sends_keys = is_newer && program.row_order() == RowOrder::Kept;
-    let (mut machine, mut cursor) = (program.start(), snapshot.range(tree, range, direction));
+    let program = if program.is_empty() { None } else { Some(evaluator.program(program).ok()?) };
+    let sends_keys = is_newer && program.iter().all(|program| program.row_order() == RowOrder::Kept);
+    let mut machine = program.map(|program| program.start());
+    let mut cursor = snapshot.range(tree, range, direction);
     let (mut rows, mut keys) = (Vec::new(), Vec::new());
     let (mut bytes, mut scanned, mut scanned_bytes) = (0, 0, 0);
     let next = loop {
@@ -138,7 +153,13 @@ pub fn answer_scan(
         let row =
             Row { document: packed::view(value.bytes).ok()?, storage: value.storage, index_value: None };
         let before = rows.len();
-        let flow = machine.row(row, &mut rows).ok()?;
+        let flow = match &mut machine {
+            Some(machine) => machine.row(row, &mut rows).ok()?,
+            None => {
+                rows.push(row.to_datum());
+                Flow::Continue
+            }
+        };
         if rows.len() > before {
             bytes += rows[before..].iter().map(Datum::packed_bytes).sum::<usize>();
             if sends_keys {
@@ -149,10 +170,11 @@ pub fn answer_scan(
             break None;
         }
     };
-    machine.finish(&mut rows).ok()?;
+    machine.iter_mut().try_for_each(|machine| machine.finish(&mut rows)).ok()?;
     if keys.len() != rows.len() {
         keys.clear();
     }
+    bytes += keys.iter().map(Bytes::len).sum::<usize>() + rows.len() * FRAMING_BYTES + FIELDS_BYTES;
     let answer: Answer = (rows, keys, scanned as u64, next);
-    encode(&answer)
+    encode_with_capacity(&answer, bytes)
 }

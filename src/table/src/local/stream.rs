@@ -52,8 +52,10 @@ pub(crate) struct LocalStream {
     /// The values that documents must have, if the scan finds others, too.
     values: Option<ValueRange>,
     machine: Option<Box<dyn RowMachine>>,
-    /// The program of the machine, if other servers may run it.
+    /// The program of the machine.
     program: Option<Arc<dyn Program>>,
+    /// Whether other servers may run parts of the scan.
+    is_shared: bool,
     remote: Option<Box<RemoteScan>>,
     watched: bool,
 }
@@ -72,8 +74,8 @@ impl LocalStream {
             Arc::new(Mutex::new(Position::new(scan, snapshot, pinned, context.clock.monotonic_us())));
         let machine = op.program.as_ref().map(|program| program.start());
         // Other servers read their newest state.
-        let program = op.program.as_ref().filter(|_| !pinned && values.is_none()).cloned();
-        Self { context, table, position, values, machine, program, remote: None, watched: false }
+        let (program, is_shared) = (op.program.clone(), !pinned && values.is_none());
+        Self { context, table, position, values, machine, program, is_shared, remote: None, watched: false }
     }
 
     /// The snapshot for the next batch. Fails if the stream may not continue.
@@ -144,7 +146,7 @@ impl LocalStream {
         Ok(more)
     }
 
-    /// Handles the error of a scan that has reached a stub. Another server runs the program for the next documents, if
+    /// Handles the error of a scan that has reached a stub. Another server continues it for the next documents, if
     /// possible; this returns whether more follow then. Otherwise, the scan fetches documents from now on.
     #[cold]
     fn continue_elsewhere(
@@ -156,14 +158,15 @@ impl LocalStream {
         error: TableError,
     ) -> Result<Option<bool>, TableError> {
         let (walk, key) = scan.return_to_stub().ok_or(error)?;
-        if let Some(program) = &self.program {
-            self.remote = self.remote.take().or_else(|| RemoteScan::new(program.as_ref()).map(Box::new));
+        if self.is_shared {
+            let program = self.program.as_deref();
+            self.remote = self.remote.take().or_else(|| RemoteScan::new(program).map(Box::new));
             if let Some(remote) = &mut self.remote
                 && let Some(scanned) =
                     remote.run(snapshot, self.context.evaluator.as_ref(), walk, &key, budget)?
             {
                 // The results for earlier documents must precede those of the other server.
-                if let Some(mut machine) = self.machine.replace(program.start()) {
+                if let Some(mut machine) = std::mem::replace(&mut self.machine, program.map(Program::start)) {
                     machine.finish(out)?;
                 }
                 self.table.rows_read.fetch_add(scanned, Ordering::Relaxed);
@@ -205,6 +208,8 @@ impl ShardStream for LocalStream {
             return Ok(0);
         }
         let snapshot = self.snapshot(&mut position)?;
-        position.scan.skip(&snapshot, n)
+        // The scan is already past the documents that another server has sent.
+        let received = self.remote.as_mut().map_or(0, |remote| remote.skip(n));
+        Ok(received + position.scan.skip(&snapshot, n - received)?)
     }
 }
