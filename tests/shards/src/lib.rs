@@ -1,5 +1,9 @@
-//! Tables whose documents are stored in several shards, which could be on other servers: every operation,
-//! row, change and snapshot is sent to them as bytes. The functions of queries are decoded and run there.
+//! Two kinds of databases whose documents could be on other servers, for the test suites.
+//!
+//! [`open_evicted`] is a server of a cluster that holds no replica: it reads every document as such a server does.
+//!
+//! [`open`] checks the byte form of operations, and that the evaluator makes no assumptions about its tables. Every
+//! operation, row, change and snapshot is sent to its shards as bytes. The functions of queries are decoded and run there.
 //!
 //! The shards of a table are ranges of primary keys, whose bounds are within the data of the test suites.
 //! Each shard has a storage engine of its own, in memory. Reads in the order of primary keys read one shard
@@ -12,11 +16,12 @@
 //!
 //! Does not know about: how functions are evaluated, sockets.
 //!
-//! The binary `photondb-shards` serves such a database with the options of `photondb serve`. So
-//! `PHOTONDB_BIN` can point other test suites at it.
+//! The binary `photondb-shards` serves the second kind, or the first if `PHOTONDB_EVICTED` is set, with the options of
+//! `photondb serve`. So `PHOTONDB_BIN` can point other test suites at it.
 
 mod bounds;
 mod caller;
+mod evicted;
 mod feeds;
 mod host;
 #[cfg(test)]
@@ -30,8 +35,11 @@ mod writes;
 use std::sync::Arc;
 
 use photondb::{Database, DatabaseOptions, OpenError};
+use photondb_table::{LocalShards, LocalShardsOptions};
 
 pub use bounds::Bounds;
+pub use evicted::Calls;
+use evicted::EvictingEngine;
 pub use tables::ShardedTables;
 
 /// Opens a database with sharded tables. Also returns these tables.
@@ -44,4 +52,14 @@ pub fn open(options: &DatabaseOptions, bounds: Bounds) -> Result<(Database, Arc<
     })?;
     let tables = opened.expect("a database opens its tables");
     Ok((database, tables))
+}
+
+/// Opens a database that has only stubs of its documents. Also returns how often it asks for them.
+pub fn open_evicted(options: &DatabaseOptions) -> Result<(Database, Arc<Calls>), OpenError> {
+    let calls = Arc::new(Calls::default());
+    let database = Database::open_with_tables(options, |evaluator, clock| {
+        let engine = Arc::new(EvictingEngine::new(Arc::clone(&evaluator), Arc::clone(&calls)));
+        Arc::new(LocalShards::new(engine, evaluator, clock, LocalShardsOptions::default()))
+    })?;
+    Ok((database, calls))
 }

@@ -20,8 +20,12 @@ fn main() -> ExitCode {
         eprintln!("{USAGE}");
         return ExitCode::FAILURE;
     };
-    let (database, tables) =
-        photondb_shards::open(&DatabaseOptions::in_memory(), Bounds::default()).expect("a database");
+    let in_memory = DatabaseOptions::in_memory();
+    let database = match std::env::var_os("PHOTONDB_EVICTED") {
+        Some(_) => photondb_shards::open_evicted(&in_memory).map(|(database, _)| database),
+        None => photondb_shards::open(&in_memory, Bounds::default()).map(|(database, _)| database),
+    };
+    let database = database.expect("a database");
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .thread_stack_size(THREAD_STACK_BYTES)
         .enable_all()
@@ -35,7 +39,6 @@ fn main() -> ExitCode {
         server.stop().await;
     });
     runtime.shutdown_background();
-    println!("{:?}", tables.traffic());
     database.close().expect("the database is closed");
     ExitCode::SUCCESS
 }

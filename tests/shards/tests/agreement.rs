@@ -2,6 +2,7 @@
 
 use std::env;
 
+use photondb::{Database, DatabaseOptions, OpenError};
 use photondb_differential::{World, judge_seed};
 use photondb_shards::Bounds;
 
@@ -10,10 +11,18 @@ const QUERIES: u64 = 300;
 
 #[test]
 fn sharded_tables_agree_with_arrays() {
+    compare(&|options| photondb_shards::open(options, Bounds::default()).map(|(database, _)| database));
+}
+
+#[test]
+fn evicted_tables_agree_with_arrays() {
+    compare(&|options| photondb_shards::open_evicted(options).map(|(database, _)| database));
+}
+
+fn compare(open: &dyn Fn(&DatabaseOptions) -> Result<Database, OpenError>) {
     let queries = env::var("PHOTONDB_DIFFERENTIAL_QUERIES");
     let queries = queries.map_or(QUERIES, |queries| queries.parse().expect("a number of queries"));
-    let open = |options: &_| photondb_shards::open(options, Bounds::default()).map(|(database, _)| database);
-    let world = World::opened_by(&open).expect("databases are filled");
+    let world = World::opened_by(open).expect("databases are filled");
     let mut answered = 0;
     for seed in 1..=queries {
         match judge_seed(&world, seed) {

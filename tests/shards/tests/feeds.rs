@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use photondb::{DatabaseOptions, ServerOptions};
+use photondb::{Database, DatabaseOptions, ServerOptions};
 use photondb_base::{Random, SeededRandom};
 use photondb_datum::json;
 use photondb_reql::encode;
@@ -76,6 +76,16 @@ fn random_write(random: &SeededRandom) -> String {
 fn feeds_equal_their_queries() {
     let bounds = Bounds::new(&[5.into(), 11.into(), 20.into()]);
     let (database, _) = photondb_shards::open(&DatabaseOptions::in_memory(), bounds).expect("a database");
+    follow_random_writes(&database);
+}
+
+#[test]
+fn feeds_of_evicted_documents_equal_their_queries() {
+    let (database, _) = photondb_shards::open_evicted(&DatabaseOptions::in_memory()).expect("a database");
+    follow_random_writes(&database);
+}
+
+fn follow_random_writes(database: &Database) {
     let run = |query: &str| database.run(query).unwrap_or_else(|error| panic!("{query}: {error}"));
     run("r.tableCreate('t')");
     run("r.table('t').indexCreate('a')");

@@ -1,4 +1,4 @@
-//! The recorded answers of RethinkDB, over tables whose shards only receive bytes.
+//! The recorded answers of RethinkDB, over tables whose documents are elsewhere.
 //!
 //! Runs a sample of the files. `PHOTONDB_CONFORMANCE_ONLY=datum/,joins` selects others, and an empty text all
 //! of them.
@@ -7,9 +7,10 @@ use std::collections::BTreeSet;
 use std::fmt::Debug;
 use std::io::Write;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex};
 
-use photondb::{DatabaseOptions, ServerOptions};
+use photondb::{Database, DatabaseOptions, ServerOptions};
 use photondb_base::limits::THREAD_STACK_BYTES;
 use photondb_conformance::{ExpectedFailures, VectorFile, run_on};
 use photondb_shards::Bounds;
@@ -65,11 +66,37 @@ impl Visit for Reasons {
 fn shards_answer_as_recorded() {
     let reasons = Reasons::default();
     tracing::subscriber::set_global_default(reasons.clone()).expect("there is no other subscriber");
-    let words = std::env::var(ONLY_VARIABLE).unwrap_or_else(|_| SAMPLE.to_owned());
-    let mut files = VectorFile::load_all(&suite().join("vectors")).expect("the vectors can be read");
-    files.retain(|file| words.split(',').any(|word| file.name.contains(word.trim())));
     let (database, tables) =
         photondb_shards::open(&DatabaseOptions::in_memory(), Bounds::default()).expect("a database");
+    replay("shards", &database);
+    let reasons = reasons.0.lock().expect("no thread panics").clone();
+    let unexpected: Vec<_> = reasons.iter().filter(|term| !LOCAL_TERMS.contains(&term.as_str())).collect();
+    assert!(unexpected.is_empty(), "these should be sent to the shards: {unexpected:?}");
+    if selection().is_empty() {
+        assert_eq!(reasons.len(), LOCAL_TERMS.len(), "take the terms off the list that are sent now");
+    }
+    assert!(tables.traffic().functions_sent > 0, "no function was sent");
+}
+
+#[test]
+fn server_without_replicas_answers_as_recorded() {
+    let (database, calls) = photondb_shards::open_evicted(&DatabaseOptions::in_memory()).expect("a database");
+    replay("evicted documents", &database);
+    assert!(
+        calls.fetches.load(Ordering::Relaxed) > 0 && calls.scans.load(Ordering::Relaxed) > 0,
+        "{calls:?}"
+    );
+}
+
+fn selection() -> String {
+    std::env::var(ONLY_VARIABLE).unwrap_or_else(|_| SAMPLE.to_owned())
+}
+
+/// Runs the selected files, and fails if an answer differs.
+fn replay(name: &str, database: &Database) {
+    let words = selection();
+    let mut files = VectorFile::load_all(&suite().join("vectors")).expect("the vectors can be read");
+    files.retain(|file| words.split(',').any(|word| file.name.contains(word.trim())));
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .thread_stack_size(THREAD_STACK_BYTES)
         .enable_all()
@@ -98,25 +125,17 @@ fn shards_answer_as_recorded() {
             }
         }
     }
-    let reasons = reasons.0.lock().expect("no thread panics").clone();
     let ((messages_agree, messages), (backtraces_agree, backtraces)) =
         (report.messages(), report.backtraces());
     let text = format!(
-        "shards: {} of {} checks pass; the same to the letter: {messages_agree} of {messages} error messages, \
-         {backtraces_agree} of {backtraces} backtraces\n{:?}\nnot sent to shards because of {reasons:?}\n",
+        "{name}: {} of {} checks pass; the same to the letter: {messages_agree} of {messages} error messages, \
+         {backtraces_agree} of {backtraces} backtraces\n",
         report.passes(),
         report.checks(),
-        tables.traffic()
     );
     // The test runner hides printed text of passed tests.
     std::io::stderr().write_all(text.as_bytes()).expect("standard error is open");
     assert_eq!(wrong, 0, "answers differ, see above");
-    let unexpected: Vec<_> = reasons.iter().filter(|term| !LOCAL_TERMS.contains(&term.as_str())).collect();
-    assert!(unexpected.is_empty(), "these should be sent to the shards: {unexpected:?}");
-    if words.is_empty() {
-        assert_eq!(reasons.len(), LOCAL_TERMS.len(), "take the terms off the list that are sent now");
-    }
-    assert!(tables.traffic().functions_sent > 0, "no function was sent");
 }
 
 fn folder() -> PathBuf {
