@@ -163,7 +163,7 @@ impl Handle {
 
     /// Value `index` of a leaf, if it can be borrowed. Returns `None` for short values of a leaf in
     /// memory that is not shared, and for values that have to be fetched: use [`Handle::value`].
-    #[inline]
+    #[inline(always)]
     pub(crate) fn stored(&self, index: usize) -> Option<StoredValue<'_>> {
         let (node, cells) = match self {
             Self::Page(page) => return page.inline_value(index),
