@@ -56,6 +56,14 @@ impl Mesh {
         Some((own.id, status.members.by_number.into_values().map(|(other, _)| other.id).collect()))
     }
 
+    /// Whether the last connection to another member has ended.
+    pub fn has_closed(&self, id: Uuid) -> bool {
+        let members = self.replica().map(|replica| replica.status().members.by_number).unwrap_or_default();
+        members
+            .values()
+            .any(|(member, _)| member.id == id && self.dialer.is_open(&member.address) == Some(false))
+    }
+
     /// Sends messages to the [`ShardHost`] of another member, and waits for its answers as long as they take.
     pub async fn call_shard_host(&self, to: Uuid, messages: Vec<Bytes>) -> Vec<Option<Bytes>> {
         let count = messages.len();

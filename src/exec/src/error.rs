@@ -100,6 +100,14 @@ impl EvalError {
         own
     }
 
+    /// An error of a write.
+    pub(crate) fn of_write(error: TableError) -> Self {
+        match error.is_shard_lost() {
+            true => Self::new(ErrorKind::OpFailed, format!("Cannot perform write: {error}")),
+            false => error.into(),
+        }
+    }
+
     /// The same error with another message.
     pub(crate) fn reworded(&self, message: impl Into<String>) -> Self {
         let (kind, site, backtrace) = (self.0.kind, self.0.site, self.0.backtrace.clone());
@@ -219,6 +227,9 @@ impl From<TableError> for EvalError {
                     RemoteErrorKind::Internal => ErrorKind::Internal,
                 };
                 Self::new(kind, error.message)
+            }
+            other if other.is_shard_lost() => {
+                Self::new(ErrorKind::OpFailed, format!("Cannot perform read: {other}"))
             }
             other if other.is_outcome_unknown() => Self::new(ErrorKind::OpIndeterminate, other.to_string()),
             other => {

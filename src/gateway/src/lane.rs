@@ -134,7 +134,7 @@ impl<'a, S: Servers> Lane<'a, S> {
                     Ok(session) => session,
                     Err(reason) => {
                         let error = ReqlError::permission(reason);
-                        outgoing.append(|out| self.queries.lock().refuse(&error, out));
+                        outgoing.append(|out| self.queries.lock().refuse(|_| error.clone(), out));
                         self.ended.notify_waiters();
                         return io::Error::new(io::ErrorKind::PermissionDenied, error);
                     }

@@ -62,7 +62,7 @@ pub use inner_port::connect;
 pub use jobs::{Job, Jobs};
 pub use known_queries::{run_known, run_unknown};
 pub use log_book::{LogBook, LogMessage};
-pub use peers::{Peers, ReplicaProgress, Replication, ShardState};
+pub use peers::{BackfillJob, Peers, ReplicaProgress, Replication, ShardState};
 pub use photondb_storage::Statistics as EngineStatistics;
 pub use pipe::Pipe;
 pub use places::Places;

@@ -2,15 +2,15 @@
 
 use std::time::{Duration, SystemTime};
 
-use photondb_base::IdentifierFormat;
+use photondb_base::{IdentifierFormat, TableId};
 use photondb_catalog::{ClusterMember, ServerId, State, Table};
 use photondb_datum::Datum;
 use uuid::Uuid;
 
-/// The state of a cluster, as its leader sees it.
+/// The state of a cluster, as its leader sees it, or a server that has lost the majority.
 pub struct Replication {
-    /// The Raft term, which every election increases.
-    pub term: u64,
+    /// The Raft term, which every election increases. `None` without a leader.
+    pub term: Option<u64>,
     /// All members, including the leader.
     pub servers: Vec<ReplicaProgress>,
 }
@@ -39,6 +39,18 @@ pub struct ShardState {
     pub is_unavailable: bool,
 }
 
+/// A table whose documents this server is copying, because shards have been placed on it.
+pub struct BackfillJob {
+    /// The table.
+    pub table: TableId,
+    /// A server that has the documents.
+    pub source: ServerId,
+    /// From 0 to 1.
+    pub progress: f64,
+    /// How long it has been running.
+    pub duration: Duration,
+}
+
 /// Reaches the other servers of a cluster.
 pub trait Peers: Send + Sync {
     /// The rows of a system table in which the connected servers describe themselves. Servers that do not answer
@@ -49,11 +61,14 @@ pub trait Peers: Send + Sync {
     /// the state of the others. May block.
     fn leader_rows(&self, table: &str, format: IdentifierFormat) -> Option<Vec<Datum>>;
 
-    /// The state of all servers, if this one leads.
+    /// The state of all servers, if this one leads or has lost the majority.
     fn replication(&self) -> Option<Replication>;
 
     /// The state of each shard of a table. Empty if all servers have all of its documents.
     fn shards(&self, state: &State, table: &Table) -> Vec<ShardState>;
+
+    /// The backfills of this server.
+    fn backfills(&self) -> Vec<BackfillJob>;
 
     /// Deletes the documents of a table that no connected server has. The error is the reason why not. May block.
     fn erase_lost(&self, table: &Table) -> Result<(), String>;

@@ -114,7 +114,7 @@ impl Sharding {
             others.iter().filter_map(|server| Some((*server, self.recent_report(*server)?))).collect();
         let is_running = |server: &u128| reports.iter().any(|(other, _)| other == server);
         let mut removal = Removal::Safe;
-        for Placed { map, since } in self.all_placed() {
+        for Placed { map, since, .. } in self.all_placed() {
             let mut stubs = vec![(own, KeySet::stubs(self.engine.snapshot().as_ref(), map.tree)?)];
             stubs.extend(reports.iter().map(|(server, report)| (*server, report.stubs(map.tree))));
             // Even an incomplete server may have the last copies of some of these documents.

@@ -23,6 +23,15 @@ pub(crate) enum Silent {
     Skipped,
 }
 
+/// How long a call waits for a server.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Patience {
+    /// While there is no sign that it has stopped, because another server may have the same documents.
+    Short,
+    /// Until it has been silent for long.
+    Long,
+}
+
 /// The search for the documents of some stubs.
 struct Search<'a> {
     sharding: &'a Sharding,
@@ -47,20 +56,24 @@ impl Sharding {
         };
         let map = placed.map;
         let servers = self.servers_for(&map.shards[map.shard_of(first)].replicas);
-        let (reporting, silent): (Vec<u128>, Vec<u128>) =
-            servers.into_iter().partition(|server| self.recent_report(*server).is_some());
-        for server in &reporting {
-            search.ask(*server, |key| map.shards[map.shard_of(key)].is_on(*server));
+        for server in &servers {
+            search.ask(*server, Patience::Short, |key| map.shards[map.shard_of(key)].is_on(*server));
         }
+        if search.found.iter().all(Option::is_some) {
+            return Ok(search.found);
+        }
+        let (mut reporting, silent): (Vec<u128>, Vec<u128>) =
+            servers.into_iter().partition(|server| self.recent_report(*server).is_some());
+        reporting.sort_by_cached_key(|server| !self.is_prompt(*server));
         // While a shard moves, its former replicas have the documents. They can pass to this server or another new
         // replica between two questions, so the second round is not in vain.
         for _ in 0..2 {
-            reporting.iter().for_each(|server| search.ask(*server, |_| true));
+            reporting.iter().for_each(|server| search.ask(*server, Patience::Long, |_| true));
             search.ask_self()?;
         }
         for server in silent {
             if last_resort == Silent::Asked && search.found[0].is_none() {
-                search.ask(server, |_| true);
+                search.ask(server, Patience::Long, |_| true);
             }
         }
         Ok(search.found)
@@ -75,7 +88,7 @@ impl Sharding {
     ) -> Result<Vec<Option<Bytes>>, StorageError> {
         let mut search = Search::new(self, tree, stubs);
         // A document can pass from one to another between two questions.
-        servers.iter().chain(servers).for_each(|server| search.ask(*server, |_| true));
+        servers.iter().chain(servers).for_each(|server| search.ask(*server, Patience::Long, |_| true));
         let is_certain = search.failed.is_empty() || search.found.iter().all(Option::is_some);
         is_certain.then_some(search.found).ok_or(StorageError::Unreachable)
     }
@@ -88,8 +101,14 @@ impl Sharding {
         let has_document = |server: &u128| {
             self.recent_report(*server).is_some_and(|report| !report.stubs(tree).contains(key))
         };
-        let mut servers = self.servers_for(&shard.replicas).into_iter().filter(has_document);
-        servers.find_map(|server| self.call(server, message.clone(), CallSize::Large))
+        let mut servers = self.servers_for(&shard.replicas);
+        servers.retain(has_document);
+        let call = |server, patience| self.call(server, message.clone(), CallSize::Large, patience);
+        let late = || servers.iter().filter(|server| !self.is_prompt(**server));
+        servers
+            .iter()
+            .find_map(|server| call(*server, Patience::Short))
+            .or_else(|| late().find_map(|server| call(*server, Patience::Long)))
     }
 
     /// All other servers, beginning with these replicas.
@@ -101,12 +120,18 @@ impl Sharding {
         others
     }
 
-    fn call(&self, server: u128, message: Vec<u8>, size: CallSize) -> Option<Bytes> {
+    fn call(&self, server: u128, message: Vec<u8>, size: CallSize, patience: Patience) -> Option<Bytes> {
         let began_us = self.clock.monotonic_us();
-        self.network.call(server, message, size, &|| {
-            let limit_us = if self.recent_report(server).is_some() { CALL_US_MAX } else { SILENT_CALL_US };
+        let is_worth_waiting = || {
+            let limit_us = match patience {
+                Patience::Short if self.is_prompt(server) => CALL_US_MAX,
+                Patience::Short => 0,
+                Patience::Long if self.recent_report(server).is_some() => CALL_US_MAX,
+                Patience::Long => SILENT_CALL_US,
+            };
             self.clock.monotonic_us().saturating_sub(began_us) < limit_us
-        })
+        };
+        is_worth_waiting().then(|| self.network.call(server, message, size, &is_worth_waiting)).flatten()
     }
 }
 
@@ -126,7 +151,7 @@ impl<'a> Search<'a> {
     }
 
     /// Asks a server for the missing documents with certain keys.
-    fn ask(&mut self, server: u128, is_wanted: impl Fn(&[u8]) -> bool) {
+    fn ask(&mut self, server: u128, patience: Patience, is_wanted: impl Fn(&[u8]) -> bool) {
         let (places, stubs) = self.missing(is_wanted);
         if places.is_empty() || self.failed.contains(&server) {
             return;
@@ -134,9 +159,11 @@ impl<'a> Search<'a> {
         let bytes: usize = stubs.iter().map(|(_, stub)| value_bytes(stub)).sum();
         let size = if bytes <= SMALL_CALL_BYTES_MAX { CallSize::Small } else { CallSize::Large };
         let answer = encode(&Message::Fetch { tree: self.tree, stubs })
-            .and_then(|message| self.sharding.call(server, message, size));
+            .and_then(|message| self.sharding.call(server, message, size, patience));
         match answer.and_then(|answer| decode(answer, self.sharding.evaluator.as_ref()).ok()) {
             Some(documents) => self.note(places, documents),
+            // It may only be slow.
+            None if patience == Patience::Short && !self.sharding.is_prompt(server) => {}
             None => self.failed.push(server),
         }
     }

@@ -18,6 +18,7 @@
 #![deny(missing_docs)]
 
 mod answer;
+mod backfills;
 mod condition;
 mod engine;
 mod fetch;
@@ -32,6 +33,7 @@ mod sharding;
 mod threads;
 mod writes;
 
+pub use backfills::Backfill;
 pub use condition::{Removal, ShardCondition};
 pub use engine::ShardedEngine;
 pub use rescue::rescue_documents;

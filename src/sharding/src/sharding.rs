@@ -21,6 +21,9 @@ pub trait Network: Send + Sync {
     /// The id of this server, and those of the other members. `None` unless this server is a member.
     fn members(&self) -> Option<(u128, Vec<u128>)>;
 
+    /// Whether the last connection to a server has ended, as it does when that server stops.
+    fn has_closed(&self, server: u128) -> bool;
+
     /// Sends a message to [`Sharding::answer`] of another server. It may be lost. Does not block.
     fn send(&self, to: u128, message: Vec<u8>);
 
@@ -65,6 +68,14 @@ pub struct ShardingOptions {
 pub(crate) struct Placed {
     pub(crate) map: Arc<ShardMap>,
     pub(crate) since: u64,
+    /// When this process has first seen it.
+    pub(crate) seen_us: u64,
+}
+
+impl Placed {
+    fn new(map: ShardMap, since: u64, clock: &dyn Clock) -> Self {
+        Self { map: Arc::new(map), since, seen_us: clock.monotonic_us() }
+    }
 }
 
 /// Sharding on one server.
@@ -93,7 +104,7 @@ impl Sharding {
         let index = index_of(snapshot.as_ref())?;
         let maps = ShardMap::read_all(snapshot.as_ref())?.into_iter();
         let tables: BTreeMap<_, _> =
-            maps.map(|map| (map.tree, Placed { map: Arc::new(map), since: index })).collect();
+            maps.map(|map| (map.tree, Placed::new(map, index, clock.as_ref()))).collect();
         let is_used = !tables.is_empty() || !KeySet::all_stubs(snapshot.as_ref())?.is_empty();
         Ok(Arc::new(Self {
             engine,
@@ -157,7 +168,7 @@ impl Sharding {
             // Writes before the first map are not noted. Reports from before it are not used either.
             match ShardMap::read(snapshot.as_ref(), tree)? {
                 Some(map) => {
-                    self.tables.write().insert(tree, Placed { map: Arc::new(map), since: index });
+                    self.tables.write().insert(tree, Placed::new(map, index, self.clock.as_ref()));
                     self.is_used.store(true, Ordering::Release);
                 }
                 None => {

@@ -92,7 +92,8 @@ pub enum StorageError {
     #[error("this server no longer leads the cluster, and the write may or may not take effect")]
     LeadershipLost,
     /// A value is stored on other servers, none of which has returned it.
-    #[error("a shard of the table is not available, because none of its replicas can be reached")]
+    // Applications recognise the words of RethinkDB.
+    #[error("primary replica for shard of the table not available, and no other replica can be reached")]
     Unreachable,
     /// A key is above the limit.
     #[error("a key of {bytes} bytes is above the limit of {bytes_max}")]

@@ -65,11 +65,16 @@ impl TableError {
         matches!(self, Self::Storage(StorageError::LeadershipLost))
     }
 
+    /// Whether only servers that cannot be reached have a document.
+    pub fn is_shard_lost(&self) -> bool {
+        matches!(self, Self::Storage(StorageError::Unreachable))
+    }
+
     /// Whether the operation may succeed later or on another server, without a repair.
     pub fn is_unavailable(&self) -> bool {
         match self {
             Self::NoTable(_) | Self::NoIndex(_) | Self::IndexNotReady(_) | Self::IndexBroken { .. } => true,
-            Self::Storage(error) => error.is_full() || matches!(error, StorageError::Unreachable),
+            Self::Storage(error) => error.is_full() || self.is_shard_lost(),
             Self::Remote(error) => error.kind == RemoteErrorKind::Unavailable,
             Self::IndexQuery(_)
             | Self::WriteHookBroken(_)

@@ -24,12 +24,13 @@ fn documents_survive_random_administration() {
     let sum = |number: fn(&ShardSummary) -> u64| summaries.iter().map(number).sum::<u64>();
     let (fetched, outdated) = (sum(|s| s.fetched), sum(|s| s.fetched_outdated));
     let (removals, copies, repairs) = (sum(|s| s.removals), sum(|s| s.copies), sum(|s| s.repairs));
+    let refused = sum(|s| s.failed_repairs);
     println!(
-        "{count} tables: {fetched} fetches, {outdated} of old versions, {removals} removals, {copies} copies, {repairs} repairs"
+        "{count} tables: {fetched} fetches, {outdated} of old versions, {removals} removals, {copies} copies, {repairs} repairs, {refused} refused"
     );
     // Otherwise, the checks would be about nothing.
     let is_enough = fetched > 500 * count && outdated > 50 * count && removals > count && copies > count;
-    assert!(is_enough && repairs > count / 4 || count < SEEDS);
+    assert!(is_enough && repairs > count / 4 && refused > 0 || count < SEEDS);
 }
 
 #[test]

@@ -108,7 +108,7 @@ impl Written {
             now_seconds: env.now_seconds(),
         };
         let shards = &env.query()?.services.shards;
-        let part = env.task("Perform write.", || shards.write(operation))?;
+        let part = env.task("Perform write.", || shards.write(operation)).map_err(EvalError::of_write)?;
         env.query()?.acknowledge_after(part.acknowledgement);
         self.absorb(env, part);
         Ok(())

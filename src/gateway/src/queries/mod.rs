@@ -11,7 +11,7 @@ use photondb_reql::{ErrorKind, ReqlError};
 use photondb_wire::gateway::{RequestKind, error_code, is_of_feed, response_type};
 use photondb_wire::{Frame, ResponseType, ResponseWriter, Token, write_error, write_frame};
 
-use crate::effects::{Effects, is_noreply};
+use crate::effects::{Effects, effects, is_noreply};
 use crate::places::is_feed;
 use open_query::{OpenQuery, State};
 
@@ -25,6 +25,8 @@ const STORED_BYTES_MAX: usize = 16 * 1024 * 1024;
 const CONTINUE: Bytes = Bytes::from_static(b"[2]");
 const NOREPLY_WAIT: Bytes = Bytes::from_static(b"[4]");
 
+/// What RethinkDB reports without a majority.
+const NO_QUORUM: &str = "The primary replica isn't connected to a quorum of replicas.";
 const NO_LEADER: &str = "The cluster has no leader, so the query was not run. More than half of the servers must be running and reach each other. If they are lost for good, use `emergency_repair` or `photondb cluster repair`.";
 const OUTCOME_UNKNOWN: &str = "The server that ran this query no longer leads the cluster, and its answer is lost. The changes of the query may or may not have taken effect.";
 const NOREPLY_LOST: &str = "The server that ran the queries with `noreply` no longer leads the cluster. Their changes may or may not have taken effect.";
@@ -354,7 +356,7 @@ impl Queries {
             match RequestKind::of(&body) {
                 RequestKind::Stop => write_end(token, out),
                 _ if self.open.remove(&token).is_some() => {
-                    write_error(token, &ReqlError::op_failed(NO_LEADER), None, out);
+                    write_error(token, &no_leader(&body), None, out);
                 }
                 _ => {}
             }
@@ -363,18 +365,18 @@ impl Queries {
 
     /// Answers the requests that wait for a leader, because there was none for too long.
     pub(crate) fn give_up(&mut self, out: &mut Vec<u8>) {
-        self.refuse(&ReqlError::op_failed(NO_LEADER), out);
+        self.refuse(no_leader, out);
     }
 
-    /// Answers the requests that wait for a leader with an error.
-    pub(crate) fn refuse(&mut self, error: &ReqlError, out: &mut Vec<u8>) {
+    /// Answers each request that waits for a leader with the error for it.
+    pub(crate) fn refuse(&mut self, error: impl Fn(&[u8]) -> ReqlError, out: &mut Vec<u8>) {
         self.noreply_sent = self.noreply_count();
         self.noreply_ended = self.noreply_sent;
         for Frame { token, body } in std::mem::take(&mut self.waiting) {
             match RequestKind::of(&body) {
                 RequestKind::Stop => write_end(token, out),
                 _ if is_noreply(&body) => self.is_noreply_lost = true,
-                _ => write_error(token, error, None, out),
+                _ => write_error(token, &error(&body), None, out),
             }
         }
     }
@@ -382,6 +384,12 @@ impl Queries {
 
 fn is_wait(request: &[u8]) -> bool {
     RequestKind::of(request) == RequestKind::NoreplyWait
+}
+
+/// The error for a request that has waited for a leader in vain.
+fn no_leader(request: &[u8]) -> ReqlError {
+    let operation = if effects(request) == Effects::Some { "write" } else { "read" };
+    ReqlError::op_failed(format!("Cannot perform {operation}: {NO_QUORUM} {NO_LEADER}"))
 }
 
 fn lost_rows(is_feed: bool) -> ReqlError {

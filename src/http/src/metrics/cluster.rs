@@ -2,7 +2,7 @@
 
 use photondb_base::IdentifierFormat;
 use photondb_datum::Datum;
-use photondb_server::{Context, ReplicaProgress};
+use photondb_server::{Context, ReplicaProgress, Replication};
 
 use super::families::Families;
 
@@ -17,14 +17,16 @@ pub(super) fn collect(context: &Context, families: &mut Families) {
         );
     }
     let peers = context.sources.peers.read().clone();
-    let Some(replication) = peers.and_then(|peers| peers.replication()) else { return };
+    let Some(Replication { term: Some(term), servers }) = peers.and_then(|peers| peers.replication()) else {
+        return;
+    };
     families.gauge(
         "photondb_cluster_term",
         "The Raft term, which every election increases.",
         &[],
-        replication.term as f64,
+        term as f64,
     );
-    for ReplicaProgress { member, behind, round_trip, .. } in replication.servers {
+    for ReplicaProgress { member, behind, round_trip, .. } in servers {
         let labels = [("server", member.name.as_str())];
         let gauges = [
             (

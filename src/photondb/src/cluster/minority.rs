@@ -80,6 +80,12 @@ impl Minority {
         self.mesh.set_majority_lost(is_lost);
     }
 
+    /// The members as this server sees them, if the majority is lost.
+    pub(super) fn members(&self) -> Option<Vec<ClusterMember>> {
+        let state = self.catalog.get()?.state();
+        state.is_majority_lost().then(|| state.members().to_vec())
+    }
+
     /// Holds back repairs until the result is dropped. It says whether all data is being copied from another server.
     /// `None` during a repair.
     pub(super) fn try_hold(&self) -> Option<MutexGuard<'_, bool>> {

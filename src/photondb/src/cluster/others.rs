@@ -18,7 +18,7 @@ use photondb_datum::Datum;
 use photondb_exec::SystemTables;
 use photondb_gateway::ServerInfo;
 use photondb_replica::{Member, Replica, Role, Status};
-use photondb_server::{Peers, ReplicaProgress, Replication, ShardState, SystemCatalog};
+use photondb_server::{BackfillJob, Peers, ReplicaProgress, Replication, ShardState, SystemCatalog};
 use tokio::runtime::Handle;
 use tokio::task::{AbortHandle, JoinSet, spawn_blocking};
 use tokio::time::interval;
@@ -335,30 +335,36 @@ impl Peers for Others {
     }
 
     fn replication(&self) -> Option<Replication> {
-        let Leading { catalog, .. } = self.leading.lock().clone()?;
         let status = self.replica.status();
-        let Role::Leader { term } = status.role else { return None };
-        let conditions =
-            members(&status, &catalog.state(), |number| self.mesh.is_open(number) == Some(false));
-        let progress = |(member, (number, (stored, _))): (CatalogMember, (&u64, &(Member, bool)))| {
+        let (term, conditions) = match status.role {
+            Role::Leader { term } => {
+                let state = self.leading.lock().clone()?.catalog.state();
+                (Some(term), members(&status, &state, |number| self.mesh.is_open(number) == Some(false)))
+            }
+            _ => (None, self.minority.members()?),
+        };
+        let progress = |member: CatalogMember| {
+            let (number, (stored, _)) =
+                status.members.by_number.iter().find(|(_, (stored, _))| id(stored) == member.id)?;
             let follower = status.followers.iter().find(|follower| follower.number == *number);
             let matched = follower.map_or(status.committed, |follower| follower.matched);
-            ReplicaProgress {
+            Some(ReplicaProgress {
                 address: stored.address.clone(),
-                behind: (matched > 0).then(|| status.committed.saturating_sub(matched)),
-                round_trip: self.mesh.round_trip(*number).filter(|_| member.is_connected),
+                behind: (term.is_some() && matched > 0).then(|| status.committed.saturating_sub(matched)),
+                round_trip: self.mesh.round_trip(*number).filter(|_| term.is_some() && member.is_connected),
                 shards: self.placement.sharding.complete_shards(member.id.0).ok().flatten(),
                 member,
-            }
+            })
         };
-        Some(Replication {
-            term,
-            servers: conditions.into_iter().zip(&status.members.by_number).map(progress).collect(),
-        })
+        Some(Replication { term, servers: conditions.into_iter().filter_map(progress).collect() })
     }
 
     fn shards(&self, state: &State, table: &Table) -> Vec<ShardState> {
         self.placement.shards(state, table)
+    }
+
+    fn backfills(&self) -> Vec<BackfillJob> {
+        self.placement.backfills()
     }
 
     fn erase_lost(&self, table: &Table) -> Result<(), String> {

@@ -8,8 +8,8 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use photondb_catalog::{Catalog, CatalogError, ReplicaMoves, ServerId, ShardConfig, State, Table};
 use photondb_cluster::Evacuation;
-use photondb_server::ShardState;
-use photondb_sharding::{Removal, Sharding};
+use photondb_server::{BackfillJob, ShardState};
+use photondb_sharding::{Backfill, Removal, Sharding};
 
 /// A server no longer counts as leaving when its removal has not been requested for so long.
 const LEAVING_MAX: Duration = Duration::from_secs(15);
@@ -167,6 +167,17 @@ impl Placement {
             is_unavailable: condition.is_unavailable,
         });
         states.collect()
+    }
+
+    /// The backfills of this server.
+    pub(super) fn backfills(&self) -> Vec<BackfillJob> {
+        let job = |Backfill { table, source, progress, duration }| BackfillJob {
+            table,
+            source: ServerId(source),
+            progress,
+            duration,
+        };
+        self.sharding.backfills().unwrap_or_default().into_iter().map(job).collect()
     }
 
     /// Deletes the documents of a table that no reachable server has. Blocks.

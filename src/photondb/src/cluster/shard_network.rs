@@ -64,6 +64,10 @@ impl Network for MeshNetwork {
         Some((own.as_u128(), others.iter().map(Uuid::as_u128).collect()))
     }
 
+    fn has_closed(&self, server: u128) -> bool {
+        self.mesh.has_closed(Uuid::from_u128(server))
+    }
+
     fn send(&self, to: u128, message: Vec<u8>) {
         let mesh = Arc::clone(&self.mesh);
         let sending = async move { mesh.call_shard_host(Uuid::from_u128(to), vec![message.into()]).await };

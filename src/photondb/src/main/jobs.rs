@@ -64,13 +64,16 @@ pub fn run(arguments: &JobsArguments) -> ExitCode {
 fn describe(job: &Datum) -> Datum {
     let kind = field(job, &["type"]);
     let info = |name: &str| field(job, &["info", name]);
+    let text = |name: &str| plain_text(&info(name));
+    let table = format!("{}.{}", text("db"), text("table"));
+    let percent = info("progress").as_number().unwrap_or_default() * 100.0;
     let what = match kind.as_str() {
         Some(QUERY) => info("query"),
-        _ => {
-            let percent = info("progress").as_number().unwrap_or_default() * 100.0;
-            let [database, table, index] = ["db", "table", "index"].map(|name| plain_text(&info(name)));
-            Datum::string(format!("{index} of {database}.{table}, {percent:.0} %"))
+        Some("backfill") => {
+            let [from, to] = ["source_server", "destination_server"].map(text);
+            Datum::string(format!("{table} from {from} to {to}, {percent:.0} %"))
         }
+        _ => Datum::string(format!("{} of {table}, {percent:.0} %", text("index"))),
     };
     let id = field(job, &["id"]).as_array().and_then(|id| id.get(1)).unwrap_or(Datum::Null);
     Datum::object([

@@ -103,12 +103,6 @@ impl Server {
         format!("127.0.0.1:{}", self.cluster_port)
     }
 
-    /// The same server, for another thread.
-    fn for_client(&self) -> Self {
-        let (program, name, directory) = (self.program.clone(), self.name.clone(), self.directory.clone());
-        Self { program, name, directory, process: None, ..*self }
-    }
-
     fn connect(&self) -> Option<Connection> {
         Connection::open(&Options::new("127.0.0.1", self.driver_port)).ok()
     }
@@ -446,35 +440,41 @@ fn lost_first_server_founds_no_second_cluster() {
     assert_eq!(servers[1].run(&Term::table("scores").count()), Datum::from(1));
 }
 
-/// Replaces one server after the other by the current version while clients write.
+/// Replaces one server after the other by the current version. The clients of the others write, and get no error.
 #[test]
 fn servers_are_upgraded_under_load() {
     let folder = TempDir::new().expect("a folder");
     let earlier = env::var_os(EARLIER_PROGRAM).map_or_else(|| PROGRAM.into(), PathBuf::from);
     let mut servers = cluster_of(folder.path(), &earlier);
-    let is_over = AtomicBool::new(false);
-    let clients = [0, 1, 2].map(|number| (number as u32, servers[number].for_client()));
-    let written: u32 = thread::scope(|scope| {
-        let writers = clients.each_ref().map(|(number, server)| {
-            let is_over = &is_over;
-            scope.spawn(move || {
-                let mut written = 0;
-                while !is_over.load(Ordering::Relaxed) {
-                    insert(server, written * 3 + number);
-                    written += 1;
-                }
-                written
-            })
+    let mut written = 0;
+    for number in 0..3 {
+        let is_over = &AtomicBool::new(false);
+        let write = |mut connection: Connection| {
+            let mut written = 0;
+            while !is_over.load(Ordering::Relaxed) {
+                assert_eq!(
+                    ask(&mut connection, "r.table('scores').insert({})('inserted')").as_deref(),
+                    Ok("1")
+                );
+                written += 1;
+            }
+            written
+        };
+        let others = [1, 2].map(|step| wait("a connection", || servers[(number + step) % 3].connect()));
+        written += thread::scope(|scope| {
+            let writers = others.map(|connection| scope.spawn(move || write(connection)));
+            let upgrade = scope.spawn(|| {
+                servers[number].stop();
+                servers[number].program = PROGRAM.into();
+                servers[number].start(&[]);
+                wait_until_ready(&servers[number], 3);
+            });
+            let upgraded = upgrade.join();
+            is_over.store(true, Ordering::Relaxed);
+            upgraded.expect("it is upgraded");
+            writers.map(|writer| writer.join().expect("it writes")).iter().sum::<u32>()
         });
-        for number in 0..3 {
-            servers[number].stop();
-            servers[number].program = PROGRAM.into();
-            servers[number].start(&[]);
-            wait_until_ready(&servers[(number + 1) % 3], 3);
-        }
-        is_over.store(true, Ordering::Relaxed);
-        writers.map(|writer| writer.join().expect("it writes")).iter().sum()
-    });
+    }
     for server in &servers {
         assert_eq!(server.run(&Term::table("scores").count()), Datum::from(written + 1), "{}", server.name);
     }

@@ -130,6 +130,13 @@ fn survivor_describes_the_cluster_and_is_repaired_by_a_query() {
     assert_eq!(run(issues), Ok(r#"["table_availability","unreachable_server"]"#.to_owned()));
     let servers = "r.db('rethinkdb').table('server_status')('network')('connected_to').coerceTo('array')";
     assert_eq!(run(servers), Ok("[{}]".to_owned()));
+    let members = "r.db('rethinkdb').table('replication').orderBy('name')('state')";
+    assert_eq!(run(members), Ok(r#"["unreachable","ready","unreachable"]"#.to_owned()));
+    let refused = run("r.table('scores').insert({id: 1})").expect_err("there is no leader");
+    assert!(
+        refused.contains("Cannot perform write: The primary replica isn't connected to a quorum"),
+        "{refused}"
+    );
 
     // None of these may repair anything.
     let repair = |table: &str, options: &str| {

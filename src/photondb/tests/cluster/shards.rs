@@ -84,6 +84,7 @@ fn queries_are_answered_as_without_shards() {
             "$.orderBy({index: r.desc('id')}).coerceTo('array')",
             "$.between(140, 460).orderBy({index: 'id'}).filter(row => row('group').eq(2))('id').coerceTo('array')",
             "$.orderBy({index: r.desc('id')}).filter({group: 3}).limit(30).coerceTo('array')",
+            "$.orderBy({index: 'id'}).slice(100, 500).slice(7, 300).coerceTo('array')",
             "$.orderBy({index: 'id'}).skip(290).limit(20).coerceTo('array')",
             "[$.count(), $.orderBy({index: 'id'}).nth(333), $.filter({group: 1}).count(), $.sum('id'), $.max('text')]",
             "$.group('group').avg('id').ungroup()",
@@ -105,6 +106,7 @@ fn queries_are_answered_as_without_shards() {
     for query in [
         "$.getAll(2, {index: 'group'}).delete()",
         "$.insert($.map(row => row.merge({id: row('id').add(0.5)})))",
+        "$.insert($.between(100, 500), {conflict: 'replace'})",
         "$.indexCreate('text')",
         "$.indexWait().count()",
         "$.orderBy({index: 'text'}).limit(120)('id').coerceTo('array')",
@@ -196,11 +198,13 @@ fn only_replica_is_waited_for_or_erased() {
         wait("the loss", || (ask(&ann, readiness).ok()? == "[false,false,false,false]").then_some(()));
     };
     lose(&mut eve);
-    let failed = ask(&bob, "r.table('t').sum('id')");
-    assert!(
-        failed.as_ref().is_err_and(|error| error.contains("none of its replicas can be reached")),
-        "{failed:?}"
-    );
+    for (operation, query) in [
+        ("read", "r.table('t').sum('id')"),
+        ("write", "r.table('t').insert([{id: 0}, {id: 300}, {id: 599}], {conflict: 'update'})"),
+    ] {
+        let error = ask(&bob, query).expect_err(query);
+        assert!(error.contains(&format!("Cannot perform {operation}: primary replica for shard")), "{error}");
+    }
     assert_eq!(run(&bob, "r.table('t').count()"), ROWS.to_string());
     let issue = "r.db('rethinkdb').table('current_issues').filter({type: 'table_availability', critical: true})('info')('table').coerceTo('array')";
     assert_eq!(run(&bob, issue), r#"["t"]"#);
@@ -255,6 +259,51 @@ fn replicas_move_when_servers_leave_and_join() {
 }
 
 #[test]
+fn backfills_are_jobs() {
+    let folder = TempDir::new().expect("a folder");
+    let [ann, bob, _eve] = sharded(folder.path(), 3, 1);
+    let jobs = "r.db('rethinkdb').table('jobs').filter({type: 'backfill'})";
+    let is_described = "job => job('info').do(info => r.and(info('table').eq('t'), info('progress').lt(1), job('servers').eq([info('destination_server'), info('source_server')]), info('source_server').ne(info('destination_server'))))";
+    // A short backfill can pass unnoticed.
+    wait("a backfill", || {
+        reconfigure(&ann, 3, 1);
+        run(&ann, "r.table('t').reconfigure({shards: 3, replicas: 3})");
+        let descriptions = run(&bob, &format!("{jobs}.map({is_described}).distinct()"));
+        assert!(!descriptions.contains("false"), "{descriptions}");
+        descriptions.contains("true").then_some(())
+    });
+    run(&ann, "r.table('t').wait()");
+    assert_eq!(run(&bob, &format!("{jobs}.count()")), "0");
+}
+
+fn photondb(folder: &Path, arguments: &[&str]) {
+    let output = Command::new(PROGRAM).args(arguments).current_dir(folder).output().expect("it runs");
+    assert!(output.status.success(), "{output:?}");
+}
+
+#[test]
+fn tables_are_dumped_restored_and_migrated() {
+    let folder = TempDir::new().expect("a folder");
+    let servers = sharded(folder.path(), 3, 1);
+    let mut single = Server::new(folder.path(), "single");
+    single.start(&[]);
+    run(&single, "r.dbList()");
+    let [ann, bob, eve, other] = [&servers[0], &servers[1], &servers[2], &single]
+        .map(|server| format!("127.0.0.1:{}", server.driver_port));
+    let photondb = |arguments: &[&str]| photondb(folder.path(), arguments);
+    photondb(&["dump", "-f", "dump.tar.gz", "-c", &bob]);
+    photondb(&["migrate", "--from", &eve, "-c", &other]);
+    assert_same_documents(&single);
+
+    run(&servers[0], "r.table('t').delete()");
+    photondb(&["restore", "dump.tar.gz", "--force", "-i", "test.t", "-c", &eve]);
+    assert_same_documents(&servers[1]);
+    run(&servers[0], "r.tableDrop('t')");
+    photondb(&["migrate", "--from", &other, "-i", "test.t", "-c", &ann]);
+    assert_same_documents(&servers[2]);
+}
+
+#[test]
 fn server_that_copies_the_data_keeps_its_shards() {
     let folder = TempDir::new().expect("a folder");
     let [mut ann, bob, mut eve] = sharded(folder.path(), 3, 1);
@@ -281,11 +330,7 @@ fn server_that_copies_the_data_keeps_its_shards() {
 fn backups_contain_all_shards() {
     let folder = TempDir::new().expect("a folder");
     let servers = sharded(folder.path(), 3, 1);
-    let photondb = |arguments: &[&str]| {
-        let output =
-            Command::new(PROGRAM).args(arguments).current_dir(folder.path()).output().expect("it runs");
-        assert!(output.status.success(), "{output:?}");
-    };
+    let photondb = |arguments: &[&str]| photondb(folder.path(), arguments);
     let back_up =
         || photondb(&["backup", "--into", "backups", "-c", &format!("127.0.0.1:{}", servers[1].driver_port)]);
     back_up();

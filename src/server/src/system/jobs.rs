@@ -1,8 +1,9 @@
-//! `jobs`: running queries and index builds. Deleting the row of a query cancels it.
+//! `jobs`: running queries, index builds and backfills. Deleting the row of a query cancels it.
 
 use std::sync::Arc;
 
 use photondb_base::{IdentifierFormat, inline_budget};
+use photondb_catalog::State;
 use photondb_datum::Datum;
 use photondb_exec::SystemWrite;
 use photondb_reql::{Query, ReqlError, decode_query, print_term};
@@ -10,6 +11,7 @@ use uuid::Uuid;
 
 use super::{Sources, SystemTable, database_label, number, table_label};
 use crate::jobs::Job;
+use crate::peers::BackfillJob;
 
 /// Maximum length of a query's text in characters.
 const QUERY_TEXT_MAX: usize = 1000;
@@ -64,6 +66,9 @@ impl SystemTable for JobsTable {
                 ]));
             }
         }
+        let peers = self.0.peers.read().clone();
+        let backfills = peers.map(|peers| peers.backfills()).unwrap_or_default();
+        rows.extend(backfills.iter().filter_map(|job| describe_backfill(job, &state, format)));
         Ok(rows)
     }
 
@@ -91,6 +96,27 @@ impl SystemTable for JobsTable {
             _ => Ok(()),
         }
     }
+}
+
+/// `None` if the table has been dropped.
+fn describe_backfill(job: &BackfillJob, state: &State, format: IdentifierFormat) -> Option<Datum> {
+    let (table, own) = (state.table_by_id(job.table)?, state.server().id);
+    let [source, destination] = [job.source, own].map(|server| state.server_label(server, format));
+    let info = Datum::object([
+        ("db", database_label(state, table, format)),
+        ("destination_server", destination.clone()),
+        ("progress", Datum::Number(job.progress)),
+        ("source_server", source.clone()),
+        ("table", table_label(table, format)),
+    ]);
+    let id = Uuid::new_v5(&Uuid::from_u128(own.0), &job.table.0.to_be_bytes());
+    Some(Datum::object([
+        ("duration_sec", Datum::Number(job.duration.as_secs_f64())),
+        ("id", Datum::array([Datum::from("backfill"), Datum::string(id.to_string())])),
+        ("info", info),
+        ("servers", Datum::array([destination, source])),
+        ("type", Datum::from("backfill")),
+    ]))
 }
 
 fn describe_query(job: &Job, prefix: u64, servers: Datum) -> Datum {

@@ -54,13 +54,15 @@ fn describe(sources: &Sources, state: &State, table: &Table, format: IdentifierF
 /// The condition of a table's replicas.
 pub(super) struct Availability {
     shards: Vec<Shard>,
+    /// Whether several servers store different documents of the table.
+    is_divided: bool,
 }
 
 struct Shard {
     /// `None` if the majority or some documents are lost.
     primary: Option<ServerId>,
     is_unavailable: bool,
-    /// Whether it has one replica, and other servers have evicted its documents.
+    /// Whether it has one replica.
     is_single: bool,
     /// The replicas with their states.
     replicas: Vec<(ServerId, &'static str)>,
@@ -70,8 +72,9 @@ impl Availability {
     pub(super) fn of(sources: &Sources, state: &State, table: &Table) -> Self {
         let peers = sources.peers.read().clone();
         let mut stored = peers.map(|peers| peers.shards(state, table)).unwrap_or_default().into_iter();
+        let is_divided = stored.len() > 1 && state.members().len() > 1;
         let shard = |config: &ShardConfig| Shard::of(state, config, &stored.next().unwrap_or_default());
-        Self { shards: state.placement(table).iter().map(shard).collect() }
+        Self { shards: state.placement(table).iter().map(shard).collect(), is_divided }
     }
 
     /// Whether only servers that cannot be reached have some of the documents.
@@ -81,7 +84,7 @@ impl Availability {
 
     /// Whether a shard is stored on a single one of several servers.
     pub(super) fn has_single_copy(&self) -> bool {
-        self.shards.iter().any(|shard| shard.is_single)
+        self.is_divided && self.shards.iter().any(|shard| shard.is_single)
     }
 
     fn replicas(&self) -> impl Iterator<Item = &(ServerId, &'static str)> {
@@ -147,7 +150,7 @@ impl Shard {
         });
         // RethinkDB lists the servers that it cannot reach last.
         replicas.sort_by_key(|(server, condition)| (*condition == DISCONNECTED, Reverse(*server)));
-        let is_single = shard.replicas.len() == 1 && !stored.incomplete.is_empty();
+        let is_single = shard.replicas.len() == 1;
         Self { primary, is_unavailable: stored.is_unavailable, is_single, replicas }
     }
 }

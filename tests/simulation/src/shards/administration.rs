@@ -26,6 +26,7 @@ impl World {
             4..6 if self.servers.len() < SERVERS_MAX => self.add_server()?,
             6 if self.servers.len() > 1 => self.leaving = Some(self.any_server()),
             7 if self.is_likely(30) && self.wires.cut_off.lock().is_empty() => self.repair()?,
+            8..14 => self.undo_reconfiguration(),
             _ => {}
         }
         Ok(())
@@ -38,8 +39,18 @@ impl World {
         let copies = if starts.len() == 1 { 0 } else { 1 + self.random.below(2) };
         let replicas =
             || (0..copies).map(|_| self.any_server()).collect::<BTreeSet<_>>().into_iter().collect();
-        self.map.shards = starts.into_iter().map(|start| Shard { start, replicas: replicas() }).collect();
+        let shards = starts.into_iter().map(|start| Shard { start, replicas: replicas() }).collect();
+        self.earlier_shards = std::mem::replace(&mut self.map.shards, shards);
         self.commit_map();
+    }
+
+    /// Returns to the shards before the last change, so that outdated reports can look like current ones.
+    fn undo_reconfiguration(&mut self) {
+        let mut replicas = self.earlier_shards.iter().flat_map(|shard| &shard.replicas);
+        if replicas.all(|server| self.servers.contains_key(server)) {
+            std::mem::swap(&mut self.earlier_shards, &mut self.map.shards);
+            self.commit_map();
+        }
     }
 
     fn commit_map(&mut self) {
@@ -92,7 +103,9 @@ impl World {
         let disk = SimulatedDisk::new();
         let copy = open(&disk, &self.clock)?;
         rows::copy(leader.snapshot().as_ref(), copy.as_ref())?;
-        if let Some(old) = self.servers.remove(&id) {
+        // A server without space for both removes its old data first, if it may.
+        let is_needed = |old: &Server| self.random.below(2) == 0 || !old.sharding.is_redundant();
+        if let Some(old) = self.servers.remove(&id).filter(is_needed) {
             let old = open(&old.disk.after_cut(Cut::DropUnsynced, self.random.next_u64()), &self.clock)?;
             rescue_documents(old.snapshot().as_ref(), copy.as_ref())?;
             self.summary.copies += 1;
@@ -123,7 +136,14 @@ impl World {
         }
         let Some(survivor) = self.leader(None)? else { return Ok(()) };
         let (id, sharding) = (survivor.id, std::sync::Arc::clone(&survivor.sharding));
-        sharding.gather_documents()?;
+        if self.has_failures && self.is_likely(30) {
+            self.wires.cut_off.lock().insert(self.any_server());
+        }
+        if let Err(error) = sharding.gather_documents() {
+            sharding.resume_eviction();
+            self.summary.failed_repairs += 1;
+            return if self.wires.cut_off.lock().is_empty() { Err(error.into()) } else { Ok(()) };
+        }
         self.remove(|server| server != id);
         sharding.resume_eviction();
         self.move_replicas(|server| server != id, id);

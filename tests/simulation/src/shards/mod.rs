@@ -44,6 +44,8 @@ pub struct ShardSummary {
     pub copies: u64,
     /// Number of times that a server has continued alone.
     pub repairs: u64,
+    /// Number of repairs that were refused, because a server with documents was cut off during them.
+    pub failed_repairs: u64,
 }
 
 struct World {
@@ -57,6 +59,8 @@ struct World {
     /// For each key, its values by the index at which they were written.
     versions: BTreeMap<Bytes, BTreeMap<u64, Option<Bytes>>>,
     map: ShardMap,
+    /// The shards before the last reconfiguration.
+    earlier_shards: Vec<Shard>,
     /// The server that is being removed.
     leaving: Option<u128>,
     /// Whether servers and the network fail. Otherwise, every read must succeed.
@@ -76,6 +80,7 @@ pub fn run_shards(seed: u64) -> Result<ShardSummary, String> {
         last_id: 0,
         log: Vec::new(),
         versions: BTreeMap::new(),
+        earlier_shards: shards.clone(),
         map: ShardMap { table: TableId(1), tree: DOCUMENTS, shards },
         leaving: None,
         has_failures: seed.is_multiple_of(2),
@@ -256,6 +261,9 @@ impl World {
                         format!("server {id} stores {stored:?} for {key:?}, with {:?}", self.map).into()
                     );
                 }
+            }
+            if let Some(backfill) = sharding.backfills()?.first() {
+                return Err(format!("server {id} reports {backfill:?}").into());
             }
             for (shard, condition) in self.map.shards.iter().zip(sharding.conditions(DOCUMENTS, &ids)?) {
                 if condition.is_unavailable || condition.incomplete.iter().any(|server| shard.is_on(*server))

@@ -59,6 +59,10 @@ impl Network for Port {
         ))
     }
 
+    fn has_closed(&self, _server: u128) -> bool {
+        false
+    }
+
     fn send(&self, to: u128, message: Vec<u8>) {
         self.wires.sent.lock().push((self.own, to, message));
     }
