@@ -1,8 +1,8 @@
 <script lang="ts">
-  import { formatCount, formatMilliseconds, plural } from "../lib/format";
-  import type { Member } from "../pages/dashboard";
+  import { describeRedundancy, type Member, type Sharding } from "../cluster/redundancy";
+  import { formatCount, formatMilliseconds } from "../lib/format";
 
-  let { members }: { members: Member[] } = $props();
+  let { members, sharding }: { members: Member[]; sharding: Sharding | null } = $props();
 
   const STATES: Record<Member["state"], [label: string, tone: string]> = {
     leader: ["Leader", "accent"],
@@ -12,17 +12,15 @@
     unreachable: ["Unreachable", "bad"],
   };
 
-  const copies = $derived(members.filter(({ state }) => state === "leader" || state === "ready").length);
-  const voters = $derived(members.filter(({ state }) => state !== "copying").length);
-  /** How many more servers can fail while a majority remains. */
-  const spare = $derived(copies - (Math.floor(voters / 2) + 1));
+  const redundancy = $derived(describeRedundancy(members, sharding));
+  const hasShards = $derived(members.some(({ shards }) => (shards ?? 0) > 0));
 </script>
 
 <section class="card" aria-label="Servers">
   <header><h2>Servers</h2></header>
   <table class="table figures">
     <thead>
-      <tr><th>Name</th><th>State</th><th>Changes behind</th><th class="detail">Round trip</th><th class="detail">Address</th></tr>
+      <tr><th>Name</th><th>State</th>{#if hasShards}<th title="Complete shards of tables that have several">Shards</th>{/if}<th>Changes behind</th><th class="detail">Round trip</th><th class="detail">Address</th></tr>
     </thead>
     <tbody>
       {#each members as member (member.id)}
@@ -30,6 +28,7 @@
         <tr>
           <td class="text">{member.name}</td>
           <td><span class="tag {tone}">{label}</span></td>
+          {#if hasShards}<td>{member.shards === null ? "unknown" : formatCount(member.shards)}</td>{/if}
           <td>{member.behind === null ? "unknown" : formatCount(member.behind)}</td>
           <td class="detail">{member.round_trip_sec === null ? "–" : formatMilliseconds(member.round_trip_sec * 1000)}</td>
           <td class="detail text"><code>{member.address}</code></td>
@@ -38,10 +37,8 @@
     </tbody>
   </table>
   <p class="soft">
-    Every table has {copies === 1 ? "a single copy" : `${copies} current copies`}.
-    {#if spare > 0}The cluster survives the failure of {plural(spare, "server")}.
-    {:else if members.length < 3}Surviving a failure takes three servers: <code>photondb cluster token</code> invites another one.
-    {:else}If another server fails, the cluster stops.{/if}
+    {redundancy.text}
+    {#if redundancy.tooSmall}Surviving a failure takes three servers: <code>photondb cluster token</code> invites another one.{/if}
   </p>
 </section>
 
@@ -66,6 +63,14 @@
   @media (width < 760px) {
     .detail {
       display: none;
+    }
+  }
+
+  @media (width < 560px) {
+    .table th,
+    .table td,
+    p {
+      padding-inline: var(--space-2);
     }
   }
 </style>

@@ -22,7 +22,9 @@
       db?: string;
       table?: string;
       index?: string;
-      progress?: number;
+      source_server?: string;
+      destination_server?: string;
+      progress?: number | null;
     };
   }
 
@@ -50,7 +52,7 @@
 {#if !jobs.denied}
   <div class="card scroll-x">
     {#if (jobs.value ?? []).length === 0}
-      <p class="empty soft">Nothing is running. Long queries and index builds appear here. You can stop queries.</p>
+      <p class="empty soft">Nothing is running. Long queries, index builds and backfills appear here. You can stop queries.</p>
     {:else}
       <table class="table">
         <thead><tr><th>Job</th><th>User</th><th class="number">Memory</th><th class="number">Runs for</th><th><span class="unseen">Actions</span></th></tr></thead>
@@ -59,10 +61,12 @@
             <tr>
               <td class="what">
                 {#if job.type === "query"}<code>{job.info.query || "a query"}</code>
-                {:else}
+                {:else if job.type === "backfill"}
+                  <p>Copying <strong>{job.info.db}.{job.info.table}</strong> {#if job.info.source_server}from {job.info.source_server}{/if} to {job.info.destination_server}</p>
+                {:else if job.type === "index_construction"}
                   <span class="row">Building index <strong>{job.info.index}</strong> of {job.info.db}.{job.info.table}</span>
-                  <progress class="progress" max="1" value={job.info.progress ?? 0} aria-label="Progress"></progress>
-                {/if}
+                {:else}{job.type.replaceAll("_", " ")}{/if}
+                {#if job.info.progress !== undefined}<progress class="progress" max="1" value={job.info.progress ?? 0} aria-label="Progress"></progress>{/if}
               </td>
               <td>
                 {job.info.user ?? ""}
@@ -91,6 +95,10 @@
 
   .what {
     min-width: 240px;
+  }
+
+  .what p {
+    overflow-wrap: anywhere;
   }
 
   .what code {

@@ -117,7 +117,7 @@
       <div class="tile card"><span>Disk</span><strong>{now?.storage ? formatBytes(diskBytes(now.storage)) : "–"}</strong><small>{formatBytes(now?.storage?.metadata_bytes ?? 0)} of log</small></div>
     </div>
 
-    {#if now && now.members.length > 0}<Members members={now.members} />{/if}
+    {#if now && now.members.length > 0}<Members members={now.members} sharding={now.sharding} />{/if}
 
     <Load {columns} span_s={SPAN_S} />
 

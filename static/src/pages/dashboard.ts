@@ -1,6 +1,7 @@
 import { fetchMetrics, run } from "../api/client";
 import { reql, systemTable, type Query } from "../api/reql";
 import type { Document, Json } from "../api/types";
+import { shardingQuery, type Member, type Sharding } from "../cluster/redundancy";
 import { histogram, parseMetrics, total, type Buckets, type Metrics } from "../lib/metrics";
 import { session } from "../lib/session.svelte";
 import { storageOf, type Storage } from "../table/sizes";
@@ -29,16 +30,6 @@ export interface ServerStatus {
   process: { version: string; pid: number; cache_size_mb: number; time_started: Document; argv: string[] };
 }
 
-/** A row of the system table `replication`. */
-export interface Member {
-  id: string;
-  name: string;
-  address: string;
-  state: "leader" | "ready" | "copying" | "full" | "unreachable";
-  behind: number | null;
-  round_trip_sec: number | null;
-}
-
 /** The data of the dashboard at one time. */
 export interface Snapshot {
   reads: number;
@@ -56,6 +47,8 @@ export interface Snapshot {
   servers: number;
   /** The servers of the cluster; none on a single server. */
   members: Member[];
+  /** The state of sharded tables; null on a single server, and without permission. */
+  sharding: Sharding | null;
   /** Figures that only the metrics contain; null without permission. */
   metered: Metered | null;
 }
@@ -84,19 +77,24 @@ export async function fetchSnapshot(): Promise<Snapshot> {
   // Show the tables that the user may read. If there are none, the server refuses the query.
   const seen = TABLES.filter((name) => session.sees(name));
   const rows = (name: string): Query => (seen.length === 0 || seen.includes(name) ? systemTable(name) : reql`${[]}`);
-  const answer = await run<{ stats: Document[]; issues: Issue[]; logs: LogMessage[]; status: ServerStatus[]; members: Member[] }>(
+  // A single server skips `table_status`, which has a row for each table.
+  const sharding = session.sees("replication", "table_status")
+    ? reql`r.branch(${systemTable("replication")}.isEmpty(), null, ${shardingQuery(systemTable("table_status"))})`
+    : null;
+  const answer = await run<{ stats: Document[]; status: ServerStatus[] } & Pick<Snapshot, "issues" | "logs" | "members" | "sharding">>(
     reql`r.expr({
       stats: r.expr(${rows("stats")}).coerceTo("array"),
       issues: r.expr(${rows("current_issues")}).coerceTo("array"),
       logs: r.expr(${rows("logs")}).orderBy(r.desc("timestamp"), r.desc("uptime")).limit(${LOGS_SHOWN}).coerceTo("array"),
       members: r.expr(${rows("replication")}).orderBy("name").coerceTo("array"),
+      sharding: ${sharding},
       status: r.expr(${rows("server_status")}).coerceTo("array")
     })`,
   );
   const text = await metrics;
   const metered = text === null ? null : meter(parseMetrics(text));
   const status = answer.status.find(({ id }) => id === session.server.id) ?? answer.status[0] ?? null;
-  return { ...digest(answer.stats, status?.id), issues: answer.issues, logs: answer.logs, status, servers: answer.status.length, members: answer.members, metered };
+  return { ...digest(answer.stats, status?.id), issues: answer.issues, logs: answer.logs, status, servers: answer.status.length, members: answer.members, sharding: answer.sharding, metered };
 }
 
 export function meter(metrics: Metrics): Metered {
@@ -117,7 +115,7 @@ export const REMEDIES: Record<string, { page: string; label: string }> = {
   admin_without_password: { page: "#/users", label: "Set a password" },
 };
 
-type Digest = Omit<Snapshot, "issues" | "logs" | "status" | "servers" | "members" | "metered">;
+type Digest = Omit<Snapshot, "issues" | "logs" | "status" | "servers" | "members" | "sharding" | "metered">;
 
 /** The figures of a server in the rows of `stats`; those of the first one without an id. */
 export function digest(stats: Document[], server?: string): Digest {

@@ -18,9 +18,11 @@
   import Schema from "./Schema.svelte";
   import Search from "./Search.svelte";
   import Series from "./Series.svelte";
+  import Shards from "./Shards.svelte";
   import TableSettings from "./TableSettings.svelte";
   import type { IndexStatus } from "./indexes";
   import { seriesFields } from "./series";
+  import { isDistributed } from "./shards";
 
   let { database, table, tab: wanted }: { database: string; table: string; tab: string } = $props();
 
@@ -32,6 +34,7 @@
     ["series", "Series", "read"],
     ["map", "Map", "read"],
     ["indexes", "Indexes", null],
+    ["shards", "Shards", null],
     ["changes", "Live changes", "read"],
     ["settings", "Settings", "config"],
   ] as const;
@@ -59,13 +62,15 @@
   const tabs = $derived(TABS.filter(([name, , right]) => (right === null || session.may(right, place)) && (useful[name] !== false || tab === name)));
   const allowed = $derived(tabs.some(([name]) => name === tab));
 
-  // Some tabs are only shown for tables with places, with times and numbers, or with a text index.
+  // Some tabs are only shown for tables with places, with times and numbers, with a text index, or with several shards or servers.
   let sample = $state.raw<Json[]>([]);
   let indexes = $state.raw<IndexStatus[]>([]);
+  let distributed = $state(false);
   const useful: Record<string, boolean> = $derived({
     map: hasGeometry(sample),
     series: seriesFields(sample).numbers.length > 0,
     search: indexes.some(({ kind }) => kind === "text"),
+    shards: distributed,
   });
   const id = $derived(info?.id);
   const names = $derived(info?.indexes.join("\n"));
@@ -77,6 +82,13 @@
     run<Json[]>(reql`${tableQuery(place.database, place.table)}.limit(${SAMPLE_ROWS})`).then(
       (rows) => (sample = rows),
       () => (sample = []),
+    );
+  });
+  $effect(() => {
+    if (!id) return;
+    isDistributed(place).then(
+      (found) => (distributed = found),
+      () => (distributed = false),
     );
   });
   let rounds = $state(0);
@@ -129,6 +141,7 @@
       {:else if tab === "series"}<Series {place} {sample} {indexes} count={count.value ?? 0} />
       {:else if tab === "map"}<Places {place} {info} />
       {:else if tab === "indexes"}<Indexes {place} {info} />
+      {:else if tab === "shards"}<Shards {place} />
       {:else if tab === "changes"}<Changes {place} {info} />
       {:else if tab === "settings"}<TableSettings {place} {info} />
       {:else}<Documents {place} {info} {indexes} />{/if}

@@ -56,24 +56,70 @@ test("a new server has no measurements yet", async ({ page }) => {
 });
 
 test("the dashboard shows the servers of a cluster", async ({ page }) => {
-  const member = (name: string, state: string, behind: number) => ({ id: name, name, state, behind, address: `${name}:29015`, round_trip_sec: null });
+  const member = (name: string, state: string, behind: number, shards = 0) => ({ id: name, name, state, behind, shards, address: `${name}:29015`, round_trip_sec: null });
   let members = [member("ann", "leader", 0), member("bob", "ready", 0), member("eve", "ready", 0)];
+  let sharding = { ready_min: null as number | null, unavailable: false };
   // The server of these tests belongs to no cluster.
   await page.route("**/api/query", async (route) => {
     if (!route.request().postData()?.includes("replication")) return route.fallback();
     const json = await (await route.fetch()).json();
-    return route.fulfill({ json: { ...json, result: { ...json.result, members } } });
+    return route.fulfill({ json: { ...json, result: { ...json.result, members, sharding } } });
   });
   await open(page, "dashboard");
   const servers = page.getByRole("region", { name: "Servers" });
   await expect(servers).toContainText("survives the failure of 1 server");
-  members = [...members.slice(0, 2), member("eve", "unreachable", 120)];
-  await expect(servers.getByRole("row", { name: "eve" })).toContainText(/Unreachable\s*120/);
+  await expect(servers.getByRole("columnheader", { name: "Shards" })).toHaveCount(0);
+  members = [member("ann", "leader", 0, 2), member("bob", "ready", 0, 1), member("eve", "ready", 0, 1)];
+  sharding = { ready_min: 1, unavailable: false };
+  await expect(servers).toContainText("Some shards have only one ready replica");
+  await expect(servers).not.toContainText("The cluster survives");
+  await expect(servers.getByRole("columnheader", { name: "Shards" })).toBeVisible();
+  members = [...members.slice(0, 2), member("eve", "unreachable", 120, 1)];
+  await expect(servers.getByRole("row", { name: "eve" })).toContainText(/Unreachable\s*1\s*120/);
   await expect(servers).toContainText("If another server fails");
   await expectAccessible(page, "servers");
   await page.setViewportSize({ width: 360, height: 740 });
   await expectFits(page, "servers at 360 px");
   members = members.slice(0, 1);
   await expect(servers).toContainText("a single copy");
+  members = [member("ann", "ready", 0), member("bob", "unreachable", 0), member("eve", "unreachable", 0)];
+  await expect(servers).toContainText("The cluster has no leader");
   await page.unrouteAll({ behavior: "ignoreErrors" });
+});
+
+test("a table with several shards lists them", async ({ page, request }) => {
+  await query(request, 'r.db("test").tableCreate("whole")');
+  await query(request, 'r.db("test").tableCreate("divided", {shards: 2})');
+  await open(page, "tables/test/divided");
+  await page.getByRole("link", { name: "Shards" }).click();
+  const rows = page.getByRole("table", { name: "Shards" }).getByRole("row");
+  await expect(rows).toHaveText([/Estimated documents/, /1\s*0\s*photon\s*ready\s*primary/, /2\s*0\s*photon\s*ready\s*primary/]);
+  await expectAccessible(page, "shards");
+  await page.setViewportSize({ width: 360, height: 740 });
+  await expectFits(page, "shards at 360 px");
+  const checked = page.waitForResponse((response) => response.request().postData()?.includes('\\"whole\\").status()') ?? false);
+  await open(page, "tables/test/whole");
+  await checked;
+  await expect(page.getByRole("heading", { name: "whole" })).toBeVisible();
+  await expect(page.getByRole("link", { name: "Shards" })).toHaveCount(0);
+});
+
+test("backfills and index builds show their progress", async ({ page }) => {
+  const table = { db: "test", table: "people" };
+  const result = [
+    { id: ["backfill", "1"], type: "backfill", duration_sec: 4, servers: ["ann", "bob"], info: { ...table, source_server: "ann", destination_server: "bob", progress: 0.25 } },
+    { id: ["index_construction", "2"], type: "index_construction", duration_sec: 2, servers: ["ann"], info: { ...table, index: "age", progress: 0.5 } },
+  ];
+  await page.route("**/api/query", (route) => {
+    if (!route.request().postData()?.includes("photondb-admin-jobs")) return route.fallback();
+    return route.fulfill({ json: { kind: "atom", result, rows: 1, more: false, time_ms: 1 } });
+  });
+  await open(page, "jobs");
+  const backfill = page.getByRole("row", { name: "Copying test.people from ann to bob" });
+  await expect(backfill.getByRole("progressbar")).toHaveJSProperty("value", 0.25);
+  await expect(backfill.getByRole("button")).toHaveCount(0);
+  await expect(page.getByRole("row", { name: "Building index age" }).getByRole("progressbar")).toHaveJSProperty("value", 0.5);
+  await expectAccessible(page, "backfills");
+  await page.setViewportSize({ width: 360, height: 740 });
+  await expectFits(page, "backfills at 360 px");
 });
