@@ -59,6 +59,8 @@ pub(crate) enum Finder {
     Log,
     /// The thread that applies changes.
     Data,
+    /// The thread that syncs them.
+    Sync,
     /// The caller of [`Replica::set_full`].
     Server,
 }
@@ -70,7 +72,7 @@ pub(crate) struct Shared {
     pub(crate) status: Mutex<Status>,
     pub(crate) proposals: Proposals,
     /// Why writes are refused, by [`Finder`].
-    full: Mutex<[Option<StorageError>; 3]>,
+    full: Mutex<[Option<StorageError>; 4]>,
     lease_term: AtomicU64,
     lease_until_us: AtomicU64,
     /// Whether the other servers do not know yet which changes are committed.

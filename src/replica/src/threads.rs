@@ -1,4 +1,4 @@
-//! The threads of a replica. One calls the node, one stores the log, and one applies changes.
+//! The threads of a replica. One calls the node, one stores the log, one applies changes, and one syncs them.
 
 use std::sync::Arc;
 use std::sync::mpsc::{self, Receiver, Sender};
@@ -13,7 +13,7 @@ use crate::node::{Node, NodeOptions};
 use crate::progress::Role;
 use crate::repair::Repair;
 use crate::replica::{Input, Links, Shared};
-use crate::workers::{ApplyWorker, SaveWorker};
+use crate::workers::{ApplyWorker, SaveWorker, SyncWorker};
 
 /// What the threads need.
 pub(crate) struct Threads {
@@ -28,7 +28,7 @@ pub(crate) struct Threads {
 /// A node, and the threads that use the disk for it. They end after the driver is dropped.
 struct Running {
     driver: Driver,
-    workers: [JoinHandle<()>; 2],
+    workers: [JoinHandle<()>; 3],
 }
 
 fn spawn(name: &str, work: impl FnOnce() + Send + 'static) -> Result<JoinHandle<()>, ReplicaError> {
@@ -59,6 +59,7 @@ impl Threads {
         *shared.status.lock() = node.status();
         let (saves, to_save) = mpsc::channel();
         let (committed, to_apply) = mpsc::channel();
+        let (syncs, to_sync) = mpsc::channel();
         let saver = SaveWorker {
             log: Arc::clone(log),
             links: Arc::clone(links),
@@ -67,13 +68,16 @@ impl Threads {
         };
         let applier = ApplyWorker {
             applier: Applier::open(Arc::clone(engine))?,
-            engine: Arc::clone(engine),
+            syncs,
             inputs: inputs.clone(),
             shared: Arc::clone(shared),
         };
+        let syncer =
+            SyncWorker { engine: Arc::clone(engine), inputs: inputs.clone(), shared: Arc::clone(shared) };
         let workers = [
             spawn("replica-log", move || saver.run(&to_save))?,
             spawn("replica-apply", move || applier.run(&to_apply))?,
+            spawn("replica-sync", move || syncer.run(&to_sync))?,
         ];
         let driver = Driver::new(node, Arc::clone(links), saves, committed, Arc::clone(shared));
         Ok(Running { driver, workers })

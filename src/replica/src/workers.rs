@@ -15,8 +15,12 @@ use crate::save::Save;
 
 /// Pause before writing is tried again while the disk is full.
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
-/// Interval at which applied entries are synced to disk. The Raft log keeps them until then.
-const SYNC_PERIOD: Duration = Duration::from_secs(1);
+/// Interval at which applied entries are synced to disk. The Raft log keeps them until then. Longer intervals make
+/// longer syncs, which delay those of the Raft log on the same disk.
+const SYNC_PERIOD: Duration = Duration::from_millis(250);
+
+/// The position of an applied entry in the engine's log, and its index.
+pub(crate) type Unsynced = (LogPosition, u64);
 
 /// Stores the Raft log.
 pub(crate) struct SaveWorker {
@@ -55,7 +59,7 @@ impl SaveWorker {
 /// Applies committed entries.
 pub(crate) struct ApplyWorker {
     pub(crate) applier: Applier,
-    pub(crate) engine: Arc<dyn Engine>,
+    pub(crate) syncs: Sender<Unsynced>,
     pub(crate) inputs: Sender<Input>,
     pub(crate) shared: Arc<Shared>,
 }
@@ -64,10 +68,10 @@ impl ApplyWorker {
     /// Works until the sender is dropped, or an engine fails.
     pub(crate) fn run(mut self, committed: &Receiver<Vec<Committed>>) {
         // The last applied entry, if it may not be durable yet.
-        let mut unsynced: Option<(LogPosition, u64)> = None;
+        let mut unsynced: Option<Unsynced> = None;
         let mut synced_at = Instant::now();
         loop {
-            match committed.recv_timeout(SYNC_PERIOD) {
+            match committed.recv_timeout(if unsynced.is_some() { SYNC_PERIOD } else { Duration::MAX }) {
                 Ok(entries) => {
                     let mut last: Option<Applied> = None;
                     for entry in entries {
@@ -92,15 +96,33 @@ impl ApplyWorker {
                 Err(RecvTimeoutError::Disconnected) => return,
             }
             if synced_at.elapsed() >= SYNC_PERIOD
-                && let Some((position, index)) = unsynced.take()
+                && let Some(last) = unsynced.take()
             {
-                let sync = || Ok(self.engine.wait_durable(position)?);
-                if until_space(&self.shared, Finder::Data, &self.inputs, sync).is_none() {
-                    return;
-                }
-                drop(self.inputs.send(Input::AppliedDurably(index)));
+                // The other thread has reported its failure.
+                let Ok(()) = self.syncs.send(last) else { return };
                 synced_at = Instant::now();
             }
+        }
+    }
+}
+
+/// Syncs applied entries. Writers wait for the thread that applies them, so that one must not do it.
+pub(crate) struct SyncWorker {
+    pub(crate) engine: Arc<dyn Engine>,
+    pub(crate) inputs: Sender<Input>,
+    pub(crate) shared: Arc<Shared>,
+}
+
+impl SyncWorker {
+    /// Works until the sender is dropped, or the engine fails.
+    pub(crate) fn run(self, syncs: &Receiver<Unsynced>) {
+        while let Ok(first) = syncs.recv() {
+            let (position, index) = syncs.try_iter().last().unwrap_or(first);
+            let sync = || Ok(self.engine.wait_durable(position)?);
+            if until_space(&self.shared, Finder::Sync, &self.inputs, sync).is_none() {
+                return;
+            }
+            drop(self.inputs.send(Input::AppliedDurably(index)));
         }
     }
 }
