@@ -95,14 +95,17 @@ impl Sharding {
         Ok((keys, next))
     }
 
-    /// Whether this server can delete its data, because each shard has another replica that is complete.
+    /// Whether this server can delete its data, because each shard has another replica that is complete. Only replicas that
+    /// are ahead of it count. Otherwise, two servers could each rely on the other.
     pub fn is_redundant(&self) -> bool {
+        let Ok(own_index) = (self.index_of)(self.engine.snapshot().as_ref()) else { return false };
         self.maps().iter().all(|map| {
             let others = self.network.members().map(|(_, others)| others).unwrap_or_default();
             map.shards.iter().enumerate().all(|(number, shard)| {
                 let replicas = others.iter().filter(|server| shard.is_on(**server));
                 let mut reports = replicas.filter_map(|server| self.recent_report(*server));
-                reports.any(|report| !report.stubs(map.tree).overlaps(&KeySet::of_shard(map, number)))
+                let keys = KeySet::of_shard(map, number);
+                reports.any(|report| report.index > own_index && !report.stubs(map.tree).overlaps(&keys))
             })
         })
     }
