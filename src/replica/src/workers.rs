@@ -106,7 +106,7 @@ impl ApplyWorker {
     }
 }
 
-/// Syncs applied entries. Writers wait for the thread that applies them, so that one must not do it.
+/// Syncs applied entries. Runs separately, so that writers do not wait for these syncs.
 pub(crate) struct SyncWorker {
     pub(crate) engine: Arc<dyn Engine>,
     pub(crate) inputs: Sender<Input>,

@@ -98,7 +98,7 @@ impl Sharding {
     /// Whether this server can delete its data, because each shard has another replica that is complete. Only replicas that
     /// are ahead of it count. Otherwise, two servers could each rely on the other.
     pub fn is_redundant(&self) -> bool {
-        let Ok(own_index) = (self.index_of)(self.engine.snapshot().as_ref()) else { return false };
+        let own_index = (self.index_of)(self.engine.snapshot().as_ref()).unwrap_or(u64::MAX);
         self.maps().iter().all(|map| {
             let others = self.network.members().map(|(_, others)| others).unwrap_or_default();
             map.shards.iter().enumerate().all(|(number, shard)| {

@@ -1,5 +1,7 @@
 //! Asking other servers for documents, and for parts of scans.
 
+use std::cell::Cell;
+
 use bytes::Bytes;
 use photondb_base::TreeId;
 use photondb_storage::StorageError;
@@ -30,6 +32,14 @@ enum Patience {
     Short,
     /// Until it has been silent for long.
     Long,
+}
+
+/// Why a call has no answer.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Unanswered {
+    /// The patience was short. The server may only be slow.
+    Abandoned,
+    Failed,
 }
 
 /// The search for the documents of some stubs.
@@ -64,7 +74,7 @@ impl Sharding {
         }
         let (mut reporting, silent): (Vec<u128>, Vec<u128>) =
             servers.into_iter().partition(|server| self.recent_report(*server).is_some());
-        reporting.sort_by_cached_key(|server| !self.is_prompt(*server));
+        reporting.sort_by_cached_key(|server| !self.is_responsive(*server));
         // While a shard moves, its former replicas have the documents. They can pass to this server or another new
         // replica between two questions, so the second round is not in vain.
         for _ in 0..2 {
@@ -104,11 +114,15 @@ impl Sharding {
         let mut servers = self.servers_for(&shard.replicas);
         servers.retain(has_document);
         let call = |server, patience| self.call(server, message.clone(), CallSize::Large, patience);
-        let late = || servers.iter().filter(|server| !self.is_prompt(**server));
-        servers
-            .iter()
-            .find_map(|server| call(*server, Patience::Short))
-            .or_else(|| late().find_map(|server| call(*server, Patience::Long)))
+        let mut slow = Vec::new();
+        for server in servers {
+            match call(server, Patience::Short) {
+                Ok(answer) => return Some(answer),
+                Err(Unanswered::Abandoned) => slow.push(server),
+                Err(Unanswered::Failed) => {}
+            }
+        }
+        slow.into_iter().find_map(|server| call(server, Patience::Long).ok())
     }
 
     /// All other servers, beginning with these replicas.
@@ -120,18 +134,24 @@ impl Sharding {
         others
     }
 
-    fn call(&self, server: u128, message: Vec<u8>, size: CallSize, patience: Patience) -> Option<Bytes> {
-        let began_us = self.clock.monotonic_us();
+    fn call(
+        &self,
+        server: u128,
+        message: Vec<u8>,
+        size: CallSize,
+        patience: Patience,
+    ) -> Result<Bytes, Unanswered> {
+        let (began_us, reason) = (self.clock.monotonic_us(), Cell::new(Unanswered::Failed));
         let is_worth_waiting = || {
-            let limit_us = match patience {
-                Patience::Short if self.is_prompt(server) => CALL_US_MAX,
-                Patience::Short => 0,
-                Patience::Long if self.recent_report(server).is_some() => CALL_US_MAX,
-                Patience::Long => SILENT_CALL_US,
-            };
+            if patience == Patience::Short && !self.is_responsive(server) {
+                reason.set(Unanswered::Abandoned);
+                return false;
+            }
+            let limit_us = if self.recent_report(server).is_some() { CALL_US_MAX } else { SILENT_CALL_US };
             self.clock.monotonic_us().saturating_sub(began_us) < limit_us
         };
-        is_worth_waiting().then(|| self.network.call(server, message, size, &is_worth_waiting)).flatten()
+        let answer = is_worth_waiting().then(|| self.network.call(server, message, size, &is_worth_waiting));
+        answer.flatten().ok_or(reason.get())
     }
 }
 
@@ -158,13 +178,14 @@ impl<'a> Search<'a> {
         }
         let bytes: usize = stubs.iter().map(|(_, stub)| value_bytes(stub)).sum();
         let size = if bytes <= SMALL_CALL_BYTES_MAX { CallSize::Small } else { CallSize::Large };
-        let answer = encode(&Message::Fetch { tree: self.tree, stubs })
-            .and_then(|message| self.sharding.call(server, message, size, patience));
-        match answer.and_then(|answer| decode(answer, self.sharding.evaluator.as_ref()).ok()) {
-            Some(documents) => self.note(places, documents),
-            // It may only be slow.
-            None if patience == Patience::Short && !self.sharding.is_prompt(server) => {}
-            None => self.failed.push(server),
+        let documents = encode(&Message::Fetch { tree: self.tree, stubs })
+            .ok_or(Unanswered::Failed)
+            .and_then(|message| self.sharding.call(server, message, size, patience))
+            .and_then(|answer| decode(answer, self.sharding.evaluator.as_ref()).or(Err(Unanswered::Failed)));
+        match documents {
+            Ok(documents) => self.note(places, documents),
+            Err(Unanswered::Abandoned) => {}
+            Err(Unanswered::Failed) => self.failed.push(server),
         }
     }
 

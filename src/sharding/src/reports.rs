@@ -14,7 +14,7 @@ use crate::sharding::Sharding;
 /// A server whose last report is older counts as silent.
 const SILENCE_MAX_US: u64 = 2_500_000;
 /// A server that has missed two reports has probably failed. Others are asked first.
-const PROMPT_MAX_US: u64 = 1_100_000;
+const DELAY_MAX_US: u64 = 1_100_000;
 /// The snapshots of a silent server are still served for this long.
 const READING_SILENCE_MAX_US: u64 = 15_000_000;
 
@@ -65,8 +65,8 @@ impl Sharding {
     }
 
     /// Whether there is no sign that a server has stopped.
-    pub(crate) fn is_prompt(&self, server: u128) -> bool {
-        self.report_within(server, PROMPT_MAX_US).is_some() && !self.network.has_closed(server)
+    pub(crate) fn is_responsive(&self, server: u128) -> bool {
+        self.report_within(server, DELAY_MAX_US).is_some() && !self.network.has_closed(server)
     }
 
     /// The last report of a server, if it is younger than a number of microseconds.

@@ -93,7 +93,7 @@ pub(super) fn copy_plan(directory: &Path, sharding: &Sharding) -> CopyPlan {
         _ => {
             tracing::error!(
                 needed_bytes,
-                "this server was disconnected for too long and must copy all data, but has the only replica of a shard and too little free space"
+                "this server was disconnected for too long and must copy all data, but has too little free space, and may have the only copy of a shard"
             );
             return CopyPlan::Wait;
         }

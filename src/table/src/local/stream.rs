@@ -99,21 +99,15 @@ impl LocalStream {
         }
         let rows_end = out.len().saturating_add(budget.rows_max.max(1));
         let (mut bytes, mut scanned, mut scanned_bytes) = (0, 0, 0);
-        let more = loop {
+        let ended = loop {
             let full = out.len() >= rows_end || bytes >= budget.bytes_max;
             if full || scanned >= SCAN_ROWS_MAX || scanned_bytes >= SCAN_BYTES_MAX {
-                break true;
+                break Ok(true);
             }
             let row = match position.scan.next(&snapshot) {
                 Ok(Some(row)) => row,
-                Ok(None) => break false,
-                Err(error) => {
-                    let left = Budget { rows_max: rows_end - out.len(), bytes_max: budget.bytes_max - bytes };
-                    match self.continue_elsewhere(&mut position.scan, &snapshot, left, out, error)? {
-                        Some(more) => break more,
-                        None => continue,
-                    }
-                }
+                Ok(None) => break Ok(false),
+                Err(error) => break Err(error),
             };
             scanned += 1;
             // Stored documents are packed.
@@ -134,12 +128,16 @@ impl LocalStream {
                         bytes += out[before..].iter().map(Datum::packed_bytes).sum::<usize>();
                     }
                     if flow == Flow::Stop {
-                        break false;
+                        break Ok(false);
                     }
                 }
             }
         };
         self.table.rows_read.fetch_add(scanned as u64, Ordering::Relaxed);
+        let more = ended.or_else(|error| {
+            let left = Budget { rows_max: rows_end - out.len(), bytes_max: budget.bytes_max - bytes };
+            self.continue_elsewhere(&mut position.scan, &snapshot, left, out, error)
+        })?;
         if !more && let Some(mut machine) = self.machine.take() {
             machine.finish(out)?;
         }
@@ -147,7 +145,7 @@ impl LocalStream {
     }
 
     /// Handles the error of a scan that has reached a stub. Another server continues it for the next documents, if
-    /// possible; this returns whether more follow then. Otherwise, the scan fetches documents from now on.
+    /// possible. Otherwise, the scan fetches documents from now on. Returns whether more may follow.
     #[cold]
     fn continue_elsewhere(
         &mut self,
@@ -156,7 +154,7 @@ impl LocalStream {
         budget: Budget,
         out: &mut Vec<Datum>,
         error: TableError,
-    ) -> Result<Option<bool>, TableError> {
+    ) -> Result<bool, TableError> {
         let (walk, key) = scan.return_to_stub().ok_or(error)?;
         if self.is_shared {
             let program = self.program.as_deref();
@@ -170,11 +168,11 @@ impl LocalStream {
                     machine.finish(out)?;
                 }
                 self.table.rows_read.fetch_add(scanned, Ordering::Relaxed);
-                return Ok(Some(remote.take(budget, out)));
+                return Ok(remote.take(budget, out));
             }
         }
         scan.fetch_from_now_on();
-        Ok(None)
+        Ok(true)
     }
 }
 

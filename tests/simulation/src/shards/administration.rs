@@ -136,7 +136,7 @@ impl World {
         }
         let Some(survivor) = self.leader(None)? else { return Ok(()) };
         let (id, sharding) = (survivor.id, std::sync::Arc::clone(&survivor.sharding));
-        if self.has_failures && self.is_likely(30) {
+        if self.has_failures && self.is_likely(90) {
             self.wires.cut_off.lock().insert(self.any_server());
         }
         if let Err(error) = sharding.gather_documents() {
