@@ -97,19 +97,42 @@ impl LocalStream {
         if let Some(remote) = self.remote.as_mut().filter(|remote| remote.has_rows()) {
             return Ok(remote.take(budget, out));
         }
-        let rows_end = out.len().saturating_add(budget.rows_max.max(1));
-        let (mut bytes, mut scanned, mut scanned_bytes) = (0, 0, 0);
-        let ended = loop {
-            let full = out.len() >= rows_end || bytes >= budget.bytes_max;
-            if full || scanned >= SCAN_ROWS_MAX || scanned_bytes >= SCAN_BYTES_MAX {
-                break Ok(true);
-            }
-            let row = match position.scan.next(&snapshot) {
-                Ok(Some(row)) => row,
-                Ok(None) => break Ok(false),
-                Err(error) => break Err(error),
+        let (start, mut scanned) = (out.len(), 0);
+        let ended = self.read_locally(&mut position.scan, &snapshot, budget, out, &mut scanned);
+        self.table.rows_read.fetch_add(scanned as u64, Ordering::Relaxed);
+        let more = ended.or_else(|error| {
+            let bytes = out[start..].iter().map(Datum::packed_bytes).sum();
+            let left = Budget {
+                rows_max: budget.rows_max.saturating_sub(out.len() - start),
+                bytes_max: budget.bytes_max.saturating_sub(bytes),
             };
-            scanned += 1;
+            self.continue_elsewhere(&mut position.scan, &snapshot, left, out, error)
+        })?;
+        if !more && let Some(mut machine) = self.machine.take() {
+            machine.finish(out)?;
+        }
+        Ok(more)
+    }
+
+    /// Appends the results for the next documents, which it counts in `scanned`. Returns whether more may follow.
+    #[inline(always)]
+    fn read_locally(
+        &mut self,
+        scan: &mut Scan,
+        snapshot: &Arc<dyn Snapshot>,
+        budget: Budget,
+        out: &mut Vec<Datum>,
+        scanned: &mut usize,
+    ) -> Result<bool, TableError> {
+        let rows_end = out.len().saturating_add(budget.rows_max.max(1));
+        let (mut bytes, mut scanned_bytes) = (0, 0);
+        loop {
+            let full = out.len() >= rows_end || bytes >= budget.bytes_max;
+            if full || *scanned >= SCAN_ROWS_MAX || scanned_bytes >= SCAN_BYTES_MAX {
+                return Ok(true);
+            }
+            let Some(row) = scan.next(snapshot)? else { return Ok(false) };
+            *scanned += 1;
             // Stored documents are packed.
             let row_bytes = row.document.packed_length().unwrap_or_default();
             scanned_bytes += row_bytes;
@@ -128,24 +151,15 @@ impl LocalStream {
                         bytes += out[before..].iter().map(Datum::packed_bytes).sum::<usize>();
                     }
                     if flow == Flow::Stop {
-                        break Ok(false);
+                        return Ok(false);
                     }
                 }
             }
-        };
-        self.table.rows_read.fetch_add(scanned as u64, Ordering::Relaxed);
-        let more = ended.or_else(|error| {
-            let left = Budget { rows_max: rows_end - out.len(), bytes_max: budget.bytes_max - bytes };
-            self.continue_elsewhere(&mut position.scan, &snapshot, left, out, error)
-        })?;
-        if !more && let Some(mut machine) = self.machine.take() {
-            machine.finish(out)?;
         }
-        Ok(more)
     }
 
-    /// Handles the error of a scan that has reached a stub. Another server continues it for the next documents, if
-    /// possible. Otherwise, the scan fetches documents from now on. Returns whether more may follow.
+    /// Returns the error of a scan, unless that has reached a stub. Then another server continues it for the next
+    /// documents, if possible. Otherwise, the scan fetches documents from now on. Returns whether more may follow.
     #[cold]
     fn continue_elsewhere(
         &mut self,
