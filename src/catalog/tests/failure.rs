@@ -2,12 +2,13 @@
 
 mod support;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 use photondb_base::{LogPosition, TableId};
-use photondb_catalog::{Applied, CatalogOptions, ErrorClass, TableOptions};
+use photondb_catalog::{Applied, CatalogOptions, ErrorClass, State, StateObserver, TableOptions};
 use photondb_storage::{
     Batch, Cut, DiskEngine, Engine, Health, LogRecords, MemoryEngine, OpenOptions, ScrubReport,
     SimulatedDisk, Snapshot, Statistics, StorageError, WhenReached,
@@ -21,16 +22,30 @@ fn open_disk(disk: &SimulatedDisk) -> Server {
     open(Arc::new(DiskEngine::open(options).unwrap()), 3, CatalogOptions::default())
 }
 
-/// Waits until a command is durable, as sessions do, and records it as acknowledged.
-fn acknowledge<T>(server: &Server, acknowledged: &AtomicU64, applied: Applied<T>) -> T {
+/// The versions of the metadata that commands have created.
+#[derive(Default)]
+struct Versions {
+    by_position: Mutex<BTreeMap<LogPosition, u64>>,
+    acknowledged: AtomicU64,
+}
+
+impl StateObserver for Versions {
+    fn changed(&self, _old: &Arc<State>, new: &Arc<State>) {
+        self.by_position.lock().insert(new.position(), new.version());
+    }
+}
+
+/// Waits until a command is durable, as sessions do, and records it as acknowledged. The current state can be newer and
+/// not durable, because another thread records finished indexes.
+fn acknowledge<T>(server: &Server, versions: &Versions, applied: Applied<T>) -> T {
     server.engine.wait_durable(applied.position).unwrap();
-    acknowledged.store(server.catalog.state().version(), Ordering::SeqCst);
+    versions.acknowledged.store(versions.by_position.lock()[&applied.position], Ordering::SeqCst);
     applied.outcome
 }
 
-fn work(server: &Server, acknowledged: &AtomicU64, round: i32) {
+fn work(server: &Server, versions: &Versions, round: i32) {
     let catalog = &server.catalog;
-    let done = |applied| acknowledge(server, acknowledged, applied);
+    let done = |applied| acknowledge(server, versions, applied);
     let create = |database: &str, name: &str| {
         let created = catalog.create_table(database, name, TableOptions::default()).unwrap();
         done(created).new.unwrap().id
@@ -43,13 +58,13 @@ fn work(server: &Server, acknowledged: &AtomicU64, round: i32) {
     server.insert(table, 300..400);
     server.wait_recorded_ready(table, "a");
     server.wait_recorded_ready(table, "b");
-    acknowledge(server, acknowledged, catalog.drop_index(table, "b").unwrap());
-    acknowledge(server, acknowledged, catalog.create_database("other").unwrap());
+    acknowledge(server, versions, catalog.drop_index(table, "b").unwrap());
+    acknowledge(server, versions, catalog.create_database("other").unwrap());
     let other = create("other", "first");
     server.insert(other, 0..50);
     server.create_index(other, "a").unwrap();
     create("other", "second");
-    acknowledge(server, acknowledged, catalog.drop_database("other").unwrap());
+    acknowledge(server, versions, catalog.drop_database("other").unwrap());
     if round > 0 {
         done(catalog.drop_table("test", &format!("table_{}", round - 1)).unwrap());
     }
@@ -58,21 +73,22 @@ fn work(server: &Server, acknowledged: &AtomicU64, round: i32) {
 #[test]
 fn commands_are_atomic() {
     let disk = SimulatedDisk::new();
-    let acknowledged = Arc::new(AtomicU64::new(0));
+    let versions = Arc::new(Versions::default());
     let images: Arc<Mutex<Vec<(u64, SimulatedDisk)>>> = Arc::default();
-    let (noted, taken, turn) = (acknowledged.clone(), images.clone(), AtomicU64::new(0));
+    let (noted, taken, turn) = (versions.clone(), images.clone(), AtomicU64::new(0));
     disk.observe(Some(Arc::new(move |disk: &SimulatedDisk, _event| {
         let turn = turn.fetch_add(1, Ordering::SeqCst);
         let cut = [Cut::DropUnsynced, Cut::Prefix, Cut::Reorder, Cut::KeepAll][turn as usize % 4];
         if turn % 5 < 2 {
             // The image must contain everything that was acknowledged before it was taken.
-            let version = noted.load(Ordering::SeqCst);
+            let version = noted.acknowledged.load(Ordering::SeqCst);
             taken.lock().push((version, disk.after_cut(cut, turn)));
         }
     })));
     let server = open_disk(&disk);
+    server.catalog.observe(versions.clone());
     for round in 0..3 {
-        work(&server, &acknowledged, round);
+        work(&server, &versions, round);
     }
     server.check_trees();
     disk.observe(None);
