@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use serde::Deserialize;
 
 use crate::network::Network;
-use crate::server::{SECRET, Server, ServerOptions, free_udp_port};
+use crate::server::{SECRET, Server, ServerOptions, free_port};
 use crate::{SupportError, server_binary};
 
 /// Far longer than any step takes.
@@ -61,7 +61,7 @@ impl Member {
         network: Option<&Arc<Network>>,
         arguments: &[&str],
     ) -> Result<Self, SupportError> {
-        let cluster_port = free_udp_port()?;
+        let cluster_port = free_port()?;
         let add =
             |network: &Arc<Network>| Ok::<_, SupportError>((Arc::clone(network), network.add(cluster_port)?));
         let relay = network.map(add).transpose()?;

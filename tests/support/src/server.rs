@@ -1,7 +1,6 @@
 //! A server process.
 
 use std::ffi::OsStr;
-use std::net::{TcpListener, UdpSocket};
 use std::path::Path;
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::time::{Duration, Instant};
@@ -68,7 +67,7 @@ impl Server {
     /// Starts a server that founds a cluster, and also returns its address for other servers.
     pub fn found_cluster(directory: &Path, options: &ServerOptions) -> Result<(Self, String), SupportError> {
         let mut arguments = options.arguments.clone();
-        let port = free_udp_port()?.to_string();
+        let port = free_port()?.to_string();
         arguments.extend(["--cluster-port", &port, "--cluster-secret", SECRET].map(str::to_owned));
         let options = ServerOptions { arguments, ..options.clone() };
         let server = Self::start_noted(directory, &options, |_| {})?;
@@ -234,14 +233,6 @@ impl Drop for Server {
     }
 }
 
-/// Returns a UDP port that is currently unused.
-pub(crate) fn free_udp_port() -> Result<u16, SupportError> {
-    let socket = UdpSocket::bind("127.0.0.1:0").and_then(|socket| socket.local_addr());
-    Ok(socket.map_err(while_doing("find a free port"))?.port())
-}
-
-/// Returns a port that is currently unused.
-fn free_port() -> Result<u16, SupportError> {
-    let listener = TcpListener::bind(("127.0.0.1", 0)).map_err(while_doing("find a free port"))?;
-    Ok(listener.local_addr().map_err(while_doing("read the free port"))?.port())
+pub(crate) fn free_port() -> Result<u16, SupportError> {
+    crate::free_port().map_err(while_doing("find a free port"))
 }

@@ -5,14 +5,13 @@
 mod comparison;
 
 use std::collections::BTreeMap;
-use std::net::UdpSocket;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
 use comparison::{Recorded, differs};
-use photondb_test_support::{Failure, Server, ServerOptions};
+use photondb_test_support::{Failure, Server, ServerOptions, free_port};
 use serde_json::{Value, json};
 
 /// Far longer than any answer takes.
@@ -185,8 +184,7 @@ fn check(file: &str, found: &BTreeMap<String, String>) {
 }
 
 fn start(folder: &Path, wanted: &[(&'static str, &[&str])]) -> BTreeMap<&'static str, Server> {
-    let port =
-        || UdpSocket::bind("127.0.0.1:0").and_then(|socket| socket.local_addr()).expect("a port").port();
+    let port = || free_port().expect("a port");
     let first = port();
     let mut servers = BTreeMap::new();
     for (name, tags) in wanted {
