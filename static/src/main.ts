@@ -4,6 +4,7 @@ import "uplot/dist/uPlot.min.css";
 import "./styles/tokens.css";
 import "./styles/base.css";
 import "./styles/controls.css";
+import "./lib/language";
 
 import { mount } from "svelte";
 import App from "./App.svelte";

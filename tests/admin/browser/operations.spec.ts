@@ -55,6 +55,12 @@ test("a new server has no measurements yet", async ({ page }) => {
   await expect(load.getByText("The server measures once a minute").or(load.getByRole("img"))).toBeVisible();
 });
 
+test("the dashboard loads although the browser's language is no valid tag", async ({ page }) => {
+  await page.addInitScript(() => Object.defineProperty(Navigator.prototype, "language", { get: () => "en-US@posix" }));
+  await open(page, "dashboard");
+  await expect(page.getByRole("region", { name: "Issues" })).toBeVisible();
+});
+
 test("the dashboard shows the servers of a cluster", async ({ page }) => {
   const member = (name: string, state: string, behind: number, shards = 0) => ({ id: name, name, state, behind, shards, address: `${name}:29015`, round_trip_sec: null });
   let members = [member("ann", "leader", 0), member("bob", "ready", 0), member("eve", "ready", 0)];
