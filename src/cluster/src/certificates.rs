@@ -1,5 +1,6 @@
 //! A cluster's own certificate authority, and the certificates that it issues.
 
+use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use base64::Engine as _;
@@ -11,15 +12,18 @@ use rcgen::{
 use rustls::pki_types::PrivatePkcs8KeyDer;
 use sha2::{Digest, Sha256};
 
-use crate::credentials::Keys;
+use crate::credentials::{Credentials, Keys};
 use crate::error::ClusterError;
 
 /// The name in all certificates. Servers may have any host name and address.
 pub(crate) const NAME: &str = "photondb-cluster";
-/// Certificates are backdated by this time, because the clocks of servers differ.
-const CLOCK_DIFFERENCE_MAX: Duration = Duration::from_secs(24 * 3600);
-/// How long the authority and the certificates of members are valid.
-const MEMBER_VALID: Duration = Duration::from_secs(30 * 365 * 24 * 3600);
+/// How long the authority is valid.
+pub(crate) const AUTHORITY_VALID: Duration = Duration::from_hours(30 * 365 * 24);
+/// How long the certificates of members are valid.
+pub(crate) const MEMBER_VALID: Duration = Duration::from_hours(90 * 24);
+/// A member renews its certificate at this age. Certificates are backdated by the same time, so the clocks of servers can
+/// differ by this much in both directions.
+pub(crate) const RENEWAL_AGE: Duration = Duration::from_secs(MEMBER_VALID.as_secs() / 2);
 
 /// Minimum length of the secret from which an authority is derived. Shorter ones could be guessed.
 const SECRET_BYTES_MIN: usize = 32;
@@ -29,10 +33,19 @@ const SECRET_PURPOSE: &str = "photondb cluster authority 1\0";
 const ED25519_HEADER: &[u8] = &[0x30, 0x2e, 2, 1, 0, 0x30, 5, 6, 3, 0x2b, 0x65, 0x70, 4, 0x22, 4, 0x20];
 
 /// The certificate authority of a cluster. Every member has its key.
+#[derive(Clone, Debug)]
 pub struct Authority {
-    key: KeyPair,
+    key: Arc<KeyPair>,
     certificate: Vec<u8>,
 }
+
+impl PartialEq for Authority {
+    fn eq(&self, other: &Self) -> bool {
+        self.key.serialized_der() == other.key.serialized_der()
+    }
+}
+
+impl Eq for Authority {}
 
 /// A certificate with its key, and the authority that has signed it. All in DER.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -42,9 +55,8 @@ pub struct Identity {
     key: Vec<u8>,
 }
 
-fn valid_for(mut parameters: CertificateParams, time: Duration) -> CertificateParams {
-    let now = SystemTime::now();
-    parameters.not_before = (now - CLOCK_DIFFERENCE_MAX).into();
+fn valid_for(mut parameters: CertificateParams, now: SystemTime, time: Duration) -> CertificateParams {
+    parameters.not_before = (now - RENEWAL_AGE).into();
     parameters.not_after = (now + time).into();
     parameters
 }
@@ -54,15 +66,18 @@ fn authority_parameters() -> CertificateParams {
     parameters.distinguished_name.push(DnType::CommonName, "PhotonDB cluster");
     parameters.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     parameters.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::DigitalSignature];
-    valid_for(parameters, MEMBER_VALID)
+    valid_for(parameters, SystemTime::now(), AUTHORITY_VALID)
 }
 
 impl Authority {
     /// Makes a new authority.
     pub fn create() -> Result<Self, ClusterError> {
-        let key = KeyPair::generate().map_err(ClusterError::certificate)?;
+        Self::of_key(KeyPair::generate().map_err(ClusterError::certificate)?)
+    }
+
+    fn of_key(key: KeyPair) -> Result<Self, ClusterError> {
         let certificate = authority_parameters().self_signed(&key).map_err(ClusterError::certificate)?;
-        Ok(Self { certificate: certificate.der().to_vec(), key })
+        Ok(Self { certificate: certificate.der().to_vec(), key: Arc::new(key) })
     }
 
     /// Derives an authority from a secret text. All servers with the same secret have the same authority.
@@ -74,16 +89,14 @@ impl Authority {
         let seed = Sha256::new().chain_update(SECRET_PURPOSE).chain_update(secret).finalize();
         let key = PrivatePkcs8KeyDer::from([ED25519_HEADER, seed.as_slice()].concat());
         let key = KeyPair::from_pkcs8_der_and_sign_algo(&key, &PKCS_ED25519);
-        let key = key.map_err(ClusterError::certificate)?;
-        let certificate = authority_parameters().self_signed(&key).map_err(ClusterError::certificate)?;
-        Ok(Self { certificate: certificate.der().to_vec(), key })
+        Self::of_key(key.map_err(ClusterError::certificate)?)
     }
 
     /// Loads the authority that has signed an identity. `key` is the text form of the authority's key.
     pub fn load(identity: &Identity, key: &str) -> Result<Self, ClusterError> {
         let key = URL_SAFE_NO_PAD.decode(key.trim()).map_err(ClusterError::certificate)?;
         let key = KeyPair::try_from(key).map_err(ClusterError::certificate)?;
-        Ok(Self { key, certificate: identity.authority.clone() })
+        Ok(Self { key: Arc::new(key), certificate: identity.authority.clone() })
     }
 
     /// The key as text.
@@ -96,16 +109,30 @@ impl Authority {
         self.issue(MEMBER_VALID)
     }
 
+    /// The credentials of a new member.
+    pub fn into_credentials(self) -> Result<Credentials, ClusterError> {
+        Ok(Credentials::Member(self.member()?, self))
+    }
+
     /// Issues a certificate that is valid for a limited time.
     pub fn issue(&self, valid: Duration) -> Result<Identity, ClusterError> {
+        self.certify(&KeyPair::generate().map_err(ClusterError::certificate)?, SystemTime::now(), valid)
+    }
+
+    /// Issues another certificate for the key of a member. The old one may have expired.
+    pub(crate) fn renew(&self, member: &Identity, now: SystemTime) -> Result<Identity, ClusterError> {
+        let key = KeyPair::try_from(member.key.as_slice()).map_err(ClusterError::certificate)?;
+        self.certify(&key, now, MEMBER_VALID)
+    }
+
+    fn certify(&self, key: &KeyPair, now: SystemTime, valid: Duration) -> Result<Identity, ClusterError> {
         let mut parameters =
             CertificateParams::new(vec![NAME.to_owned()]).map_err(ClusterError::certificate)?;
         parameters.extended_key_usages =
             vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
-        let key = KeyPair::generate().map_err(ClusterError::certificate)?;
-        let issuer = Issuer::new(authority_parameters(), &self.key);
+        let issuer = Issuer::new(authority_parameters(), self.key.as_ref());
         let certificate =
-            valid_for(parameters, valid).signed_by(&key, &issuer).map_err(ClusterError::certificate)?;
+            valid_for(parameters, now, valid).signed_by(key, &issuer).map_err(ClusterError::certificate)?;
         Ok(Identity {
             authority: self.certificate.clone(),
             certificate: certificate.der().to_vec(),

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::{Duration, SystemTime};
 
 use parking_lot::Mutex;
 use photondb_tls::{TlsFiles, Trust, read_certificates, read_key};
@@ -13,7 +13,7 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use rustls::server::danger::ClientCertVerifier;
 use sha2::{Digest, Sha256};
 
-use crate::certificates::{Identity, NAME};
+use crate::certificates::{Authority, Identity, NAME, RENEWAL_AGE};
 use crate::error::ClusterError;
 
 /// The application protocol (ALPN).
@@ -44,7 +44,7 @@ impl ClusterCertificate {
             key: read_key(&self.key)?,
         };
         // Otherwise, the mistake would only appear as failed handshakes in the logs of other servers.
-        keys.verify().map_err(|error| {
+        keys.verify(UnixTime::now()).map_err(|error| {
             ClusterError::certificate(format!(
                 "{} must be signed by an authority in {}, and be valid for both servers and clients ({error})",
                 self.certificate.display(),
@@ -58,8 +58,10 @@ impl ClusterCertificate {
 /// Where the certificate of a server comes from.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Credentials {
-    /// The cluster's own authority has issued it.
-    Issued(Identity),
+    /// A token contains it. It cannot be renewed.
+    Token(Identity),
+    /// The server has the key of the cluster's own authority, and renews the certificate itself.
+    Member(Identity, Authority),
     /// It is in files, which may be replaced while the server runs.
     Provided(ClusterCertificate),
 }
@@ -67,13 +69,31 @@ pub enum Credentials {
 impl Credentials {
     /// Checks that the certificate can be used now.
     pub fn check(&self) -> Result<(), ClusterError> {
-        self.keys().map(drop)
+        self.keys(SystemTime::now()).map(drop)
     }
 
-    pub(crate) fn keys(&self) -> Result<Keys, ClusterError> {
+    /// The authority with which this server can admit others.
+    pub fn authority(&self) -> Option<&Authority> {
         match self {
-            Self::Issued(identity) => Ok(identity.keys()),
+            Self::Member(_, authority) => Some(authority),
+            Self::Token(_) | Self::Provided(_) => None,
+        }
+    }
+
+    /// The newest certificate.
+    pub(crate) fn keys(&self, now: SystemTime) -> Result<Keys, ClusterError> {
+        match self {
+            Self::Token(identity) => Ok(identity.keys()),
+            Self::Member(identity, authority) => Ok(authority.renew(identity, now)?.keys()),
             Self::Provided(files) => files.read(),
+        }
+    }
+
+    /// How long the result of [`Credentials::keys`] is used.
+    fn period(&self) -> Duration {
+        match self {
+            Self::Token(_) | Self::Member(..) => RENEWAL_AGE,
+            Self::Provided(_) => RELOAD_PERIOD,
         }
     }
 }
@@ -97,11 +117,11 @@ impl Keys {
     }
 
     /// Checks the certificate as other servers do.
-    fn verify(&self) -> Result<(), rustls::Error> {
+    fn verify(&self, now: UnixTime) -> Result<(), rustls::Error> {
         let (own, others) = self.chain.split_first().ok_or(rustls::Error::NoCertificatesPresented)?;
         let (trust, name) = (self.trust()?, ServerName::try_from(NAME).expect("a valid host name"));
-        trust.verify_server_cert(own, others, &name, &[], UnixTime::now())?;
-        trust.verify_client_cert(own, others, UnixTime::now()).map(drop)
+        trust.verify_server_cert(own, others, &name, &[], now)?;
+        trust.verify_client_cert(own, others, now).map(drop)
     }
 
     pub(crate) fn server_config(&self) -> Result<quinn::ServerConfig, ClusterError> {
@@ -132,12 +152,13 @@ impl Keys {
     }
 }
 
-/// A TLS configuration that follows the renewals of certificate files.
+/// A TLS configuration that follows the renewals of a certificate. Open connections do not need them.
 pub(crate) struct Renewed<T> {
     credentials: Credentials,
     build: fn(&Keys) -> Result<T, ClusterError>,
-    /// The last usable configuration, and when the files were last read.
-    last: Mutex<(T, Instant)>,
+    /// The last usable configuration, and the time of the last attempt to renew it. Certificates expire by the system's
+    /// clock, which can be set.
+    last: Mutex<(T, SystemTime)>,
 }
 
 impl<T: Clone> Renewed<T> {
@@ -145,23 +166,82 @@ impl<T: Clone> Renewed<T> {
         credentials: &Credentials,
         build: fn(&Keys) -> Result<T, ClusterError>,
     ) -> Result<Arc<Self>, ClusterError> {
-        let last = Mutex::new((build(&credentials.keys()?)?, Instant::now()));
+        let now = SystemTime::now();
+        let last = Mutex::new((build(&credentials.keys(now)?)?, now));
         Ok(Arc::new(Self { credentials: credentials.clone(), build, last }))
     }
 
     /// The configuration for a new connection.
     pub(crate) fn current(&self) -> T {
-        let (config, read_at) = &mut *self.last.lock();
-        if let Credentials::Provided(files) = &self.credentials
-            && read_at.elapsed() >= RELOAD_PERIOD
-        {
-            *read_at = Instant::now();
-            match files.read().and_then(|keys| (self.build)(&keys)) {
+        self.at(SystemTime::now())
+    }
+
+    fn at(&self, now: SystemTime) -> T {
+        let (config, renewed_at) = &mut *self.last.lock();
+        if !now.duration_since(*renewed_at).is_ok_and(|age| age < self.credentials.period()) {
+            *renewed_at = now;
+            match self.credentials.keys(now).and_then(|keys| (self.build)(&keys)) {
                 Ok(renewed) => *config = renewed,
                 // The certificate and its key may be replaced one after the other.
                 Err(error) => tracing::warn!(%error, "the previous certificate of the cluster stays in use"),
             }
         }
         config.clone()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::certificates::MEMBER_VALID;
+
+    const DAY: Duration = Duration::from_hours(24);
+
+    fn is_accepted(keys: &Keys, time: SystemTime) -> bool {
+        let time = time.duration_since(SystemTime::UNIX_EPOCH).expect("after 1970");
+        keys.verify(UnixTime::since_unix_epoch(time)).is_ok()
+    }
+
+    fn renewed(credentials: &Credentials) -> Arc<Renewed<Arc<Keys>>> {
+        let copy = |Keys { authorities, chain, key }: &Keys| {
+            Ok(Arc::new(Keys {
+                authorities: authorities.clone(),
+                chain: chain.clone(),
+                key: key.clone_key(),
+            }))
+        };
+        Renewed::new(credentials, copy).expect("usable")
+    }
+
+    #[test]
+    fn members_renew_their_certificates_at_half_their_life() {
+        let member = renewed(&Authority::create().and_then(Authority::into_credentials).expect("a member"));
+        let start = SystemTime::now();
+        let first = member.at(start);
+        assert!(!is_accepted(&first, start + MEMBER_VALID + DAY));
+        let (mut last, mut renewals) = (Arc::clone(&first), Vec::new());
+        for day in 1..=200 {
+            let now = start + day * DAY;
+            let keys = member.at(now);
+            // The clock of the other server may differ.
+            let difference = RENEWAL_AGE - DAY;
+            assert!([now - difference, now, now + difference].iter().all(|time| is_accepted(&keys, *time)));
+            if keys.chain != last.chain {
+                renewals.push(day);
+            }
+            last = keys;
+        }
+        assert_eq!(renewals, [45, 90, 135, 180]);
+        assert_eq!(last.reset_key(), first.reset_key());
+        assert!(is_accepted(&member.at(start), start), "the clock was set back");
+    }
+
+    #[test]
+    fn only_members_replace_an_expired_certificate() {
+        let (authority, now) = (Authority::create().expect("an authority"), SystemTime::now());
+        let issued = authority.member().expect("a certificate");
+        let expired = authority.renew(&issued, now - 400 * DAY).expect("a certificate");
+        assert!(!is_accepted(&renewed(&Credentials::Token(expired.clone())).current(), now));
+        assert!(is_accepted(&renewed(&Credentials::Member(expired, authority)).current(), now));
     }
 }

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use hmac::{Hmac, KeyInit, Mac};
 use parking_lot::Mutex;
@@ -61,7 +61,7 @@ pub(crate) fn listen(
     addresses: &[IpAddr],
     port: u16,
 ) -> Result<(Vec<Endpoint>, u16), ClusterError> {
-    let keys = credentials.keys()?;
+    let keys = credentials.keys(SystemTime::now())?;
     let config = server_config(&keys)?;
     let (mut sockets, mut port) = (Vec::new(), port);
     for ip in addresses {
@@ -362,7 +362,7 @@ mod tests {
     #[test]
     fn connections_open_although_packets_are_lost() {
         let authority = Authority::create().expect("an authority");
-        let [own, other] = [(); 2].map(|()| Credentials::Issued(authority.member().expect("a certificate")));
+        let [own, other] = [(); 2].map(|()| authority.clone().into_credentials().expect("a member"));
         let (process, port) = server(&other, 0);
         Runtime::new().expect("a runtime").block_on(async {
             let dialer = Dialer::new(&own).expect("a socket");
@@ -378,7 +378,7 @@ mod tests {
     #[test]
     fn connections_without_answers_are_replaced() {
         let authority = Authority::create().expect("an authority");
-        let [own, other] = [(); 2].map(|()| Credentials::Issued(authority.member().expect("a certificate")));
+        let [own, other] = [(); 2].map(|()| authority.clone().into_credentials().expect("a member"));
         let runtime = Runtime::new().expect("a runtime");
         runtime.block_on(async {
             let (sockets, port) = listen(&other, &[Ipv4Addr::LOCALHOST.into()], 0).expect("a port");
@@ -405,7 +405,7 @@ mod tests {
     #[test]
     fn lost_connections_are_noticed_when_the_server_returns() {
         let authority = Authority::create().expect("an authority");
-        let [own, other] = [(); 2].map(|()| Credentials::Issued(authority.member().expect("a certificate")));
+        let [own, other] = [(); 2].map(|()| authority.clone().into_credentials().expect("a member"));
         let client = Runtime::new().expect("a runtime");
         let dialer = client.block_on(async { Dialer::new(&own).expect("a socket") });
         let (process, port) = server(&other, 0);

@@ -17,8 +17,6 @@ pub struct MemberFiles {
     pub number: u64,
     /// Its certificate.
     pub credentials: Credentials,
-    /// The authority of the cluster, unless certificates are provided.
-    pub authority: Option<Authority>,
     /// The address at which other servers reach it.
     pub address: String,
     /// The addresses of other servers, to copy the data from.
@@ -67,18 +65,18 @@ impl MemberFiles {
             let path = folder.join(name);
             fs::read_to_string(&path).map_err(|source| ClusterError::File { path, source })
         };
-        let (credentials, authority) = if folder.join(PROVIDED).exists() {
+        let credentials = if folder.join(PROVIDED).exists() {
             let paths: Vec<PathBuf> = read(PROVIDED)?.lines().map(PathBuf::from).collect();
             let invalid = |_| ClusterError::File {
                 path: folder.join(PROVIDED),
                 source: io::ErrorKind::InvalidData.into(),
             };
             let [certificate, key, authorities] = paths.try_into().map_err(invalid)?;
-            (Credentials::Provided(ClusterCertificate { certificate, key, authorities }), None)
+            Credentials::Provided(ClusterCertificate { certificate, key, authorities })
         } else {
             let identity = Identity::parse(&read(IDENTITY)?)?;
             let authority = Authority::load(&identity, &read(AUTHORITY)?)?;
-            (Credentials::Issued(identity), Some(authority))
+            Credentials::Member(identity, authority)
         };
         let number = read(NUMBER)?.trim().parse::<u64>().map_err(|error| ClusterError::File {
             path: folder.join(NUMBER),
@@ -87,7 +85,6 @@ impl MemberFiles {
         Ok(Some(Self {
             number,
             credentials,
-            authority,
             address: read(ADDRESS)?.trim().to_owned(),
             others: read(OTHERS)?.split_whitespace().map(str::to_owned).collect(),
         }))
@@ -97,11 +94,11 @@ impl MemberFiles {
     pub fn write(&self, directory: &Path) -> Result<(), ClusterError> {
         let folder = Self::folder(directory);
         fs::create_dir_all(&folder).map_err(|source| ClusterError::File { path: folder.clone(), source })?;
-        if let Some(authority) = &self.authority {
+        if let Some(authority) = self.credentials.authority() {
             write(&folder.join(AUTHORITY), &authority.key_text())?;
         }
         let credentials = match &self.credentials {
-            Credentials::Issued(identity) => (IDENTITY, identity.text()),
+            Credentials::Token(identity) | Credentials::Member(identity, _) => (IDENTITY, identity.text()),
             Credentials::Provided(ClusterCertificate { certificate, key, authorities }) => {
                 // Commands and later starts may have another working directory.
                 let absolute = |path: &PathBuf| std::path::absolute(path).unwrap_or_else(|_| path.clone());
@@ -285,16 +282,10 @@ mod tests {
     fn files_are_read_as_written() {
         let directory = tempfile::tempdir().expect("a folder");
         assert!(MemberFiles::read(directory.path()).expect("readable").is_none());
-        let authority = Authority::create().expect("an authority");
-        let credentials = Credentials::Issued(authority.member().expect("a certificate"));
+        let credentials = Authority::create().and_then(Authority::into_credentials).expect("a member");
         let others = vec!["a:1".to_owned(), "b:2".to_owned()];
-        let files = MemberFiles {
-            number: 3,
-            credentials: credentials.clone(),
-            authority: Some(authority),
-            address: "d:4".to_owned(),
-            others,
-        };
+        let files =
+            MemberFiles { number: 3, credentials: credentials.clone(), address: "d:4".to_owned(), others };
         files.write(directory.path()).expect("written");
         MemberFiles::note_others(directory.path(), &["c:3".to_owned()]).expect("written");
         assert!(!MemberFiles::needs_copy(directory.path()));

@@ -57,8 +57,6 @@ pub struct MeshOptions {
     pub port: u16,
     /// The certificate.
     pub credentials: Credentials,
-    /// The authority of the cluster, unless certificates are provided.
-    pub authority: Option<Authority>,
     /// Connects drivers to the server in this process.
     pub connect: Connect,
     /// Reports to the local server which HTTP client a relayed connection belongs to.
@@ -115,7 +113,7 @@ impl Mesh {
         let mesh = Arc::new(Self {
             sockets,
             port,
-            authority: options.authority,
+            authority: options.credentials.authority().cloned(),
             connect: options.connect,
             announce: options.announce,
             ..Self::new(Dialer::new(&options.credentials)?.for_member())

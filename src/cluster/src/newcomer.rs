@@ -13,8 +13,8 @@ use tokio::task::JoinSet;
 use tokio::time::timeout;
 use uuid::Uuid;
 
-use crate::credentials::Credentials;
-use crate::endpoints::{Dialer, close, listen};
+use crate::credentials::{Credentials, Renewed};
+use crate::endpoints::{Dialer, close, listen, server_config};
 use crate::error::ClusterError;
 use crate::files::MemberFiles;
 use crate::mesh::kind;
@@ -55,13 +55,14 @@ impl Newcomer {
         let guard = runtime.enter();
         let dialer = Dialer::new(credentials)?;
         let (sockets, _) = listen(credentials, addresses, port)?;
+        let config = Renewed::new(credentials, server_config)?;
         for socket in sockets.clone() {
-            let directory = Arc::clone(&directory);
+            let (directory, config) = (Arc::clone(&directory), Arc::clone(&config));
             runtime.spawn(async move {
                 while let Some(incoming) = socket.accept().await {
-                    let directory = Arc::clone(&directory);
+                    let (directory, config) = (Arc::clone(&directory), Arc::new(config.current()));
                     tokio::spawn(async move {
-                        if let Ok(connection) = incoming.await {
+                        if let Ok(connection) = async { incoming.accept_with(config)?.await }.await {
                             answer(&connection, id, &directory).await;
                         }
                     });
@@ -138,8 +139,8 @@ mod tests {
     fn servers_without_a_cluster_are_counted() {
         let folder = tempfile::tempdir().expect("a folder");
         let secret = "a secret that is long enough for this";
-        let authority = Authority::of_secret(secret).expect("an authority");
-        let credentials = Credentials::Issued(authority.member().expect("a certificate"));
+        let credentials =
+            Authority::of_secret(secret).and_then(Authority::into_credentials).expect("a member");
         let ports = [(); 3].map(|()| {
             let socket = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).expect("a port");
             socket.local_addr().expect("an address").port()
@@ -163,7 +164,6 @@ mod tests {
         let files = MemberFiles {
             number: 2,
             credentials: credentials.clone(),
-            authority: Some(authority),
             address: addresses[1].clone(),
             others: Vec::new(),
         };

@@ -39,13 +39,12 @@ mod tests {
     use tokio::time::timeout;
 
     use super::*;
+    use crate::Authority;
     use crate::endpoints::{Dialer, listen};
-    use crate::{Authority, Credentials};
 
     #[tokio::test]
     async fn limit_grows_with_the_open_streams() {
-        let credentials =
-            Credentials::Issued(Authority::create().and_then(|own| own.member()).expect("a certificate"));
+        let credentials = Authority::create().and_then(Authority::into_credentials).expect("a member");
         let (sockets, port) = listen(&credentials, &[Ipv4Addr::LOCALHOST.into()], 0).expect("a port");
         tokio::spawn(async move {
             let connection = sockets[0].accept().await.expect("a client").await.expect("a connection");

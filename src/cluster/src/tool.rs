@@ -148,25 +148,19 @@ pub fn add(
         match answer.which().map_err(capnp::Error::from)? {
             join_answer::Leader(leader) => Ok(Err(text(leader?)?)),
             join_answer::Number(number) => {
-                let (credentials, authority) = match credentials {
-                    Credentials::Provided(_) => (credentials.clone(), None),
-                    Credentials::Issued(_) => {
+                let credentials = match credentials {
+                    Credentials::Provided(_) => credentials.clone(),
+                    Credentials::Token(_) | Credentials::Member(..) => {
                         let identity = Identity::parse(&text(answer.get_identity()?)?)?;
                         let authority = Authority::load(&identity, &text(answer.get_authority_key()?)?)?;
-                        (Credentials::Issued(identity), Some(authority))
+                        Credentials::Member(identity, authority)
                     }
                 };
                 // The data can only be copied from the leader, which `addresses` need not contain.
                 let members = members_of(&peer).await?;
                 let others = members.into_iter().filter(|other| other.number != number);
                 let others = others.map(|other| other.member.address).collect();
-                Ok(Ok(MemberFiles {
-                    number,
-                    credentials,
-                    authority,
-                    address: member.address.clone(),
-                    others,
-                }))
+                Ok(Ok(MemberFiles { number, credentials, address: member.address.clone(), others }))
             }
         }
     })

@@ -117,11 +117,6 @@ impl ClusterOptions {
     pub fn shared_credentials(&self) -> Result<Option<Credentials>, MemberError> {
         shared_credentials(self.certificate.as_ref(), self.secret.as_deref())
     }
-
-    /// The authority that is derived from the secret.
-    fn authority(&self) -> Result<Option<Authority>, MemberError> {
-        Ok(self.secret.as_deref().map(Authority::of_secret).transpose()?)
-    }
 }
 
 /// The credentials that follow from certificate files or the secret of a cluster, after checking them.
@@ -131,7 +126,7 @@ fn shared_credentials(
 ) -> Result<Option<Credentials>, MemberError> {
     let credentials = match (certificate, secret) {
         (Some(files), _) => Credentials::Provided(files.clone()),
-        (None, Some(secret)) => Credentials::Issued(Authority::of_secret(secret)?.member()?),
+        (None, Some(secret)) => Authority::of_secret(secret)?.into_credentials()?,
         (None, None) => return Ok(None),
     };
     credentials.check()?;
@@ -239,7 +234,7 @@ impl ClusterMember {
         if let Some(provided) = shared_credentials(options.certificate.as_ref(), None)?
             && provided != files.credentials
         {
-            (files.credentials, files.authority) = (provided, None);
+            files.credentials = provided;
             files.write(directory)?;
         }
         let check_removed = || match MemberFiles::is_removed(directory) {
@@ -327,7 +322,6 @@ impl ClusterMember {
             addresses: options.addresses.clone(),
             port: self.port,
             credentials: self.files.credentials,
-            authority: self.files.authority,
             connect: Arc::new(connect),
             announce: Arc::new(announce),
         })?;

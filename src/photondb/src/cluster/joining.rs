@@ -35,15 +35,12 @@ pub(super) fn found_cluster(
         member.name = database.server_name.clone().unwrap_or_else(|| stored.name.to_string());
     }
     let address = member.address.clone();
-    let (credentials, authority) = match options.shared_credentials()? {
-        Some(provided @ Credentials::Provided(_)) => (provided, None),
-        _ => {
-            let authority = options.authority()?.map_or_else(Authority::create, Ok)?;
-            (Credentials::Issued(authority.member()?), Some(authority))
-        }
+    let credentials = match options.shared_credentials()? {
+        Some(shared) => shared,
+        None => Authority::create()?.into_credentials()?,
     };
     Replica::found(engine.as_ref(), open_log(directory)?.as_ref(), member)?;
-    let files = MemberFiles { number: 1, credentials, authority, address, others: Vec::new() };
+    let files = MemberFiles { number: 1, credentials, address, others: Vec::new() };
     files.write(directory)?;
     Ok(files)
 }
@@ -62,7 +59,7 @@ pub(super) fn join(
         return Err(MemberError::Cluster(text));
     }
     let credentials = match (&options.token, options.shared_credentials()?) {
-        (Some(token), _) => Credentials::Issued(Identity::parse(token)?),
+        (Some(token), _) => Credentials::Token(Identity::parse(token)?),
         (None, Some(shared)) => shared,
         (None, None) => {
             let text = "joining a cluster needs a token, which `photondb cluster token` prints, the secret of the cluster, or certificate files";

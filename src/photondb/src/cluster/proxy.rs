@@ -44,7 +44,7 @@ impl ClusterProxy {
     pub fn open(options: &ProxyOptions) -> Result<Self, MemberError> {
         let shared = shared_credentials(options.certificate.as_ref(), options.secret.as_deref())?;
         let credentials = match (&options.token, shared) {
-            (Some(token), _) => Credentials::Issued(Identity::of_proxy_token(token)?),
+            (Some(token), _) => Credentials::Token(Identity::of_proxy_token(token)?),
             (None, Some(shared)) => shared,
             (None, None) => {
                 let text = "a proxy needs a token, which `photondb cluster token --proxy` prints, the secret of the cluster, or certificate files";

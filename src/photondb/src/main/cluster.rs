@@ -14,7 +14,10 @@ use photondb_datum::Datum;
 use crate::command_error::{self, CommandError};
 use crate::confirm::Confirmation;
 use crate::entry::pod_name;
-use crate::output::{OutputArguments, number, write_all};
+use crate::output::{OutputArguments, OutputFormat, number, write_all};
+
+const NO_FAILOVER: &str =
+    "A cluster of two servers stops if either of them fails. `photondb cluster token` invites a third one.\n";
 
 pub const EXAMPLES: &str = "\
 Examples:
@@ -109,7 +112,7 @@ pub fn run(arguments: &ClusterArguments) -> ExitCode {
         let files = member(&arguments.directory)?;
         match &arguments.verb {
             ClusterVerb::Token { proxy } => {
-                let Some(authority) = &files.authority else {
+                let Some(authority) = files.credentials.authority() else {
                     let text = "this cluster has no tokens: servers and proxies join with --cluster-tls-cert, --cluster-tls-key and --cluster-tls-ca";
                     return Err(CommandError::Refused(text.to_owned()));
                 };
@@ -282,5 +285,9 @@ fn print_status(files: &MemberFiles, output: OutputArguments) -> Result<(), Comm
             ("id", Datum::string(member.member.id.to_string())),
         ])
     };
-    output.list(&["name", "state", "behind", "address", "id"], members.iter().map(row))
+    output.list(&["name", "state", "behind", "address", "id"], members.iter().map(row))?;
+    if members.len() == 2 && output.format() == OutputFormat::Table {
+        write_all(NO_FAILOVER)?;
+    }
+    Ok(())
 }
