@@ -23,10 +23,11 @@ use crate::upkeep::{Peer, UPKEEP_TICKS};
 /// Interval of [`Node::tick`], in which all timeouts are measured.
 pub const TICK: Duration = Duration::from_millis(50);
 /// Interval in ticks at which a leader asks the others for a confirmation that it leads, which is also a heartbeat.
-const CONFIRMATION_TICKS: u64 = 3;
+const CONFIRMATION_TICKS: usize = 3;
 /// Interval in ticks of the library's own heartbeats. They matter only until the leader has committed its first entry,
-/// because it gets no confirmations before.
-const HEARTBEAT_TICKS: usize = 6;
+/// because it gets no confirmations before. Each is sent together with a request for a confirmation, so that idle servers
+/// exchange fewer packets.
+const HEARTBEAT_TICKS: usize = 2 * CONFIRMATION_TICKS;
 /// Maximum size of the entries in a message, in bytes. A single entry may be larger.
 const MESSAGE_BYTES_MAX: u64 = 1024 * 1024;
 /// Maximum number of messages that a follower has not answered. They are in memory until then.
@@ -210,7 +211,8 @@ impl Node {
             }
             self.raft.tick();
         }
-        if matches!(self.role, Role::Leader { .. }) && self.ticks.is_multiple_of(CONFIRMATION_TICKS) {
+        let is_due = self.raft.raft.heartbeat_elapsed().is_multiple_of(CONFIRMATION_TICKS);
+        if matches!(self.role, Role::Leader { .. }) && is_due {
             self.confirm();
         }
         self.announce();
@@ -622,6 +624,31 @@ mod tests {
         let end = server.node.raft.raft.raft_log.last_index();
         server.node.add(&new);
         assert_eq!(server.node.raft.raft.raft_log.last_index(), end);
+    }
+
+    #[test]
+    fn idle_leaders_send_messages_at_every_third_tick() {
+        for ticks_before in 0..CONFIRMATION_TICKS {
+            let mut server = Server::new();
+            server.work();
+            server.node.raft.raft.become_follower(5, 0);
+            (0..ticks_before).for_each(|_| server.tick());
+            server.node.raft.campaign().expect("a candidate");
+            server.work();
+            server.node.add(&Member { id: Uuid::max(), name: "b".to_owned(), address: "none:2".to_owned() });
+            server.work();
+            // A single voter would confirm itself.
+            server.node.change(ConfChangeType::AddNode, 2, Vec::new());
+            server.work();
+            // The first tick announces these changes.
+            server.tick();
+            server.work();
+            let sends = |_: &usize| {
+                server.tick();
+                !server.work().is_empty()
+            };
+            assert_eq!((2..10).filter(sends).collect::<Vec<_>>(), [3, 6, 9]);
+        }
     }
 
     #[test]

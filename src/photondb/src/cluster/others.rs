@@ -2,7 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::mpsc::RecvTimeoutError;
 use std::sync::{Arc, mpsc};
 use std::time::{Duration, Instant, SystemTime};
 
@@ -33,8 +35,8 @@ use crate::database::{Database, DatabaseOptions};
 
 /// Interval at which the state of the servers is compared with the catalog.
 const CHECK_PERIOD: Duration = Duration::from_millis(250);
-/// A server asks the others after this number of checks.
-const CHECKS_PER_QUESTION: u32 = 4;
+/// Interval at which a server asks the others about themselves.
+const QUESTION_PERIOD: Duration = Duration::from_secs(1);
 /// How long a query waits for the answers of other servers.
 const ANSWERS_TIMEOUT: Duration = Duration::from_secs(2);
 /// A server that has not been heard of for so long counts as lost.
@@ -112,23 +114,32 @@ impl Others {
     }
 
     async fn run(self: Arc<Self>) {
-        let mut checks = interval(CHECK_PERIOD);
+        // The checks end when this task is dropped.
+        let ((_checking, ended), others) = (mpsc::channel(), Arc::clone(&self));
+        spawn_blocking(move || others.check_until(&ended));
+        let mut questions = interval(QUESTION_PERIOD);
         let (mut asking, mut asked) = (JoinSet::new(), BTreeMap::<u64, AbortHandle>::new());
-        for count in 0_u32.. {
-            checks.tick().await;
+        loop {
+            questions.tick().await;
             while asking.try_join_next().is_some() {}
-            if count.is_multiple_of(CHECKS_PER_QUESTION) {
-                let Status { own, members, .. } = self.replica.status();
-                for number in members.by_number.into_keys().filter(|number| *number != own) {
-                    // Connecting to a lost server takes long.
-                    if asked.get(&number).is_none_or(AbortHandle::is_finished) {
-                        asked.insert(number, asking.spawn(Arc::clone(&self).ask_about(number)));
-                    }
+            let Status { own, members, .. } = self.replica.status();
+            for number in members.by_number.into_keys().filter(|number| *number != own) {
+                // Connecting to a lost server takes long.
+                if asked.get(&number).is_none_or(AbortHandle::is_finished) {
+                    asked.insert(number, asking.spawn(Arc::clone(&self).ask_about(number)));
                 }
             }
-            let others = Arc::clone(&self);
+        }
+    }
+
+    /// Repeats the checks on one thread. A task for each would wake several threads of an idle server.
+    fn check_until(&self, ended: &mpsc::Receiver<()>) {
+        loop {
             // Panics are logged, and the next check tries again.
-            drop(spawn_blocking(move || others.check()).await);
+            drop(catch_unwind(AssertUnwindSafe(|| self.check())));
+            if ended.recv_timeout(CHECK_PERIOD) != Err(RecvTimeoutError::Timeout) {
+                return;
+            }
         }
     }
 
