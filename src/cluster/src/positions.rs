@@ -161,7 +161,7 @@ impl Mesh {
     }
 
     /// Makes the database of this server use the tables and users of its last changes.
-    pub(crate) async fn refresh(&self) {
+    pub async fn refresh(&self) {
         let feeds = self.feeds.read().clone();
         if let Some(FeedServer { refresh, .. }) = feeds.filter(|feeds| !(feeds.is_refreshed)()) {
             // Its panics are logged, and the query then finds no table.

@@ -1,5 +1,6 @@
 //! HTTP at a server of a cluster that does not lead. Queries and live queries use its own database, so they survive the
-//! loss of a leader. Everything else is passed on to the leader, which also keeps the login sessions.
+//! loss of a leader. Everything else is passed on to the leader, which also keeps the login sessions. If the cluster has lost
+//! its majority, the server also serves the admin interface and its logins, and refuses the rest at once.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -49,6 +50,12 @@ const LEADER_LOST: &str =
 pub trait Leader: Send + Sync {
     /// Connects a client to the HTTP port of the leader. `None` if there is no leader for too long.
     fn connect(&self, client: SocketAddr) -> BoxFuture<'_, Option<Box<dyn Stream>>>;
+
+    /// Whether there has been no leader for longer than an election takes.
+    fn is_majority_lost(&self) -> bool;
+
+    /// Loads the users and tables of the last changes that this server has received, without asking the leader.
+    fn load_metadata(&self) -> BoxFuture<'_, ()>;
 }
 
 /// The two servers that answer requests.
@@ -71,20 +78,16 @@ pub(crate) fn router(own: Router, shared: Arc<Shared>, leader: Arc<dyn Leader>) 
 }
 
 async fn answer(State(front): State<Arc<Front>>, request: Request) -> Response {
-    let path = request.uri().path();
+    let (path, is_majority_lost) = (request.uri().path(), front.leader.is_majority_lost());
     let is_own = match path.strip_prefix("/api/cursors/") {
         Some(cursor) => front.shared.endpoint.cursors.has(cursor),
         None => matches!(path, "/api/query" | "/api/ws" | "/api/changes"),
     };
-    if !is_own {
-        return front.pass_on(request).await.unwrap_or_else(IntoResponse::into_response);
-    }
-    if let Some(gateway) = front.shared.context.gateway() {
-        // The user may be new.
-        drop(timeout(USERS_TIMEOUT, gateway.catch_up()).await);
-    }
-    for question in front.questions_for_sessions(&request) {
-        front.find_session(question).await;
+    match (is_own, is_majority_lost) {
+        (true, false) => front.update_logins(&request).await,
+        (false, false) => return front.pass_on(request).await.unwrap_or_else(IntoResponse::into_response),
+        (false, true) if !is_of_interface(path) => return no_leader().into_response(),
+        (_, true) => front.leader.load_metadata().await,
     }
     match front.own.clone().oneshot(request).await {
         Ok(response) => response,
@@ -92,7 +95,32 @@ async fn answer(State(front): State<Arc<Front>>, request: Request) -> Response {
     }
 }
 
+/// Whether the admin interface needs a path to load.
+fn is_of_interface(path: &str) -> bool {
+    path.starts_with("/_admin")
+        || matches!(path, "/" | "/api/session" | "/api/login" | "/api/logout" | "/api/terms")
+}
+
+fn no_leader() -> HttpError {
+    HttpError::new(StatusCode::SERVICE_UNAVAILABLE, "NoLeader", NO_LEADER)
+}
+
 impl Front {
+    /// Fetches the latest users from the leader, and the login session of a request.
+    fn update_logins(&self, request: &Request) -> impl Future<Output = ()> + use<'_> {
+        let questions = self.questions_for_sessions(request);
+        async move {
+            if let Some(gateway) = self.shared.context.gateway()
+                && timeout(USERS_TIMEOUT, gateway.catch_up()).await.is_err()
+            {
+                self.leader.load_metadata().await;
+            }
+            for question in questions {
+                self.find_session(question).await;
+            }
+        }
+    }
+
     /// Sends a request to the leader, and returns its response.
     async fn pass_on(&self, mut request: Request) -> Result<Response, HttpError> {
         let peer = request.extensions().get::<Peer>();
@@ -103,9 +131,7 @@ impl Front {
         if ends_session {
             self.shared.endpoint.sessions.end(request.headers());
         }
-        let stream = self.leader.connect(client).await;
-        let stream =
-            stream.ok_or_else(|| HttpError::new(StatusCode::SERVICE_UNAVAILABLE, "NoLeader", NO_LEADER))?;
+        let stream = self.leader.connect(client).await.ok_or_else(no_leader)?;
         let lost = |error: hyper::Error| {
             tracing::debug!(%client, %error, "a request to the leader failed");
             HttpError::new(StatusCode::BAD_GATEWAY, "LeaderLost", LEADER_LOST)

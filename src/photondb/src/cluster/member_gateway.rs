@@ -67,4 +67,12 @@ impl Leader for MemberGateway {
     fn connect(&self, client: SocketAddr) -> BoxFuture<'_, Option<Box<dyn Stream>>> {
         Box::pin(async move { Some(Box::new(self.mesh.connect_http(client).await?) as Box<dyn Stream>) })
     }
+
+    fn is_majority_lost(&self) -> bool {
+        self.mesh.is_majority_lost()
+    }
+
+    fn load_metadata(&self) -> BoxFuture<'_, ()> {
+        Box::pin(self.mesh.refresh())
+    }
 }

@@ -2,6 +2,8 @@
 
 mod certificates;
 mod pods;
+#[path = "../../../../tests/support/src/port.rs"]
+mod port;
 mod repair;
 mod shards;
 mod writes;
@@ -9,7 +11,7 @@ mod writes;
 use std::env;
 use std::fs::File;
 use std::io::{Read, Write};
-use std::net::{TcpListener, TcpStream, UdpSocket};
+use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -40,14 +42,12 @@ struct Server {
 
 impl Server {
     fn new(folder: &Path, name: &str) -> Self {
-        let driver_port = TcpListener::bind("127.0.0.1:0").and_then(|socket| socket.local_addr());
-        let cluster_port = UdpSocket::bind("127.0.0.1:0").and_then(|socket| socket.local_addr());
         Self {
             program: PROGRAM.into(),
             name: name.to_owned(),
             directory: folder.join(name),
-            driver_port: driver_port.expect("a free port").port(),
-            cluster_port: cluster_port.expect("a free port").port(),
+            driver_port: port::free_port().expect("a free port"),
+            cluster_port: port::free_port().expect("a free port"),
             process: None,
         }
     }
@@ -107,9 +107,20 @@ impl Server {
         Connection::open(&Options::new("127.0.0.1", self.driver_port)).ok()
     }
 
-    /// Runs a query at this server, as soon as the cluster has a leader.
+    /// Runs a query at this server, as soon as the cluster has a leader. Returns null if it creates something, and an
+    /// earlier attempt has succeeded whose answer was lost.
     fn run(&self, term: &Term) -> Datum {
-        wait(&format!("an answer of {}", self.name), || self.connect()?.run_value(&term.clone().start()).ok())
+        let mut is_repeated = false;
+        wait(&format!("an answer of {}", self.name), || {
+            let answer = self.connect()?.run_value(&term.clone().start());
+            let is_repeated = std::mem::replace(&mut is_repeated, true);
+            match answer {
+                Err(error) if is_repeated && error.to_string().contains("already exists") => {
+                    Some(Datum::Null)
+                }
+                answer => answer.ok(),
+            }
+        })
     }
 }
 
@@ -168,6 +179,14 @@ fn states(server: &Server) -> Option<Vec<(String, String)>> {
     rows.iter().map(|row| Some((text(&row, "name")?, text(&row, "state")?))).collect()
 }
 
+/// The place of the leader, as soon as there is one. All servers must be running.
+fn leader(servers: &[Server]) -> usize {
+    wait("a leader", || {
+        let (name, _) = states(&servers[0])?.into_iter().find(|(_, state)| state == "leader")?;
+        servers.iter().position(|server| server.name == name)
+    })
+}
+
 fn wait_until_ready(server: &Server, count: usize) {
     let is_ready = |(_, state): &(String, String)| state == "ready" || state == "leader";
     wait(&format!("{count} servers"), || {
@@ -208,9 +227,7 @@ fn acknowledged_writes_survive_every_server() {
     for round in 0..3 {
         // Any server accepts writes.
         (0..10).for_each(|n| insert(&servers[n as usize % 3], round * 10 + n));
-        let all = states(&servers[round as usize % 3]).expect("a state");
-        let (leader, _) = all.iter().find(|(_, state)| state == "leader").expect("a leader");
-        let leader = servers.iter().position(|server| server.name == *leader).expect("a server");
+        let leader = leader(&servers);
         servers[leader].kill();
         let other = &servers[(leader + 1) % 3];
         let expected = Datum::from(round * 10 + 11);
@@ -248,13 +265,20 @@ fn servers_are_listed_and_removed() {
         description.as_str().is_some_and(|text| text.contains("`eve` cannot be reached")),
         "{description:?}"
     );
-    let connected = first.run(&system("server_status").nth(0).field("network").field("connected_to"));
+    let ann = Datum::object([("name", Datum::from("ann"))]);
+    let connected =
+        first.run(&system("server_status").filter(ann).nth(0).field("network").field("connected_to"));
     let connected = ["bob", "eve"].map(|name| connected.get(name));
     assert_eq!(connected, [Some(Datum::Bool(true)), None]);
     assert!(refusal(first, &["remove", "bob", "--dead", "--yes"]).contains("`bob` is running"));
     let removed = tool(first, &["remove", "eve", "--dead", "--yes"]);
     assert!(removed.status.success(), "{removed:?}");
     wait_until_ready(first, 2);
+    let listed =
+        Command::new(PROGRAM).args(["cluster", "status", "-o", "table", "-d"]).arg(&first.directory).output();
+    assert!(
+        String::from_utf8_lossy(&listed.expect("it runs").stdout).contains("two servers stops if either")
+    );
     let unknown = tool(second, &["remove", "eve", "--yes"]);
     assert!(String::from_utf8_lossy(&unknown.stderr).contains("has no server `eve`"), "{unknown:?}");
 
@@ -303,9 +327,7 @@ fn lag_is_reported() {
 fn server_leaves_and_joins_again() {
     let folder = TempDir::new().expect("a folder");
     let mut servers = cluster(folder.path());
-    let all = states(&servers[0]).expect("a state");
-    let (leader, _) = all.iter().find(|(_, state)| state == "leader").expect("a leader");
-    let leaving = servers.iter().position(|server| server.name == *leader).expect("a server");
+    let leaving = leader(&servers);
     let left = tool(&servers[leaving], &["leave", "--yes"]);
     assert!(left.status.success(), "{left:?}");
     servers[leaving].kill();
@@ -334,15 +356,20 @@ fn post(port: u16, path: &str, headers: &str, body: &str) -> String {
     request(port, &format!("POST {path}"), headers, body)
 }
 
-/// Sends an HTTP request, and returns the response.
+/// Sends an HTTP request that must succeed, and returns the response.
 fn request(port: u16, method_and_path: &str, headers: &str, body: &str) -> String {
+    let response = try_request(port, method_and_path, headers, body);
+    assert!(response.starts_with("HTTP/1.1 200"), "{body}: {response}");
+    response
+}
+
+fn try_request(port: u16, method_and_path: &str, headers: &str, body: &str) -> String {
     let mut stream = TcpStream::connect(("127.0.0.1", port)).expect("a connection");
     stream.set_read_timeout(Some(PATIENCE)).expect("a timeout");
     let head = format!("{method_and_path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n{headers}");
     write!(stream, "{head}\r\nContent-Length: {}\r\n\r\n{body}", body.len()).expect("sent");
     let mut response = String::new();
     stream.read_to_string(&mut response).expect("a response");
-    assert!(response.starts_with("HTTP/1.1 200"), "{body}: {response}");
     response
 }
 
@@ -371,9 +398,7 @@ fn http_clients_survive_the_leader() {
     const WRITES: u32 = 20;
     let folder = TempDir::new().expect("a folder");
     let mut servers = cluster(folder.path());
-    let all = states(&servers[0]).expect("a state");
-    let (leader, _) = all.iter().find(|(_, state)| state == "leader").expect("a leader");
-    let leader = servers.iter().position(|server| server.name == *leader).expect("a server");
+    let leader = leader(&servers);
     let own = (leader + 1) % 3;
     let port: u16 = wait_for_line(&servers[own], "HTTP connections on port ").parse().expect("a port");
     let mut events = TcpStream::connect(("127.0.0.1", port)).expect("a connection");

@@ -5,7 +5,10 @@ use photondb_datum::Datum;
 use photondb_reql::TermType;
 use tempfile::TempDir;
 
-use super::{Server, ask, cluster, insert, refusal, states, term, tool, wait, wait_until_ready};
+use super::{
+    Server, ask, cluster, insert, leader, log_in, post, refusal, request, states, term, tool, try_request,
+    wait, wait_for_line, wait_until_ready,
+};
 
 fn repair(server: &Server, arguments: &[&str]) {
     let output = tool(server, &[&["repair", "--yes"], arguments].concat());
@@ -120,6 +123,7 @@ fn survivor_describes_the_cluster_and_is_repaired_by_a_query() {
     assert_eq!(count(&bob), Datum::from(1));
     ann.kill();
     eve.kill();
+    wait_without_leader(&bob);
 
     let mut admin = wait("a login without a leader", || bob.connect());
     let mut run = |query: &str| ask(&mut admin, query);
@@ -162,4 +166,46 @@ fn survivor_describes_the_cluster_and_is_repaired_by_a_query() {
     assert_eq!(count(&bob), Datum::from(2));
     ann.start(&[]);
     assert!(ann.failure().contains("was removed"));
+}
+
+/// Kills all servers but one that does not lead, and waits until it has noticed the loss. Returns its HTTP port.
+fn isolate_follower(servers: &mut [Server; 3]) -> u16 {
+    let survivor = (leader(servers) + 1) % 3;
+    servers[(survivor + 1) % 3].kill();
+    // Only the survivor can acknowledge this write, from which it learns that the earlier ones are committed.
+    insert(&servers[(survivor + 2) % 3], 1);
+    servers[(survivor + 2) % 3].kill();
+    wait_without_leader(&servers[survivor]);
+    wait_for_line(&servers[survivor], "HTTP connections on port ").parse().expect("a port")
+}
+
+#[test]
+fn survivor_serves_the_admin_interface() {
+    let folder = TempDir::new().expect("a folder");
+    let mut servers = cluster(folder.path());
+    // The survivor has no clients before, so it has had no reason to load the users.
+    let first = &servers[leader(&servers)];
+    first.run(&term("r.db('rethinkdb').table('users').insert({id: 'ida', password: 'x'})"));
+    first.run(&term("r.db('rethinkdb').grant('ida', {read: true})"));
+    let port = isolate_follower(&mut servers);
+
+    let page = || try_request(port, "GET /_admin/", "Accept: text/html", "");
+    wait("the interface", || page().contains("<title>PhotonDB</title>").then_some(()));
+    let ida = log_in(port, "ida", "x");
+    let wrong = r#"{"user":"ida","password":"y"}"#;
+    let refused = try_request(port, "POST /api/login", "Content-Type: application/json", wrong);
+    assert!(refused.starts_with("HTTP/1.1 401"), "{refused}");
+    assert!(request(port, "GET /api/session", &ida, "").contains(r#""user":"ida""#));
+    let issues = post(port, "/api/query", &ida, "r.db('rethinkdb').table('current_issues')('type')");
+    assert!(issues.contains("unreachable_server"), "{issues}");
+    for path in ["/health/ready", "/api/saved-queries"] {
+        let refused = try_request(port, &format!("GET {path}"), &ida, "");
+        assert!(refused.starts_with("HTTP/1.1 503") && refused.contains("NoLeader"), "{refused}");
+    }
+}
+
+fn wait_without_leader(server: &Server) {
+    wait("the end of the leadership", || {
+        states(server)?.iter().all(|(_, state)| state == "no leader").then_some(())
+    });
 }

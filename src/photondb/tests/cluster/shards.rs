@@ -136,7 +136,7 @@ fn feeds_report_old_values_from_other_servers() {
         .iter_mut()
         .map(|connection| connection.cursor(&feed.clone().start()).expect("a feed"))
         .collect();
-    run(&servers[0], "r.table('t').update(row => ({group: row('group').add(10)}))");
+    run(&servers[0], "r.table('t').update(row => ({group: row('id').mod(7).add(10)}))");
     for feed in feeds {
         let mut changes: Vec<Datum> =
             feed.take(ROWS as usize).map(|change| change.expect("a change")).collect();
@@ -173,7 +173,12 @@ fn lost_replicas_are_replaced() {
     assert_same_documents(&bob);
     for table in ["t", "whole"] {
         assert_eq!(
-            run(&eve, &format!("r.table('{table}').update({{seen: true}})('replaced')")),
+            run(
+                &eve,
+                &format!(
+                    "r.table('{table}').update({{seen: true}}).do(summary => summary('replaced').add(summary('unchanged')))"
+                )
+            ),
             ROWS.to_string()
         );
     }
