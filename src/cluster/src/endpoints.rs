@@ -25,8 +25,9 @@ use crate::credentials::{Credentials, Keys, Renewed};
 use crate::error::ClusterError;
 use crate::stream_limit::STREAMS_AT_FIRST;
 
-/// Interval of the packets that keep connections open.
-const KEEP_ALIVE: Duration = Duration::from_secs(1);
+/// Interval of the packets with which the server that has opened a connection keeps it open. Connections that carry a
+/// question every second need none.
+const KEEP_ALIVE: Duration = Duration::from_millis(1500);
 /// Time without packets after which a connection counts as lost.
 const SILENCE_MAX: Duration = Duration::from_secs(5);
 /// How long a command, or a server that joins, tries to connect.
@@ -157,17 +158,17 @@ impl ConnectionIdGenerator for RandomIds {
 
 pub(crate) fn server_config(keys: &Keys) -> Result<quinn::ServerConfig, ClusterError> {
     let mut config = keys.server_config()?;
-    config.transport_config(transport()?);
+    config.transport_config(transport(None)?);
     Ok(config)
 }
 
 fn client_config(keys: &Keys) -> Result<ClientConfig, ClusterError> {
     let mut config = keys.client_config()?;
-    config.transport_config(transport()?);
+    config.transport_config(transport(Some(KEEP_ALIVE))?);
     Ok(config)
 }
 
-fn transport() -> Result<Arc<TransportConfig>, ClusterError> {
+fn transport(keep_alive: Option<Duration>) -> Result<Arc<TransportConfig>, ClusterError> {
     let mut transport = TransportConfig::default();
     let silence = SILENCE_MAX.try_into().map_err(ClusterError::certificate)?;
     let mut acknowledgements = AckFrequencyConfig::default();
@@ -178,7 +179,7 @@ fn transport() -> Result<Arc<TransportConfig>, ClusterError> {
         .mtu_discovery_config(Some(discovery))
         .ack_frequency_config(Some(acknowledgements))
         .initial_rtt(FIRST_ROUND_TRIP)
-        .keep_alive_interval(Some(KEEP_ALIVE))
+        .keep_alive_interval(keep_alive)
         .max_idle_timeout(Some(silence))
         .max_concurrent_bidi_streams(VarInt::from_u32(STREAMS_AT_FIRST));
     Ok(Arc::new(transport))

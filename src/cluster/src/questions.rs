@@ -38,7 +38,10 @@ impl Mesh {
         let (mut output, mut input) = self.stream(number, kind::QUESTION).await.ok()?;
         let asked = async {
             frames::write(&mut output, question).await.ok()?;
-            frames::read(&mut input).await
+            drop(output);
+            let answer = frames::read(&mut input).await;
+            read_end(input).await;
+            answer
         };
         timeout(ANSWER_TIMEOUT, asked).await.ok()?
     }
@@ -52,4 +55,11 @@ pub(crate) async fn answer(mesh: &Mesh, mut output: SendStream, mut input: RecvS
     if let Ok(Some(answer)) = spawn_blocking(move || answerer(&question)).await {
         drop(frames::write(&mut output, &answer).await);
     }
+    drop(output);
+    read_end(input).await;
+}
+
+/// Waits for the end of a stream. Dropping it earlier would send another packet.
+async fn read_end(mut input: RecvStream) {
+    drop(input.read_to_end(0).await);
 }

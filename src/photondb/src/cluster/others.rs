@@ -69,6 +69,8 @@ struct Leading {
 /// When other servers were last heard of.
 struct Contacts {
     heard: BTreeMap<ServerId, Instant>,
+    /// The servers that have asked this one since its last round of questions.
+    askers: BTreeSet<ServerId>,
     /// Since when there has always been a connection to another server.
     since: SystemTime,
 }
@@ -103,7 +105,11 @@ impl Others {
             replica: Arc::clone(replica),
             runtime: Handle::current(),
             clients,
-            contacts: Mutex::new(Contacts { heard: BTreeMap::new(), since: SystemTime::now() }),
+            contacts: Mutex::new(Contacts {
+                heard: BTreeMap::new(),
+                askers: BTreeSet::new(),
+                since: SystemTime::now(),
+            }),
             leading: Mutex::default(),
             minority,
             placement,
@@ -122,14 +128,35 @@ impl Others {
         loop {
             questions.tick().await;
             while asking.try_join_next().is_some() {}
-            let Status { own, members, .. } = self.replica.status();
-            for number in members.by_number.into_keys().filter(|number| *number != own) {
+            for number in self.servers_to_ask() {
                 // Connecting to a lost server takes long.
                 if asked.get(&number).is_none_or(AbortHandle::is_finished) {
                     asked.insert(number, asking.spawn(Arc::clone(&self).ask_about(number)));
                 }
             }
         }
+    }
+
+    /// The servers to ask in this round. A question shows both servers that the other one is running, so one of them is
+    /// enough to ask it: the leader, which needs the answer, or else the server with the lower number.
+    fn servers_to_ask(&self) -> Vec<u64> {
+        let Status { own, role, members, .. } = self.replica.status();
+        let askers = std::mem::take(&mut self.contacts.lock().askers);
+        let takes_precedence = |number| match role {
+            Role::Leader { .. } => false,
+            Role::Follower { leader } => number == leader || number < own,
+            Role::Unknown => number < own,
+        };
+        let is_needless = |number, member: &Member| {
+            takes_precedence(number)
+                && askers.contains(&id(member))
+                && self.mesh.is_open(number) == Some(true)
+        };
+        let others = members.by_number.into_iter().filter(|(number, _)| *number != own);
+        others
+            .filter(|(number, (member, _))| !is_needless(*number, member))
+            .map(|(number, _)| number)
+            .collect()
     }
 
     /// Repeats the checks on one thread. A task for each would wake several threads of an idle server.
@@ -243,7 +270,9 @@ impl Others {
     pub(super) fn answer(&self, database: &Database, refresh: impl Fn(), question: &[u8]) -> Option<Vec<u8>> {
         match Question::decode(question)? {
             Question::Settings { from } => {
-                self.contacts.lock().hear(from);
+                let mut contacts = self.contacts.lock();
+                contacts.hear(from);
+                contacts.askers.insert(from);
                 Some(self.own.encode().to_vec())
             }
             Question::Rows { table, format } => {
