@@ -8,6 +8,7 @@ mod cluster;
 mod error;
 mod feeds;
 mod floor;
+mod idle;
 mod picture;
 mod process;
 mod report;
@@ -76,6 +77,9 @@ struct Arguments {
     /// Start two clusters of three, and run each workload on a table with one shard and on one with eight
     #[arg(long, conflicts_with = "cluster")]
     shards: bool,
+    /// Start a cluster of three with so many replicated tables, and measure the processor time of each idle server
+    #[arg(long, value_name = "TABLES", conflicts_with_all = ["cluster", "shards", "floor"])]
+    idle: Option<u32>,
     /// List the workloads and exit
     #[arg(long)]
     list: bool,
@@ -96,9 +100,10 @@ fn main() -> ExitCode {
         println!("{:<24}that many changefeeds on one table", "feeds_NUMBER");
         return ExitCode::SUCCESS;
     }
-    let outcome = match arguments.floor {
-        Some(port) => floor::serve(port).map_err(LoadError::from),
-        None => measure(&arguments),
+    let outcome = match (arguments.floor, arguments.idle) {
+        (Some(port), _) => floor::serve(port).map_err(LoadError::from),
+        (None, Some(tables)) => idle::measure(tables, arguments.json),
+        (None, None) => measure(&arguments),
     };
     match outcome {
         Ok(()) => ExitCode::SUCCESS,

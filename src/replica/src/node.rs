@@ -23,7 +23,8 @@ use crate::upkeep::{Peer, UPKEEP_TICKS};
 /// Interval of [`Node::tick`], in which all timeouts are measured.
 pub const TICK: Duration = Duration::from_millis(50);
 /// Interval in ticks at which a leader asks the others for a confirmation that it leads, which is also a heartbeat.
-const CONFIRMATION_TICKS: usize = 3;
+/// Three fit into an election timeout, and two into a lease. These messages are most of the work of an idle server.
+const CONFIRMATION_TICKS: usize = 4;
 /// Interval in ticks of the library's own heartbeats. They matter only until the leader has committed its first entry,
 /// because it gets no confirmations before. Each is sent together with a request for a confirmation, so that idle servers
 /// exchange fewer packets.
@@ -627,7 +628,7 @@ mod tests {
     }
 
     #[test]
-    fn idle_leaders_send_messages_at_every_third_tick() {
+    fn idle_leaders_send_messages_at_every_fourth_tick() {
         for ticks_before in 0..CONFIRMATION_TICKS {
             let mut server = Server::new();
             server.work();
@@ -647,7 +648,7 @@ mod tests {
                 server.tick();
                 !server.work().is_empty()
             };
-            assert_eq!((2..10).filter(sends).collect::<Vec<_>>(), [3, 6, 9]);
+            assert_eq!((2..10).filter(sends).collect::<Vec<_>>(), [4, 8]);
         }
     }
 
