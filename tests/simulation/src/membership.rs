@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use photondb_base::Random;
-use photondb_replica::{Replica, Role};
+use photondb_replica::{Replica, Role, Status};
 use photondb_storage::{Cut, SimulatedDisk, Snapshot};
 use uuid::Uuid;
 
@@ -25,6 +25,8 @@ pub(crate) struct Operator {
     pub(crate) joining: Option<(Uuid, u64)>,
     /// The server that is being removed.
     pub(crate) removing: Option<u64>,
+    /// The members with whether they vote, and the end of the leader's log when it first reported them.
+    seen: (Vec<(u64, bool)>, u64),
     last_id: u128,
 }
 
@@ -32,6 +34,10 @@ pub(crate) struct Operator {
 pub(crate) enum Copy {
     Begin { to: u64, epoch: u64 },
     End { to: u64, epoch: u64, from: (u64, u64), snapshot: Arc<dyn Snapshot> },
+}
+
+fn votes(status: &Status) -> Vec<(u64, bool)> {
+    status.members.by_number.iter().map(|(number, (_, votes))| (*number, *votes)).collect()
 }
 
 impl World {
@@ -73,8 +79,14 @@ impl World {
         let Some(leader) = self.leader().and_then(|leader| self.servers[&leader].process.as_ref()) else {
             return false;
         };
-        let members = leader.node.status().members.by_number;
-        self.operator.removing.is_none()
+        let status = leader.node.status();
+        // Servers store that a change of the voters is committed with the next entry. Until then, they forget it in a power
+        // failure. A real cluster reports a server as ready after such an entry, which registers it.
+        let (seen, end) = &self.operator.seen;
+        let is_stored = *seen == votes(&status) && status.committed > *end;
+        let members = status.members.by_number;
+        is_stored
+            && self.operator.removing.is_none()
             && self.operator.joining.is_none()
             && members.len() == self.operator.servers_wanted
             && members.values().all(|(_, votes)| *votes)
@@ -92,7 +104,11 @@ impl World {
         let Some(leader) = self.leader() else { return };
         let now_us = self.now_us;
         let Some(process) = self.process(leader) else { return };
-        let members = process.node.status().members.by_number;
+        let status = process.node.status();
+        if self.operator.seen.0 != votes(&status) {
+            self.operator.seen = (votes(&status), status.last.index);
+        }
+        let members = status.members.by_number;
         let unknown = members.keys().copied().find(|number| !self.servers.contains_key(number));
         let Some(process) = self.servers.get_mut(&leader).and_then(|server| server.process.as_mut()) else {
             return;
