@@ -6,6 +6,7 @@ mod pods;
 mod port;
 mod repair;
 mod shards;
+mod upgrades;
 mod writes;
 
 use std::env;
@@ -14,7 +15,6 @@ use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -28,8 +28,6 @@ use tempfile::TempDir;
 /// Far longer than any step takes.
 const PATIENCE: Duration = Duration::from_secs(120);
 const PROGRAM: &str = env!("CARGO_BIN_EXE_photondb");
-/// The variable with the program that an upgrade replaces.
-const EARLIER_PROGRAM: &str = "PHOTONDB_EARLIER_BIN";
 
 struct Server {
     program: PathBuf,
@@ -187,20 +185,18 @@ fn leader(servers: &[Server]) -> usize {
     })
 }
 
-fn wait_until_ready(server: &Server, count: usize) {
+/// Whether a server reports this number of servers, and all as ready.
+fn are_ready(server: &Server, count: usize) -> bool {
     let is_ready = |(_, state): &(String, String)| state == "ready" || state == "leader";
-    wait(&format!("{count} servers"), || {
-        states(server).filter(|all| all.len() == count && all.iter().all(is_ready)).map(drop)
-    });
+    states(server).is_some_and(|all| all.len() == count && all.iter().all(is_ready))
+}
+
+fn wait_until_ready(server: &Server, count: usize) {
+    wait(&format!("{count} servers"), || are_ready(server, count).then_some(()));
 }
 
 fn cluster(folder: &Path) -> [Server; 3] {
-    cluster_of(folder, Path::new(PROGRAM))
-}
-
-fn cluster_of(folder: &Path, program: &Path) -> [Server; 3] {
     let mut servers = ["ann", "bob", "eve"].map(|name| Server::new(folder, name));
-    servers.iter_mut().for_each(|server| server.program = program.to_owned());
     let [first, others @ ..] = &mut servers;
     first.start(&[]);
     first.run(&Term::call(TermType::TableCreate, &[Term::db("test"), "scores".into()], &[]));
@@ -463,44 +459,4 @@ fn lost_first_server_founds_no_second_cluster() {
     servers[2].start(&join);
     wait_for_line(&servers[0], "already has a server `ann`");
     assert_eq!(servers[1].run(&Term::table("scores").count()), Datum::from(1));
-}
-
-/// Replaces one server after the other by the current version. The clients of the others write, and get no error.
-#[test]
-fn servers_are_upgraded_under_load() {
-    let folder = TempDir::new().expect("a folder");
-    let earlier = env::var_os(EARLIER_PROGRAM).map_or_else(|| PROGRAM.into(), PathBuf::from);
-    let mut servers = cluster_of(folder.path(), &earlier);
-    let mut written = 0;
-    for number in 0..3 {
-        let is_over = &AtomicBool::new(false);
-        let write = |mut connection: Connection| {
-            let mut written = 0;
-            while !is_over.load(Ordering::Relaxed) {
-                assert_eq!(
-                    ask(&mut connection, "r.table('scores').insert({})('inserted')").as_deref(),
-                    Ok("1")
-                );
-                written += 1;
-            }
-            written
-        };
-        let others = [1, 2].map(|step| wait("a connection", || servers[(number + step) % 3].connect()));
-        written += thread::scope(|scope| {
-            let writers = others.map(|connection| scope.spawn(move || write(connection)));
-            let upgrade = scope.spawn(|| {
-                servers[number].stop();
-                servers[number].program = PROGRAM.into();
-                servers[number].start(&[]);
-                wait_until_ready(&servers[number], 3);
-            });
-            let upgraded = upgrade.join();
-            is_over.store(true, Ordering::Relaxed);
-            upgraded.expect("it is upgraded");
-            writers.map(|writer| writer.join().expect("it writes")).iter().sum::<u32>()
-        });
-    }
-    for server in &servers {
-        assert_eq!(server.run(&Term::table("scores").count()), Datum::from(written + 1), "{}", server.name);
-    }
 }
