@@ -6,11 +6,10 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use photondb_base::TreeId;
-use photondb_storage::stub::{Stubbed, is_stub, stub, value_bytes};
+use photondb_storage::stub::{Stubbed, is_value_of};
 use photondb_storage::{Snapshot, StorageError};
 use photondb_table::answer_scan;
 use photondb_table::byte_form::{decode, encode};
-use twox_hash::XxHash3_128;
 
 use crate::message::Message;
 use crate::sharding::Sharding;
@@ -18,16 +17,6 @@ use crate::sharding::Sharding;
 /// A scan waits this often and this long for changes that only the other server has applied.
 const CATCH_UP_PAUSES_MAX: u32 = 1000;
 const CATCH_UP_PAUSE: Duration = Duration::from_micros(500);
-
-/// The stub that replaces a document.
-pub(crate) fn stub_of(document: &[u8]) -> Bytes {
-    stub(document, XxHash3_128::oneshot(document))
-}
-
-/// Whether a stored value is the document of a stub.
-pub(crate) fn is_document_of(stub: &[u8], stored: &[u8]) -> bool {
-    !is_stub(stored) && stored.len() == value_bytes(stub) && stub_of(stored) == stub
-}
 
 impl Sharding {
     /// Handles a message from another server. Returns `None` if there is no answer. Blocks.
@@ -53,7 +42,7 @@ impl Sharding {
         let mut search = |snapshot: Arc<dyn Snapshot>| {
             let mut lookup = snapshot.lookup(tree);
             for ((key, stub), found) in stubs.iter().zip(&mut found).filter(|(_, found)| found.is_none()) {
-                *found = lookup.get(key)?.filter(|stored| is_document_of(stub, stored));
+                *found = lookup.get(key)?.filter(|stored| is_value_of(stub, stored));
             }
             Ok::<_, StorageError>(found.iter().all(Option::is_some))
         };

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 use photondb_storage::stub::Stubbed;
 use photondb_storage::{
-    Batch, Cursor, Direction, Engine, Health, KeyRange, LogHistory, LogMark, LogPosition, LogRecords, Lookup,
-    MemoryLoan, ScrubReport, Snapshot, Statistics, StorageError, TreeId, WhenReached,
+    Batch, Cursor, Direction, Engine, FetchCache, Health, KeyRange, LogHistory, LogMark, LogPosition,
+    LogRecords, Lookup, MemoryLoan, ScrubReport, Snapshot, Statistics, StorageError, TreeId, WhenReached,
 };
 
 use crate::fetch::Silent;
@@ -58,6 +58,10 @@ impl Snapshot for ShardedSnapshot {
 
     fn fetch(&self, tree: TreeId, stubs: &[Stubbed]) -> Result<Vec<Option<Bytes>>, StorageError> {
         self.sharding.fetch(tree, stubs, Silent::Asked)
+    }
+
+    fn fetch_cache(&self) -> Option<&FetchCache> {
+        Some(&self.sharding.cache)
     }
 
     fn scan_elsewhere(&self, tree: TreeId, key: &[u8], request: Vec<u8>) -> Option<Bytes> {
@@ -130,7 +134,8 @@ impl Engine for ShardedEngine {
     }
 
     fn statistics(&self) -> Statistics {
-        self.0.engine.statistics()
+        let own = self.0.engine.statistics();
+        Statistics { cache_bytes: own.cache_bytes + self.0.cache.bytes(), ..own }
     }
 
     fn health(&self) -> Health {

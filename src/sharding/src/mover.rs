@@ -4,11 +4,10 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use photondb_base::TreeId;
-use photondb_storage::stub::{FETCH_BYTES_MAX, Stubbed, is_stub, value_bytes};
+use photondb_storage::stub::{FETCH_BYTES_MAX, Stubbed, is_stub, stub_of, value_bytes};
 use photondb_storage::{Direction, Snapshot, StorageError};
 use photondb_table::ShardMap;
 
-use crate::answer::stub_of;
 use crate::fetch::Silent;
 use crate::key_set::{KeySet, key_range};
 use crate::sharding::{Placed, Sharding};
@@ -143,6 +142,8 @@ impl Sharding {
                     ..Progress::default()
                 };
                 self.writes.lock().changed.insert(tree);
+                // Some of these documents may be stored here soon.
+                self.cache.remove_tree(tree);
             }
             is_busy |= self.continue_backfill(&placed.map, progress)?;
             is_busy |= !*keeps_all && self.continue_eviction(&placed, progress)?;
@@ -182,6 +183,7 @@ impl Sharding {
     fn forget_dropped(&self) -> Result<(), StorageError> {
         for (tree, _) in KeySet::all_stubs(self.engine.snapshot().as_ref())? {
             if self.placed(tree).is_none() {
+                self.cache.remove_tree(tree);
                 self.engine.append(KeySet::default().begin_exchange(tree))?;
             }
         }

@@ -29,6 +29,7 @@ impl Sharding {
         let Some((_, others)) = self.is_used().then(|| self.network.members()).flatten() else {
             return Ok(());
         };
+        self.cache.resize();
         let (snapshot, index, reading) = {
             let _unchanged = self.writes.lock();
             let snapshot = self.engine.snapshot();

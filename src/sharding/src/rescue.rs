@@ -1,9 +1,8 @@
 //! Keeping the documents of a server whose data is replaced by a copy of another server's.
 
-use photondb_storage::stub::is_stub;
+use photondb_storage::stub::{is_stub, is_value_of};
 use photondb_storage::{Engine, Snapshot, StorageError};
 
-use crate::answer::is_document_of;
 use crate::key_set::KeySet;
 use crate::mover::Step;
 
@@ -21,7 +20,7 @@ pub fn rescue_documents(old: &dyn Snapshot, copy: &dyn Engine) -> Result<(), Sto
                 let (count, mut documents) = (step.entries.len(), Vec::new());
                 for (key, stub) in step.entries {
                     match lookup.get(&key) {
-                        Ok(Some(stored)) if is_document_of(&stub, &stored) => documents.push((key, stored)),
+                        Ok(Some(stored)) if is_value_of(&stub, &stored) => documents.push((key, stored)),
                         Ok(_) | Err(StorageError::Corrupt { .. }) => {}
                         Err(error) => return Err(error),
                     }

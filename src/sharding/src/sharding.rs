@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use bytes::Bytes;
 use parking_lot::{Mutex, RwLock};
 use photondb_base::{Clock, LogPosition, TreeId};
-use photondb_storage::{Batch, Engine, Snapshot, StorageError};
+use photondb_storage::{Batch, Engine, FetchCache, Snapshot, StorageError};
 use photondb_table::{Evaluator, SHARD_MAPS, ShardMap};
 
 use crate::key_set::KeySet;
@@ -85,6 +85,7 @@ pub struct Sharding {
     pub(crate) evaluator: Arc<dyn Evaluator>,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) index_of: IndexOf,
+    pub(crate) cache: FetchCache,
     is_used: AtomicBool,
     /// Held while the engine is changed. Taken before all other locks except `mover`.
     pub(crate) writes: Mutex<Writes>,
@@ -107,6 +108,7 @@ impl Sharding {
             maps.map(|map| (map.tree, Placed::new(map, index, clock.as_ref()))).collect();
         let is_used = !tables.is_empty() || !KeySet::all_stubs(snapshot.as_ref())?.is_empty();
         Ok(Arc::new(Self {
+            cache: FetchCache::new(Arc::clone(&engine)),
             engine,
             network,
             evaluator,

@@ -8,6 +8,7 @@ use photondb_base::{LogPosition, TreeId};
 use crate::batch::Batch;
 use crate::cursor::Cursor;
 use crate::error::StorageError;
+use crate::fetch_cache::FetchCache;
 use crate::health::Health;
 use crate::log_history::{LogHistory, LogMark};
 use crate::lookup::Lookup;
@@ -223,6 +224,11 @@ pub trait Snapshot: Send + Sync {
     /// first one is worth waiting for a server that does not answer. Blocks.
     fn fetch(&self, _tree: TreeId, stubs: &[Stubbed]) -> Result<Vec<Option<Bytes>>, StorageError> {
         Ok(vec![None; stubs.len()])
+    }
+
+    /// The values that were fetched earlier. Only engines that can have stubs have this cache.
+    fn fetch_cache(&self) -> Option<&FetchCache> {
+        None
     }
 
     /// Sends a request to a server that stores the value of a key, and has all changes of this snapshot. Returns its

@@ -24,6 +24,7 @@ mod disk_engine;
 mod dropped;
 mod engine;
 mod error;
+mod fetch_cache;
 mod handle;
 mod health;
 mod held;
@@ -77,6 +78,7 @@ pub use engine::{
     Acknowledgement, Durability, Engine, LogRecords, ScrubReport, Snapshot, Statistics, WhenReached,
 };
 pub use error::StorageError;
+pub use fetch_cache::FetchCache;
 pub use health::Health;
 pub use load::{Loaded, load};
 pub use log_history::{LogEntry, LogHistory, LogMark};

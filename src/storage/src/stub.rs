@@ -7,6 +7,7 @@ use std::collections::HashMap;
 
 use bytes::Bytes;
 use photondb_base::{TreeId, inline_budget};
+use twox_hash::XxHash3_128;
 
 use crate::batch::{OperationRef, OperationRefs};
 use crate::engine::Snapshot;
@@ -31,9 +32,15 @@ pub type Stubbed = (Bytes, Bytes);
 /// Returns up to the given number of keys that a reader will probably need next.
 pub type Upcoming<'a> = &'a dyn Fn(usize) -> Result<Vec<Bytes>, StorageError>;
 
-/// The stub for a value with a hash.
-pub fn stub(value: &[u8], hash: u128) -> Bytes {
+/// The stub that replaces a value.
+pub fn stub_of(value: &[u8]) -> Bytes {
+    let hash = XxHash3_128::oneshot(value);
     [&[TAG][..], &(value.len() as u32).to_le_bytes(), &hash.to_le_bytes()].concat().into()
+}
+
+/// Whether a stored value is the one that a stub replaces.
+pub fn is_value_of(stub: &[u8], stored: &[u8]) -> bool {
+    !is_stub(stored) && stored.len() == value_bytes(stub) && stub_of(stored) == stub
 }
 
 /// Whether a stored value is a stub.
@@ -81,16 +88,32 @@ pub fn first_keys(
 
 /// Fetches the values of stubs, together with those that its reader will need next. It can be used with several snapshots,
 /// because a stub identifies its value.
+///
+/// The default one adds nothing to the [cache](crate::FetchCache), which suits writes and passes over whole trees.
 #[derive(Default)]
-pub struct Fetcher(Option<Box<Ahead>>);
+pub struct Fetcher {
+    ahead: Option<Box<Ahead>>,
+    fills_cache: bool,
+}
 
 struct Ahead {
-    /// Values by their stubs.
-    values: HashMap<Bytes, Bytes>,
+    /// Stubs and their values by their keys.
+    values: HashMap<Bytes, (Bytes, Bytes)>,
     keys_max: usize,
 }
 
+impl Ahead {
+    fn get(&self, key: &[u8], stub: &[u8]) -> Option<Bytes> {
+        self.values.get(key).filter(|(known, _)| known == stub).map(|(_, value)| value.clone())
+    }
+}
+
 impl Fetcher {
+    /// A fetcher for values that may be read again soon.
+    pub fn caching() -> Self {
+        Self { ahead: None, fills_cache: true }
+    }
+
     /// The value that a key has in a snapshot, given what is stored there.
     #[inline]
     pub fn resolve(
@@ -113,19 +136,23 @@ impl Fetcher {
         stub: Bytes,
         upcoming: Upcoming<'_>,
     ) -> Result<Bytes, StorageError> {
-        let new = || Box::new(Ahead { values: HashMap::new(), keys_max: AHEAD_KEYS_MIN });
-        let ahead = self.0.get_or_insert_with(new);
-        if let Some(value) = ahead.values.get(&stub) {
-            return Ok(value.clone());
+        let cache = snapshot.fetch_cache();
+        let cached = |key: &[u8], stub: &[u8]| cache?.get(tree, key, stub);
+        let fetched = self.ahead.as_ref().and_then(|ahead| ahead.get(key, &stub));
+        // The cache comes last, because it would take the first use of a value for a repeated one.
+        if let Some(value) = fetched.or_else(|| cached(key, &stub)) {
+            return Ok(value);
         }
+        let new = || Box::new(Ahead { values: HashMap::new(), keys_max: AHEAD_KEYS_MIN });
+        let ahead = self.ahead.get_or_insert_with(new);
         inline_budget::before_waiting()?;
         let mut bytes = value_bytes(&stub);
         let mut wanted = vec![(Bytes::copy_from_slice(key), stub.clone())];
         let mut lookup = snapshot.lookup(tree);
         for key in upcoming(ahead.keys_max)? {
-            let Some(other) = lookup.get(&key)?.filter(|other| is_stub(other) && *other != stub) else {
-                continue;
-            };
+            let is_missing =
+                |other: &Bytes| is_stub(other) && key != wanted[0].0 && cached(&key, other).is_none();
+            let Some(other) = lookup.get(&key)?.filter(is_missing) else { continue };
             bytes += value_bytes(&other);
             if bytes > FETCH_BYTES_MAX {
                 break;
@@ -134,9 +161,13 @@ impl Fetcher {
         }
         ahead.keys_max = (ahead.keys_max * 4).min(AHEAD_KEYS_MAX);
         let values = snapshot.fetch(tree, &wanted)?;
-        let found = wanted.into_iter().zip(values).filter_map(|((_, stub), value)| Some((stub, value?)));
+        let found =
+            wanted.into_iter().zip(values).filter_map(|((key, stub), value)| Some((key, (stub, value?))));
         ahead.values = found.collect();
-        ahead.values.get(&stub).cloned().ok_or(StorageError::Unreachable)
+        if let Some(cache) = cache.filter(|_| self.fills_cache) {
+            ahead.values.iter().for_each(|(key, (stub, value))| cache.insert(tree, key, stub, value));
+        }
+        ahead.get(key, &stub).ok_or(StorageError::Unreachable)
     }
 }
 
@@ -156,5 +187,5 @@ fn get_elsewhere(
     key: &[u8],
     stub: Bytes,
 ) -> Result<Bytes, StorageError> {
-    Fetcher::default().fetch(snapshot, tree, key, stub, &|_| Ok(Vec::new()))
+    Fetcher::caching().fetch(snapshot, tree, key, stub, &|_| Ok(Vec::new()))
 }

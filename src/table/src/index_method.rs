@@ -10,7 +10,7 @@ use photondb_storage::{Cursor, Direction, KeyRange, Snapshot, StorageError};
 
 use crate::error::{RowError, TableError};
 use crate::function::{IndexFunction, Program, Row, RowMachine};
-use crate::local::{Documents, FoundEntry, IndexUpkeep, malformed, payload_of};
+use crate::local::{Documents, FoundEntry, IndexUpkeep, first, malformed, payload_of};
 
 /// One kind of index: its entries, and how they are searched, built and checked.
 ///
@@ -194,11 +194,20 @@ impl<'a> DocumentFilter<'a> {
 
     /// Whether the search may return the document with this encoded primary key.
     pub fn accepts(&mut self, document: &[u8]) -> Result<bool, TableError> {
-        let is_candidate = |keys: &[Bytes]| keys.binary_search_by(|key| key.as_ref().cmp(document)).is_ok();
-        if self.candidates.is_some_and(|keys| !is_candidate(keys)) {
+        self.accepts_before(document, &[])
+    }
+
+    /// The same if it is known which documents are examined `next`. Those on other servers are fetched together then.
+    pub fn accepts_before(&mut self, document: &[u8], next: &[Bytes]) -> Result<bool, TableError> {
+        let candidates = self.candidates;
+        let is_candidate = |document: &[u8]| {
+            candidates.is_none_or(|keys| keys.binary_search_by(|key| key.as_ref().cmp(document)).is_ok())
+        };
+        if !is_candidate(document) {
             return Ok(false);
         }
-        let Some(storage) = self.documents.get(self.snapshot, document)? else { return Ok(false) };
+        let upcoming = |count| Ok(first(next.iter().filter(|key| is_candidate(key)), count));
+        let Some(storage) = self.documents.get(self.snapshot, document, &upcoming)? else { return Ok(false) };
         inline_budget::before_row(storage.len()).map_err(StorageError::from)?;
         let row = Row { document: packed::view(&storage)?, storage: &storage, index_value: None };
         self.rows.clear();
@@ -266,9 +275,11 @@ pub struct DocumentValues<'a> {
 }
 
 impl DocumentValues<'_> {
-    /// The value for the document with this encoded primary key, if there is one.
-    pub fn get(&mut self, document: &[u8]) -> Result<Option<Datum>, TableError> {
-        let Some(bytes) = self.documents.get(self.snapshot, document)? else { return Ok(None) };
+    /// The value for the document with this encoded primary key, if there is one. If another server has it, the
+    /// documents that are needed `next` are fetched with it.
+    pub fn get(&mut self, document: &[u8], next: &[Bytes]) -> Result<Option<Datum>, TableError> {
+        let upcoming = |count| Ok(first(next.iter(), count));
+        let Some(bytes) = self.documents.get(self.snapshot, document, &upcoming)? else { return Ok(None) };
         inline_budget::before_row(bytes.len()).map_err(StorageError::from)?;
         Ok(self.function.value(&packed::decode(bytes)?))
     }

@@ -2,17 +2,16 @@
 //!
 //! In a real cluster, short and new documents stay on all servers, so most tests would never meet a stub.
 
-use std::hash::{DefaultHasher, Hasher};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use bytes::Bytes;
 use parking_lot::Mutex;
 use photondb_datum::packed;
-use photondb_storage::stub::{STUB_RANGES, Stubbed, ranges_key, stub};
+use photondb_storage::stub::{STUB_RANGES, Stubbed, ranges_key, stub_of};
 use photondb_storage::{
-    Batch, Cursor, Direction, Engine, Health, KeyRange, LogPosition, LogRecords, Lookup, MemoryEngine,
-    Operation, ScrubReport, Snapshot, Statistics, StorageError, TreeId, WhenReached,
+    Batch, Cursor, Direction, Engine, FetchCache, Health, KeyRange, LogPosition, LogRecords, Lookup,
+    MemoryEngine, Operation, ScrubReport, Snapshot, Statistics, StorageError, TreeId, WhenReached,
 };
 use photondb_table::{Evaluator, answer_scan};
 
@@ -30,6 +29,7 @@ pub(crate) struct EvictingEngine {
     own: MemoryEngine,
     /// Has the documents. Locked while both engines change.
     replica: Mutex<MemoryEngine>,
+    cache: Option<Arc<FetchCache>>,
     evaluator: Arc<dyn Evaluator>,
     calls: Arc<Calls>,
 }
@@ -37,13 +37,18 @@ pub(crate) struct EvictingEngine {
 struct EvictedSnapshot {
     own: Arc<dyn Snapshot>,
     replica: Arc<dyn Snapshot>,
+    cache: Option<Arc<FetchCache>>,
     evaluator: Arc<dyn Evaluator>,
     calls: Arc<Calls>,
 }
 
 impl EvictingEngine {
-    pub(crate) fn new(evaluator: Arc<dyn Evaluator>, calls: Arc<Calls>) -> Self {
-        Self { own: MemoryEngine::new(), replica: Mutex::default(), evaluator, calls }
+    pub(crate) fn new(
+        evaluator: Arc<dyn Evaluator>,
+        cache: Option<Arc<FetchCache>>,
+        calls: Arc<Calls>,
+    ) -> Self {
+        Self { own: MemoryEngine::new(), replica: Mutex::default(), cache, evaluator, calls }
     }
 }
 
@@ -51,12 +56,6 @@ impl EvictingEngine {
 fn is_document(value: &[u8]) -> bool {
     packed::view(value)
         .is_ok_and(|view| view.as_object().is_some() && view.packed_length() == Some(value.len()))
-}
-
-fn stub_of(document: &[u8]) -> Bytes {
-    let mut hasher = DefaultHasher::new();
-    hasher.write(document);
-    stub(document, hasher.finish().into())
 }
 
 impl Engine for EvictingEngine {
@@ -115,6 +114,7 @@ impl Engine for EvictingEngine {
         Arc::new(EvictedSnapshot {
             own: self.own.snapshot(),
             replica: replica.snapshot(),
+            cache: self.cache.clone(),
             evaluator: Arc::clone(&self.evaluator),
             calls: Arc::clone(&self.calls),
         })
@@ -179,6 +179,10 @@ impl Snapshot for EvictedSnapshot {
         let find =
             |(key, stub): &Stubbed| Ok(self.replica.get(tree, key)?.filter(|found| stub_of(found) == *stub));
         stubs.iter().map(find).collect()
+    }
+
+    fn fetch_cache(&self) -> Option<&FetchCache> {
+        self.cache.as_deref()
     }
 
     fn scan_elsewhere(&self, tree: TreeId, _key: &[u8], request: Vec<u8>) -> Option<Bytes> {

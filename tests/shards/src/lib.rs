@@ -35,6 +35,7 @@ mod writes;
 use std::sync::Arc;
 
 use photondb::{Database, DatabaseOptions, OpenError};
+use photondb_storage::{DiskEngine, FetchCache, OpenOptions, SimulatedDisk};
 use photondb_table::{LocalShards, LocalShardsOptions};
 
 pub use bounds::Bounds;
@@ -54,11 +55,25 @@ pub fn open(options: &DatabaseOptions, bounds: Bounds) -> Result<(Database, Arc<
     Ok((database, tables))
 }
 
-/// Opens a database that has only stubs of its documents. Also returns how often it asks for them.
+/// Opens a database that has only stubs of its documents, and caches none. Also returns how often it asks for them.
 pub fn open_evicted(options: &DatabaseOptions) -> Result<(Database, Arc<Calls>), OpenError> {
+    open_with_cache(options, None)
+}
+
+/// The same, with the cache that a server with a `--cache-size` in bytes has.
+pub fn open_with_cache(
+    options: &DatabaseOptions,
+    cache_bytes: Option<u64>,
+) -> Result<(Database, Arc<Calls>), OpenError> {
+    let lender = |cache_bytes_max| {
+        let disk = Arc::new(SimulatedDisk::new());
+        DiskEngine::open(OpenOptions { cache_bytes_max, background: false, ..OpenOptions::new(disk) })
+    };
+    let cache =
+        cache_bytes.map(lender).transpose()?.map(|engine| Arc::new(FetchCache::new(Arc::new(engine))));
     let calls = Arc::new(Calls::default());
     let database = Database::open_with_tables(options, |evaluator, clock| {
-        let engine = Arc::new(EvictingEngine::new(Arc::clone(&evaluator), Arc::clone(&calls)));
+        let engine = Arc::new(EvictingEngine::new(Arc::clone(&evaluator), cache, Arc::clone(&calls)));
         Arc::new(LocalShards::new(engine, evaluator, clock, LocalShardsOptions::default()))
     })?;
     Ok((database, calls))

@@ -19,6 +19,13 @@ fn evicted_tables_agree_with_arrays() {
     compare(&|options| photondb_shards::open_evicted(options).map(|(database, _)| database));
 }
 
+#[test]
+fn cached_tables_agree_with_arrays() {
+    compare(&|options| {
+        photondb_shards::open_with_cache(options, Some(16 << 20)).map(|(database, _)| database)
+    });
+}
+
 fn compare(open: &dyn Fn(&DatabaseOptions) -> Result<Database, OpenError>) {
     let queries = env::var("PHOTONDB_DIFFERENTIAL_QUERIES");
     let queries = queries.map_or(QUERIES, |queries| queries.parse().expect("a number of queries"));

@@ -17,24 +17,16 @@ pub(crate) struct Documents {
 
 impl Documents {
     pub(crate) fn new(tree: TreeId) -> Self {
-        Self { tree, lookup: None, fetcher: Fetcher::default() }
+        Self { tree, lookup: None, fetcher: Fetcher::caching() }
     }
 
     pub(crate) fn tree(&self) -> TreeId {
         self.tree
     }
 
-    pub(crate) fn get(
-        &mut self,
-        snapshot: &Arc<dyn Snapshot>,
-        key: &[u8],
-    ) -> Result<Option<Bytes>, StorageError> {
-        self.get_before(snapshot, key, &|_| Ok(Vec::new()))
-    }
-
-    /// The same if it is known which keys follow. Documents on other servers are fetched together then.
+    /// The document with a key. If another server has it, those of the upcoming keys are fetched with it.
     #[inline(always)]
-    pub(crate) fn get_before(
+    pub(crate) fn get(
         &mut self,
         snapshot: &Arc<dyn Snapshot>,
         key: &[u8],

@@ -125,7 +125,7 @@ impl IndexWalk {
                 value => value,
             };
             let upcoming = |count| upcoming(snapshot.as_ref(), &self.walk, &self.following, count);
-            let Some(bytes) = self.documents.get_before(snapshot, &key, &upcoming)? else { continue };
+            let Some(bytes) = self.documents.get(snapshot, &key, &upcoming)? else { continue };
             let mut found = Found::new(key, bytes)?;
             found.index_value = value.map(|value| self.with_time_zones(value, &entry, &found)).transpose()?;
             return Ok(Some(found));
@@ -277,7 +277,7 @@ impl IndexWalk {
     ) -> Result<(), TableError> {
         let key = entry.primary();
         let upcoming = |count| upcoming(snapshot.as_ref(), &self.walk, &self.following, count);
-        let Some(bytes) = self.documents.get_before(snapshot, &key, &upcoming)? else { return Ok(()) };
+        let Some(bytes) = self.documents.get(snapshot, &key, &upcoming)? else { return Ok(()) };
         let mut found = Found::new(key, bytes)?;
         let mut values = values_with_key(&self.index, &entry.secondary(), &found.document()?);
         // Several values of a document may have the same truncated bytes. Each has its own entry,

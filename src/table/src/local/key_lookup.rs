@@ -46,7 +46,7 @@ fn by_primary_key(
         let key = &encoded[positions[0]];
         passed += positions.len();
         let upcoming = |count| Ok(first(order[passed..].iter().map(|position| &encoded[*position]), count));
-        let Some(bytes) = documents.get_before(snapshot, key, &upcoming)? else { continue };
+        let Some(bytes) = documents.get(snapshot, key, &upcoming)? else { continue };
         rows += 1;
         if visit(positions, Found::new(key.clone(), bytes)?.document()?) == Flow::Stop {
             break;

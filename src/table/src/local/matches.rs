@@ -51,7 +51,7 @@ impl Matches {
             inline_budget::before_row(0).map_err(StorageError::from)?;
             // A later snapshot may no longer contain the document.
             let upcoming = |count| Ok(first(self.found.iter(), count));
-            if let Some(bytes) = self.documents.get_before(snapshot, &key, &upcoming)? {
+            if let Some(bytes) = self.documents.get(snapshot, &key, &upcoming)? {
                 return Found::new(key, bytes).map(Some);
             }
         }

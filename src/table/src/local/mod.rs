@@ -1,6 +1,7 @@
 //! The tables of this server. Each is a single shard on the storage engine of this process.
 
 mod build;
+mod cached_scan;
 mod check;
 mod documents;
 mod effect;
@@ -48,7 +49,7 @@ use photondb_storage::{Engine, KeyRange, Snapshot, StorageError, stub};
 use self::build::Builder;
 pub use self::build::{IndexChange, IndexUpkeep};
 pub use self::check::{TableProblem, TableReport, check_table};
-pub(crate) use self::documents::Documents;
+pub(crate) use self::documents::{Documents, first};
 pub(crate) use self::entry::{FoundEntry, payload_of};
 use self::expiry::Expirer;
 pub(crate) use self::index_walk::malformed;

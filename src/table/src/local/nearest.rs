@@ -39,7 +39,7 @@ impl Nearest {
             inline_budget::before_row(0).map_err(StorageError::from)?;
             let upcoming = |count| Ok(first(self.found.iter().flatten().map(|next| &next.document), count));
             // A later snapshot may no longer contain the document.
-            let Some(bytes) = self.documents.get_before(snapshot, &found.document, &upcoming)? else {
+            let Some(bytes) = self.documents.get(snapshot, &found.document, &upcoming)? else {
                 continue;
             };
             let mut row = Found::new(found.document, bytes)?;

@@ -12,6 +12,7 @@ use photondb_datum::{Datum, packed};
 use photondb_storage::stub::is_stub;
 use photondb_storage::{Direction, KeyRange, Snapshot, StorageError};
 
+use super::cached_scan::{fill_cache, read_cached};
 use super::walk::{RangeWalk, nothing};
 use crate::byte_form::{decode, encode, encode_with_capacity};
 use crate::error::TableError;
@@ -53,6 +54,9 @@ impl RemoteScan {
 
     /// Runs the program from `key`, the next one of the walk, and moves the walk behind the examined documents. Returns
     /// their number, or `None` if no server has done that. The results have to be taken afterwards.
+    ///
+    /// Without a program, it returns cached documents if there are any. Programs are faster on a replica, which reads
+    /// its documents in sequence.
     pub(crate) fn run(
         &mut self,
         snapshot: &Arc<dyn Snapshot>,
@@ -61,6 +65,14 @@ impl RemoteScan {
         key: &[u8],
         budget: Budget,
     ) -> Result<Option<u64>, TableError> {
+        let is_plain = self.program.is_empty();
+        if is_plain {
+            let next = read_cached(snapshot.as_ref(), walk, budget, &mut self.rows)?;
+            if self.has_rows() {
+                self.continue_at(walk, next);
+                return Ok(Some(self.rows.len() as u64));
+            }
+        }
         inline_budget::before_waiting().map_err(StorageError::from)?;
         self.rows_max = (self.rows_max * GROWTH).max(budget.rows_max).min(REMOTE_SCAN_ROWS_MAX);
         let budget = Budget { rows_max: self.rows_max, bytes_max: budget.bytes_max.max(REMOTE_RESULT_BYTES) };
@@ -79,12 +91,21 @@ impl RemoteScan {
             }
             rows = older;
         }
-        (self.rows, self.more) = (rows.into(), next.is_some());
+        if is_plain {
+            fill_cache(snapshot.as_ref(), walk, &rows)?;
+        }
+        self.rows = rows.into();
+        self.continue_at(walk, next);
+        Ok(Some(scanned))
+    }
+
+    /// Moves the walk to a key, or to its end.
+    fn continue_at(&mut self, walk: &mut RangeWalk, next: Option<Bytes>) {
+        self.more = next.is_some();
         match next {
             Some(next) => walk.start_at(next),
             None => *walk.range() = nothing(),
         }
-        Ok(Some(scanned))
     }
 
     /// Whether there are results to take.

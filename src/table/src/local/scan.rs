@@ -198,7 +198,7 @@ fn next_of_keys(
 ) -> Result<Option<Found>, TableError> {
     while let Some(key) = keys.pop_front() {
         inline_budget::before_row(0).map_err(StorageError::from)?;
-        if let Some(bytes) = documents.get_before(snapshot, &key, &|count| Ok(first(keys.iter(), count)))? {
+        if let Some(bytes) = documents.get(snapshot, &key, &|count| Ok(first(keys.iter(), count)))? {
             return Found::new(key, bytes).map(Some);
         }
     }

@@ -16,6 +16,8 @@ use crate::limits::{CANDIDATES_EXACT_MIN, RERANKED_MIN};
 const MARGIN: usize = 8;
 /// Factor by which the number of considered vectors grows if the filter has accepted too few.
 const GROWTH: usize = 8;
+/// Candidates are examined in batches of at least this size, because those on other servers are fetched together.
+const BATCH_MIN: usize = 16;
 
 /// A vector to search for.
 pub(super) struct Query {
@@ -40,10 +42,11 @@ pub(super) fn nearest(
 ) -> Result<Vec<IndexMatch>, TableError> {
     let candidates = filter.as_ref().and_then(|filter| filter.candidates());
     let (values, found) = (index.values(), Vec::new());
-    let mut search = Search { coder, query, index, values, filter, found, known: HashSet::new() };
+    let (known, waiting) = (HashSet::new(), Vec::new());
+    let mut search = Search { coder, query, index, values, filter, found, known, waiting };
     match candidates {
         Some(documents) if is_few(documents.len(), matches_max, index)? => {
-            documents.iter().try_for_each(|document| search.examine(document.clone()))?;
+            search.examine_all(documents, usize::MAX)?;
         }
         _ => search.run(matches_max)?,
     }
@@ -70,28 +73,54 @@ struct Search<'a, 'b> {
     found: Vec<IndexMatch>,
     /// The documents in `found`, because a vector can be in several graphs.
     known: HashSet<Bytes>,
+    /// The documents that are examined next.
+    waiting: Vec<Bytes>,
 }
 
 impl Search<'_, '_> {
     /// Computes the exact distance of a document, if the filter accepts it.
-    fn examine(&mut self, document: Bytes) -> Result<(), TableError> {
-        if self.known.contains(&document) {
+    fn examine(&mut self, document: &Bytes, next: &[Bytes]) -> Result<(), TableError> {
+        if self.known.contains(document) {
             return Ok(());
         }
         if let Some(filter) = &mut self.filter
-            && !filter.accepts(&document)?
+            && !filter.accepts_before(document, next)?
         {
             return Ok(());
         }
-        let Some(value) = self.values.get(&document)? else { return Ok(()) };
+        let Some(value) = self.values.get(document, next)? else { return Ok(()) };
         if let Ok(vector) = read_vector(&value)
             && self.coder.accepts(&vector)
         {
             let score = self.coder.metric().distance(&self.query.vector, &vector);
             self.known.insert(document.clone());
-            self.found.push(IndexMatch { document, score });
+            self.found.push(IndexMatch { document: document.clone(), score });
         }
         Ok(())
+    }
+
+    /// Examines documents until `found_max` were found.
+    fn examine_all(&mut self, mut documents: &[Bytes], found_max: usize) -> Result<(), TableError> {
+        while self.found.len() < found_max
+            && let Some(document) = documents.split_off_first()
+        {
+            self.examine(document, documents)?;
+        }
+        Ok(())
+    }
+
+    /// Adds a document to the waiting ones, and examines them if they may be enough.
+    fn enqueue(&mut self, document: Bytes, found_max: usize) -> Result<(), TableError> {
+        self.waiting.push(document);
+        if self.waiting.len() >= found_max.saturating_sub(self.found.len()).max(BATCH_MIN) {
+            self.examine_waiting(found_max)?;
+        }
+        Ok(())
+    }
+
+    fn examine_waiting(&mut self, found_max: usize) -> Result<(), TableError> {
+        let waiting = std::mem::take(&mut self.waiting);
+        self.examine_all(&waiting, found_max)
     }
 
     /// Examines documents in the order of their estimated distances, until there are enough.
@@ -112,12 +141,12 @@ impl Search<'_, '_> {
                     Place::Recent(position) => {
                         let document = &candidates.recent[position as usize];
                         if recent.insert(document.clone()) {
-                            self.examine(document.clone())?;
+                            self.enqueue(document.clone(), reranked)?;
                         }
                     }
                     Place::Node(graph, node) => {
                         if let Some(members) = graphs[graph as usize].take(node)? {
-                            self.examine_node(members.stamp, members, reranked)?;
+                            self.enqueue_node(members.stamp, members, reranked)?;
                         }
                     }
                 }
@@ -125,6 +154,7 @@ impl Search<'_, '_> {
                     return Ok(());
                 }
             }
+            self.examine_waiting(reranked)?;
             if candidates.is_complete || self.found.len() >= enough {
                 return Ok(());
             }
@@ -132,8 +162,8 @@ impl Search<'_, '_> {
         }
     }
 
-    /// Examines the documents of a node until `found_max` were found.
-    fn examine_node(
+    /// Enqueues the documents of a node until `found_max` were found.
+    fn enqueue_node(
         &mut self,
         stamp: u64,
         documents: impl Iterator<Item = Bytes>,
@@ -143,7 +173,7 @@ impl Search<'_, '_> {
             // Otherwise the document was deleted or has another vector.
             if self.index.get(keys::STAMP, &document)?.is_some_and(|current| *current == stamp.to_le_bytes())
             {
-                self.examine(document)?;
+                self.enqueue(document, found_max)?;
             }
             if self.found.len() >= found_max {
                 break;
