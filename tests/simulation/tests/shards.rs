@@ -28,9 +28,11 @@ fn documents_survive_random_administration() {
     println!(
         "{count} tables: {fetched} fetches, {outdated} of old versions, {removals} removals, {copies} copies, {repairs} repairs, {refused} refused"
     );
+    let (changes, failed_feeds) = (sum(|s| s.changes), sum(|s| s.failed_feeds));
+    println!("{changes} changes in feeds, {failed_feeds} feeds that ended with an error");
     // Otherwise, the checks would be about nothing.
     let is_enough = fetched > 500 * count && outdated > 50 * count && removals > count && copies > count;
-    assert!(is_enough && repairs > count / 4 && refused > 0 || count < SEEDS);
+    assert!(is_enough && changes > 500 * count && repairs > count / 4 && refused > 0 || count < SEEDS);
 }
 
 #[test]

@@ -5,6 +5,7 @@
 //! lost, and the last check finds that.
 
 mod administration;
+mod feeds;
 mod network;
 mod server;
 
@@ -14,13 +15,16 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use photondb_base::{ManualClock, Random, SeededRandom, TableId, TreeId};
-use photondb_storage::stub::{self, is_stub};
+use photondb_datum::{Datum, packed};
+use photondb_storage::stub::{Fetcher, is_stub};
 use photondb_storage::{Batch, Cut, Snapshot, StorageError};
 use photondb_table::{Shard, ShardMap};
 
+use feeds::Changed;
 use network::Wires;
 use server::{INDEX, Server, index_of};
 
+const TABLE: TableId = TableId(1);
 const DOCUMENTS: TreeId = TreeId(20);
 const KEYS: u64 = 40;
 /// Duration of a round, in which each server can send a report.
@@ -38,6 +42,10 @@ pub struct ShardSummary {
     pub fetched: u64,
     /// Those among them that had been changed since the reader's snapshot.
     pub fetched_outdated: u64,
+    /// Number of changes that feeds have received.
+    pub changes: u64,
+    /// Number of feeds that have ended with an error, because an old document could not be fetched.
+    pub failed_feeds: u64,
     /// Number of servers that were removed.
     pub removals: u64,
     /// Number of times that a server has replaced its data by a copy.
@@ -58,6 +66,8 @@ struct World {
     log: Vec<Batch>,
     /// For each key, its values by the index at which they were written.
     versions: BTreeMap<Bytes, BTreeMap<u64, Option<Bytes>>>,
+    /// The changes of documents by their indexes.
+    changes: BTreeMap<u64, Changed>,
     map: ShardMap,
     /// The shards before the last reconfiguration.
     earlier_shards: Vec<Shard>,
@@ -65,10 +75,12 @@ struct World {
     leaving: Option<u128>,
     /// Whether servers and the network fail. Otherwise, every read must succeed.
     has_failures: bool,
+    /// Whether reads fill the cache, which can hide that a replica has lost an old version.
+    has_cache: bool,
     summary: ShardSummary,
 }
 
-/// Simulates a sharded table under writers, readers and an administrator. With even seeds, servers and the network fail,
+/// Simulates a sharded table under writers, readers, feeds and an administrator. With even seeds, servers and the network fail,
 /// too. Returns the first error.
 pub fn run_shards(seed: u64) -> Result<ShardSummary, String> {
     let shards = vec![Shard { start: Bytes::new(), replicas: Vec::new() }];
@@ -80,10 +92,12 @@ pub fn run_shards(seed: u64) -> Result<ShardSummary, String> {
         last_id: 0,
         log: Vec::new(),
         versions: BTreeMap::new(),
+        changes: BTreeMap::new(),
         earlier_shards: shards.clone(),
-        map: ShardMap { table: TableId(1), tree: DOCUMENTS, shards },
+        map: ShardMap { table: TABLE, tree: DOCUMENTS, shards },
         leaving: None,
         has_failures: seed.is_multiple_of(2),
+        has_cache: seed.is_multiple_of(3),
         summary: ShardSummary::default(),
     };
     match world.run() {
@@ -94,6 +108,16 @@ pub fn run_shards(seed: u64) -> Result<ShardSummary, String> {
 
 fn key(number: u64) -> Bytes {
     format!("{number:03}").into()
+}
+
+/// A document that is too short to be evicted.
+fn short_document() -> Bytes {
+    packed::encode(&Datum::object([("short", Datum::Bool(true))]))
+}
+
+fn long_document(key: &[u8], version: u64) -> Bytes {
+    let text = format!("{} {version:0100}", key.escape_ascii());
+    packed::encode(&Datum::object([("text", Datum::string(text))]))
 }
 
 impl World {
@@ -110,9 +134,13 @@ impl World {
             }
             self.report()?;
             self.read()?;
+            self.check_feeds()?;
         }
-        (self.has_failures, self.leaving) = (false, None);
         self.wires.cut_off.lock().clear();
+        // Servers that were cut off catch up.
+        self.work(true)?;
+        self.check_feeds()?;
+        (self.has_failures, self.leaving) = (false, None);
         for _ in 0..SETTLING_ROUNDS {
             self.work(true)?;
             self.report()?;
@@ -145,8 +173,8 @@ impl World {
         let key = key(self.random.below(if self.is_likely(50) { 4 } else { KEYS }) * 11 % KEYS);
         let value = match self.random.below(8) {
             0 => None,
-            1 => Some(Bytes::from_static(b"short")),
-            number => Some([&key[..], &[number as u8 % 2; 100]].concat().into()),
+            1 => Some(short_document()),
+            number => Some(long_document(&key, number % 2)),
         };
         let mut batch = Batch::new();
         match &value {
@@ -154,7 +182,12 @@ impl World {
             None => batch.delete(DOCUMENTS, &key),
         }
         let index = self.commit(batch);
-        self.versions.entry(key).or_default().insert(index, value);
+        let versions = self.versions.entry(key.clone()).or_default();
+        let old = versions.values().next_back().cloned().flatten();
+        versions.insert(index, value.clone());
+        if old.is_some() || value.is_some() {
+            self.changes.insert(index, (key, old, value));
+        }
     }
 
     /// Lets the servers apply changes and move documents.
@@ -225,7 +258,9 @@ impl World {
         let index = index_of(snapshot)?;
         for (key, versions) in &self.versions {
             let expected = versions.range(..=index).next_back().and_then(|(_, value)| value.clone());
-            match stub::get(snapshot, DOCUMENTS, key) {
+            let mut fetcher = if self.has_cache { Fetcher::caching() } else { Fetcher::default() };
+            let resolve = |stored| fetcher.resolve(snapshot, DOCUMENTS, key, stored, &|_| Ok(Vec::new()));
+            match snapshot.get(DOCUMENTS, key)?.map(resolve).transpose() {
                 Err(StorageError::Unreachable)
                     if self.has_failures || index < self.servers[&id].stale_before =>
                 {
@@ -253,7 +288,8 @@ impl World {
             let (snapshot, sharding) = (self.servers[id].snapshot(), Arc::clone(&self.servers[id].sharding));
             self.read_all(*id, snapshot.as_ref())?;
             for key in self.versions.keys() {
-                let Some(stored) = snapshot.get(DOCUMENTS, key)?.filter(|stored| stored != "short") else {
+                let Some(stored) = snapshot.get(DOCUMENTS, key)?.filter(|stored| *stored != short_document())
+                else {
                     continue;
                 };
                 if is_stub(&stored) == self.map.shards[self.map.shard_of(key)].is_on(*id) {

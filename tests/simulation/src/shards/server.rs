@@ -1,12 +1,16 @@
 //! A server with its disk.
 
+use std::error::Error;
 use std::sync::Arc;
 
 use photondb_base::{ManualClock, TreeId};
 use photondb_sharding::{ShardedEngine, Sharding, ShardingOptions};
 use photondb_storage::{Batch, Engine, SimulatedDisk, Snapshot, StorageError};
-use photondb_table::{Evaluator, IndexFunction, RowError, WriteHook};
+use photondb_table::{
+    Evaluator, IndexFunction, LocalShards, LocalShardsOptions, RowError, Tables, WriteHook,
+};
 
+use super::feeds::{Feed, Layout};
 use super::network::{Port, Wires};
 use crate::server::open;
 
@@ -22,7 +26,10 @@ pub(super) struct Server {
     pub(super) id: u128,
     pub(super) disk: SimulatedDisk,
     pub(super) sharding: Arc<Sharding>,
-    engine: ShardedEngine,
+    engine: Arc<ShardedEngine>,
+    /// Sends the changes that the server applies to its feed.
+    pub(super) tables: LocalShards,
+    pub(super) feed: Feed,
     /// The snapshots of long reads.
     pub(super) held: Vec<Arc<dyn Snapshot>>,
     /// Reads at lower indexes may fail, because a server with their documents has been removed.
@@ -35,7 +42,7 @@ impl Server {
         disk: SimulatedDisk,
         clock: &Arc<ManualClock>,
         wires: &Arc<Wires>,
-    ) -> Result<Self, StorageError> {
+    ) -> Result<Self, Box<dyn Error>> {
         let sharding = Sharding::open(ShardingOptions {
             engine: open(&disk, clock)?,
             network: Arc::new(Port { own: id, wires: Arc::clone(wires) }),
@@ -44,10 +51,17 @@ impl Server {
             index_of,
         })?;
         wires.members.lock().insert(id, Arc::downgrade(&sharding));
+        let engine = Arc::new(ShardedEngine(Arc::clone(&sharding)));
+        let (clock, options) = (Arc::clone(clock), LocalShardsOptions::default());
+        let tables =
+            LocalShards::new(Arc::clone(&engine) as _, Arc::new(NoFunctions), clock, options).following();
+        tables.open_when_used(Arc::new(Layout));
         Ok(Self {
             id,
             disk,
-            engine: ShardedEngine(Arc::clone(&sharding)),
+            feed: Feed::open(&tables, index_of(engine.snapshot().as_ref())?)?,
+            engine,
+            tables,
             sharding,
             held: Vec::new(),
             stale_before: 0,
@@ -63,7 +77,7 @@ impl Server {
     }
 
     pub(super) fn apply(&self, batch: &Batch) -> Result<(), StorageError> {
-        self.engine.append(batch.clone()).map(drop)
+        self.tables.apply(self.engine.as_ref(), batch.clone()).map(drop)
     }
 }
 
