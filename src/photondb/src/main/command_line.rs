@@ -207,8 +207,8 @@ pub struct ServeArguments {
     #[arg(long, value_name = "PORT", env = "PHOTONDB_CLUSTER_PORT")]
     pub cluster_port: Option<u16>,
 
-    /// Join the cluster of the server at this address; may be repeated. `kubernetes:SERVICE` stands for
-    /// all pods of a service. Members of a cluster ignore it
+    /// Join the cluster of the server at this address; may be repeated. A host name stands for all its
+    /// addresses, and `kubernetes:SERVICE` for all pods of a service. Members of a cluster ignore it
     #[arg(long, value_name = "HOST:PORT", value_delimiter = ',', env = "PHOTONDB_JOIN")]
     pub join: Vec<String>,
 

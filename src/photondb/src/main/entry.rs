@@ -7,11 +7,9 @@ use photondb::{ClusterMember, ClusterOptions, DatabaseOptions, MemberError, Serv
 use photondb_cluster::{Census, ClusterError, Newcomer};
 
 use crate::command_line::ServeArguments;
-use crate::member::CLUSTER_PORT;
+use crate::join_addresses::{KUBERNETES, servers};
 use crate::serve::ServeError;
 
-/// The prefix of a Kubernetes service in `--join`.
-const KUBERNETES: &str = "kubernetes:";
 /// The file with the host name.
 const HOST_NAME: &str = "/proc/sys/kernel/hostname";
 /// How long a new server waits for a cluster.
@@ -103,16 +101,4 @@ fn may_found(
 /// The name of this pod in Kubernetes: the variable that the chart sets, or else the host name.
 pub fn pod_name() -> std::io::Result<String> {
     std::env::var("POD_NAME").or_else(|_| Ok(std::fs::read_to_string(HOST_NAME)?.trim().to_owned()))
-}
-
-/// The addresses of the servers to join, as they are given on the command line.
-pub fn servers(join: &[String]) -> Result<Vec<String>, ServeError> {
-    let mut servers = Vec::new();
-    for address in join {
-        match address.strip_prefix(KUBERNETES) {
-            Some(service) => servers.extend(photondb_discovery::pods(service, CLUSTER_PORT)?),
-            None => servers.push(address.clone()),
-        }
-    }
-    Ok(servers)
 }

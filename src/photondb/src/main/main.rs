@@ -22,6 +22,7 @@ mod import;
 mod index;
 mod index_rebuild;
 mod jobs;
+mod join_addresses;
 mod loader;
 mod logging;
 mod member;

@@ -8,7 +8,7 @@ use clap::builder::FalseyValueParser;
 use photondb::{ClusterProxy, LogBook, OpenPorts, ProxyOptions, ServerOptions};
 
 use crate::command_line::{Bind, LogFormat};
-use crate::entry;
+use crate::join_addresses;
 use crate::member::{self, text_or_file};
 use crate::serve::{Notices, ServeError, addresses, allow_many_files, moved, report};
 use crate::stop_signal::StopSignal;
@@ -104,7 +104,7 @@ fn serve(arguments: &ProxyArguments) -> Result<(), ServeError> {
         ..ServerOptions::default()
     };
     let mut options = ProxyOptions::default();
-    options.join = entry::servers(&arguments.join)?;
+    options.join = join_addresses::servers(&arguments.join)?;
     options.token = arguments.join_token.as_deref().map(text_or_file).transpose()?;
     options.secret = arguments.cluster_secret.as_deref().map(text_or_file).transpose()?;
     options.certificate = arguments.tls.cluster_files(options.token.is_some() || options.secret.is_some())?;
