@@ -128,7 +128,8 @@ impl Sharding {
         let Mover { tables, keeps_all, has_begun } = &mut *mover;
         if !*has_begun || tables.keys().any(|tree| self.placed(*tree).is_none()) {
             self.forget_dropped()?;
-            tables.retain(|tree, _| self.placed(*tree).is_some());
+            let dropped = tables.extract_if(.., |tree, _| self.placed(*tree).is_none());
+            dropped.for_each(|(tree, _)| self.cache.remove_tree(tree));
             *has_begun = true;
         }
         let mut is_busy = false;
@@ -142,8 +143,6 @@ impl Sharding {
                     ..Progress::default()
                 };
                 self.writes.lock().changed.insert(tree);
-                // Some of these documents may be stored here soon.
-                self.cache.remove_tree(tree);
             }
             is_busy |= self.continue_backfill(&placed.map, progress)?;
             is_busy |= !*keeps_all && self.continue_eviction(&placed, progress)?;
@@ -161,6 +160,10 @@ impl Sharding {
             let missing = KeySet::stubs(self.engine.snapshot().as_ref(), map.tree)?.and(own);
             *is_complete = missing.is_empty();
             self.backfill(map, &missing, backfill)?;
+            if *is_complete {
+                // Some of the cached documents may be stored here now.
+                self.cache.remove_tree(map.tree);
+            }
         }
         Ok(backfill.next.is_some())
     }
@@ -183,7 +186,6 @@ impl Sharding {
     fn forget_dropped(&self) -> Result<(), StorageError> {
         for (tree, _) in KeySet::all_stubs(self.engine.snapshot().as_ref())? {
             if self.placed(tree).is_none() {
-                self.cache.remove_tree(tree);
                 self.engine.append(KeySet::default().begin_exchange(tree))?;
             }
         }

@@ -14,6 +14,7 @@ use quick_cache::{Equivalent, Weighter};
 use crate::engine::Engine;
 use crate::memory_loan::MemoryLoan;
 use crate::store::allocated_bytes;
+use crate::stub::STUB_BYTES;
 
 /// It takes at most this fraction of the engine's cache. The rest remains for indexes and for the server's own values.
 const CACHE_FRACTION: u64 = 4;
@@ -85,7 +86,7 @@ impl FetchCache {
 
     /// Whether there is room for a number of values with this length in bytes, including their keys.
     pub fn can_hold(&self, count: u64, bytes: usize) -> bool {
-        count.saturating_mul(memory_bytes(bytes)) <= self.entries.capacity()
+        count.saturating_mul(memory_bytes(bytes + STUB_BYTES)) <= self.entries.capacity()
     }
 
     /// Removes the values of a tree.

@@ -21,7 +21,7 @@ pub const STUB_RANGES: TreeId = TreeId(3);
 pub const FETCH_BYTES_MAX: usize = 4 * 1024 * 1024;
 
 const TAG: u8 = 0xff;
-const STUB_BYTES: usize = 21;
+pub(crate) const STUB_BYTES: usize = 21;
 /// Number of keys that a reader looks ahead at first, and at most. Many reads need only a few values.
 const AHEAD_KEYS_MIN: usize = 16;
 const AHEAD_KEYS_MAX: usize = 4096;
@@ -139,33 +139,37 @@ impl Fetcher {
         let cache = snapshot.fetch_cache();
         let cached = |key: &[u8], stub: &[u8]| cache?.get(tree, key, stub);
         let fetched = self.ahead.as_ref().and_then(|ahead| ahead.get(key, &stub));
-        // The cache comes last, because it would take the first use of a value for a repeated one.
+        // The cache is asked last, because a hit marks its entry as used again.
         if let Some(value) = fetched.or_else(|| cached(key, &stub)) {
             return Ok(value);
         }
         let new = || Box::new(Ahead { values: HashMap::new(), keys_max: AHEAD_KEYS_MIN });
         let ahead = self.ahead.get_or_insert_with(new);
         inline_budget::before_waiting()?;
+        ahead.values.clear();
         let mut bytes = value_bytes(&stub);
         let mut wanted = vec![(Bytes::copy_from_slice(key), stub.clone())];
         let mut lookup = snapshot.lookup(tree);
-        for key in upcoming(ahead.keys_max)? {
-            let is_missing =
-                |other: &Bytes| is_stub(other) && key != wanted[0].0 && cached(&key, other).is_none();
-            let Some(other) = lookup.get(&key)?.filter(is_missing) else { continue };
-            bytes += value_bytes(&other);
+        for other in upcoming(ahead.keys_max)?.into_iter().filter(|other| other != key) {
+            let Some(stub) = lookup.get(&other)?.filter(|stored| is_stub(stored)) else { continue };
+            bytes += value_bytes(&stub);
             if bytes > FETCH_BYTES_MAX {
                 break;
             }
-            wanted.push((key, other));
+            match cached(&other, &stub) {
+                // The cache may evict it before it is needed.
+                Some(value) => drop(ahead.values.insert(other, (stub, value))),
+                None => wanted.push((other, stub)),
+            }
         }
         ahead.keys_max = (ahead.keys_max * 4).min(AHEAD_KEYS_MAX);
         let values = snapshot.fetch(tree, &wanted)?;
-        let found =
-            wanted.into_iter().zip(values).filter_map(|((key, stub), value)| Some((key, (stub, value?))));
-        ahead.values = found.collect();
-        if let Some(cache) = cache.filter(|_| self.fills_cache) {
-            ahead.values.iter().for_each(|(key, (stub, value))| cache.insert(tree, key, stub, value));
+        for ((key, stub), value) in wanted.into_iter().zip(values) {
+            let Some(value) = value else { continue };
+            if let Some(cache) = cache.filter(|_| self.fills_cache) {
+                cache.insert(tree, &key, &stub, &value);
+            }
+            ahead.values.insert(key, (stub, value));
         }
         ahead.get(key, &stub).ok_or(StorageError::Unreachable)
     }

@@ -44,11 +44,12 @@ pub(super) fn read_cached(
 pub(super) fn fill_cache(
     snapshot: &dyn Snapshot,
     walk: &RangeWalk,
+    first_key: &[u8],
     rows: &[Datum],
 ) -> Result<(), StorageError> {
     let (tree, Some(cache)) = (walk.tree(), snapshot.fetch_cache()) else { return Ok(()) };
     let mean_bytes = rows.iter().map(Datum::packed_bytes).sum::<usize>() / rows.len().max(1);
-    if !cache.can_hold(snapshot.count(tree, &KeyRange::all())?, mean_bytes) {
+    if !cache.can_hold(snapshot.count(tree, &KeyRange::all())?, first_key.len() + mean_bytes) {
         return Ok(());
     }
     let mut cursor = snapshot.range(tree, walk.rest(), walk.direction());

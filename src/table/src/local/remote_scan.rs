@@ -92,7 +92,7 @@ impl RemoteScan {
             rows = older;
         }
         if is_plain {
-            fill_cache(snapshot.as_ref(), walk, &rows)?;
+            fill_cache(snapshot.as_ref(), walk, key, &rows)?;
         }
         self.rows = rows.into();
         self.continue_at(walk, next);
