@@ -148,6 +148,13 @@ impl StatefulSet {
         }
     }
 
+    /// Kills a pod without its hook, and deletes its volume.
+    fn lose(&mut self, pod: u32) {
+        let mut process = self.pods.remove(&pod).expect("it runs");
+        process.kill().and_then(|()| process.wait()).expect("killed");
+        fs::remove_dir_all(self.folder.join(format!("photondb-{pod}"))).expect("deleted");
+    }
+
     fn scale(&mut self, replicas: u32) {
         let before = self.replicas.swap(replicas, Ordering::SeqCst);
         self.start(before..replicas);
@@ -201,4 +208,15 @@ fn pods_are_replaced_and_scaled_without_losing_shards() {
     set.scale(3);
     expect(0, copies, "[1,2,2]");
     check(1);
+
+    // The pod that may found a cluster is lost with its node.
+    expect(1, "r.table('t').reconfigure({shards: 3, replicas: 2})('reconfigured')", "1");
+    expect(1, copies, "[2,2,2]");
+    expect(1, "r.table('t').wait()('ready')", "1");
+    set.lose(0);
+    let removal = set.command(1, &["photondb", "cluster", "remove", "photondb-0", "--yes"]).output();
+    assert!(removal.as_ref().is_ok_and(|output| output.status.success()), "{removal:?}");
+    set.start(0..1);
+    expect(0, copies, "[2,2,2]");
+    check(0);
 }

@@ -2,6 +2,8 @@
 
 use std::path::Path;
 use std::process::Command;
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use std::thread;
 
 use photondb_client::{Connection, Term};
 use photondb_datum::Datum;
@@ -360,6 +362,44 @@ fn backups_contain_all_shards() {
     let replicas = "r.table('t').config()('shards').map(shard => shard('replicas').count())";
     wait("two replicas", || (run(&second, replicas) == "[2,2,2,2]").then_some(()));
     assert_same_documents(&second);
+}
+
+#[test]
+fn backups_show_all_shards_at_one_moment() {
+    let folder = TempDir::new().expect("a folder");
+    let servers = sharded(folder.path(), 3, 1);
+    let (steps, is_over) = (AtomicU32::new(0), AtomicBool::new(false));
+    // Consecutive steps change documents of different shards.
+    let id_of = |step: u32| step * 211 % ROWS;
+    let acknowledged = thread::scope(|scope| {
+        scope.spawn(|| {
+            for step in (0..).take_while(|_| !is_over.load(Ordering::SeqCst)) {
+                run(&servers[2], &format!("r.table('t').get({}).update({{step: {step}}})", id_of(step)));
+                steps.store(step + 1, Ordering::SeqCst);
+            }
+        });
+        let backup = scope.spawn(|| {
+            wait("writes", || (steps.load(Ordering::SeqCst) > 50).then_some(()));
+            run(&servers[0], "r.table('t').reconfigure({shards: 5, replicas: 1})");
+            let acknowledged = steps.load(Ordering::SeqCst);
+            let server = format!("127.0.0.1:{}", servers[1].driver_port);
+            photondb(folder.path(), &["backup", "--into", "backups", "-c", &server]);
+            acknowledged
+        });
+        let acknowledged = backup.join();
+        is_over.store(true, Ordering::SeqCst);
+        acknowledged.expect("a backup")
+    });
+    drop(servers);
+    photondb(folder.path(), &["restore", "backups", "--data-dir", "restored"]);
+    let mut restored = Server::new(folder.path(), "restored");
+    restored.start(&[]);
+    let last: u32 = run(&restored, "r.table('t')('step').max()").parse().expect("a number");
+    assert!(last + 1 >= acknowledged, "{last} of {acknowledged}");
+    let mut expected = vec![Datum::Null; ROWS as usize];
+    (0..=last).for_each(|step| expected[id_of(step) as usize] = step.into());
+    let found = "r.table('t').orderBy({index: 'id'}).map(row => row('step').default(null)).coerceTo('array')";
+    assert_eq!(restored.run(&term(found)), Datum::array(expected));
 }
 
 #[test]
