@@ -10,6 +10,10 @@ interface Peer {
 
   remove @2 (name :Text) -> (leader :Text);
   # Removes a server. If this server does not lead, returns the address of the one that does.
+
+  finishUpgrade @3 () -> (leader :Text, hasChanged :Bool);
+  # Raises the level of the cluster to that of its servers. If this server does not lead, returns the
+  # address of the one that does.
 }
 
 struct Member {

@@ -152,7 +152,7 @@ impl Catalog {
     pub fn reload(&self) -> Result<Option<Arc<State>>, CatalogError> {
         let _commands = self.commands.lock();
         let (old, snapshot) = (self.state(), self.engine.snapshot());
-        if load::version(snapshot.as_ref())? == Some(old.version) {
+        if load::header(snapshot.as_ref())?.is_some_and(|stored| stored.version == old.version) {
             return Ok(None);
         }
         let Some(new) = load::load(snapshot.as_ref())? else { return Ok(None) };
@@ -291,7 +291,7 @@ fn as_server(mut state: State, options: &CatalogOptions) -> State {
         return state.with_member(member);
     }
     // They belong to the cluster from which the data was copied.
-    state.others = Arc::default();
+    (state.others, state.level) = (Arc::default(), 0);
     let server = Arc::make_mut(&mut state.server);
     server.cache = server.cache.after_start(CacheSetting::given(options.cache_bytes));
     state
@@ -308,6 +308,7 @@ fn create(engine: &dyn Engine, random: &dyn Random, options: &CatalogOptions) ->
         server: Arc::new(server),
         others: Arc::default(),
         is_member: false,
+        level: options.member.as_ref().map_or(0, |member| member.level),
         work: None,
         cluster: crate::model::ClusterConfig::default(),
         databases: Default::default(),

@@ -70,7 +70,8 @@ pub(crate) fn put_header(batch: &mut Batch, state: &State) {
         ("version", whole(state.version)),
     ];
     let cache = cache_bytes.map(|bytes| ("server_cache_bytes", whole(bytes)));
-    put(batch, [HEADER], &Datum::object(fields.into_iter().chain(cache)));
+    let level = (state.level > 0).then(|| ("level", whole(state.level)));
+    put(batch, [HEADER], &Datum::object(fields.into_iter().chain(cache).chain(level)));
 }
 
 pub(crate) fn put_database(batch: &mut Batch, database: &Database) {
@@ -225,6 +226,7 @@ pub(crate) fn read_header(fields: &Fields<'_>) -> Result<State> {
         server: Arc::new(server),
         others: Default::default(),
         is_member: false,
+        level: fields.find("level").map_or(Ok(0), |_| fields.whole("level"))?,
         work: None,
         cluster: ClusterConfig { heartbeat_timeout_seconds: fields.number("heartbeat_timeout_seconds")? },
         databases: BTreeMap::new(),

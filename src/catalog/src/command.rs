@@ -16,7 +16,7 @@ use crate::replica_moves::ReplicaMoves;
 use crate::server::ServerEdit;
 use crate::state::State;
 use crate::tables::{TableEdit, TableOptions};
-use crate::{databases, indexes, replica_moves, server, shard_maps, tables, users};
+use crate::{databases, indexes, levels, replica_moves, server, shard_maps, tables, users};
 
 /// A change of the metadata. It contains everything that is random, so that the same command turns
 /// the same data into the same next state, on every server.
@@ -35,6 +35,8 @@ pub enum Command {
     ForgetServers(Vec<ServerId>),
     /// Changes the settings of the cluster.
     ConfigureCluster(ClusterConfig),
+    /// Raises the level of the cluster to that of this version.
+    RaiseLevel,
     /// Creates a database.
     CreateDatabase {
         /// Its id, which must not be in use.
@@ -232,6 +234,7 @@ impl Command {
                 edit.state.cluster = cluster;
                 Ok(())
             }
+            Self::RaiseLevel => levels::raise(edit),
             Self::CreateDatabase { id, name } => databases::create(edit, id, name),
             Self::RenameDatabase { id, name } => databases::rename(edit, id, name),
             Self::DropDatabase(choice) => databases::remove(edit, &choice),

@@ -214,6 +214,9 @@ pub enum CatalogError {
         /// The missing permission.
         permission: &'static str,
     },
+    /// An upgrade cannot be finished, because of the server with this name.
+    #[error("The server `{0}` runs an earlier version, or cannot be reached.")]
+    NotUpgraded(String),
     /// The metadata was written by a newer version.
     #[error("the metadata has format version {found}; this version reads up to {supported}")]
     NewerFormat {

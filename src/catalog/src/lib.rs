@@ -23,6 +23,7 @@ mod directory_record;
 mod error;
 mod expiry;
 mod indexes;
+mod levels;
 mod load;
 mod model;
 mod names;
@@ -49,6 +50,7 @@ pub use databases::{DatabaseChange, DatabaseDrop};
 pub use error::{CatalogError, ErrorClass};
 pub use expiry::{Expiry, TimeToLive, TimeToLiveError};
 pub use indexes::{IndexOptions, WriteHookChange};
+pub use levels::{LEVEL, store_first_level, stored_level};
 pub use model::{
     CacheSetting, ClusterConfig, Database, Index, Server, ServerId, ShardConfig, Table, User, WriteAcks,
     WriteHookConfig,
@@ -60,7 +62,6 @@ pub use replica_moves::ReplicaMoves;
 pub use rollup::Rollup;
 pub use server::ServerEdit;
 pub use server_record::{stored_server, stored_servers};
-pub use shard_maps::LEVEL;
 pub use state::{ClusterMember, SYSTEM_DATABASE, SYSTEM_DATABASE_ID, State};
 pub use tables::{TableChange, TableEdit, TableOptions};
 pub use users::{ITERATIONS_MAX, Password, UserChange};

@@ -55,16 +55,15 @@ pub(crate) fn load_listed(engine: &Arc<dyn Engine>) -> Result<Option<(State, boo
     Ok(Some((state, is_listed)))
 }
 
-/// The version of the stored metadata. `None` for a new data directory.
-pub(crate) fn version(snapshot: &dyn Snapshot) -> Result<Option<u64>> {
+/// Loads only the header. Returns `None` for a new data directory.
+pub(crate) fn header(snapshot: &dyn Snapshot) -> Result<Option<State>> {
     let Some(header) = snapshot.get(METADATA_TREE, &[HEADER])? else { return Ok(None) };
-    Ok(Some(read_header(&Fields::of(decode(header)?.view()))?.version))
+    Ok(Some(read_header(&Fields::of(decode(header)?.view()))?))
 }
 
 /// Loads everything except the tables.
 fn load_others(snapshot: &dyn Snapshot) -> Result<Option<State>> {
-    let Some(header) = snapshot.get(METADATA_TREE, &[HEADER])? else { return Ok(None) };
-    let mut state = read_header(&Fields::of(decode(header)?.view()))?;
+    let Some(mut state) = header(snapshot)? else { return Ok(None) };
     let mut users = BTreeMap::new();
     let mut read_others = |range| -> Result<()> {
         let mut cursor = snapshot.range(METADATA_TREE, range, Direction::Forward);

@@ -17,13 +17,9 @@ use crate::catalog::{Applied, Catalog, new_uuid};
 use crate::codec::FORMAT_VERSION_SHARD_MAPS;
 use crate::command::{Command, Edit};
 use crate::error::CatalogError;
+use crate::levels::LEVEL_SHARD_MAPS;
 use crate::model::{ShardConfig, Table};
 use crate::tables::store;
-
-/// What this version can do in a cluster. A feature is used when all servers have its level.
-pub const LEVEL: u64 = LEVEL_SHARD_MAPS;
-/// The level since which servers follow shard maps.
-const LEVEL_SHARD_MAPS: u64 = 1;
 
 /// Where the shards of a table start.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -58,8 +54,7 @@ impl Catalog {
 
 /// Stores the map for the placement of a table, if it has or needs one.
 pub(crate) fn update(edit: &mut Edit, table: &Table, starts: Starts) -> Result<(), CatalogError> {
-    let is_possible =
-        edit.state.is_member && edit.state.servers().all(|server| server.level >= LEVEL_SHARD_MAPS);
+    let is_possible = edit.state.is_member && edit.state.level >= LEVEL_SHARD_MAPS;
     let needs_map = is_possible && table.shards.len() > 1;
     if !needs_map && edit.state.format_version < FORMAT_VERSION_SHARD_MAPS {
         return Ok(());

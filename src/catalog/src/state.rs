@@ -33,6 +33,8 @@ pub struct State {
     pub(crate) others: Arc<[Arc<Server>]>,
     /// Whether this server belongs to a cluster.
     pub(crate) is_member: bool,
+    /// The [level](crate::LEVEL) of the cluster.
+    pub(crate) level: u64,
     /// The work of all servers, once it was needed.
     pub(crate) work: Option<Arc<Work>>,
     pub(crate) cluster: ClusterConfig,

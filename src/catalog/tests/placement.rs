@@ -11,8 +11,8 @@ use std::sync::Arc;
 use photondb_base::IdentifierFormat;
 use photondb_catalog::{
     CacheSetting, CatalogError, CatalogOptions, ClusterMember, LEVEL, ReplicaMoves, Replicas,
-    Server as Settings, ServerEdit, ServerId, ShardConfig, TableEdit, TableOptions, stored_server,
-    stored_servers,
+    Server as Settings, ServerEdit, ServerId, ShardConfig, TableEdit, TableOptions, stored_level,
+    stored_server, stored_servers,
 };
 use photondb_datum::Text;
 use photondb_storage::{Engine, MemoryEngine};
@@ -276,15 +276,24 @@ fn upgrade(server: &Server, name: &str) {
 }
 
 #[test]
-fn tables_get_shard_maps_when_all_servers_can_follow_them() {
+fn tables_get_shard_maps_when_an_upgrade_is_finished() {
     let server = cluster();
     ["a", "b"].into_iter().for_each(|name| upgrade(&server, name));
     let created =
         server.catalog.create_table("test", "t", TableOptions { shards: 3, ..TableOptions::default() });
     let table = created.unwrap().outcome.new.unwrap();
-    server.catalog.rebalance_table(table.id).unwrap();
-    assert_eq!(mapped(&server), None);
+    let refusal = || server.catalog.raise_level().unwrap_err().to_string();
+    assert!(refusal().starts_with("The server `c` runs an earlier version"));
     upgrade(&server, "c");
+    connect(&server, &["a", "c"]);
+    assert!(refusal().starts_with("The server `b`"));
+    connect(&server, &["a", "b", "c"]);
+    server.catalog.rebalance_table(table.id).unwrap();
+    let level = || stored_level(server.engine.snapshot().as_ref()).unwrap();
+    assert_eq!((mapped(&server), level()), (None, 0), "the servers can still return to the earlier version");
+    assert!(server.catalog.raise_level().unwrap().outcome);
+    assert!(!server.catalog.raise_level().unwrap().outcome);
+    assert_eq!(level(), LEVEL);
     server.catalog.rebalance_table(table.id).unwrap();
     assert_eq!(mapped(&server), Some(table.shards.iter().map(|shard| vec![shard.primary.0]).collect()));
 
@@ -299,6 +308,7 @@ fn tables_get_shard_maps_when_all_servers_can_follow_them() {
 fn replicas_move_away_from_servers_that_leave() {
     let server = cluster();
     SERVERS.into_iter().for_each(|(name, ..)| upgrade(&server, name));
+    server.catalog.raise_level().unwrap();
     let shard = |replicas: &[u128]| ShardConfig {
         primary: ServerId(replicas[0]),
         replicas: replicas.iter().copied().map(ServerId).collect(),

@@ -176,7 +176,7 @@ impl peer::Server for Calls {
         let name = params.get()?.get_name()?.to_string()?;
         let replica = self.replica()?;
         if let Some(leader) = redirection(&replica) {
-            return redirect(&mut results, &leader);
+            return known(&leader).map(|leader| results.get().set_leader(leader));
         }
         let status = replica.status();
         let number = status.members.named(&name);
@@ -189,7 +189,8 @@ impl peer::Server for Calls {
                 replica.resign();
                 if becomes(HANDOVER_TIMEOUT, || leader().is_some()).await {
                     // The next leader removes this server.
-                    return redirect(&mut results, &leader().unwrap_or_default());
+                    return known(&leader().unwrap_or_default())
+                        .map(|leader| results.get().set_leader(leader));
                 }
             }
             return Err(Error::failed(format!(
@@ -199,7 +200,7 @@ impl peer::Server for Calls {
         let id = status.members.by_number.get(&number).map(|(member, _)| member.id).unwrap_or_default();
         loop {
             if let Some(leader) = redirection(&replica) {
-                return redirect(&mut results, &leader);
+                return known(&leader).map(|leader| results.get().set_leader(leader));
             }
             match self.mesh.shard_host().map(|host| host.evacuate(id)) {
                 Some(Evacuation::Done) => break,
@@ -209,15 +210,29 @@ impl peer::Server for Calls {
         }
         change(|| replica.remove(number), || !replica.status().members.by_number.contains_key(&number)).await
     }
+
+    async fn finish_upgrade(
+        self: Rc<Self>,
+        _: peer::FinishUpgradeParams,
+        mut results: peer::FinishUpgradeResults,
+    ) -> Result<(), Error> {
+        if let Some(leader) = redirection(self.replica()?.as_ref()) {
+            return known(&leader).map(|leader| results.get().set_leader(leader));
+        }
+        let finisher = self.mesh.finisher.read().clone();
+        let finished = finisher.and_then(|finish| finish());
+        let finished = finished.ok_or_else(|| Error::overloaded("The leader is starting.".to_owned()))?;
+        results.get().set_has_changed(finished.map_err(Error::failed)?);
+        Ok(())
+    }
 }
 
-/// Answers with the address of the leader. The caller repeats the call while there is none.
-fn redirect(results: &mut peer::RemoveResults, leader: &str) -> Result<(), Error> {
+/// The address of the leader, unless it is empty. The caller repeats the call then.
+fn known(leader: &str) -> Result<&str, Error> {
     if leader.is_empty() {
         return Err(Error::overloaded("The cluster has no leader now.".to_owned()));
     }
-    results.get().set_leader(leader);
-    Ok(())
+    Ok(leader)
 }
 
 pub(crate) fn write_member(member: &Member, mut out: member::Builder<'_>) {

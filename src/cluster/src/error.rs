@@ -73,6 +73,9 @@ pub enum ClusterError {
         /// The cause.
         reason: String,
     },
+    /// A server does not have all data yet.
+    #[error("this server has not caught up with the leader")]
+    Behind,
     /// A repair is unnecessary, or would lose more data than necessary.
     #[error("{0}")]
     RepairRefused(String),
@@ -94,9 +97,10 @@ impl ClusterError {
     }
 }
 
-/// Only the reason, if another server has refused a call.
+/// Only the reason, if a call was refused.
 fn describe_call(error: &capnp::Error) -> String {
-    let reason =
-        error.extra.strip_prefix("remote exception: ").filter(|_| error.kind == capnp::ErrorKind::Failed);
-    reason.map_or_else(|| error.to_string(), str::to_owned)
+    match error.kind {
+        capnp::ErrorKind::Failed => error.extra.trim_start_matches("remote exception: ").to_owned(),
+        _ => error.to_string(),
+    }
 }

@@ -32,6 +32,7 @@ mod repair;
 mod shards;
 mod stream_limit;
 mod tool;
+mod upgrade;
 
 pub use certificates::{Authority, Identity};
 pub use credentials::{ClusterCertificate, Credentials};
@@ -46,3 +47,4 @@ pub use relay::{Describe, LocalPorts, Stream, Target, relay_http};
 pub use repair::{RepairPlan, begin_repair, plan_repair, repair_running};
 pub use shards::{Evacuation, ShardHost};
 pub use tool::{MemberStatus, add, copy_data, forget, remove, status};
+pub use upgrade::{Finisher, finish_upgrade, wait_until_caught_up};

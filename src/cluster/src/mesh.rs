@@ -25,6 +25,7 @@ use crate::questions::{self, Answerer};
 use crate::relay::{self, Announce, Connect, Describe, Port, Target};
 use crate::shards::{self, ShardHost};
 use crate::stream_limit::serve_streams;
+use crate::upgrade::Finisher;
 use crate::{calls, copy, frames};
 
 /// Maximum number of queued message batches for a server. Further ones are dropped, and Raft repeats
@@ -99,6 +100,7 @@ pub struct Mesh {
     /// What answers the questions of other servers.
     pub(crate) answerer: RwLock<Option<Answerer>>,
     pub(crate) shard_host: RwLock<Option<Arc<dyn ShardHost>>>,
+    pub(crate) finisher: RwLock<Option<Finisher>>,
     /// Describes this server to its drivers.
     pub(crate) describe: RwLock<Option<Describe>>,
     behind: Notify,
@@ -145,6 +147,7 @@ impl Mesh {
             waiting: Waiting::default(),
             answerer: RwLock::default(),
             shard_host: RwLock::default(),
+            finisher: RwLock::default(),
             describe: RwLock::default(),
             behind: Notify::new(),
             failed: Notify::new(),

@@ -24,12 +24,12 @@ use crate::files::MemberFiles;
 use crate::mesh::kind;
 
 /// Maximum time to wait until a server can be reached and the cluster has a leader.
-const LEADER_TIMEOUT: Duration = Duration::from_secs(20);
+pub(crate) const LEADER_TIMEOUT: Duration = Duration::from_secs(20);
 /// A call that takes longer has reached a leader that was working on it, such as a removal that moves shards. Waiting for the
 /// next leader then begins anew.
 const WORKING_TIME_MIN: Duration = Duration::from_secs(10);
 /// Pause between two attempts.
-const RETRY_PAUSE: Duration = Duration::from_millis(300);
+pub(crate) const RETRY_PAUSE: Duration = Duration::from_millis(300);
 
 /// A server of a cluster and its state.
 #[derive(Clone, Debug)]
@@ -80,7 +80,7 @@ pub(crate) async fn open_calls(
 
 /// Calls the leader. If the called server does not lead, `attempt` returns the address of the leader as
 /// the inner error. That is empty if the leader is unknown.
-fn call_leader<T>(
+pub(crate) fn call_leader<T>(
     credentials: &Credentials,
     addresses: &[String],
     patience: Duration,

@@ -17,6 +17,7 @@ mod proxy;
 mod question;
 mod rpc_port;
 mod shard_network;
+mod upgrade;
 
 use std::any::Any;
 use std::net::SocketAddr;
@@ -58,6 +59,7 @@ use placement::Placement;
 pub use proxy::{ClusterProxy, ProxyOptions};
 pub(crate) use rpc_port::RpcPort;
 use shard_network::open_sharding;
+use upgrade::check_level;
 
 /// The tree with the databases, tables and users.
 const METADATA: TreeId = TreeId(0);
@@ -250,6 +252,7 @@ impl ClusterMember {
         }
         use_copy(directory, |copy| accept_copy(copy, directory))?;
         let (engine, log) = (open_engine(database)?, open_log(directory)?);
+        check_level(engine.as_ref())?;
         let has_stubs = engine.snapshot().count(STUB_RANGES, &KeyRange::all())? > 0;
         if has_stubs && files.must_gather(directory)? {
             tracing::info!(
@@ -357,6 +360,8 @@ impl ClusterMember {
         let (others, _watching) = Others::watch(own, &mesh, &replica, clients, minority, placement);
         mesh.set_shard_host(Some(Arc::clone(&others) as _));
         let _moving = ShardingThreads::start(&sharding).map_err(ReplicaError::Thread)?;
+        let finishing = Arc::clone(&others);
+        mesh.set_finisher(Some(Arc::new(move || finishing.finish_upgrade())));
         let described = Arc::clone(&others);
         mesh.set_description(Some(Arc::new(move || described.describe())));
         let mut roles = mesh.roles();
@@ -420,6 +425,8 @@ impl ClusterMember {
             if let (Some(leading), Some(feeds)) = (&leading, &feeds) {
                 feeds.help(&leading.server);
             }
+            // An upgrade may have been finished while this server was down.
+            check_level(engine.as_ref())?;
             replica.set_full(full(&self.directory));
             // A query may be repairing this server, which changes the same files.
             if let Some(mut is_copying) = others.minority.try_hold() {
@@ -487,6 +494,7 @@ impl ClusterMember {
         mesh.set_feeds(None);
         mesh.set_answerer(None);
         mesh.set_shard_host(None);
+        mesh.set_finisher(None);
         mesh.set_description(None);
         drop(feeds);
         mesh.close().await;

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use photondb_catalog::stored_server;
+use photondb_catalog::{store_first_level, stored_server};
 use photondb_cluster::{Authority, ClusterError, Credentials, Identity, MemberFiles, add};
 use photondb_replica::{Member, Replica};
 use uuid::Uuid;
@@ -39,6 +39,7 @@ pub(super) fn found_cluster(
         Some(shared) => shared,
         None => Authority::create()?.into_credentials()?,
     };
+    store_first_level(engine.as_ref()).map_err(OpenError::from)?;
     Replica::found(engine.as_ref(), open_log(directory)?.as_ref(), member)?;
     let files = MemberFiles { number: 1, credentials, address, others: Vec::new() };
     files.write(directory)?;

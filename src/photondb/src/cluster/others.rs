@@ -30,6 +30,7 @@ use super::MemberError;
 use super::minority::Minority;
 use super::placement::Placement;
 use super::question::Question;
+use super::upgrade::{self, Trial};
 use crate::cache_size::CacheSize;
 use crate::database::{Database, DatabaseOptions};
 
@@ -64,6 +65,7 @@ struct Leading {
     catalog: Arc<Catalog>,
     tables: Arc<SystemCatalog>,
     since: Instant,
+    trial: Arc<Trial>,
 }
 
 /// When other servers were last heard of.
@@ -190,7 +192,7 @@ impl Others {
     fn check(&self) {
         self.resize_cache();
         self.minority.check(&self.reached());
-        let Some(Leading { catalog, .. }) = self.leading.lock().clone() else { return };
+        let Some(Leading { catalog, trial, .. }) = self.leading.lock().clone() else { return };
         register(&catalog, &self.own);
         let status = self.update_members(&catalog);
         let state = catalog.state();
@@ -202,6 +204,7 @@ impl Others {
             // If this fails, another server leads soon.
             drop(catalog.forget_servers(gone));
         }
+        trial.check(&catalog);
         self.placement.maintain(&catalog);
         for (number, (member, _)) in &status.members.by_number {
             let server = state.server_by_id(id(member)).filter(|server| server.name.as_str() != member.name);
@@ -209,6 +212,16 @@ impl Others {
                 self.replica.rename(*number, server.name.to_string());
             }
         }
+    }
+
+    /// See [`Finisher`](photondb_cluster::Finisher).
+    pub(super) fn finish_upgrade(&self) -> Option<Result<bool, String>> {
+        let Leading { catalog, since, .. } = self.leading.lock().clone()?;
+        // At first, a new leader knows neither the state of the others nor their versions.
+        if !catalog.state().is_upgraded() && since.elapsed() < SILENCE_MAX {
+            return None;
+        }
+        Some(upgrade::finish(&catalog).map_err(|error| error.to_string()))
     }
 
     /// Updates the condition of the servers.
@@ -249,13 +262,14 @@ impl Others {
             catalog: Arc::clone(&database.catalog),
             tables: Arc::clone(&database.system_tables),
             since: Instant::now(),
+            trial: Arc::default(),
         });
         *self.leading.lock() = leading;
     }
 
     /// The rows of a system table, if this server leads and knows the state of the others.
     fn rows_as_leader(&self, table: &str, format: IdentifierFormat) -> Option<Vec<Datum>> {
-        let Leading { catalog, tables, since } = self.leading.lock().clone()?;
+        let Leading { catalog, tables, since, .. } = self.leading.lock().clone()?;
         let status = self.update_members(&catalog);
         // At first, a new leader has not heard of the others, and would report them as lost.
         let is_settled = status.followers.iter().all(|follower| follower.is_connected);

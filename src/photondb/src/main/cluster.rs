@@ -7,7 +7,8 @@ use std::time::{Duration, Instant};
 
 use clap::{Args, Subcommand};
 use photondb_cluster::{
-    ClusterError, MemberFiles, MemberStatus, RepairPlan, is_copying, plan_repair, remove, status,
+    ClusterError, MemberFiles, MemberStatus, RepairPlan, finish_upgrade, is_copying, plan_repair, remove,
+    status, wait_until_caught_up,
 };
 use photondb_datum::Datum;
 
@@ -74,6 +75,16 @@ enum ClusterVerb {
     Status,
     /// Fail if the server of the data directory has old data, and is copying that of the leader. Asks no other server
     Ready,
+    /// Wait until the server of the data directory runs and has caught up, so that another one can be stopped
+    Wait {
+        /// Fail after this time
+        #[arg(long, value_name = "SECONDS", default_value_t = 600)]
+        timeout: u64,
+    },
+    /// Use the features of the version that all servers run. They cannot return to the earlier one afterwards
+    ///
+    /// This also happens by itself when all servers have run the new version for ten minutes.
+    FinishUpgrade,
     /// Remove a server, after its replicas of sharded tables have moved to the others
     Remove {
         /// Its name
@@ -127,6 +138,16 @@ pub fn run(arguments: &ClusterArguments) -> ExitCode {
                 Err(CommandError::Refused("this server is copying the data of the leader".to_owned()))
             }
             ClusterVerb::Ready => arguments.output.report("ready", &[("ready", true.into())]),
+            ClusterVerb::Wait { timeout } => {
+                wait_until_caught_up(&files, Duration::from_secs(*timeout)).map_err(refused)?;
+                arguments.output.report("This server has caught up", &[("ready", true.into())])
+            }
+            ClusterVerb::FinishUpgrade => {
+                let has_changed = finish_upgrade(&files).map_err(refused)?;
+                let sentence =
+                    if has_changed { "Finished the upgrade" } else { "There is no upgrade to finish" };
+                arguments.output.report(sentence, &[("upgraded", has_changed.into())])
+            }
             ClusterVerb::Remove { name, dead, confirmation } => {
                 if *dead {
                     check_dead(&files, name)?;

@@ -10,14 +10,14 @@ use photondb_client::{Connection, Options, Term};
 use photondb_datum::Datum;
 use tempfile::TempDir;
 
-use super::{PROGRAM, Server, are_ready, ask, leader, term, wait, wait_until_ready};
+use super::{PROGRAM, Server, are_ready, ask, leader, refusal, term, tool, wait};
 
 /// The variable with the program that an upgrade replaces. By default, that is the current one.
 const EARLIER_PROGRAM: &str = "PHOTONDB_EARLIER_BIN";
-/// Number of writes that each client must get acknowledged before a step of the upgrade.
+/// Number of writes that each client must get acknowledged at least.
 const WRITES_MIN: u32 = 20;
 
-/// A client that inserts documents over one connection. It repeats nothing, and fails at its first error.
+/// A client that inserts documents over one connection. It repeats no query, and fails at the first error.
 struct Writer {
     written: Arc<AtomicU32>,
     is_over: Arc<AtomicBool>,
@@ -29,7 +29,9 @@ impl Writer {
         let (written, is_over) = (Arc::<AtomicU32>::default(), Arc::<AtomicBool>::default());
         let (count, stops, port) = (Arc::clone(&written), Arc::clone(&is_over), server.driver_port);
         let thread = thread::spawn(move || {
-            let mut connection = Connection::open(&Options::new("127.0.0.1", port)).expect("a connection");
+            // A login fails if the leader changes during its handshake.
+            let open = || Connection::open(&Options::new("127.0.0.1", port));
+            let mut connection = open().or_else(|_| open()).expect("a connection");
             while !stops.load(Ordering::Relaxed) {
                 let inserted = ask(&mut connection, "r.table('scores').insert({})('inserted')");
                 assert_eq!(inserted.as_deref(), Ok("1"));
@@ -55,11 +57,14 @@ impl Writer {
     }
 }
 
+fn earlier_program() -> PathBuf {
+    env::var_os(EARLIER_PROGRAM).map_or_else(|| PROGRAM.into(), PathBuf::from)
+}
+
 /// Three servers of the earlier version.
 fn earlier_cluster(folder: &Path) -> [Server; 3] {
-    let program = env::var_os(EARLIER_PROGRAM).map_or_else(|| PROGRAM.into(), PathBuf::from);
     let mut servers = ["ann", "bob", "eve"].map(|name| Server::new(folder, name));
-    servers.iter_mut().for_each(|server| server.program.clone_from(&program));
+    servers.iter_mut().for_each(|server| server.program = earlier_program());
     let [first, others @ ..] = &mut servers;
     first.start(&[]);
     first.run(&term("r.tableCreate('scores')"));
@@ -79,7 +84,7 @@ fn upgrade(server: &mut Server) {
     server.stop();
     server.program = PROGRAM.into();
     server.start(&[]);
-    wait_until_ready(server, 3);
+    assert!(tool(server, &["wait"]).status.success());
 }
 
 fn assert_documents(servers: &[Server], count: u32) {
@@ -102,8 +107,8 @@ fn servers_are_upgraded_in_any_order() {
     assert_documents(&servers, written);
 }
 
-/// Clients use the earlier version until its last server is replaced. So the versions only have to share the log, and need
-/// not relay each other's clients.
+/// Clients move to the new version just before the leader is replaced. So the versions only have to share the log, and
+/// need not relay each other's clients.
 #[test]
 fn servers_are_upgraded_with_the_leader_last() {
     let folder = TempDir::new().expect("a folder");
@@ -121,4 +126,33 @@ fn servers_are_upgraded_with_the_leader_last() {
     upgrade(leader);
     written += writers.into_iter().map(Writer::finish).sum::<u32>();
     assert_documents(&servers, written);
+}
+
+#[test]
+fn upgraded_servers_can_return_until_the_upgrade_is_finished() {
+    let folder = TempDir::new().expect("a folder");
+    let mut servers = earlier_cluster(folder.path());
+    servers.iter_mut().for_each(upgrade);
+    let [ann, bob, eve] = &mut servers;
+    let text = "long enough to be evicted ".repeat(4);
+    ann.run(&term(&format!("r.table('scores').insert(r.range(30).map(id => ({{id: id, text: '{text}'}})))")));
+    ann.run(&term("r.table('scores').reconfigure({shards: 3, replicas: 1})"));
+    eve.stop();
+    assert!(refusal(eve, &["wait", "--timeout", "0"]).contains("cannot reach the server"));
+    eve.program = earlier_program();
+    eve.start(&[]);
+    assert_eq!(eve.run(&term("r.table('scores').sum('id')")), Datum::from(435));
+
+    upgrade(eve);
+    // The leader learns the version of a server within a second.
+    wait("the end of the upgrade", || tool(bob, &["finish-upgrade"]).status.success().then_some(()));
+    assert_eq!(
+        String::from_utf8_lossy(&tool(eve, &["finish-upgrade"]).stdout).trim(),
+        r#"{"upgraded":false}"#
+    );
+    ann.run(&term("r.table('scores').rebalance()"));
+    let copies = term("r.db('rethinkdb').table('replication')('shards').coerceTo('array')");
+    wait("one copy of each shard", || {
+        (ann.run(&copies) == Datum::array([1, 1, 1].map(Datum::from))).then_some(())
+    });
 }

@@ -1,0 +1,65 @@
+//! Levels: which formats the servers of a cluster may use.
+//!
+//! Each program has a level, and so has the cluster. A feature is only used when the cluster has its level. Until that is
+//! raised, servers can return to the earlier version.
+
+use photondb_storage::{Batch, Engine, Snapshot};
+
+use crate::catalog::{Applied, Catalog};
+use crate::codec::put_header;
+use crate::command::{Command, Edit};
+use crate::error::CatalogError;
+use crate::load::header;
+use crate::state::{ClusterMember, State};
+
+/// The level of this version.
+pub const LEVEL: u64 = LEVEL_SHARD_MAPS;
+/// The level since which servers follow shard maps.
+pub(crate) const LEVEL_SHARD_MAPS: u64 = 1;
+
+impl Catalog {
+    /// Raises the level of the cluster to that of this version, if all servers run it. Returns whether it was lower.
+    pub fn raise_level(&self) -> Result<Applied<bool>, CatalogError> {
+        Ok(self.execute(Command::RaiseLevel)?.map(|old, new| old.level < new.level))
+    }
+}
+
+impl State {
+    /// Whether the cluster has the level of this version.
+    pub fn is_upgraded(&self) -> bool {
+        self.level >= LEVEL
+    }
+
+    /// Fails unless all servers are known to run this version or a newer one.
+    pub fn check_levels(&self) -> Result<(), CatalogError> {
+        // A server that cannot be reached may be returning to the earlier version.
+        let is_upgraded = |member: &&ClusterMember| {
+            member.is_connected && self.server_by_id(member.id).is_some_and(|server| server.level >= LEVEL)
+        };
+        // A new leader may not know the members yet.
+        let unknown = self.members.is_empty().then_some(&self.server.name);
+        let waiting = self.members.iter().find(|member| !is_upgraded(member)).map(|member| &member.name);
+        waiting.or(unknown).map_or(Ok(()), |name| Err(CatalogError::NotUpgraded(name.to_string())))
+    }
+}
+
+pub(crate) fn raise(edit: &mut Edit) -> Result<(), CatalogError> {
+    if !edit.state.is_upgraded() {
+        edit.state.check_levels()?;
+        edit.state.level = LEVEL;
+    }
+    Ok(())
+}
+
+/// Gives the data of a single server the level of this version, before a cluster is founded with it.
+pub fn store_first_level(engine: &dyn Engine) -> Result<(), CatalogError> {
+    let Some(state) = header(engine.snapshot().as_ref())? else { return Ok(()) };
+    let mut batch = Batch::new();
+    put_header(&mut batch, &State { level: LEVEL, ..state });
+    Ok(engine.wait_durable(engine.append(batch)?)?)
+}
+
+/// The level of the cluster. 0 for a new data directory.
+pub fn stored_level(snapshot: &dyn Snapshot) -> Result<u64, CatalogError> {
+    Ok(header(snapshot)?.map_or(0, |state| state.level))
+}

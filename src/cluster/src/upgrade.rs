@@ -1,0 +1,64 @@
+//! The calls that an administrator needs for a rolling upgrade.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use capnp::ErrorKind;
+use photondb_proto::cluster_capnp::peer;
+
+use crate::error::ClusterError;
+use crate::files::MemberFiles;
+use crate::mesh::Mesh;
+use crate::tool::{LEADER_TIMEOUT, RETRY_PAUSE, call_leader, report};
+
+/// Finishes an upgrade on the leader. Returns whether there was one, or why it cannot be finished; `None` if this server
+/// does not lead yet. Blocks.
+pub type Finisher = Arc<dyn Fn() -> Option<Result<bool, String>> + Send + Sync>;
+
+impl Mesh {
+    /// Sets what finishes an upgrade.
+    pub fn set_finisher(&self, finisher: Option<Finisher>) {
+        *self.finisher.write() = finisher;
+    }
+}
+
+/// Lets a cluster use the formats of the version that all its servers run. Returns whether it has not done that before. Must
+/// not be called within a runtime.
+pub fn finish_upgrade(files: &MemberFiles) -> Result<bool, ClusterError> {
+    call_leader(&files.credentials, &files.addresses(), LEADER_TIMEOUT, async |peer: peer::Client| {
+        let response =
+            peer.finish_upgrade_request().send().promise.await.map_err(|error| match error.kind {
+                ErrorKind::Unimplemented => {
+                    capnp::Error::failed("A server still runs an earlier version.".to_owned())
+                }
+                _ => error,
+            })?;
+        let answer = response.get()?;
+        let leader = answer.get_leader()?.to_string().map_err(capnp::Error::from)?;
+        Ok(if leader.is_empty() { Ok(answer.get_has_changed()) } else { Err(leader) })
+    })
+}
+
+/// Waits until the server of these files runs, votes, and has stored all changes that the leader had during this call.
+/// Must not be called within a runtime.
+pub fn wait_until_caught_up(files: &MemberFiles, timeout: Duration) -> Result<(), ClusterError> {
+    let (begun, mut goal) = (Instant::now(), None);
+    loop {
+        match check_caught_up(files, &mut goal) {
+            Err(_) if begun.elapsed() < timeout => std::thread::sleep(RETRY_PAUSE),
+            outcome => return outcome,
+        }
+    }
+}
+
+/// `goal` is the end of the leader's log at the first call. It stays the same, because writes may never pause.
+fn check_caught_up(files: &MemberFiles, goal: &mut Option<(u64, u64)>) -> Result<(), ClusterError> {
+    let members = report(&files.credentials, &files.address)?.members;
+    let leader = members.iter().find(|member| member.is_leader).ok_or(ClusterError::NoLeader)?;
+    let of_leader = report(&files.credentials, &leader.member.address)?;
+    let goal = *goal.get_or_insert(of_leader.last);
+    let own = of_leader.members.iter().find(|member| member.number == files.number);
+    let is_voting = own.is_some_and(|own| own.is_connected && own.votes);
+    let has_all = is_voting && report(&files.credentials, &files.address)?.last >= goal;
+    has_all.then_some(()).ok_or(ClusterError::Behind)
+}
