@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import tempfile
-from pathlib import Path
+from pathlib import Path, PurePosixPath
 
 from files import File, run, write_tree
 from program import Architecture
@@ -11,6 +11,8 @@ from program import Architecture
 SUMMARY = "Document database that speaks RethinkDB's query language"
 DESCRIPTION = "RethinkDB's drivers connect to it unchanged. The service is photondb.service."
 SETTINGS = "/etc/default/photondb"
+# Folders that a system may not have. RPM deletes a folder on removal only if the package lists it.
+OWNED_FOLDERS = ("usr/share/bash-completion", "usr/share/doc/photondb", "usr/share/fish", "usr/share/zsh")
 
 SCRIPTS = {
     ("postinst", "post"): "installed",
@@ -64,6 +66,8 @@ def red_hat(files: list[File], sources: Path, version: str, architecture: Archit
     """Makes a package for Fedora, Red Hat Enterprise Linux and openSUSE."""
     paths = [f"/{file.path}" for file in files]
     listed = "\n".join(f"%config(noreplace) {path}" if path == SETTINGS else path for path in paths)
+    parents = {str(parent) for file in files for parent in PurePosixPath(file.path).parents}
+    folders = "\n".join(f"%dir /{parent}" for parent in sorted(parents) if parent.startswith(OWNED_FOLDERS))
     steps = "\n".join(f"%{step}\n{script}" for (_, step), script in scripts(sources).items())
     with tempfile.TemporaryDirectory() as folder:
         top, tree = Path(folder), Path(folder) / "tree"
@@ -87,6 +91,7 @@ cp -a {tree}/. %{{buildroot}}
 
 %files
 %defattr(-,root,root)
+{folders}
 {listed}
 
 {steps}
