@@ -12,6 +12,7 @@ import argparse
 import gzip
 import hashlib
 import io
+import os
 import sys
 import tarfile
 import tempfile
@@ -102,6 +103,8 @@ def main() -> int:
     parser.add_argument("--output", type=Path, default=Path("dist"), help="folder for the files")
     parser.add_argument("--only", nargs="+", choices=KINDS, default=list(KINDS), help="make only these")
     arguments = parser.parse_args()
+    # The folders in the packages get their modes from the umask.
+    os.umask(0o022)
     try:
         with tempfile.TemporaryDirectory() as folder:
             made = make(arguments, Path(folder))
