@@ -1,0 +1,1 @@
+"""Checks the files of a release before they are published."""
