@@ -19,6 +19,8 @@ const NARROW_KEEP_MS: isize = 500;
 /// If the process exceeds the maximum cache size by more than this, in bytes, freed memory is
 /// returned immediately.
 const OVERHEAD_BYTES_MAX: u64 = 32 * 1024 * 1024;
+/// What the replication log of a cluster's server takes beside the cache, in bytes: its entries, and its own cache.
+const REPLICATION_BYTES: u64 = 96 * 1024 * 1024;
 /// Minimum and maximum interval at which the size of the process is checked.
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 const CHECK_INTERVAL_MAX: Duration = Duration::from_secs(1);
@@ -28,7 +30,8 @@ const FILLED_BYTES_PER_SECOND: f64 = 2e9;
 const CHECK_INTERVAL_SHORT: Duration = Duration::from_millis(20);
 
 /// Adjusts the allocator to the size of the process from now on.
-pub fn watch(cache_bytes: u64) -> io::Result<()> {
+pub fn watch(cache_bytes: u64, is_member: bool) -> io::Result<()> {
+    let cache_bytes = cache_bytes.saturating_add(if is_member { REPLICATION_BYTES } else { 0 });
     let chosen: isize = "opt.dirty_decay_ms\0".name().read().unwrap_or_default();
     // Do not change a setting from the environment, nor if the size of the process is unknown.
     if chosen != NARROW_KEEP_MS || resident_bytes().is_none() {

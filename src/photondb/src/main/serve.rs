@@ -121,7 +121,6 @@ fn serve(arguments: &ServeArguments) -> Result<(), ServeError> {
     let notices = Notices::new(Arc::clone(&logs));
     notices.print(&version::text())?;
     allow_many_files();
-    freed_memory::watch(arguments.cache_size.bytes())?;
     let password = initial_password(arguments)?;
     let options = DatabaseOptions {
         cache_size: arguments.cache_size,
@@ -139,7 +138,9 @@ fn serve(arguments: &ServeArguments) -> Result<(), ServeError> {
     };
     let directory = arguments.directory.display().to_string();
     warn_of_other_data(&arguments.directory);
-    if let Some(cluster) = member::options(arguments, &server_options)? {
+    let cluster = member::options(arguments, &server_options)?;
+    freed_memory::watch(arguments.cache_size.bytes(), cluster.is_some())?;
+    if let Some(cluster) = cluster {
         return member::serve(arguments, &options, &server_options, rpc, &cluster, &notices);
     }
     // An empty directory is treated like one that does not exist.
