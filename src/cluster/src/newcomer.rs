@@ -84,10 +84,11 @@ impl Newcomer {
         });
         let has_cluster = answers.contains(&Answer::Member);
         let of_newcomer = |answer| if let Answer::Newcomer(id) = answer { Some(id) } else { None };
-        let mut new: BTreeSet<Uuid> = answers.into_iter().filter_map(of_newcomer).collect();
-        // The addresses may contain this server or not.
-        let all = addresses.len() + usize::from(new.insert(self.id));
-        Census { new: new.len(), all, has_cluster }
+        let ids: Vec<Uuid> = answers.into_iter().filter_map(of_newcomer).collect();
+        let others = addresses.len() - ids.len();
+        // A server can have several addresses, and this one may have none of them.
+        let new = ids.into_iter().chain([self.id]).collect::<BTreeSet<_>>().len();
+        Census { new, all: new + others, has_cluster }
     }
 }
 
@@ -159,6 +160,8 @@ mod tests {
         let second = listen(1);
         assert_eq!(first.count(&addresses), census(2, false));
         assert_eq!(second.count(&addresses), census(2, false));
+        let repeated = [&addresses[..], &addresses[..2]].concat();
+        assert_eq!(first.count(&repeated), census(2, false), "each server that answers counts once");
 
         // The second server joins a cluster, and then ends.
         let files = MemberFiles {
