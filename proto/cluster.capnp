@@ -44,6 +44,8 @@ struct Status {
   lastTerm @3 :UInt64;
   lastIndex @4 :UInt64;
   # The last entry of its log.
+  isBackfilling @5 :Bool;
+  # Whether it lacks documents of its shards.
 }
 
 struct MemberStatus {

@@ -112,6 +112,7 @@ impl peer::Server for Calls {
         out.set_own(status.own);
         out.set_last_term(status.last.term);
         out.set_last_index(status.last.index);
+        out.set_is_backfilling(self.mesh.shard_host().is_none_or(|host| host.is_backfilling()));
         let count = status.members.by_number.len() as u32;
         let mut list = out.init_members(count);
         for (position, (number, (member, votes))) in (0..).zip(&status.members.by_number) {

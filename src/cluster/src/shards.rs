@@ -18,6 +18,9 @@ pub trait ShardHost: Send + Sync {
     /// Whether replicas can be placed on a member. Only the leader is asked.
     fn can_take_replicas(&self, server: Uuid) -> bool;
 
+    /// Whether this server lacks documents of its shards.
+    fn is_backfilling(&self) -> bool;
+
     /// Moves the replicas of a member to the others. It is called on the leader, again and again until that is done.
     fn evacuate(&self, server: Uuid) -> Evacuation;
 }

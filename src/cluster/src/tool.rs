@@ -192,6 +192,8 @@ pub(crate) struct Report {
     pub(crate) own: u64,
     /// The term and the index of the last entry of its log. In this order, newer logs compare as greater.
     pub(crate) last: (u64, u64),
+    /// Whether it lacks documents of its shards.
+    pub(crate) is_backfilling: bool,
     pub(crate) members: Vec<MemberStatus>,
 }
 
@@ -219,7 +221,8 @@ async fn report_of(peer: &peer::Client) -> Result<Report, ClusterError> {
         })
     };
     let members = status.get_members()?.iter().map(member).collect::<Result<_, ClusterError>>()?;
-    Ok(Report { own: status.get_own(), last: (status.get_last_term(), status.get_last_index()), members })
+    let last = (status.get_last_term(), status.get_last_index());
+    Ok(Report { own: status.get_own(), last, is_backfilling: status.get_is_backfilling(), members })
 }
 
 /// Copies the data of the cluster into the directory of a member, and replaces the data there. The files

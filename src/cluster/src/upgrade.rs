@@ -1,5 +1,6 @@
 //! The calls that an administrator needs for a rolling upgrade.
 
+use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -9,6 +10,7 @@ use photondb_proto::cluster_capnp::peer;
 use crate::error::ClusterError;
 use crate::files::MemberFiles;
 use crate::mesh::Mesh;
+use crate::next_copy::is_copying;
 use crate::tool::{LEADER_TIMEOUT, RETRY_PAUSE, call_leader, report};
 
 /// Finishes an upgrade on the leader. Returns whether there was one, or why it cannot be finished; `None` if this server
@@ -39,11 +41,17 @@ pub fn finish_upgrade(files: &MemberFiles) -> Result<bool, ClusterError> {
     })
 }
 
-/// Waits until the server of these files runs, votes, and has stored all changes that the leader had during this call.
-/// Must not be called within a runtime.
-pub fn wait_until_caught_up(files: &MemberFiles, timeout: Duration) -> Result<(), ClusterError> {
+/// Waits until the server of a directory runs, votes, and has the documents of its shards and all changes from before this
+/// call. Must not be called within a runtime.
+pub fn wait_until_caught_up(
+    directory: &Path,
+    files: &MemberFiles,
+    timeout: Duration,
+) -> Result<(), ClusterError> {
     let (begun, mut goal) = (Instant::now(), None);
     loop {
+        // A copy can take long, and many changes follow it.
+        goal = goal.filter(|_| !is_copying(directory));
         match check_caught_up(files, &mut goal) {
             Err(_) if begun.elapsed() < timeout => std::thread::sleep(RETRY_PAUSE),
             outcome => return outcome,
@@ -59,6 +67,7 @@ fn check_caught_up(files: &MemberFiles, goal: &mut Option<(u64, u64)>) -> Result
     let goal = *goal.get_or_insert(of_leader.last);
     let own = of_leader.members.iter().find(|member| member.number == files.number);
     let is_voting = own.is_some_and(|own| own.is_connected && own.votes);
-    let has_all = is_voting && report(&files.credentials, &files.address)?.last >= goal;
+    let stored = report(&files.credentials, &files.address)?;
+    let has_all = is_voting && stored.last >= goal && !stored.is_backfilling;
     has_all.then_some(()).ok_or(ClusterError::Behind)
 }

@@ -49,7 +49,7 @@ use crate::database::{CommonParts, Database, DatabaseOptions, Place, open_engine
 use crate::error::OpenError;
 use crate::server::{RpcOptions, ServerOptions};
 use client_ports::ClientPorts;
-use disk::{CopyPlan, accept_copy, copy_again, copy_plan, finished, full};
+use disk::{CopyPlan, accept_copy, copy_again, copy_plan, finished, full, write_checkpoint};
 use feeds::{Feeds, FollowedEngine};
 use joining::{found_cluster, join};
 use leading::{Leading, hand_over, lead, local_options, step_down};
@@ -498,6 +498,9 @@ impl ClusterMember {
         mesh.set_description(None);
         drop(feeds);
         mesh.close().await;
+        if ended == Ended::Stopped {
+            write_checkpoint(engine).await;
+        }
         Ok(ended)
     }
 }

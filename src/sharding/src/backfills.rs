@@ -23,6 +23,18 @@ pub struct Backfill {
 }
 
 impl Sharding {
+    /// Whether this server has all documents of its shards.
+    pub fn is_complete(&self) -> Result<bool, StorageError> {
+        let Some((own, _)) = self.network.members() else { return Ok(false) };
+        let snapshot = self.engine.snapshot();
+        for map in self.maps() {
+            if KeySet::stubs(snapshot.as_ref(), map.tree)?.overlaps(&keys_on(&map, own)) {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
     /// The backfills of this server, except those whose documents no reporting server has.
     pub fn backfills(&self) -> Result<Vec<Backfill>, StorageError> {
         let Some((own, others)) = self.network.members() else { return Ok(Vec::new()) };

@@ -101,3 +101,10 @@ pub(super) fn copy_plan(directory: &Path, sharding: &Sharding) -> CopyPlan {
     tracing::warn!("this server was disconnected for too long, and copies all data again");
     plan
 }
+
+/// Stores the applied changes, so that the next start need not apply them again.
+pub(super) async fn write_checkpoint(engine: Arc<dyn Engine>) {
+    if let Ok(Err(error)) = spawn_blocking(move || engine.checkpoint()).await {
+        tracing::warn!(%error, "no checkpoint was written; the replication log still has the changes");
+    }
+}

@@ -217,10 +217,19 @@ impl Others {
     /// See [`Finisher`](photondb_cluster::Finisher).
     pub(super) fn finish_upgrade(&self) -> Option<Result<bool, String>> {
         let Leading { catalog, since, .. } = self.leading.lock().clone()?;
-        // At first, a new leader knows neither the state of the others nor their versions.
-        if !catalog.state().is_upgraded() && since.elapsed() < SILENCE_MAX {
+        if catalog.state().is_upgraded() {
+            return Some(Ok(false));
+        }
+        // At first, a new leader has not heard of the others.
+        if since.elapsed() < SILENCE_MAX {
             return None;
         }
+        // A server may have returned to the earlier version a moment ago.
+        let answers = self.ask_all(&Question::Settings { from: self.own.id });
+        let servers = answers.iter().filter_map(|answer| Server::decode(answer).ok());
+        let known = servers.filter(|server| catalog.state().server_by_id(server.id).is_some());
+        known.for_each(|server| register(&catalog, &server));
+        self.update_members(&catalog);
         Some(upgrade::finish(&catalog).map_err(|error| error.to_string()))
     }
 
@@ -355,6 +364,10 @@ impl ShardHost for Others {
     fn can_take_replicas(&self, server: Uuid) -> bool {
         let Some(Leading { catalog, .. }) = self.leading.lock().clone() else { return false };
         catalog.state().server_by_id(ServerId(server.as_u128())).is_some()
+    }
+
+    fn is_backfilling(&self) -> bool {
+        !self.placement.sharding.is_complete().unwrap_or_default()
     }
 
     fn evacuate(&self, server: Uuid) -> Evacuation {

@@ -7,7 +7,6 @@ use photondb_catalog::{Catalog, CatalogError, LEVEL, stored_level};
 use photondb_storage::Engine;
 
 use super::MemberError;
-use crate::error::OpenError;
 
 /// A leader finishes an upgrade by itself when all servers have run the new version for so long.
 const TRIAL_TIME: Duration = Duration::from_secs(10 * 60);
@@ -50,7 +49,8 @@ pub(super) fn finish(catalog: &Catalog) -> Result<bool, CatalogError> {
 
 /// Fails if the cluster has finished an upgrade to a newer version than this one.
 pub(super) fn check_level(engine: &dyn Engine) -> Result<(), MemberError> {
-    let level = stored_level(engine.snapshot().as_ref()).map_err(OpenError::from)?;
+    // Unreadable metadata is reported when it is loaded.
+    let level = stored_level(engine.snapshot().as_ref()).unwrap_or_default();
     if level > LEVEL {
         return Err(MemberError::Cluster(format!(
             "the cluster was upgraded to level {level}, but this version only has level {LEVEL}. Start this server with the version of the others"

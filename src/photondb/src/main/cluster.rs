@@ -139,7 +139,8 @@ pub fn run(arguments: &ClusterArguments) -> ExitCode {
             }
             ClusterVerb::Ready => arguments.output.report("ready", &[("ready", true.into())]),
             ClusterVerb::Wait { timeout } => {
-                wait_until_caught_up(&files, Duration::from_secs(*timeout)).map_err(refused)?;
+                wait_until_caught_up(&arguments.directory, &files, Duration::from_secs(*timeout))
+                    .map_err(refused)?;
                 arguments.output.report("This server has caught up", &[("ready", true.into())])
             }
             ClusterVerb::FinishUpgrade => {

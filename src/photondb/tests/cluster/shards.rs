@@ -266,6 +266,24 @@ fn replicas_move_when_servers_leave_and_join() {
 }
 
 #[test]
+fn servers_that_lack_their_shards_have_not_caught_up() {
+    let folder = TempDir::new().expect("a folder");
+    let [ann, bob, mut eve] = sharded(folder.path(), 3, 1);
+    let has_caught_up = |seconds| tool(&ann, &["wait", "--timeout", seconds]).status.success();
+    assert!(has_caught_up("120"));
+    eve.kill();
+    let shards = "r.range(3).map(n => ({primary_replica: 'ann', replicas: ['ann']})).coerceTo('array')";
+    run(&bob, &format!("r.table('t').config().update({{shards: {shards}}})"));
+    // A read at this server waits until it has applied that change.
+    run(&ann, "r.table('whole').count()");
+    assert!(!has_caught_up("1"));
+    eve.start(&[]);
+    assert!(has_caught_up("120"));
+    eve.kill();
+    assert_same_documents(&ann);
+}
+
+#[test]
 fn backfills_are_jobs() {
     let folder = TempDir::new().expect("a folder");
     let [ann, bob, _eve] = sharded(folder.path(), 3, 1);

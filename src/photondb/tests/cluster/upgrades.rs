@@ -7,7 +7,8 @@ use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::thread::{self, JoinHandle};
 
 use photondb_client::{Connection, Options, Term};
-use photondb_datum::Datum;
+use photondb_datum::{Datum, packed};
+use photondb_storage::{Batch, DiskEngine, Engine, OpenOptions, RealDisk, TreeId};
 use tempfile::TempDir;
 
 use super::{PROGRAM, Server, are_ready, ask, leader, refusal, term, tool, wait};
@@ -61,6 +62,22 @@ fn earlier_program() -> PathBuf {
     env::var_os(EARLIER_PROGRAM).map_or_else(|| PROGRAM.into(), PathBuf::from)
 }
 
+/// Makes the cluster of a single server look as if an earlier version had founded it.
+fn remove_level(server: &mut Server) {
+    let (metadata, header) = (TreeId(0), [0]);
+    server.stop();
+    let disk = Arc::new(RealDisk::open(&server.directory).expect("a directory"));
+    let engine = DiskEngine::open(OpenOptions::new(disk)).expect("an engine");
+    let stored = engine.snapshot().get(metadata, &header).expect("readable").expect("a header");
+    let Ok(Datum::Object(fields)) = packed::decode(stored) else { panic!("the header is not an object") };
+    let fields = fields.iter().filter(|(name, _)| name.as_str() != "level");
+    let mut batch = Batch::new();
+    batch.put(metadata, header, packed::encode(&Datum::object(fields)));
+    engine.append(batch).and_then(|position| engine.wait_durable(position)).expect("written");
+    drop(engine);
+    server.start(&[]);
+}
+
 /// Three servers of the earlier version.
 fn earlier_cluster(folder: &Path) -> [Server; 3] {
     let mut servers = ["ann", "bob", "eve"].map(|name| Server::new(folder, name));
@@ -68,6 +85,9 @@ fn earlier_cluster(folder: &Path) -> [Server; 3] {
     let [first, others @ ..] = &mut servers;
     first.start(&[]);
     first.run(&term("r.tableCreate('scores')"));
+    if env::var_os(EARLIER_PROGRAM).is_none() {
+        remove_level(first);
+    }
     first.run(&term("r.tableCreate('ticks')"));
     for (joined, server) in others.iter_mut().enumerate() {
         server.join(first);
@@ -136,20 +156,24 @@ fn upgraded_servers_can_return_until_the_upgrade_is_finished() {
     let [ann, bob, eve] = &mut servers;
     let text = "long enough to be evicted ".repeat(4);
     ann.run(&term(&format!("r.table('scores').insert(r.range(30).map(id => ({{id: id, text: '{text}'}})))")));
+    // Shards are only placed on connected servers.
+    let connected = term("r.db('rethinkdb').table('server_config').count()");
+    wait("three servers", || (ann.run(&connected) == Datum::from(3)).then_some(()));
     ann.run(&term("r.table('scores').reconfigure({shards: 3, replicas: 1})"));
     eve.stop();
     assert!(refusal(eve, &["wait", "--timeout", "0"]).contains("cannot reach the server"));
+    assert!(
+        refusal(ann, &["finish-upgrade"]).contains("`eve` runs an earlier version, or cannot be reached")
+    );
     eve.program = earlier_program();
     eve.start(&[]);
     assert_eq!(eve.run(&term("r.table('scores').sum('id')")), Datum::from(435));
 
     upgrade(eve);
-    // The leader learns the version of a server within a second.
-    wait("the end of the upgrade", || tool(bob, &["finish-upgrade"]).status.success().then_some(()));
-    assert_eq!(
-        String::from_utf8_lossy(&tool(eve, &["finish-upgrade"]).stdout).trim(),
-        r#"{"upgraded":false}"#
-    );
+    let finish =
+        || String::from_utf8(tool(bob, &["finish-upgrade"]).stdout).ok().filter(|text| !text.is_empty());
+    assert_eq!(wait("the end of the upgrade", finish).trim(), r#"{"upgraded":true}"#);
+    assert_eq!(wait("an answer", finish).trim(), r#"{"upgraded":false}"#);
     ann.run(&term("r.table('scores').rebalance()"));
     let copies = term("r.db('rethinkdb').table('replication')('shards').coerceTo('array')");
     wait("one copy of each shard", || {
