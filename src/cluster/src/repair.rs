@@ -137,7 +137,7 @@ mod tests {
             is_connected: false,
             behind: 0,
         };
-        Report { own, last, members: (1..=5).map(member).collect() }
+        Report { own, last, is_backfilling: false, members: (1..=5).map(member).collect() }
     }
 
     #[test]
