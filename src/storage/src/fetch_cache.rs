@@ -2,6 +2,9 @@
 //!
 //! An entry is only returned for the [stub](crate::stub) that it was fetched for. So it is valid in every snapshot, and
 //! writes need not invalidate it.
+//!
+//! Scans store *runs* of consecutive values under the first key, because a lookup for each value would add a fifth to their
+//! time. The hashes in the stubs determine where runs begin, so scans of different ranges and versions agree on that.
 
 use std::sync::Arc;
 
@@ -14,7 +17,7 @@ use quick_cache::{Equivalent, Weighter};
 use crate::engine::Engine;
 use crate::memory_loan::MemoryLoan;
 use crate::store::allocated_bytes;
-use crate::stub::STUB_BYTES;
+use crate::stub::{STUB_BYTES, value_bytes};
 
 /// It takes at most this fraction of the engine's cache. The rest remains for indexes and for the server's own values.
 const CACHE_FRACTION: u64 = 4;
@@ -25,6 +28,27 @@ const ENTRY_BYTES: u64 = 160;
 /// The number of entries determines how many evicted keys are remembered, so that scans displace little.
 const ESTIMATED_ENTRY_BYTES: u64 = 2048;
 const ESTIMATED_ENTRIES_MAX: u64 = 1 << 20;
+/// The mean number of values in a run, and the maximum size in bytes of those after the first.
+const RUN_VALUES: u8 = 32;
+const RUN_BYTES_MAX: usize = 64 * 1024;
+
+/// The rest of the run that a scan is reading: keys, each followed by its stub and its value.
+#[derive(Default)]
+pub struct CachedRun(Bytes);
+
+impl CachedRun {
+    /// Removes the next value, if it is that of a stub.
+    fn take(&mut self, key: &[u8], stub: &[u8]) -> Option<Bytes> {
+        let length = value_bytes(stub);
+        self.0.strip_prefix(key)?.strip_prefix(stub).filter(|rest| rest.len() >= length)?;
+        self.0.advance(key.len() + stub.len());
+        Some(self.0.split_to(length))
+    }
+}
+
+fn begins_run(stub: &[u8]) -> bool {
+    stub.last().is_some_and(|byte| byte.is_multiple_of(RUN_VALUES))
+}
 
 #[derive(PartialEq, Eq, Hash)]
 struct Key(TreeId, Bytes);
@@ -43,8 +67,8 @@ impl Equivalent<Key> for BorrowedKey<'_> {
 struct EntryBytes;
 
 impl Weighter<Key, Bytes> for EntryBytes {
-    fn weight(&self, key: &Key, entry: &Bytes) -> u64 {
-        memory_bytes(key.1.len() + entry.len())
+    fn weight(&self, _key: &Key, run: &Bytes) -> u64 {
+        memory_bytes(run.len())
     }
 }
 
@@ -55,7 +79,7 @@ fn memory_bytes(bytes: usize) -> u64 {
 /// Fetched values. Their memory is taken from the cache of an engine.
 pub struct FetchCache {
     engine: Arc<dyn Engine>,
-    /// For each key, a stub followed by its value.
+    /// Runs by their first keys.
     entries: Cache<Key, Bytes, EntryBytes>,
     /// The size of the loan in bytes, and the loan.
     borrowed: Mutex<(u64, MemoryLoan)>,
@@ -72,16 +96,51 @@ impl FetchCache {
 
     /// The value of a stub, if it is cached.
     pub fn get(&self, tree: TreeId, key: &[u8], stub: &[u8]) -> Option<Bytes> {
-        let mut entry = self.entries.get(&BorrowedKey(tree, key)).filter(|entry| entry.starts_with(stub))?;
-        entry.advance(stub.len());
-        Some(entry)
+        self.get_next(tree, key, stub, &mut CachedRun::default())
+    }
+
+    /// The same for a scan, which keeps its place in `run`.
+    pub fn get_next(&self, tree: TreeId, key: &[u8], stub: &[u8], run: &mut CachedRun) -> Option<Bytes> {
+        run.take(key, stub).or_else(|| {
+            let mut found = CachedRun(self.entries.get(&BorrowedKey(tree, key))?);
+            let value = found.take(key, stub)?;
+            *run = found;
+            Some(value)
+        })
     }
 
     /// Adds the value of a stub, and replaces any other version.
     pub fn insert(&self, tree: TreeId, key: &[u8], stub: &[u8], value: &[u8]) {
+        self.insert_run(tree, &[[key, stub, value]]);
+    }
+
+    /// Adds consecutive values of a scan, each as its key, its stub and the value. Moves `run` behind them, so that the
+    /// scan can continue in a run that was already cached.
+    pub fn insert_scanned(&self, tree: TreeId, mut scanned: &[[&[u8]; 3]], run: &mut CachedRun) {
+        // The beginning of their run is missing, so the next scan must find the first values by their own keys.
+        let mut is_aligned = false;
+        while let Some([key, stub, _]) = scanned.first() {
+            is_aligned |= begins_run(stub);
+            let mut bytes = 0;
+            let ends_run = |[_, stub, value]: &[&[u8]; 3]| {
+                bytes += value.len();
+                !is_aligned || begins_run(stub) || bytes > RUN_BYTES_MAX
+            };
+            let length = scanned[1..].iter().position(ends_run).map_or(scanned.len(), |others| others + 1);
+            let values;
+            (values, scanned) = scanned.split_at(length);
+            *run = CachedRun(self.entries.get(&BorrowedKey(tree, key)).unwrap_or_default());
+            if !values.iter().all(|[key, stub, _]| run.take(key, stub).is_some()) {
+                self.insert_run(tree, values);
+            }
+        }
+    }
+
+    fn insert_run(&self, tree: TreeId, run: &[[&[u8]; 3]]) {
+        let Some([key, ..]) = run.first() else { return };
         // A copy, because a slice would keep the whole message in memory.
-        let mut entry = Bytes::from([key, stub, value].concat());
-        self.entries.insert(Key(tree, entry.split_to(key.len())), entry);
+        let entry = Bytes::from(run.as_flattened().concat());
+        self.entries.insert(Key(tree, entry.slice(..key.len())), entry);
     }
 
     /// Whether there is room for a number of values with this length in bytes, including their keys.
@@ -122,7 +181,7 @@ mod tests {
     use crate::{Batch, DiskEngine, OpenOptions, SimulatedDisk};
 
     const TREE: TreeId = TreeId(20);
-    const CACHE_BYTES: u64 = 16 << 20;
+    const CACHE_BYTES: u64 = 64 << 20;
 
     fn open() -> (Arc<dyn Engine>, FetchCache) {
         let disk = Arc::new(SimulatedDisk::new());
@@ -152,9 +211,41 @@ mod tests {
     }
 
     #[test]
+    fn scans_find_their_runs_after_changes() {
+        let (_, cache) = open();
+        let entry = |number: u32, version: u32| {
+            let value = Bytes::from(format!("{number} in version {version}"));
+            [Bytes::from(number.to_be_bytes().to_vec()), stub_of(&value), value]
+        };
+        let mut table: Vec<[Bytes; 3]> = (0..2000).map(|number| entry(number, 0)).collect();
+        // Returns how often it has fetched a hundred values.
+        let scan = |mut rest: &[[Bytes; 3]]| {
+            let (mut run, mut fetches) = (CachedRun::default(), 0);
+            while let Some([key, stub, value]) = rest.first() {
+                let found = cache.get_next(TREE, key, stub, &mut run);
+                assert!(found.iter().all(|found| found == value));
+                let count = if found.is_some() { 1 } else { rest.len().min(100) };
+                if found.is_none() {
+                    let fetched = rest[..count].iter().map(|entry| entry.each_ref().map(|part| &part[..]));
+                    cache.insert_scanned(TREE, &fetched.collect::<Vec<_>>(), &mut run);
+                    fetches += 1;
+                }
+                rest = &rest[count..];
+            }
+            fetches
+        };
+        assert_eq!([scan(&table), scan(&table)], [20, 0]);
+        assert!(cache.entries.len() < table.len() / 2);
+        table[777] = entry(777, 1);
+        table.remove(1500);
+        assert!((1..=4).contains(&scan(&table)));
+        assert_eq!(scan(&table), 0);
+    }
+
+    #[test]
     fn both_caches_stay_within_one_limit() {
         let (engine, cache) = open();
-        let (value, keys) = ([7; 1000], || (0..30_000_u32).map(u32::to_be_bytes));
+        let (value, keys) = ([7; 1000], || (0..80_000_u32).map(u32::to_be_bytes));
         let mut batch = Batch::new();
         keys().for_each(|key| batch.put(TREE, key, value));
         engine.append(batch).unwrap();

@@ -78,7 +78,7 @@ pub use engine::{
     Acknowledgement, Durability, Engine, LogRecords, ScrubReport, Snapshot, Statistics, WhenReached,
 };
 pub use error::StorageError;
-pub use fetch_cache::FetchCache;
+pub use fetch_cache::{CachedRun, FetchCache};
 pub use health::Health;
 pub use load::{Loaded, load};
 pub use log_history::{LogEntry, LogHistory, LogMark};

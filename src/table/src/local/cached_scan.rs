@@ -6,7 +6,7 @@ use bytes::Bytes;
 use photondb_base::inline_budget;
 use photondb_datum::{Datum, packed};
 use photondb_storage::stub::{is_stub, is_value_of};
-use photondb_storage::{KeyRange, Snapshot, StorageError};
+use photondb_storage::{CachedRun, KeyRange, Snapshot, StorageError};
 
 use super::walk::RangeWalk;
 use crate::error::TableError;
@@ -19,6 +19,7 @@ pub(super) fn read_cached(
     snapshot: &dyn Snapshot,
     walk: &RangeWalk,
     budget: Budget,
+    run: &mut CachedRun,
     rows: &mut VecDeque<Datum>,
 ) -> Result<Option<Bytes>, TableError> {
     let (tree, cache) = (walk.tree(), snapshot.fetch_cache());
@@ -28,7 +29,7 @@ pub(super) fn read_cached(
     while let Some((key, stored)) = cursor.next()? {
         let document = match is_stub(&stored) {
             _ if rows.len() >= rows_max || bytes >= bytes_max => None,
-            true => cache.and_then(|cache| cache.get(tree, &key, &stored)),
+            true => cache.and_then(|cache| cache.get_next(tree, &key, &stored, run)),
             false => Some(stored),
         };
         let Some(document) = document else { return Ok(Some(key)) };
@@ -46,6 +47,7 @@ pub(super) fn fill_cache(
     walk: &RangeWalk,
     first_key: &[u8],
     rows: &[Datum],
+    run: &mut CachedRun,
 ) -> Result<(), StorageError> {
     let (tree, Some(cache)) = (walk.tree(), snapshot.fetch_cache()) else { return Ok(()) };
     let mean_bytes = rows.iter().map(Datum::packed_bytes).sum::<usize>() / rows.len().max(1);
@@ -53,12 +55,15 @@ pub(super) fn fill_cache(
         return Ok(());
     }
     let mut cursor = snapshot.range(tree, walk.rest(), walk.direction());
+    let mut verified = Vec::with_capacity(rows.len());
     for document in rows.iter().map(packed::encode) {
         let Some((key, stored)) = cursor.next()? else { break };
         // The replica may have changed or deleted documents that this snapshot still has.
         if is_stub(&stored) && is_value_of(&stored, &document) {
-            cache.insert(tree, &key, &stored, &document);
+            verified.push([key, stored, document]);
         }
     }
+    let scanned: Vec<_> = verified.iter().map(|parts| parts.each_ref().map(|part| &part[..])).collect();
+    cache.insert_scanned(tree, &scanned, run);
     Ok(())
 }

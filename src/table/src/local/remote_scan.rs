@@ -10,7 +10,7 @@ use bytes::Bytes;
 use photondb_base::{TreeId, inline_budget};
 use photondb_datum::{Datum, packed};
 use photondb_storage::stub::is_stub;
-use photondb_storage::{Direction, KeyRange, Snapshot, StorageError};
+use photondb_storage::{CachedRun, Direction, KeyRange, Snapshot, StorageError};
 
 use super::cached_scan::{fill_cache, read_cached};
 use super::walk::{RangeWalk, nothing};
@@ -43,13 +43,14 @@ pub(crate) struct RemoteScan {
     rows: VecDeque<Datum>,
     /// Whether the scan continues after them.
     more: bool,
+    cached: CachedRun,
 }
 
 impl RemoteScan {
     /// Returns `None` if the program can only run in this process.
     pub(crate) fn new(program: Option<&dyn Program>) -> Option<Self> {
         let program = program.map_or(Some(Vec::new()), Program::encode)?.into();
-        Some(Self { program, rows_max: 0, rows: VecDeque::new(), more: true })
+        Some(Self { program, rows_max: 0, rows: VecDeque::new(), more: true, cached: CachedRun::default() })
     }
 
     /// Runs the program from `key`, the next one of the walk, and moves the walk behind the examined documents. Returns
@@ -67,7 +68,7 @@ impl RemoteScan {
     ) -> Result<Option<u64>, TableError> {
         let is_plain = self.program.is_empty();
         if is_plain {
-            let next = read_cached(snapshot.as_ref(), walk, budget, &mut self.rows)?;
+            let next = read_cached(snapshot.as_ref(), walk, budget, &mut self.cached, &mut self.rows)?;
             if self.has_rows() {
                 self.continue_at(walk, next);
                 return Ok(Some(self.rows.len() as u64));
@@ -92,7 +93,7 @@ impl RemoteScan {
             rows = older;
         }
         if is_plain {
-            fill_cache(snapshot.as_ref(), walk, key, &rows)?;
+            fill_cache(snapshot.as_ref(), walk, key, &rows, &mut self.cached)?;
         }
         self.rows = rows.into();
         self.continue_at(walk, next);
