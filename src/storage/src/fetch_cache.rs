@@ -119,14 +119,14 @@ impl FetchCache {
     pub fn insert_scanned(&self, tree: TreeId, mut scanned: &[[&[u8]; 3]], run: &mut CachedRun) {
         // The beginning of their run is missing, so the next scan must find the first values by their own keys.
         let mut is_aligned = false;
-        while let Some([key, stub, _]) = scanned.first() {
+        while let Some(([key, stub, _], later)) = scanned.split_first() {
             is_aligned |= begins_run(stub);
             let mut bytes = 0;
             let ends_run = |[_, stub, value]: &[&[u8]; 3]| {
                 bytes += value.len();
                 !is_aligned || begins_run(stub) || bytes > RUN_BYTES_MAX
             };
-            let length = scanned[1..].iter().position(ends_run).map_or(scanned.len(), |others| others + 1);
+            let length = later.iter().position(ends_run).map_or(scanned.len(), |others| others + 1);
             let values;
             (values, scanned) = scanned.split_at(length);
             *run = CachedRun(self.entries.get(&BorrowedKey(tree, key)).unwrap_or_default());
