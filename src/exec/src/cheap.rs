@@ -15,7 +15,21 @@ const TERMS_MAX: usize = 256;
 
 /// Whether a query is probably short.
 pub(crate) fn is_cheap(ast: &Ast) -> bool {
-    ast.len() <= TERMS_MAX && is_short(ast, ast.root())
+    ast.len() <= TERMS_MAX && is_short(ast, ast.root()) && writes_last(ast)
+}
+
+/// Whether a query does nothing after its write but select parts of the result. A query that has written cannot begin
+/// again, so later work would have no limit, and could not be cancelled.
+fn writes_last(ast: &Ast) -> bool {
+    use TermType as T;
+    let mut last = ast.root();
+    while let (T::Bracket | T::GetField | T::Nth | T::Pluck | T::Without, [subject, rest @ ..]) =
+        (ast.term_type(last), ast.args(last))
+        && rest.iter().all(|arg| ast.constant(*arg).is_some())
+    {
+        last = *subject;
+    }
+    ast.terms().all(|(id, term)| id == last || !term.info().effect.is_write())
 }
 
 /// Whether a term probably reads few rows of tables, and changes at most one.
@@ -122,6 +136,7 @@ mod tests {
             "r.db('d').table('t').get(1).merge({a: 1})",
             "r.db('d').table('t').get(1).update({a: 1})",
             "r.db('d').table('t').insert({a: 1})",
+            "r.db('d').table('t').insert({a: 1})('generated_keys')(0)",
             "r.db('d').table('t').count()",
             "r.db('d').table('t').isEmpty()",
             "r.db('d').table('t').limit(10)",
@@ -165,6 +180,9 @@ mod tests {
             "r.http('http://localhost')",
             "r.expr([1, 2]).forEach(row => r.db('d').table('t').insert({}))",
             "r.dbCreate('d')",
+            "r.db('d').table('t').insert({a: 1}).do(_ => r.range(1000000000).sum())",
+            "[r.db('d').table('t').get(1).delete(), r.js('while (true) {}')]",
+            "r.db('d').table('t').insert({a: r.db('d').table('t').get(1).delete(), b: r.range(1e9).sum()})",
         ] {
             assert!(!is_cheap_text(query), "{query}");
         }

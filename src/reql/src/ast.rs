@@ -115,6 +115,14 @@ impl Ast {
         self.nodes.iter().any(|node| matches!(node, Node::Term { term, .. } if *term == wanted))
     }
 
+    /// The terms of all nodes except literals, with their ids.
+    pub fn terms(&self) -> impl Iterator<Item = (TermId, TermType)> {
+        (0..).zip(&self.nodes).filter_map(|(index, node)| match node {
+            Node::Term { term, .. } => Some((TermId(index), *term)),
+            Node::Constant(_) => None,
+        })
+    }
+
     /// The number of nodes.
     pub fn len(&self) -> usize {
         self.nodes.len()
