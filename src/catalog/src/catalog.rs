@@ -20,7 +20,7 @@ use crate::load;
 use crate::model::{CacheSetting, Database, Server, ServerId, Table};
 use crate::names::{NameKind, check_name};
 use crate::placement::DEFAULT_TAG;
-use crate::rollup;
+use crate::rollup_targets;
 use crate::state::{ClusterMember, State};
 use crate::table_directory::DIRECTORY_TABLES_MIN;
 use crate::users::{self, Password};
@@ -112,7 +112,7 @@ impl Catalog {
         });
         let weak = Arc::downgrade(&catalog);
         catalog.tables.observe_indexes(Arc::new(ReadyRecorder(weak.clone())));
-        catalog.tables.find_rollup_targets(Arc::new(rollup::Targets(weak.clone())));
+        catalog.tables.find_rollup_targets(Arc::new(rollup_targets::Targets(weak.clone())));
         if let Some(name) = options.server_name
             && catalog.state().server().name != name
         {

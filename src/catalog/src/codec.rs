@@ -177,12 +177,13 @@ fn expiry_record(expiry: &Expiry) -> Datum {
 }
 
 fn rollup_record(rollup: &Rollup) -> Datum {
-    Datum::object([
+    let fields = [
         ("id", uuid(rollup.id.0)),
         ("tree", whole(rollup.tree.0)),
         ("rule", rollup.rule.describe()),
         ("ready", Datum::Bool(rollup.ready)),
-    ])
+    ];
+    Datum::object(fields.into_iter().chain(rollup.target.map(|target| ("target", uuid(target.0)))))
 }
 
 fn shard_record(shard: &ShardConfig) -> Datum {
@@ -339,6 +340,8 @@ fn read_rollup(fields: &Fields<'_>) -> Result<Rollup> {
             .ok()
             .and_then(|rules| rules.into_iter().next())
             .ok_or(CatalogError::Damaged("a rollup"))?,
+        // Missing until the target exists, and in records of earlier versions.
+        target: fields.find("target").map(|_| fields.uuid("target").map(TableId)).transpose()?,
         tree: TreeId(fields.whole("tree")?),
     })
 }

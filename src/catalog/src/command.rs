@@ -16,7 +16,7 @@ use crate::replica_moves::ReplicaMoves;
 use crate::server::ServerEdit;
 use crate::state::State;
 use crate::tables::{TableEdit, TableOptions};
-use crate::{databases, indexes, levels, replica_moves, server, shard_maps, tables, users};
+use crate::{databases, indexes, levels, replica_moves, rollup_targets, server, shard_maps, tables, users};
 
 /// A change of the metadata. It contains everything that is random, so that the same command turns
 /// the same data into the same next state, on every server.
@@ -78,6 +78,17 @@ pub enum Command {
         expiry: IndexId,
         /// The ids of the indexes of new rollups.
         rollups: Vec<IndexId>,
+    },
+    /// Creates the table that a rollup is written to.
+    CreateRollupTarget {
+        /// The table that the rollup aggregates.
+        source: TableId,
+        /// The rollup.
+        rollup: IndexId,
+        /// The id of the new table, which must not be in use.
+        target: TableId,
+        /// Whether the rollup had another target before.
+        is_replacement: bool,
     },
     /// Gives all shards of a table equally many documents.
     RebalanceTable(TableId),
@@ -243,6 +254,9 @@ impl Command {
             }
             Self::ConfigureTable { id, edit: changes, expiry, rollups } => {
                 tables::configure(edit, id, *changes, expiry, &rollups)
+            }
+            Self::CreateRollupTarget { source, rollup, target, is_replacement } => {
+                rollup_targets::create(edit, source, rollup, target, is_replacement)
             }
             Self::RebalanceTable(id) => shard_maps::rebalance(edit, id),
             Self::MoveReplicas { table, moves } => replica_moves::apply(edit, table, &moves),

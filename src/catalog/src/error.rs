@@ -128,6 +128,38 @@ pub enum CatalogError {
     /// A rollup into the table that it aggregates.
     #[error("A rollup of the table `{0}` can't be written to the same table.")]
     RollupIntoItself(String),
+    /// A rollup into a table from which other rollups lead to its source.
+    #[error(
+        "A rollup of the table `{source_table}` can't be written to `{name}`, because rollups of `{name}` lead back to it."
+    )]
+    RollupCycle {
+        /// The name of the target.
+        name: String,
+        /// The table that the rollup aggregates.
+        source_table: String,
+    },
+    /// A second rollup into the same table.
+    #[error("Table `{name}` already contains a rollup of table `{source_table}`.")]
+    RollupTargetTaken {
+        /// The name of the target.
+        name: String,
+        /// The table that the first rollup aggregates.
+        source_table: String,
+    },
+    /// A table that would take the name of a rollup's target.
+    #[error(
+        "The name `{name}` is reserved for a rollup of table `{source_table}`, which creates that table itself. To use \
+         the name, first remove the rule from the `rollups` of `{source_table}`."
+    )]
+    RollupTargetName {
+        /// The name.
+        name: String,
+        /// The table that the rollup aggregates.
+        source_table: String,
+    },
+    /// Another table has the name of a rollup's target.
+    #[error("Another table has taken the name `{0}`. Rename that table, or remove the rule.")]
+    ForeignRollupTarget(String),
     /// A table without shards.
     #[error("Every table must have at least one shard.")]
     NoShards,
@@ -253,6 +285,7 @@ impl CatalogError {
             | Self::IndexIsPrimaryKey(_)
             | Self::UniqueGeo
             | Self::NoShards
+            | Self::RollupCycle { .. }
             | Self::RollupIntoItself(_) => ErrorClass::Logic,
             Self::Denied { .. } => ErrorClass::Permission,
             Self::NewerFormat { .. } | Self::Damaged(_) => ErrorClass::Internal,

@@ -15,10 +15,9 @@ use crate::expiry::{Expiry, TimeToLive};
 use crate::model::{ShardConfig, Table, WriteAcks};
 use crate::names::{NameKind, check_name};
 use crate::placement::{Replicas, check_shards, place};
-use crate::rollup;
 use crate::shard_maps::{self, Starts};
 use crate::state::{SYSTEM_DATABASE, State};
-use crate::users;
+use crate::{rollup, rollup_targets, users};
 
 /// The options of `tableCreate`.
 #[derive(Clone, Debug, PartialEq)]
@@ -230,7 +229,7 @@ pub(crate) fn create(
         data: options.data,
     };
     rollup::set(edit, &mut table, options.rollups, rollups);
-    rollup::check(&table)?;
+    rollup_targets::bind(&edit.state, None, &mut table)?;
     shard_maps::update(edit, &table, Starts::Kept)?;
     store(edit, table);
     Ok(())
@@ -270,7 +269,6 @@ pub(crate) fn configure(
     if let Some(rules) = changes.rollups {
         rollup::set(edit, &mut table, rules, rollups);
     }
-    rollup::check(&table)?;
     if let Some(shards) = changes.shards {
         check_shards(&shards)?;
         table.shards = shards;
@@ -285,6 +283,7 @@ pub(crate) fn configure(
         Ok(_) | Err(CatalogError::NoTable { .. }) => {}
         Err(error) => return Err(error),
     }
+    rollup_targets::bind(&edit.state, Some(&old), &mut table)?;
     if table.database != old.database {
         users::edit_grants(edit, |grants| grants.move_table(id, old.database, table.database));
     }

@@ -14,7 +14,7 @@ use crate::permissions::{Grants, Permissions, PermissionsEdit, Scope};
 use crate::state::State;
 
 /// The user that always exists and has all permissions.
-pub(crate) const ADMIN: &str = "admin";
+pub const ADMIN: &str = "admin";
 
 /// Maximum number of iterations for a password, because it determines the duration of logins.
 pub const ITERATIONS_MAX: u32 = 1_000_000;

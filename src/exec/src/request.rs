@@ -70,12 +70,23 @@ pub struct SystemWrite<'a> {
 
 /// The tables of the `rethinkdb` database, which are not stored on disk.
 pub trait SystemTables: Send + Sync {
-    /// Returns the rows of a table, or `None` if there is no such table. `format` selects whether
-    /// they refer to other objects by name or id.
-    fn rows(&self, table: &str, format: IdentifierFormat) -> Option<Result<Vec<Datum>, ReqlError>>;
-    /// Returns the row with a primary key, or null if it does not exist. `None` if there is no such
-    /// table.
-    fn row(&self, table: &str, key: &Datum, format: IdentifierFormat) -> Option<Result<Datum, ReqlError>>;
+    /// Returns the rows of a table as `reader` may see them, or `None` if there is no such table. `format` selects
+    /// whether they refer to other objects by name or id.
+    fn rows(
+        &self,
+        table: &str,
+        format: IdentifierFormat,
+        reader: &str,
+    ) -> Option<Result<Vec<Datum>, ReqlError>>;
+    /// Returns the row with a primary key as `reader` may see it, or null if it does not exist. `None` if there is no
+    /// such table.
+    fn row(
+        &self,
+        table: &str,
+        key: &Datum,
+        format: IdentifierFormat,
+        reader: &str,
+    ) -> Option<Result<Datum, ReqlError>>;
     /// Writes a row. Returns its new state, which is null if it does not exist.
     fn write(&self, table: &str, write: SystemWrite<'_>) -> Result<Datum, ReqlError>;
     /// Returns the name of a table's primary key field.

@@ -25,9 +25,9 @@ pub trait RowTables: Send + Sync {
 
 /// A table without a log.
 pub trait RowTable: Send + Sync {
-    /// Returns all rows. `identifiers` selects whether they refer to other objects by name or id. May block, for
-    /// example to ask other servers.
-    fn rows(&self, identifiers: IdentifierFormat) -> Result<Vec<Datum>, ReqlError>;
+    /// Returns all rows as the user `reader` may see them. `identifiers` selects whether they refer to other objects by
+    /// name or id. May block, for example to ask other servers.
+    fn rows(&self, identifiers: IdentifierFormat, reader: &str) -> Result<Vec<Datum>, ReqlError>;
 
     /// Registers a callback for possible changes. It is called as long as it exists.
     fn watch(&self, wake: &Wake);
@@ -41,6 +41,7 @@ pub(crate) struct RowsFeed {
     table: Arc<dyn RowTable>,
     primary_key: Text,
     identifiers: IdentifierFormat,
+    user: Text,
     scope: FeedScope,
     transform: Option<Arc<dyn FeedTransform>>,
     delivery: Option<Arc<dyn FeedDelivery>>,
@@ -72,7 +73,7 @@ impl RowsFeed {
         format: Arc<RowFormat>,
         clock: Arc<dyn Clock>,
     ) -> Result<Self, ReqlError> {
-        let FeedPlan { primary_key, scope, transform, delivery, identifiers, .. } = plan;
+        let FeedPlan { primary_key, scope, transform, delivery, identifiers, reader: user, .. } = plan;
         if matches!(scope, FeedScope::Index { .. } | FeedScope::OrderLimit { .. }) {
             return Err(ReqlError::logic(
                 "System tables don't support changefeeds on `.order_by().limit()` or on an index.",
@@ -93,6 +94,7 @@ impl RowsFeed {
             table,
             primary_key,
             identifiers,
+            user,
             scope,
             transform,
             delivery,
@@ -114,7 +116,7 @@ impl RowsFeed {
     fn look(&mut self) -> Result<BTreeMap<Datum, Datum>, ReqlError> {
         self.looked_us = self.clock.monotonic_us();
         let mut found = BTreeMap::new();
-        for row in self.table.rows(self.identifiers)? {
+        for row in self.table.rows(self.identifiers, &self.user)? {
             let Some(key) = row.get(&self.primary_key) else { continue };
             let is_watched = match &self.scope {
                 FeedScope::Point { key: watched } => *watched == key,

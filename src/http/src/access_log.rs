@@ -71,7 +71,8 @@ pub(crate) async fn around(State(shared): State<Arc<Shared>>, mut request: Reque
     let time_ms = began.elapsed().as_secs_f64() * 1000.0;
     let client = client.map(|client| client.to_string());
     if status.is_server_error() {
-        tracing::warn!(client, user, %method, path, status = status.as_u16(), time_ms, request_id, "request failed");
+        // The path can contain the key of a document.
+        tracing::warn!(client, user, %method, detail = path, status = status.as_u16(), time_ms, request_id, "request failed");
     } else {
         tracing::debug!(client, user, %method, path, status = status.as_u16(), time_ms, request_id, "request");
     }

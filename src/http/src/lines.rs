@@ -48,7 +48,7 @@ pub(crate) fn stream(rows: Vec<Datum>, rest: Option<RowCursor>) -> Result<Respon
         loop {
             let broken = part.is_err();
             if let Err(error) = &part {
-                tracing::info!(%error, "a response was interrupted");
+                tracing::info!(detail = %error, "a response was interrupted");
             }
             // Sending fails if the client is gone. Returning ends the query.
             if out.send(part.map_err(std::io::Error::other)).await.is_err() || broken || !more {

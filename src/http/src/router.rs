@@ -147,7 +147,7 @@ fn crashed(panic: Box<dyn std::any::Any + Send>) -> Response {
         .copied()
         .or_else(|| panic.downcast_ref::<String>().map(String::as_str))
         .unwrap_or("no message");
-    tracing::error!(panic = text, "a request crashed");
+    tracing::error!(detail = text, "a request crashed");
     HttpError::new(StatusCode::INTERNAL_SERVER_ERROR, "Internal", "The request crashed in the server.")
         .into_response()
 }

@@ -77,9 +77,6 @@ const BACKUPS: &str = "backups";
 /// The type of a query that runs a term, in the wire form.
 const START_QUERY_TYPE: u8 = 1;
 
-/// Replaces passwords.
-const HIDDEN: &str = "(hidden)";
-
 /// Where the documents are stored.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Place {
@@ -431,7 +428,7 @@ impl Database {
 /// Properties of this process. `started_ms` is when it started, if it is a server of a cluster.
 fn process_facts(started_ms: Option<u64>) -> ProcessFacts {
     ProcessFacts {
-        arguments: without_passwords(std::env::args()),
+        arguments: photondb_server::without_secrets(std::env::args()),
         // RethinkDB's tools expect this format.
         version: format!(
             "rethinkdb {} (PhotonDB {})",
@@ -443,26 +440,6 @@ fn process_facts(started_ms: Option<u64>) -> ProcessFacts {
         host_name: std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default().trim().to_owned(),
         started_at: started_ms.map(|started_ms| UNIX_EPOCH + Duration::from_millis(started_ms)),
     }
-}
-
-/// Replaces passwords in a command line.
-fn without_passwords(arguments: impl Iterator<Item = String>) -> Vec<String> {
-    let mut is_password = false;
-    let hide = |argument: String| {
-        if std::mem::take(&mut is_password) {
-            return HIDDEN.to_owned();
-        }
-        match argument.split_once('=') {
-            Some((flag, _)) if flag.starts_with("--") && flag.ends_with("password") => {
-                format!("{flag}={HIDDEN}")
-            }
-            _ => {
-                is_password = argument.starts_with("--") && argument.ends_with("password");
-                argument
-            }
-        }
-    };
-    arguments.map(hide).collect()
 }
 
 /// The server's own backups. A database in memory has none.
@@ -488,24 +465,5 @@ fn spill_space(place: &Place) -> Arc<dyn SpillSpace> {
     match place {
         Place::Memory => Arc::new(NoSpill),
         Place::Directory(directory) => Arc::new(TemporaryFiles { directory: directory.clone() }),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn passwords_of_the_command_line_are_hidden() {
-        let words = |text: &str| text.split(' ').map(str::to_owned).collect::<Vec<_>>();
-        for (given, shown) in [
-            ("photondb serve -d x", "photondb serve -d x"),
-            ("photondb --initial-password s3cret -o 1", "photondb --initial-password (hidden) -o 1"),
-            ("photondb --initial-password=a=b -o 1", "photondb --initial-password=(hidden) -o 1"),
-            ("photondb --initial-password --initial-password", "photondb --initial-password (hidden)"),
-            ("photondb --initial-password-file x", "photondb --initial-password-file x"),
-        ] {
-            assert_eq!(without_passwords(words(given).into_iter()), words(shown));
-        }
     }
 }

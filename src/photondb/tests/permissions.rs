@@ -3,10 +3,12 @@
 mod support;
 
 use std::collections::BTreeSet;
+use std::time::{Duration, Instant};
 
 use photondb_client::{ClientError, Connection, Options, Term};
-use photondb_datum::Datum;
-use photondb_reql::{ErrorKind, TERMS, TermType as T};
+use photondb_datum::{Datum, json};
+use photondb_reql::text::TextQuery;
+use photondb_reql::{ErrorKind, TERMS, TermType as T, encode_query};
 
 use support::Fixture;
 
@@ -165,6 +167,77 @@ fn write_permission_reveals_no_documents() {
     let error = run(&mut ann, &table.insert(secret).option("return_changes", "always")).expect_err("refused");
     let text = "User `ann` does not have the required `write` permission.";
     assert_eq!(error.query().map(|error| error.message.as_str()), Some(text));
+}
+
+/// Runs a query in text form. Returns its rows or its error as text.
+fn ask(connection: &mut Connection, text: &str) -> String {
+    let query = TextQuery::parse(text).unwrap_or_else(|error| panic!("{}", error.render(text)));
+    match connection.run(&encode_query(&query.ast, query.ast.root(), &[])) {
+        Ok(rows) => json::to_string(&Datum::array(rows)).expect("it can be written"),
+        Err(error) => error.to_string(),
+    }
+}
+
+/// A server on which `ann` has all permissions for two databases, but may only configure the table `test.t`.
+fn with_closed_table() -> (Fixture, Connection, Connection) {
+    let fixture = Fixture::start();
+    let mut admin = connect(&fixture, "admin");
+    prepare(&mut admin, &["config"]);
+    for text in [
+        "r.dbCreate('own')",
+        "r.grant('ann', {read: true, write: true, config: true})",
+        "r.db('test').grant('ann', {read: false, write: false})",
+        "r.table('t').insert({id: 2, ts: r.epochTime(0)})",
+    ] {
+        fixture.database.run(text).expect(text);
+    }
+    let ann = connect(&fixture, "ann");
+    (fixture, admin, ann)
+}
+
+#[test]
+fn later_work_needs_the_permissions_for_doing_it_now() {
+    let (_fixture, mut admin, mut ann) = with_closed_table();
+    let rollup = "r.table('t').config().update({rollups: [{into: 'sums', time: 'ts', every: 1}]})";
+    let expiry = "r.table('t').config().update({ttl: {field: 'until'}})";
+    let unique = "r.table('t').indexCreate('probe', row => row('id').gt(1), {unique: true})";
+    let mut expect = |text: &str, wanted: &str| {
+        let found = ask(&mut ann, text);
+        assert!(found.contains(wanted), "{text}: {found}");
+    };
+    expect(rollup, "required `read` permission");
+    expect(unique, "required `read` permission");
+    expect(expiry, "required `write` permission");
+    expect("r.table('t').config().update({db: 'own'})", "required `read` permission");
+    expect("r.table('t').indexCreate('ts', {unique: true})", "created");
+    ask(&mut admin, "r.table('t').grant('ann', {read: true})");
+    expect(unique, "created");
+    expect(rollup, "required `write` permission");
+    expect("r.table('t').config().update({db: 'own'})", "required `write` permission");
+    ask(&mut admin, "r.db('test').grant('ann', {read: true, write: true})");
+    expect(rollup, "\"replaced\":1");
+    expect(expiry, "\"replaced\":1");
+}
+
+#[test]
+fn dropping_a_target_does_not_open_a_rollup() {
+    let (_fixture, mut admin, mut ann) = with_closed_table();
+    let wait_for_target = |admin: &mut Connection, rows: &str| {
+        let end = Instant::now() + Duration::from_secs(60);
+        while ask(admin, "r.table('sums').count()") != rows {
+            assert!(Instant::now() < end, "the target is not filled");
+            std::thread::sleep(Duration::from_millis(20));
+        }
+    };
+    ask(&mut admin, "[r.db('test').grant('ann', {read: true}), r.table('t').grant('ann', {read: false})]");
+    ask(&mut admin, "r.table('t').config().update({rollups: [{into: 'sums', time: 'ts', every: 1}]})");
+    wait_for_target(&mut admin, "[1]");
+    assert_eq!(ask(&mut ann, "r.table('sums').count()"), "[1]");
+    ask(&mut admin, "r.table('sums').grant('ann', {read: false})");
+    assert!(ask(&mut ann, "r.tableDrop('sums')").contains("tables_dropped"));
+    ask(&mut admin, "r.table('t').insert({ts: r.epochTime(1)})");
+    wait_for_target(&mut admin, "[2]");
+    assert!(ask(&mut ann, "r.table('sums').count()").contains("required `read` permission"));
 }
 
 fn connect(fixture: &Fixture, user: &str) -> Connection {

@@ -125,7 +125,7 @@ fn rollups_equal_the_direct_calculation() {
 }
 
 #[test]
-fn targets_are_created_filled_and_found_by_name() {
+fn targets_are_created_and_filled() {
     let database = Database::open(&DatabaseOptions::in_memory()).expect("opens");
     run(&database, "r.tableCreate('m')").expect("created");
     // More windows than are stored at once.
@@ -234,6 +234,82 @@ fn targets_must_be_empty_and_unique() {
                  'ts', every: 60}]})('first_error')";
     let refused = answer(&database, other);
     assert!(refused.contains("`sums` already contains a rollup of table `m`"), "{refused}");
+}
+
+/// A database in which the table `m` has one document, and a rollup into `sums` that contains it.
+fn with_rollup(options: &DatabaseOptions) -> Database {
+    let database = Database::open(options).expect("opens");
+    run(&database, "r.tableCreate('m')").expect("created");
+    assert_eq!(configure(&database, "[{into: 'sums', time: 'ts', every: 1}]"), "");
+    run(&database, "r.table('m').insert({id: 1, ts: r.epochTime(1)})").expect("inserted");
+    wait(&database, "r.table('sums').count().default(0)", "1");
+    database
+}
+
+#[test]
+fn no_other_table_takes_the_name_of_a_target() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let options = DatabaseOptions::directory(folder.path());
+    let database = with_rollup(&options);
+    run(&database, "[r.tableCreate('invoices'), r.dbCreate('far'), r.db('far').tableCreate('sums')]")
+        .expect("created");
+    // The target itself may get its name back.
+    for (from, to) in [("sums", "aside"), ("aside", "sums"), ("sums", "aside")] {
+        let renamed = answer(&database, &format!("r.table('{from}').config().update({{name: '{to}'}})"));
+        // A rollup that was still at work may have created a new target.
+        assert!(renamed.contains(r#""replaced":1"#) || renamed.contains("already exists"), "{renamed}");
+    }
+    database.close().expect("closed");
+    let database = Database::open(&options).expect("opens");
+    for attempt in [
+        "r.tableCreate('sums')",
+        "r.db('rethinkdb').table('table_config').insert({db: 'test', name: 'sums'})",
+        "r.table('invoices').config().update({name: 'sums'})",
+        "r.db('far').table('sums').config().update({db: 'test'})",
+    ] {
+        let refused = answer(&database, attempt);
+        let is_reserved = refused.contains("`sums` is reserved for a rollup of table `m`");
+        assert!(is_reserved || refused.contains("already exists"), "{attempt}: {refused}");
+    }
+    // The next change creates a new target, and the former one stays as it is.
+    run(&database, "r.table('m').insert({ts: r.epochTime(2)})").expect("inserted");
+    wait(&database, "r.table('sums').count().default(0)", "2");
+    assert_eq!(answer(&database, "r.table('aside').count()"), "1");
+}
+
+#[test]
+fn documents_of_users_in_a_target_are_kept() {
+    let database = with_rollup(&DatabaseOptions::in_memory());
+    let own = r#"{"customer":"Ann","id":2}"#;
+    run(&database, &format!("r.table('sums').insert({own})")).expect("inserted");
+    run(&database, "r.table('m').insert({id: 2, ts: r.epochTime(2)})").expect("inserted");
+    let issues = "r.db('rethinkdb').table('current_issues').filter({type: 'stopped_rollup'})('info')('into')";
+    wait(&database, issues, r#"["sums"]"#);
+    assert_eq!(answer(&database, "r.table('sums').get(2)"), own);
+    run(&database, "r.table('m').get(2).delete()").expect("deleted");
+    wait(&database, issues, "[]");
+    assert_eq!(answer(&database, "r.table('sums').get(2)"), own);
+    // The rollup catches up when the document is gone.
+    run(&database, "r.table('m').insert({id: 2, ts: r.epochTime(2)})").expect("inserted");
+    wait(&database, issues, r#"["sums"]"#);
+    run(&database, "r.table('sums').get(2).delete()").expect("deleted");
+    wait(&database, "r.table('sums').get(2)('count').default(0)", "1");
+    wait(&database, issues, "[]");
+}
+
+#[test]
+fn rollups_form_chains_but_no_cycles() {
+    let database = Database::open(&DatabaseOptions::in_memory()).expect("opens");
+    run(&database, "r.expr(['a', 'b', 'c']).forEach(name => r.tableCreate(name))").expect("created");
+    let roll = |from: &str, into: &str| {
+        let rule = format!("{{rollups: [{{into: '{into}', time: 'ts', every: 60}}]}}");
+        answer(&database, &format!("r.table('{from}').config().update({rule})('first_error').default('')"))
+    };
+    assert_eq!([roll("a", "b"), roll("b", "c")], [r#""""#; 2]);
+    assert!(roll("c", "a").contains("rollups of `a` lead back to it"));
+    assert!(roll("b", "a").contains("rollups of `a` lead back to it"));
+    run(&database, "r.table('a').insert({ts: r.epochTime(5)})").expect("inserted");
+    wait(&database, "r.table('c').count()", "1");
 }
 
 #[test]

@@ -30,6 +30,8 @@ pub struct FeedPlan {
     /// Whether rows of a system table refer to other objects by name or id. Ignored for other
     /// tables.
     pub identifiers: IdentifierFormat,
+    /// The user, on whom some fields of system tables depend. Ignored for other tables.
+    pub reader: Text,
     /// Identifies feeds that receive the same rows. `None` if the feed cannot be shared.
     pub identity: Option<FeedIdentity>,
 }

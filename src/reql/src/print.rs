@@ -8,6 +8,8 @@ use crate::{Ast, Family, Node, TermId, TermType};
 /// Terms below this depth are printed as an ellipsis.
 const DEPTH_MAX: usize = 15;
 const ELLIPSIS: &str = "...";
+/// Stands for a value in an outline.
+const HIDDEN: char = '?';
 
 /// Line width for the body of a function.
 const WIDTH: usize = 80;
@@ -15,6 +17,14 @@ const WIDTH: usize = 80;
 /// Prints an expression on one line, such as `r.table("x").get(1)`.
 pub fn print_term(ast: &Ast, id: TermId) -> String {
     let mut printer = Printer::new(ast);
+    printer.expression(id);
+    lay_out(&printer.out, usize::MAX)
+}
+
+/// Prints an expression like [`print_term`], but with `?` in place of every value and field name. Only the names of
+/// databases, tables and indexes remain.
+pub fn print_outline(ast: &Ast, id: TermId) -> String {
+    let mut printer = Printer { hides_values: true, ..Printer::new(ast) };
     printer.expression(id);
     lay_out(&printer.out, usize::MAX)
 }
@@ -54,11 +64,12 @@ struct Printer<'a> {
     depth: usize,
     /// Whether this is inside of an argument list or `r.expr`, where literals need no `r.expr`.
     wrapped: bool,
+    hides_values: bool,
 }
 
 impl<'a> Printer<'a> {
     fn new(ast: &'a Ast) -> Self {
-        Self { ast, out: String::new(), depth: 0, wrapped: false }
+        Self { ast, out: String::new(), depth: 0, wrapped: false, hides_values: false }
     }
 
     fn expression(&mut self, id: TermId) {
@@ -69,6 +80,11 @@ impl<'a> Printer<'a> {
         self.depth += 1;
         let wrapped_before = self.wrapped;
         match self.ast.node(id) {
+            Node::Constant(_) if self.hides_values && !is_name(self.ast, id) => {
+                let opened = self.open_expr();
+                self.out.push(HIDDEN);
+                self.close_expr(opened);
+            }
             Node::Constant(value) => self.literal(value),
             Node::Term { term, .. } => self.term(id, *term),
         }
@@ -203,9 +219,14 @@ impl<'a> Printer<'a> {
             if position > 0 {
                 self.out.push_str(", ");
             }
-            self.out.push('"');
-            self.out.push_str(key.as_str());
-            self.out.push_str(if natural { "\": " } else { "\", " });
+            if self.hides_values {
+                self.out.push(HIDDEN);
+            } else {
+                self.out.push('"');
+                self.out.push_str(key.as_str());
+                self.out.push('"');
+            }
+            self.out.push_str(if natural { ": " } else { ", " });
             self.expression(*value);
         }
         self.out.push_str(if natural { "}" } else { ")" });
@@ -446,6 +467,18 @@ fn chains(ast: &Ast, id: TermId) -> bool {
         | TermType::Desc => false,
         TermType::Mod | TermType::Add | TermType::Sub | TermType::Mul | TermType::Div => false,
         _ => term.info().family != Family::Comparison && !is_bare(term) && !ast.args(id).is_empty(),
+    }
+}
+
+/// Whether a literal is the name of a database, a table or an index.
+fn is_name(ast: &Ast, id: TermId) -> bool {
+    use TermType as T;
+    let (Some(Datum::String(_)), Some(parent)) = (ast.constant(id), ast.parent(id)) else { return false };
+    match ast.term_type(parent) {
+        T::Db | T::DbCreate | T::DbDrop | T::Table | T::TableCreate | T::TableDrop => true,
+        T::IndexCreate | T::IndexDrop | T::IndexRename | T::IndexStatus | T::IndexWait => true,
+        T::MakeObj => false,
+        _ => ast.optarg(parent, "index") == Some(id),
     }
 }
 

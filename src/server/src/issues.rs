@@ -51,6 +51,7 @@ pub fn issues(sources: &Sources) -> Vec<Issue> {
     issues.extend(sources.disk_room.as_ref().and_then(|room| of_disk(room()?)));
     issues.extend(of_memory(sources));
     issues.extend(failed_indexes(sources));
+    issues.extend(stopped_rollups(sources));
     issues.extend(sources.backups.as_ref().and_then(|backups| of_backups(&backups.last()?)));
     issues.sort_by_key(|issue| !issue.is_critical);
     issues
@@ -217,8 +218,10 @@ fn failed_indexes(sources: &Sources) -> Vec<Issue> {
         let error = sources.shards.index_progress(table.id, index.id).ok()?.error?;
         let database = state.database_name(table);
         let description = format!(
-            "The index `{}` of table `{database}.{}` cannot be built: {error}. Drop it, or create it again.",
-            index.name, table.name
+            "The index `{}` of table `{database}.{}` cannot be built: {}. Drop it, or create it again.",
+            index.name,
+            table.name,
+            error.trim_end_matches('.')
         );
         let info = vec![
             ("db", Datum::String(database)),
@@ -229,6 +232,30 @@ fn failed_indexes(sources: &Sources) -> Vec<Issue> {
         Some(Issue { kind: "failed_index", is_critical: false, description, info })
     });
     failed.collect()
+}
+
+/// Rollups whose targets cannot be updated.
+fn stopped_rollups(sources: &Sources) -> Vec<Issue> {
+    let state = sources.catalog.state();
+    let rollups =
+        state.unsettled_tables().flat_map(|table| table.rollups.iter().map(move |rollup| (table, rollup)));
+    let stopped = rollups.filter_map(|(table, rollup)| {
+        let error = sources.shards.index_progress(table.id, rollup.id).ok()?.error?;
+        let (database, into) = (state.database_name(table), &rollup.rule.into);
+        let description = format!(
+            "The rollup of table `{database}.{}` into `{into}` is not updated: {}. It catches up by itself when the cause is gone.",
+            table.name,
+            error.trim_end_matches('.')
+        );
+        let info = vec![
+            ("db", Datum::String(database)),
+            ("into", Datum::String(into.clone())),
+            ("reason", Datum::string(error)),
+            ("table", Datum::String(table.name.clone())),
+        ];
+        Some(Issue { kind: "stopped_rollup", is_critical: false, description, info })
+    });
+    stopped.collect()
 }
 
 #[cfg(test)]

@@ -23,6 +23,9 @@ pub struct LogMessage {
     pub level: &'static str,
     /// The message.
     pub text: String,
+    /// The beginning of `text` that quotes no documents or queries, if the rest may. It is all that users other than
+    /// `admin` see.
+    pub(crate) public_text: Option<String>,
 }
 
 /// The last messages of the server's log.
@@ -46,11 +49,17 @@ impl Default for LogBook {
 
 impl LogBook {
     /// Adds a message. The oldest one is removed if there are too many.
-    pub fn push(&self, level: &'static str, mut text: String) {
-        if text.len() > MESSAGE_BYTES_MAX {
-            let end = (0..=MESSAGE_BYTES_MAX).rev().find(|end| text.is_char_boundary(*end)).unwrap_or(0);
-            text.truncate(end);
-        }
+    pub fn push(&self, level: &'static str, text: String) {
+        self.add(level, shortened(text), None);
+    }
+
+    /// Adds a message that ends with a detail, which may quote documents or queries. Only `admin` sees the detail in
+    /// the system table.
+    pub fn push_with_detail(&self, level: &'static str, text: String, detail: &str) {
+        self.add(level, shortened(format!("{text} detail={detail}")), Some(shortened(text)));
+    }
+
+    fn add(&self, level: &'static str, text: String, public_text: Option<String>) {
         let mut state = self.state.lock();
         let number = state.next;
         state.next += 1;
@@ -58,11 +67,17 @@ impl LogBook {
             state.messages.pop_front();
         }
         let uptime_seconds = self.started.elapsed().as_secs_f64();
-        state.messages.push_back(LogMessage { number, at: SystemTime::now(), uptime_seconds, level, text });
+        let at = SystemTime::now();
+        state.messages.push_back(LogMessage { number, at, uptime_seconds, level, text, public_text });
     }
 
     /// Returns the messages, the oldest first.
     pub fn messages(&self) -> Vec<LogMessage> {
         self.state.lock().messages.iter().cloned().collect()
     }
+}
+
+fn shortened(mut text: String) -> String {
+    text.truncate(text.floor_char_boundary(MESSAGE_BYTES_MAX));
+    text
 }

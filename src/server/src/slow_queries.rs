@@ -8,8 +8,9 @@ use std::time::{Duration, SystemTime};
 
 use parking_lot::Mutex;
 use photondb_datum::{Datum, Text};
-use photondb_reql::{Ast, Query, StartQuery, decode_query, encode_canonical_shape, print_term};
+use photondb_reql::{Ast, Query, decode_query, encode_canonical_shape};
 
+use crate::disclosure::RecordedQuery;
 use crate::jobs::Job;
 
 /// Queries that take at least this long until their first rows are recorded.
@@ -28,10 +29,8 @@ const WIRE_BYTES_MAX: usize = 256 * 1024;
 pub struct SlowQuery {
     /// Identifies the entry until the server stops.
     pub id: u64,
-    /// The slowest of the queries as text.
-    pub text: String,
-    /// The default database of the slowest query, if it is not `test`.
-    pub database: Option<Text>,
+    /// The slowest of the queries.
+    pub slowest: RecordedQuery,
     /// The user who sent the slowest query.
     pub user: Text,
     /// The address from which the slowest query was sent.
@@ -59,7 +58,7 @@ impl SlowQueries {
     pub(crate) fn record(&self, job: &Job) {
         let elapsed = job.started.elapsed();
         if elapsed >= SLOW_QUERY_MIN
-            && let Some(described) = Described::of(&job.query)
+            && let Some(described) = Described::new(&job.query)
         {
             self.add(job, elapsed, described, SystemTime::now());
         }
@@ -67,7 +66,7 @@ impl SlowQueries {
 
     fn add(&self, job: &Job, elapsed: Duration, described: Described, now: SystemTime) {
         let memory_peak_bytes = job.memory.peak_bytes() as u64;
-        let Described { id, text, database } = described;
+        let Described { id, query } = described;
         let mut entries = self.entries.lock();
         entries.retain(|_, entry| is_recent(entry, now));
         if entries.len() >= ENTRIES_MAX && !entries.contains_key(&id) {
@@ -76,8 +75,7 @@ impl SlowQueries {
         }
         let entry = entries.entry(id).or_insert_with(|| SlowQuery {
             id,
-            text: String::new(),
-            database: None,
+            slowest: RecordedQuery::default(),
             user: job.user.clone(),
             client: job.client,
             count: 0,
@@ -92,8 +90,7 @@ impl SlowQueries {
         entry.memory_peak_bytes = entry.memory_peak_bytes.max(memory_peak_bytes);
         if elapsed > entry.longest {
             entry.longest = elapsed;
-            entry.text = text;
-            entry.database = database;
+            entry.slowest = query;
             entry.user = job.user.clone();
             entry.client = job.client;
         }
@@ -122,32 +119,26 @@ fn is_recent(entry: &SlowQuery, now: SystemTime) -> bool {
 /// The text of a query, and an id that it shares with queries that differ only in their values.
 struct Described {
     id: u64,
-    text: String,
-    database: Option<Text>,
+    query: RecordedQuery,
 }
 
 impl Described {
     /// Returns `None` for backups and other requests that are not queries.
-    fn of(wire: &[u8]) -> Option<Self> {
+    fn new(wire: &[u8]) -> Option<Self> {
         if wire.len() > WIRE_BYTES_MAX {
-            let text = format!("(a query of {} kB)", wire.len() / 1000);
-            return wire.starts_with(b"[1,").then(|| Self { id: hash(b"large"), text, database: None });
+            let query = RecordedQuery::described(format!("(a query of {} kB)", wire.len() / 1000));
+            return wire.starts_with(b"[1,").then(|| Self { id: hash(b"large"), query });
         }
-        let Ok(Query::Start(query)) = decode_query(wire) else { return None };
-        let StartQuery { ast, explain: false, .. } = query.as_ref() else { return None };
-        let database = query.optarg("db").and_then(|id| {
-            // The option is a call of `r.db`, or its name.
-            let name = ast.constant(id).or_else(|| ast.constant(*ast.args(id).first()?))?;
-            name.as_str().map(Text::from)
-        });
-        let mut text = print_term(ast, ast.root());
-        if let Some((end, _)) = text.char_indices().nth(TEXT_LENGTH_MAX) {
-            text.truncate(end);
-            text.push_str("...");
+        let Ok(Query::Start(start)) = decode_query(wire) else { return None };
+        if start.explain {
+            return None;
         }
-        let mut key = shape(ast).unwrap_or_else(|| text.as_bytes().to_vec());
-        key.extend_from_slice(database.as_deref().unwrap_or_default().as_bytes());
-        Some(Self { id: hash(&key), text, database })
+        let query = RecordedQuery::new(&start, wire, TEXT_LENGTH_MAX);
+        // All readers see the id, and could test guesses against a hash that depends on a password.
+        let shape = query.with_values.as_ref().and_then(|_| shape(&start.ast));
+        let mut key = shape.unwrap_or_else(|| query.outline.as_bytes().to_vec());
+        key.extend_from_slice(query.database.as_deref().unwrap_or_default().as_bytes());
+        Some(Self { id: hash(&key), query })
     }
 }
 
@@ -195,7 +186,7 @@ mod tests {
     }
 
     fn add(slow: &SlowQueries, wire: &str, elapsed: Duration, now: SystemTime) {
-        slow.add(&job(wire), elapsed, Described::of(wire.as_bytes()).expect("a query"), now);
+        slow.add(&job(wire), elapsed, Described::new(wire.as_bytes()).expect("a query"), now);
     }
 
     #[test]
@@ -208,8 +199,8 @@ mod tests {
         let found = slow.list();
         let numbers: Vec<_> = found.iter().map(|entry| (entry.count, entry.total, entry.longest)).collect();
         assert_eq!(numbers, [(3, SECOND * 5, SECOND * 3), (1, SECOND * 4, SECOND * 4)]);
-        assert_eq!(found[0].text, r#"r.table("people").filter({"age": 2})"#);
-        assert_eq!(found[0].database.as_deref(), Some("shop"));
+        assert_eq!(found[0].slowest.text(), r#"r.table("people").filter({"age": 2})"#);
+        assert_eq!(found[0].slowest.database.as_deref(), Some("shop"));
         slow.remove(found[0].id);
         assert_eq!(slow.list().len(), 1);
     }
@@ -225,7 +216,10 @@ mod tests {
         }
         let found = slow.list();
         assert_eq!(found.len(), ENTRIES_MAX);
-        assert!(!found.iter().any(|entry| entry.text.contains(r#""f0""#)), "it occurred least recently");
+        assert!(
+            !found.iter().any(|entry| entry.slowest.text().contains(r#""f0""#)),
+            "it occurred least recently"
+        );
     }
 
     #[test]
@@ -238,9 +232,9 @@ mod tests {
         slow.record(&job);
         assert_eq!(slow.list().len(), 1);
         for other in ["[6]", "[4]", r#"[100,[15,["people"]]]"#, "nonsense"] {
-            assert!(Described::of(other.as_bytes()).is_none(), "{other}");
+            assert!(Described::new(other.as_bytes()).is_none(), "{other}");
         }
         let large = format!("[1,{}[15,[\"people\"]]]", " ".repeat(WIRE_BYTES_MAX));
-        assert_eq!(Described::of(large.as_bytes()).expect("a query").text, "(a query of 262 kB)");
+        assert_eq!(Described::new(large.as_bytes()).expect("a query").query.text(), "(a query of 262 kB)");
     }
 }

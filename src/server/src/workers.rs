@@ -145,7 +145,7 @@ fn crashed(panic: &(dyn Any + Send)) -> ReqlError {
         .copied()
         .or_else(|| panic.downcast_ref::<String>().map(String::as_str))
         .unwrap_or("no message");
-    tracing::error!(panic = text, "a query crashed");
+    tracing::error!(detail = text, "a query crashed");
     ReqlError::internal(format!("The query crashed in the server: {text}"))
 }
 

@@ -142,8 +142,9 @@ pub trait Tables: Send + Sync {
 
 /// Finds the tables that rollups are written to. The catalog implements it.
 pub trait RollupTargets: Send + Sync {
-    /// The table with this name in the database of `source`. Creates it if it does not exist.
-    fn target(&self, source: TableId, name: &str) -> Result<TableId, RowError>;
+    /// The target of a rollup of `source`. Creates it if it does not exist. `last` is the table that the rollup has last
+    /// been written to.
+    fn target(&self, source: TableId, rollup: IndexId, last: Option<TableId>) -> Result<TableId, RowError>;
 }
 
 /// Holds back writes until it is dropped. The default is no pause.
@@ -188,8 +189,11 @@ pub struct IndexProgress {
     /// Whether the stored function was created by a version with another behaviour. Always `false`.
     pub outdated: bool,
     /// Why the index cannot be used: its function cannot be loaded, or it is unique and several
-    /// documents have the same value.
+    /// documents have the same value. For the index of a rollup, also why its target is not updated. It quotes
+    /// no documents.
     pub error: Option<String>,
+    /// The error with the values and keys that have caused it. Only for users who may read the table.
+    pub error_with_values: Option<String>,
 }
 
 impl IndexProgress {

@@ -235,7 +235,14 @@ fn results_survive() {
         new: Some(document()),
         index_values: vec![IndexValues { index: INDEX, old: Vec::new(), new: vec![5.into(), 5.into()] }],
     });
-    returns(IndexProgress { ready: false, rows_processed: 1, rows_total: 2, outdated: false, error: None });
+    returns(IndexProgress {
+        ready: false,
+        rows_processed: 1,
+        rows_total: 2,
+        outdated: false,
+        error: None,
+        error_with_values: Some("a".to_owned()),
+    });
     returns((
         TableSizes { rows: 1, document_bytes: 2, index_entries: 3 },
         TableStatistics { rows: 1, rows_read: 2, rows_written: 3, subscribers: 4 },

@@ -125,7 +125,8 @@ fn an_index_over_duplicates_cannot_be_built() {
         thread::yield_now();
     };
     assert!(!progress.ready);
-    let error = progress.error.unwrap();
+    assert!(!progress.error.unwrap().contains("primary keys"));
+    let error = progress.error_with_values.unwrap();
     assert!(error.starts_with("Duplicate value `"), "{error}");
     assert!(error.contains("` of unique index `n`: the documents with the primary keys `"), "{error}");
     let read = ReadOp::new(TABLE, Source::Index { index: by_n.id, ranges: vec![DatumRange::all()] });

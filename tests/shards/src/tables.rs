@@ -230,6 +230,7 @@ impl Shards for ShardedTables {
             rows_total: sum(|part| part.rows_total),
             outdated: parts.iter().any(|part| part.outdated),
             error: parts.iter().find_map(|part| part.error.clone()),
+            error_with_values: parts.iter().find_map(|part| part.error_with_values.clone()),
         })
     }
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use photondb_base::LogPosition;
-use photondb_catalog::{Permission, Scope, State};
+use photondb_catalog::{Permission, Scope, State, Table};
 use photondb_datum::Text;
 use photondb_table::{Acknowledgement, Durability};
 
@@ -46,6 +46,11 @@ impl QueryContext {
     /// The same for a table.
     pub(crate) fn check_table(&self, permission: Permission, table: &TableRef) -> Result<()> {
         self.check_permission(permission, Scope::Table(table.database.id, table.id))
+    }
+
+    /// Whether the user may see the documents of a table, and what is derived from them.
+    pub(crate) fn may_read(&self, table: &Table) -> bool {
+        self.catalog().allows(&self.user, Permission::Read, Scope::Table(table.database, table.id))
     }
 
     /// Records a write that must be durable before the response is sent.

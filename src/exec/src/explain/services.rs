@@ -124,11 +124,11 @@ impl Shards for WithoutEffects<Arc<dyn Shards>> {
 }
 
 impl SystemTables for WithoutEffects<Arc<dyn SystemTables>> {
-    fn rows(&self, _: &str, _: IdentifierFormat) -> Option<Result<Vec<Datum>, ReqlError>> {
+    fn rows(&self, _: &str, _: IdentifierFormat, _: &str) -> Option<Result<Vec<Datum>, ReqlError>> {
         Some(Err(refused()))
     }
 
-    fn row(&self, _: &str, _: &Datum, _: IdentifierFormat) -> Option<Result<Datum, ReqlError>> {
+    fn row(&self, _: &str, _: &Datum, _: IdentifierFormat, _: &str) -> Option<Result<Datum, ReqlError>> {
         Some(Err(refused()))
     }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use photondb_base::{DatabaseId, TableId};
-use photondb_catalog::{Permission, Scope, State, StateObserver};
+use photondb_catalog::{ADMIN, Permission, SYSTEM_DATABASE_ID, Scope, State, StateObserver};
 use photondb_datum::Text;
 use photondb_plan::feed::{FeedKind, FeedRow, FeedStream, Wake};
 use photondb_reql::ReqlError;
@@ -13,9 +13,6 @@ use photondb_table::Budget;
 
 use crate::environment::Environment;
 use crate::error::{EvalError, Result};
-
-/// The user whose permissions cannot be changed.
-const ADMIN: &str = "admin";
 
 /// The open changefeeds of all other users.
 #[derive(Debug, Default)]
@@ -59,9 +56,12 @@ impl Guard {
     /// Ends the feed if its user has lost the permission to read.
     fn check(&self, state: &State) {
         let denied = self.tables.iter().find_map(|(database, table)| {
-            // A dropped table ends the feed with another error.
-            state.table_by_id(*table)?;
-            state.check_permission(&self.user, Permission::Read, Scope::Table(*database, *table)).err()
+            // The table may have been moved. A dropped one ends the feed with another error.
+            let database = match *database {
+                SYSTEM_DATABASE_ID => SYSTEM_DATABASE_ID,
+                _ => state.table_by_id(*table)?.database,
+            };
+            state.check_permission(&self.user, Permission::Read, Scope::Table(database, *table)).err()
         });
         let Some(denied) = denied else { return };
         let error = EvalError::from(denied);

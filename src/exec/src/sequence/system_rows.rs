@@ -24,17 +24,19 @@ pub(super) fn system_rows(env: &Arc<Environment>, read: &TableRead) -> Result<Ar
         inline_budget::before_waiting()?;
     }
     let tables = &env.query()?.services.system_tables;
+    let reader = &env.query()?.user;
     let (name, format) = (&read.table.name, read.table.identifiers);
     let missing = || EvalError::failed(format!("Table `{}` does not exist.", read.table.full_name()));
     let key = |row: &Datum| row.get(&read.table.primary_key).unwrap_or(Datum::Null);
     let mut rows: Vec<Datum> = match &read.source {
-        TableSource::All => tables.rows(name, format).ok_or_else(missing)??,
+        TableSource::All => tables.rows(name, format, reader).ok_or_else(missing)??,
         TableSource::Between(range) => {
-            let rows = tables.rows(name, format).ok_or_else(missing)??;
+            let rows = tables.rows(name, format, reader).ok_or_else(missing)??;
             rows.into_iter().filter(|row| range.contains(&key(row))).collect()
         }
         TableSource::Keys(keys) => {
-            let rows = keys.iter().map(|key| Ok(tables.row(name, key, format).ok_or_else(missing)??));
+            let rows =
+                keys.iter().map(|key| Ok(tables.row(name, key, format, reader).ok_or_else(missing)??));
             rows.filter(|row: &Result<Datum>| !matches!(row, Ok(Datum::Null))).collect::<Result<_>>()?
         }
         // System tables have no indexes.

@@ -292,6 +292,7 @@ impl Planner {
             delivery: None,
             options: self.options.clone(),
             identifiers: table.identifiers,
+            reader: self.env.query()?.user.clone(),
             identity: None,
         });
         Ok(())

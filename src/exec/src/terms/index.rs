@@ -9,7 +9,7 @@ use photondb_catalog::{CatalogError, Index, IndexOptions, Permission, Table, Wri
 use photondb_datum::{Datum, ObjectBuilder, Text};
 use photondb_reql::index_function::IndexFunction;
 use photondb_reql::{Ast, Determinism, print_index_create, print_write_hook};
-use photondb_table::Shards;
+use photondb_table::{IndexProgress, Shards};
 
 use crate::error::{EvalError, Result};
 use crate::evaluate::Invocation;
@@ -91,6 +91,10 @@ pub(crate) fn index_create(call: &Invocation<'_>) -> Result<Value> {
         return Err(special("create secondary indexes on the tables in it"));
     }
     let table = config_to_change(call, &read.table)?;
+    // Whether the build succeeds would answer any question that the function asks about the documents.
+    if flags.unique && index.field().is_none() {
+        call.env.query()?.check_table(Permission::Read, &read.table)?;
+    }
     let services = &call.env.query()?.services;
     index.kind = match named_kind(&index.function, services.shards.as_ref()) {
         None => flags.kind().ok_or(CatalogError::UniqueGeo)?,
@@ -188,7 +192,7 @@ pub(crate) fn index_wait(call: &Invocation<'_>) -> Result<Value> {
         };
         let mut ready = true;
         for index in &indexes {
-            let progress = call.env.query()?.services.shards.index_progress(table.id, index.id)?;
+            let progress = progress(call, &table, index)?;
             if let Some(error) = progress.error {
                 return Err(unusable(&index.name, &read.table, &error));
             }
@@ -201,6 +205,18 @@ pub(crate) fn index_wait(call: &Invocation<'_>) -> Result<Value> {
         }
         std::thread::sleep(WAIT_INTERVAL);
     }
+}
+
+/// The state of an index. Its `error` quotes documents only if the user may read them.
+pub(crate) fn progress(call: &Invocation<'_>, table: &Table, index: &Index) -> Result<IndexProgress> {
+    let query = call.env.query()?;
+    let mut progress = query.services.shards.index_progress(table.id, index.id)?;
+    if let Some(error) = progress.error_with_values.take()
+        && query.may_read(table)
+    {
+        progress.error = Some(error);
+    }
+    Ok(progress)
 }
 
 /// The error for an index that will never be ready.
@@ -243,7 +259,7 @@ fn describe_all(call: &Invocation<'_>, table: &Table, indexes: &[Arc<Index>]) ->
 }
 
 fn describe(call: &Invocation<'_>, table: &Table, index: &Index) -> Result<Datum> {
-    let progress = call.env.query()?.services.shards.index_progress(table.id, index.id)?;
+    let progress = progress(call, table, index)?;
     let flags = index.kind.flags();
     let mut row = ObjectBuilder::new();
     row.insert(Text::from("index"), Datum::String(index.name.clone()));
@@ -263,7 +279,10 @@ fn describe(call: &Invocation<'_>, table: &Table, index: &Index) -> Result<Datum
     if let IndexKind::Named(kind) = &index.kind {
         row.insert(Text::from("kind"), Datum::string(kind.to_string()));
     }
-    if let Some(skipped) = call.env.query()?.services.shards.index_skipped(table.id, index.id)? {
+    // The number depends on the contents of the documents.
+    if call.env.query()?.may_read(table)
+        && let Some(skipped) = call.env.query()?.services.shards.index_skipped(table.id, index.id)?
+    {
         row.insert(Text::from("skipped"), Datum::Number(skipped as f64));
     }
     if let Some(error) = &progress.error {

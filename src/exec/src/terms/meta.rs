@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use photondb_base::IdentifierFormat;
 use photondb_catalog::{
-    CatalogError, Database, NameKind, Permission, Permissions, PermissionsEdit, SYSTEM_DATABASE,
+    ADMIN, CatalogError, Database, NameKind, Permission, Permissions, PermissionsEdit, SYSTEM_DATABASE,
     SYSTEM_DATABASE_ID, Scope, State, Table, TableOptions, TimeToLive, check_name,
 };
 use photondb_datum::{Datum, Text};
@@ -22,9 +22,6 @@ use placement::Placement;
 
 pub(crate) use reconfigure::{rebalance, reconfigure};
 pub(crate) use wait::wait;
-
-/// The user whose permissions cannot be changed.
-const ADMIN: &str = "admin";
 
 fn one(name: &str, changes: Vec<Datum>, more: Option<(&str, Datum)>) -> Datum {
     let mut fields = vec![("config_changes", Datum::array(changes)), (name, Datum::Number(1.0))];
@@ -236,7 +233,8 @@ fn system_row(call: &Invocation<'_>, name: &str, key: Datum, configuration: bool
     let tables = &call.env.query()?.services.system_tables;
     let missing = || EvalError::failed(format!("Table `rethinkdb.{name}` does not exist."));
     let primary_key = tables.primary_key(name).ok_or_else(missing)?;
-    let datum = tables.row(name, &key, IdentifierFormat::Name).ok_or_else(missing)??;
+    let datum =
+        tables.row(name, &key, IdentifierFormat::Name, &call.env.query()?.user).ok_or_else(missing)??;
     let database = table::database(call, &Text::from(SYSTEM_DATABASE))?;
     let table = Arc::new(TableRef {
         id: system_table_id(name),
@@ -281,7 +279,8 @@ pub(crate) fn status(call: &Invocation<'_>) -> Result<Value> {
 /// The approximate number of documents in each shard of a table, as in `info`.
 pub(crate) fn document_estimates(call: &Invocation<'_>, table: &TableRef) -> Result<Datum> {
     if table.system {
-        let rows = call.env.query()?.services.system_tables.rows(&table.name, IdentifierFormat::Uuid);
+        let query = call.env.query()?;
+        let rows = query.services.system_tables.rows(&table.name, IdentifierFormat::Uuid, &query.user);
         let count = rows.transpose()?.map_or(0, |rows| rows.len());
         return Ok(Datum::array([Datum::Number(count as f64)]));
     }

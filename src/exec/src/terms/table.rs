@@ -224,7 +224,7 @@ fn find_index(call: &Invocation<'_>, table: &TableRef, name: &Text) -> Result<Fo
     let state = call.env.query()?.catalog();
     let config = state.table_by_id(table.id).ok_or_else(missing)?;
     let index = config.indexes.get(name.as_str()).ok_or_else(missing)?;
-    let progress = call.env.query()?.services.shards.index_progress(table.id, index.id)?;
+    let progress = super::index::progress(call, config, index)?;
     if let Some(error) = &progress.error {
         return Err(super::index::unusable(name, table, error));
     }

@@ -32,11 +32,11 @@ impl FeedOpener for Absent {
 }
 
 impl SystemTables for Absent {
-    fn rows(&self, _: &str, _: IdentifierFormat) -> Option<Result<Vec<Datum>, ReqlError>> {
+    fn rows(&self, _: &str, _: IdentifierFormat, _: &str) -> Option<Result<Vec<Datum>, ReqlError>> {
         None
     }
 
-    fn row(&self, _: &str, _: &Datum, _: IdentifierFormat) -> Option<Result<Datum, ReqlError>> {
+    fn row(&self, _: &str, _: &Datum, _: IdentifierFormat, _: &str) -> Option<Result<Datum, ReqlError>> {
         None
     }
 

@@ -27,7 +27,7 @@ impl RowTables for Tables {
 }
 
 impl RowTable for Reads {
-    fn rows(&self, _: IdentifierFormat) -> Result<Vec<Datum>, ReqlError> {
+    fn rows(&self, _: IdentifierFormat, _: &str) -> Result<Vec<Datum>, ReqlError> {
         let reads = self.0.fetch_add(1, Ordering::SeqCst) + 1;
         Ok(vec![Datum::object([("id", 1.into()), ("reads", reads.into())])])
     }

@@ -127,6 +127,7 @@ pub(super) fn plan(
         delivery: None,
         options,
         identifiers,
+        reader: "admin".into(),
         identity: None,
     }
 }

@@ -17,7 +17,6 @@ use photondb_catalog::{
 };
 use photondb_cluster::{Evacuation, Mesh, ShardHost};
 use photondb_datum::Datum;
-use photondb_exec::SystemTables;
 use photondb_gateway::ServerInfo;
 use photondb_replica::{Member, Replica, Role, Status};
 use photondb_server::{BackfillJob, Peers, ReplicaProgress, Replication, ShardState, SystemCatalog};
@@ -285,7 +284,7 @@ impl Others {
         if !is_settled && since.elapsed() < SILENCE_MAX {
             return None;
         }
-        tables.rows(table, format)?.ok()
+        tables.rows_for_follower(table, format)
     }
 
     /// Answers another server. `database` runs the changefeeds of this server, and `refresh` makes it read changed

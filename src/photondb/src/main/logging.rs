@@ -1,4 +1,6 @@
 //! Log messages: written to stderr, and stored for the system table `logs`.
+//!
+//! Whatever may quote documents or queries must be logged in the field `detail`, which that table shows only to `admin`.
 
 use std::borrow::Cow;
 use std::io::{self, IsTerminal, Write};
@@ -30,8 +32,8 @@ pub fn start(level: &str, format: LogFormat, book: Arc<LogBook>) -> Result<(), P
     drop(registry().with(output).with(book).try_init());
     std::panic::set_hook(Box::new(|panic| {
         let place = panic.location().map(ToString::to_string).unwrap_or_default();
-        let text = panic.payload_as_str().unwrap_or("no message");
-        tracing::error!(place, "panic: {text}");
+        let detail = panic.payload_as_str().unwrap_or("no message");
+        tracing::error!(place, detail, "panic");
     }));
     Ok(())
 }
@@ -75,7 +77,11 @@ impl<S: Subscriber> Layer<S> for BookLayer {
         };
         let mut text = MessageText::default();
         event.record(&mut text);
-        self.0.push(level, one_line(&(text.message + &text.fields)).into_owned());
+        let line = one_line(&(text.message + &text.fields)).into_owned();
+        match text.detail {
+            Some(detail) => self.0.push_with_detail(level, line, &one_line(&detail)),
+            None => self.0.push(level, line),
+        }
     }
 }
 
@@ -83,14 +89,15 @@ impl<S: Subscriber> Layer<S> for BookLayer {
 struct MessageText {
     message: String,
     fields: String,
+    detail: Option<String>,
 }
 
 impl Visit for MessageText {
     fn record_debug(&mut self, field: &Field, value: &dyn std::fmt::Debug) {
-        let target = if field.name() == "message" { &mut self.message } else { &mut self.fields };
-        if field.name() != "message" {
-            target.push_str(&format!(" {}=", field.name()));
+        match field.name() {
+            "message" => self.message.push_str(&format!("{value:?}")),
+            "detail" => self.detail = Some(format!("{value:?}")),
+            name => self.fields.push_str(&format!(" {name}={value:?}")),
         }
-        target.push_str(&format!("{value:?}"));
     }
 }

@@ -225,7 +225,9 @@ impl Finished {
             (TaskKind::Restore(TableRestore { source, target, .. }), outcome) => match outcome {
                 Outcome::Done => tracing::info!("Table {source} of backup {set} was restored: {message}"),
                 Outcome::Cancelled => tracing::info!("The restore of {target} was cancelled."),
-                _ => tracing::error!("Table {source} of backup {set} could not be restored: {message}"),
+                _ => {
+                    tracing::error!(detail = message, "Table {source} of backup {set} could not be restored.")
+                }
             },
         }
     }

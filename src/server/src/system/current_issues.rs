@@ -49,8 +49,8 @@ fn describe(server: Uuid, issue: Issue) -> Datum {
     let Issue { kind, is_critical, description, info } = issue;
     // An issue keeps its id while it exists. Numbers in `info` may change, so only the names are
     // included.
-    let subject = ["db", "table", "index", "server"].map(|name| {
-        let field = info.iter().find(|(other, _)| *other == name);
+    let subject = [&["db"][..], &["table"], &["index", "into"], &["server"]].map(|names| {
+        let field = info.iter().find(|(name, _)| names.contains(name));
         field.and_then(|(_, value)| value.as_str()).unwrap_or_default().to_owned()
     });
     let id = Uuid::new_v5(&server, [kind, &subject.join("\0")].join("\0").as_bytes());

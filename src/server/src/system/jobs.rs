@@ -6,10 +6,11 @@ use photondb_base::{IdentifierFormat, inline_budget};
 use photondb_catalog::State;
 use photondb_datum::Datum;
 use photondb_exec::SystemWrite;
-use photondb_reql::{Query, ReqlError, decode_query, print_term};
+use photondb_reql::{Query, ReqlError, decode_query};
 use uuid::Uuid;
 
 use super::{Sources, SystemTable, database_label, number, table_label};
+use crate::disclosure::{RecordedQuery, restrict};
 use crate::jobs::Job;
 use crate::peers::BackfillJob;
 
@@ -120,33 +121,33 @@ fn describe_backfill(job: &BackfillJob, state: &State, format: IdentifierFormat)
 }
 
 fn describe_query(job: &Job, prefix: u64, servers: Datum) -> Datum {
-    let info = Datum::object([
-        ("client_address", Datum::string(job.client.ip().to_string())),
-        ("client_port", Datum::from(u32::from(job.client.port()))),
-        ("memory_bytes", number(job.memory.used_bytes() as u64)),
-        ("memory_peak_bytes", number(job.memory.peak_bytes() as u64)),
-        ("query", Datum::string(query_text(job))),
-        ("user", Datum::String(job.user.clone())),
-    ]);
+    let query = recorded_query(job);
+    let info = |text: &str| {
+        Datum::object([
+            ("client_address", Datum::string(job.client.ip().to_string())),
+            ("client_port", Datum::from(u32::from(job.client.port()))),
+            ("memory_bytes", number(job.memory.used_bytes() as u64)),
+            ("memory_peak_bytes", number(job.memory.peak_bytes() as u64)),
+            ("query", Datum::from(text)),
+            ("user", Datum::String(job.user.clone())),
+        ])
+    };
     let id = [Datum::from("query"), Datum::string(Uuid::from_u64_pair(prefix, job.number).to_string())];
-    Datum::object([
+    let row = Datum::object([
         ("duration_sec", Datum::Number(job.started.elapsed().as_secs_f64())),
         ("id", Datum::array(id)),
-        ("info", info),
+        ("info", info(&query.outline)),
         ("servers", servers),
         ("type", Datum::from("query")),
-    ])
+    ]);
+    restrict(row, Some(&job.user), Datum::object([("info", info(query.text()))]))
 }
 
-fn query_text(job: &Job) -> String {
-    let text = match decode_query(&job.query) {
-        Ok(Query::Start(query)) => print_term(&query.ast, query.ast.root()),
-        Ok(Query::Backup(_)) => "backup".to_owned(),
-        Ok(Query::Compact) => "compact".to_owned(),
-        _ => String::new(),
-    };
-    match text.char_indices().nth(QUERY_TEXT_MAX) {
-        Some((end, _)) => format!("{}...", text.get(..end).unwrap_or_default()),
-        None => text,
+fn recorded_query(job: &Job) -> RecordedQuery {
+    match decode_query(&job.query) {
+        Ok(Query::Start(query)) => RecordedQuery::new(&query, &job.query, QUERY_TEXT_MAX),
+        Ok(Query::Backup(_)) => RecordedQuery::described("backup"),
+        Ok(Query::Compact) => RecordedQuery::described("compact"),
+        _ => RecordedQuery::default(),
     }
 }

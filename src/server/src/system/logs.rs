@@ -7,6 +7,7 @@ use photondb_datum::{Datum, pseudo};
 use photondb_reql::ReqlError;
 
 use super::{Sources, SystemTable, time};
+use crate::disclosure::restrict;
 
 pub(super) struct LogsTable(pub(super) Arc<Sources>);
 
@@ -31,14 +32,18 @@ impl SystemTable for LogsTable {
                 timestamp.as_object().and_then(|time| pseudo::print_iso8601(time).ok()).unwrap_or_default();
             // The number is needed because several messages may have the same time.
             let id = Datum::array([Datum::string(format!("{text}#{}", message.number)), server_id.clone()]);
-            Datum::object([
+            let row = Datum::object([
                 ("id", id),
                 ("level", Datum::from(message.level)),
-                ("message", Datum::string(message.text)),
+                ("message", Datum::from(message.public_text.as_deref().unwrap_or(&message.text))),
                 ("server", server.clone()),
                 ("timestamp", timestamp),
                 ("uptime", Datum::Number(message.uptime_seconds)),
-            ])
+            ]);
+            match message.public_text {
+                Some(_) => restrict(row, None, Datum::object([("message", Datum::string(message.text))])),
+                None => row,
+            }
         });
         Ok(rows.collect())
     }

@@ -12,7 +12,6 @@ mod leader_rows;
 mod logs;
 mod permissions;
 mod replication;
-mod rollup_targets;
 mod server_config;
 mod server_status;
 mod shards;
@@ -20,6 +19,7 @@ mod slow_queries;
 mod stats;
 mod stats_history;
 mod table_config;
+mod table_permissions;
 mod table_status;
 mod users;
 mod watchers;
@@ -45,6 +45,7 @@ use crate::access::AccessOptions;
 use crate::audit::AuditLog;
 use crate::backups::Backups;
 use crate::context::Activity;
+use crate::disclosure::disclose;
 use crate::issues::DiskRoom;
 use crate::jobs::{Job, Jobs};
 use crate::log_book::LogBook;
@@ -245,6 +246,11 @@ impl SystemCatalog {
         self.find(table).and_then(|watched| watched.table.own_rows(format).ok()).unwrap_or_default()
     }
 
+    /// Returns the rows of a table for a follower, which removes the fields that its reader may not see.
+    pub fn rows_for_follower(&self, table: &str, format: IdentifierFormat) -> Option<Vec<Datum>> {
+        self.find(table)?.rows_for_query(format).ok()
+    }
+
     /// Makes changefeeds compare the rows, because the metadata has changed.
     pub fn wake_feeds(&self) {
         self.watchers.wake_all();
@@ -270,23 +276,31 @@ impl Watched {
     }
 
     fn rows_for_query(&self, format: IdentifierFormat) -> Result<Vec<Datum>, ReqlError> {
-        if self.asks_leader() { RowTable::rows(self, format) } else { self.table.rows(format) }
+        if self.asks_leader() { self.rows_for_feed(format) } else { self.table.rows(format) }
+    }
+
+    fn rows_for_feed(&self, format: IdentifierFormat) -> Result<Vec<Datum>, ReqlError> {
+        match self.sources.follows.load(Ordering::Relaxed) {
+            true => self.leader.read(&self.sources, self.table.name(), format),
+            false => self.table.rows(format),
+        }
     }
 
     fn row(&self, key: &Datum, format: IdentifierFormat) -> Result<Datum, ReqlError> {
         match self.asks_leader() {
-            true => Ok(find_row(RowTable::rows(self, format)?, key)),
+            true => Ok(find_row(self.rows_for_feed(format)?, key)),
             false => self.table.row(key, format),
         }
     }
 }
 
+fn disclose_all(rows: Vec<Datum>, reader: &str) -> Vec<Datum> {
+    rows.into_iter().map(|row| disclose(row, reader)).collect()
+}
+
 impl RowTable for Watched {
-    fn rows(&self, identifiers: IdentifierFormat) -> Result<Vec<Datum>, ReqlError> {
-        match self.sources.follows.load(Ordering::Relaxed) {
-            true => self.leader.read(&self.sources, self.table.name(), identifiers),
-            false => self.table.rows(identifiers),
-        }
+    fn rows(&self, identifiers: IdentifierFormat, reader: &str) -> Result<Vec<Datum>, ReqlError> {
+        Ok(disclose_all(self.rows_for_feed(identifiers)?, reader))
     }
 
     fn watch(&self, wake: &Wake) {
@@ -301,12 +315,23 @@ impl RowTable for Watched {
 }
 
 impl SystemTables for SystemCatalog {
-    fn rows(&self, table: &str, format: IdentifierFormat) -> Option<Result<Vec<Datum>, ReqlError>> {
-        self.find(table).map(|table| table.rows_for_query(format))
+    fn rows(
+        &self,
+        table: &str,
+        format: IdentifierFormat,
+        reader: &str,
+    ) -> Option<Result<Vec<Datum>, ReqlError>> {
+        self.find(table).map(|table| Ok(disclose_all(table.rows_for_query(format)?, reader)))
     }
 
-    fn row(&self, table: &str, key: &Datum, format: IdentifierFormat) -> Option<Result<Datum, ReqlError>> {
-        self.find(table).map(|table| table.row(key, format))
+    fn row(
+        &self,
+        table: &str,
+        key: &Datum,
+        format: IdentifierFormat,
+        reader: &str,
+    ) -> Option<Result<Datum, ReqlError>> {
+        self.find(table).map(|table| Ok(disclose(table.row(key, format)?, reader)))
     }
 
     fn write(&self, table: &str, write: SystemWrite<'_>) -> Result<Datum, ReqlError> {
@@ -318,7 +343,7 @@ impl SystemTables for SystemCatalog {
         if table.returns_updates_as_written() && !write.old.is_null() && !write.new.is_null() {
             return Ok(write.new.clone());
         }
-        table.row(write.key, write.identifiers)
+        Ok(disclose(table.row(write.key, write.identifiers)?, write.user))
     }
 
     fn primary_key(&self, table: &str) -> Option<&'static str> {

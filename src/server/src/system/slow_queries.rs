@@ -11,6 +11,7 @@ use photondb_reql::ReqlError;
 use uuid::Uuid;
 
 use super::{PRIMARY_KEY, Sources, SystemTable, number, time};
+use crate::disclosure::restrict;
 use crate::slow_queries::SlowQuery;
 
 const COUNT: &str = "count";
@@ -56,19 +57,23 @@ impl SystemTable for SlowQueriesTable {
 }
 
 fn describe(query: SlowQuery, server: Datum) -> Datum {
-    Datum::object([
+    let row = Datum::object([
         ("client_address", Datum::string(query.client.ip().to_string())),
         (COUNT, number(query.count)),
-        ("database", query.database.map_or(Datum::Null, Datum::String)),
+        ("database", query.slowest.database.map_or(Datum::Null, Datum::String)),
         (LONGEST, Datum::Number(query.longest.as_secs_f64())),
         (TOTAL, Datum::Number(query.total.as_secs_f64())),
         ("id", Datum::string(Uuid::from_u64_pair(0, query.id).to_string())),
         (LAST, time(query.last_at)),
         (MEMORY, number(query.memory_peak_bytes)),
-        ("query", Datum::string(query.text)),
+        ("query", Datum::string(query.slowest.outline)),
         ("server", server),
-        ("user", Datum::String(query.user)),
-    ])
+        ("user", Datum::String(query.user.clone())),
+        ("values_hidden", Datum::Bool(true)),
+    ]);
+    let Some(text) = query.slowest.with_values else { return row };
+    let fields = [("query", Datum::string(text)), ("values_hidden", Datum::Bool(false))];
+    restrict(row, Some(&query.user), Datum::object(fields))
 }
 
 /// Combines the rows of several servers about queries of the same kind. Those that took the most time in total are first.

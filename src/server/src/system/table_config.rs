@@ -13,7 +13,8 @@ use photondb_table::{Durability, RollupRule};
 
 use super::fields::{self, Fields, within, wrong_format};
 use super::shards::ServerNames;
-use super::{Sources, SystemTable, refused, rollup_targets};
+use super::table_permissions::{check_move, check_rollups, require};
+use super::{Sources, SystemTable, refused};
 
 pub(super) struct TableConfig(pub(super) Arc<Sources>);
 
@@ -57,7 +58,7 @@ impl SystemTable for TableConfig {
         match (id.and_then(|id| state.table_by_id(id)), write.new.is_null()) {
             (None, true) => Ok(()),
             (Some(table), true) => {
-                check_config(&state, write, Scope::Table(table.database, table.id))?;
+                require(&state, write, Permission::Config, Scope::Table(table.database, table.id))?;
                 self.0.wait_until_durable(self.0.catalog.drop_table_by_id(table.id)).map(drop)
             }
             (Some(table), false) => self.edit(&state, table, write),
@@ -78,8 +79,8 @@ impl SystemTable for TableConfig {
 impl TableConfig {
     fn create(&self, state: &State, id: TableId, write: &SystemWrite<'_>) -> Result<(), ReqlError> {
         let row = Row::parse(write, state, None).map_err(wrong_format(self.name()))?;
-        check_config(state, write, Scope::Database(row.database.id))?;
-        rollup_targets::check(&self.0, state, write, row.database.id, None, &row.rollups)?;
+        require(state, write, Permission::Config, Scope::Database(row.database.id))?;
+        check_rollups(&self.0, state, write, row.database.id, None, &row.rollups)?;
         let defaults = TableOptions::default();
         let shards = match row.shards {
             Some(shards) => shards,
@@ -109,19 +110,20 @@ impl TableConfig {
     }
 
     fn edit(&self, state: &State, table: &Table, write: &SystemWrite<'_>) -> Result<(), ReqlError> {
-        check_config(state, write, Scope::Table(table.database, table.id))?;
+        require(state, write, Permission::Config, Scope::Table(table.database, table.id))?;
         let row = Row::parse(write, state, Some(table)).map_err(wrong_format(self.name()))?;
         if row.database.id != table.database {
-            check_config(state, write, Scope::Database(row.database.id))?;
+            check_move(state, write, table, row.database.id)?;
         }
         if row.primary_key.is_some_and(|primary_key| primary_key != table.primary_key) {
             return Err(ReqlError::op_failed("It's illegal to change a table's primary key"));
         }
         let ttl = table.expiry.as_ref().map(|expiry| &expiry.ttl);
-        let has_rollups = row.rollups.iter().eq(table.rollups.iter().map(|rollup| &rollup.rule));
-        if !has_rollups || row.database.id != table.database {
-            rollup_targets::check(&self.0, state, write, row.database.id, Some(table), &row.rollups)?;
+        if row.ttl.is_some() && row.ttl.as_ref() != ttl {
+            require(state, write, Permission::Write, Scope::Table(table.database, table.id))?;
         }
+        let has_rollups = row.rollups.iter().eq(table.rollups.iter().map(|rollup| &rollup.rule));
+        check_rollups(&self.0, state, write, row.database.id, Some(table), &row.rollups)?;
         // Unchanged settings are left out, so that concurrent changes of them are not lost.
         let edit = TableEdit {
             name: (row.name != table.name).then_some(row.name),
@@ -176,10 +178,6 @@ impl Row {
         fields.finish()?;
         Ok(Self { name, database, primary_key, shards, write_acks, durability, data, ttl, rollups })
     }
-}
-
-pub(super) fn check_config(state: &State, write: &SystemWrite<'_>, scope: Scope) -> Result<(), ReqlError> {
-    state.check_permission(write.user, Permission::Config, scope).map_err(|error| refused(&error))
 }
 
 /// Checks that the row does not change the indexes, which only index terms can change.

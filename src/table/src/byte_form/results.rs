@@ -16,7 +16,7 @@ byte_form_of_fields! {
     ChangePair { old, new, error }
     Change { table, log, position, key, old, new, index_values }
     IndexValues { index, old, new }
-    IndexProgress { ready, rows_processed, rows_total, outdated, error }
+    IndexProgress { ready, rows_processed, rows_total, outdated, error, error_with_values }
     TableSizes { rows, document_bytes, index_entries }
     TableStatistics { rows, rows_read, rows_written, subscribers }
     RowError { message }

@@ -346,11 +346,11 @@ impl Builder {
 
     /// Marks a unique index with duplicates as unusable. Writes ignore it, and its tree is emptied.
     fn give_up(&self, table: &OpenTable, index: &OpenIndex, duplicate: &Duplicate) -> Result<(), TableError> {
-        let error = duplicate.failure(index);
-        tracing::warn!(table = %table.id, index = %index.id, %error, "an index cannot be unique");
+        let failure = duplicate.failure(index);
+        tracing::warn!(table = %table.id, index = %index.id, detail = failure.with_values, "an index cannot be unique");
         table.change(|_| {
             index.check_present()?;
-            index.fail(error);
+            index.fail(failure);
             let mut batch = Batch::new();
             batch.drop_tree(index.tree);
             self.engine.commit(batch)?;

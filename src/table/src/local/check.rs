@@ -209,9 +209,8 @@ impl Check<'_> {
                 continue;
             }
             match duplicate(self.snapshot, self.state.layout.tree, index, entry, key, document) {
-                Ok(Some(duplicate)) => {
-                    problems.push(TableProblem::Duplicate { error: duplicate.failure(index) })
-                }
+                Ok(Some(duplicate)) => problems
+                    .push(TableProblem::Duplicate { error: RowError::new(duplicate.description(index)) }),
                 Ok(None) | Err(TableError::Storage(StorageError::Unreachable)) => {}
                 Err(error) => return Err(error),
             }

@@ -164,7 +164,7 @@ impl Expirer {
         };
         let summary = write::expire(self.engine.as_ref(), table, &op)?;
         if let Some(error) = summary.first_error {
-            tracing::warn!(table = %table.id, error, "an expired document could not be deleted");
+            tracing::warn!(table = %table.id, detail = error, "an expired document could not be deleted");
         }
         Ok(next <= now && summary.deleted > 0)
     }

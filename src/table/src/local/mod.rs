@@ -365,7 +365,8 @@ impl Shards for LocalShards {
             rows_processed: index.rows_processed.load(Ordering::Relaxed),
             rows_total: index.rows_total.load(Ordering::Relaxed),
             outdated: false,
-            error: index.error().map(|error| error.message.clone()),
+            error: index.error().map(|error| error.message.clone()).or_else(|| index.rollup_problem()),
+            error_with_values: index.failure().and_then(|failure| failure.with_values.clone()),
         })
     }
 

@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering;
 use photondb_base::{IndexKind, TreeId};
 use photondb_storage::{Batch, Engine, Snapshot};
 
-use super::table::{OpenIndex, OpenTable};
+use super::table::{BuildFailure, OpenIndex, OpenTable};
 use crate::error::{RowError, TableError};
 use crate::index_method::IndexReader;
 
@@ -49,7 +49,8 @@ pub(crate) fn clear_outdated(
             Ok(_) => outdated.push(index.clone()),
             // The rest of the table can be used.
             Err(error) if error.is_full() => {
-                index.fail(RowError::new("There is no space on the disk to build it again."));
+                let error = RowError::new("There is no space on the disk to build it again.");
+                index.fail(BuildFailure { error, with_values: None });
             }
             Err(error) => return Err(error.into()),
         }

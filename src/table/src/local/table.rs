@@ -88,9 +88,17 @@ pub(crate) struct OpenIndex {
     pub(crate) in_upkeep_queue: AtomicBool,
     /// Why the index cannot be built. Set while no write is running. From then on, writes ignore
     /// the index until the table is opened again.
-    failure: OnceLock<RowError>,
+    failure: OnceLock<BuildFailure>,
     pub(crate) rows_processed: AtomicU64,
     pub(crate) rows_total: AtomicU64,
+}
+
+/// Why an index cannot be built.
+pub(crate) struct BuildFailure {
+    /// The reason, which quotes no documents.
+    pub(crate) error: RowError,
+    /// The reason with the values and keys that have caused it, if documents are the cause.
+    pub(crate) with_values: Option<String>,
 }
 
 fn load_definition(
@@ -242,7 +250,7 @@ impl TableState {
 impl OpenIndex {
     pub(crate) fn new(layout: IndexLayout, evaluator: &Arc<dyn Evaluator>) -> Self {
         let rule = RollupRule::of_index(&layout.kind, &layout.function).and_then(Result::ok);
-        let rollup = rule.map(|rule| Arc::new(RollupIndex { rule }));
+        let rollup = rule.map(|rule| Arc::new(RollupIndex::new(rule)));
         let definition =
             rollup.clone().map(|rollup| IndexDefinition { function: rollup.clone(), method: rollup });
         Self {
@@ -281,19 +289,24 @@ impl OpenIndex {
         Self { expiry: true, definition: OnceLock::from(Ok(definition)), ..Self::new(index, evaluator) }
     }
 
-    pub(crate) fn failure(&self) -> Option<&RowError> {
+    pub(crate) fn failure(&self) -> Option<&BuildFailure> {
         self.failure.get()
     }
 
     /// Abandons the build. No write may be running.
-    pub(crate) fn fail(&self, error: RowError) {
+    pub(crate) fn fail(&self, failure: BuildFailure) {
         // Keeps the first error.
-        self.failure.get_or_init(|| error);
+        self.failure.get_or_init(|| failure);
     }
 
     /// Why the index cannot be used, temporarily or permanently.
     pub(crate) fn error(&self) -> Option<&RowError> {
-        self.failure().or_else(|| self.definition().err())
+        self.failure().map(|failure| &failure.error).or_else(|| self.definition().err())
+    }
+
+    /// Why the target is not updated, if this is the index of a rollup.
+    pub(crate) fn rollup_problem(&self) -> Option<String> {
+        self.rollup.as_ref()?.problem.lock().clone()
     }
 
     pub(crate) fn definition(&self) -> Result<&IndexDefinition, &RowError> {

@@ -21,7 +21,7 @@ use rustc_hash::{FxHashSet, FxHasher};
 
 use super::entry::{Entry, FoundEntry, values_with_key};
 use super::latch::{Latches, StripeSet};
-use super::table::OpenIndex;
+use super::table::{BuildFailure, OpenIndex};
 use crate::error::{RowError, TableError};
 
 /// Maximum number of characters of a value or key in a message.
@@ -164,19 +164,29 @@ impl Duplicate {
         ))
     }
 
-    /// The error for an index that cannot be built.
-    pub(crate) fn failure(&self, index: &OpenIndex) -> RowError {
+    /// Names the value and both documents.
+    pub(crate) fn description(&self, index: &OpenIndex) -> String {
         let (mut first, mut second) = (&self.primary, &self.other);
         if second < first {
             std::mem::swap(&mut first, &mut second);
         }
-        RowError::new(format!(
+        format!(
             "Duplicate value `{}` of unique index `{}`: the documents with the primary keys `{}` and `{}` have it.",
             shown(&self.value),
             index.name.read(),
             shown_key(first),
             shown_key(second)
-        ))
+        )
+    }
+
+    /// Why the index cannot be built.
+    pub(crate) fn failure(&self, index: &OpenIndex) -> BuildFailure {
+        let error = RowError::new(format!(
+            "Two documents have the same value of unique index `{}`. `indexStatus` names them to users who may read \
+             the table.",
+            index.name.read()
+        ));
+        BuildFailure { error, with_values: Some(self.description(index)) }
     }
 }
 

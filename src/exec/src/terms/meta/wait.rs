@@ -71,7 +71,9 @@ fn all_are(call: &Invocation<'_>, tables: &[Arc<Table>], condition: &str) -> Res
     let system_tables = &call.env.query()?.services.system_tables;
     for table in tables {
         let id = Datum::string(table.id.to_string());
-        let row = system_tables.row("table_status", &id, IdentifierFormat::Name).transpose()?;
+        let row = system_tables
+            .row("table_status", &id, IdentifierFormat::Name, &call.env.query()?.user)
+            .transpose()?;
         // A table that was dropped meanwhile has no status.
         let state = row.and_then(|row| row.get("status")?.get(condition));
         if state == Some(Datum::Bool(false)) {

@@ -76,7 +76,8 @@ impl<'a> SystemRows<'a> {
     /// Returns the row with a key; null if there is none.
     fn row(&self, key: &Datum) -> Result<Datum> {
         let TableRef { name, identifiers, .. } = &**self.table;
-        let row = self.env.query()?.services.system_tables.row(name, key, *identifiers);
+        let query = self.env.query()?;
+        let row = query.services.system_tables.row(name, key, *identifiers, &query.user);
         let missing = || EvalError::failed(format!("Table `{}` does not exist.", self.table.full_name()));
         Ok(row.ok_or_else(missing)??)
     }

@@ -14,6 +14,7 @@
 //! | [`TOTAL`] | window | its summary in the target, to which new documents are added |
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use photondb_datum::{Datum, pseudo};
 use photondb_series::{start_of_step, step_of};
 
@@ -43,6 +44,14 @@ const WINDOW_BYTES_MAX: usize = INDEX_KEY_BYTES_MAX - 1 - LENGTH_BYTES - CHANGE_
 /// The rule of a rollup as an index.
 pub(crate) struct RollupIndex {
     pub(crate) rule: RollupRule,
+    /// Why the last update of the target has failed.
+    pub(crate) problem: Mutex<Option<String>>,
+}
+
+impl RollupIndex {
+    pub(crate) fn new(rule: RollupRule) -> Self {
+        Self { rule, problem: Mutex::default() }
+    }
 }
 
 impl IndexFunction for RollupIndex {

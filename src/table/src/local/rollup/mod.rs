@@ -6,6 +6,7 @@
 //! results in the target, and then replaces the notes by the new summaries. After a crash in between, it does
 //! the same again, with the same result.
 
+mod documents;
 mod index;
 mod summary;
 mod touched;
@@ -18,10 +19,11 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use parking_lot::RwLock;
-use photondb_base::TableId;
-use photondb_datum::{Datum, Text, key, pseudo};
+use photondb_base::{IndexId, TableId};
+use photondb_datum::key;
 use photondb_storage::{Batch, Direction, Durability, Engine, KeyRange, Snapshot};
 
+use self::documents::WindowDocuments;
 use self::index::{CHANGED, DOCUMENT, EXPIRED, PROGRESS, TOTAL, key_of, time_of, window_of};
 use self::summary::Summary;
 use self::touched::put_entry;
@@ -33,9 +35,9 @@ use super::table::{OpenIndex, OpenTable};
 use super::watch::{Watch, Watcher};
 use super::write;
 use crate::error::{RowError, TableError};
-use crate::function::{Evaluator, WriteFunction};
+use crate::function::Evaluator;
 use crate::limits::{ROLLUP_CHANGES_MAX, ROLLUP_PAUSE_MS, ROLLUP_WINDOWS_MAX};
-use crate::rollup::{COUNT_FIELD, RollupRule};
+use crate::rollup::RollupRule;
 use crate::shards::RollupTargets;
 use crate::write::{Conflict, ReturnChanges, Verb, WriteKind, WriteOp};
 
@@ -61,8 +63,6 @@ pub(crate) struct Roller {
     targets: RwLock<Option<Arc<dyn RollupTargets>>>,
     /// Maximum number of windows in the next step.
     windows_max: AtomicUsize,
-    /// The last problem, which is only logged once.
-    problem: RwLock<String>,
     watch: Watch,
 }
 
@@ -90,14 +90,11 @@ impl Watcher for Roller {
                 continue;
             }
             for index in table.state().indexes.iter().filter(|index| index.rollup.is_some()) {
-                match self.roll_up(&table, index) {
-                    Ok(true) => {}
-                    Ok(false) => table.has_changed_windows.store(true, Ordering::Release),
-                    Err(error) => {
-                        table.has_changed_windows.store(true, Ordering::Release);
-                        self.report(&table, index, &error);
-                    }
+                let result = self.roll_up(&table, index);
+                if !matches!(result, Ok(true)) {
+                    table.has_changed_windows.store(true, Ordering::Release);
                 }
+                report(&table, index, result.err());
             }
         }
         Duration::from_millis(ROLLUP_PAUSE_MS).max(REST_FACTOR * start.elapsed())
@@ -118,26 +115,12 @@ impl Roller {
             builder,
             targets: RwLock::default(),
             windows_max: AtomicUsize::new(ROLLUP_WINDOWS_MAX),
-            problem: RwLock::default(),
             watch: Watch::new("rollups"),
         })
     }
 
     pub(crate) fn set_targets(&self, targets: Arc<dyn RollupTargets>) {
         *self.targets.write() = Some(targets);
-    }
-
-    fn report(&self, table: &OpenTable, index: &OpenIndex, error: &TableError) {
-        // A table or rollup that was dropped meanwhile is no problem.
-        if table.check_open().is_err() || index.check_present().is_err() {
-            return;
-        }
-        let problem = format!("{} {error}", index.id);
-        if *self.problem.read() != problem {
-            let name = index.name.read().clone();
-            tracing::warn!(table = %table.id, %name, %error, "a rollup could not be updated");
-            *self.problem.write() = problem;
-        }
     }
 
     /// Updates the target of a rollup. Returns `false` if it has to be continued later.
@@ -160,10 +143,15 @@ impl Roller {
     }
 
     /// The table that a rollup is written to.
-    fn target(&self, source: TableId, rule: &RollupRule) -> Result<Arc<OpenTable>, RowError> {
+    fn target(
+        &self,
+        source: TableId,
+        rollup: IndexId,
+        last: Option<TableId>,
+    ) -> Result<Arc<OpenTable>, RowError> {
         let targets = self.targets.read().clone();
         let targets = targets.ok_or_else(|| RowError::new("the catalog is not open"))?;
-        let target = targets.target(source, &rule.into)?;
+        let target = targets.target(source, rollup, last)?;
         let (target, outdated) = self
             .tables
             .table(target, &self.evaluator, Some(self.engine.as_ref()))
@@ -184,9 +172,25 @@ impl Roller {
         let summary = write::write(self.engine.as_ref(), target, &op)?;
         self.builder.keep_up_table(target);
         if let Some(error) = summary.first_error {
-            tracing::warn!(table = %target.id, error, "a window of a rollup could not be stored");
+            tracing::warn!(table = %target.id, detail = error, "a window of a rollup could not be stored");
         }
         Ok(())
+    }
+}
+
+/// Keeps the error of a rollup's last turn for `current_issues`, and logs it if it is new.
+fn report(table: &OpenTable, index: &OpenIndex, error: Option<TableError>) {
+    // A table or rollup that was dropped meanwhile is no problem.
+    let is_present = table.check_open().is_ok() && index.check_present().is_ok();
+    let Some(rollup) = index.rollup.as_ref().filter(|_| is_present) else { return };
+    let problem = error.map(|error| match error {
+        TableError::IndexBroken { source, .. } => source.message,
+        error => error.to_string(),
+    });
+    let before = std::mem::replace(&mut *rollup.problem.lock(), problem.clone());
+    if let Some(error) = problem.filter(|problem| before.as_ref() != Some(problem)) {
+        let name = index.name.read().clone();
+        tracing::warn!(table = %table.id, %name, error, "a rollup could not be updated");
     }
 }
 
@@ -229,13 +233,15 @@ impl Step<'_> {
             return Ok(false);
         }
         let unusable = |source| TableError::IndexBroken { index: self.index.id, source };
-        let target = self.roller.target(self.table.id, self.rule).map_err(unusable)?;
+        let last = progress.as_ref().map(|progress| progress.target);
+        let target = self.roller.target(self.table.id, self.index.id, last).map_err(unusable)?;
         // A new target has to be filled from the start.
         let before = progress.filter(|progress| progress.target == target.id);
         let mut next = before.clone().unwrap_or(Progress { target: target.id, filled: Some(Bytes::new()) });
         self.advance(&snapshot, &mut next, &mut changes)?;
         let (mut documents, mut empty, mut totals) = (Vec::new(), Vec::new(), Vec::new());
         let primary_key = target.state().layout.primary_key.clone();
+        let windows = Arc::new(WindowDocuments::new(self.rule.clone(), primary_key));
         for (window, added) in &changes.windows {
             let Some(id) = keys::decode(window) else { continue };
             let summary = self.total(&snapshot, window, added.as_ref())?;
@@ -244,16 +250,23 @@ impl Step<'_> {
             }
             match summary.count {
                 0 => empty.push(id),
-                _ => documents.push(describe(self.rule, &primary_key, id, &summary)),
+                _ => documents.push(windows.describe(id, &summary)),
             }
             totals.push((key_of(TOTAL, window), summary));
         }
         drop(snapshot);
         if !documents.is_empty() {
-            self.roller.write(&target, WriteKind::Insert { documents, conflict: Conflict::Replace })?;
+            let conflict = Conflict::Function(windows.clone());
+            self.roller.write(&target, WriteKind::Insert { documents, conflict })?;
+        }
+        if windows.has_met_foreign() {
+            return Err(unusable(RowError::new(format!(
+                "Table `{}` has a document of a user with the primary key of a window. Move or delete that document.",
+                self.rule.into
+            ))));
         }
         if !empty.is_empty() {
-            let function = Arc::new(Remove);
+            let function = windows;
             self.roller.write(&target, WriteKind::Replace { keys: empty, function, verb: Verb::Delete })?;
         }
         self.settle(&changes.notes, totals, (before.as_ref() != Some(&next)).then_some(&next))?;
@@ -379,30 +392,6 @@ impl Step<'_> {
         self.roller.engine.commit(batch)?;
         Ok(())
     }
-}
-
-/// Deletes a window without documents.
-struct Remove;
-
-impl WriteFunction for Remove {
-    fn new_row(&self, _old: &Datum) -> Result<Datum, RowError> {
-        Ok(Datum::Null)
-    }
-}
-
-/// The document of a window.
-fn describe(rule: &RollupRule, primary_key: &Text, id: Datum, summary: &Summary) -> Datum {
-    let (by, start) = match &id {
-        Datum::Array(parts) => (parts.to_vec(), parts.get(rule.by.len())),
-        start => (Vec::new(), Some(start.clone())),
-    };
-    let start = start.and_then(|start| start.as_number()).unwrap_or_default();
-    let mut fields: Vec<(Text, Datum)> = rule.by.iter().cloned().zip(by).collect();
-    fields.push((rule.time.clone(), pseudo::time(start, pseudo::TIME_ZONE_UTC)));
-    fields.push((Text::from_static(COUNT_FIELD), Datum::Number(summary.count as f64)));
-    fields.extend(summary.describe(&rule.fields).map(|(name, aggregates)| (name.clone(), aggregates)));
-    fields.push((primary_key.clone(), id));
-    Datum::object(fields)
 }
 
 impl Progress {
