@@ -209,6 +209,9 @@ impl Catalog {
             .into_iter()
             .filter_map(|(old, new)| Some((old.or(new)?.id, new.map(|table| table.layout()))))
             .collect();
+        if !losing.is_empty() {
+            batch.declare_freeing();
+        }
         // A write that runs now must not store anything in a tree after it was dropped.
         let pause = self.tables.pause_writes(&losing);
         state.position = self.engine.commit(batch)?;

@@ -37,7 +37,8 @@ use photondb_server::{BoxFuture, ListenerFacts, ServerError, relay_for};
 use photondb_sharding::{ShardedEngine, ShardingThreads};
 use photondb_storage::stub::STUB_RANGES;
 use photondb_storage::{
-    DiskEngine, Engine, KeyRange, OpenOptions, RealDisk, StorageError, TreeId, create_directory,
+    DiskEngine, Engine, KeyRange, OpenOptions, RealDisk, ReservePolicy, StorageError, TreeId,
+    create_directory,
 };
 use thiserror::Error;
 use tokio::sync::Notify;
@@ -251,7 +252,7 @@ impl ClusterMember {
             MemberFiles::set_needs_copy(directory, false)?;
         }
         use_copy(directory, |copy| accept_copy(copy, directory))?;
-        let (engine, log) = (open_engine(database)?, open_log(directory)?);
+        let (engine, log) = (open_engine(database, ReservePolicy::Report)?, open_log(directory)?);
         check_level(engine.as_ref())?;
         let has_stubs = engine.snapshot().count(STUB_RANGES, &KeyRange::all())? > 0;
         if has_stubs && files.must_gather(directory)? {
@@ -534,6 +535,7 @@ fn open_log(directory: &Path) -> Result<Arc<dyn Engine>, MemberError> {
     make_folder(&folder)?;
     let options = OpenOptions {
         cache_bytes_max: LOG_CACHE_BYTES,
+        reserve: ReservePolicy::Report,
         ..OpenOptions::new(Arc::new(RealDisk::open(&folder)?))
     };
     let log = DiskEngine::open(options)?;

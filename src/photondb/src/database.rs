@@ -24,12 +24,14 @@ use photondb_reql::EXPLAIN_QUERY_TYPE;
 use photondb_script::QuickJs;
 use photondb_server::access::AccessOptions;
 use photondb_server::backups::Backups;
-use photondb_server::issues::{self, DiskRoom, Issue};
+use photondb_server::issues::{self, Issue};
 use photondb_server::{
     Activity, AuditObserver, ConfigurationLog, Context, Jobs, ListenerFacts, LogBook, MeasureDisk,
     ProcessFacts, ServerError, Sources, SystemCatalog,
 };
-use photondb_storage::{DiskEngine, Engine, MemoryEngine, OpenOptions, RealDisk, StorageError};
+use photondb_storage::{
+    DiskEngine, DiskSpace, Engine, MemoryEngine, OpenOptions, RealDisk, ReservePolicy, StorageError,
+};
 use photondb_table::{Budget, Evaluator, LocalShards, LocalShardsOptions, Shards, Tables};
 
 use crate::cache_size::{CacheSize, memory_bytes};
@@ -42,7 +44,10 @@ use crate::table_copier::TableCopier;
 use crate::term_text;
 
 /// Opens the storage engine of a database.
-pub(crate) fn open_engine(options: &DatabaseOptions) -> Result<Arc<dyn Engine>, OpenError> {
+pub(crate) fn open_engine(
+    options: &DatabaseOptions,
+    reserve: ReservePolicy,
+) -> Result<Arc<dyn Engine>, OpenError> {
     Ok(match &options.place {
         Place::Memory => Arc::new(MemoryEngine::new()),
         Place::Directory(directory) => {
@@ -50,6 +55,7 @@ pub(crate) fn open_engine(options: &DatabaseOptions) -> Result<Arc<dyn Engine>, 
             let options = OpenOptions {
                 cache_bytes_max: options.cache_size.bytes(),
                 history_bytes_max: options.log_keep.0,
+                reserve,
                 ..OpenOptions::new(disk)
             };
             Arc::new(DiskEngine::open(options)?)
@@ -170,7 +176,7 @@ impl Database {
             let directory = directory.display().to_string();
             return Err(StorageError::OfCluster { directory }.into());
         }
-        Self::over(open_engine(options)?, options, None)
+        Self::over(open_engine(options, ReservePolicy::Enforce)?, options, None)
     }
 
     /// Opens a database whose documents are stored by `open_tables`, for example on other servers. It
@@ -180,7 +186,7 @@ impl Database {
         open_tables: impl FnOnce(Arc<dyn Evaluator>, Arc<dyn Clock>) -> Arc<T>,
     ) -> Result<Self, OpenError> {
         let open = |_, evaluator, clock| open_tables(evaluator, clock);
-        let engine = open_engine(options)?;
+        let engine = open_engine(options, ReservePolicy::Enforce)?;
         let backups = backups(options, &engine);
         Self::assemble(engine, options, None, backups, open).map(|(database, _)| database)
     }
@@ -452,13 +458,7 @@ fn backups(options: &DatabaseOptions, engine: &Arc<dyn Engine>) -> Option<Arc<Ba
 fn measure_disk(place: &Place) -> Option<MeasureDisk> {
     let Place::Directory(directory) = place else { return None };
     let directory = directory.clone();
-    Some(Box::new(move || {
-        let room = rustix::fs::statvfs(&directory).ok()?;
-        Some(DiskRoom {
-            available_bytes: room.f_bavail.saturating_mul(room.f_frsize),
-            total_bytes: room.f_blocks.saturating_mul(room.f_frsize),
-        })
-    }))
+    Some(Box::new(move || DiskSpace::measure(&directory)))
 }
 
 fn spill_space(place: &Place) -> Arc<dyn SpillSpace> {

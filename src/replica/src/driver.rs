@@ -149,6 +149,7 @@ impl Driver {
             Input::Applied(applied) => self.node.applied(applied),
             Input::AppliedDurably(index) => self.node.applied_durably(index),
             Input::Full(is_full) => self.node.set_full(is_full),
+            Input::OnReserve(is_on_reserve) => self.node.is_on_reserve = is_on_reserve,
             Input::Copied { to, ok } => self.node.copied(to, ok),
             Input::Resign => self.node.resign(),
             Input::Announce => self.node.announce(),

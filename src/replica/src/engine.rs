@@ -7,8 +7,8 @@ use std::sync::mpsc;
 
 use photondb_base::inline_budget;
 use photondb_storage::{
-    BATCH_BYTES_MAX, Batch, Engine, Health, LogHistory, LogMark, LogPosition, LogRecords, MemoryLoan,
-    ScrubReport, Snapshot, StagedWrite, Statistics, StorageError, WhenReached,
+    BATCH_BYTES_MAX, Batch, Engine, Headroom, Health, LogHistory, LogMark, LogPosition, LogRecords,
+    MemoryLoan, ScrubReport, Snapshot, StagedWrite, Statistics, StorageError, WhenReached,
 };
 use uuid::Uuid;
 
@@ -53,6 +53,9 @@ impl ReplicatedEngine {
     fn seal(&self, batch: Batch) -> Result<Vec<u8>, StorageError> {
         if let Some(full) = self.replica.full() {
             return Err(full);
+        }
+        if self.inner.headroom().is_full && !batch.frees_space() {
+            return Err(Headroom::refusal());
         }
         if batch.bytes() > BATCH_BYTES_MAX - ADDED_BYTES_MAX {
             let (bytes, bytes_max) = (batch.bytes(), BATCH_BYTES_MAX - ADDED_BYTES_MAX);
@@ -151,9 +154,14 @@ impl Engine for ReplicatedEngine {
         self.inner.statistics()
     }
 
+    fn headroom(&self) -> Headroom {
+        self.inner.headroom()
+    }
+
     fn health(&self) -> Health {
         let health = self.inner.health();
-        Health { refused_write: health.refused_write.clone().or_else(|| self.replica.full()), ..health }
+        let full = self.replica.full().or_else(|| self.inner.headroom().is_full.then(Headroom::refusal));
+        Health { refused_write: health.refused_write.clone().or(full), ..health }
     }
 
     fn scrub(&self) -> Result<ScrubReport, StorageError> {

@@ -113,6 +113,8 @@ pub struct Node {
     unapplied_bytes: usize,
     /// Since when the disk is full.
     pub(crate) full_since: Option<Duration>,
+    /// Whether only the reserve of the disk is left, which suffices for deletions.
+    pub(crate) is_on_reserve: bool,
     /// The last entry that this server has proposed.
     pub(crate) proposed: u64,
     /// The last committed entry that the other servers know.
@@ -182,6 +184,7 @@ impl Node {
             saving: VecDeque::new(),
             unapplied_bytes: 0,
             full_since: None,
+            is_on_reserve: false,
             proposed: 0,
             announced: 0,
             announceable: applied.index,
@@ -450,7 +453,7 @@ impl Node {
     }
 
     fn send(&mut self, messages: Vec<Message>) {
-        let (is_full, commit_max) = (self.full_since.is_some(), self.announceable());
+        let (is_full, commit_max) = (self.lacks_space(), self.announceable());
         let encode = |message| encode(message, is_full, commit_max);
         self.out.messages.extend(messages.into_iter().map(encode));
     }

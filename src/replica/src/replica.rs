@@ -128,6 +128,8 @@ pub(crate) enum Input {
     AppliedDurably(u64),
     /// Whether the disk is full.
     Full(bool),
+    /// Whether only the reserve of the disk is left.
+    OnReserve(bool),
     Copied {
         to: u64,
         ok: bool,
@@ -224,10 +226,12 @@ impl Replica {
     }
 
     /// Refuses writes with an error, or accepts them again. A server should do that while there is still
-    /// some space, because it needs a little to take part in elections and to finish earlier writes.
+    /// some space, because it needs a little to take part in elections and to finish earlier writes. Must be
+    /// called regularly, because it also tells the others whether the engine has reached its reserve.
     pub fn set_full(&self, error: Option<StorageError>) {
         let is_full = self.shared.note_full(Finder::Server, error);
         self.send(Input::Full(is_full));
+        self.send(Input::OnReserve(self.engine.headroom().is_full));
     }
 
     /// Adds a server that copies the data. It votes as soon as it is up to date. Only the leader can

@@ -193,11 +193,16 @@ impl Node {
         }
     }
 
+    /// Whether a server with more space should lead.
+    pub(crate) fn lacks_space(&self) -> bool {
+        self.full_since.is_some() || self.is_on_reserve
+    }
+
     /// If this leader cannot write, hands the leadership over, provided that the others can do without it.
     /// Otherwise it continues to answer reads.
     fn make_way(&mut self) {
         let stalled = self.saving.front().is_some_and(|(_, began)| self.now - *began > STALL_MAX);
-        if self.full_since.is_some() || stalled {
+        if self.lacks_space() || stalled {
             let is_able = |f: &&Follower| self.votes(f.number) && f.is_connected && !f.is_full;
             let followers = self.followers();
             let able: Vec<_> = followers.iter().filter(is_able).collect();

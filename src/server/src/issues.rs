@@ -4,15 +4,16 @@
 
 use photondb_catalog::ClusterMember;
 use photondb_datum::Datum;
-use photondb_storage::{Health, StorageError};
+use photondb_storage::{DiskSpace, Health, StorageError};
 
 use crate::backups::{Finished, Outcome};
 use crate::system::Sources;
 
 /// Free space in bytes below which a disk counts as nearly full.
 const DISK_AVAILABLE_BYTES_MIN: u64 = 5 << 30;
-/// A small disk counts as nearly full only if less than its size divided by this is free.
-const DISK_AVAILABLE_PARTS: u64 = 20;
+/// A small disk counts as nearly full only if less than its size divided by this is free. The warning must come
+/// before writes are refused, which happens at an eighth.
+const DISK_AVAILABLE_PARTS: u64 = 5;
 
 /// A problem.
 #[derive(Clone, Debug, PartialEq)]
@@ -26,21 +27,6 @@ pub struct Issue {
     pub description: String,
     /// The affected objects, as fields for programs.
     pub info: Vec<(&'static str, Datum)>,
-}
-
-/// The free space of a disk.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct DiskRoom {
-    /// Space that this process can use, in bytes.
-    pub available_bytes: u64,
-    /// Size of the disk in bytes.
-    pub total_bytes: u64,
-}
-
-impl DiskRoom {
-    fn is_nearly_full(self) -> bool {
-        self.available_bytes < DISK_AVAILABLE_BYTES_MIN.min(self.total_bytes / DISK_AVAILABLE_PARTS)
-    }
 }
 
 /// Returns all current problems, critical ones first.
@@ -91,7 +77,9 @@ fn of_engine(health: Health) -> Vec<Issue> {
 
 fn remedy(error: &StorageError) -> &'static str {
     match error.is_full() {
-        true => "Free some space on the disk of the data directory. The server then continues automatically.",
+        true => {
+            "Free some space on the disk of the data directory, for example by deleting documents or dropping tables. The server then continues automatically."
+        }
         false => "Check the disk of the data directory, and the system's log.",
     }
 }
@@ -121,7 +109,7 @@ fn of_members(members: &[ClusterMember]) -> Vec<Issue> {
     });
     let full = members.iter().filter(|member| member.is_full && member.is_connected).map(|member| {
         let description = format!(
-            "The disk of the server `{}` is full, so it stores no changes. Free some space there. The server then catches up by itself.",
+            "The disk of the server `{}` is full. Free some space there, for example by deleting documents or dropping tables. The server then continues by itself.",
             member.name
         );
         ("full_server", true, description, member)
@@ -151,9 +139,11 @@ fn open_admin(sources: &Sources) -> Option<Issue> {
     })
 }
 
-fn of_disk(room: DiskRoom) -> Option<Issue> {
+fn of_disk(room: DiskSpace) -> Option<Issue> {
     let number = |bytes: u64| Datum::Number(bytes as f64);
-    room.is_nearly_full().then(|| Issue {
+    let is_nearly_full =
+        room.available_bytes < DISK_AVAILABLE_BYTES_MIN.min(room.total_bytes / DISK_AVAILABLE_PARTS);
+    is_nearly_full.then(|| Issue {
         kind: "disk_nearly_full",
         is_critical: false,
         description: format!(
@@ -269,10 +259,11 @@ mod tests {
             (100 * gigabyte, 4000 * gigabyte, false),
             (4 * gigabyte, 4000 * gigabyte, true),
             (gigabyte / 2, 20 * gigabyte, true),
-            (2 * gigabyte, 20 * gigabyte, false),
+            (3 * gigabyte, 20 * gigabyte, true),
+            (5 * gigabyte, 20 * gigabyte, false),
             (0, gigabyte, true),
         ] {
-            let issue = of_disk(DiskRoom { available_bytes: available, total_bytes: total });
+            let issue = of_disk(DiskSpace { available_bytes: available, total_bytes: total });
             assert_eq!(issue.map(|issue| issue.kind), nearly_full.then_some("disk_nearly_full"));
         }
     }

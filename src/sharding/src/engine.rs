@@ -5,8 +5,9 @@ use std::sync::Arc;
 use bytes::Bytes;
 use photondb_storage::stub::Stubbed;
 use photondb_storage::{
-    Batch, Cursor, Direction, Engine, FetchCache, Health, KeyRange, LogHistory, LogMark, LogPosition,
-    LogRecords, Lookup, MemoryLoan, ScrubReport, Snapshot, Statistics, StorageError, TreeId, WhenReached,
+    Batch, Cursor, Direction, Engine, FetchCache, Headroom, Health, KeyRange, LogHistory, LogMark,
+    LogPosition, LogRecords, Lookup, MemoryLoan, ScrubReport, Snapshot, Statistics, StorageError, TreeId,
+    WhenReached,
 };
 
 use crate::fetch::Silent;
@@ -136,6 +137,10 @@ impl Engine for ShardedEngine {
     fn statistics(&self) -> Statistics {
         let own = self.0.engine.statistics();
         Statistics { cache_bytes: own.cache_bytes + self.0.cache.bytes(), ..own }
+    }
+
+    fn headroom(&self) -> Headroom {
+        self.0.engine.headroom()
     }
 
     fn health(&self) -> Health {

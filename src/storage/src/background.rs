@@ -60,6 +60,10 @@ impl Control {
         }
     }
 
+    pub(crate) fn is_stopping(&self) -> bool {
+        self.requests.lock().stop
+    }
+
     /// Sleeps for `time`, or until the engine stops. Returns whether it stops.
     pub(crate) fn pause(&self, time: Duration) -> bool {
         let mut requests = self.requests.lock();
@@ -132,6 +136,9 @@ fn checkpoints(shared: &Shared) {
             shared.checkpoint()
         } else if is_requested {
             continue;
+        } else if shared.reserve.is_full() {
+            // Notices when deletions or others have freed space.
+            shared.reserve.relieve(shared, true)
         } else {
             idle.pass(shared)
         };
@@ -174,7 +181,7 @@ impl Idle {
         }
         if self.compacted != applied && shared.is_compaction_due() {
             self.compacted = applied;
-            return compact(shared, || shared.applied() == applied && !shared.control.requests.lock().stop);
+            return compact(shared, || shared.applied() == applied && !shared.control.is_stopping());
         }
         Ok(())
     }

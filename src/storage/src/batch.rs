@@ -28,6 +28,7 @@ pub struct Batch {
     key_bytes_max: usize,
     value_bytes_max: usize,
     is_awaited: bool,
+    frees_space: bool,
 }
 
 /// One operation of a [`Batch`].
@@ -116,6 +117,16 @@ impl Batch {
 
     pub(crate) fn is_awaited(&self) -> bool {
         self.is_awaited
+    }
+
+    /// Declares that the purpose of the batch is to remove data, so that it may use the reserve of a full disk.
+    pub fn declare_freeing(&mut self) {
+        self.frees_space = true;
+    }
+
+    /// Whether [`Batch::declare_freeing`] was called.
+    pub fn frees_space(&self) -> bool {
+        self.frees_space
     }
 
     /// Appends the operations of another batch.

@@ -64,7 +64,7 @@ impl Usage {
         (self.slabs_used() * SLAB_BYTES).saturating_sub(self.slot_bytes_used)
     }
 
-    fn slabs_used(&self) -> u64 {
+    pub(crate) fn slabs_used(&self) -> u64 {
         self.slabs.saturating_sub(self.slabs_free)
     }
 
@@ -120,6 +120,9 @@ fn run_passes(shared: &Shared, should_continue: impl Fn() -> bool) -> Result<(),
         for one in search(&view, &victims)? {
             if !should_continue() {
                 return Ok(());
+            }
+            if !shared.reserve.allows_moving(shared) {
+                break;
             }
             one.apply(shared, &view)?;
         }

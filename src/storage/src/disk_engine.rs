@@ -15,6 +15,7 @@ use crate::log_history::{LogHistory, LogMark};
 use crate::memory_loan::MemoryLoan;
 use crate::open;
 use crate::open_options::OpenOptions;
+use crate::reserve::Headroom;
 use crate::scrub;
 use crate::shared::Shared;
 
@@ -146,6 +147,10 @@ impl Engine for DiskEngine {
 
     fn statistics(&self) -> Statistics {
         self.shared.statistics()
+    }
+
+    fn headroom(&self) -> Headroom {
+        self.shared.reserve.headroom()
     }
 
     fn health(&self) -> Health {

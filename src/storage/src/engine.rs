@@ -14,6 +14,7 @@ use crate::log_history::{LogHistory, LogMark};
 use crate::lookup::Lookup;
 use crate::memory_loan::MemoryLoan;
 use crate::range::{Direction, KeyRange};
+use crate::reserve::Headroom;
 use crate::stub::Stubbed;
 
 /// What an acknowledged write survives.
@@ -158,6 +159,11 @@ pub trait Engine: Send + Sync {
 
     /// The current problems of the engine.
     fn health(&self) -> Health;
+
+    /// What the space on the disk allows, as it was last measured.
+    fn headroom(&self) -> Headroom {
+        Headroom::UNLIMITED
+    }
 
     /// Reads everything that is stored and verifies the checksums.
     fn scrub(&self) -> Result<ScrubReport, StorageError>;

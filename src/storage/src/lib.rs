@@ -51,6 +51,7 @@ mod path;
 mod pointer;
 mod range;
 mod recovery;
+mod reserve;
 mod run;
 mod scrub;
 mod search;
@@ -72,7 +73,9 @@ mod warm_trees;
 pub use batch::{BATCH_BYTES_MAX, Batch, KEY_BYTES_MAX, Operation, Operations, VALUE_BYTES_MAX};
 pub use check::{CheckReport, check, check_disk};
 pub use cursor::Cursor;
-pub use disk::{Cut, Disk, DiskFile, RealDisk, SimulatedDisk, SimulatedEvent, Traffic, create_directory};
+pub use disk::{
+    Cut, Disk, DiskFile, DiskSpace, RealDisk, SimulatedDisk, SimulatedEvent, Traffic, create_directory,
+};
 pub use disk_engine::DiskEngine;
 pub use engine::{
     Acknowledgement, Durability, Engine, LogRecords, ScrubReport, Snapshot, Statistics, WhenReached,
@@ -90,4 +93,5 @@ pub use open_options::OpenOptions;
 pub use page::StoredValue;
 pub use photondb_base::{LogPosition, TreeId};
 pub use range::{Direction, KeyRange};
+pub use reserve::{Headroom, ReservePolicy};
 pub use staged::StagedWrite;

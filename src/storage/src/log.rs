@@ -355,6 +355,12 @@ impl Log {
         self.spares.keep(usize::from(is_half_full));
     }
 
+    /// Returns the space that is only allocated in advance.
+    pub(crate) fn shrink(&self) -> Result<(), StorageError> {
+        self.spares.keep(0);
+        self.cut_newest()
+    }
+
     /// Truncates the newest segment to the length that is in use.
     pub(crate) fn cut_newest(&self) -> Result<(), StorageError> {
         let mut writer = self.writer.lock();

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use photondb_base::{Clock, SystemClock};
 
 use crate::disk::Disk;
+use crate::reserve::ReservePolicy;
 
 /// Maximum number of log files that are kept for reuse.
 const LOG_SPARES_MAX: u64 = 32;
@@ -45,6 +46,8 @@ pub struct OpenOptions {
     pub scrub_bytes_per_second: u64,
     /// Pause between two background scrubs, in milliseconds.
     pub scrub_pause_ms: u64,
+    /// Whether the last space on the disk is kept for deletions.
+    pub reserve: ReservePolicy,
 }
 
 impl OpenOptions {
@@ -63,6 +66,7 @@ impl OpenOptions {
             background: true,
             scrub_bytes_per_second: 8 * 1024 * 1024,
             scrub_pause_ms: 24 * 3600 * 1000,
+            reserve: ReservePolicy::Ignore,
         }
     }
 

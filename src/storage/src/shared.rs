@@ -21,6 +21,7 @@ use crate::held::HeldNodes;
 use crate::log::{Log, Poison};
 use crate::memory_loan::MemoryLoan;
 use crate::open_options::OpenOptions;
+use crate::reserve::{Demand, Reserve};
 use crate::state::State;
 use crate::state_cell::StateCell;
 use crate::store::Store;
@@ -57,9 +58,19 @@ pub(crate) struct Shared {
     pub control: Control,
     pub counters: Counters,
     pub failures: Failures,
+    pub reserve: Reserve,
     /// Wakes commits that wait for a checkpoint.
     room_lock: Mutex<()>,
     room: Condvar,
+}
+
+/// The outcome of an attempt to append a record.
+enum Attempt {
+    Applied(LogPosition),
+    /// Earlier commits have used up the memory budget.
+    NoMemory,
+    /// Space on the disk has to be freed first.
+    NoSpace,
 }
 
 #[derive(Default)]
@@ -109,6 +120,7 @@ impl Shared {
             control: Control::default(),
             counters,
             failures: Failures::default(),
+            reserve: Reserve::default(),
             room_lock: Mutex::new(()),
             room: Condvar::new(),
         };
@@ -134,16 +146,24 @@ impl Shared {
         let is_empty = batch.is_empty();
         let is_synced_early =
             self.options.background && batch.is_awaited() && batch.len() >= EARLY_SYNC_OPERATIONS_MIN;
+        let demand = Demand::new(&batch);
         let record = batch.seal()?;
         self.poison.check()?;
         if is_empty {
             return Ok(self.applied());
         }
+        let mut is_relieved = false;
         let position = loop {
             self.make_room()?;
             self.warm(&record)?;
-            if let Some(position) = self.log_and_apply(&record, is_synced_early)? {
-                break position;
+            let admit = || self.reserve.admit(self, demand, is_relieved);
+            match self.log_and_apply(&record, is_synced_early, admit)? {
+                Attempt::Applied(position) => break position,
+                Attempt::NoMemory => {}
+                Attempt::NoSpace => {
+                    self.reserve.relieve(self, demand.is_refusable(self))?;
+                    is_relieved = true;
+                }
             }
         };
         self.resize_page_cache();
@@ -173,16 +193,19 @@ impl Shared {
         Ok(())
     }
 
-    /// Appends a record to the log and applies it. Returns `None` if earlier commits have used up
-    /// the memory budget.
+    /// Appends a record to the log and applies it, if there is memory for it and `admit` finds space on the disk.
     fn log_and_apply(
         &self,
         record: &Bytes,
         is_synced_early: bool,
-    ) -> Result<Option<LogPosition>, StorageError> {
+        admit: impl FnOnce() -> Result<bool, StorageError>,
+    ) -> Result<Attempt, StorageError> {
         let _turn = self.appending.lock();
         if !self.has_room() {
-            return Ok(None);
+            return Ok(Attempt::NoMemory);
+        }
+        if !admit().inspect_err(|error| self.failures.append.note(&Err::<(), _>(error.clone())))? {
+            return Ok(Attempt::NoSpace);
         }
         inline_budget::before_change()?;
         let appended = self.log.append(record);
@@ -197,13 +220,15 @@ impl Shared {
         if is_long {
             *self.before_apply.lock() = Some(Arc::new(TreeSnapshot(Arc::new(state.view()))));
         }
+        let dirty_before = state.dirty_bytes;
         // The record is logged but could not be applied. Only a restart can resolve this.
         state.apply(position, record).map_err(|error| self.poison.set(error))?;
         self.note_applied(&state, record.len() as u64, 1);
+        self.reserve.spend(record.len() as u64 + state.dirty_bytes.saturating_sub(dirty_before));
         if is_long {
             *self.before_apply.lock() = None;
         }
-        Ok(Some(position))
+        Ok(Attempt::Applied(position))
     }
 
     /// Applies a record that recovery found in the log.
@@ -297,7 +322,8 @@ impl Shared {
         counters.old_snapshots.store(checkpointer.old_snapshots(), Ordering::Relaxed);
     }
 
-    fn dirty_total(&self) -> u64 {
+    /// Memory of the changes that no checkpoint has written yet, in bytes.
+    pub(crate) fn dirty_total(&self) -> u64 {
         let counters = &self.counters;
         counters.dirty_bytes.load(Ordering::Relaxed) + counters.frozen_bytes.load(Ordering::Relaxed)
     }
@@ -325,15 +351,24 @@ impl Shared {
         self.counters.slot_bytes_used.load(Ordering::Relaxed)
     }
 
+    /// Whether slots wait for the end of snapshots, so that another checkpoint may free them.
+    pub(crate) fn has_unfreed_slots(&self) -> bool {
+        self.counters.slot_bytes_pending.load(Ordering::Relaxed) > 0
+    }
+
     /// Whether the data file has lost enough space to be compacted.
     pub(crate) fn is_compaction_due(&self) -> bool {
+        !self.has_unfreed_slots() && self.usage().is_worth_compacting(&self.options)
+    }
+
+    /// How much of the data file was in use after the last checkpoint.
+    pub(crate) fn usage(&self) -> Usage {
         let get = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
-        let usage = Usage {
+        Usage {
             slabs: get(&self.counters.slabs),
             slabs_free: get(&self.counters.slabs_free),
             slot_bytes_used: self.slot_bytes_used(),
-        };
-        get(&self.counters.slot_bytes_pending) == 0 && usage.is_worth_compacting(&self.options)
+        }
     }
 
     pub(crate) fn applied(&self) -> LogPosition {

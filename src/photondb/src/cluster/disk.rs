@@ -6,7 +6,7 @@ use std::sync::Arc;
 use photondb_cluster::prepare_copy;
 use photondb_replica::Replica;
 use photondb_sharding::{Sharding, rescue_documents};
-use photondb_storage::{DiskEngine, Engine, OpenOptions, RealDisk, StorageError};
+use photondb_storage::{DiskEngine, DiskSpace, Engine, OpenOptions, RealDisk, StorageError};
 use tokio::task::{JoinHandle, spawn_blocking};
 
 use super::MemberError;
@@ -59,16 +59,10 @@ pub(super) fn accept_copy(copy: &Path, own: &Path) -> Result<bool, MemberError> 
     Ok(is_newer)
 }
 
-/// The free and the total space of the disk of a directory, in bytes.
-fn disk_space(directory: &Path) -> Option<(u64, u64)> {
-    let space = rustix::fs::statvfs(directory).ok()?;
-    Some((space.f_bavail.saturating_mul(space.f_frsize), space.f_blocks.saturating_mul(space.f_frsize)))
-}
-
-/// Why the server must refuse writes, if there is little space left.
+/// Why the server must refuse all writes, even deletions, if there is little space left.
 pub(super) fn full(directory: &Path) -> Option<StorageError> {
-    let (available, total) = disk_space(directory)?;
-    let is_full = available < RESERVED_BYTES.min(total / RESERVED_PARTS);
+    let space = DiskSpace::measure(directory)?;
+    let is_full = space.available_bytes < RESERVED_BYTES.min(space.total_bytes / RESERVED_PARTS);
     is_full.then(|| StorageError::Full { file: directory.display().to_string(), operation: "add data to" })
 }
 
@@ -87,8 +81,8 @@ pub(super) fn copy_plan(directory: &Path, sharding: &Sharding) -> CopyPlan {
     let data_bytes = directory.join("data").metadata().map_or(0, |data| data.len());
     // The copy arrives as a backup first.
     let needed_bytes = 3 * data_bytes + RESERVED_BYTES;
-    let plan = match disk_space(directory) {
-        Some((available, _)) if available > needed_bytes => CopyPlan::Beside,
+    let plan = match DiskSpace::measure(directory) {
+        Some(space) if space.available_bytes > needed_bytes => CopyPlan::Beside,
         _ if sharding.is_redundant() => CopyPlan::Instead,
         _ => {
             tracing::error!(

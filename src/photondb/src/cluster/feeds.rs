@@ -8,8 +8,8 @@ use photondb_cluster::{Answerer, FeedServer, Mesh};
 use photondb_replica::{Replica, ReplicatedEngine};
 use photondb_server::ListenerFacts;
 use photondb_storage::{
-    Batch, Engine, Health, LogHistory, LogMark, LogPosition, LogRecords, MemoryLoan, ScrubReport, Snapshot,
-    Statistics, StorageError, WhenReached,
+    Batch, Engine, Headroom, Health, LogHistory, LogMark, LogPosition, LogRecords, MemoryLoan, ScrubReport,
+    Snapshot, Statistics, StorageError, WhenReached,
 };
 use photondb_table::LocalShards;
 use tokio::sync::Notify;
@@ -263,6 +263,10 @@ impl Engine for FollowedEngine {
 
     fn statistics(&self) -> Statistics {
         self.inner.statistics()
+    }
+
+    fn headroom(&self) -> Headroom {
+        self.inner.headroom()
     }
 
     fn health(&self) -> Health {

@@ -27,7 +27,7 @@ pub(super) fn found_cluster(
     database: &DatabaseOptions,
     options: &ClusterOptions,
 ) -> Result<MemberFiles, MemberError> {
-    let engine = open_engine(database)?;
+    let engine = open_engine(database, photondb_storage::ReservePolicy::Report)?;
     let mut member = member(Uuid::new_v4(), database, options);
     // Tables refer to the server by its id.
     if let Some(stored) = stored_server(engine.snapshot().as_ref()).map_err(OpenError::from)? {

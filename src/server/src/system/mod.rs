@@ -37,7 +37,7 @@ use photondb_datum::{Datum, pseudo};
 use photondb_exec::{MemoryPool, SystemTables, SystemWrite, system_table_id};
 use photondb_feed::{RowTable, RowTables, Wake};
 use photondb_reql::{ErrorKind, ReqlError};
-use photondb_storage::Engine;
+use photondb_storage::{DiskSpace, Engine};
 use photondb_table::{Shards, TableError, TableStatistics};
 use uuid::Uuid;
 
@@ -46,7 +46,6 @@ use crate::audit::AuditLog;
 use crate::backups::Backups;
 use crate::context::Activity;
 use crate::disclosure::disclose;
-use crate::issues::DiskRoom;
 use crate::jobs::{Job, Jobs};
 use crate::log_book::LogBook;
 use crate::peers::Peers;
@@ -87,7 +86,7 @@ pub struct ListenerFacts {
 }
 
 /// Returns the free space of the disk, if it can be determined.
-pub type MeasureDisk = Box<dyn Fn() -> Option<DiskRoom> + Send + Sync>;
+pub type MeasureDisk = Box<dyn Fn() -> Option<DiskSpace> + Send + Sync>;
 
 /// The data of the system tables.
 pub struct Sources {

@@ -33,6 +33,19 @@ pub trait Disk: Send + Sync {
     fn traffic(&self) -> Traffic {
         Traffic::default()
     }
+    /// The free and the total space, if they are known.
+    fn space(&self) -> Option<DiskSpace> {
+        None
+    }
+}
+
+/// The space of a disk.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct DiskSpace {
+    /// What this process can still use, in bytes.
+    pub available_bytes: u64,
+    /// The size of the disk in bytes.
+    pub total_bytes: u64,
 }
 
 /// Bytes read from and written to a disk.
@@ -54,6 +67,10 @@ pub trait DiskFile: Send + Sync {
     fn sync(&self) -> io::Result<()>;
     /// Length in bytes.
     fn length(&self) -> io::Result<u64>;
+    /// The space that the file takes on the disk, in bytes. Holes take none.
+    fn allocated_bytes(&self) -> io::Result<u64> {
+        self.length()
+    }
     /// Truncates the file, or extends it with zeros. `length` is in bytes.
     fn set_length(&self, length: u64) -> io::Result<()>;
     /// Returns the space of a range inside the file to the file system. Later reads of the range

@@ -2,7 +2,7 @@
 
 use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io;
-use std::os::unix::fs::FileExt;
+use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use parking_lot::Mutex;
 use rustix::io::Errno;
 
-use super::{Disk, DiskFile, ScratchDisk, Traffic};
+use super::{Disk, DiskFile, DiskSpace, ScratchDisk, Traffic};
 use crate::error::StorageError;
 
 /// Name of the lock file.
@@ -143,6 +143,22 @@ impl RealDisk {
     }
 }
 
+impl DiskSpace {
+    /// The space of the disk that contains a directory, if it is known.
+    pub fn measure(directory: &Path) -> Option<Self> {
+        Self::from_statistics(&rustix::fs::statvfs(directory).ok()?)
+    }
+
+    fn from_statistics(statistics: &rustix::fs::StatVfs) -> Option<Self> {
+        let bytes = |blocks: u64| blocks.saturating_mul(statistics.f_frsize);
+        // File systems without a fixed size report no blocks.
+        (statistics.f_blocks > 0).then(|| Self {
+            available_bytes: bytes(statistics.f_bavail),
+            total_bytes: bytes(statistics.f_blocks),
+        })
+    }
+}
+
 /// Creates a directory and its missing parents, durably.
 pub fn create_directory(directory: &Path) -> io::Result<()> {
     let missing: Vec<&Path> =
@@ -205,6 +221,10 @@ impl Disk for RealDisk {
         self.handle.sync_all()
     }
 
+    fn space(&self) -> Option<DiskSpace> {
+        DiskSpace::from_statistics(&rustix::fs::fstatvfs(&self.handle).ok()?)
+    }
+
     fn traffic(&self) -> Traffic {
         let get = |count: &AtomicU64| count.load(Ordering::Relaxed);
         Traffic { read_bytes: get(&self.counts.read), written_bytes: get(&self.counts.written) }
@@ -234,6 +254,11 @@ impl DiskFile for RealFile {
 
     fn length(&self) -> io::Result<u64> {
         Ok(self.file.metadata()?.len())
+    }
+
+    fn allocated_bytes(&self) -> io::Result<u64> {
+        // POSIX leaves the unit open, but Linux and the BSDs count in 512 bytes.
+        Ok(self.file.metadata()?.blocks() * 512)
     }
 
     fn set_length(&self, length: u64) -> io::Result<()> {

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use photondb_base::{Random, SeededRandom};
 
-use super::{Disk, DiskFile};
+use super::{Disk, DiskFile, DiskSpace};
 
 /// The unit that a disk writes atomically, in bytes.
 const SECTOR_BYTES: usize = 512;
@@ -301,6 +301,12 @@ fn write_at(target: &mut Vec<u8>, offset: usize, bytes: &[u8]) {
 }
 
 impl Disk for SimulatedDisk {
+    fn space(&self) -> Option<DiskSpace> {
+        let state = self.state.lock();
+        let total_bytes = state.capacity_bytes?;
+        Some(DiskSpace { available_bytes: total_bytes.saturating_sub(state.bytes_used()), total_bytes })
+    }
+
     fn open(&self, name: &str) -> io::Result<Arc<dyn DiskFile>> {
         let state = self.state.lock();
         let index = *state.names.get(name).ok_or_else(|| io::Error::from(io::ErrorKind::NotFound))?;

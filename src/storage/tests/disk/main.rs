@@ -1,6 +1,7 @@
 //! Full disks, failing disks, damage, locks, versions, space.
 
 mod format_versions;
+mod reserve;
 
 use std::sync::Arc;
 use std::sync::mpsc;

@@ -327,6 +327,7 @@ impl Builder {
             values,
         };
         let mut fetcher = Fetcher::default();
+        let operations_max = self.engine.headroom().operations_max;
         for (position, key) in keys.iter().enumerate() {
             let snapshot = cover.snapshot();
             let Some(stored) = snapshot.get(cover.tree, key)? else { continue };
@@ -336,7 +337,7 @@ impl Builder {
             if let Some(duplicate) = cover.add(key, &packed::decode(bytes)?)? {
                 return Ok(Some(duplicate));
             }
-            if cover.batch.bytes() >= INDEX_BUILD_BYTES_MAX {
+            if cover.batch.bytes() >= INDEX_BUILD_BYTES_MAX || cover.batch.len() >= operations_max {
                 cover.commit()?;
             }
         }
@@ -353,6 +354,7 @@ impl Builder {
             index.fail(failure);
             let mut batch = Batch::new();
             batch.drop_tree(index.tree);
+            batch.declare_freeing();
             self.engine.commit(batch)?;
             Ok(())
         })

@@ -48,7 +48,14 @@ impl Position {
     }
 
     fn release_old(&mut self, now_us: u64, us_max: u64) {
-        if !self.pinned && now_us.saturating_sub(self.snapshot_since_us) > us_max {
+        if now_us.saturating_sub(self.snapshot_since_us) > us_max {
+            self.release();
+        }
+    }
+
+    /// Lets the next batch take a newer snapshot, unless the query has specified this one.
+    pub(crate) fn release(&mut self) {
+        if !self.pinned {
             self.scan.release();
             self.snapshot = None;
         }

@@ -169,6 +169,7 @@ impl<'a> Writer<'a> {
             return Err(TableError::WriteHookBroken(error.clone()));
         }
         let mut pending = Pending::new(self.engine, self.table, &state, tasks);
+        let operations_max = if tasks.len() > 1 { self.engine.headroom().operations_max } else { usize::MAX };
         for (position, task) in tasks.iter().enumerate() {
             let key = match &task.key {
                 Ok(key) => key,
@@ -182,7 +183,7 @@ impl<'a> Writer<'a> {
                 Ok(new) => self.accepted(&mut pending, key, old, new)?,
                 Err(error) => self.refused(&old, error)?,
             }
-            if pending.batch.bytes() >= WRITE_CHUNK_BYTES_MAX {
+            if pending.batch.bytes() >= WRITE_CHUNK_BYTES_MAX || pending.batch.len() >= operations_max {
                 self.commit(&mut pending)?;
             }
         }
@@ -358,6 +359,9 @@ impl<'a> Writer<'a> {
         let durability = self.op.durability.unwrap_or(pending.state.layout.durability);
         if durability == Durability::Hard {
             batch.expect_sync();
+        }
+        if effects.iter().all(|effect| effect.new.is_none()) {
+            batch.declare_freeing();
         }
         if effects.len() >= SORTED_ROWS_MIN && !pending.state.indexes.is_empty() {
             batch.sort();

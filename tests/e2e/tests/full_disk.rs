@@ -1,0 +1,166 @@
+//! Servers that fill a small file system, and leave that state by deleting.
+
+use std::io::{BufRead, BufReader};
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Stdio};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use photondb_reql::encode;
+use photondb_reql::text::TextQuery;
+use photondb_test_support::{Cluster, Connection, Server, ServerOptions};
+use serde_json::Value;
+
+/// Far longer than any step takes.
+const PATIENCE: Duration = Duration::from_secs(180);
+const SIZE_MB: u64 = 32;
+const BATCH_ROWS: u64 = 200;
+const DOCUMENT_BYTES: u64 = 1500;
+const SMALL_CACHE: [&str; 2] = ["--cache-size", "16"];
+
+/// Small file systems in memory. They are mounted in a namespace, which needs no privileges and ends with its process.
+struct Volumes {
+    holder: Child,
+    /// The folder that contains them, as seen from outside the namespace.
+    folder: PathBuf,
+    _empty: tempfile::TempDir,
+}
+
+impl Volumes {
+    /// `None`, with a message, if the system does not allow that.
+    fn mount(names: &[&str]) -> Option<Self> {
+        let empty = tempfile::tempdir().expect("a folder");
+        let script = format!(
+            r#"for name; do mkdir "$name" && mount -t tmpfs -o size={SIZE_MB}m none "$name" || exit; done; echo ready; cat"#
+        );
+        let mut command = Command::new("unshare");
+        command
+            .args(["--map-root-user", "--mount", "sh", "-c", &script, "sh"])
+            .args(names)
+            .current_dir(empty.path());
+        let holder = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().ok();
+        let volumes = holder.and_then(|mut holder| {
+            let is_ready = BufReader::new(holder.stdout.take()?).lines().next().is_some();
+            let folder = Path::new("/proc").join(holder.id().to_string()).join("cwd");
+            Some(Self { holder, folder, _empty: empty }).filter(|_| is_ready)
+        });
+        if volumes.is_none() {
+            eprintln!("skipped: this test needs Linux with `unshare` and user namespaces");
+        }
+        volumes
+    }
+}
+
+impl Drop for Volumes {
+    fn drop(&mut self) {
+        // This closes its input, at whose end it exits.
+        self.holder.wait().ok();
+    }
+}
+
+fn ask(connection: &mut Connection, text: &str) -> Result<Value, String> {
+    let query = TextQuery::parse(text).unwrap_or_else(|error| panic!("{}", error.render(text)));
+    connection.timeout = PATIENCE;
+    let term = encode(&query.ast, query.ast.root());
+    connection.value(&String::from_utf8_lossy(&term)).map_err(|error| error.to_string())
+}
+
+fn run(connection: &mut Connection, text: &str) -> Value {
+    ask(connection, text).unwrap_or_else(|error| panic!("{text}: {error}"))
+}
+
+fn count(connection: &mut Connection, table: &str) -> u64 {
+    run(connection, &format!("r.table('{table}').count()")).as_u64().expect("a number")
+}
+
+/// Inserts documents with random keys, half of which are `odd`.
+fn insert(connection: &mut Connection, table: &str) -> Result<Value, String> {
+    let text = "x".repeat(DOCUMENT_BYTES as usize);
+    let rows = format!("r.range({BATCH_ROWS}).map(n => ({{odd: n.mod(2), tag: r.uuid(), text: '{text}'}}))");
+    ask(connection, &format!("r.table('{table}').insert({rows}, {{durability: 'soft'}})"))
+}
+
+/// Inserts until the disk is full.
+fn fill(connection: &mut Connection, table: &str) {
+    for _ in 0..2 * (SIZE_MB << 20) / (BATCH_ROWS * DOCUMENT_BYTES) {
+        match insert(connection, table) {
+            Err(error) if error.contains("reserved for deleting documents") => return,
+            // In a cluster, a server with more space takes over.
+            Err(error) => assert!(error.contains("leader") || error.contains("primary"), "{error}"),
+            Ok(_) => {}
+        }
+    }
+    panic!("the disk does not get full");
+}
+
+fn eventually(what: &str, mut is_done: impl FnMut() -> bool) {
+    let end = Instant::now() + PATIENCE;
+    while !is_done() {
+        assert!(Instant::now() < end, "{what}");
+        thread::sleep(Duration::from_millis(100));
+    }
+}
+
+fn create(connection: &mut Connection, table: &str, options: &str) {
+    run(connection, &format!("r.tableCreate('{table}', {options})"));
+    run(connection, &format!("r.table('{table}').indexCreate('tag')"));
+    run(connection, &format!("r.table('{table}').indexWait()"));
+}
+
+#[test]
+fn deletions_drops_and_expiry_free_a_full_disk() {
+    let Some(volumes) = Volumes::mount(&["data"]) else { return };
+    let options =
+        ServerOptions { arguments: SMALL_CACHE.map(str::to_owned).into(), ..ServerOptions::default() };
+    let start = || Server::start_with(&volumes.folder.join("data"), &options).expect("a server");
+    let server = start();
+    let connection = &mut server.connect().expect("a connection");
+    for (table, options) in [("first", "{}"), ("second", "{}"), ("expiring", "{ttl: {field: 'until'}}")] {
+        create(connection, table, options);
+    }
+    fill(connection, "first");
+    let stored = count(connection, "first");
+    assert!(stored * DOCUMENT_BYTES > (SIZE_MB << 20) / 2, "only {stored} documents fit");
+    let issues = run(connection, "r.db('rethinkdb').table('current_issues')('type')").to_string();
+    assert!(issues.contains("refused_write") && !issues.contains("failed_checkpoint"), "{issues}");
+
+    // This changes every page of the table and its index.
+    let deleted = run(connection, "r.table('first').filter({odd: 1}).delete()('deleted')");
+    assert_eq!(count(connection, "first"), stored - deleted.as_u64().expect("a number"));
+    fill(connection, "second");
+    assert!(count(connection, "second") > stored / 4, "{} after {stored}", count(connection, "second"));
+
+    // A server also starts on a full disk.
+    server.kill().expect("it ends");
+    let server = start();
+    let connection = &mut server.connect().expect("a connection");
+    run(connection, "r.tableDrop('second')");
+    insert(connection, "expiring").expect("there is space");
+    fill(connection, "expiring");
+    run(connection, "r.table('first').limit(1000).delete()");
+    // These documents expire while the disk is full, unless the machine is very slow.
+    run(connection, "r.table('expiring').limit(500).update({until: r.now().add(3)})");
+    let left = count(connection, "expiring");
+    fill(connection, "first");
+    eventually("documents expire", || count(connection, "expiring") <= left - 500);
+    assert!(!server.output().contains("checkpoint failed"), "{}", server.output());
+}
+
+#[test]
+fn deletions_free_the_disks_of_a_cluster() {
+    let Some(volumes) = Volumes::mount(&["ann", "bob", "eve"]) else { return };
+    let cluster = Cluster::start(&volumes.folder, None, &SMALL_CACHE, |_| {}).expect("a cluster");
+    let connection =
+        &mut cluster.members[1].server.as_ref().expect("it runs").connect().expect("a connection");
+    create(connection, "t", "{}");
+    // The logs are freed a little later, so the first refusals are not final.
+    eventually("the disks get full", || {
+        fill(connection, "t");
+        thread::sleep(Duration::from_secs(2));
+        insert(connection, "t").is_err()
+    });
+    let stored = count(connection, "t");
+    eventually("documents are deleted", || ask(connection, "r.table('t').filter({odd: 1}).delete()").is_ok());
+    assert!(count(connection, "t") < stored * 2 / 3);
+    eventually("writes continue", || insert(connection, "t").is_ok());
+}
