@@ -8,26 +8,31 @@
 
 use std::collections::VecDeque;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use parking_lot::Mutex;
 use photondb_base::{Clock, LogPositions};
 use photondb_datum::Datum;
 use photondb_plan::feed::{FeedRow, Squash, Wake};
 use photondb_reql::ReqlError;
-use photondb_table::{Change, CloseReason};
+use photondb_table::CloseReason;
 
-use crate::event::{Evaluated, Event, Gauge};
+use crate::event::{Evaluated, Event};
 use crate::expression::Expression;
-use crate::limits::{CHANNEL_BYTES_MAX, CHANNEL_EVENTS_MAX};
+use crate::gauge::Gauge;
+use crate::limits::{CHANNEL_BYTES_MAX, CHANNEL_EVENTS_MAX, CHANNEL_ROW_BYTES_MAX};
 use crate::queue::{Queue, Waiting};
 use crate::readers::{Place, ReaderId, Readers};
 use crate::routes::Wakes;
+use crate::shared_change::SharedChange;
 
 /// The events of a feed, shared by all its readers.
 pub(crate) struct Channel {
     pub(crate) expression: Expression,
     squash: Squash,
     state: Mutex<State>,
+    /// Memory of the rows that were computed since their limit was last checked, in bytes.
+    new_row_bytes: AtomicUsize,
 }
 
 /// The changes that a reader takes from its channel at once.
@@ -67,14 +72,14 @@ struct Listed {
 
 impl Channel {
     pub(crate) fn new(expression: Expression, squash: Squash) -> Self {
-        Self { expression, squash, state: Mutex::new(State::default()) }
+        Self { expression, squash, state: Mutex::new(State::default()), new_row_bytes: AtomicUsize::new(0) }
     }
 
     fn clock(&self) -> &dyn Clock {
         self.expression.context.clock.as_ref()
     }
 
-    fn gauge(&self) -> &Arc<Gauge> {
+    pub(crate) fn gauge(&self) -> &Arc<Gauge> {
         &self.expression.context.gauge
     }
 
@@ -119,7 +124,7 @@ impl Channel {
 
     /// Adds a change. Writers call this in the order of the log. Adds the readers to wake to
     /// `wakes`.
-    pub(crate) fn send(&self, change: &Arc<Change>, wakes: &mut Wakes) {
+    pub(crate) fn send(&self, change: &Arc<SharedChange>, wakes: &mut Wakes) {
         let holds_back = matches!(self.squash, Squash::Seconds(_));
         let arrived_us = if holds_back { self.clock().monotonic_us() } else { 0 };
         let event = Event::of_change(Arc::clone(change), arrived_us, self.gauge());
@@ -169,7 +174,7 @@ impl Channel {
         state.bytes += event.bytes();
         state.events.push_back(Listed { event: Arc::new(event), readers_left });
         let full = self.gauge().is_full();
-        let share = if full { 8 } else { 1 };
+        let share = limit_divisor(full);
         if state.events.len() > CHANNEL_EVENTS_MAX / share || state.bytes > CHANNEL_BYTES_MAX / share {
             self.move_older_half(state, full);
         }
@@ -239,9 +244,11 @@ impl Channel {
         out: &mut impl Extend<FeedRow>,
     ) -> Result<(), ReqlError> {
         let mut has_rows = false;
+        let mut row_bytes = 0;
         let result = pending.waiting.iter().try_for_each(|waiting| {
             let (evaluated, fresh) = waiting.last.evaluated(&self.expression, self.squashes());
             has_rows |= fresh && evaluated.as_ref().map_or(true, |evaluated| !evaluated.rows.is_empty());
+            row_bytes += if fresh { waiting.last.row_bytes() } else { 0 };
             let evaluated = evaluated?;
             if !waiting.is_joined() {
                 out.extend(evaluated.rows.iter().cloned().map(FeedRow::Shared));
@@ -253,6 +260,7 @@ impl Channel {
             out.extend(rows.into_iter().map(FeedRow::Own));
             Ok(())
         });
+        self.limit_rows(row_bytes);
         if pending.called || has_rows {
             self.finish_evaluation(id, has_rows);
         }
@@ -285,8 +293,23 @@ impl Channel {
         for event in unevaluated {
             let (evaluated, _) = event.evaluated(&self.expression, self.squashes());
             has_rows |= evaluated.map_or(true, |evaluated| !evaluated.rows.is_empty());
+            self.limit_rows(event.row_bytes());
         }
         self.finish_evaluation(id, has_rows);
+    }
+
+    /// Notes new rows. If the list keeps too many, its older events move to the queues of slow readers, whose limits
+    /// then apply.
+    fn limit_rows(&self, new_bytes: usize) {
+        let bytes_max = CHANNEL_ROW_BYTES_MAX / limit_divisor(self.gauge().is_full());
+        if self.new_row_bytes.fetch_add(new_bytes, Ordering::Relaxed) + new_bytes <= bytes_max {
+            return;
+        }
+        self.new_row_bytes.store(0, Ordering::Relaxed);
+        let mut state = self.state.lock();
+        while state.events.iter().map(|listed| listed.event.row_bytes()).sum::<usize>() > bytes_max {
+            self.move_older_half(&mut state, self.gauge().is_full());
+        }
     }
 
     /// Called after a reader has evaluated events. Wakes the others if this resulted in rows.
@@ -452,6 +475,11 @@ impl PendingChanges {
     pub(crate) fn bytes(&self) -> usize {
         self.waiting.iter().map(Waiting::bytes).sum()
     }
+}
+
+/// By how much the limits of channels are reduced, depending on whether the limit of all feeds is exceeded.
+fn limit_divisor(full: bool) -> usize {
+    if full { 8 } else { 1 }
 }
 
 /// The lower of two numbers, if present.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use photondb_base::Clock;
 use photondb_table::Shards;
 
-use crate::event::Gauge;
+use crate::gauge::Gauge;
 
 /// The environment of all feeds. They share it, because there can be very many feeds.
 pub(crate) struct FeedContext {

@@ -2,7 +2,6 @@
 //! all others.
 
 use std::fmt;
-use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
@@ -10,32 +9,18 @@ use photondb_base::{LogId, LogPosition, LogPositions};
 use photondb_datum::Datum;
 use photondb_plan::feed::SharedRow;
 use photondb_reql::ReqlError;
-use photondb_table::{Change, IndexValues};
+use photondb_table::Change;
 use smallvec::SmallVec;
 
 use crate::expression::{Expression, Side};
-use crate::limits::TOTAL_BYTES_MAX;
+use crate::gauge::{ALLOCATION_BYTES, Charge, Gauge};
+use crate::shared_change::{SharedChange, copy, datum_bytes};
 
-/// Memory of an event in bytes, without its documents.
-const EVENT_BYTES: usize = 256;
+/// Memory of an event in bytes, without its change and its rows.
+const EVENT_BYTES: usize = size_of::<Event>() + ALLOCATION_BYTES;
 
 /// The rows of an event. Usually there is one.
 pub(crate) type Rows = SmallVec<[Arc<SharedRow>; 1]>;
-
-/// Total memory of all events that are kept for readers, in bytes.
-#[derive(Debug, Default)]
-pub(crate) struct Gauge(AtomicUsize);
-
-impl Gauge {
-    pub(crate) fn bytes(&self) -> usize {
-        self.0.load(Ordering::Relaxed)
-    }
-
-    /// Whether the limit is exceeded, so that slow readers lose changes.
-    pub(crate) fn is_full(&self) -> bool {
-        self.bytes() > TOTAL_BYTES_MAX
-    }
-}
 
 /// A change, as shared by all readers of a channel.
 pub(crate) struct Event {
@@ -44,10 +29,12 @@ pub(crate) struct Event {
     /// When it was added, in microseconds of the monotonic clock. 0 if that is not needed.
     pub(crate) arrived_us: u64,
     /// `None` if the event was created from rows.
-    change: Option<Arc<Change>>,
+    change: Option<Arc<SharedChange>>,
     evaluated: OnceLock<Result<Evaluated, ReqlError>>,
+    /// What it counts towards the limits of a channel or a queue. This never changes.
     bytes: usize,
-    gauge: Arc<Gauge>,
+    /// The memory of the event and its rows. The change counts its own, because channels share it.
+    charge: Charge,
 }
 
 /// The result of evaluating a change.
@@ -58,45 +45,52 @@ pub(crate) struct Evaluated {
 }
 
 impl Event {
-    pub(crate) fn of_change(change: Arc<Change>, arrived_us: u64, gauge: &Arc<Gauge>) -> Self {
-        let documents = [&change.old, &change.new].into_iter().flatten();
-        let bytes = change.key.len() + documents.map(Datum::packed_bytes).sum::<usize>();
-        let recorded = Some((change.log, change.position));
-        Self::new(recorded, arrived_us, Some(change), OnceLock::new(), bytes, gauge)
+    pub(crate) fn of_change(shared: Arc<SharedChange>, arrived_us: u64, gauge: &Arc<Gauge>) -> Self {
+        Self {
+            recorded: Some((shared.change.log, shared.change.position)),
+            arrived_us,
+            evaluated: OnceLock::new(),
+            bytes: EVENT_BYTES + shared.bytes(),
+            change: Some(shared),
+            charge: Charge::new(gauge, EVENT_BYTES),
+        }
     }
 
     /// An event with finished rows, or with the error that replaces them.
     pub(crate) fn of_rows(rows: Result<Vec<Datum>, ReqlError>, gauge: &Arc<Gauge>) -> Self {
-        let bytes = rows.iter().flatten().map(Datum::packed_bytes).sum();
         let evaluated = rows.map(|rows| Evaluated { rows: shared(rows), sides: None });
-        Self::new(None, 0, None, OnceLock::from(evaluated), bytes, gauge)
+        let bytes = EVENT_BYTES + evaluated.as_ref().map_or(0, Evaluated::bytes);
+        Self {
+            recorded: None,
+            arrived_us: 0,
+            change: None,
+            evaluated: OnceLock::from(evaluated),
+            bytes,
+            charge: Charge::new(gauge, bytes),
+        }
     }
 
-    fn new(
-        recorded: Option<(LogId, LogPosition)>,
-        arrived_us: u64,
-        change: Option<Arc<Change>>,
-        evaluated: OnceLock<Result<Evaluated, ReqlError>>,
-        bytes: usize,
-        gauge: &Arc<Gauge>,
-    ) -> Self {
-        let bytes = bytes + EVENT_BYTES;
-        gauge.0.fetch_add(bytes, Ordering::Relaxed);
-        Self { recorded, arrived_us, change, evaluated, bytes, gauge: Arc::clone(gauge) }
-    }
-
-    /// Memory use in bytes.
+    /// Memory use in bytes when it was created.
     pub(crate) fn bytes(&self) -> usize {
         self.bytes
     }
 
+    /// Memory of its rows in bytes. 0 until it is evaluated.
+    pub(crate) fn row_bytes(&self) -> usize {
+        self.charge.bytes() - EVENT_BYTES
+    }
+
+    pub(crate) fn gauge(&self) -> &Arc<Gauge> {
+        self.charge.gauge()
+    }
+
     /// The key of the document that changed.
     pub(crate) fn key(&self) -> Option<&Bytes> {
-        self.change.as_ref().map(|change| &change.key)
+        self.change().map(|change| &change.key)
     }
 
     pub(crate) fn change(&self) -> Option<&Arc<Change>> {
-        self.change.as_ref()
+        self.change.as_ref().map(|shared| &shared.change)
     }
 
     /// Whether a state at some log positions includes it. Finished rows are in no such state.
@@ -125,13 +119,16 @@ impl Event {
         let mut fresh = false;
         let evaluated = self.evaluated.get_or_init(|| {
             fresh = true;
-            self.compute(expression, keeps_sides)
+            let evaluated = self.compute(expression, keeps_sides);
+            // A reader is about to add the JSON text of the rows, which has a similar size.
+            self.charge.add(2 * evaluated.as_ref().map_or(0, Evaluated::bytes));
+            evaluated
         });
         (evaluated.as_ref().map_err(ReqlError::clone), fresh)
     }
 
     fn compute(&self, expression: &Expression, keeps_sides: bool) -> Result<Evaluated, ReqlError> {
-        let Some(change) = &self.change else { return Ok(Evaluated { rows: Rows::new(), sides: None }) };
+        let Some(change) = self.change() else { return Ok(Evaluated { rows: Rows::new(), sides: None }) };
         let values = expression.values_of(change);
         let old = values.map(|values| values.old.as_slice());
         let old = expression.side(&change.key, change.old.as_ref(), old)?;
@@ -142,37 +139,33 @@ impl Event {
         Ok(Evaluated { rows: shared(rows), sides: keeps_sides.then(|| Box::new((old, new))) })
     }
 
-    /// A copy with its own documents. Those of a change may be slices of much larger pages, which
-    /// should not be kept in memory for a slow reader.
+    /// A copy for slow readers, which keeps no pages of the table in memory.
     pub(crate) fn compacted(&self) -> Self {
-        let with = |change, evaluated, documents_bytes| {
-            Self::new(self.recorded, self.arrived_us, change, evaluated, documents_bytes, &self.gauge)
+        let with_rows = |rows| Self {
+            recorded: self.recorded,
+            arrived_us: self.arrived_us,
+            ..Self::of_rows(rows, self.gauge())
         };
-        let documents_bytes = self.bytes - EVENT_BYTES;
-        match self.evaluated.get() {
-            Some(Err(error)) => return with(None, OnceLock::from(Err(error.clone())), documents_bytes),
-            Some(Ok(Evaluated { rows, sides: None })) => {
-                let rows = shared(rows.iter().map(|row| copy(row.datum())).collect());
-                return with(None, OnceLock::from(Ok(Evaluated { rows, sides: None })), documents_bytes);
+        match (self.evaluated.get(), &self.change) {
+            (Some(Err(error)), _) => with_rows(Err(error.clone())),
+            (Some(Ok(Evaluated { rows, sides: None })), _) => {
+                with_rows(Ok(rows.iter().map(|row| copy(row.datum())).collect()))
             }
-            _ => {}
+            (_, Some(shared)) => Self::of_change(shared.compacted(), self.arrived_us, self.gauge()),
+            (_, None) => with_rows(Ok(Vec::new())),
         }
-        let change = self.change.as_ref().map(|change| {
-            Arc::new(Change {
-                table: change.table,
-                log: change.log,
-                position: change.position,
-                key: Bytes::copy_from_slice(&change.key),
-                old: change.old.as_ref().map(copy),
-                new: change.new.as_ref().map(copy),
-                index_values: change.index_values.iter().map(copy_values).collect(),
-            })
-        });
-        with(change, OnceLock::new(), documents_bytes)
     }
 }
 
 impl Evaluated {
+    /// Memory use in bytes.
+    fn bytes(&self) -> usize {
+        let row_bytes =
+            |row: &Arc<SharedRow>| size_of::<SharedRow>() + ALLOCATION_BYTES + datum_bytes(row.datum());
+        let views = self.sides.iter().flat_map(|sides| sides.0.view.iter().chain(&sides.1.view));
+        self.rows.iter().map(row_bytes).chain(views.map(datum_bytes)).sum()
+    }
+
     /// Combines several changes of a document: appends the rows for the difference between the
     /// state before the first one and after the last one.
     pub(crate) fn join(
@@ -188,12 +181,6 @@ impl Evaluated {
     }
 }
 
-impl Drop for Event {
-    fn drop(&mut self) {
-        self.gauge.0.fetch_sub(self.bytes, Ordering::Relaxed);
-    }
-}
-
 impl fmt::Debug for Event {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Event").field("recorded", &self.recorded).finish_non_exhaustive()
@@ -202,14 +189,4 @@ impl fmt::Debug for Event {
 
 fn shared(rows: Vec<Datum>) -> Rows {
     rows.into_iter().map(|row| Arc::new(SharedRow::new(row))).collect()
-}
-
-fn copy_values(values: &IndexValues) -> IndexValues {
-    let copied = |values: &[Datum]| values.iter().map(copy).collect();
-    IndexValues { index: values.index, old: copied(&values.old), new: copied(&values.new) }
-}
-
-/// A copy of a value that shares no memory.
-fn copy(datum: &Datum) -> Datum {
-    datum.view().to_datum()
 }

@@ -19,6 +19,7 @@ mod documents;
 mod error;
 mod event;
 mod expression;
+mod gauge;
 mod hub;
 mod initial;
 mod interest;
@@ -34,6 +35,7 @@ mod reading;
 mod routes;
 mod row;
 mod rows;
+mod shared_change;
 mod stream;
 mod top;
 

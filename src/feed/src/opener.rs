@@ -11,10 +11,11 @@ use photondb_table::{Shards, Source};
 use crate::context::FeedContext;
 use crate::documents::DocumentsFeed;
 use crate::expression::Expression;
+use crate::gauge::Gauge;
 use crate::hub::{FeedRequest, Hubs};
 use crate::initial::Initial;
 use crate::interest::Interest;
-use crate::limits::UNION_MEMBERS_MAX;
+use crate::limits::{TOTAL_BYTES_DEFAULT, UNION_MEMBERS_MAX};
 use crate::member::Member;
 use crate::order_limit::Rankings;
 use crate::row::{RowFormat, RowFormats};
@@ -35,7 +36,8 @@ impl Feeds {
     /// Creates feeds of the tables in `shards`. `clock` determines when changes held back by
     /// `squash` are released.
     pub fn new(shards: Arc<dyn Shards>, clock: Arc<dyn Clock>) -> Self {
-        let context = Arc::new(FeedContext { shards, clock, gauge: Arc::default() });
+        let context =
+            Arc::new(FeedContext { shards, clock, gauge: Arc::new(Gauge::new(TOTAL_BYTES_DEFAULT)) });
         let hubs = Hubs::new(Arc::clone(&context));
         let (rankings, formats) = (Rankings::default(), RowFormats::default());
         Self { context, hubs, rankings, formats, row_tables: None }
@@ -45,6 +47,13 @@ impl Feeds {
     #[must_use]
     pub fn with_row_tables(self, row_tables: Arc<dyn RowTables>) -> Self {
         Self { row_tables: Some(row_tables), ..self }
+    }
+
+    /// Limits the memory of all pending changes, in bytes. Above it, slow readers lose changes.
+    #[must_use]
+    pub fn with_bytes_max(self, bytes_max: usize) -> Self {
+        self.context.gauge.set_bytes_max(bytes_max);
+        self
     }
 
     /// Total memory of all pending changes, in bytes.

@@ -8,6 +8,7 @@ use bytes::Bytes;
 use photondb_plan::feed::Squash;
 
 use crate::event::Event;
+use crate::gauge::{Charge, Gauge};
 use crate::limits::QUEUE_BYTES_MAX;
 
 /// How long a half-full queue is still held back, in microseconds, so that all changes of a query
@@ -58,10 +59,12 @@ pub(crate) struct Queue {
     skipped: u64,
     /// When held-back changes can be read.
     due_us: Option<u64>,
+    /// The memory of `waiting` and `joinable`. Events count their own, because readers share them.
+    charge: Charge,
 }
 
 impl Queue {
-    pub(crate) fn new(squash: Squash, rows_max: usize) -> Self {
+    pub(crate) fn new(squash: Squash, rows_max: usize, gauge: &Arc<Gauge>) -> Self {
         Self {
             squash,
             rows_max,
@@ -71,6 +74,7 @@ impl Queue {
             joinable: HashMap::new(),
             skipped: 0,
             due_us: None,
+            charge: Charge::new(gauge, 0),
         }
     }
 
@@ -81,7 +85,7 @@ impl Queue {
         if self.squash != Squash::Off
             && let Some(key) = event.key()
         {
-            if self.join(key, event) {
+            if self.join(key, event, full) {
                 return;
             }
             if !(woke && self.squash == Squash::Ready) {
@@ -95,6 +99,7 @@ impl Queue {
         if full || self.waiting.len() > self.rows_max || self.bytes > QUEUE_BYTES_MAX {
             self.overflow();
         }
+        self.count_memory();
         if let Squash::Seconds(seconds) = self.squash {
             let held_us =
                 if self.waiting.len() > self.rows_max / 2 { BURST_US } else { (seconds * 1e6) as u64 };
@@ -109,14 +114,14 @@ impl Queue {
         (self.rows_max / 2 + 1).saturating_sub(self.waiting.len())
     }
 
-    fn join(&mut self, key: &Bytes, event: &Arc<Event>) -> bool {
+    fn join(&mut self, key: &Bytes, event: &Arc<Event>, full: bool) -> bool {
         // Delivered changes cannot be combined with new ones.
         let at = self.joinable.get(key).and_then(|at| at.checked_sub(self.front));
         let Some(waiting) = at.and_then(|at| self.waiting.get_mut(at as usize)) else { return false };
         let before = waiting.bytes();
         waiting.last = Arc::clone(event);
         self.bytes = self.bytes - before + waiting.bytes();
-        if self.bytes > QUEUE_BYTES_MAX {
+        if full || self.bytes > QUEUE_BYTES_MAX {
             self.overflow();
         }
         true
@@ -138,9 +143,15 @@ impl Queue {
     fn overflow(&mut self) {
         self.skipped += self.waiting.len() as u64;
         self.front += self.waiting.len() as u64;
-        self.waiting.clear();
-        self.joinable.clear();
+        self.waiting = VecDeque::new();
+        self.joinable = HashMap::new();
         self.bytes = 0;
+        self.count_memory();
+    }
+
+    fn count_memory(&mut self) {
+        let waiting = self.waiting.capacity() * size_of::<Waiting>();
+        self.charge.set(waiting + self.joinable.capacity() * size_of::<(Bytes, u64)>());
     }
 
     /// Moves up to `rows_max` elements to `out`, oldest first. Returns how many changes were

@@ -53,7 +53,7 @@ impl Place {
         }
         let woke = std::mem::replace(&mut self.waits, false);
         let rows_max = self.rows_max;
-        let queue = self.queue.get_or_insert_with(|| Box::new(Queue::new(squash, rows_max)));
+        let queue = self.queue.get_or_insert_with(|| Box::new(Queue::new(squash, rows_max, event.gauge())));
         queue.push(event, woke, full);
     }
 

@@ -14,6 +14,7 @@ use smallvec::SmallVec;
 use crate::channel::Channel;
 use crate::interest::Interest;
 use crate::ranges::Ranges;
+use crate::shared_change::SharedChange;
 
 type Channels = SmallVec<[Arc<Channel>; 1]>;
 
@@ -89,7 +90,11 @@ impl Routes {
 
     /// Adds a change to all interested channels. Adds the readers to wake to `wakes`.
     pub(crate) fn send(&self, change: &Arc<Change>, wakes: &mut Wakes) {
-        let mut send = |channel: &Arc<Channel>| channel.send(change, wakes);
+        let mut shared = None;
+        let mut send = |channel: &Arc<Channel>| {
+            let share = || SharedChange::new(Arc::clone(change), channel.gauge());
+            channel.send(shared.get_or_insert_with(share), wakes);
+        };
         self.all.iter().for_each(&mut send);
         self.points.get(&change.key).into_iter().flatten().for_each(&mut send);
         self.ranges.around(&change.key, &mut send);

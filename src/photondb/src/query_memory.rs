@@ -1,4 +1,4 @@
-//! The memory limits of queries.
+//! The memory limits of queries and changefeeds.
 
 use std::str::FromStr;
 
@@ -16,6 +16,10 @@ const MACHINE_BYTES_FALLBACK: u64 = 1024 * 1024 * 1024;
 const TOTAL_SHARE: usize = 4;
 /// Minimum of the default limit for all queries, in bytes.
 const TOTAL_BYTES_MIN: usize = 128 * MEBIBYTE;
+/// The queues of all changefeeds may use the machine's memory divided by this.
+const FEED_SHARE: u64 = 16;
+/// Minimum of that limit, in bytes.
+const FEED_BYTES_MIN: usize = 16 * MEBIBYTE;
 
 /// A memory limit.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -86,6 +90,15 @@ impl QueryMemory {
     }
 }
 
+/// The limit of the queues of all changefeeds on this machine, in bytes.
+pub(crate) fn feed_bytes_max() -> usize {
+    feed_bytes_max_for(memory_bytes().unwrap_or(MACHINE_BYTES_FALLBACK))
+}
+
+fn feed_bytes_max_for(machine_bytes: u64) -> usize {
+    usize::try_from(machine_bytes / FEED_SHARE).unwrap_or(usize::MAX).max(FEED_BYTES_MIN)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -100,6 +113,12 @@ mod tests {
         assert_eq!(size("2GB"), Ok(MemorySize::Bytes(2 * GIBIBYTE)));
         assert_eq!(size("1kB"), Err(MemorySizeError::TooSmall));
         assert_eq!(size("lots"), Err(MemorySizeError::Unreadable("lots".to_owned())));
+    }
+
+    #[test]
+    fn the_limit_of_feeds_depends_on_the_machine() {
+        let limits = [128 * MEBIBYTE, GIBIBYTE, 16 * GIBIBYTE].map(|bytes| feed_bytes_max_for(bytes as u64));
+        assert_eq!(limits, [16 * MEBIBYTE, 64 * MEBIBYTE, GIBIBYTE]);
     }
 
     #[test]

@@ -1,6 +1,7 @@
 //! Feeds of tables in memory.
 
 mod deliver;
+mod memory;
 mod model;
 mod rows;
 mod shared;

@@ -49,7 +49,7 @@ impl FeedDelivery for NewA {
 }
 
 /// Plans with the same name belong to the same feed.
-fn named(name: &str, plan: FeedPlan) -> FeedPlan {
+pub(super) fn named(name: &str, plan: FeedPlan) -> FeedPlan {
     let index = plan.scope.index();
     let identity = FeedIdentity { text: name.as_bytes().into(), values: Arc::default(), part: (0, 0), index };
     FeedPlan { identity: Some(identity), ..plan }

@@ -60,7 +60,7 @@ impl Fixture {
             assert!(start.elapsed() < Duration::from_secs(30), "the index is not built");
             std::thread::sleep(Duration::from_millis(1));
         }
-        let feeds = Feeds::new(shards.clone(), clock.clone());
+        let feeds = Feeds::new(shards.clone(), clock.clone()).with_bytes_max(usize::MAX);
         Self { clock, shards, feeds }
     }
 

@@ -1,0 +1,70 @@
+//! A change as all channels of its table share it, so that it is kept and counted once.
+
+use std::sync::{Arc, OnceLock};
+
+use bytes::Bytes;
+use photondb_datum::Datum;
+use photondb_table::{Change, IndexValues};
+
+use crate::gauge::{ALLOCATION_BYTES, Charge, Gauge};
+
+/// A change that at least one channel holds.
+pub(crate) struct SharedChange {
+    pub(crate) change: Arc<Change>,
+    /// The copy for slow readers, once one is needed.
+    copy: OnceLock<Arc<Self>>,
+    charge: Charge,
+}
+
+impl SharedChange {
+    pub(crate) fn new(change: Arc<Change>, gauge: &Arc<Gauge>) -> Arc<Self> {
+        let index_values = change.index_values.iter().flat_map(|values| values.old.iter().chain(&values.new));
+        let values = change.old.iter().chain(&change.new).chain(index_values);
+        let bytes = size_of::<Self>()
+            + size_of::<Change>()
+            + 3 * ALLOCATION_BYTES
+            + change.key.len()
+            + change.index_values.len() * size_of::<IndexValues>()
+            + values.map(datum_bytes).sum::<usize>();
+        Arc::new(Self { change, copy: OnceLock::new(), charge: Charge::new(gauge, bytes) })
+    }
+
+    /// Memory use in bytes.
+    pub(crate) fn bytes(&self) -> usize {
+        self.charge.bytes()
+    }
+
+    /// A copy with its own documents. Those of a change may be slices of much larger pages, which
+    /// should not be kept in memory for a slow reader.
+    pub(crate) fn compacted(&self) -> Arc<Self> {
+        let copied = || {
+            let change = &self.change;
+            let change = Change {
+                table: change.table,
+                log: change.log,
+                position: change.position,
+                key: Bytes::copy_from_slice(&change.key),
+                old: change.old.as_ref().map(copy),
+                new: change.new.as_ref().map(copy),
+                index_values: change.index_values.iter().map(copy_values).collect(),
+            };
+            Self::new(Arc::new(change), self.charge.gauge())
+        };
+        Arc::clone(self.copy.get_or_init(copied))
+    }
+}
+
+/// Memory use of a value in bytes.
+pub(crate) fn datum_bytes(datum: &Datum) -> usize {
+    datum.memory_bytes() + ALLOCATION_BYTES
+}
+
+fn copy_values(values: &IndexValues) -> IndexValues {
+    let copied = |values: &[Datum]| values.iter().map(copy).collect();
+    IndexValues { index: values.index, old: copied(&values.old), new: copied(&values.new) }
+}
+
+/// A copy of a value that shares no memory.
+pub(crate) fn copy(datum: &Datum) -> Datum {
+    datum.view().to_datum()
+}
