@@ -50,7 +50,7 @@ use crate::database::{CommonParts, Database, DatabaseOptions, Place, open_engine
 use crate::error::OpenError;
 use crate::server::{RpcOptions, ServerOptions};
 use client_ports::ClientPorts;
-use disk::{CopyPlan, accept_copy, copy_again, copy_plan, finished, full, write_checkpoint};
+use disk::{CopyPlan, OpenStorage, accept_copy, copy_again, copy_plan, finished, full, write_checkpoint};
 use feeds::{Feeds, FollowedEngine};
 use joining::{found_cluster, join};
 use leading::{Leading, hand_over, lead, local_options, step_down};
@@ -282,7 +282,7 @@ impl ClusterMember {
 
     /// Serves clients until `stop` ends. `configure` is called for each database that this server opens: one
     /// for changefeeds, and another one whenever it begins to lead. `ready` receives the ports. `reload` reloads the clients'
-    /// certificates.
+    /// certificates. When this returns, the directory can be opened again.
     pub async fn serve(
         self,
         options: &ServerOptions,
@@ -305,11 +305,17 @@ impl ClusterMember {
         reload: &'a Notify,
         stop: Pin<&'a mut (dyn Future<Output = ()> + Send)>,
     ) -> BoxFuture<'a, Result<Ended, MemberError>> {
-        Box::pin(self.run(options, configure, ready, reload, stop))
+        Box::pin(async move {
+            let mut storage = OpenStorage::new(&self.engine, &self.log);
+            let ended = self.run(&mut storage, options, configure, ready, reload, stop).await;
+            storage.close().await;
+            ended
+        })
     }
 
     async fn run(
         self,
+        storage: &mut OpenStorage,
         options: &ServerOptions,
         configure: &(dyn Fn(&Database) + Send + Sync),
         ready: &mut (dyn FnMut(OpenPorts) + Send),
@@ -342,6 +348,7 @@ impl ClusterMember {
             log_bytes_max: log_bytes_max(),
         })?);
         mesh.attach(&replica);
+        storage.attach(&replica);
         let own = settings(&replica, &self.database, self.started_ms)?;
         let memory = Arc::new(MemoryPool::new(self.database.query_memory.limits()));
         let common = CommonParts { server: own.clone(), memory };

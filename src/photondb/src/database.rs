@@ -35,9 +35,10 @@ use photondb_storage::{
 use photondb_table::{Budget, Evaluator, LocalShards, LocalShardsOptions, Shards, Tables};
 
 use crate::cache_size::{CacheSize, memory_bytes};
+use crate::closer::Closer;
 use crate::error::{OpenError, RunError};
 use crate::log_keep::LogKeep;
-use crate::query_memory::QueryMemory;
+use crate::query_memory::{QueryMemory, feed_bytes_max};
 use crate::rows::Rows;
 use crate::server::{Server, ServerOptions};
 use crate::table_copier::TableCopier;
@@ -156,7 +157,6 @@ pub(crate) struct CommonParts {
 /// An open database.
 pub struct Database {
     pub(crate) engine: Arc<dyn Engine>,
-    tables: Arc<dyn Tables>,
     pub(crate) catalog: Arc<Catalog>,
     executor: Arc<Executor>,
     pub(crate) sources: Arc<Sources>,
@@ -165,6 +165,7 @@ pub struct Database {
     fetcher: Arc<HttpFetcher>,
     pub(crate) clock: Arc<dyn Clock>,
     random: Arc<dyn Random>,
+    closer: Arc<Closer>,
 }
 
 impl Database {
@@ -233,6 +234,11 @@ impl Database {
         let started_ms = member.as_ref().map(|member| member.started_ms);
         let evaluator = Arc::new(StoredFunctions::new(Arc::clone(&clock)));
         let shards = open_tables(Arc::clone(&engine), evaluator, Arc::clone(&clock));
+        let closer = Arc::new(Closer {
+            engine: Arc::clone(&engine),
+            tables: shards.clone(),
+            backups: backups.clone(),
+        });
         let catalog_options = CatalogOptions {
             server_name: options.server_name.as_deref().map(Into::into),
             server_tags: options.server_tags.iter().map(|tag| tag.as_str().into()).collect(),
@@ -268,7 +274,7 @@ impl Database {
         catalog.observe(Arc::new(AuditObserver(Arc::clone(&sources.audit))));
         let system_tables = Arc::new(SystemCatalog::new(Arc::clone(&sources)));
         let feeds = Feeds::new(shards.clone(), Arc::clone(&clock)).with_row_tables(system_tables.clone());
-        let feeds = Arc::new(feeds);
+        let feeds = Arc::new(feeds.with_bytes_max(feed_bytes_max()));
         let fetcher = Arc::new(HttpFetcher::new(Arc::clone(&random)));
         let services = Services {
             catalog: Arc::clone(&catalog),
@@ -289,9 +295,8 @@ impl Database {
         if let Some(backups) = &sources.backups {
             backups.set_restorer(Box::new(TableCopier::new(&executor, &engine, &sources.audit)));
         }
-        let tables = shards.clone();
         let database =
-            Self { engine, tables, catalog, executor, sources, system_tables, feeds, fetcher, clock, random };
+            Self { engine, catalog, executor, sources, system_tables, feeds, fetcher, clock, random, closer };
         Ok((database, shards))
     }
 
@@ -334,10 +339,11 @@ impl Database {
     /// when they are read.
     pub fn query(&self, query: &[u8]) -> Result<Rows, RunError> {
         let known = Rows::of_known(&self.executor, &self.engine, query, Budget::default());
-        known.unwrap_or_else(|| {
+        let rows = known.unwrap_or_else(|| {
             let read = term_text::start(query)?;
             Rows::of_unknown(&self.executor, &self.engine, read, query, Budget::default())
-        })
+        });
+        Ok(rows?.with_closer(&self.closer))
     }
 
     /// Whether `r.http` may only access public addresses. By default, private, loopback and
@@ -406,7 +412,7 @@ impl Database {
             Arc::clone(&self.clock),
             Arc::clone(&self.random),
         );
-        let server = Server::start(Arc::new(context), options, http).await?;
+        let server = Server::start(Arc::new(context), options, http, &self.closer).await?;
         *self.sources.listeners.write() = ListenerFacts {
             driver_port: server.driver_port(),
             http_port: server.http_port(),
@@ -416,18 +422,19 @@ impl Database {
         Ok(server)
     }
 
-    /// Ends changefeeds and index builds, and writes all changes to the data file, so that the next
-    /// start is fast. A database that is only dropped loses no data either.
+    /// Ends changefeeds and background work, and writes all changes to the data file, so that the next start is fast.
+    /// When this returns, even with an error, the threads have ended and the directory can be opened again. Servers and
+    /// unfinished results of this database get errors from then on.
+    ///
+    /// A database that is only dropped loses no data either. It stays open until its servers and results are dropped too.
     pub fn close(self) -> Result<(), StorageError> {
-        if let Some(backups) = &self.sources.backups {
-            backups.shut_down();
-        }
-        self.tables.shut_down();
+        self.closer.stop_background_work();
         // Without the directory, the next start takes a little longer.
         if let Err(error) = self.catalog.list_tables() {
             tracing::warn!(%error, "could not write the table directory");
         }
-        self.engine.checkpoint()
+        let written = self.engine.checkpoint();
+        written.and(self.engine.shut_down())
     }
 }
 

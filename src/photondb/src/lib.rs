@@ -24,6 +24,7 @@
 
 mod backup;
 mod cache_size;
+mod closer;
 #[cfg(feature = "cluster")]
 mod cluster;
 mod database;

@@ -11,6 +11,7 @@ use photondb_server::{run_known, run_unknown};
 use photondb_storage::{Acknowledgement, Engine};
 use photondb_table::Budget;
 
+use crate::closer::Closer;
 use crate::error::RunError;
 
 /// The user of embedded queries.
@@ -27,6 +28,8 @@ pub struct Rows {
     /// Position that the log must reach before the last row is returned.
     acknowledgement: Acknowledgement,
     engine: Arc<dyn Engine>,
+    /// Keeps the database open. It must be dropped after the stream.
+    closer: Option<Arc<Closer>>,
 }
 
 impl Rows {
@@ -85,11 +88,18 @@ impl Rows {
             Outcome::Feed(_) => return Err(RunError::Endless),
         };
         let (profile, acknowledgement) = (answer.profile, answer.acknowledgement);
-        let rows = Self { ready, stream, budget, is_sequence, profile, acknowledgement, engine };
+        let rows =
+            Self { ready, stream, budget, is_sequence, profile, acknowledgement, engine, closer: None };
         if rows.stream.is_none() {
             rows.wait_for_log()?;
         }
         Ok(rows)
+    }
+
+    /// Keeps a database open while the rows exist, unless it is closed explicitly.
+    pub(crate) fn with_closer(mut self, closer: &Arc<Closer>) -> Self {
+        self.closer = self.stream.is_some().then(|| Arc::clone(closer));
+        self
     }
 
     /// Whether the result is a sequence rather than a single value.

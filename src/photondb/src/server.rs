@@ -8,6 +8,7 @@ use photondb_rpc::{RPC, RpcEndpoint};
 use photondb_server::tls::{TlsEndpoint, TlsFiles};
 use photondb_server::{Context, ServerError};
 
+use crate::closer::Closer;
 #[cfg(feature = "cluster")]
 use crate::cluster::RpcPort;
 
@@ -45,6 +46,8 @@ impl Default for ServerOptions {
 pub struct Server {
     protocols: photondb_server::Server,
     http_port: Option<u16>,
+    /// Keeps the database open.
+    _closer: Arc<Closer>,
 }
 
 /// Clients that use Cap'n Proto over QUIC.
@@ -70,6 +73,7 @@ impl Server {
         context: Arc<Context>,
         options: &ServerOptions,
         http: Arc<HttpEndpoint>,
+        closer: &Arc<Closer>,
     ) -> Result<Self, ServerError> {
         let driver_options = photondb_server::ServerOptions {
             addresses: options.addresses.clone(),
@@ -83,7 +87,7 @@ impl Server {
             let serve = |listener| photondb_http::serve(Arc::clone(&http), listener);
             http_port = Some(protocols.open_protocol("http", port, http_tls, serve).await?);
         }
-        Ok(Self { protocols, http_port })
+        Ok(Self { protocols, http_port, _closer: Arc::clone(closer) })
     }
 
     /// Starts serving Cap'n Proto clients on all addresses. Returns the port. Must be called within

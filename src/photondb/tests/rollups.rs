@@ -1,5 +1,8 @@
 //! Rollups: tables with aggregates of other tables.
 
+#[path = "rollups/closing.rs"]
+mod closing;
+
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::mpsc::{self, Sender};
+use std::thread::JoinHandle;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
@@ -147,6 +148,7 @@ pub struct Replica {
     inputs: Sender<Input>,
     shared: Arc<Shared>,
     engine: Arc<dyn Engine>,
+    thread: Mutex<Option<JoinHandle<()>>>,
 }
 
 impl Replica {
@@ -172,8 +174,8 @@ impl Replica {
             inputs: inputs.clone(),
             shared: Arc::clone(&shared),
         };
-        threads.start(received)?;
-        Ok(Self { inputs, shared, engine })
+        let thread = Mutex::new(Some(threads.start(received)?));
+        Ok(Self { inputs, shared, engine, thread })
     }
 
     /// The index of the last entry that an engine contains, or 0 if it belongs to no cluster. A copy of another
@@ -279,6 +281,15 @@ impl Replica {
     /// Stops replication: proposals that still wait end with an error, and their outcome is unknown.
     pub fn stop(&self) {
         self.send(Input::Stop);
+    }
+
+    /// Stops the replica, and waits until its threads have ended.
+    pub fn shut_down(&self) {
+        self.stop();
+        let thread = self.thread.lock().take();
+        if thread.is_some_and(|thread| thread.join().is_err()) {
+            tracing::error!("the thread of the replica panicked");
+        }
     }
 
     /// The state of the cluster.

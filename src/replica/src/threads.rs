@@ -36,21 +36,27 @@ fn spawn(name: &str, work: impl FnOnce() + Send + 'static) -> Result<JoinHandle<
 }
 
 impl Threads {
-    /// Starts all threads. They run until [`Input::Stop`] or a failure.
-    pub(crate) fn start(mut self, inputs: Receiver<Input>) -> Result<(), ReplicaError> {
+    /// Starts all threads. They run until [`Input::Stop`] or a failure. After a stop, the returned one ends last.
+    pub(crate) fn start(mut self, inputs: Receiver<Input>) -> Result<JoinHandle<()>, ReplicaError> {
         let running = self.open()?;
         spawn("replica", move || {
             let result = self.run(running, &inputs);
             self.shared.proposals.end();
-            if let Err(error) = result {
-                // As this server is silent from now on, the others elect another leader.
-                tracing::error!(reason = %error, "replication has stopped");
-                self.shared.status.lock().role = Role::Unknown;
-                self.links.role_changed(Role::Unknown);
-                self.links.has_failed();
+            match result {
+                Ok(workers) => {
+                    // Callers that wait for an answer learn that there will be none.
+                    drop(inputs);
+                    workers.into_iter().for_each(|worker| drop(worker.join()));
+                }
+                Err(error) => {
+                    // As this server is silent from now on, the others elect another leader.
+                    tracing::error!(reason = %error, "replication has stopped");
+                    self.shared.status.lock().role = Role::Unknown;
+                    self.links.role_changed(Role::Unknown);
+                    self.links.has_failed();
+                }
             }
         })
-        .map(drop)
     }
 
     fn open(&self) -> Result<Running, ReplicaError> {
@@ -83,20 +89,24 @@ impl Threads {
         Ok(Running { driver, workers })
     }
 
-    /// Drives one node after the other: a repair needs a new one.
-    fn run(&mut self, mut running: Running, inputs: &Receiver<Input>) -> Result<(), ReplicaError> {
+    /// Drives one node after the other: a repair needs a new one. Returns the workers that are still ending.
+    fn run(
+        &mut self,
+        mut running: Running,
+        inputs: &Receiver<Input>,
+    ) -> Result<Vec<JoinHandle<()>>, ReplicaError> {
         while let Some((repair, done)) = running.driver.run(inputs)? {
             for worker in running.workers {
                 worker.join().map_err(|_| ReplicaError::Stopped)?;
             }
             if !discard(inputs) {
-                break;
+                return Ok(Vec::new());
             }
             running = self.repair(&repair)?;
             // The caller may no longer wait.
             done.send(()).ok();
         }
-        Ok(())
+        Ok(running.workers.into())
     }
 
     fn repair(&mut self, repair: &Repair) -> Result<Running, ReplicaError> {

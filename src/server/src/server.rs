@@ -194,7 +194,7 @@ impl Server {
         let end = Instant::now() + SHUTDOWN_TIMEOUT;
         self.stopping.send_replace(true);
         let ended = timeout_at(end, async { while self.protocols.join_next().await.is_some() {} }).await;
-        while self.context.workers.idle() < WORKERS_MAX {
+        while self.context.workers.idle() < WORKERS_MAX || !self.context.workers.release_threads() {
             if Instant::now() >= end {
                 return false;
             }

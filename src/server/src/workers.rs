@@ -57,6 +57,14 @@ impl Workers {
     pub fn idle(&self) -> usize {
         self.permits.available_permits()
     }
+
+    /// Makes threads end as soon as they have no task. Returns whether all have ended.
+    pub(crate) fn release_threads(&self) -> bool {
+        let mut state = self.threads.state.lock();
+        state.is_released = true;
+        self.threads.submitted.notify_all();
+        state.threads == 0
+    }
 }
 
 /// The threads and their queue.
@@ -72,6 +80,8 @@ struct State {
     /// Number of running tasks.
     running: usize,
     threads: usize,
+    /// Whether threads end instead of waiting for tasks.
+    is_released: bool,
 }
 
 impl Threads {
@@ -113,8 +123,8 @@ impl Threads {
                 state = self.state.lock();
                 continue;
             }
-            let waited = self.submitted.wait_for(&mut state, WORKER_IDLE_MAX);
-            if waited.timed_out() && state.waiting.is_empty() {
+            let ends = state.is_released || self.submitted.wait_for(&mut state, WORKER_IDLE_MAX).timed_out();
+            if ends && state.waiting.is_empty() {
                 state.threads -= 1;
                 return;
             }

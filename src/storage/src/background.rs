@@ -46,9 +46,16 @@ impl Control {
         }
     }
 
-    pub(crate) fn request_sync(&self, position: LogPosition, done: WhenReached) {
-        self.requests.lock().syncs.push((position, done));
+    /// Returns `done` if the threads have been stopped.
+    pub(crate) fn request_sync(&self, position: LogPosition, done: WhenReached) -> Option<WhenReached> {
+        let mut requests = self.requests.lock();
+        if requests.stop {
+            return Some(done);
+        }
+        requests.syncs.push((position, done));
+        drop(requests);
         self.sync_wanted.notify_one();
+        None
     }
 
     /// Asks for a spare file for the log's next segment.

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use parking_lot::Mutex;
 use photondb_base::{LogPosition, inline_budget};
 
 use crate::background::Background;
@@ -26,7 +27,7 @@ const CHECKPOINT_CLOSE_LOG_BYTES_MIN: u64 = 8 * 1024 * 1024;
 /// The engine on a disk.
 pub struct DiskEngine {
     shared: Arc<Shared>,
-    background: Option<Background>,
+    background: Mutex<Option<Background>>,
 }
 
 impl DiskEngine {
@@ -35,17 +36,18 @@ impl DiskEngine {
     pub fn open(options: OpenOptions) -> Result<Self, StorageError> {
         let shared = Arc::new(open::open(options)?);
         let background = shared.options.background.then(|| Background::start(&shared)).transpose()?;
-        Ok(Self { shared, background })
+        Ok(Self { shared, background: Mutex::new(background) })
     }
 
     /// Writes out the log, so that the next start is quick and finds everything. Dropping the
     /// engine does the same but cannot report errors.
-    pub fn close(mut self) -> Result<(), StorageError> {
+    pub fn close(self) -> Result<(), StorageError> {
         self.stop()
     }
 
-    fn stop(&mut self) -> Result<(), StorageError> {
-        match self.background.take() {
+    fn stop(&self) -> Result<(), StorageError> {
+        let mut background = self.background.lock();
+        match background.take() {
             Some(background) => background.stop(&self.shared),
             None if self.shared.options.background => return Ok(()),
             None => {}
@@ -65,7 +67,7 @@ impl Drop for DiskEngine {
     fn drop(&mut self) {
         // An engine without threads may be part of a simulation that ends here, so leave the disk
         // unchanged.
-        if self.background.is_some()
+        if self.background.get_mut().is_some()
             && let Err(error) = self.stop()
         {
             tracing::warn!(%error, "the log could not be closed");
@@ -110,8 +112,10 @@ impl Engine for DiskEngine {
     fn when_durable(&self, position: LogPosition, done: WhenReached) {
         if self.shared.log.durable() >= position.min(self.shared.log.appended()) {
             done(Ok(()));
-        } else if self.background.is_some() {
-            self.shared.control.request_sync(position, done);
+        } else if self.shared.options.background {
+            if let Some(done) = self.shared.control.request_sync(position, done) {
+                done(self.shared.log.sync_to(position.0));
+            }
         } else {
             done(self.shared.log.sync_to(position.0));
         }
@@ -131,6 +135,12 @@ impl Engine for DiskEngine {
 
     fn checkpoint(&self) -> Result<(), StorageError> {
         self.shared.checkpoint()
+    }
+
+    fn shut_down(&self) -> Result<(), StorageError> {
+        let stopped = self.stop();
+        self.shared.options.disk.close();
+        stopped
     }
 
     fn compact(&self, should_continue: &dyn Fn() -> bool) -> Result<(), StorageError> {

@@ -137,6 +137,12 @@ pub trait Engine: Send + Sync {
     /// Writes changed pages to the data file and frees the log that they make unnecessary.
     fn checkpoint(&self) -> Result<(), StorageError>;
 
+    /// Ends the engine's threads, writes out the log and releases the disk, although the engine may have other owners.
+    /// Their operations fail from then on if they need the disk. An engine that only wraps another one does nothing.
+    fn shut_down(&self) -> Result<(), StorageError> {
+        Ok(())
+    }
+
     /// Moves the content of partly filled slabs together and returns the freed ones to the file
     /// system, while `should_continue` returns `true`. An idle engine does this by itself when it is
     /// worthwhile.

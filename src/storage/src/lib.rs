@@ -74,7 +74,8 @@ pub use batch::{BATCH_BYTES_MAX, Batch, KEY_BYTES_MAX, Operation, Operations, VA
 pub use check::{CheckReport, check, check_disk};
 pub use cursor::Cursor;
 pub use disk::{
-    Cut, Disk, DiskFile, DiskSpace, RealDisk, SimulatedDisk, SimulatedEvent, Traffic, create_directory,
+    Cut, Disk, DiskFile, DiskSpace, FileLock, RealDisk, SimulatedDisk, SimulatedEvent, Traffic,
+    create_directory,
 };
 pub use disk_engine::DiskEngine;
 pub use engine::{

@@ -2,12 +2,14 @@
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Duration;
 
 use photondb_cluster::prepare_copy;
 use photondb_replica::Replica;
 use photondb_sharding::{Sharding, rescue_documents};
 use photondb_storage::{DiskEngine, DiskSpace, Engine, OpenOptions, RealDisk, StorageError};
 use tokio::task::{JoinHandle, spawn_blocking};
+use tokio::time::timeout;
 
 use super::MemberError;
 
@@ -100,5 +102,36 @@ pub(super) fn copy_plan(directory: &Path, sharding: &Sharding) -> CopyPlan {
 pub(super) async fn write_checkpoint(engine: Arc<dyn Engine>) {
     if let Ok(Err(error)) = spawn_blocking(move || engine.checkpoint()).await {
         tracing::warn!(%error, "no checkpoint was written; the replication log still has the changes");
+    }
+}
+
+/// The engines of a member that serves, and the replica that writes to them.
+pub(super) struct OpenStorage {
+    engines: [Arc<dyn Engine>; 2],
+    replica: Option<Arc<Replica>>,
+}
+
+impl OpenStorage {
+    /// How long the replica may take to end. It can be waiting for disk space or for a peer, and then fails by the closed disk.
+    const REPLICA_TIMEOUT: Duration = Duration::from_secs(2);
+
+    pub(super) fn new(engine: &Arc<dyn Engine>, log: &Arc<dyn Engine>) -> Self {
+        Self { engines: [Arc::clone(engine), Arc::clone(log)], replica: None }
+    }
+
+    pub(super) fn attach(&mut self, replica: &Arc<Replica>) {
+        self.replica = Some(Arc::clone(replica));
+    }
+
+    /// Ends their threads and releases the directory, although tasks that are still ending may refer to them.
+    pub(super) async fn close(self) {
+        if let Some(replica) = self.replica {
+            drop(timeout(Self::REPLICA_TIMEOUT, spawn_blocking(move || replica.shut_down())).await);
+        }
+        for engine in self.engines {
+            if let Ok(Err(error)) = spawn_blocking(move || engine.shut_down()).await {
+                tracing::warn!(%error, "the log could not be closed");
+            }
+        }
     }
 }

@@ -13,8 +13,9 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
+use std::thread::JoinHandle;
 
-use parking_lot::{Condvar, Mutex};
+use parking_lot::Mutex;
 use photondb_backup::{
     BackupError, BackupProgress, BackupSet, EngineSource, Moment, Taken, restore_directory, take, time_name,
 };
@@ -40,13 +41,14 @@ pub struct Backups {
     engine: Arc<dyn Engine>,
     clock: Arc<dyn Clock>,
     state: Mutex<State>,
-    idle: Condvar,
     restorer: OnceLock<Box<dyn TableRestorer>>,
 }
 
 #[derive(Default)]
 struct State {
     running: Option<Arc<Task>>,
+    /// The thread of the last task.
+    thread: Option<JoinHandle<()>>,
     is_stopping: bool,
     last: Option<Finished>,
     counts: BackupCounts,
@@ -57,8 +59,7 @@ impl Backups {
     /// Creates the backups of an engine in a directory. The directory is created with the first
     /// backup.
     pub fn new(directory: PathBuf, engine: Arc<dyn Engine>, clock: Arc<dyn Clock>) -> Arc<Self> {
-        let (state, idle, restorer) = (Mutex::default(), Condvar::new(), OnceLock::new());
-        let backups = Self { directory, engine, clock, state, idle, restorer };
+        let backups = Self { directory, engine, clock, state: Mutex::default(), restorer: OnceLock::new() };
         backups.state.lock().counts.last = backups.newest_backup();
         Arc::new(backups)
     }
@@ -87,17 +88,18 @@ impl Backups {
             }
         }
         let task = Arc::new(Task::new(kind, self.now_ms()));
-        {
-            let mut state = self.state.lock();
-            if state.running.is_some() || state.is_stopping {
-                return Err(BackupsError::Busy);
-            }
-            state.running = Some(Arc::clone(&task));
+        let mut state = self.state.lock();
+        if state.running.is_some() || state.is_stopping {
+            return Err(BackupsError::Busy);
         }
+        state.running = Some(Arc::clone(&task));
         let (backups, running) = (Arc::clone(self), Arc::clone(&task));
-        let thread = std::thread::Builder::new().name("backup".to_owned());
-        if let Err(error) = thread.spawn(move || backups.run(&running)) {
-            self.finish(&task, Err(BackupError::Source(format!("cannot start a thread: {error}"))));
+        match std::thread::Builder::new().name("backup".to_owned()).spawn(move || backups.run(&running)) {
+            Ok(thread) => state.thread = Some(thread),
+            Err(error) => {
+                drop(state);
+                self.finish(&task, Err(BackupError::Source(format!("cannot start a thread: {error}"))));
+            }
         }
         Ok(task.report())
     }
@@ -136,8 +138,10 @@ impl Backups {
         if let Some(task) = &state.running {
             task.cancel();
         }
-        while state.running.is_some() {
-            self.idle.wait(&mut state);
+        let thread = state.thread.take();
+        drop(state);
+        if thread.is_some_and(|thread| thread.join().is_err()) {
+            tracing::error!("the thread for backups panicked");
         }
     }
 
@@ -288,7 +292,6 @@ impl Backups {
         state.counts.add(&finished);
         state.last = Some(finished);
         state.running = None;
-        self.idle.notify_all();
     }
 
     fn describe(&self, name: &str) -> Result<SetReport, BackupsError> {

@@ -4,6 +4,7 @@
 //! has returned, and a power failure once `sync` of that file has returned. A creation, renaming or
 //! removal of a file survives a power failure once `sync_directory` has returned.
 
+mod lock;
 mod real;
 mod scratch;
 mod simulated;
@@ -11,6 +12,7 @@ mod simulated;
 use std::io;
 use std::sync::Arc;
 
+pub use lock::FileLock;
 pub use real::{RealDisk, create_directory};
 pub(crate) use scratch::ScratchDisk;
 pub use simulated::{Cut, SimulatedDisk, SimulatedEvent};
@@ -33,6 +35,8 @@ pub trait Disk: Send + Sync {
     fn traffic(&self) -> Traffic {
         Traffic::default()
     }
+    /// Releases the disk for other processes. Later operations, also those of open files, may fail.
+    fn close(&self) {}
     /// The free and the total space, if they are known.
     fn space(&self) -> Option<DiskSpace> {
         None

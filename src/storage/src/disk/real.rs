@@ -7,10 +7,10 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use parking_lot::Mutex;
+use parking_lot::{Mutex, RwLock, RwLockReadGuard};
 use rustix::io::Errno;
 
-use super::{Disk, DiskFile, DiskSpace, ScratchDisk, Traffic};
+use super::{Disk, DiskFile, DiskSpace, FileLock, ScratchDisk, Traffic};
 use crate::error::StorageError;
 
 /// Name of the lock file.
@@ -20,19 +20,33 @@ const DATA: &str = crate::store::DATA;
 /// File descriptors held in reserve for the files of the engine.
 const SPARE_DESCRIPTORS: usize = 8;
 
-/// A directory of the operating system, locked against other processes while this value exists.
+/// A directory of the operating system, locked against other processes until it is closed or dropped.
 #[derive(Debug)]
 pub struct RealDisk {
     directory: PathBuf,
     /// Kept open, because a process without free file descriptors must still be able to sync the
     /// directory.
     handle: File,
-    /// Closing the file releases the lock.
-    _lock: Option<File>,
+    lock: Mutex<Option<FileLock>>,
+    gate: Arc<Gate>,
     /// Closed one by one to free a descriptor when the process has none left.
     spare_descriptors: Mutex<Vec<File>>,
     is_read_only: bool,
     counts: Arc<Counts>,
+}
+
+/// Stops all access when the disk is closed, because another process may own the directory then.
+#[derive(Debug, Default)]
+struct Gate {
+    is_closed: RwLock<bool>,
+}
+
+impl Gate {
+    /// The disk stays open until the result is dropped.
+    fn enter(&self) -> io::Result<RwLockReadGuard<'_, bool>> {
+        let is_closed = self.is_closed.read();
+        if *is_closed { Err(io::Error::other("the database is closed")) } else { Ok(is_closed) }
+    }
 }
 
 /// Bytes read from and written to all files.
@@ -98,16 +112,17 @@ impl RealDisk {
 
     fn locked(directory: &Path, lock: Option<File>, is_read_only: bool) -> Result<Self, StorageError> {
         let name = directory.display().to_string();
-        match lock.as_ref().map_or(Ok(()), File::try_lock) {
-            Ok(()) => {}
+        let lock = match lock.map(FileLock::acquire).transpose() {
+            Ok(lock) => lock,
             Err(TryLockError::WouldBlock) => return Err(StorageError::Locked { directory: name }),
             Err(TryLockError::Error(error)) => return Err(StorageError::io(LOCK, "lock", error)),
-        }
+        };
         let handle = File::open(directory).map_err(|error| StorageError::io(&name, "open", error))?;
         let disk = Self {
             directory: directory.to_path_buf(),
             handle,
-            _lock: lock,
+            lock: Mutex::new(lock),
+            gate: Arc::default(),
             spare_descriptors: Mutex::default(),
             is_read_only,
             counts: Arc::default(),
@@ -118,12 +133,17 @@ impl RealDisk {
 
     /// Opens a file. If the process has no free descriptor, one from the reserve is closed first.
     fn file(&self, name: &str, options: &OpenOptions) -> io::Result<Arc<dyn DiskFile>> {
+        let _open = self.gate.enter()?;
         let path = self.directory.join(name);
         loop {
             match options.open(&path) {
                 Ok(file) => {
                     self.keep_descriptors();
-                    return Ok(Arc::new(RealFile { file, counts: Arc::clone(&self.counts) }));
+                    return Ok(Arc::new(RealFile {
+                        file,
+                        counts: Arc::clone(&self.counts),
+                        gate: Arc::clone(&self.gate),
+                    }));
                 }
                 Err(error) if !is_out_of_descriptors(&error) => return Err(error),
                 // Another thread may take the freed descriptor, so try again until the reserve is
@@ -210,10 +230,12 @@ impl Disk for RealDisk {
     }
 
     fn remove(&self, name: &str) -> io::Result<()> {
+        let _open = self.gate.enter()?;
         fs::remove_file(self.directory.join(name))
     }
 
     fn rename(&self, from: &str, to: &str) -> io::Result<()> {
+        let _open = self.gate.enter()?;
         fs::rename(self.directory.join(from), self.directory.join(to))
     }
 
@@ -229,21 +251,29 @@ impl Disk for RealDisk {
         let get = |count: &AtomicU64| count.load(Ordering::Relaxed);
         Traffic { read_bytes: get(&self.counts.read), written_bytes: get(&self.counts.written) }
     }
+
+    fn close(&self) {
+        *self.gate.is_closed.write() = true;
+        *self.lock.lock() = None;
+    }
 }
 
 #[derive(Debug)]
 struct RealFile {
     file: File,
     counts: Arc<Counts>,
+    gate: Arc<Gate>,
 }
 
 impl DiskFile for RealFile {
     fn read_exact_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<()> {
+        let _open = self.gate.enter()?;
         self.counts.read.fetch_add(buffer.len() as u64, Ordering::Relaxed);
         self.file.read_exact_at(buffer, offset)
     }
 
     fn write_all_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
+        let _open = self.gate.enter()?;
         self.counts.written.fetch_add(bytes.len() as u64, Ordering::Relaxed);
         self.file.write_all_at(bytes, offset)
     }
@@ -262,12 +292,14 @@ impl DiskFile for RealFile {
     }
 
     fn set_length(&self, length: u64) -> io::Result<()> {
+        let _open = self.gate.enter()?;
         self.file.set_len(length)
     }
 
     #[cfg(target_os = "linux")]
     fn punch_hole(&self, offset: u64, length: u64) -> io::Result<()> {
         use rustix::fs::{FallocateFlags, fallocate};
+        let _open = self.gate.enter()?;
         let flags = FallocateFlags::PUNCH_HOLE | FallocateFlags::KEEP_SIZE;
         match fallocate(&self.file, flags, offset, length) {
             Ok(()) | Err(Errno::OPNOTSUPP | Errno::NOSYS) => Ok(()),

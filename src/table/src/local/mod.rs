@@ -20,6 +20,7 @@ mod narrow;
 mod nearest;
 mod ordered;
 mod outdated;
+mod periodic;
 mod position;
 mod remote_scan;
 mod replicated;
@@ -124,11 +125,12 @@ impl LocalShards {
         Self { context, evaluator, tables, builder, expirer, roller, following: None }
     }
 
-    /// Ends subscriptions and index builds, before the process ends.
+    /// Ends subscriptions and all background work, and waits for its threads.
     pub fn shut_down(&self) {
         self.builder.stop();
         self.expirer.watch().stop();
         self.roller.watch().stop();
+        self.context.sweeper.stop();
         for table in self.tables.opened() {
             table.listeners.close(CloseReason::Shutdown);
         }

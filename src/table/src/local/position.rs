@@ -7,6 +7,7 @@ use parking_lot::Mutex;
 use photondb_base::Clock;
 use photondb_storage::Snapshot;
 
+use super::periodic::PeriodicThread;
 use super::scan::Scan;
 use super::stream::StreamContext;
 use crate::limits::SNAPSHOT_SWEEP_MS;
@@ -74,6 +75,7 @@ pub(crate) struct Sweeper {
 struct Watched {
     positions: Vec<Weak<Mutex<Position>>>,
     running: bool,
+    thread: Option<PeriodicThread>,
 }
 
 impl Sweeper {
@@ -88,19 +90,21 @@ impl Sweeper {
             return;
         }
         let sweeper = Arc::downgrade(self);
-        let run = move || {
-            loop {
-                std::thread::sleep(Duration::from_millis(SNAPSHOT_SWEEP_MS));
-                let Some(sweeper) = sweeper.upgrade() else { return };
-                if !sweeper.sweep() {
-                    return;
-                }
+        let pause = Duration::from_millis(SNAPSHOT_SWEEP_MS);
+        let builder = std::thread::Builder::new().name("snapshot-sweep".to_owned());
+        match PeriodicThread::start(builder, pause, move || sweeper.upgrade()?.sweep().then_some(pause)) {
+            Ok(thread) => {
+                watched.running = true;
+                watched.thread = Some(thread);
             }
-        };
-        match std::thread::Builder::new().name("snapshot-sweep".to_owned()).spawn(run) {
-            Ok(_detached) => watched.running = true,
             Err(error) => tracing::error!(%error, "could not start the thread that frees old snapshots"),
         }
+    }
+
+    /// Ends the thread, and waits for it.
+    pub(crate) fn stop(&self) {
+        let thread = self.watched.lock().thread.take();
+        thread.into_iter().for_each(PeriodicThread::stop);
     }
 
     /// Releases old snapshots. Returns `false` when no stream is left.

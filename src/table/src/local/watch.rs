@@ -7,6 +7,7 @@ use std::time::Duration;
 use parking_lot::{Mutex, MutexGuard};
 use photondb_base::limits::THREAD_STACK_BYTES;
 
+use super::periodic::PeriodicThread;
 use super::table::OpenTable;
 
 /// Tables that need background work.
@@ -23,6 +24,7 @@ pub(crate) struct Watch {
 struct Watched {
     tables: Vec<Weak<OpenTable>>,
     running: bool,
+    thread: Option<PeriodicThread>,
 }
 
 /// Does background work for tables.
@@ -49,13 +51,16 @@ impl Watch {
         if !watched.tables.iter().any(|known| known.as_ptr() == Arc::as_ptr(table)) {
             watched.tables.push(Arc::downgrade(table));
         }
-        if watched.running {
+        if watched.running || watch.is_stopped() {
             return;
         }
         let thread = std::thread::Builder::new().name(watch.name.to_owned()).stack_size(THREAD_STACK_BYTES);
         let watcher = Arc::downgrade(watcher);
-        match thread.spawn(move || run(&watcher)) {
-            Ok(_detached) => watched.running = true,
+        match PeriodicThread::start(thread, FIRST_PAUSE, move || run(&watcher)) {
+            Ok(thread) => {
+                watched.running = true;
+                watched.thread = Some(thread);
+            }
             Err(error) => tracing::error!(%error, name = watch.name, "could not start a background thread"),
         }
     }
@@ -74,8 +79,11 @@ impl Watch {
         watcher.work(tables)
     }
 
+    /// Ends the thread for good, and waits for it.
     pub(crate) fn stop(&self) {
         self.stopped.store(true, Ordering::Release);
+        let thread = self.watched.lock().thread.take();
+        thread.into_iter().for_each(PeriodicThread::stop);
     }
 
     pub(crate) fn is_stopped(&self) -> bool {
@@ -86,17 +94,11 @@ impl Watch {
 /// The pause before the first time.
 const FIRST_PAUSE: Duration = Duration::from_millis(crate::limits::EXPIRY_SWEEP_MS);
 
-fn run<W: Watcher>(watcher: &Weak<W>) {
-    let mut pause = FIRST_PAUSE;
-    loop {
-        std::thread::sleep(pause);
-        let Some(watcher) = watcher.upgrade() else { return };
-        pause = Watch::work_now(watcher.as_ref());
-        let watch = watcher.watch();
-        let mut watched = watch.watched.lock();
-        if watched.tables.is_empty() || watch.is_stopped() {
-            watched.running = false;
-            return;
-        }
-    }
+/// Does the work once. Returns the pause before the next time, or `None` if the thread is no longer needed.
+fn run<W: Watcher>(watcher: &Weak<W>) -> Option<Duration> {
+    let watcher = watcher.upgrade()?;
+    let pause = Watch::work_now(watcher.as_ref());
+    let mut watched = watcher.watch().watched.lock();
+    watched.running = !watched.tables.is_empty();
+    watched.running.then_some(pause)
 }
