@@ -40,7 +40,9 @@ pub enum ArchiveError {
         detail: String,
     },
     /// It contains no tables.
-    #[error("the archive contains no tables; dumps contain DUMP/DATABASE/TABLE.json and TABLE.info")]
+    #[error(
+        "the archive contains no tables; dumps contain DUMP/DATABASE/TABLE.json and TABLE.info. A tar file with backups must not be compressed"
+    )]
     NoTables,
     /// It exceeds a limit that no dump reaches.
     #[error("the archive contains more than {0}")]

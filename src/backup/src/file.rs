@@ -1,25 +1,25 @@
 //! The files of a backup set: complete ones, and the one that is being written.
 
 use std::fs::{self, File};
-use std::io::{Read, Seek, SeekFrom, Write};
+use std::io::{Read, Write};
 use std::path::{Path, PathBuf};
 
 use crate::block::{BLOCK_HEADER_BYTES, BlockReader, TOTALS_BLOCK_BYTES, last_totals};
 use crate::error::BackupError;
-use crate::header::{BackupKind, FileHeader, HEADER_BYTES, Totals};
+use crate::header::{FileHeader, HEADER_BYTES, Totals};
+use crate::location::{ListedFile, Location};
+use crate::name::{FileName, complete_name, partial_name};
 use crate::reader::BackupReader;
 
-const EXTENSION: &str = ".backup";
-const PARTIAL: &str = ".partial";
-/// Number of digits at the start of file names.
-const NUMBER_DIGITS: usize = 6;
+/// Orders the files of a set from the oldest to the newest: a timestamp in milliseconds since 1970, and a number.
+pub(crate) type Order = (u64, u32);
 
 /// A complete file of a set. Only its header and its totals are read.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BackupFile {
     /// Its path.
     pub path: PathBuf,
-    /// Its number, in the order in which files were added to the set.
+    /// Its number in the directory into which it was written.
     pub number: u32,
     /// Its header.
     pub header: FileHeader,
@@ -27,27 +27,40 @@ pub struct BackupFile {
     pub totals: Totals,
     /// Its length in bytes.
     pub bytes: u64,
+    /// The timestamp in its name.
+    pub(crate) timestamp_ms: Option<u64>,
+    location: Location,
 }
 
 impl BackupFile {
     /// Reads the header and the totals of a file.
-    pub(crate) fn open(path: &Path, number: u32) -> Result<Self, BackupError> {
+    pub(crate) fn open(listed: &ListedFile) -> Result<Self, BackupError> {
+        let ListedFile { path, name: FileName { number, timestamp_ms }, location } = listed;
         let name = name_of(path);
-        let mut file = File::open(path).map_err(BackupError::io("open", path))?;
-        let bytes = file.metadata().map_err(BackupError::io("measure", path))?.len();
+        let open_at = |offset| location.open_at(offset).map_err(BackupError::io("open", path));
+        let bytes = open_at(0)?.limit();
         if bytes < (HEADER_BYTES + TOTALS_BLOCK_BYTES) as u64 {
             return Err(BackupError::damaged(&name, 0, "the file is truncated"));
         }
-        let mut head = [0; HEADER_BYTES];
-        file.read_exact(&mut head).map_err(BackupError::io("read", path))?;
-        let (header, seed) = FileHeader::decode(&name, &head)?;
+        let (header, seed) = read_header(listed)?;
         let mut last = [0; TOTALS_BLOCK_BYTES];
         let at = bytes - TOTALS_BLOCK_BYTES as u64;
-        file.seek(SeekFrom::Start(at)).map_err(BackupError::io("read", path))?;
-        file.read_exact(&mut last).map_err(BackupError::io("read", path))?;
+        open_at(at)?.read_exact(&mut last).map_err(BackupError::io("read", path))?;
         let cut = || BackupError::damaged(&name, at, "the end of the file is missing");
         let totals = last_totals(seed, &last).ok_or_else(cut)?;
-        Ok(Self { path: path.to_owned(), number, header, totals, bytes })
+        Ok(Self {
+            path: path.clone(),
+            number: *number,
+            header,
+            totals,
+            bytes,
+            timestamp_ms: *timestamp_ms,
+            location: location.clone(),
+        })
+    }
+
+    pub(crate) fn order(&self) -> Order {
+        (self.timestamp_ms.unwrap_or(self.header.time_ms), self.number)
     }
 
     /// The name of the file.
@@ -57,38 +70,21 @@ impl BackupFile {
 
     /// Opens the file to read its content.
     pub fn read(&self) -> Result<BackupReader<impl Read + use<>>, BackupError> {
-        let file = File::open(&self.path).map_err(BackupError::io("open", &self.path))?;
+        let file = self.location.open_at(0).map_err(BackupError::io("open", &self.path))?;
         BackupReader::open(&self.name(), std::io::BufReader::with_capacity(1 << 20, file))
     }
 }
 
-/// The number at the start of a file name. `None` if it is not the name of a backup.
-pub(crate) fn number_of(name: &str) -> Option<u32> {
-    let (digits, rest) = name.split_at_checked(NUMBER_DIGITS)?;
-    let is_ours = digits.bytes().all(|digit| digit.is_ascii_digit());
-    let is_whole = rest.starts_with('-') && rest.ends_with(EXTENSION);
-    (is_ours && is_whole).then(|| digits.parse().ok()).flatten()
-}
-
-/// Whether a file name belongs to an incomplete backup.
-pub(crate) fn is_partial(name: &str) -> bool {
-    name.strip_suffix(PARTIAL).is_some_and(|digits| {
-        digits.len() == NUMBER_DIGITS && digits.bytes().all(|digit| digit.is_ascii_digit())
-    })
+/// Reads the header of a file. Also returns the initial value for the checksums of the blocks.
+pub(crate) fn read_header(listed: &ListedFile) -> Result<(FileHeader, u32), BackupError> {
+    let mut head = [0; HEADER_BYTES];
+    let read = listed.location.open_at(0).and_then(|mut file| file.read_exact(&mut head));
+    read.map_err(BackupError::io("read", &listed.path))?;
+    FileHeader::decode(&name_of(&listed.path), &head)
 }
 
 pub(crate) fn name_of(path: &Path) -> String {
     path.file_name().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default()
-}
-
-fn whole_name(number: u32, header: &FileHeader) -> String {
-    let end = header.end.position.0;
-    match header.kind {
-        BackupKind::Base => format!("{number:06}-base-{end}{EXTENSION}"),
-        BackupKind::Increment => {
-            format!("{number:06}-increment-{}-{end}{EXTENSION}", header.start.position.0)
-        }
-    }
 }
 
 /// A file that is being written. It becomes part of the set only when it is complete and durable.
@@ -97,6 +93,8 @@ pub(crate) struct PendingFile {
     directory: PathBuf,
     partial: PathBuf,
     number: u32,
+    /// Keeps the order of the directory's files if a clock is set back.
+    timestamp_ms_min: u64,
     file: File,
     header: Option<FileHeader>,
     blocks: Option<BlockReader>,
@@ -107,13 +105,14 @@ pub(crate) struct PendingFile {
 }
 
 impl PendingFile {
-    pub(crate) fn create(directory: &Path, number: u32) -> Result<Self, BackupError> {
-        let partial = directory.join(format!("{number:06}{PARTIAL}"));
+    pub(crate) fn create(directory: &Path, number: u32, timestamp_ms_min: u64) -> Result<Self, BackupError> {
+        let partial = directory.join(partial_name(number));
         let file = File::create(&partial).map_err(BackupError::io("create", &partial))?;
         Ok(Self {
             directory: directory.to_owned(),
             partial,
             number,
+            timestamp_ms_min,
             file,
             header: None,
             blocks: None,
@@ -172,10 +171,19 @@ impl PendingFile {
             return Err(BackupError::damaged(&name_of(&self.partial), self.bytes, detail));
         };
         self.file.sync_all().map_err(BackupError::io("sync", &self.partial))?;
-        let path = self.directory.join(whole_name(self.number, &header));
+        let timestamp_ms = header.time_ms.max(self.timestamp_ms_min);
+        let path = self.directory.join(complete_name(self.number, timestamp_ms, &header));
         fs::rename(&self.partial, &path).map_err(BackupError::io("rename", &self.partial))?;
         sync_directory(&self.directory)?;
-        Ok(BackupFile { path, number: self.number, header, totals, bytes: self.bytes })
+        Ok(BackupFile {
+            location: Location::File(path.clone()),
+            path,
+            number: self.number,
+            header,
+            totals,
+            bytes: self.bytes,
+            timestamp_ms: Some(timestamp_ms),
+        })
     }
 }
 

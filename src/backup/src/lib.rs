@@ -1,7 +1,7 @@
 //! Physical backups: a consistent copy of all trees, and the log after it.
 //!
 //! * [`BackupStream`] creates a backup of a running engine, as the pieces of one file.
-//! * [`BackupSet`] is a directory with backup files. It lists them, checks them, and finds the
+//! * [`BackupSet`] is a directory or a tar file with backup files. It lists them, checks them, and finds the
 //!   files that are needed for a restore.
 //! * [`take`] adds the next backup from a [`BackupSource`] to a set.
 //! * [`restore`] creates a data directory from a set. It can restore the latest state, or any log
@@ -24,6 +24,9 @@ mod content;
 mod error;
 mod file;
 mod header;
+mod history;
+mod location;
+mod name;
 mod reader;
 mod restore;
 mod set;
@@ -34,10 +37,11 @@ mod time_text;
 pub use error::BackupError;
 pub use file::BackupFile;
 pub use header::{BackupKind, FileHeader, Totals};
+pub use history::{History, Stretch};
 pub use photondb_storage::LogMark;
 pub use reader::{BackupItem, BackupReader};
 pub use restore::{RestoreProgress, Restored, restore, restore_directory};
-pub use set::{BackupSet, Moment, RestorePlan, Stretch, Unreadable};
+pub use set::{BackupSet, Moment, RestorePlan, Unreadable};
 pub use stream::BackupStream;
 pub use take::{BackupMode, BackupProgress, BackupSource, EngineSource, Taken, take};
 pub use time_text::{time_name, time_text};

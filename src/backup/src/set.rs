@@ -1,14 +1,17 @@
 //! A set: the backup files in a directory, and what can be restored from them.
 
+use std::collections::HashSet;
 use std::fs::{self, File, TryLockError};
-use std::io;
 use std::path::{Path, PathBuf};
 
-use photondb_storage::{LogMark, create_directory};
+use photondb_storage::{FileLock, LogMark, create_directory};
 
 use crate::error::BackupError;
-use crate::file::{BackupFile, PendingFile, is_partial, number_of, sync_directory};
+use crate::file::{BackupFile, PendingFile, read_header, sync_directory};
 use crate::header::{BackupKind, Totals};
+use crate::history::{History, Increments, Stretch, bases, histories, stretches};
+use crate::location::{list, names};
+use crate::name::is_partial;
 use crate::time_text::time_text;
 
 /// Locked while the set is changed.
@@ -16,11 +19,11 @@ const LOCK: &str = "lock";
 /// The highest possible number of a file.
 const NUMBER_MAX: u32 = 999_999;
 
-/// The backup files of a directory.
+/// The backup files of a directory or a tar file.
 #[derive(Debug)]
 pub struct BackupSet {
     directory: PathBuf,
-    /// In the order in which they were added.
+    /// Oldest first.
     files: Vec<BackupFile>,
     unreadable: Vec<Unreadable>,
 }
@@ -30,18 +33,12 @@ pub struct BackupSet {
 pub struct Unreadable {
     /// Its path.
     pub path: PathBuf,
-    /// Its number in the order of the files.
+    /// Its number in the directory into which it was written.
     pub number: u32,
+    /// From its name or its header, if one of them has it.
+    timestamp_ms: Option<u64>,
     /// The error.
     pub error: BackupError,
-}
-
-/// A base with the increments after it. Any log position and time from the end of the base to the
-/// end of the last increment can be restored.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Stretch {
-    /// The files, beginning with the base.
-    pub files: Vec<BackupFile>,
 }
 
 /// The state to restore.
@@ -64,49 +61,36 @@ pub struct RestorePlan {
     pub moment: Moment,
 }
 
-impl Stretch {
-    fn base(&self) -> Option<&BackupFile> {
-        self.files.first()
-    }
-
-    /// The mark at which it ends.
-    pub fn end(&self) -> LogMark {
-        self.files.last().map(|file| file.header.end).unwrap_or_default()
-    }
-
-    /// The first and the last log position that can be restored.
-    pub fn positions(&self) -> (u64, u64) {
-        (self.base().map_or(0, |base| base.header.end.position.0), self.end().position.0)
-    }
-
-    /// The first and the last time that can be restored, in milliseconds since 1970.
-    pub fn times_ms(&self) -> (u64, u64) {
-        let time = |file: Option<&BackupFile>| file.map_or(0, |file| file.header.time_ms);
-        (time(self.base()), time(self.files.last()))
-    }
-}
-
 impl BackupSet {
-    /// Opens the set in a directory, which may be empty.
+    /// Opens the set in a directory, which may be empty, or in an uncompressed tar file.
     pub fn open(directory: impl Into<PathBuf>) -> Result<Self, BackupError> {
         let directory = directory.into();
+        let listing = list(&directory)?;
         let mut set = Self { files: Vec::new(), unreadable: Vec::new(), directory };
-        for name in names(&set.directory)? {
-            let Some(number) = number_of(&name) else { continue };
-            let path = set.directory.join(name);
-            match BackupFile::open(&path, number) {
+        for listed in listing.files {
+            match BackupFile::open(&listed) {
                 Ok(file) => set.files.push(file),
-                Err(error) => set.unreadable.push(Unreadable { path, number, error }),
+                Err(error) => {
+                    let from_header = || read_header(&listed).ok().map(|(header, _)| header.time_ms);
+                    let timestamp_ms = listed.name.timestamp_ms.or_else(from_header);
+                    let number = listed.name.number;
+                    set.unreadable.push(Unreadable { path: listed.path, number, timestamp_ms, error });
+                }
             }
         }
-        set.files.sort_by_key(|file| file.number);
-        set.unreadable.sort_by_key(|file| file.number);
+        if let Some(error) = listing.damage {
+            // The missing files may be the newest.
+            let path = set.directory.clone();
+            set.unreadable.push(Unreadable { path, number: NUMBER_MAX, timestamp_ms: Some(u64::MAX), error });
+        }
+        set.files.sort_by(|one, other| (one.order(), &one.path).cmp(&(other.order(), &other.path)));
+        set.unreadable.sort_by_key(|file| (file.timestamp_ms, file.number));
         Ok(set)
     }
 
-    /// Whether a directory contains backups.
-    pub fn is_set(directory: &Path) -> bool {
-        names(directory).is_ok_and(|names| names.iter().any(|name| number_of(name).is_some()))
+    /// Whether a directory or a tar file contains backups.
+    pub fn is_set(path: &Path) -> bool {
+        list(path).is_ok_and(|listing| !listing.files.is_empty())
     }
 
     /// The directory of the set.
@@ -114,7 +98,7 @@ impl BackupSet {
         &self.directory
     }
 
-    /// The files, in the order in which they were added.
+    /// The files, oldest first.
     pub fn files(&self) -> &[BackupFile] {
         &self.files
     }
@@ -129,9 +113,14 @@ impl BackupSet {
         self.files.iter().map(|file| file.bytes).sum()
     }
 
-    /// The states that can be restored: one stretch for each base, oldest first.
+    /// The states that can be restored: at least one stretch for each base, oldest first.
     pub fn stretches(&self) -> Vec<Stretch> {
         stretches(&self.files)
+    }
+
+    /// The stretches, grouped into histories. The last one contains the newest backup.
+    pub fn histories(&self) -> Vec<History> {
+        histories(self.stretches())
     }
 
     /// The end of the newest backup, from which an increment can continue.
@@ -139,8 +128,8 @@ impl BackupSet {
         self.stretches().last().map(Stretch::end)
     }
 
-    /// The files that are needed to restore a state. If it is not available, the error says which
-    /// states are.
+    /// The files that are needed to restore a state. If several histories cover it, the newest one is
+    /// used. If none does, the error says which states are available.
     pub fn plan(&self, moment: Moment) -> Result<RestorePlan, BackupError> {
         let stretches = self.stretches();
         let Some(newest) = stretches.last() else { return Err(self.no_stretch()) };
@@ -184,18 +173,31 @@ impl BackupSet {
         }
     }
 
+    /// Whether an unreadable file may have been written after another file.
+    fn may_be_newer(&self, lost: &Unreadable, file: &BackupFile) -> bool {
+        match lost.timestamp_ms {
+            Some(timestamp_ms) => (timestamp_ms, lost.number) > file.order(),
+            // Only an earlier version has written names without timestamps.
+            None if file.timestamp_ms.is_some() => false,
+            // Numbers of different directories cannot be compared.
+            None => lost.number > file.number || self.files.iter().any(|other| other.number == lost.number),
+        }
+    }
+
     /// Checks that the files added after the newest stretch continue it. Otherwise the latest state
     /// that can be restored is older than users expect.
     fn check_newest(&self, newest: &Stretch) -> Result<(), BackupError> {
-        let last = newest.files.last().map_or(0, |file| file.number);
+        let Some(last) = newest.newest() else { return Ok(()) };
         let until = newest.positions().1;
-        if let Some(lost) = self.unreadable.iter().find(|file| file.number > last) {
+        if let Some(lost) = self.unreadable.iter().find(|lost| self.may_be_newer(lost, last)) {
             return Err(BackupError::NotCovered(format!(
                 "{}; the backups before it end at position {until}, which can still be restored",
                 lost.error
             )));
         }
-        let orphan = self.files.iter().find(|file| file.number > last && !newest.files.contains(file));
+        let reachable = Increments::new(&self.files).reachable(bases(&self.files));
+        let is_orphan = |file: &&BackupFile| !reachable.contains(file.path.as_path());
+        let orphan = self.files.iter().filter(is_orphan).find(|file| file.order() > last.order());
         match orphan {
             Some(orphan) => Err(BackupError::NotCovered(format!(
                 "{}, which starts after position {}, has no predecessor; the backups before it end at position {until}, which can still be restored",
@@ -225,45 +227,35 @@ impl BackupSet {
         Ok(stretches(&whole))
     }
 
-    /// Removes all files older than the newest `bases` bases. Returns the removed files, except for
-    /// unreadable ones.
-    pub fn retain(&mut self, bases: usize) -> Result<Vec<BackupFile>, BackupError> {
+    /// Keeps the `count` bases that lead to the newest backups, with their increments, and removes the other backups.
+    /// Returns the removed files, except for unreadable ones.
+    pub fn retain(&mut self, count: usize) -> Result<Vec<BackupFile>, BackupError> {
         let _lock = lock(&self.directory)?;
-        let mut numbers = self.files.iter().filter(|file| file.header.kind == BackupKind::Base).rev();
-        let Some(oldest) = numbers.nth(bases.max(1) - 1).map(|base| base.number) else {
-            return Ok(Vec::new());
+        let stretches = self.stretches();
+        let mut seen = HashSet::new();
+        let newest_first = stretches.iter().rev().filter_map(Stretch::base);
+        let kept: Vec<&BackupFile> =
+            newest_first.filter(|base| seen.insert(&base.path)).take(count.max(1)).collect();
+        let oldest = kept.iter().min_by_key(|base| base.order());
+        let Some(oldest) = oldest.filter(|_| kept.len() >= count) else { return Ok(Vec::new()) };
+        let increments = Increments::new(&self.files);
+        let needed = increments.reachable(kept.iter().copied());
+        let reachable = increments.reachable(bases(&self.files));
+        // A newer increment without a predecessor stays, because the missing file may still arrive.
+        let is_old = |file: &&BackupFile| match reachable.contains(file.path.as_path()) {
+            true => !needed.contains(file.path.as_path()),
+            false => file.order() < oldest.order(),
         };
-        let (old, kept) = std::mem::take(&mut self.files).into_iter().partition(|file| file.number < oldest);
-        self.files = kept;
-        let old: Vec<BackupFile> = old;
-        let lost = self.unreadable.iter().filter(|file| file.number < oldest).map(|file| &file.path);
+        let old: Vec<BackupFile> = self.files.iter().filter(is_old).cloned().collect();
+        let lost = self.unreadable.iter().filter(|lost| !self.may_be_newer(lost, oldest));
         // Newest first: if this is interrupted, the remaining files can still be restored.
-        for path in lost.chain(old.iter().rev().map(|file| &file.path)) {
+        for path in lost.map(|file| &file.path).chain(old.iter().rev().map(|file| &file.path)) {
             fs::remove_file(path).map_err(BackupError::io("remove", path))?;
         }
-        self.unreadable.retain(|file| file.number >= oldest);
         sync_directory(&self.directory)?;
+        *self = Self::open(self.directory.clone())?;
         Ok(old)
     }
-}
-
-/// Finds the increments that belong to each base. Only their marks are relevant.
-fn stretches(files: &[BackupFile]) -> Vec<Stretch> {
-    let bases = files.iter().filter(|file| file.header.kind == BackupKind::Base);
-    let increments = || files.iter().filter(|file| file.header.kind == BackupKind::Increment);
-    let mut found = Vec::new();
-    for base in bases {
-        let mut stretch = Stretch { files: vec![base.clone()] };
-        // Every increment ends at a later position than it begins, so this loop ends.
-        while let Some(next) = increments()
-            .filter(|file| file.header.start == stretch.end())
-            .max_by_key(|file| file.header.end.position)
-        {
-            stretch.files.push(next.clone());
-        }
-        found.push(stretch);
-    }
-    found
 }
 
 fn not_covered(moment: Moment, stretches: &[Stretch]) -> String {
@@ -282,24 +274,10 @@ fn not_covered(moment: Moment, stretches: &[Stretch]) -> String {
     text
 }
 
-fn names(directory: &Path) -> Result<Vec<String>, BackupError> {
-    let entries = match fs::read_dir(directory) {
-        Ok(entries) => entries,
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
-        Err(error) => return Err(BackupError::io("list", directory)(error)),
-    };
-    let mut names = Vec::new();
-    for entry in entries {
-        names.extend(entry.map_err(BackupError::io("list", directory))?.file_name().into_string());
-    }
-    Ok(names)
-}
-
-fn lock(directory: &Path) -> Result<File, BackupError> {
+fn lock(directory: &Path) -> Result<FileLock, BackupError> {
     let path = directory.join(LOCK);
-    let lock = File::create(&path).map_err(BackupError::io("open", &path))?;
-    match lock.try_lock() {
-        Ok(()) => Ok(lock),
+    match FileLock::acquire(File::create(&path).map_err(BackupError::io("open", &path))?) {
+        Ok(lock) => Ok(lock),
         Err(TryLockError::WouldBlock) => Err(BackupError::Busy { directory: directory.to_owned() }),
         Err(TryLockError::Error(error)) => Err(BackupError::io("lock", &path)(error)),
     }
@@ -308,7 +286,7 @@ fn lock(directory: &Path) -> Result<File, BackupError> {
 /// A set that is locked against changes by others.
 pub(crate) struct SetWriter {
     pub set: BackupSet,
-    _lock: File,
+    _lock: FileLock,
 }
 
 impl SetWriter {
@@ -332,6 +310,8 @@ impl SetWriter {
                 "a directory can contain {NUMBER_MAX} backups; use a new one"
             )));
         }
-        PendingFile::create(&self.set.directory, last + 1)
+        let readable = self.set.files.iter().map(|file| file.order().0);
+        let newest_ms = readable.chain(self.set.unreadable.iter().filter_map(|file| file.timestamp_ms)).max();
+        PendingFile::create(&self.set.directory, last + 1, newest_ms.map_or(0, |ms| ms.saturating_add(1)))
     }
 }

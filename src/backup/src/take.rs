@@ -9,7 +9,7 @@ use photondb_storage::{Engine, LogMark};
 
 use crate::error::BackupError;
 use crate::file::BackupFile;
-use crate::set::SetWriter;
+use crate::set::{Moment, SetWriter};
 use crate::stream::BackupStream;
 
 /// The requested kind of backup.
@@ -103,6 +103,11 @@ pub fn take(
     let is_begun = match source.begin(after) {
         Err(BackupError::Discontinued { reason }) if mode == BackupMode::Automatic => {
             discontinued = Some(reason);
+            source.begin(None)?
+        }
+        // The data is unchanged since the last usable backup, but a newer one is damaged and prevents restores.
+        Ok(false) if mode == BackupMode::Automatic && writer.set.plan(Moment::Latest).is_err() => {
+            discontinued = Some("the newest backup cannot be restored".to_owned());
             source.begin(None)?
         }
         other => other?,

@@ -1,5 +1,7 @@
 //! Adding backups to sets, and restoring them.
 
+#[path = "sets/merged.rs"]
+mod merged;
 mod support;
 
 use std::path::Path;
@@ -7,7 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use photondb_backup::{
-    BackupError, BackupKind, BackupMode, BackupSet, EngineSource, Moment, Restored, restore,
+    BackupError, BackupFile, BackupKind, BackupMode, BackupSet, EngineSource, Moment, Restored, restore,
     restore_directory, take,
 };
 use photondb_base::SystemClock;
@@ -24,8 +26,13 @@ fn restored(directory: &Path, moment: Moment) -> Result<(Restored, Contents), Ba
     Ok((restored, contents_of(&disk)))
 }
 
+/// The name of a file without its timestamp and its mark.
+fn short_name(file: &BackupFile) -> String {
+    format!("{}.backup", file.name().rsplit_once("-t").unwrap().0)
+}
+
 fn names(directory: &Path) -> Vec<String> {
-    BackupSet::open(directory).unwrap().files().iter().map(|file| file.name()).collect()
+    BackupSet::open(directory).unwrap().files().iter().map(short_name).collect()
 }
 
 #[test]
@@ -160,7 +167,7 @@ fn increments_detect_a_replaced_log() {
     copy.put(11);
     let taken = copy.taken(directory.path());
     assert!(taken.discontinued.is_some_and(|reason| reason.contains("another log")));
-    assert_eq!(taken.file.unwrap().name(), "000002-base-11.backup");
+    assert_eq!(short_name(&taken.file.unwrap()), "000002-base-11.backup");
     // From now on the copy is backed up into this set, so the original cannot continue it.
     copy.put(12);
     assert!(copy.taken(directory.path()).discontinued.is_none());
@@ -288,7 +295,7 @@ fn missing_and_foreign_files_are_reported() {
     let hidden = directory.path().join("hidden");
     std::fs::rename(&files[2].path, &hidden).unwrap();
     let error = restored(directory.path(), Moment::Latest).unwrap_err().to_string();
-    assert!(error.contains("000004-increment-30-40.backup, which starts after position 30"), "{error}");
+    assert!(error.contains(&format!("{}, which starts after position 30", files[3].name())), "{error}");
     assert!(error.contains("end at position 20"), "{error}");
     assert!(restored(directory.path(), Moment::Position(20)).unwrap().1 == expected(20));
     // An increment of another server does not fill the gap, even with a matching name.
@@ -331,7 +338,7 @@ fn undamaged_part_of_a_set_can_be_restored() {
         })
         .unwrap();
     assert_eq!(bad.len(), 1);
-    assert_eq!(bad[0].0, "000003-increment-60-70.backup");
+    assert_eq!(bad[0].0, set.files()[2].name());
     assert!(bad[0].1.contains("checksum"), "{}", bad[0].1);
     assert_eq!(whole.iter().map(|stretch| stretch.positions()).collect::<Vec<_>>(), [(50, 60)]);
     assert!(restored(directory.path(), Moment::Latest).is_err());
@@ -341,7 +348,7 @@ fn undamaged_part_of_a_set_can_be_restored() {
     let set = BackupSet::open(directory.path()).unwrap();
     assert_eq!((set.files().len(), set.unreadable().len()), (3, 1));
     let error = set.plan(Moment::Latest).unwrap_err().to_string();
-    assert!(error.contains("000003-increment-60-70.backup is damaged"), "{error}");
+    assert!(error.contains(&format!("{} is damaged", bad[0].0)), "{error}");
     // The next backup does not continue from a file that cannot be reached.
     server.put(81);
     assert_eq!(server.taken(directory.path()).file.unwrap().header.start.position, LogPosition(60));
@@ -360,7 +367,7 @@ fn old_backups_can_be_removed() {
     }
     let mut set = BackupSet::open(directory.path()).unwrap();
     assert!(set.retain(3).unwrap().is_empty());
-    let gone: Vec<String> = set.retain(2).unwrap().iter().map(|file| file.name()).collect();
+    let gone: Vec<String> = set.retain(2).unwrap().iter().map(short_name).collect();
     assert_eq!(gone, ["000001-base-5.backup", "000002-increment-5-10.backup"]);
     assert!(restored(directory.path(), Moment::Position(17)).unwrap().1 == expected(17));
     assert!(restored(directory.path(), Moment::Latest).unwrap().1 == expected(30));

@@ -274,3 +274,49 @@ fn unused_space_can_be_returned() {
     let check = Command::new(server_binary()).arg("check").arg(&data).output().expect("the check runs");
     assert!(check.status.success(), "{}", text(&check.stdout));
 }
+
+/// Copies the backups of a directory into another one, as a tool for buckets does.
+fn upload(volume: &Path, bucket: &Path) {
+    std::fs::create_dir_all(bucket).expect("a folder");
+    for entry in std::fs::read_dir(volume).expect("listed").map(|entry| entry.expect("an entry")) {
+        std::fs::copy(entry.path(), bucket.join(entry.file_name())).expect("copied");
+    }
+}
+
+#[test]
+fn the_state_after_a_recovery_is_restored_from_a_bucket_and_from_a_tar_file() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let path = |name: &str| folder.path().join(name);
+    let text_of = |name: &str| path(name).display().to_string();
+    let lost = with_people(&path("lost"));
+    for flags in [&[][..], &[], &["--full"]] {
+        asked(&lost, r#"r.table("people").insert({town: "before"})"#);
+        backed_up(&lost, &path("first"), flags);
+    }
+    upload(&path("first"), &path("bucket"));
+    assert_eq!(restored(&lost, &path("bucket"), &path("recovered"), &[])["histories"], json!(1));
+    let recovered = Server::start(&path("recovered")).expect("the server starts");
+    asked(&recovered, r#"r.table("people").insert({town: "after"})"#);
+    backed_up(&recovered, &path("second"), &[]);
+    upload(&path("second"), &path("bucket"));
+
+    let listed = did(&recovered, &["backup", "list", &text_of("bucket"), "-o", "json"]);
+    let listed: Vec<Value> = serde_json::from_str(&listed).expect("JSON");
+    assert_eq!(listed.iter().map(|file| file["history"].clone()).collect::<Value>(), json!([1, 1, 1, 2]));
+    let packed = Command::new("tar").args(["cf", "bucket.tar", "bucket"]).current_dir(folder.path()).status();
+    assert!(packed.expect("tar runs").success());
+    for (source, data) in [("bucket", "one"), ("bucket.tar", "other")] {
+        let verified = did(&recovered, &["backup", "verify", &text_of(source), "-o", "table"]);
+        assert!(verified.contains("There are 2 histories"), "{verified}");
+        let output = photondb(&recovered, &["restore", &text_of(source), "--data-dir", &text_of(data)]);
+        assert!(text(&output.stderr).contains("history 2 (restored)"), "{output:?}");
+        assert_eq!(documents(&Server::start(&path(data)).expect("the server starts")), documents(&recovered));
+    }
+
+    // All remaining files are intact, but the newest one continues nothing.
+    asked(&recovered, r#"r.table("people").delete()"#);
+    assert_eq!(backed_up(&recovered, &path("bucket"), &[])["kind"], json!("increment"));
+    std::fs::remove_file(path("bucket").join(listed[3]["file"].as_str().expect("a name"))).expect("removed");
+    let output = photondb(&recovered, &["backup", "verify", &text_of("bucket")]);
+    assert!(!output.status.success() && text(&output.stderr).contains("no predecessor"), "{output:?}");
+}

@@ -27,6 +27,8 @@ Examples:
   photondb restore /backups --data-dir photondb_data --to 2026-01-31T12:00:00Z
       Create a data directory from the backups of `photondb backup --into /backups`, as of a given
       time. Without --to or --to-position, the latest state is restored.
+  photondb restore photondb-2026-01-31T12-00-00Z.tar --data-dir photondb_data
+      The same from a download of the page Backups.
 
 Missing databases and tables are created. If a table already exists, nothing is restored, unless
 --force is set. Archives can be created by `photondb dump` or RethinkDB's tools.";
@@ -34,7 +36,7 @@ Missing databases and tables are created. If a table already exists, nothing is 
 /// Arguments of `photondb restore`.
 #[derive(Debug, Args)]
 pub struct RestoreArguments {
-    /// The archive, or the directory of backups
+    /// The archive of a dump, or a directory or tar file with backups
     file: PathBuf,
 
     #[command(flatten)]

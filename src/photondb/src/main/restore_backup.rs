@@ -3,11 +3,13 @@
 use std::path::Path;
 
 use clap::Args;
-use photondb_backup::{BackupSet, Moment, RestoreProgress, restore_directory, time_text};
+use photondb_backup::{
+    BackupSet, History, Moment, RestorePlan, RestoreProgress, restore_directory, time_text,
+};
 use photondb_datum::Datum;
 use photondb_datum::pseudo::{epoch_time, parse_iso8601};
 
-use crate::backup::megabytes;
+use crate::backup::{described_stretches, megabytes};
 use crate::command_error::CommandError;
 use crate::output::{OutputArguments, counted, number};
 use crate::progress::Progress;
@@ -36,7 +38,7 @@ fn time_ms(text: &str) -> Result<u64, String> {
 
 /// Whether the arguments refer to backups rather than an archive.
 pub fn applies(path: &Path, arguments: &RestoreBackupArguments) -> bool {
-    path.is_dir() || arguments.to.is_some() || arguments.to_position.is_some()
+    path.is_dir() || BackupSet::is_set(path) || arguments.to.is_some() || arguments.to_position.is_some()
 }
 
 /// Restores a data directory and prints the result.
@@ -56,7 +58,8 @@ pub fn restore(
         (None, Some(position)) => Moment::Position(position),
         (None, None) => Moment::Latest,
     };
-    let plan = BackupSet::open(directory)?.plan(moment)?;
+    let set = BackupSet::open(directory)?;
+    let plan = set.plan(moment)?;
     let bytes = plan.files.iter().map(|file| file.bytes).sum();
     let progress = Progress::start(bytes, is_quiet);
     let mut bytes_before = 0;
@@ -68,6 +71,8 @@ pub fn restore(
     };
     let restored = restore_directory(&plan, data, on_progress)?;
     let (_, elapsed) = progress.finish();
+    let histories = set.histories();
+    print_alternatives(&set, &histories, &plan);
     if is_quiet {
         return Ok(());
     }
@@ -88,9 +93,30 @@ pub fn restore(
             ("time", Datum::string(time)),
             ("entries", number(restored.entries)),
             ("records", number(restored.records)),
+            ("histories", number(histories.len() as u64)),
             ("seconds", Datum::Number(seconds)),
         ],
     )
+}
+
+/// Warns if the backups contain other states that the user may have expected.
+fn print_alternatives(set: &BackupSet, histories: &[History], plan: &RestorePlan) {
+    for file in set.unreadable() {
+        eprintln!("photondb: not used: {}", file.error);
+    }
+    if histories.len() < 2 {
+        return;
+    }
+    eprintln!(
+        "photondb: {} contains {} histories, as after a recovery. The newest one that covers the requested state was restored; --to TIME selects another.",
+        set.directory().display(),
+        histories.len()
+    );
+    let chosen = histories.iter().rposition(|history| plan.files.iter().all(|file| history.contains(file)));
+    for (index, history) in histories.iter().enumerate() {
+        let mark = if chosen == Some(index) { " (restored)" } else { "" };
+        eprintln!("  history {}{mark}: {}", index + 1, described_stretches(&history.stretches));
+    }
 }
 
 #[cfg(test)]

@@ -18,6 +18,7 @@ use photondb_datum::Datum;
 use photondb_storage::{DiskEngine, OpenOptions, RealDisk, StorageError};
 
 use self::remote::RemoteSource;
+pub use self::report::described_stretches;
 use crate::command_error::{self, CommandError};
 use crate::output::{counted, number};
 use crate::progress::Progress;
@@ -83,12 +84,12 @@ pub struct BackupArguments {
 enum BackupVerb {
     /// Print the backups of a directory, and the range that can be restored
     List {
-        /// The directory of the backups
+        /// The directory or tar file with the backups
         directory: PathBuf,
     },
     /// Read every byte of the backups of a directory
     Verify {
-        /// The directory of the backups
+        /// The directory or tar file with the backups
         directory: PathBuf,
     },
 }
@@ -146,10 +147,9 @@ fn take_of_directory(
     take_into(arguments, directory, &mut source, progress)
 }
 
-/// Whether the newest full backup is at least this many days old.
+/// Whether the full backup that would be continued is at least this many days old.
 fn is_full_due(set: &BackupSet, days: u16) -> bool {
-    let bases = set.files().iter().filter(|file| file.header.kind == BackupKind::Base);
-    let newest = bases.map(|file| file.header.time_ms).max();
+    let newest = set.stretches().last().map(|stretch| stretch.times_ms().0);
     newest.is_some_and(|newest| {
         let now_ms = (SystemClock::default().now_seconds() * 1000.0) as u64;
         now_ms.saturating_sub(newest) >= u64::from(days) * DAY_MS

@@ -1,8 +1,9 @@
 //! `photondb backup list` and `photondb backup verify`.
 
+use std::collections::HashMap;
 use std::path::Path;
 
-use photondb_backup::{BackupError, BackupFile, BackupSet, Stretch, time_text};
+use photondb_backup::{BackupError, BackupFile, BackupSet, Moment, Stretch, time_text};
 use photondb_datum::Datum;
 
 use super::{BAR_PARTS, megabytes};
@@ -10,16 +11,24 @@ use crate::command_error::CommandError;
 use crate::output::{OutputArguments, counted, number};
 use crate::progress::Progress;
 
-const COLUMNS: [&str; 7] = ["file", "kind", "from", "to", "time", "items", "bytes"];
+const COLUMNS: [&str; 8] = ["file", "kind", "from", "to", "time", "items", "bytes", "history"];
 
 /// Prints the files of a backup set.
 pub fn list(directory: &Path, output: OutputArguments) -> Result<(), CommandError> {
     let set = open(directory)?;
-    output.list(&COLUMNS, set.files().iter().map(row))?;
+    let histories = set.histories();
+    let mut history_numbers = HashMap::new();
+    for (history_number, history) in (1..).zip(&histories) {
+        for file in history.stretches.iter().flat_map(|stretch| &stretch.files) {
+            history_numbers.insert(&file.path, history_number);
+        }
+    }
+    output
+        .list(&COLUMNS, set.files().iter().map(|file| row(file, history_numbers.get(&file.path).copied())))?;
     refuse_unreadable(&set)
 }
 
-fn row(file: &BackupFile) -> Datum {
+fn row(file: &BackupFile, history_number: Option<u64>) -> Datum {
     let header = &file.header;
     Datum::object([
         ("file", Datum::string(file.name())),
@@ -29,6 +38,7 @@ fn row(file: &BackupFile) -> Datum {
         ("time", Datum::string(time_text(header.time_ms))),
         ("items", number(header.items)),
         ("bytes", number(file.bytes)),
+        ("history", history_number.map_or(Datum::Null, number)),
     ])
 }
 
@@ -51,24 +61,41 @@ pub fn verify(directory: &Path, is_quiet: bool, output: OutputArguments) -> Resu
     let files = set.files().len() as u64;
     let can_restore = match stretches.is_empty() {
         true => "nothing can be restored".to_owned(),
-        false => format!("can be restored: {}", described(&stretches)),
+        false => format!("can be restored: {}", described_stretches(&stretches)),
     };
     let unreadable = refuse_unreadable(&set);
     if problems > 0 || unreadable.is_err() {
         let damaged = counted(problems + set.unreadable().len() as u64, "damaged file");
         return Err(CommandError::Refused(format!("{damaged} in {}; {can_restore}", directory.display())));
     }
+    // All files can be intact while one between them is missing.
+    let latest = set.plan(Moment::Latest)?;
     if is_quiet {
         return Ok(());
     }
-    let sentence = format!(
+    let histories = set.histories().len() as u64;
+    let mut sentence = format!(
         "{} without errors in {}, {}; {can_restore}",
         counted(files, "backup"),
         directory.display(),
         megabytes(bytes)
     );
+    if histories > 1 {
+        let newest = described_stretches(&[Stretch { files: latest.files }]);
+        sentence.push_str(&format!(
+            "\nThere are {histories} histories. By default, `restore` uses the newest: {newest}"
+        ));
+    }
     let seconds = Datum::Number(elapsed.as_secs_f64());
-    output.report(&sentence, &[("files", number(files)), ("bytes", number(bytes)), ("seconds", seconds)])
+    output.report(
+        &sentence,
+        &[
+            ("files", number(files)),
+            ("bytes", number(bytes)),
+            ("histories", number(histories)),
+            ("seconds", seconds),
+        ],
+    )
 }
 
 fn open(directory: &Path) -> Result<BackupSet, CommandError> {
@@ -92,7 +119,8 @@ fn refuse_unreadable(set: &BackupSet) -> Result<(), CommandError> {
     }
 }
 
-fn described(stretches: &[Stretch]) -> String {
+/// The positions and times that some stretches cover.
+pub fn described_stretches(stretches: &[Stretch]) -> String {
     let each = stretches.iter().map(|stretch| {
         let ((first, last), (first_ms, last_ms)) = (stretch.positions(), stretch.times_ms());
         format!("positions {first} to {last} ({} to {})", time_text(first_ms), time_text(last_ms))

@@ -1,0 +1,101 @@
+//! Where the files of a set are: in a directory, or in a tar file, which is read in place.
+
+use std::fs::{self, File};
+use std::io::{self, Read, Seek, SeekFrom, Take};
+use std::path::{Path, PathBuf};
+
+use crate::error::BackupError;
+use crate::file::name_of;
+use crate::name::FileName;
+
+/// Block size of tar files in bytes. An empty block follows the last member.
+const TAR_BLOCK_BYTES: u64 = 512;
+
+/// The bytes of a backup file.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Location {
+    File(PathBuf),
+    Member { archive: PathBuf, offset: u64, bytes: u64 },
+}
+
+/// A backup file that has not been read yet.
+pub(crate) struct ListedFile {
+    /// For a member of an archive, its path below that of the archive.
+    pub path: PathBuf,
+    pub name: FileName,
+    pub location: Location,
+}
+
+/// The backup files of a directory or an archive.
+#[derive(Default)]
+pub(crate) struct Listing {
+    pub files: Vec<ListedFile>,
+    /// Why further files may be missing.
+    pub damage: Option<BackupError>,
+}
+
+impl Location {
+    /// Opens the bytes from an offset on. The limit of the result is their number.
+    pub(crate) fn open_at(&self, start: u64) -> io::Result<Take<File>> {
+        let (path, offset, bytes_max) = match self {
+            Self::File(path) => (path, 0, u64::MAX),
+            Self::Member { archive, offset, bytes } => (archive, *offset, *bytes),
+        };
+        let mut file = File::open(path)?;
+        let bytes = file.metadata()?.len().saturating_sub(offset).min(bytes_max);
+        file.seek(SeekFrom::Start(offset + start))?;
+        Ok(file.take(bytes.saturating_sub(start)))
+    }
+}
+
+/// Lists a directory, which need not exist, or a tar file.
+pub(crate) fn list(path: &Path) -> Result<Listing, BackupError> {
+    if path.is_file() {
+        return list_archive(path).map_err(BackupError::io("read", path));
+    }
+    let listed = |name: String| {
+        let path = path.join(&name);
+        Some(ListedFile { name: FileName::parse(&name)?, location: Location::File(path.clone()), path })
+    };
+    Ok(Listing { files: names(path)?.into_iter().filter_map(listed).collect(), damage: None })
+}
+
+fn list_archive(path: &Path) -> io::Result<Listing> {
+    let file = File::open(path)?;
+    let length = file.metadata()?.len();
+    let mut listing = Listing::default();
+    let mut end = 0;
+    let mut is_intact = true;
+    for entry in tar::Archive::new(file).entries_with_seek()? {
+        let Ok(entry) = entry else {
+            is_intact = false;
+            break;
+        };
+        let (offset, bytes) = (entry.raw_file_position(), entry.size());
+        end = offset.saturating_add(bytes).checked_next_multiple_of(TAR_BLOCK_BYTES).unwrap_or(u64::MAX);
+        let member = entry.path()?;
+        let name = FileName::parse(&name_of(&member)).filter(|_| entry.header().entry_type().is_file());
+        let location = Location::Member { archive: path.to_owned(), offset, bytes };
+        listing.files.extend(name.map(|name| ListedFile { path: path.join(member), name, location }));
+    }
+    // An interrupted download can end between two members.
+    if !listing.files.is_empty() && (!is_intact || length.saturating_sub(end) < TAR_BLOCK_BYTES) {
+        let detail = "the rest of the archive is missing or unreadable";
+        listing.damage = Some(BackupError::damaged(&name_of(path), end.min(length), detail));
+    }
+    Ok(listing)
+}
+
+/// The names in a directory, which need not exist.
+pub(crate) fn names(directory: &Path) -> Result<Vec<String>, BackupError> {
+    let entries = match fs::read_dir(directory) {
+        Ok(entries) => entries,
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
+        Err(error) => return Err(BackupError::io("list", directory)(error)),
+    };
+    let mut names = Vec::new();
+    for entry in entries {
+        names.extend(entry.map_err(BackupError::io("list", directory))?.file_name().into_string());
+    }
+    Ok(names)
+}
