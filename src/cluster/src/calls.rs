@@ -15,6 +15,7 @@ use tokio::task::LocalSet;
 use tokio::time::{Instant, sleep};
 
 use crate::mesh::Mesh;
+use crate::peer_role::PeerRole;
 use crate::shards::Evacuation;
 
 /// Maximum time until a change of the members takes effect.
@@ -30,13 +31,13 @@ const EVACUATION_POLL: Duration = Duration::from_millis(200);
 
 /// Serves the calls of a stream on a thread of its own, because Cap'n Proto objects cannot move
 /// between threads. There are few such streams.
-pub(crate) fn serve(mesh: Arc<Mesh>, output: SendStream, input: RecvStream) {
+pub(crate) fn serve(mesh: Arc<Mesh>, caller: PeerRole, output: SendStream, input: RecvStream) {
     tokio::task::spawn_blocking(move || {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
         let Ok(runtime) = runtime else { return };
         LocalSet::new().block_on(&runtime, async {
             let network = VatNetwork::new(input, output, Side::Server, Default::default());
-            let calls: peer::Client = capnp_rpc::new_client(Calls { mesh });
+            let calls: peer::Client = capnp_rpc::new_client(Calls { mesh, caller });
             if let Err(error) = RpcSystem::new(Box::new(network), Some(calls.client)).await {
                 tracing::debug!(%error, "calls ended");
             }
@@ -46,9 +47,20 @@ pub(crate) fn serve(mesh: Arc<Mesh>, output: SendStream, input: RecvStream) {
 
 struct Calls {
     mesh: Arc<Mesh>,
+    caller: PeerRole,
 }
 
 impl Calls {
+    /// Refuses proxies. Every call that changes something begins with this.
+    fn require_member(&self) -> Result<(), Error> {
+        match self.caller {
+            PeerRole::Member => Ok(()),
+            PeerRole::Proxy => Err(Error::failed(
+                "The certificate of a proxy only allows relaying clients. A server joins with a token of `photondb cluster token`, without --proxy.".to_owned(),
+            )),
+        }
+    }
+
     fn replica(&self) -> Result<Arc<Replica>, Error> {
         self.mesh.replica().ok_or_else(|| Error::overloaded("The server is starting.".to_owned()))
     }
@@ -136,6 +148,7 @@ impl peer::Server for Calls {
         params: peer::JoinParams,
         mut results: peer::JoinResults,
     ) -> Result<(), Error> {
+        self.require_member()?;
         let member = read_member(params.get()?.get_member()?)?;
         let replica = self.replica()?;
         let mut answer = results.get().init_answer();
@@ -174,6 +187,7 @@ impl peer::Server for Calls {
         params: peer::RemoveParams,
         mut results: peer::RemoveResults,
     ) -> Result<(), Error> {
+        self.require_member()?;
         let name = params.get()?.get_name()?.to_string()?;
         let replica = self.replica()?;
         if let Some(leader) = redirection(&replica) {
@@ -217,6 +231,7 @@ impl peer::Server for Calls {
         _: peer::FinishUpgradeParams,
         mut results: peer::FinishUpgradeResults,
     ) -> Result<(), Error> {
+        self.require_member()?;
         if let Some(leader) = redirection(self.replica()?.as_ref()) {
             return known(&leader).map(|leader| results.get().set_leader(leader));
         }

@@ -14,9 +14,12 @@ use sha2::{Digest, Sha256};
 
 use crate::credentials::{Credentials, Keys};
 use crate::error::ClusterError;
+use crate::peer_role::PeerRole;
 
-/// The name in all certificates. Servers may have any host name and address.
+/// The name in the certificates of members and join tokens. Servers may have any host name and address.
 pub(crate) const NAME: &str = "photondb-cluster";
+/// The name in the certificates of proxies.
+pub(crate) const PROXY_NAME: &str = "photondb-proxy";
 /// How long the authority is valid.
 pub(crate) const AUTHORITY_VALID: Duration = Duration::from_hours(30 * 365 * 24);
 /// How long the certificates of members are valid.
@@ -61,6 +64,10 @@ fn valid_for(mut parameters: CertificateParams, now: SystemTime, time: Duration)
     parameters
 }
 
+fn new_key() -> Result<KeyPair, ClusterError> {
+    KeyPair::generate().map_err(ClusterError::certificate)
+}
+
 fn authority_parameters() -> CertificateParams {
     let mut parameters = CertificateParams::default();
     parameters.distinguished_name.push(DnType::CommonName, "PhotonDB cluster");
@@ -72,7 +79,7 @@ fn authority_parameters() -> CertificateParams {
 impl Authority {
     /// Makes a new authority.
     pub fn create() -> Result<Self, ClusterError> {
-        Self::of_key(KeyPair::generate().map_err(ClusterError::certificate)?)
+        Self::of_key(new_key()?)
     }
 
     fn of_key(key: KeyPair) -> Result<Self, ClusterError> {
@@ -114,22 +121,38 @@ impl Authority {
         Ok(Credentials::Member(self.member()?, self))
     }
 
-    /// Issues a certificate that is valid for a limited time.
+    /// Issues a certificate with the rights of a member. Servers take one that is valid for a year or longer for that of
+    /// a proxy.
     pub fn issue(&self, valid: Duration) -> Result<Identity, ClusterError> {
-        self.certify(&KeyPair::generate().map_err(ClusterError::certificate)?, SystemTime::now(), valid)
+        self.certify(&new_key()?, PeerRole::Member, SystemTime::now(), valid)
+    }
+
+    /// Issues a certificate for a proxy, which is valid as long as the authority.
+    pub fn proxy(&self) -> Result<Identity, ClusterError> {
+        self.certify(&new_key()?, PeerRole::Proxy, SystemTime::now(), AUTHORITY_VALID)
     }
 
     /// Issues another certificate for the key of a member. The old one may have expired.
     pub(crate) fn renew(&self, member: &Identity, now: SystemTime) -> Result<Identity, ClusterError> {
         let key = KeyPair::try_from(member.key.as_slice()).map_err(ClusterError::certificate)?;
-        self.certify(&key, now, MEMBER_VALID)
+        self.certify(&key, PeerRole::Member, now, MEMBER_VALID)
     }
 
-    fn certify(&self, key: &KeyPair, now: SystemTime, valid: Duration) -> Result<Identity, ClusterError> {
+    fn certify(
+        &self,
+        key: &KeyPair,
+        role: PeerRole,
+        now: SystemTime,
+        valid: Duration,
+    ) -> Result<Identity, ClusterError> {
+        use ExtendedKeyUsagePurpose::{ClientAuth, ServerAuth};
+        let (name, usages) = match role {
+            PeerRole::Member => (NAME, vec![ServerAuth, ClientAuth]),
+            PeerRole::Proxy => (PROXY_NAME, vec![ClientAuth]),
+        };
         let mut parameters =
-            CertificateParams::new(vec![NAME.to_owned()]).map_err(ClusterError::certificate)?;
-        parameters.extended_key_usages =
-            vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
+            CertificateParams::new(vec![name.to_owned()]).map_err(ClusterError::certificate)?;
+        parameters.extended_key_usages = usages;
         let issuer = Issuer::new(authority_parameters(), self.key.as_ref());
         let certificate =
             valid_for(parameters, now, valid).signed_by(key, &issuer).map_err(ClusterError::certificate)?;

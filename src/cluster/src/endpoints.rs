@@ -23,6 +23,7 @@ use uuid::Uuid;
 use crate::certificates::NAME;
 use crate::credentials::{Credentials, Keys, Renewed};
 use crate::error::ClusterError;
+use crate::peer_role::{PeerRole, RoleReader};
 use crate::stream_limit::STREAMS_AT_FIRST;
 
 /// Interval of the packets with which the server that has opened a connection keeps it open. Connections that carry a
@@ -189,6 +190,7 @@ fn transport(keep_alive: Option<Duration>) -> Result<Arc<TransportConfig>, Clust
 #[derive(Clone)]
 pub(crate) struct Dialer {
     config: Arc<Renewed<ClientConfig>>,
+    pub(crate) roles: Arc<RoleReader>,
     ipv4: Endpoint,
     /// Missing on machines without IPv6.
     ipv6: Option<Endpoint>,
@@ -209,7 +211,8 @@ impl Dialer {
         let ipv4 = endpoint(any.into())
             .map_err(|source| ClusterError::Listen { address: any.to_string(), source })?;
         let ipv6 = endpoint(Ipv6Addr::UNSPECIFIED.into()).ok();
-        Ok(Self { config, ipv4, ipv6, connect_timeout: CONNECT_TIMEOUT, open: Arc::default() })
+        let roles = Arc::new(RoleReader::new(credentials)?);
+        Ok(Self { config, roles, ipv4, ipv6, connect_timeout: CONNECT_TIMEOUT, open: Arc::default() })
     }
 
     /// For the connections of a running server to others.
@@ -228,7 +231,10 @@ impl Dialer {
             let connecting = endpoint.connect_with(self.config.current(), target, NAME);
             match connecting.map(|connecting| timeout(self.connect_timeout, connecting)) {
                 Ok(connecting) => match connecting.await {
-                    Ok(Ok(connection)) => return Ok(connection),
+                    Ok(Ok(connection)) => match self.roles.peer_role(&connection) {
+                        PeerRole::Member => return Ok(connection),
+                        PeerRole::Proxy => reason = "it has the certificate of a proxy".to_owned(),
+                    },
                     Ok(Err(error)) => reason = error.to_string(),
                     Err(_) => reason = "no answer".to_owned(),
                 },

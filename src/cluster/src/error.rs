@@ -26,11 +26,13 @@ pub enum ClusterError {
     #[error(transparent)]
     CertificateFile(#[from] TlsError),
     /// The token is malformed.
-    #[error("this is not a join token; `photondb cluster token` on a member prints one")]
+    #[error(
+        "this is not a join token, nor an existing file with one; `photondb cluster token` on a member prints one"
+    )]
     Token,
     /// The token is not one for proxies.
     #[error(
-        "this is not the token of a proxy; `photondb cluster token --proxy` on a member prints one, which stays valid"
+        "this is not the token of a proxy, nor an existing file with one; `photondb cluster token --proxy` on a member prints one, which stays valid"
     )]
     ProxyToken,
     /// The secret of the cluster is too short.

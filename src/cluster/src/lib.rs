@@ -8,6 +8,7 @@
 //! Invariants:
 //!
 //! * Every connection needs a certificate of the cluster, or a token, which contains a temporary one.
+//! * The certificate of a proxy only allows listing the servers and relaying clients.
 //! * A server never uses an incomplete copy. If copying was interrupted, it starts again.
 //!
 //! Does not know about: queries, what the trees contain.
@@ -24,6 +25,7 @@ mod frames;
 mod mesh;
 mod newcomer;
 mod next_copy;
+mod peer_role;
 mod positions;
 mod proxy;
 mod questions;

@@ -9,7 +9,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use parking_lot::{Mutex, RwLock};
 use photondb_replica::{Links, Replica, Role, is_about_leadership};
-use quinn::{Connection, Endpoint, RecvStream, SendStream, ServerConfig};
+use quinn::{Connection, Endpoint, RecvStream, SendStream, ServerConfig, VarInt};
 use tokio::runtime::Handle;
 use tokio::sync::{Notify, mpsc, watch};
 use tokio::time::sleep;
@@ -19,6 +19,7 @@ use crate::credentials::{Credentials, Renewed};
 use crate::endpoints::{Dialer, close, listen, server_config};
 use crate::error::ClusterError;
 use crate::feeds::FeedServer;
+use crate::peer_role::PeerRole;
 use crate::positions::{self, Waiting};
 use crate::proxy::Known;
 use crate::questions::{self, Answerer};
@@ -332,8 +333,12 @@ async fn accept(mesh: Arc<Mesh>, socket: Endpoint, config: Arc<Renewed<ServerCon
 }
 
 async fn serve(mesh: Arc<Mesh>, connection: Connection) {
+    let role = mesh.dialer.roles.peer_role(&connection);
     let messages = async {
         while let Ok(mut stream) = connection.accept_uni().await {
+            if role != PeerRole::Member {
+                return refuse(&connection);
+            }
             let mesh = Arc::clone(&mesh);
             tokio::spawn(async move {
                 while let Some(message) = frames::read(&mut stream).await {
@@ -344,17 +349,37 @@ async fn serve(mesh: Arc<Mesh>, connection: Connection) {
             });
         }
     };
-    let streams = serve_streams(&connection, |output, input| open(Arc::clone(&mesh), output, input));
+    let streams = serve_streams(&connection, |output, input| {
+        open(Arc::clone(&mesh), connection.clone(), role, output, input)
+    });
     tokio::join!(messages, streams);
 }
 
-async fn open(mesh: Arc<Mesh>, output: SendStream, mut input: RecvStream) {
+/// Disconnects a proxy that has sent what only members may send.
+fn refuse(connection: &Connection) {
+    if connection.close_reason().is_none() {
+        let client = connection.remote_address();
+        tracing::warn!(%client, "a peer with the certificate of a proxy tried to act as a server");
+        connection.close(VarInt::from_u32(0), b"The certificate of a proxy only allows relaying clients.");
+    }
+}
+
+async fn open(
+    mesh: Arc<Mesh>,
+    connection: Connection,
+    role: PeerRole,
+    output: SendStream,
+    mut input: RecvStream,
+) {
     let mut first = [0];
     if input.read_exact(&mut first).await.is_err() {
         return;
     }
+    if !role.may_open(first[0]) {
+        return refuse(&connection);
+    }
     match first[0] {
-        kind::CALLS => calls::serve(mesh, output, input),
+        kind::CALLS => calls::serve(mesh, role, output, input),
         kind::COPY => copy::send(&mesh, output, input).await,
         kind::DRIVER => relay::arrive(&mesh, Port::Driver, output, input).await,
         kind::HTTP => relay::arrive(&mesh, Port::Http, output, input).await,

@@ -8,7 +8,7 @@ use std::time::Duration;
 use tokio::task::LocalSet;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::certificates::{AUTHORITY_VALID, Authority, Identity};
+use crate::certificates::{Authority, Identity};
 use crate::credentials::Credentials;
 use crate::endpoints::Dialer;
 use crate::error::ClusterError;
@@ -24,9 +24,9 @@ const POLL: Duration = Duration::from_millis(100);
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl Authority {
-    /// A token with which proxies can connect as long as the authority is valid. They cannot renew it.
+    /// A token with which proxies can connect as long as the authority is valid. It only allows relaying clients.
     pub fn proxy_token(&self) -> Result<String, ClusterError> {
-        Ok(format!("{TOKEN_PREFIX}{}", self.issue(AUTHORITY_VALID)?.text()))
+        Ok(format!("{TOKEN_PREFIX}{}", self.proxy()?.text()))
     }
 }
 

@@ -1,8 +1,8 @@
 //! Clients whose connections a gateway keeps while the leader of a cluster changes.
 //!
-//! After a login, the gateway receives a ticket, with which it continues the session at another server. A
-//! ticket needs no signature, because only servers of the cluster can present one, and they can read all data
-//! anyway.
+//! After a login, the gateway receives a ticket, with which it continues the session at another server. Proxies
+//! present tickets too, and must not be able to make one up. A ticket therefore contains a hash of the user's stored
+//! credentials, which only those can compute who know the password or have a copy of the data.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -12,6 +12,7 @@ use bytes::Bytes;
 use photondb_catalog::State;
 use photondb_wire::Version;
 use photondb_wire::gateway::Notice;
+use sha2::{Digest, Sha256};
 use tokio::sync::watch;
 use tokio::time::sleep;
 
@@ -54,7 +55,9 @@ impl Ticket {
 
     /// Whether the user still exists and has the same password.
     fn is_valid(&self, state: &State) -> bool {
-        Self::new(state, &self.user, self.version).as_ref() == Some(self)
+        // Comparing hashes reveals nothing about the fingerprint by the time that it takes.
+        let is_same = |own: Self| Sha256::digest(own.fingerprint) == Sha256::digest(self.fingerprint);
+        Self::new(state, &self.user, self.version).is_some_and(is_same)
     }
 }
 

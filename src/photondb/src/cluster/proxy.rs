@@ -45,7 +45,8 @@ impl ClusterProxy {
         let shared = shared_credentials(options.certificate.as_ref(), options.secret.as_deref())?;
         let credentials = match (&options.token, shared) {
             (Some(token), _) => Credentials::Token(Identity::of_proxy_token(token)?),
-            (None, Some(shared)) => shared,
+            (None, Some(Credentials::Member(_, authority))) => Credentials::Token(authority.proxy()?),
+            (None, Some(provided)) => provided,
             (None, None) => {
                 let text = "a proxy needs a token, which `photondb cluster token --proxy` prints, the secret of the cluster, or certificate files";
                 return Err(MemberError::Cluster(text.to_owned()));
