@@ -55,7 +55,9 @@ spec:
             - {name: PHOTONDB_CLUSTER_PORT, value: "29015"}
             - {name: PHOTONDB_CANONICAL_ADDRESS, value: $(POD_NAME).{{ $name }}-servers.{{ .Release.Namespace }}.svc}
             - {name: PHOTONDB_JOIN, value: "kubernetes:{{ $name }}-servers"}
-            - {name: PHOTONDB_CLUSTER_SECRET, value: /secrets/cluster/secret}
+            {{- if not (contains "PHOTONDB_CLUSTER_SECRET" (toJson .Values.env)) }}
+            - {name: PHOTONDB_CLUSTER_SECRET_FILE, value: /secrets/cluster/secret}
+            {{- end }}
             - {name: PHOTONDB_AUTO_REBALANCE, value: "{{ .Values.autoRebalance }}"}
             {{- if $tlsSecret }}
             - {name: PHOTONDB_TLS_CERT, value: /secrets/tls/tls.crt}

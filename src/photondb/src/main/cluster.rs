@@ -24,7 +24,7 @@ pub const EXAMPLES: &str = "\
 Examples:
   photondb cluster token > token
       Invite a server. The token is valid for an hour. Keep it secret, because it gives access to all data.
-  photondb serve -d data --bind all --canonical-address db2 --join db1:29015 --join-token token
+  photondb serve -d data --bind all --canonical-address db2 --join db1:29015 --join-token-file token
       Join on the machine db2.
   photondb cluster status
       List the servers, which of them leads, and how far the others are behind.
@@ -67,7 +67,7 @@ pub struct ClusterArguments {
 enum ClusterVerb {
     /// Print a token with which a server can join, valid for an hour
     Token {
-        /// Print a token for `photondb proxy` instead, which stays valid
+        /// Print a token for `photondb proxy` instead, which stays valid and only allows relaying clients
         #[arg(long)]
         proxy: bool,
     },

@@ -212,14 +212,22 @@ pub struct ServeArguments {
     #[arg(long, value_name = "HOST:PORT", value_delimiter = ',', env = "PHOTONDB_JOIN")]
     pub join: Vec<String>,
 
-    /// The token for --join, or a file with it
-    #[arg(long, value_name = "TOKEN|FILE", env = "PHOTONDB_JOIN_TOKEN", hide_env_values = true)]
+    /// The token for --join. The name of an existing file stands for its content
+    #[arg(long, value_name = "TOKEN", env = "PHOTONDB_JOIN_TOKEN", hide_env_values = true)]
     pub join_token: Option<String>,
 
-    /// A text of at least 32 characters that all servers of the cluster know, or a file with it. It
-    /// replaces tokens
-    #[arg(long, value_name = "SECRET|FILE", env = "PHOTONDB_CLUSTER_SECRET", hide_env_values = true)]
+    /// File with that token
+    #[arg(long, value_name = "FILE", env = "PHOTONDB_JOIN_TOKEN_FILE")]
+    pub join_token_file: Option<PathBuf>,
+
+    /// A text of at least 32 characters that all servers of the cluster know. It replaces tokens. The name of an
+    /// existing file stands for its content, and other paths are refused
+    #[arg(long, value_name = "SECRET", env = "PHOTONDB_CLUSTER_SECRET", hide_env_values = true)]
     pub cluster_secret: Option<String>,
+
+    /// File with that secret
+    #[arg(long, value_name = "FILE", env = "PHOTONDB_CLUSTER_SECRET_FILE")]
+    pub cluster_secret_file: Option<PathBuf>,
 
     /// Found a cluster if more than half of the servers of --join are running and belong to none. Set this for
     /// one server only

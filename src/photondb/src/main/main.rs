@@ -39,6 +39,7 @@ mod repl;
 mod restore;
 mod restore_backup;
 mod schema;
+mod secret;
 mod serve;
 mod service_manager;
 mod session;

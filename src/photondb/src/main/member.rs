@@ -12,13 +12,14 @@ use photondb::{
     ServerOptions,
 };
 use photondb_base::limits::THREAD_STACK_BYTES;
-use photondb_cluster::MemberFiles;
+use photondb_cluster::{Authority, MemberFiles};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::Notify;
 
 use crate::certificate_files::CertificateFiles;
 use crate::command_line::ServeArguments;
 use crate::entry;
+use crate::secret::{self, CLUSTER_SECRET, JOIN_TOKEN, SecretError};
 use crate::serve::{Notices, ServeError, moved, print_password};
 use crate::service_manager::{self, READY};
 use crate::stop_signal::StopSignal;
@@ -31,14 +32,11 @@ pub fn options(
     arguments: &ServeArguments,
     server: &ServerOptions,
 ) -> Result<Option<ClusterOptions>, ServeError> {
-    if MemberFiles::has_left(&arguments.directory) {
-        if arguments.join.is_empty() {
-            return Err(ServeError::Left);
-        }
-        photondb_cluster::forget(&arguments.directory)
-            .map_err(|error| MemberError::Cluster(error.to_string()))?;
+    let has_left = MemberFiles::has_left(&arguments.directory);
+    if has_left && arguments.join.is_empty() {
+        return Err(ServeError::Left);
     }
-    let is_member = ClusterMember::exists(&arguments.directory);
+    let is_member = !has_left && ClusterMember::exists(&arguments.directory);
     if !is_member && arguments.cluster_port.is_none() && arguments.join.is_empty() {
         return Ok(None);
     }
@@ -54,9 +52,19 @@ pub fn options(
     };
     let mut options = ClusterOptions::new(port, host);
     options.auto_rebalance = arguments.auto_rebalance;
-    options.token = arguments.join_token.as_deref().map(text_or_file).transpose()?;
-    options.secret = arguments.cluster_secret.as_deref().map(text_or_file).transpose()?;
+    let token =
+        secret::read(JOIN_TOKEN, arguments.join_token.as_deref(), arguments.join_token_file.as_deref());
+    options.token = match token {
+        // A token is used once, so its file may no longer exist.
+        Err(_) if is_member => None,
+        token => token?,
+    };
+    options.secret = cluster_secret(arguments, is_member)?;
     options.certificate = arguments.tls.cluster_files(options.token.is_some() || options.secret.is_some())?;
+    if has_left {
+        photondb_cluster::forget(&arguments.directory)
+            .map_err(|error| MemberError::Cluster(error.to_string()))?;
+    }
     Ok(Some(options))
 }
 
@@ -69,12 +77,30 @@ fn is_local(arguments: &ServeArguments, server: &ServerOptions) -> bool {
     server.addresses.iter().all(IpAddr::is_loopback) && arguments.join.iter().all(is_here)
 }
 
-/// Reads a text that may be given as a file.
-pub fn text_or_file(token: &str) -> Result<String, ServeError> {
-    if !Path::new(token).exists() {
-        return Ok(token.to_owned());
+/// Reads the secret of the cluster. A member has its certificate already, so it also starts if `--cluster-secret` names a
+/// missing file.
+fn cluster_secret(arguments: &ServeArguments, is_member: bool) -> Result<Option<String>, SecretError> {
+    let text = arguments.cluster_secret.as_deref();
+    if is_member && text.is_some_and(|text| is_founded_with_path(&arguments.directory, text)) {
+        tracing::warn!(
+            "the secret of this cluster is the path in --cluster-secret, not the content of a file. Whoever guesses it can read all data: switch to --cluster-tls-cert, or restore a backup into a new cluster"
+        );
     }
-    std::fs::read_to_string(token).map_err(|source| ServeError::JoinToken { path: token.to_owned(), source })
+    match secret::read(CLUSTER_SECRET, text, arguments.cluster_secret_file.as_deref()) {
+        Err(error @ SecretError::PathAsText { .. }) if is_member => {
+            tracing::warn!(%error, "this server continues with its stored certificate");
+            Ok(None)
+        }
+        secret => secret,
+    }
+}
+
+/// Whether the authority of a member was derived from a path. Version 0.1 did that if the file was missing.
+fn is_founded_with_path(directory: &Path, text: &str) -> bool {
+    let (Ok(Some(files)), Ok(derived)) = (MemberFiles::read(directory), Authority::of_secret(text)) else {
+        return false;
+    };
+    secret::looks_like_path(text) && files.credentials.authority() == Some(&derived)
 }
 
 /// Serves until a signal stops the server.

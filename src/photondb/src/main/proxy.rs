@@ -1,5 +1,6 @@
 //! `photondb proxy`: a server without data, which relays its clients to the leader of a cluster.
 
+use std::path::PathBuf;
 use std::process::ExitCode;
 use std::sync::Arc;
 
@@ -9,7 +10,8 @@ use photondb::{ClusterProxy, LogBook, OpenPorts, ProxyOptions, ServerOptions};
 
 use crate::command_line::{Bind, LogFormat};
 use crate::join_addresses;
-use crate::member::{self, text_or_file};
+use crate::member;
+use crate::secret::{self, CLUSTER_SECRET, JOIN_TOKEN};
 use crate::serve::{Notices, ServeError, addresses, allow_many_files, moved, report};
 use crate::stop_signal::StopSignal;
 use crate::tls_arguments::TlsArguments;
@@ -18,8 +20,8 @@ use crate::{logging, version};
 pub const EXAMPLES: &str = "\
 Examples:
   photondb cluster token --proxy > proxy-token
-      On a server of the cluster: print a token for proxies. Keep it secret, because it gives access to all data.
-  photondb proxy --join db1:29015,db2:29015 --join-token proxy-token
+      On a server of the cluster: print a token for proxies. Their clients have to log in.
+  photondb proxy --join db1:29015,db2:29015 --join-token-file proxy-token
       Serve drivers on localhost:28015, for example beside an application. The proxy follows the leader.";
 
 /// Arguments of `photondb proxy`.
@@ -37,13 +39,22 @@ pub struct ProxyArguments {
     )]
     join: Vec<String>,
 
-    /// The token of `photondb cluster token --proxy`, or a file with it
-    #[arg(long, value_name = "TOKEN|FILE", env = "PHOTONDB_JOIN_TOKEN", hide_env_values = true)]
+    /// The token of `photondb cluster token --proxy`. The name of an existing file stands for its content
+    #[arg(long, value_name = "TOKEN", env = "PHOTONDB_JOIN_TOKEN", hide_env_values = true)]
     join_token: Option<String>,
 
-    /// The secret of the cluster, or a file with it, instead of a token
-    #[arg(long, value_name = "SECRET|FILE", env = "PHOTONDB_CLUSTER_SECRET", hide_env_values = true)]
+    /// File with that token
+    #[arg(long, value_name = "FILE", env = "PHOTONDB_JOIN_TOKEN_FILE")]
+    join_token_file: Option<PathBuf>,
+
+    /// The secret of the cluster, instead of a token. Unlike a token, it gives access to all data. The name of an
+    /// existing file stands for its content, and other paths are refused
+    #[arg(long, value_name = "SECRET", env = "PHOTONDB_CLUSTER_SECRET", hide_env_values = true)]
     cluster_secret: Option<String>,
+
+    /// File with that secret
+    #[arg(long, value_name = "FILE", env = "PHOTONDB_CLUSTER_SECRET_FILE")]
+    cluster_secret_file: Option<PathBuf>,
 
     /// Listen on this address in addition to the loopback addresses, or on `all`; may be repeated
     #[arg(long, value_name = "ADDRESS", value_delimiter = ',', env = "PHOTONDB_BIND")]
@@ -105,8 +116,13 @@ fn serve(arguments: &ProxyArguments) -> Result<(), ServeError> {
     };
     let mut options = ProxyOptions::default();
     options.join = join_addresses::servers(&arguments.join)?;
-    options.token = arguments.join_token.as_deref().map(text_or_file).transpose()?;
-    options.secret = arguments.cluster_secret.as_deref().map(text_or_file).transpose()?;
+    options.token =
+        secret::read(JOIN_TOKEN, arguments.join_token.as_deref(), arguments.join_token_file.as_deref())?;
+    options.secret = secret::read(
+        CLUSTER_SECRET,
+        arguments.cluster_secret.as_deref(),
+        arguments.cluster_secret_file.as_deref(),
+    )?;
     options.certificate = arguments.tls.cluster_files(options.token.is_some() || options.secret.is_some())?;
     let proxy = ClusterProxy::open(&options)?;
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;

@@ -26,6 +26,7 @@ use crate::logging;
 use crate::member;
 use crate::password;
 use crate::printable::printable;
+use crate::secret::SecretError;
 use crate::service_manager::{self, READY, STOPPING};
 use crate::tls_arguments::{ClusterTlsError, IncompleteTls};
 use crate::version;
@@ -68,8 +69,8 @@ pub enum ServeError {
         "the server of this directory has left its cluster. Start it with --join to delete its data and copy that of the cluster, or choose another directory"
     )]
     Left,
-    #[error("cannot read {path}: {source}")]
-    JoinToken { path: String, source: io::Error },
+    #[error(transparent)]
+    Secret(#[from] SecretError),
     #[error(transparent)]
     Name(#[from] CatalogError),
     #[error("the password of a new directory: {0}")]

@@ -1,5 +1,6 @@
 //! Three servers of a cluster as processes. Whichever of them is killed, no acknowledged write is lost.
 
+mod admission;
 mod certificates;
 mod pods;
 #[path = "../../../../tests/support/src/port.rs"]
