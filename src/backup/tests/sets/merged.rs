@@ -91,6 +91,8 @@ fn only_losses_in_the_newest_history_prevent_a_restore() {
         let (bucket, _) = bucket_after_a_recovery(names);
         truncate(&file_ending_at(bucket.path(), 20), 100);
         assert_eq!(latest(bucket.path()), 14, "{names:?}");
+
+        let (bucket, _) = bucket_after_a_recovery(names);
         fs::remove_file(file_ending_at(bucket.path(), 12)).unwrap();
         let error = restored(bucket.path(), Moment::Latest).unwrap_err().to_string();
         assert!(error.contains("has no predecessor"), "{names:?}: {error}");
