@@ -422,8 +422,9 @@ mod tests {
         let (process, _) = server(&other, port);
         let returned = Instant::now();
         client.block_on(async {
-            let mut stream = connection.open_uni().await.expect("a stream");
-            while connection.close_reason().is_none() {
+            // A packet of the handshake may have been answered already.
+            let mut stream = connection.open_uni().await;
+            while let (Ok(stream), None) = (&mut stream, connection.close_reason()) {
                 // The server answers packets that are longer than its answer.
                 stream.write_all(&[0; 100]).await.ok();
                 sleep(Duration::from_millis(10)).await;
