@@ -5,9 +5,10 @@ use std::io;
 use photondb_archive::ArchiveError;
 use thiserror::Error;
 
+use crate::message::{Message, OptionName, Setting, SettingValue, Syntax, plain_syntax};
 use crate::text::EncodingError;
 
-/// Why a file cannot be read.
+/// Why a file cannot be read. Interfaces show it with [`FileError::render`].
 #[derive(Debug, Error)]
 pub enum FileError {
     /// An error of the file system or the network.
@@ -18,63 +19,97 @@ pub enum FileError {
         /// The cause.
         source: io::Error,
     },
-    /// An error on a line.
-    #[error("{name}: line {line}: {detail}")]
+    /// A line is invalid or ambiguous.
+    #[error("{name}: line {line}: {message}")]
     Line {
         /// The file.
         name: String,
         /// The line, from 1.
         line: u64,
-        /// The error, and how to correct it.
-        detail: String,
-    },
-    /// The content can be interpreted in several ways.
-    #[error("{name}: line {line}: {detail}; use --{option} {values}")]
-    Ambiguous {
-        /// The file.
-        name: String,
-        /// The line, from 1.
-        line: u64,
-        /// What is ambiguous.
-        detail: String,
-        /// The command line option that resolves it.
-        option: &'static str,
-        /// The possible values of the option.
-        values: String,
+        /// The error, and how to resolve it.
+        message: Message,
     },
     /// The file as a whole is invalid.
-    #[error("{name}: {detail}")]
+    #[error("{name}: {message}")]
     Whole {
         /// The file.
         name: String,
-        /// The error, and how to correct it.
-        detail: String,
+        /// The error, and how to resolve it.
+        message: Message,
     },
-    /// An option cannot be used for this file.
-    #[error("{0}")]
-    Option(String),
+    /// An option is missing, or cannot be used for this file.
+    #[error("{}", self.render(plain_syntax))]
+    Option {
+        /// The option.
+        option: OptionName,
+        /// The rest of the sentence that begins with the option's name.
+        message: Message,
+    },
     /// Invalid JSON.
     #[error(transparent)]
     Json(ArchiveError),
 }
 
 impl FileError {
-    /// The line of the error, from 1, and the message without the name of the file.
-    pub fn line_and_detail(&self) -> Option<(u64, &str)> {
+    /// The whole error, with options in the syntax of an interface.
+    pub fn render(&self, syntax: Syntax) -> String {
         match self {
-            Self::Line { line, detail, .. }
-            | Self::Ambiguous { line, detail, .. }
-            | Self::Json(ArchiveError::Row { line, detail, .. }) => Some((*line, detail)),
+            Self::Line { name, line, message } => format!("{name}: line {line}: {}", message.render(syntax)),
+            Self::Whole { name, message } => format!("{name}: {}", message.render(syntax)),
+            Self::Option { .. } => self.message(syntax).render(syntax),
+            Self::Io { .. } | Self::Json(_) => self.to_string(),
+        }
+    }
+
+    /// The error without the name of the file and the line.
+    pub fn message(&self, syntax: Syntax) -> Message {
+        match self {
+            Self::Line { message, .. } | Self::Whole { message, .. } => message.clone(),
+            Self::Option { option, message } => {
+                let option = syntax(&[Setting { option: *option, value: SettingValue::Unspecified }]);
+                Message { text: format!("{option} {}", message.text), advice: message.advice.clone() }
+            }
+            Self::Io { source, .. } => Message::new(format!("the file cannot be read: {source}")),
+            Self::Json(ArchiveError::Row { detail, .. }) => Message::new(detail),
+            Self::Json(error) => Message::new(error.to_string()),
+        }
+    }
+
+    /// The line of the error, from 1.
+    pub fn line_number(&self) -> Option<u64> {
+        match self {
+            Self::Line { line, .. } | Self::Json(ArchiveError::Row { line, .. }) => Some(*line),
             _ => None,
         }
     }
 
-    pub(crate) fn line(name: &str, line: u64, detail: impl Into<String>) -> Self {
-        Self::Line { name: name.to_owned(), line, detail: detail.into() }
+    /// Whether the reader only waits for more bytes from a [`Pipe`](crate::Pipe), and can be called
+    /// again afterwards.
+    pub fn is_pending(&self) -> bool {
+        matches!(self, Self::Io { source, .. } if source.kind() == io::ErrorKind::WouldBlock)
     }
 
-    pub(crate) fn whole(name: &str, detail: impl Into<String>) -> Self {
-        Self::Whole { name: name.to_owned(), detail: detail.into() }
+    /// Whether another encoding may resolve the error.
+    pub(crate) fn is_of_encoding(&self) -> bool {
+        let Self::Line { message, .. } = self else { return false };
+        message
+            .advice
+            .iter()
+            .flat_map(|advice| &advice.settings)
+            .any(|set| set.option == OptionName::Encoding)
+    }
+
+    pub(crate) fn line(name: &str, line: u64, text: impl Into<String>) -> Self {
+        Self::advised(name, line, Message::new(text))
+    }
+
+    /// An error on a line that options can resolve.
+    pub(crate) fn advised(name: &str, line: u64, message: Message) -> Self {
+        Self::Line { name: name.to_owned(), line, message }
+    }
+
+    pub(crate) fn whole(name: &str, text: impl Into<String>) -> Self {
+        Self::Whole { name: name.to_owned(), message: Message::new(text) }
     }
 
     /// The error for a failed read. It may be caused by the encoding of the text.
@@ -85,7 +120,7 @@ impl FileError {
         }
     }
 
-    /// The same for JSON.
+    /// The error for JSON that cannot be read or split into documents.
     pub(crate) fn json(name: &str, error: ArchiveError) -> Self {
         match error {
             ArchiveError::Io { source, .. } => Self::reading(name, source),

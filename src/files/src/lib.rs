@@ -1,77 +1,48 @@
 //! Reading documents from CSV, JSON, NDJSON and GeoJSON files, and text files in any encoding.
 //!
-//! * [`Rows`] reads the documents of a file, each with its line. [`IncomingRows`] reads JSON while it
-//!   arrives.
-//! * [`Source`] provides the bytes of a file, a pipe or memory. It decompresses gzip.
+//! * [`Rows`] reads the documents of a file, each with its line. The command line, HTTP and the
+//!   admin interface all use it.
+//! * [`Source`] provides the bytes of a file, a stream, a [`Pipe`] or memory. It decompresses gzip.
+//! * [`Message`] is a note or an error. Each interface writes its advice in its own [`Syntax`].
 //! * [`Encoding`] detects the encoding of a text. [`Transcoder`] and [`TextReader`] convert it to
 //!   UTF-8.
 //! * [`write_record`] writes a row of CSV.
 //!
 //! Invariants: nothing is guessed silently. If the content of a file is ambiguous, the error names
-//! the line and the option that resolves it. [`Description`] reports what was detected. Memory is
-//! bounded by one document and a part of the file, however long the file is.
+//! the line and the option that resolves it. [`Description`] and [`Rows::notes`] report what was
+//! detected. Different cells never become the same number unless an option says so. Time is linear
+//! in the length of the file. Memory is bounded by a few rows, however long the file is.
 //!
-//! Does not know about: servers, tables of a database, command lines.
+//! Does not know about: servers, how tables are read and written, command lines, URLs.
 
+mod destination;
 mod error;
+mod format;
 mod json;
+mod message;
+mod pipe;
 mod source;
 mod table;
 mod text;
 mod value;
 
-use std::str::FromStr;
+use std::collections::HashSet;
 
 use photondb_datum::Datum;
 
+pub use destination::Destination;
 pub use error::FileError;
-pub use json::{IncomingRows, are_features, parse_json};
+pub use format::Format;
+pub use json::{has_more_values, notes_on_json, parse_json};
+pub use message::{Advice, Message, OptionName, Setting, SettingValue, Syntax};
+pub use pipe::Pipe;
 pub use source::Source;
-pub use table::{DateOrder, DecimalMark, is_formula, write_record};
+pub use table::{DateOrder, DecimalMark, Delimiter, is_formula, write_record};
 pub use text::{Encoding, EncodingError, TextReader, Transcoder, read_text, read_text_of};
-pub use value::{ColumnType, TypedColumn};
+pub use value::{ColumnType, TypeList, TypedColumn};
 
 use json::JsonRows;
 use table::TableRows;
-
-/// The arrangement of documents in a file.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Format {
-    /// An array of documents, or a sequence of documents.
-    Json,
-    /// A document on each line.
-    Ndjson,
-    /// A table with separators between the cells.
-    Csv,
-    /// A GeoJSON collection. Its features are the documents.
-    GeoJson,
-}
-
-/// File name extensions and their formats.
-const EXTENSIONS: [(&str, Format); 10] = [
-    ("json", Format::Json),
-    ("ndjson", Format::Ndjson),
-    ("jsonl", Format::Ndjson),
-    ("csv", Format::Csv),
-    ("tsv", Format::Csv),
-    ("tab", Format::Csv),
-    ("geojson", Format::GeoJson),
-    ("geojsonl", Format::GeoJson),
-    ("geojsons", Format::GeoJson),
-    ("ldjson", Format::Ndjson),
-];
-/// The additional extension of compressed files.
-const PACKED: &str = ".gz";
-
-impl Format {
-    /// The format for a file name. Ignores case.
-    pub fn of_name(name: &str) -> Option<Self> {
-        let name = name.to_ascii_lowercase();
-        let name = name.strip_suffix(PACKED).unwrap_or(&name);
-        let (_, extension) = name.rsplit_once('.')?;
-        EXTENSIONS.iter().find(|(known, _)| *known == extension).map(|(_, format)| *format)
-    }
-}
 
 /// Options for reading a file. Everything that is not set is detected.
 #[derive(Clone, Debug, Default)]
@@ -79,7 +50,9 @@ pub struct ReadOptions {
     /// The encoding of the text.
     pub encoding: Option<Encoding>,
     /// The separator between the cells of a table.
-    pub delimiter: Option<u8>,
+    pub delimiter: Option<Delimiter>,
+    /// The line with the names of a table's columns, from 1. The lines above it are skipped.
+    pub header_line: Option<u64>,
     /// Whether the first row of a table contains values instead of names.
     pub no_header: bool,
     /// The names of a table's columns. They replace those in its header.
@@ -90,14 +63,52 @@ pub struct ReadOptions {
     pub decimal: Option<DecimalMark>,
     /// Whether the day or the month is first in dates such as 12/11/2024.
     pub dates: Option<DateOrder>,
-    /// Whether rows with units, totals and repeated headers are documents, too.
+    /// Whether rows with units, totals, comments and repeated headers are documents, too.
     pub all_rows: bool,
     /// Whether the file was created by an export, in which `null` is a value.
     pub is_export: bool,
     /// How an export of this program has written the cells. They are then read exactly.
     pub exported: Option<ExportedCells>,
-    /// Maximum length of a JSON document in bytes.
+    /// The fields to read; empty for all.
+    pub fields: Vec<String>,
+    /// Documents that begin before this line are skipped.
+    pub from_line: Option<u64>,
+    /// The table that receives the documents.
+    pub destination: Option<Destination>,
+    /// Whether `NaN` and `Infinity` in JSON are errors, instead of becoming null.
+    pub refuses_non_finite: bool,
+    /// Maximum length of a JSON document or a row in bytes.
     pub document_bytes_max: Option<usize>,
+    /// Maximum number of values in a JSON document.
+    pub document_values_max: Option<usize>,
+    /// Maximum nesting depth of a document.
+    pub nesting_depth_max: Option<usize>,
+}
+
+impl ReadOptions {
+    /// Fails if an option does not apply to the format, or contradicts another one.
+    pub fn check(&self, format: Format) -> Result<(), FileError> {
+        let for_tables = [
+            (OptionName::Delimiter, self.delimiter.is_some()),
+            (OptionName::HeaderLine, self.header_line.is_some()),
+            (OptionName::CustomHeader, !self.custom_header.is_empty()),
+            (OptionName::NoHeader, self.no_header),
+            (OptionName::Types, !self.types.is_empty()),
+            (OptionName::Decimal, self.decimal.is_some()),
+            (OptionName::Dates, self.dates.is_some()),
+            (OptionName::AllRows, self.all_rows),
+        ];
+        let refused = |option, text| Err(FileError::Option { option, message: Message::new(text) });
+        match for_tables.into_iter().find(|(_, is_set)| *is_set) {
+            Some((option, _)) if format != Format::Csv => {
+                refused(option, "can only be used with the format csv")
+            }
+            _ if self.no_header && self.header_line.is_some() => {
+                refused(OptionName::HeaderLine, "cannot be used for a file without a header")
+            }
+            _ => Ok(()),
+        }
+    }
 }
 
 /// How an export of this program has written the cells of a table.
@@ -119,12 +130,10 @@ pub struct ExportedCells {
 pub struct Description {
     /// The name of the encoding.
     pub encoding: &'static str,
-    /// The separator between the cells of a table.
+    /// The separator between the cells of a table, unless each line is one cell.
     pub separator: Option<char>,
     /// The columns of a table with the names of their types.
     pub columns: Vec<(String, &'static str)>,
-    /// Messages about results that users may not expect.
-    pub notes: Vec<String>,
 }
 
 /// A document and the line on which it begins.
@@ -137,7 +146,13 @@ pub struct Row {
 }
 
 /// The documents of a file.
-pub struct Rows(Kind);
+pub struct Rows {
+    name: String,
+    kind: Kind,
+    fields: HashSet<String>,
+    from_line: u64,
+    nesting_depth_max: Option<usize>,
+}
 
 enum Kind {
     Json(Box<JsonRows>),
@@ -153,45 +168,63 @@ impl Rows {
         format: Format,
         options: &ReadOptions,
     ) -> Result<Self, FileError> {
-        Ok(Self(match format {
+        options.check(format)?;
+        let kind = match format {
             Format::Csv => Kind::Table(Box::new(TableRows::open(name, source, options)?)),
             _ => Kind::Json(Box::new(JsonRows::open(name, source, format, options)?)),
-        }))
+        };
+        Ok(Self {
+            name: name.to_owned(),
+            kind,
+            fields: options.fields.iter().cloned().collect(),
+            from_line: options.from_line.unwrap_or_default(),
+            nesting_depth_max: options.nesting_depth_max,
+        })
     }
 
     /// The next document.
     pub fn next_row(&mut self) -> Result<Option<Row>, FileError> {
-        match &mut self.0 {
-            Kind::Json(rows) => rows.next_row(),
-            Kind::Table(rows) => rows.next_row(),
+        loop {
+            let row = match &mut self.kind {
+                Kind::Json(rows) => rows.next_row()?,
+                Kind::Table(rows) => rows.next_row()?,
+            };
+            match row {
+                Some(row) if row.line < self.from_line => {}
+                Some(row) => return self.selected(row).map(Some),
+                None => return Ok(None),
+            }
         }
     }
 
-    /// Reads a column of a table as text, regardless of its detected type. Returns whether this
-    /// changes the type.
-    pub fn keep_text(&mut self, column: &str) -> bool {
-        match &mut self.0 {
-            Kind::Json(_) => false,
-            Kind::Table(rows) => rows.keep_text(column),
+    /// Checks the depth of a document, and removes the fields that are not wanted.
+    fn selected(&self, mut row: Row) -> Result<Row, FileError> {
+        if let Some(depth_max) = self.nesting_depth_max.filter(|depth_max| row.document.depth() > *depth_max)
+        {
+            let text = format!("the document has more than {depth_max} levels");
+            return Err(FileError::line(&self.name, row.line, text));
         }
+        if let Some(object) = row.document.as_object().filter(|_| !self.fields.is_empty()) {
+            row.document =
+                Datum::object(object.iter().filter(|(name, _)| self.fields.contains(name.as_str())));
+        }
+        Ok(row)
     }
 
-    /// What was detected so far. Notes about JSON documents are complete after the last one.
+    /// What was detected when the file was opened.
     pub fn description(&self) -> &Description {
-        match &self.0 {
+        match &self.kind {
             Kind::Json(rows) => rows.description(),
             Kind::Table(rows) => rows.description(),
         }
     }
-}
 
-impl FromStr for Format {
-    type Err = String;
-
-    fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let found = EXTENSIONS.iter().find(|(name, _)| name.eq_ignore_ascii_case(text));
-        found
-            .map(|(_, format)| *format)
-            .ok_or_else(|| format!("`{text}` is not a format; formats are csv, json, ndjson and geojson"))
+    /// Messages about results that users may not expect. Those about a table are known at once.
+    /// Those about JSON cover the documents that were read so far.
+    pub fn notes(&self) -> Vec<Message> {
+        match &self.kind {
+            Kind::Json(rows) => rows.notes(),
+            Kind::Table(rows) => rows.notes(),
+        }
     }
 }

@@ -6,13 +6,15 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use bytes::Bytes;
 use flate2::Crc;
 use flate2::read::MultiGzDecoder;
+use photondb_base::Cancel;
 
 /// The first bytes of a gzip stream.
 const GZIP: [u8; 2] = [0x1f, 0x8b];
-/// Length of the start of a file from which encoding, separator and header are detected, in bytes.
-const HEAD_BYTES: usize = 256 * 1024;
+/// Length of the start of a file from which its format and encoding are detected, in bytes.
+pub(crate) const HEAD_BYTES: usize = 256 * 1024;
 /// Number of bytes read at once for a checksum.
 const PART_BYTES: usize = 256 * 1024;
 /// Streams up to this length are kept in memory if they have to be read twice.
@@ -24,12 +26,13 @@ type Input = Box<dyn Read + Send>;
 pub struct Source {
     kind: Kind,
     bytes_read: Arc<AtomicU64>,
+    cancel: Cancel,
 }
 
 enum Kind {
     /// A file, which can be read several times.
     Path(PathBuf),
-    Memory(Arc<[u8]>),
+    Memory(Bytes),
     /// The content of a stream in a temporary file without a name.
     Spool(File),
     /// A stream that can only be read once, already decompressed.
@@ -37,6 +40,10 @@ enum Kind {
 }
 
 impl Source {
+    /// Number of bytes that a [`Pipe`](crate::Pipe) should contain when it is opened, so that detection
+    /// gives the same result as for a file. Compression may add a few bytes to the head.
+    pub const DETECTION_BYTES: usize = HEAD_BYTES + HEAD_BYTES / 8;
+
     /// Opens a file. Pipes and devices are treated as streams.
     pub fn path(path: &Path) -> io::Result<Self> {
         let file = File::open(path)?;
@@ -54,12 +61,23 @@ impl Source {
     }
 
     /// Bytes in memory.
-    pub fn memory(bytes: impl Into<Arc<[u8]>>) -> Self {
+    pub fn memory(bytes: impl Into<Bytes>) -> Self {
         Self::new(Kind::Memory(bytes.into()))
     }
 
     fn new(kind: Kind) -> Self {
-        Self { kind, bytes_read: Arc::default() }
+        Self { kind, bytes_read: Arc::default(), cancel: Cancel::default() }
+    }
+
+    /// Makes every read fail once the flag is set.
+    #[must_use]
+    pub fn with_cancel(self, cancel: Cancel) -> Self {
+        Self { cancel, ..self }
+    }
+
+    /// The flag that ends reading, for long work between reads.
+    pub(crate) fn cancel(&self) -> &Cancel {
+        &self.cancel
     }
 
     /// The number of bytes read, updated while the file is read. Tables are read twice.
@@ -71,11 +89,13 @@ impl Source {
     pub fn head(&mut self) -> io::Result<(Vec<u8>, bool)> {
         let mut head = Vec::new();
         let mut input = self.open()?;
-        input.by_ref().take(HEAD_BYTES as u64).read_to_end(&mut head)?;
+        let is_whole = match input.by_ref().take(HEAD_BYTES as u64).read_to_end(&mut head) {
+            Err(error) if error.kind() == io::ErrorKind::WouldBlock => false,
+            read => read? < HEAD_BYTES,
+        };
         if matches!(self.kind, Kind::Stream(_)) {
             self.kind = Kind::Stream(Some(Box::new(Cursor::new(head.clone()).chain(input))));
         }
-        let is_whole = head.len() < HEAD_BYTES;
         Ok((head, is_whole))
     }
 
@@ -94,7 +114,8 @@ impl Source {
     /// Stores the content of a stream, so that it can be opened several times.
     pub(crate) fn keep(&mut self) -> io::Result<()> {
         if let Kind::Stream(input) = &mut self.kind {
-            let mut input = input.take().ok_or_else(read_already)?;
+            let input = input.take().ok_or_else(read_already)?;
+            let mut input = Cancellable { input, cancel: self.cancel.clone() };
             let mut begun = Vec::new();
             input.by_ref().take(MEMORY_BYTES_MAX).read_to_end(&mut begun)?;
             self.kind = if (begun.len() as u64) < MEMORY_BYTES_MAX {
@@ -110,13 +131,25 @@ impl Source {
 
     /// Opens the content at its start.
     pub(crate) fn open(&mut self) -> io::Result<Input> {
+        Ok(Box::new(Cancellable { input: self.content()?, cancel: self.cancel.clone() }))
+    }
+
+    /// Opens the content for an additional pass, which does not count as bytes read.
+    pub(crate) fn open_uncounted(&mut self) -> io::Result<Input> {
+        let counter = std::mem::take(&mut self.bytes_read);
+        let input = self.open();
+        self.bytes_read = counter;
+        input
+    }
+
+    fn content(&mut self) -> io::Result<Input> {
         match &mut self.kind {
             Kind::Path(path) => {
                 let file = File::open(path)?;
                 unpacked(self.counted(file))
             }
             Kind::Memory(bytes) => {
-                let bytes = Cursor::new(Arc::clone(bytes));
+                let bytes = Cursor::new(bytes.clone());
                 unpacked(self.counted(bytes))
             }
             Kind::Spool(spool) => {
@@ -144,6 +177,22 @@ impl<R: Read> Read for Counted<R> {
         let count = self.input.read(buffer)?;
         self.bytes_read.fetch_add(count as u64, Ordering::Relaxed);
         Ok(count)
+    }
+}
+
+/// Stops reading when the work is cancelled. It follows decompression, where a few bytes may become
+/// very many.
+pub(crate) struct Cancellable<R> {
+    pub input: R,
+    pub cancel: Cancel,
+}
+
+impl<R: Read> Read for Cancellable<R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        match self.cancel.is_cancelled() {
+            true => Err(io::Error::other("reading was cancelled")),
+            false => self.input.read(buffer),
+        }
     }
 }
 

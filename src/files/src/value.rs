@@ -66,6 +66,31 @@ impl FromStr for TypedColumn {
     }
 }
 
+/// Columns and their types, separated by commas, as in `auto,zip:string`. Names may contain commas.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct TypeList(pub Vec<TypedColumn>);
+
+impl FromStr for TypeList {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        let mut columns = Vec::new();
+        let mut start = 0;
+        for (comma, _) in text.match_indices(',') {
+            // Only the end of an entry is examined, so that the time stays linear.
+            let entry = &text[start..comma];
+            let is_typed =
+                |(name, _): &(&str, _)| entry.strip_suffix(name).is_some_and(|rest| rest.ends_with(':'));
+            if entry == ColumnType::Auto.name() || NAMES.iter().any(is_typed) {
+                columns.push(entry.parse()?);
+                start = comma + 1;
+            }
+        }
+        columns.push(text[start..].parse()?);
+        Ok(Self(columns))
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -79,6 +104,8 @@ mod tests {
         assert_eq!("*:auto".parse(), Ok(others));
         let error = "age:int".parse::<TypedColumn>().expect_err("no type");
         assert_eq!(error, "`int` is not a type; types are string, number, bool, time, json, auto");
+        let list: TypeList = "auto,size, in cm:number,b:bool".parse().expect("a list");
+        assert_eq!(list.0.iter().map(|typed| &*typed.name).collect::<Vec<_>>(), ["*", "size, in cm", "b"]);
         assert!("age".parse::<TypedColumn>().is_err());
     }
 }

@@ -26,6 +26,8 @@ pub(crate) struct HttpError {
     message: String,
     place: Option<Box<Place>>,
     retry_after_seconds: Option<u64>,
+    /// The error of a file as data.
+    details: Option<Box<Value>>,
 }
 
 /// The position of an error in a query.
@@ -41,7 +43,7 @@ struct Place {
 impl HttpError {
     pub(crate) fn new(status: StatusCode, kind: &'static str, message: impl Into<String>) -> Self {
         let message = shorten(message.into(), MESSAGE_BYTES_MAX);
-        Self { status, kind, message, place: None, retry_after_seconds: None }
+        Self { status, kind, message, place: None, retry_after_seconds: None, details: None }
     }
 
     pub(crate) fn bad_request(message: impl Into<String>) -> Self {
@@ -78,6 +80,11 @@ impl HttpError {
         self
     }
 
+    /// Adds the field `details`.
+    pub(crate) fn with_details(self, details: Option<Value>) -> Self {
+        Self { details: details.map(Box::new), ..self }
+    }
+
     /// Returns the same error with a prefix before its message.
     pub(crate) fn within(&self, context: &str) -> Self {
         Self { message: format!("{context}: {}", self.message), ..self.clone() }
@@ -110,6 +117,9 @@ impl HttpError {
     /// Returns the value of the field `error` of the response.
     pub(crate) fn to_json(&self) -> Value {
         let mut object = json!({ "kind": self.kind, "message": self.message });
+        if let Some(details) = &self.details {
+            object["details"] = Value::clone(details);
+        }
         let Some(place) = &self.place else { return object };
         if let Some(backtrace) = &place.backtrace {
             object["backtrace"] = backtrace

@@ -4,6 +4,10 @@ use std::time::Duration;
 
 /// Maximum size of a request body in bytes.
 pub const BODY_BYTES_MAX: usize = 64 * 1024 * 1024;
+/// Maximum number of values in a JSON body that is parsed as a whole.
+pub const BODY_VALUES_MAX: usize = 8_000_000;
+/// Maximum number of values in a JSON document of a file.
+pub const DOCUMENT_VALUES_MAX: usize = 4_000_000;
 /// Maximum time until a request body has arrived.
 pub const BODY_TIMEOUT: Duration = Duration::from_secs(60);
 /// Maximum time until the header of a request has arrived, for each request of a connection.

@@ -9,7 +9,6 @@ use photondb_reql::ReqlError;
 use photondb_server::protocol::RowCursor;
 
 use crate::answer::{JSON, MESSAGE_PACK, VARY_ACCEPT, write_value};
-use crate::body::content_type;
 use crate::error::HttpError;
 use crate::limits::STREAM_PARTS_MAX;
 use crate::live::ChannelBody;
@@ -20,11 +19,6 @@ const MEDIA_TYPE: &str = "application/x-ndjson";
 /// Whether the client prefers JSON Lines.
 pub(crate) fn are_accepted(headers: &HeaderMap) -> bool {
     preferred(headers, &[JSON, MESSAGE_PACK, MEDIA_TYPE]) == MEDIA_TYPE
-}
-
-/// Whether the request body is JSON Lines.
-pub(crate) fn are_sent(headers: &HeaderMap) -> bool {
-    content_type(headers) == MEDIA_TYPE
 }
 
 /// Returns the elements of an array, or a single value as one row.

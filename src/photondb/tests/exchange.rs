@@ -259,7 +259,7 @@ fn imports_continue_after_a_corrected_line() {
         folder.path(),
         &format!("{import} error"),
         1,
-        "c.ndjson: line 2: the document cannot be inserted: Duplicate primary key",
+        "c.ndjson: line 1: the document cannot be inserted: Duplicate primary key",
     );
     did(&fixture, folder.path(), &format!("{import} keep"));
     assert_eq!(query(&fixture, "r.db('test').table('b').get(1)"), "{\"id\":1}\n");
@@ -268,15 +268,85 @@ fn imports_continue_after_a_corrected_line() {
 }
 
 #[test]
+fn existing_tables_are_filled_and_compared() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let fixture = Fixture::start();
+    for (name, text) in [("a.csv", "id,size\n1,10\n"), ("a.json", r#"[{"id": 1, "size": 10}]"#)] {
+        let table = name.replace('.', "_");
+        fixture.did(&format!("table create test.{table}"));
+        std::fs::write(folder.path().join(name), text).expect("writes");
+        did(&fixture, folder.path(), &format!("import -f {name} --table {table} --force"));
+        std::fs::write(folder.path().join("b.csv"), "id,size\n2,XL\n").expect("writes");
+        let ran =
+            fixture.command_with(folder.path(), &["import", "-f", "b.csv", "--table", &table, "--force"], "");
+        assert!(
+            ran.errors.contains("note: `size` has the type string in this file, but number"),
+            "{}",
+            ran.errors
+        );
+        assert_eq!(query(&fixture, &format!("r.db('test').table('{table}').count()")), "2\n");
+    }
+}
+
+#[test]
+fn a_single_exported_file_keeps_its_primary_key() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let fixture = Fixture::start();
+    fixture.did("table create test.t --primary-key code");
+    query(&fixture, "r.db('test').table('t').insert({code: 'OSL', n: 1})");
+    for format in ["csv", "json", "ndjson"] {
+        did(&fixture, folder.path(), &format!("export -d {format} --format {format}"));
+        did(&fixture, folder.path(), &format!("import -f {format}/test/t.{format} --table {format}"));
+        let found = query(&fixture, &format!("r.db('test').table('{format}').get('OSL')"));
+        assert_eq!(found, "{\"code\":\"OSL\",\"n\":1}\n", "{format}");
+    }
+}
+
+#[test]
+fn a_duplicate_key_is_reported_at_its_line() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let fixture = Fixture::start();
+    // The first document with the key is in another batch or in the same one, and equal or not.
+    for (table, row) in [("a", "7,x"), ("b", "7,y"), ("c", "2400,x"), ("d", "2400,y")] {
+        let mut rows: Vec<String> = (0..3000).map(|id| format!("{id},x")).collect();
+        rows[2499] = row.to_owned();
+        std::fs::write(folder.path().join("a.csv"), format!("id,n\n{}\n", rows.join("\n"))).expect("writes");
+        let import = format!("import -f a.csv --table {table} --clients 1");
+        failed(&fixture, folder.path(), &import, 1, "a.csv: line 2501: the document cannot be inserted");
+    }
+}
+
+#[test]
+fn advice_can_be_pasted_into_a_shell() {
+    let folder = tempfile::tempdir().expect("a folder");
+    std::fs::write(folder.path().join("a.csv"), "id;$(it's), b\n1;1.1\n2;1.10\n").expect("writes");
+    let shown = ran(binary(folder.path(), &["import", "-f", "a.csv", "--dry-run"]), "").output;
+    assert!(shown.contains(r"use --types 'auto,$(it'\''s), b:number' to import numbers"), "{shown}");
+    let typed = ["import", "-f", "a.csv", "--dry-run", "--types", "auto,$(it's), b:number"];
+    assert!(ran(binary(folder.path(), &typed), "").output.contains("$(it's), b (number)"));
+}
+
+#[test]
 fn invalid_options_are_refused_before_anything_is_written() {
     let folder = tempfile::tempdir().expect("a folder");
     let fixture = Fixture::start();
     fixture.did("table create test.t");
-    std::fs::write(folder.path().join("a.csv"), "id\n1\n").expect("writes");
+    for (name, text) in [
+        ("a.csv", "id\n1\n"),
+        ("a.txt", "id\n1\n"),
+        ("a.xlsx", "PK\u{3}\u{4}"),
+        ("a.json", r#"{"_id": {"$oid": "65a1"}}"#),
+    ] {
+        std::fs::write(folder.path().join(name), text).expect("writes");
+    }
     for (words, code, message) in [
         ("import", 2, "--directory"),
         ("import -f a.csv", 2, "--table"),
-        ("import -f a --table test.x", 2, "--format is needed"),
+        ("import -f a --table test.x", 1, "cannot open a"),
+        ("import -f a.txt --table test.x", 2, "--format is needed"),
+        ("import -f a.xlsx --table test.x", 1, "this is a workbook"),
+        ("import -f a.json --table test.x --pkey _id", 1, "Extended JSON"),
+        ("import -f a.json --table test.x --all-rows", 2, "--all-rows can only be used with the format csv"),
         ("import -f a.csv --table a.b.c", 2, "neither a DATABASE nor a DATABASE.TABLE"),
         ("import -f a.csv --table test.x --types id:int", 2, "types are string, number"),
         ("import -f a.csv --table test.x --types n:number", 2, "has no column `n`, but id"),

@@ -1,17 +1,23 @@
 //! Reading documents from JSON text that arrives in parts.
 
+use std::collections::BTreeMap;
+
 use photondb_archive::{Splitter, Step};
 use photondb_datum::json::{self, ParseLimits};
-use photondb_datum::{Datum, DatumError};
+use photondb_datum::{Datum, DatumError, Text};
 
-use super::features::{FeatureFilter, with_geometry};
+use super::features::{FeatureFilter, are_features};
+use super::geometry::Geometries;
+use super::scan::{extended_json_type, has_more_values, rounded_number};
 use super::tidy::{Tidied, tidy};
+use super::wrapper;
+use crate::destination::{Destination, type_name};
 use crate::error::FileError;
-use crate::table::is_exact;
-use crate::{Format, Row};
+use crate::message::{Advice, Message, Occurrences, OptionName, limited};
+use crate::{Format, ReadOptions, Row};
 
-/// Minimum number of digits of a whole number that is not exact as a double.
-const ROUNDED_DIGITS_MIN: usize = 16;
+/// Number of documents whose fields are compared with those of the destination.
+const COMPARED_DOCUMENTS_MAX: u64 = 1000;
 /// Maximum number of characters of the text in the message about an error.
 const SHOWN_CHARACTERS_MAX: usize = 40;
 
@@ -21,13 +27,25 @@ pub struct JsonDocuments {
     splitter: Splitter,
     /// Removes everything but the features of a GeoJSON collection.
     filter: Option<FeatureFilter>,
-    has_features: bool,
-    /// Whole numbers that lost precision, and the first of them with its line.
-    rounded: Counted,
+    /// Converts geometry, if the documents are features.
+    geometries: Option<Geometries>,
+    destination: Option<Destination>,
+    values_max: Option<usize>,
+    refuses_non_finite: bool,
+    /// Whether the text begins with an object, which may be a wrapper around the documents.
+    may_be_wrapper: bool,
+    /// Number of documents so far.
+    count: u64,
+    /// Whole numbers that lost precision.
+    rounded: Occurrences,
     /// Numbers that JSON cannot express.
-    non_finite: Counted,
-    /// Geometries that ReQL does not support.
-    foreign: Counted,
+    non_finite: Occurrences,
+    /// Values in MongoDB's Extended JSON.
+    extended: Occurrences,
+    /// The note about the only document, if it seems to contain the real ones.
+    wrapper: Option<Message>,
+    /// Notes about fields that have another type in the destination.
+    mismatches: BTreeMap<Text, Message>,
 }
 
 /// The result of [`JsonDocuments::next_row`].
@@ -40,47 +58,33 @@ pub enum NextRow {
     End,
 }
 
-/// How often something occurred, and the line of the first occurrence.
-#[derive(Default)]
-struct Counted {
-    count: u64,
-    line: u64,
-    text: String,
-}
-
-impl Counted {
-    fn add(&mut self, line: u64, text: impl FnOnce() -> String) {
-        self.count += 1;
-        if self.count == 1 {
-            (self.line, self.text) = (line, text());
-        }
-    }
-
-    fn note(&self, what: &str, advice: &str) -> Option<String> {
-        let Self { count, line, text } = self;
-        (*count > 0).then(|| format!("{what}: {count}, first on line {line} ({text}); {advice}"))
-    }
-}
-
 impl JsonDocuments {
-    /// `name` is the name of the source for errors. `is_collection` says whether the text is a
-    /// GeoJSON collection.
-    pub fn new(name: &str, format: Format, is_collection: bool, document_bytes_max: Option<usize>) -> Self {
+    /// `name` is the name of the source for errors, and `head` the start of the text.
+    pub fn new(name: &str, format: Format, head: &[u8], options: &ReadOptions) -> Self {
+        let is_collection = format != Format::Ndjson && are_features(head);
+        let first_bracket = head.iter().find(|byte| matches!(byte, b'{' | b'['));
         let mut splitter = Splitter::new(name);
         if format == Format::Ndjson {
             splitter = splitter.with_empty_allowed();
         }
-        if let Some(bytes) = document_bytes_max {
+        if let Some(bytes) = options.document_bytes_max {
             splitter = splitter.with_document_bytes_max(bytes);
         }
         Self {
             name: name.to_owned(),
             splitter,
             filter: is_collection.then(FeatureFilter::default),
-            has_features: is_collection || format == Format::GeoJson,
-            rounded: Counted::default(),
-            non_finite: Counted::default(),
-            foreign: Counted::default(),
+            geometries: (is_collection || format == Format::GeoJson).then(Geometries::default),
+            destination: options.destination.clone(),
+            values_max: options.document_values_max,
+            refuses_non_finite: options.refuses_non_finite,
+            may_be_wrapper: format == Format::Json && !is_collection && first_bracket == Some(&b'{'),
+            count: 0,
+            rounded: Occurrences::default(),
+            non_finite: Occurrences::default(),
+            extended: Occurrences::default(),
+            wrapper: None,
+            mismatches: BTreeMap::new(),
         }
     }
 
@@ -109,47 +113,93 @@ impl JsonDocuments {
             Step::Incomplete => return Ok(NextRow::Incomplete),
             Step::End => return Ok(NextRow::End),
         }
-        let (text, line) = (self.splitter.document(), self.splitter.line());
-        if let Some(number) = rounded_number(text) {
-            self.rounded.add(line, || number.to_owned());
+        let line = self.line();
+        let mut document = self.parse()?;
+        if let Some(kind) = extended_json_type(self.splitter.document()) {
+            self.extended.add(line, || kind.to_owned());
+            self.check_extended_key(&document)?;
         }
-        let limits = ParseLimits { array_size_max: usize::MAX, ..ParseLimits::default() };
-        let mut document = match json::parse(text, limits) {
-            Ok(document) => document,
-            Err(DatumError::Json { .. }) => {
-                let Tidied { text, non_finite } = tidy(text);
-                let document = json::parse(&text, limits).map_err(|error| self.error(&text, &error))?;
-                if let Some(number) = non_finite {
-                    self.non_finite.add(line, || number);
-                }
-                document
-            }
-            Err(error) => return Err(self.error(text, &error)),
-        };
-        if self.has_features {
-            let (feature, is_native) = with_geometry(document);
-            if !is_native {
-                let kind = feature.get("geometry").and_then(|geometry| geometry.get("type"));
-                self.foreign
-                    .add(line, || kind.as_ref().and_then(Datum::as_str).unwrap_or_default().to_owned());
-            }
-            document = feature;
+        if let Some(geometries) = &mut self.geometries {
+            document = geometries.convert(document, line);
+        }
+        self.count += 1;
+        let key = self.destination.as_ref().map(Destination::primary_key);
+        self.wrapper =
+            (self.may_be_wrapper && self.count == 1).then(|| wrapper::note(&document, key)).flatten();
+        if self.count <= COMPARED_DOCUMENTS_MAX {
+            self.compare(&document);
         }
         Ok(NextRow::Row(Row { document, line }))
     }
 
+    /// Parses the text of the last document.
+    fn parse(&mut self) -> Result<Datum, FileError> {
+        let (text, line) = (self.splitter.document(), self.splitter.line());
+        if let Some(values_max) = self.values_max.filter(|values_max| has_more_values(text, *values_max)) {
+            let text = format!("the document has more than {values_max} values");
+            return Err(FileError::line(&self.name, line, text));
+        }
+        if let Some(number) = rounded_number(text) {
+            self.rounded.add(line, || number.to_owned());
+        }
+        let limits = ParseLimits { array_size_max: usize::MAX, ..ParseLimits::default() };
+        match json::parse(text, limits) {
+            Err(DatumError::Json { .. }) => {}
+            parsed => return parsed.map_err(|error| self.error(text, &error)),
+        }
+        let Tidied { text, non_finite } = tidy(text);
+        let document = json::parse(&text, limits).map_err(|error| self.error(&text, &error))?;
+        match non_finite {
+            Some(number) if self.refuses_non_finite => {
+                let advice = Advice::set(OptionName::Format, Format::Json.name(), "import it as null");
+                let message = Message::new(format!("JSON cannot express `{number}`")).with(advice);
+                return Err(FileError::advised(&self.name, line, message));
+            }
+            Some(number) => self.non_finite.add(line, || number),
+            None => {}
+        }
+        Ok(document)
+    }
+
+    /// Fails if the primary key is a value of MongoDB, such as `{"$oid": …}`.
+    fn check_extended_key(&self, document: &Datum) -> Result<(), FileError> {
+        let Some(key) = self.destination.as_ref().map(Destination::primary_key) else { return Ok(()) };
+        if !document.get(key).is_some_and(|value| value.is_plain_object()) {
+            return Ok(());
+        }
+        let text = format!(
+            "`{key}` on line {} is an object in MongoDB's Extended JSON, which cannot be a primary key: choose another key, or export `{key}` as a string",
+            self.line()
+        );
+        Err(FileError::whole(&self.name, text))
+    }
+
+    /// Notes the fields of a document that have another type in the destination.
+    fn compare(&mut self, document: &Datum) {
+        let Some(destination) = self.destination.as_ref().filter(|known| !known.is_empty()) else { return };
+        for (field, value) in document.as_object().into_iter().flat_map(|object| object.iter()) {
+            if let Some(note) = type_name(&value).and_then(|kind| destination.mismatch(&field, kind)) {
+                self.mismatches.entry(field).or_insert(note);
+            }
+        }
+    }
+
     /// Messages about results that users may not expect.
-    pub fn notes(&self) -> Vec<String> {
+    pub fn notes(&self) -> Vec<Message> {
         let notes = [
             self.rounded.note("documents with rounded integers", "write them as strings to keep them exact"),
             self.non_finite
                 .note("documents with numbers that JSON cannot express", "these are imported as null"),
-            self.foreign.note(
-                "geometries that are imported as plain objects",
-                "ReQL only has points, lines and polygons",
+            self.extended.note(
+                "documents with values in MongoDB's Extended JSON",
+                "these are imported as objects, not as the ids, times or numbers that they stand for",
             ),
+            self.wrapper.clone(),
         ];
-        notes.into_iter().flatten().collect()
+        let crs = self.filter.as_ref().and_then(FeatureFilter::crs);
+        let geometries = self.geometries.iter().flat_map(|geometries| geometries.notes(crs.as_ref()));
+        let mismatches = limited(self.mismatches.values().cloned());
+        notes.into_iter().flatten().chain(geometries).chain(mismatches).collect()
     }
 
     /// The error for the last document.
@@ -164,6 +214,7 @@ impl JsonDocuments {
 pub fn explained(text: &[u8], first_line: u64, error: &DatumError) -> String {
     let DatumError::Json { kind, offset, .. } = error else { return error.to_string() };
     let (before, after) = text.split_at_checked(*offset).unwrap_or((text, &[]));
+    let after = after.get(..SHOWN_CHARACTERS_MAX * size_of::<char>()).unwrap_or(after);
     let found = String::from_utf8_lossy(after.split(|byte| *byte == b'\n').next().unwrap_or(after));
     let found: String = found.trim_end().chars().take(SHOWN_CHARACTERS_MAX).collect();
     let place = match before.iter().filter(|byte| **byte == b'\n').count() as u64 {
@@ -171,56 +222,4 @@ pub fn explained(text: &[u8], first_line: u64, error: &DatumError) -> String {
         lines => format!(" on line {}", first_line + lines),
     };
     format!("invalid JSON at `{found}`{place}: {kind}")
-}
-
-/// The first whole number in a JSON text that is too large to be exact.
-fn rounded_number(text: &[u8]) -> Option<&str> {
-    // A quick check: a number with so many digits has one at every multiple of this length.
-    if !text.iter().step_by(ROUNDED_DIGITS_MIN).any(u8::is_ascii_digit) {
-        return None;
-    }
-    let (mut at, mut in_string) = (0, false);
-    while let Some(byte) = text.get(at) {
-        match byte {
-            b'"' => in_string = !in_string,
-            b'\\' => at += 1,
-            b'0'..=b'9' if !in_string => {
-                let number = text.get(at..).unwrap_or_default();
-                let is_part =
-                    |byte: &u8| byte.is_ascii_digit() || matches!(byte, b'.' | b'e' | b'E' | b'+' | b'-');
-                let length = number.iter().position(|byte| !is_part(byte)).unwrap_or(number.len());
-                let number =
-                    std::str::from_utf8(number.get(..length).unwrap_or_default()).unwrap_or_default();
-                if length >= ROUNDED_DIGITS_MIN
-                    && number.bytes().all(|byte| byte.is_ascii_digit())
-                    && !is_exact(number)
-                {
-                    return Some(number);
-                }
-                at += length - 1;
-            }
-            _ => {}
-        }
-        at += 1;
-    }
-    None
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn imprecise_numbers_are_found() {
-        for (text, found) in [
-            ("{\"a\":12345678901234567890}", Some("12345678901234567890")),
-            ("{\"a\":[1,9007199254740993]}", Some("9007199254740993")),
-            ("{\"a\":9007199254740992}", None),
-            ("{\"a\":\"12345678901234567890\"}", None),
-            ("{\"a\\\"\":\"12345678901234567890\",\"b\":0.12345678901234567890}", None),
-            ("{\"a\":1e30,\"b\":100000000000000000000}", None),
-        ] {
-            assert_eq!(rounded_number(text.as_bytes()), found, "{text}");
-        }
-    }
 }

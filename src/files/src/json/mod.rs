@@ -2,8 +2,10 @@
 
 mod documents;
 mod features;
-mod incoming;
+mod geometry;
+mod scan;
 mod tidy;
+mod wrapper;
 
 use std::io::Read;
 
@@ -11,9 +13,11 @@ use photondb_datum::json::{self, ParseLimits};
 use photondb_datum::{Datum, DatumError};
 
 pub use features::are_features;
-pub use incoming::IncomingRows;
+pub use scan::{has_more_values, rounded_number};
 
 use crate::error::FileError;
+use crate::format::refuse_other_language;
+use crate::message::Message;
 use crate::source::Source;
 use crate::text::{Encoding, TextReader, Transcoder};
 use crate::{Description, Format, ReadOptions, Row};
@@ -21,7 +25,7 @@ use documents::{JsonDocuments, NextRow};
 use tidy::Tidied;
 
 /// Number of bytes read at once.
-const READ_BYTES: usize = 256 * 1024;
+const READ_BYTES: usize = 64 * 1024;
 
 /// The documents of a JSON file.
 pub struct JsonRows {
@@ -30,6 +34,7 @@ pub struct JsonRows {
     buffer: Vec<u8>,
     documents: JsonDocuments,
     description: Description,
+    encoding_note: Option<Message>,
 }
 
 impl JsonRows {
@@ -41,20 +46,20 @@ impl JsonRows {
         options: &ReadOptions,
     ) -> Result<Self, FileError> {
         let reading = |error| FileError::reading(name, error);
-        let encoding = match options.encoding {
-            Some(encoding) => encoding,
-            None => Encoding::find(name, source)?,
-        };
+        let encoding = Encoding::find(name, source, options.encoding)?;
         let (head, _) = source.head().map_err(reading)?;
         let mut text = Vec::new();
         // Errors in the encoding are reported later, when the text is read.
         Transcoder::new(encoding).push(&head, false, &mut text).ok();
-        let is_collection = format != Format::Ndjson && are_features(&text);
+        if !text.trim_ascii_start().starts_with(b"{") && !text.trim_ascii_start().starts_with(b"[") {
+            refuse_other_language(name, &String::from_utf8_lossy(&text))?;
+        }
         Ok(Self {
             name: name.to_owned(),
             input: TextReader::new(source.open().map_err(reading)?, encoding),
             buffer: vec![0; READ_BYTES],
-            documents: JsonDocuments::new(name, format, is_collection, options.document_bytes_max),
+            documents: JsonDocuments::new(name, format, &text, options),
+            encoding_note: encoding.note().filter(|_| options.encoding.is_none()),
             description: Description { encoding: encoding.name(), ..Description::default() },
         })
     }
@@ -72,10 +77,7 @@ impl JsonRows {
                         None => self.documents.finish(),
                     }
                 }
-                NextRow::End => {
-                    self.description.notes = self.documents.notes();
-                    return Ok(None);
-                }
+                NextRow::End => return Ok(None),
             }
         }
     }
@@ -84,6 +86,28 @@ impl JsonRows {
     pub fn description(&self) -> &Description {
         &self.description
     }
+
+    /// The notes about the documents so far.
+    pub fn notes(&self) -> Vec<Message> {
+        self.documents.notes().into_iter().chain(self.encoding_note.clone()).collect()
+    }
+}
+
+/// The notes that [`Rows`](crate::Rows) would give for a text that [`parse_json`] has read as `value`.
+/// Quick checks rule them out for nearly all texts, so that these are not read twice.
+/// `primary_key` is that of the table which receives the documents.
+pub fn notes_on_json(text: &[u8], value: &Datum, primary_key: &str) -> Vec<Message> {
+    let mut notes = Vec::new();
+    if rounded_number(text).is_some() || scan::extended_json_type(text).is_some() {
+        // Without the head of the text, features and wrappers are not looked for.
+        let mut documents = JsonDocuments::new("", Format::Json, b"", &ReadOptions::default());
+        documents.push(&mut text.to_vec());
+        documents.finish();
+        while let Ok(NextRow::Row(_)) = documents.next_row() {}
+        notes = documents.notes();
+    }
+    notes.extend(wrapper::note(value, Some(primary_key)));
+    notes
 }
 
 /// Parses JSON that may contain comments, code fences and commas before closing brackets. Returns a

@@ -3,11 +3,16 @@
 use photondb_datum::json::{self, ParseLimits};
 
 use super::moment::{WrittenTime, compact_date};
-use super::number::{WrittenNumber, split_unit};
+use super::number::{DecimalMark, WrittenNumber, split_unit};
+use super::spelling::Spellings;
 use super::truth::{spreadsheet_truth, truth};
+use crate::json::{has_more_values, rounded_number};
+use crate::message::excerpt;
 
-/// Maximum number of characters of a cell in messages.
-const SHOWN_CHARACTERS_MAX: usize = 60;
+/// Cells with more values are not parsed as JSON, which takes much more memory than their text.
+const CELL_VALUES_MAX: usize = 1_000_000;
+/// Length of dates such as 20-11-12.
+const SHORT_DATE_BYTES: usize = 8;
 /// Cells that represent a missing value in columns that do not contain text. ReQL has no infinite
 /// numbers.
 const MISSING: [&str; 18] = [
@@ -42,11 +47,19 @@ pub struct Sample {
     pub text: String,
 }
 
+/// A cell that shows a property of its column. It is boxed, because a table may have very many columns.
+pub type Example = Option<Box<Sample>>;
+
 impl Sample {
+    /// The start of a cell.
+    pub fn new(text: &str, line: u64) -> Box<Self> {
+        Box::new(Self { line, text: excerpt(text) })
+    }
+
     /// Keeps the cell that is first in the file.
-    fn keep(place: &mut Option<Self>, text: &str, line: u64) {
-        if place.as_ref().is_none_or(|sample| line < sample.line) {
-            *place = Some(Self { line, text: text.chars().take(SHOWN_CHARACTERS_MAX).collect() });
+    pub fn keep(example: &mut Example, text: &str, line: u64) {
+        if example.as_ref().is_none_or(|sample| line < sample.line) {
+            *example = Some(Self::new(text, line));
         }
     }
 }
@@ -62,9 +75,9 @@ pub struct Ways {
     /// Number of cells that are valid in the second way.
     pub second: u64,
     /// A cell with different meanings in both ways.
-    pub unclear: Option<Sample>,
+    pub unclear: Example,
     /// A cell that is only valid in the second way.
-    pub second_only: Option<Sample>,
+    pub second_only: Example,
     /// Whether there is a cell that cannot have any other meaning.
     pub is_second_certain: bool,
 }
@@ -90,7 +103,7 @@ pub struct ColumnFacts {
     /// Number of cells that represent a missing value: `n/a`, or errors of a spreadsheet.
     pub missing: u64,
     /// One of them.
-    pub missing_sample: Option<Sample>,
+    pub missing_sample: Example,
     /// Number of cells with `null`.
     pub nulls: u64,
     /// Number of cells with `true` or `false`.
@@ -106,7 +119,7 @@ pub struct ColumnFacts {
     /// Number of numbers that could be dates such as 20241231.
     pub compact_dates: u64,
     /// A cell that can only be text.
-    pub text: Option<Sample>,
+    pub text: Example,
     /// Number of cells that are numbers with the same unit.
     pub with_unit: u64,
     /// This unit.
@@ -114,9 +127,15 @@ pub struct ColumnFacts {
     /// These numbers without their unit.
     pub unit_numbers: Ways,
     /// A number that is a code, such as 007.
-    pub code: Option<Sample>,
+    pub code: Example,
     /// A whole number that is too large to be exact.
-    pub rounded: Option<Sample>,
+    pub rounded: Example,
+    /// A fraction with more digits than a number can hold.
+    pub imprecise: Example,
+    /// A date with a year of two digits, between hyphens or points.
+    pub short_date: Example,
+    /// The spellings of the numbers with a decimal point and with a decimal comma.
+    spellings: [Option<Box<Spellings>>; 2],
     /// The sums of the numbers, interpreted with a decimal point and with a decimal comma.
     pub sums: [f64; 2],
     /// The lowest number.
@@ -144,6 +163,9 @@ impl Default for ColumnFacts {
             unit_numbers: Ways::default(),
             code: None,
             rounded: None,
+            imprecise: None,
+            short_date: None,
+            spellings: [None, None],
             sums: [0.0; 2],
             least: f64::INFINITY,
             greatest: f64::NEG_INFINITY,
@@ -173,8 +195,14 @@ impl ColumnFacts {
             self.add_number(&number, cell, line);
         } else if let Some(time) = WrittenTime::read(cell) {
             self.dates.add(time.day_first, time.month_first, cell, line);
+            if cell.len() <= SHORT_DATE_BYTES && is_short_date(cell) {
+                Sample::keep(&mut self.short_date, cell, line);
+            }
         } else if is_structure(cell) {
             self.structures += 1;
+            if let Some(number) = rounded_number(cell.as_bytes()) {
+                Sample::keep(&mut self.rounded, number, line);
+            }
         } else {
             Sample::keep(&mut self.text, cell, line);
             self.other_truths += u64::from(spreadsheet_truth(cell).is_some());
@@ -188,7 +216,7 @@ impl ColumnFacts {
             return;
         }
         let Some((unit, text)) = split_unit(cell) else { return };
-        let Some(number) = WrittenNumber::read(&text) else { return };
+        let Some(number) = WrittenNumber::read(&text).filter(|number| !number.is_rounded) else { return };
         if self.with_unit == 0 {
             self.unit = unit.to_owned();
         }
@@ -208,12 +236,25 @@ impl ColumnFacts {
         if number.is_rounded {
             Sample::keep(&mut self.rounded, cell, line);
         }
+        if number.is_imprecise {
+            Sample::keep(&mut self.imprecise, cell, line);
+        }
+        for mark in [DecimalMark::Point, DecimalMark::Comma] {
+            if number.value(mark).is_some() {
+                self.spellings[mark as usize].get_or_insert_default().add(cell, mark, line);
+            }
+        }
         self.compact_dates += u64::from(compact_date(cell).is_some());
         let value = number.point.or(number.comma).unwrap_or_default();
         self.sums[0] += number.point.unwrap_or_default();
         self.sums[1] += number.comma.unwrap_or_default();
         self.least = self.least.min(value);
         self.greatest = self.greatest.max(value);
+    }
+
+    /// The spellings of the numbers that are valid with a decimal mark.
+    pub fn spellings(&self, mark: DecimalMark) -> Option<&Spellings> {
+        self.spellings[mark as usize].as_deref()
     }
 
     /// Whether every cell is a number.
@@ -240,8 +281,14 @@ pub fn is_missing(cell: &str) -> bool {
         || cell.len() <= MISSING_BYTES_MAX && MISSING.iter().any(|missing| cell.eq_ignore_ascii_case(missing))
 }
 
+fn is_short_date(cell: &str) -> bool {
+    cell.split(['-', '.']).all(|part| part.len() <= 2)
+}
+
 fn is_structure(cell: &str) -> bool {
-    cell.starts_with(['{', '[']) && json::parse(cell.as_bytes(), ParseLimits::default()).is_ok()
+    cell.starts_with(['{', '['])
+        && !has_more_values(cell.as_bytes(), CELL_VALUES_MAX)
+        && json::parse(cell.as_bytes(), ParseLimits::default()).is_ok()
 }
 
 #[cfg(test)]

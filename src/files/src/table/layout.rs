@@ -1,18 +1,24 @@
 //! Finding a table in a file: the separator, the names of the columns, and the text around it.
 
-use std::collections::BTreeSet;
-use std::io::Cursor;
+use photondb_base::Cancel;
 
-use super::facts::ColumnFacts;
+use super::facts::{ColumnFacts, Example, Sample};
 use super::moment::WrittenTime;
 use super::number::WrittenNumber;
-use super::records::{Record, Records, trimmed};
+use super::records::{CELLS_MAX, Record, Records, trimmed};
 use super::truth::truth;
+use crate::source::Cancellable;
 
 /// Supported separators, in order of preference.
 const SEPARATORS: [u8; 4] = [b',', b';', b'\t', b'|'];
 /// Number of rows from which the separator and the header are detected.
 const SAMPLE_ROWS: usize = 100;
+/// Number of cells at which a sample has enough rows.
+const SAMPLE_CELLS_MAX: usize = 4 * CELLS_MAX;
+/// Number of columns whose types help to find the header.
+const COMPARED_COLUMNS_MAX: usize = 256;
+/// Number of comments that do not count as rows of the sample.
+const COMMENT_ROWS_MAX: usize = 500;
 /// Maximum number of rows above the header.
 const ROWS_ABOVE_MAX: usize = 20;
 /// Years, which may be names of columns.
@@ -49,8 +55,8 @@ const UNITS: [&str; 48] = [
 /// The position of the column names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum HeaderPlace {
-    /// In the first row.
-    First,
+    /// On this line, from 1.
+    Line(u64),
     /// In the first row that looks like names.
     Unknown,
     /// There are no names.
@@ -74,6 +80,12 @@ pub struct Layout {
     pub above: Vec<u64>,
     /// Whether the name of the only column is followed by an empty line, as a title would be.
     pub may_be_title: bool,
+    /// A skipped title that could as well be the name of the only column.
+    pub doubtful_title: Example,
+    /// Whether the header or a line above it is a comment.
+    pub has_comments: bool,
+    /// The greatest number of cells in the first rows.
+    pub width: usize,
 }
 
 /// The separator in a first line such as `sep=;`.
@@ -87,15 +99,36 @@ fn named_separator(text: &str) -> Option<u8> {
     }
 }
 
-/// The first rows of a text, including blank ones, up to the first error.
-fn sample_rows(text: &str, separator: u8) -> Vec<Record> {
-    let mut records = Records::new("", Cursor::new(text), separator);
-    let (mut rows, mut record) = (Vec::new(), Record::default());
-    // The text may end inside of quotes.
-    while rows.len() < SAMPLE_ROWS && records.read(&mut record).unwrap_or(false) {
-        rows.push(record.clone());
+/// The start of a table in a text.
+#[derive(Clone, Copy)]
+struct Head<'a> {
+    text: &'a str,
+    /// The rows above this line are ignored.
+    from_line: u64,
+    cancel: &'a Cancel,
+}
+
+impl Head<'_> {
+    /// The first rows, including blank ones, up to the first error.
+    fn rows(self, separator: u8) -> Vec<Record> {
+        let input = Cancellable { input: self.text.as_bytes(), cancel: self.cancel.clone() };
+        let mut records = Records::new("", input, separator);
+        let mut rows = Vec::new();
+        let mut record = Record::default();
+        let mut cells = 0;
+        let mut samples = 0;
+        // The text may end inside of quotes.
+        while samples < SAMPLE_ROWS && cells < SAMPLE_CELLS_MAX && records.read(&mut record).unwrap_or(false)
+        {
+            if record.line >= self.from_line {
+                cells += record.len();
+                // A long comment, such as a licence, must not hide the table below it.
+                samples += usize::from(!is_comment(&record) || rows.len() >= COMMENT_ROWS_MAX);
+                rows.push(std::mem::take(&mut record));
+            }
+        }
+        rows
     }
-    rows
 }
 
 /// Number of cells up to the last one that is not blank.
@@ -126,20 +159,23 @@ fn usual_width(rows: &[Record]) -> (usize, usize) {
 
 impl Layout {
     /// Finds the table in the start of a file.
-    pub fn find(text: &str, separator: Option<u8>, place: HeaderPlace) -> Self {
+    pub fn find(text: &str, separator: Option<u8>, place: HeaderPlace, cancel: &Cancel) -> Self {
         let named = named_separator(text);
-        let separator = separator.or(named).unwrap_or_else(|| find_separator(text));
-        let mut rows = sample_rows(text, separator);
-        if named.is_some() {
+        let from_line = if let HeaderPlace::Line(line) = place { line } else { 1 };
+        let head = Head { text, from_line, cancel };
+        let separator = separator.or(named).unwrap_or_else(|| find_separator(head));
+        let mut rows = head.rows(separator);
+        if named.is_some() && from_line <= 1 {
             rows.drain(..1.min(rows.len()));
         }
         let is_fence = |row: &Record| row.cells().next().is_some_and(|cell| cell.starts_with(FENCE));
         let is_fenced = rows.iter().find(|row| !row.is_blank()).is_some_and(is_fence);
         rows.retain(|row| !(is_fenced && is_fence(row)));
         let first_line = rows.first().map_or(1, |row| row.line);
-        let mut layout = Self { separator, is_fenced, first_line, ..Self::default() };
+        let width = rows.iter().map(Record::len).max().unwrap_or_default();
+        let mut layout = Self { separator, is_fenced, first_line, width, ..Self::default() };
         let header = match place {
-            HeaderPlace::First => Some(0).filter(|_| !rows.is_empty()),
+            HeaderPlace::Line(_) => Some(0).filter(|_| !rows.is_empty()),
             HeaderPlace::Unknown => find_header(&rows),
             HeaderPlace::Nowhere => None,
         };
@@ -153,6 +189,8 @@ impl Layout {
                 && rows.get(header + 1).is_some_and(Record::is_blank)
                 && !rows.iter().skip(header + 2).any(Record::is_blank)
                 && rows.len() > header + 3;
+            layout.doubtful_title = doubtful_title(&rows, header);
+            layout.has_comments = rows[..=header].iter().any(is_comment);
             layout.first_line = rows[header].line + 1;
             let has_row_names = place == HeaderPlace::Unknown && have_row_names(&rows[header..]);
             let mut names = rows.swap_remove(header);
@@ -165,14 +203,29 @@ impl Layout {
     }
 }
 
+/// The line directly above the header, if nothing shows that it is a title: it is the only such
+/// line, has no separators, and the table contains only text. `name` above `Lee, Ann` looks the same.
+fn doubtful_title(rows: &[Record], header: usize) -> Example {
+    let (title, above) = rows[..header].split_last()?;
+    let is_doubtful = title.len() == 1
+        && !title.is_blank()
+        && !is_comment(title)
+        && above.iter().all(|row| row.is_blank() || is_comment(row))
+        && !is_above_values(&rows[header], &rows[header + 1..]);
+    is_doubtful.then(|| Sample::new(title.cells().next().unwrap_or_default(), title.line))
+}
+
 /// The separator with which most rows have the same number of cells.
-fn find_separator(text: &str) -> u8 {
+fn find_separator(head: Head<'_>) -> u8 {
     let mut best = (0, 0, SEPARATORS[0]);
     // Spaces only separate cells if the names have quotes.
-    let first_line = text.lines().next().unwrap_or_default();
+    let first_line = head.text.lines().next().unwrap_or_default();
     let blank = first_line.contains("\" \"").then_some(b' ');
     for separator in SEPARATORS.into_iter().chain(blank) {
-        let rows = sample_rows(text, separator);
+        if !head.text.as_bytes().contains(&separator) {
+            continue;
+        }
+        let rows = head.rows(separator);
         let rows: Vec<Record> = rows.into_iter().filter(|row| !row.is_blank() && !is_comment(row)).collect();
         let (width, count) = usual_width(&rows);
         // Rounded, so that a title or a truncated row does not decide.
@@ -196,7 +249,8 @@ fn have_row_names(rows: &[Record]) -> bool {
     let Some(cells) = first_cells.filter(|cells| !cells.is_empty()) else { return false };
     let are_counted = || {
         let numbers: Vec<Option<u64>> = cells.iter().map(|(cell, _)| cell.parse().ok()).collect();
-        numbers[0].is_some() && numbers.windows(2).all(|pair| pair[0].map(|number| number + 1) == pair[1])
+        numbers[0].is_some()
+            && numbers.windows(2).all(|pair| pair[0].and_then(|number| number.checked_add(1)) == pair[1])
     };
     cells.iter().all(|(_, is_quoted)| *is_quoted) || cells.len() > 1 && are_counted()
 }
@@ -210,13 +264,19 @@ fn are_names(row: &Record) -> bool {
     filled(row) > 0 && row.cells().all(|cell| cell.is_empty() || is_name(cell))
 }
 
+/// The facts about the first columns below a row of names.
+fn first_columns(names: &Record, below: &[Record]) -> Vec<ColumnFacts> {
+    let mut columns = vec![ColumnFacts::default(); names.len().min(COMPARED_COLUMNS_MAX)];
+    for row in below.iter().filter(|row| !is_comment(row)) {
+        columns.iter_mut().zip(row.cells()).for_each(|(facts, cell)| facts.add(cell, row.line));
+    }
+    columns
+}
+
 /// Whether a row of names is above other types of values: text above a column of numbers, dates or
 /// booleans.
 fn is_above_values(names: &Record, below: &[Record]) -> bool {
-    let mut columns = vec![ColumnFacts::default(); names.len()];
-    for row in below {
-        columns.iter_mut().zip(row.cells()).for_each(|(facts, cell)| facts.add(cell, row.line));
-    }
+    let columns = first_columns(names, below);
     names.cells().zip(&columns).any(|(name, facts)| {
         let is_text = facts.text.is_some() || facts.structures > 0;
         !name.is_empty() && facts.values > 0 && !is_text
@@ -280,25 +340,27 @@ fn is_above_values_only(header: &Record, below: &[Record]) -> bool {
             && WrittenNumber::read(cell).is_none()
             && WrittenTime::read(cell).is_none()
     };
-    let texts: BTreeSet<usize> =
-        header.cells().enumerate().filter(|(_, cell)| is_text(cell)).map(|(position, _)| position).collect();
-    texts.into_iter().any(|position| {
-        let mut facts = ColumnFacts::default();
-        below.iter().for_each(|row| facts.add(row.cells().nth(position).unwrap_or_default(), row.line));
-        facts.are_numbers() || facts.are_dates()
-    })
+    let columns = first_columns(header, below);
+    header
+        .cells()
+        .zip(&columns)
+        .any(|(cell, facts)| is_text(cell) && (facts.are_numbers() || facts.are_dates()))
 }
 
-/// Whether the first row below the names contains units: short text above columns of numbers.
-pub fn is_units(row: &Record, columns: &[ColumnFacts]) -> bool {
+/// Whether all cells of a row look like units.
+pub fn may_be_units(row: &Record) -> bool {
     let is_unit = |cell: &str| {
         let inner = cell.trim_matches(['[', ']', '(', ')']);
         let is_bracketed = cell.starts_with(['[', '(']) && cell.ends_with([']', ')']);
         let is_short = inner.chars().count() <= 12 && WrittenNumber::read(inner).is_none();
         is_short && (is_bracketed || UNITS.contains(&inner.to_lowercase().as_str()) || inner.contains('/'))
     };
-    let of_number = |(cell, facts): (&str, &ColumnFacts)| !cell.is_empty() && facts.are_numbers();
-    row.cells().all(|cell| cell.is_empty() || is_unit(cell)) && row.cells().zip(columns).any(of_number)
+    row.cells().all(|cell| cell.is_empty() || is_unit(cell))
+}
+
+/// Whether a row that [`may_be_units`] is above a column of numbers.
+pub fn is_units(row: &Record, columns: &[ColumnFacts]) -> bool {
+    row.cells().zip(columns).any(|(cell, facts)| !cell.is_empty() && facts.are_numbers())
 }
 
 /// Whether the last row contains totals: it has a matching label, and the sums are correct.
@@ -330,7 +392,7 @@ mod tests {
     use super::*;
 
     fn header(text: &str) -> (char, Vec<String>, u64, bool) {
-        let layout = Layout::find(text, None, HeaderPlace::Unknown);
+        let layout = Layout::find(text, None, HeaderPlace::Unknown, &Cancel::default());
         let names = layout.header.map(|row| row.cells().map(str::to_owned).collect()).unwrap_or_default();
         (char::from(layout.separator), names, layout.first_line, layout.is_doubtful)
     }

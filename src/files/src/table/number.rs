@@ -11,6 +11,18 @@ pub enum DecimalMark {
     Comma,
 }
 
+impl DecimalMark {
+    /// The mark as it is written.
+    pub(crate) fn character(self) -> char {
+        match self {
+            Self::Point => '.',
+            Self::Comma => ',',
+        }
+    }
+}
+
+/// Longer texts are not numbers. The largest number has 309 digits.
+const NUMBER_BYTES_MAX: usize = 512;
 /// Numbers with a plus sign and at least this many digits are telephone numbers.
 const PHONE_DIGITS_MIN: usize = 7;
 /// Whether a character is a full-width form of an ASCII character, as used in East Asia.
@@ -33,6 +45,8 @@ pub struct WrittenNumber {
     pub is_code: bool,
     /// Whether it is a whole number that is too large to be exact.
     pub is_rounded: bool,
+    /// Whether it is a fraction with more digits than its value can restore.
+    pub is_imprecise: bool,
 }
 
 impl WrittenNumber {
@@ -47,6 +61,9 @@ impl WrittenNumber {
     /// Parses a text without surrounding spaces. Returns `None` if it is not a number with either
     /// decimal mark.
     pub fn read(text: &str) -> Option<Self> {
+        if text.len() > NUMBER_BYTES_MAX {
+            return None;
+        }
         if !text.is_ascii() && text.contains(FULL_WIDTH) {
             return Self::read(&text.chars().map(of_usual_width).collect::<String>());
         }
@@ -65,11 +82,16 @@ impl WrittenNumber {
         let is_phone = sign == Sign::Plus
             && !digits.contains(['.', ','])
             && digits.chars().filter_map(digit).count() >= PHONE_DIGITS_MIN;
+        let mantissa = digits.split(['e', 'E']).next().unwrap_or_default();
+        let is_lossy = !point.into_iter().chain(comma).any(|value| has_digits(value, mantissa));
+        let is_whole =
+            mantissa.len() == digits.len() && !mantissa.contains(if point.is_some() { '.' } else { ',' });
         Some(Self {
             point: point.map(signed),
             comma: comma.map(signed),
             is_code: is_code || is_phone,
-            is_rounded: false,
+            is_rounded: is_lossy && is_whole,
+            is_imprecise: is_lossy && !is_whole,
         })
     }
 
@@ -80,12 +102,15 @@ impl WrittenNumber {
             || (sign == Sign::Plus && digits.len() >= PHONE_DIGITS_MIN);
         let is_rounded = !is_exact(digits);
         let value = Some(if sign == Sign::Minus { -value } else { value });
-        Some(Self { point: value, comma: value, is_code, is_rounded })
+        Some(Self { point: value, comma: value, is_code, is_rounded, is_imprecise: false })
     }
 }
 
 /// Splits a number with a unit, such as `$12.50`, `12 kg` or `45%`, into the unit and the number.
 pub fn split_unit(text: &str) -> Option<(&str, String)> {
+    if text.len() > NUMBER_BYTES_MAX {
+        return None;
+    }
     // Spreadsheets put the sign before the currency: -$12.50, ($12.50).
     let negative = text.strip_prefix(MINUS).or_else(|| text.strip_prefix('(')?.strip_suffix(')'));
     let is_unit_first = |rest: &&str| {
@@ -117,8 +142,32 @@ pub fn split_unit(text: &str) -> Option<(&str, String)> {
 
 /// Whether a whole number is exact as a double.
 pub fn is_exact(digits: &str) -> bool {
-    digits.len() <= EXACT_DIGITS
-        || digits.parse::<f64>().is_ok_and(|value| format!("{value:.0}") == digits.trim_start_matches('0'))
+    if digits.len() <= EXACT_DIGITS {
+        return true;
+    }
+    match digits.parse::<u64>() {
+        Ok(number) => number as f64 as u128 == u128::from(number),
+        Err(_) => {
+            digits.parse::<f64>().is_ok_and(|value| format!("{value:.0}") == digits.trim_start_matches('0'))
+        }
+    }
+}
+
+/// Whether printing a value gives the digits from which it was parsed.
+fn has_digits(value: f64, mantissa: &str) -> bool {
+    if mantissa.len() <= EXACT_DIGITS
+        && (value.is_normal() || !mantissa.contains(|digit| matches!(digit, '1'..='9')))
+    {
+        return true;
+    }
+    let significant = |text: &str| {
+        let digits: String =
+            text.chars().take_while(|character| *character != 'e').filter_map(digit).collect();
+        digits.trim_matches('0').to_owned()
+    };
+    let written = significant(mantissa);
+    let decimals = written.len().saturating_sub(1);
+    significant(&format!("{value:e}")) == written || significant(&format!("{value:.decimals$e}")) == written
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -157,12 +206,11 @@ fn of_usual_width(character: char) -> char {
 
 /// The number in the usual format of programs. `None` if it is invalid with this decimal mark.
 fn plain(text: &str, mark: DecimalMark) -> Option<String> {
-    let decimal = if mark == DecimalMark::Point { '.' } else { ',' };
     let (mantissa, exponent) = match text.split_once(['e', 'E']) {
         Some((mantissa, exponent)) => (mantissa, Some(exponent)),
         None => (text, None),
     };
-    let (whole, fraction) = match mantissa.split_once(decimal) {
+    let (whole, fraction) = match mantissa.split_once(mark.character()) {
         Some((whole, fraction)) => (whole, fraction),
         None => (mantissa, ""),
     };

@@ -1,14 +1,55 @@
 //! Reading the records of a table: cells between separators, with or without quotes.
 
+use std::fmt;
 use std::io::Read;
+use std::str::FromStr;
 
 use photondb_base::limits::VALUE_BYTES_MAX;
 
 use crate::error::FileError;
 
 /// Number of bytes read at once.
-const READ_BYTES: usize = 256 * 1024;
+const READ_BYTES: usize = 64 * 1024;
+/// Maximum number of cells in a row. Each column takes several hundred bytes while its type is detected.
+pub const CELLS_MAX: usize = 200_000;
+/// Maximum number of spaces between a closing quote and the end of its cell.
+const PADDING_BYTES_MAX: usize = 64 * 1024;
 const QUOTE: u8 = b'"';
+
+/// The separator between the cells of a table.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Delimiter(u8);
+
+impl Delimiter {
+    /// Each line is one cell. This byte does not occur in UTF-8.
+    pub const NONE: Self = Self(0xff);
+
+    pub(crate) fn byte(self) -> u8 {
+        self.0
+    }
+}
+
+impl FromStr for Delimiter {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        match text.as_bytes() {
+            b"none" => Ok(Self::NONE),
+            b"\\t" => Ok(Self(b'\t')),
+            [byte] if !b"\"\r\n".contains(byte) => Ok(Self(*byte)),
+            _ => Err(format!("`{text}` should be one character of ASCII, \\t or none")),
+        }
+    }
+}
+
+impl fmt::Display for Delimiter {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match *self {
+            Self::NONE => formatter.write_str("none"),
+            Self(byte) => write!(formatter, "{}", char::from(byte)),
+        }
+    }
+}
 
 /// A row of a table. It is reused for all rows.
 #[derive(Clone, Debug, Default)]
@@ -36,8 +77,7 @@ impl Record {
         })
     }
 
-    /// The cells without surrounding spaces. Spreadsheets use quotes because of separators, not
-    /// because of spaces, so quotes make no difference.
+    /// The cells without surrounding spaces, also inside of quotes. Types are detected from these.
     pub fn cells(&self) -> impl Iterator<Item = &str> {
         self.exact_cells().map(|(cell, _)| trimmed(cell))
     }
@@ -47,9 +87,10 @@ impl Record {
         self.cells.insert(0, (0, false));
     }
 
-    /// Whether it only contains white space.
+    /// Whether it only contains white space, and none of it in quotes.
     pub fn is_blank(&self) -> bool {
         self.text.chars().all(is_blank)
+            && self.exact_cells().all(|(cell, is_quoted)| cell.is_empty() || !is_quoted)
     }
 }
 
@@ -79,6 +120,7 @@ pub struct Records<R> {
     line: u64,
     /// The last line ended with a carriage return, which a line feed may follow.
     after_return: bool,
+    row_bytes_max: usize,
 }
 
 /// The position inside of a cell.
@@ -113,7 +155,13 @@ impl<R: Read> Records<R> {
             at_end: false,
             line: 1,
             after_return: false,
+            row_bytes_max: VALUE_BYTES_MAX,
         }
+    }
+
+    /// Sets the maximum length of a row in bytes.
+    pub fn with_row_bytes_max(self, row_bytes_max: usize) -> Self {
+        Self { row_bytes_max, ..self }
     }
 
     /// Reads the next record. Returns `false` at the end. Empty lines are records, too.
@@ -129,7 +177,12 @@ impl<R: Read> Records<R> {
             return Ok(false);
         }
         record.line = self.line;
-        while self.read_cell(&mut text, record)? {}
+        while self.read_cell(&mut text, record)? {
+            if record.len() >= CELLS_MAX {
+                let text = format!("the row has more than {CELLS_MAX} cells");
+                return Err(FileError::line(&self.name, record.line, text));
+            }
+        }
         record.text = String::from_utf8(text)
             .map_err(|_| FileError::line(&self.name, record.line, "the text is not UTF-8"))?;
         Ok(true)
@@ -202,14 +255,19 @@ impl<R: Read> Records<R> {
                     place = Place::Quoted;
                 }
             }
-            if text.len() > VALUE_BYTES_MAX {
-                let detail =
-                    format!("the row is longer than {VALUE_BYTES_MAX} bytes; is a quote not closed?");
-                return Err(FileError::line(&self.name, record.line, detail));
-            }
+            self.check_length(text, record)?;
         };
+        self.check_length(text, record)?;
         record.cells.push((text.len(), matches!(place, Place::Quoted | Place::AfterQuote)));
         Ok(more)
+    }
+
+    fn check_length(&self, text: &[u8], record: &Record) -> Result<(), FileError> {
+        if text.len() <= self.row_bytes_max {
+            return Ok(());
+        }
+        let text = format!("the row is longer than {} bytes; is a quote not closed?", self.row_bytes_max);
+        Err(FileError::line(&self.name, record.line, text))
     }
 
     /// Moves past the end of a cell. Returns `false` if the record ends, too.
@@ -229,7 +287,7 @@ impl<R: Read> Records<R> {
         let mut count = 0;
         loop {
             match self.unread().get(count).copied() {
-                Some(b' ') => count += 1,
+                Some(b' ') if count < PADDING_BYTES_MAX => count += 1,
                 None if self.fill()? => {}
                 byte => {
                     let is_end = byte.is_none_or(|byte| is_end(byte, self.separator));

@@ -5,6 +5,7 @@ use encoding_rs::{WINDOWS_1250, WINDOWS_1252, WINDOWS_1254};
 
 use super::encoding::Encoding;
 use crate::error::FileError;
+use crate::message::{Advice, Message, OptionName};
 
 /// The Hungarian letters ő and ű, which are õ and û in the code page of Western Europe.
 const HUNGARIAN: [u8; 4] = [0xd5, 0xdb, 0xf5, 0xfb];
@@ -73,27 +74,25 @@ impl CodePages {
         let shown = |encoding: &'static encoding_rs::Encoding| encoding.decode(word).0.trim().to_owned();
         if self.valid >= self.invalid {
             let text = format!(
-                "`{}` is not UTF-8, but other parts of the file are: correct the line, or set the encoding of the whole file with --encoding",
+                "`{}` is not UTF-8, but other parts of the file are, so the line may need to be corrected",
                 String::from_utf8_lossy(word).trim()
             );
-            return Err(FileError::line(name, *line, text));
+            return Err(FileError::advised(name, *line, Message::new(text).with(Advice::other_encoding())));
         }
         if guess == WINDOWS_1252 && self.is_western() {
             return Ok(Encoding(WINDOWS_1252));
         }
-        Err(FileError::Ambiguous {
-            name: name.to_owned(),
-            line: *line,
-            detail: format!(
-                "the text is not UTF-8; in {} this would be `{}`, in {} `{}`",
-                guess.name(),
-                shown(guess),
-                other_than(guess).name(),
-                shown(other_than(guess))
-            ),
-            option: "encoding",
-            values: format!("{}, or the name of another encoding", guess.name().to_ascii_lowercase()),
-        })
+        let other = other_than(guess);
+        let text = format!(
+            "the text is not UTF-8; in {} this would be `{}`, in {} `{}`",
+            guess.name(),
+            shown(guess),
+            other.name(),
+            shown(other)
+        );
+        let choice = |name: &str| Advice::set(OptionName::Encoding, name.to_ascii_lowercase(), "");
+        let message = Message::new(text).with(choice(guess.name())).with(choice(other.name()));
+        Err(FileError::advised(name, *line, message.with(Advice::other_encoding())))
     }
 
     /// Whether the letters that differ between the code pages of Western Europe, Hungary and Turkey
@@ -164,7 +163,7 @@ mod tests {
         ] {
             let error = found(label, word).expect_err(word);
             assert!(error.starts_with("a.csv: line 3: the text is not UTF-8"), "{error}");
-            assert!(error.contains("--encoding"), "{error}");
+            assert!(error.contains("encoding="), "{error}");
         }
         assert!(found("windows-1251", "Москва").expect_err("it is open").contains("`Москва`"));
     }

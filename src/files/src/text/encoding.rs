@@ -6,21 +6,14 @@ use encoding_rs::{UTF_8, UTF_16BE, UTF_16LE};
 
 use super::code_page::CodePages;
 use crate::error::FileError;
+use crate::format::refuse_binary;
+use crate::message::{Advice, Message};
 use crate::source::Source;
 
 /// A text encoding, with the names of the WHATWG Encoding Standard.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Encoding(pub(super) &'static encoding_rs::Encoding);
 
-/// The first bytes of files that are not text, with advice for users.
-const NO_TEXT: [(&[u8], &str); 6] = [
-    (b"PK\x03\x04", "this is a workbook or an archive, not text: save it as CSV, or extract it"),
-    (b"\xd0\xcf\x11\xe0", "this is an old Excel workbook, not text: save it as CSV"),
-    (b"PAR1", "this is a Parquet file, not text: convert it to CSV or JSON"),
-    (b"SQLite format 3\0", "this is a SQLite database, not text: export its tables as CSV or JSON"),
-    (b"\xff\xfe\0\0", "the text is in UTF-32: save it as UTF-8"),
-    (b"\0\0\xfe\xff", "the text is in UTF-32: save it as UTF-8"),
-];
 /// In UTF-16 text, at least one in this many characters is below 256, because of line breaks,
 /// separators and digits.
 const UTF_16_SHARE: usize = 12;
@@ -50,12 +43,20 @@ impl Encoding {
         Self::of_mark(head).or_else(|| utf_16(head)).unwrap_or(Self::UTF_8)
     }
 
-    /// The encoding of a source. `name` is its name for errors. The code page of Western Europe is
-    /// only used if no other one would be as plausible.
-    pub(crate) fn find(name: &str, source: &mut Source) -> Result<Self, FileError> {
+    /// The note that a code page was detected, which is never certain.
+    pub(crate) fn note(self) -> Option<Message> {
+        let text = format!("the file is read as {}", self.name());
+        self.is_code_page().then(|| Message::new(text).with(Advice::other_encoding()))
+    }
+
+    /// The encoding of a source, unless one is `given`. Fails for files that are not text. `name` is
+    /// the name of the source for errors. The code page of Western Europe is only used if no other
+    /// one would be as plausible.
+    pub(crate) fn find(name: &str, source: &mut Source, given: Option<Self>) -> Result<Self, FileError> {
         let (head, is_whole) = source.head().map_err(|error| FileError::reading(name, error))?;
-        if let Some((_, advice)) = NO_TEXT.iter().find(|(start, _)| head.starts_with(start)) {
-            return Err(FileError::whole(name, *advice));
+        refuse_binary(name, &head)?;
+        if let Some(given) = given {
+            return Ok(given);
         }
         let encoding = Self::of_head(&head);
         if encoding != Self::UTF_8 || is_utf_8(&head, is_whole) {
@@ -66,7 +67,7 @@ impl Encoding {
         pages.encoding(name)
     }
 
-    /// The same if text that is not UTF-8 was found after the start. Examines the whole text.
+    /// Detects the encoding from the whole text, for files whose start looked like UTF-8.
     pub(crate) fn find_in_whole_text(name: &str, source: &mut Source) -> Result<Self, FileError> {
         let reading = |error| FileError::reading(name, error);
         let mut input = source.open().map_err(reading)?;

@@ -23,13 +23,13 @@ pub fn read_text(path: &Path) -> Result<String, FileError> {
 pub fn read_text_of(name: &str, mut source: Source) -> Result<String, FileError> {
     let reading = |error| FileError::reading(name, error);
     source.keep().map_err(reading)?;
-    let text = Encoding::find(name, &mut source).and_then(|encoding| {
+    let text = Encoding::find(name, &mut source, None).and_then(|encoding| {
         let reader = TextReader::new(source.open().map_err(reading)?, encoding);
         std::io::read_to_string(reader).map_err(reading)
     });
     // The commands that read such files have no option for the encoding.
-    text.map_err(|error| match error.line_and_detail() {
-        Some((line, _)) => FileError::line(name, line, "the text is not UTF-8: save the file as UTF-8"),
+    text.map_err(|error| match error.line_number() {
+        Some(line) => FileError::line(name, line, "the text is not UTF-8: save the file as UTF-8"),
         None => error,
     })
 }

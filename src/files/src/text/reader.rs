@@ -7,6 +7,7 @@ use thiserror::Error;
 
 use super::encoding::Encoding;
 use crate::error::FileError;
+use crate::message::{Advice, Message};
 
 /// Number of bytes read at once.
 const READ_BYTES: usize = 64 * 1024;
@@ -24,8 +25,8 @@ pub struct EncodingError {
 impl EncodingError {
     pub(crate) fn of_file(self, name: &str) -> FileError {
         let encoding = self.encoding.name();
-        let detail = format!("the text is not {encoding}: correct it, or set its encoding with --encoding");
-        FileError::line(name, self.line, detail)
+        let message = Message::new(format!("the text is not {encoding}")).with(Advice::other_encoding());
+        FileError::advised(name, self.line, message)
     }
 }
 
@@ -75,26 +76,38 @@ pub struct TextReader<R> {
     /// The start of the text that the caller has not read yet.
     start: usize,
     at_end: bool,
+    /// The error that follows the unread text.
+    error: Option<EncodingError>,
 }
 
 impl<R: Read> TextReader<R> {
     /// Reads a source in an encoding.
     pub fn new(source: R, encoding: Encoding) -> Self {
         let transcoder = Transcoder::new(encoding);
-        Self { source, transcoder, input: vec![0; READ_BYTES], text: Vec::new(), start: 0, at_end: false }
+        Self {
+            source,
+            transcoder,
+            input: vec![0; READ_BYTES],
+            text: Vec::new(),
+            start: 0,
+            at_end: false,
+            error: None,
+        }
     }
 }
 
 impl<R: Read> Read for TextReader<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         while self.start == self.text.len() && !self.at_end {
+            if let Some(error) = self.error {
+                return Err(io::Error::new(io::ErrorKind::InvalidData, error));
+            }
             self.text.clear();
             self.start = 0;
             let count = self.source.read(&mut self.input)?;
-            self.at_end = count == 0;
             let part = self.input.get(..count).unwrap_or_default();
-            let pushed = self.transcoder.push(part, self.at_end, &mut self.text);
-            pushed.map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))?;
+            self.error = self.transcoder.push(part, count == 0, &mut self.text).err();
+            self.at_end = count == 0 && self.error.is_none();
         }
         let mut unread = self.text.get(self.start..).unwrap_or_default();
         let count = unread.read(buffer)?;

@@ -29,7 +29,7 @@ pub(super) enum Payload {
 /// Name, schema and description of a parameter in the query string.
 type QueryParameter = (&'static str, fn() -> Value, &'static str);
 
-pub(super) const QUERY_PARAMETERS: [QueryParameter; 13] = [
+pub(super) const QUERY_PARAMETERS: [QueryParameter; 27] = [
     (
         "filter",
         || json!({"type":"string","contentMediaType":"application/json"}),
@@ -37,7 +37,7 @@ pub(super) const QUERY_PARAMETERS: [QueryParameter; 13] = [
     ),
     ("order", || json!({"type":"string"}), "The field to sort by; a leading minus means descending order."),
     ("index", || json!({"type":"string"}), "The index to sort by; a leading minus means descending order."),
-    ("fields", || json!({"type":"string"}), "The fields to return, separated by commas."),
+    ("fields", || json!({"type":"string"}), "The fields to return or import, separated by commas."),
     ("after", || json!({"type":"string"}), "The key of the last document on the previous page."),
     ("skip", || json!({"type":"integer","minimum":0,"maximum":1000000000}), "Number of documents to skip."),
     (
@@ -52,6 +52,20 @@ pub(super) const QUERY_PARAMETERS: [QueryParameter; 13] = [
         || json!({"enum":["error","replace","update"]}),
         "What to do with documents whose key already exists.",
     ),
+    ("name", || json!({"type":"string"}), "The name of the file, whose extension may show its format."),
+    ("format", || json!({"enum":["csv","json","ndjson","geojson"]}), "The format of the file."),
+    ("encoding", || json!({"type":"string"}), "The encoding of the file, such as windows-1252."),
+    ("delimiter", || json!({"type":"string"}), "The separator in CSV: a character, or `none`."),
+    ("header_line", || json!({"type":"integer","minimum":1}), "The line of CSV with the column names."),
+    ("no_header", || json!({"type":"boolean"}), "Whether the first line of CSV contains values."),
+    ("custom_header", || json!({"type":"string"}), "The names of the columns, separated by commas."),
+    ("types", || json!({"type":"string"}), "The types of columns, such as `auto,zip:string`."),
+    ("decimal", || json!({"enum":["point","comma"]}), "The decimal mark of numbers in CSV."),
+    ("dates", || json!({"enum":["day-first","month-first"]}), "The order of day and month in CSV."),
+    ("all_rows", || json!({"type":"boolean"}), "Whether units, totals and comments in CSV are documents."),
+    ("from_line", || json!({"type":"integer","minimum":1}), "The first line of the file to import."),
+    ("preview", || json!({"type":"boolean"}), "Whether to return the first documents without inserting."),
+    ("partial", || json!({"type":"boolean"}), "Whether the body of a preview is only the start of a file."),
     ("query", || json!({"type":"string"}), "A changefeed as ReQL, or as a term in its JSON form."),
     ("db", || json!({"type":"string"}), "The default database."),
     ("owner", || json!({"type":"string"}), "The user who saved the query; by default the current one."),
@@ -83,6 +97,27 @@ const INSERTED: &[(&str, &str, &[Payload])] = &[
 ];
 const PAGE_PARAMETERS: &[&str] =
     &["filter", "order", "index", "fields", "after", "skip", "limit", "json_key"];
+const INSERT_PARAMETERS: &[&str] = &[
+    "durability",
+    "conflict",
+    "name",
+    "format",
+    "encoding",
+    "delimiter",
+    "header_line",
+    "no_header",
+    "custom_header",
+    "types",
+    "decimal",
+    "dates",
+    "all_rows",
+    "fields",
+    "from_line",
+    "preview",
+    "partial",
+];
+const TABLE_FILE: Payload = Payload::Text("text/csv");
+const ANY_FILE: Payload = Payload::Bytes("application/octet-stream");
 const WRITE_PARAMETERS: &[&str] = &["durability", "json_key"];
 
 macro_rules! operations {
@@ -121,7 +156,7 @@ operations! {
     "get" "/api/databases/{db}/tables/{table}" "table" "resources" "A table." [] [] TABLE;
     "delete" "/api/databases/{db}/tables/{table}" "dropTable" "resources" "Drops a table with its documents." [] [] NOTHING;
     "get" "/api/databases/{db}/tables/{table}/documents" "documents" "resources" "A page of documents." [PAGE_PARAMETERS] [] PAGE;
-    "post" "/api/databases/{db}/tables/{table}/documents" "insertDocuments" "resources" "Inserts documents." [&["durability", "conflict"]] [Payload::Json("Documents"), LINES] INSERTED;
+    "post" "/api/databases/{db}/tables/{table}/documents" "insertDocuments" "resources" "Inserts documents." [INSERT_PARAMETERS] [Payload::Json("Documents"), LINES, TABLE_FILE, ANY_FILE] INSERTED;
     "get" "/api/databases/{db}/tables/{table}/documents/{id}" "document" "resources" "A document." [&["json_key"]] [] DOCUMENT;
     "put" "/api/databases/{db}/tables/{table}/documents/{id}" "putDocument" "resources" "Creates or replaces a document." [WRITE_PARAMETERS] [Payload::Json("Document")] PUT;
     "patch" "/api/databases/{db}/tables/{table}/documents/{id}" "updateDocument" "resources" "Merges fields into a document." [WRITE_PARAMETERS] [Payload::Json("Document")] SUMMARY;
@@ -131,7 +166,7 @@ operations! {
     "get" "/api/tables/{table}" "defaultTable" "resources" "A table of the database `test`." [] [] TABLE;
     "delete" "/api/tables/{table}" "dropDefaultTable" "resources" "Drops a table of the database `test`." [] [] NOTHING;
     "get" "/api/tables/{table}/documents" "defaultDocuments" "resources" "A page of documents." [PAGE_PARAMETERS] [] PAGE;
-    "post" "/api/tables/{table}/documents" "insertDefaultDocuments" "resources" "Inserts documents." [&["durability", "conflict"]] [Payload::Json("Documents"), LINES] INSERTED;
+    "post" "/api/tables/{table}/documents" "insertDefaultDocuments" "resources" "Inserts documents." [INSERT_PARAMETERS] [Payload::Json("Documents"), LINES, TABLE_FILE, ANY_FILE] INSERTED;
     "get" "/api/tables/{table}/documents/{id}" "defaultDocument" "resources" "A document." [&["json_key"]] [] DOCUMENT;
     "put" "/api/tables/{table}/documents/{id}" "putDefaultDocument" "resources" "Creates or replaces a document." [WRITE_PARAMETERS] [Payload::Json("Document")] PUT;
     "patch" "/api/tables/{table}/documents/{id}" "updateDefaultDocument" "resources" "Merges fields into a document." [WRITE_PARAMETERS] [Payload::Json("Document")] SUMMARY;

@@ -53,6 +53,10 @@ fn error() -> Value {
             ("query", string()),
             ("span", span),
             ("query_offset", number()),
+            (
+                "details",
+                object(&[("text", string()), ("advice", list(json!({ "type": "object" })))], &["text"]),
+            ),
         ],
         &["kind", "message"],
     );

@@ -11,18 +11,18 @@ use photondb_datum::{Datum, Text, message_pack};
 use photondb_reql::{ReqlError, TermId, TermType};
 use serde::Deserialize;
 
-use super::files::InsertParameters;
+use super::advice::with_notes;
+use super::files::{self, Import};
+use super::insert_parameters::InsertParameters;
 use super::outcome::{conflict, count, first_error, parse, respond, respond_as, unless_missing, value};
 use super::place::{DocumentPath, KeyStyle, TablePath, has_table};
 use super::query::QueryBuilder;
-use super::{bulk, files};
 use crate::answer::{Form, MESSAGE_PACK, write_value};
 use crate::body;
 use crate::caller::Caller;
 use crate::endpoint::Shared;
 use crate::error::HttpError;
 use crate::extract::{PathParameters, QueryParameters};
-use crate::lines;
 use crate::stack::with_room;
 
 /// Options of writes.
@@ -125,21 +125,31 @@ pub(super) async fn insert(
     headers: HeaderMap,
     body: Body,
 ) -> Result<Response, HttpError> {
-    let parameters = insert.write();
-    if lines::are_sent(&headers) || files::are_lines(&headers) {
-        let encoding = insert.encoding(&headers)?;
-        return bulk::insert(&shared, &caller, &path, &parameters, encoding, body).await;
+    let import =
+        Import { shared: &shared, caller: &caller, path: &path, parameters: &insert, headers: &headers };
+    if insert.is_file(&headers) {
+        return Box::pin(import.run(body)).await;
     }
-    if let Some(format) = files::format(&headers) {
-        return files::insert(&shared, &caller, &path, &insert, format, &headers, body).await;
-    }
-    let given = documents_of(&headers, body).await?;
+    let primary_key = path.primary_key(&shared.context.catalog.state());
+    let (given, notes) = if body::content_type(&headers) == MESSAGE_PACK {
+        if insert.preview {
+            return Err(HttpError::bad_request("Only files and JSON have a preview."));
+        }
+        (documents_of(&headers, body).await?, Vec::new())
+    } else {
+        let bytes = body::read(&headers, body).await?;
+        body::check_json(&headers)?;
+        match files::json_value(&headers, &bytes, &primary_key) {
+            Some(parsed) => parsed,
+            None => return Box::pin(import.run_for_json(bytes)).await,
+        }
+    };
     let is_one = given.is_plain_object();
     if !is_one && given.as_array().is_none() {
         return Err(HttpError::bad_request("Expected a document, or an array of documents."));
     }
-    let own_key = given.get(path.primary_key(&shared.context.catalog.state()).as_str());
-    let summary = insert_rows(&shared, &caller, &path, &parameters, given).await?;
+    let own_key = given.get(&primary_key);
+    let summary = with_notes(insert_rows(&shared, &caller, &path, &insert.write(), given).await?, &notes);
     if !is_one {
         return respond(StatusCode::OK, &summary);
     }
@@ -226,7 +236,7 @@ async fn documents_of(headers: &HeaderMap, body: Body) -> Result<Datum, HttpErro
             .map_err(|error| HttpError::bad_request(format!("The document cannot be read: {error}.")));
     }
     body::check_json(headers)?;
-    parse(&files::utf_8(headers, &bytes)?)
+    parse(&files::json_text(headers, &bytes)?)
 }
 
 async fn object(headers: &HeaderMap, body: Body) -> Result<Datum, HttpError> {
@@ -266,7 +276,7 @@ fn location(path: &TablePath, key: &Datum) -> Result<String, ReqlError> {
 }
 
 /// Percent-encodes bytes for a path segment.
-fn escape(bytes: &[u8]) -> String {
+pub(super) fn escape(bytes: &[u8]) -> String {
     let mut out = String::with_capacity(bytes.len());
     for byte in bytes {
         match byte {

@@ -1,178 +1,113 @@
-//! Inserts of files: CSV and GeoJSON in any common variant, and JSON in other encodings than UTF-8.
+//! Inserts of files, which the same reader handles as for `photondb import`.
 
-use axum::body::Body;
-use axum::http::header::CONTENT_TYPE;
+use std::borrow::Cow;
+
+use axum::body::{Body, Bytes};
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
 use photondb_datum::Datum;
-use photondb_files::{Description, Encoding, FileError, Format, ReadOptions, Rows, Source, Transcoder};
-use serde::Deserialize;
+use photondb_files::{
+    Description, Destination, Encoding, Format, Message, ReadOptions, Rows, Transcoder, has_more_values,
+    notes_on_json, parse_json,
+};
+use photondb_reql::{ReqlError, TermType};
+use photondb_server::protocol::QueryAnswer;
 
-use super::bulk::{BATCH_BYTES_MAX, BATCH_ROWS_MAX, Progress};
-use super::documents::{WriteParameters, insert_rows};
+use super::advice::with_notes;
+use super::bulk;
+use super::insert_parameters::{InsertParameters, charset};
 use super::outcome::respond;
 use super::place::TablePath;
-use crate::body;
+use super::query::QueryBuilder;
+use super::upload::{Upload, refused};
 use crate::caller::Caller;
 use crate::endpoint::Shared;
 use crate::error::HttpError;
-use crate::origin::text;
+use crate::limits::BODY_VALUES_MAX;
 use crate::stack::with_room;
 
-/// Alternative media types of JSON Lines.
-const LINES: [&str; 4] =
-    ["application/ndjson", "application/jsonl", "application/x-jsonlines", "application/x-jsonl"];
-/// Media types of files, with their formats.
-const FILES: [(&str, Format); 4] = [
-    ("text/csv", Format::Csv),
-    ("application/csv", Format::Csv),
-    ("text/tab-separated-values", Format::Csv),
-    ("application/geo+json", Format::GeoJson),
-];
-/// Number of documents in a preview.
+/// Maximum number of documents in a preview.
 const PREVIEW_ROWS: usize = 20;
-/// The file's name in error messages.
-pub(super) const NAME: &str = "the body";
 
-/// Options for reading a file, with the same names as the flags of `photondb import`. Missing ones
-/// are detected from the file.
-#[derive(Clone, Debug, Default, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(super) struct InsertParameters {
-    durability: Option<String>,
-    conflict: Option<String>,
-    #[serde(default)]
-    json_key: bool,
-    encoding: Option<String>,
-    delimiter: Option<char>,
-    types: Option<String>,
-    decimal: Option<String>,
-    dates: Option<String>,
-    #[serde(default)]
-    all_rows: bool,
-    /// Whether to return the first documents instead of inserting them.
-    #[serde(default)]
-    preview: bool,
+/// A request to insert a file.
+pub(super) struct Import<'a> {
+    pub shared: &'a Shared,
+    pub caller: &'a Caller,
+    pub path: &'a TablePath,
+    pub parameters: &'a InsertParameters,
+    pub headers: &'a HeaderMap,
 }
 
-impl InsertParameters {
-    /// Returns the options of the write.
-    pub(super) fn write(&self) -> WriteParameters {
-        WriteParameters::new(self.durability.clone(), self.conflict.clone(), self.json_key)
+impl Import<'_> {
+    /// Inserts or previews the documents of a file. Documents before an error stay inserted.
+    pub(super) async fn run(&self, body: Body) -> Result<Response, HttpError> {
+        let mut upload = Upload::new(body);
+        let summary = self.read(&mut upload).await;
+        upload.discard().await;
+        respond(StatusCode::OK, &summary?)
     }
 
-    fn read(&self, headers: &HeaderMap) -> Result<ReadOptions, HttpError> {
-        let types = self.types.iter().flat_map(|types| types.split(',')).map(str::parse);
-        let delimiter = match self.delimiter.map(u8::try_from) {
-            Some(Err(_)) => {
-                return Err(HttpError::bad_request("The delimiter should be an ASCII character."));
-            }
-            delimiter => delimiter.and_then(Result::ok),
+    /// Inserts JSON that is not one value in Unicode: several documents, a code page, gzip, or an
+    /// array that is too long. As for other JSON, nothing is inserted if any part is invalid.
+    pub(super) async fn run_for_json(&self, bytes: Bytes) -> Result<Response, HttpError> {
+        let options = ReadOptions { refuses_non_finite: true, ..self.parameters.read(self.headers)? };
+        let mut upload = Upload::new(Body::from(bytes.clone()));
+        upload.validate(bytes, options).await?;
+        respond(StatusCode::OK, &self.read(&mut upload).await?)
+    }
+
+    async fn read(&self, upload: &mut Upload) -> Result<Datum, HttpError> {
+        let format = self.parameters.format(self.headers)?;
+        let options = self.parameters.read(self.headers)?;
+        let mut destination = Destination::new(&self.path.primary_key(&self.shared.context.catalog.state()));
+        // Programs send NDJSON in many small requests, which should not each read the table.
+        if format != Some(Format::Ndjson) || self.parameters.asks_for_import() {
+            // The table of a preview may not exist yet, and a user may only be allowed to write.
+            self.sample(&mut destination).await.ok();
+        }
+        let options = ReadOptions { destination: Some(destination), ..options };
+        let rows = upload.open(format, options, self.parameters.partial).await?;
+        match self.parameters.preview {
+            true => preview(upload, rows, self.parameters.partial).await,
+            false => bulk::insert(self, upload, rows).await,
+        }
+    }
+
+    /// Reads some documents of the table, with the permissions of the caller.
+    async fn sample(&self, destination: &mut Destination) -> Result<(), ReqlError> {
+        let mut query = QueryBuilder::new();
+        let table = query.table(&self.path.db, &self.path.table);
+        let count = query.value(Destination::SAMPLE_DOCUMENTS);
+        let root = query.term(TermType::Limit, &[table, count]);
+        let session = self.caller.session(self.shared);
+        let QueryAnswer::Rows(mut rows, mut rest) = session.run(query.finish(root)?).await?.answer else {
+            return Ok(());
         };
-        Ok(ReadOptions {
-            encoding: self.encoding(headers)?,
-            delimiter,
-            types: types.collect::<Result<_, _>>().map_err(HttpError::bad_request)?,
-            decimal: parsed(self.decimal.as_deref())?,
-            dates: parsed(self.dates.as_deref())?,
-            all_rows: self.all_rows,
-            ..ReadOptions::default()
-        })
-    }
-
-    /// Returns the encoding given by the parameter or the content type.
-    pub(super) fn encoding(&self, headers: &HeaderMap) -> Result<Option<Encoding>, HttpError> {
-        match &self.encoding {
-            Some(name) => parsed(Some(name)),
-            None => charset(headers),
+        while rows.iter().all(|row| destination.add(row))
+            && let Some(mut cursor) = rest
+        {
+            let batch = cursor.next().await?;
+            rows = batch.rows;
+            rest = batch.more.then_some(cursor);
         }
+        Ok(())
     }
 }
 
-fn parsed<T: std::str::FromStr<Err = String>>(value: Option<&str>) -> Result<Option<T>, HttpError> {
-    value.map(str::parse).transpose().map_err(HttpError::bad_request)
-}
-
-fn charset(headers: &HeaderMap) -> Result<Option<Encoding>, HttpError> {
-    let content_type = text(headers, CONTENT_TYPE.as_str()).unwrap_or_default();
-    let parameters = content_type.split(';').skip(1).filter_map(|parameter| parameter.split_once('='));
-    let mut charsets = parameters.filter(|(name, _)| name.trim().eq_ignore_ascii_case("charset"));
-    parsed(charsets.next().map(|(_, value)| value.trim().trim_matches('"')))
-}
-
-/// Whether the body has an alternative media type of JSON Lines.
-pub(super) fn are_lines(headers: &HeaderMap) -> bool {
-    LINES.contains(&body::content_type(headers).as_str())
-}
-
-/// Returns the format of a file by its media type; `None` for other bodies.
-pub(super) fn format(headers: &HeaderMap) -> Option<Format> {
-    let found = body::content_type(headers);
-    FILES.iter().find(|(name, _)| *name == found).map(|(_, format)| *format)
-}
-
-/// Converts JSON to UTF-8. Byte-order marks are removed.
-pub(super) fn utf_8(headers: &HeaderMap, bytes: &[u8]) -> Result<Vec<u8>, HttpError> {
-    let encoding = charset(headers)?.unwrap_or_else(|| Encoding::of_head(bytes));
-    let mut out = Vec::new();
-    let pushed = Transcoder::new(encoding).push(bytes, true, &mut out);
-    pushed.map_err(|error| HttpError::bad_request(format!("The document cannot be read: {error}.")))?;
-    Ok(out)
-}
-
-/// Inserts the documents of a file. Documents before an error stay inserted.
-pub(super) async fn insert(
-    shared: &Shared,
-    caller: &Caller,
-    path: &TablePath,
-    parameters: &InsertParameters,
-    format: Format,
-    headers: &HeaderMap,
-    body: Body,
-) -> Result<Response, HttpError> {
-    let (write, options) = (parameters.write(), parameters.read(headers)?);
-    let bytes = body::read(headers, body).await?;
-    let open = move || {
-        let mut source = Source::memory(&*bytes);
-        Rows::open(NAME, &mut source, format, &options)
-    };
-    let mut rows = work(move || with_room(open)).await?.map_err(|error| refused(&error))?;
-    if parameters.preview {
-        let (documents, rows) = work(move || with_room(|| (first_documents(&mut rows), rows))).await?;
-        let documents = documents.map_err(|error| refused(&error))?;
-        return respond(StatusCode::OK, &described(documents, rows.description()));
+/// Returns the first documents of a file, with what was detected. The rest is read for its notes
+/// and errors, unless the body is only a part of the file.
+async fn preview(upload: &mut Upload, rows: Rows, is_partial: bool) -> Result<Datum, HttpError> {
+    let (mut rows, mut batch) = upload.next_batch(rows).await?;
+    let mut documents = std::mem::take(&mut batch.documents);
+    documents.truncate(PREVIEW_ROWS);
+    let is_enough = is_partial && !documents.is_empty();
+    while !is_enough && !batch.is_last {
+        if let Some(error) = &batch.error {
+            return Err(refused(error));
+        }
+        (rows, batch) = upload.next_batch(rows).await?;
     }
-    let mut progress = Progress::default();
-    loop {
-        let (rest, batch, failure) = work(move || {
-            let (batch, failure) = with_room(|| next_batch(&mut rows));
-            (rows, batch, failure)
-        })
-        .await?;
-        rows = rest;
-        let is_last = batch.is_empty();
-        if !is_last {
-            let summary = insert_rows(shared, caller, path, &write, Datum::array(batch)).await;
-            progress.add(&summary.map_err(|error| progress.interrupted(&error))?);
-        }
-        if let Some(error) = failure {
-            return Err(progress.interrupted(&refused(&error)));
-        }
-        if is_last {
-            return respond(StatusCode::OK, &progress.summary_with(&rows.description().notes));
-        }
-    }
-}
-
-fn first_documents(rows: &mut Rows) -> Result<Vec<Datum>, FileError> {
-    let mut documents = Vec::new();
-    while documents.len() < PREVIEW_ROWS {
-        match rows.next_row()? {
-            Some(row) => documents.push(row.document),
-            None => break,
-        }
-    }
-    Ok(documents)
+    Ok(with_notes(described(documents, rows.description()), &rows.notes()))
 }
 
 /// Returns documents with the detected properties of their file.
@@ -188,72 +123,41 @@ fn described(documents: Vec<Datum>, description: &Description) -> Datum {
         ("documents", Datum::array(documents)),
         ("columns", Datum::array(columns)),
         ("encoding", text(description.encoding)),
-        ("notes", Datum::array(description.notes.iter().map(|note| text(note)))),
+        ("notes", Datum::array([])),
     ];
     Datum::object(fields.into_iter().chain(separator))
 }
 
-/// Reads the next documents, and the error if one occurs.
-fn next_batch(rows: &mut Rows) -> (Vec<Datum>, Option<FileError>) {
-    let (mut batch, mut bytes) = (Vec::new(), 0);
-    while batch.len() < BATCH_ROWS_MAX && bytes < BATCH_BYTES_MAX {
-        match rows.next_row() {
-            Ok(Some(row)) => {
-                bytes += row.document.packed_bytes();
-                batch.push(row.document);
-            }
-            Ok(None) => break,
-            Err(error) => return (batch, Some(error)),
-        }
+/// Converts JSON to UTF-8, and checks that parsing it takes a bounded amount of memory. Byte-order
+/// marks are removed.
+pub(super) fn json_text<'a>(headers: &HeaderMap, bytes: &'a [u8]) -> Result<Cow<'a, [u8]>, HttpError> {
+    let encoding = charset(headers)?.unwrap_or_else(|| Encoding::of_head(bytes));
+    let text = if encoding == Encoding::UTF_8 {
+        // The parser checks the characters.
+        Cow::Borrowed(bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(bytes))
+    } else {
+        let mut text = Vec::new();
+        let pushed = Transcoder::new(encoding).push(bytes, true, &mut text);
+        pushed.map_err(|error| HttpError::bad_request(format!("The document cannot be read: {error}.")))?;
+        Cow::Owned(text)
+    };
+    if has_more_values(&text, BODY_VALUES_MAX) {
+        return Err(HttpError::too_large(format!("The body has more than {BODY_VALUES_MAX} values.")));
     }
-    (batch, None)
+    Ok(text)
 }
 
-/// Runs blocking work on another thread.
-async fn work<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, HttpError> {
-    let done = tokio::task::spawn_blocking(work).await;
-    done.map_err(|_| {
-        HttpError::new(StatusCode::INTERNAL_SERVER_ERROR, "Internal", "The file could not be read.")
+/// Parses a body that is one JSON value, with the notes that the same file would get. `None` for
+/// anything else, which [`Import::run_for_json`] then reads or explains.
+pub(super) fn json_value(
+    headers: &HeaderMap,
+    bytes: &[u8],
+    primary_key: &str,
+) -> Option<(Datum, Vec<Message>)> {
+    let text = json_text(headers, bytes).ok()?;
+    with_room(|| {
+        let value = parse_json(&text).ok()?;
+        let notes = notes_on_json(&text, &value, primary_key);
+        Some((value, notes))
     })
-}
-
-/// Converts the error of a file. The flags of `photondb import` in its message are replaced by URL
-/// parameters.
-fn refused(error: &FileError) -> HttpError {
-    let message = error.to_string();
-    let mut words = message.split(' ').peekable();
-    let mut out = String::new();
-    while let Some(word) = words.next() {
-        if !out.is_empty() {
-            out.push(' ');
-        }
-        match word.strip_prefix("--") {
-            None => out.push_str(word),
-            Some(option) => {
-                out.push_str(&format!("?{option}"));
-                if let Some(value) = words.next_if(|_| !option.ends_with([':', ';', ','])) {
-                    out.push_str(&format!("={value}"));
-                }
-            }
-        }
-    }
-    HttpError::bad_request(out)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn advice_names_parameters() {
-        let error = FileError::Ambiguous {
-            name: NAME.to_owned(),
-            line: 2,
-            detail: "`day` has `12/11/2024`".to_owned(),
-            option: "dates",
-            values: "day-first or --dates month-first".to_owned(),
-        };
-        let text = "the body: line 2: `day` has `12/11/2024`; use ?dates=day-first or ?dates=month-first";
-        assert_eq!(refused(&error).to_json()["message"], text);
-    }
 }

@@ -1,14 +1,17 @@
 //! Databases, tables and documents as REST resources. Each request is executed as one ReQL query.
 
+mod advice;
 mod bulk;
 mod databases;
 mod documents;
 mod files;
+mod insert_parameters;
 mod listing;
 mod outcome;
 mod place;
 mod query;
 mod saved_queries;
+mod upload;
 
 use std::sync::Arc;
 

@@ -14,6 +14,7 @@ use photondb_files::FileError;
 use photondb_reql::ReqlError;
 use thiserror::Error;
 
+use crate::import::flags;
 use crate::printable::printable;
 
 /// Part of the help of every command that uses a database.
@@ -43,7 +44,7 @@ pub enum CommandError {
     #[error(transparent)]
     Backup(#[from] BackupError),
     /// The text of a file cannot be read.
-    #[error(transparent)]
+    #[error("{}", .0.render(flags))]
     Text(#[from] FileError),
     #[error("cannot {operation} {path}: {source}", path = .path.display())]
     File { operation: &'static str, path: PathBuf, source: io::Error },
@@ -131,7 +132,7 @@ impl CommandError {
             | Self::NoPassword { .. }
             | Self::Client(ClientError::Io(_) | ClientError::Closed) => EXIT_UNREACHABLE,
             Self::Open { source, .. } if source.is_locked() => EXIT_UNREACHABLE,
-            Self::Usage(_) | Self::Text(FileError::Option(_)) => EXIT_USAGE,
+            Self::Usage(_) | Self::Text(FileError::Option { .. }) => EXIT_USAGE,
             Self::Unfinished { source, .. } => source.exit_code(),
             _ => EXIT_FAILED,
         }

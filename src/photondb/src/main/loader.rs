@@ -8,6 +8,8 @@ use photondb_datum::Datum;
 use crate::command_error::CommandError;
 use crate::session::{Session, Ticket};
 
+/// The start of the error for a document whose key exists.
+pub const DUPLICATE: &str = "Duplicate primary key";
 /// Maximum number of documents in an insert.
 pub const BATCH_ROWS_MAX: usize = 1_000;
 /// Size in bytes at which an insert is sent. A single document may be larger.
@@ -72,6 +74,16 @@ struct Batch {
     rows: Vec<(Datum, u64)>,
     terms: Vec<Term>,
     bytes: usize,
+}
+
+impl Batch {
+    /// Returns the position of the document that the error for a duplicate key ends with. Of two
+    /// equal documents, the second one is the duplicate.
+    fn duplicate(&self, error: &str) -> Option<u64> {
+        let rows = error.starts_with(DUPLICATE).then_some(&self.rows)?;
+        let quoted = rows.iter().filter(|(document, _)| error.ends_with(&format!("\n{}", document.print())));
+        quoted.take(2).last().map(|(_, place)| *place)
+    }
 }
 
 impl<'a> Loader<'a> {
@@ -154,7 +166,7 @@ impl<'a> Loader<'a> {
                 Ok(true)
             }
             (Some(error), None) => {
-                let place = self.place_of_failure(&batch);
+                let place = self.place_of_failure(&batch, error);
                 // It is unknown whether the pending inserts are executed, so a continued import may
                 // insert their documents again.
                 let name = &self.name;
@@ -165,9 +177,9 @@ impl<'a> Loader<'a> {
         }
     }
 
-    /// Returns the position of the first document of a batch that is not in the table.
-    fn place_of_failure(&mut self, batch: &Batch) -> String {
-        let exact = self.first_missing(batch);
+    /// Returns the position of the document of a batch that has caused an error, or else a range.
+    fn place_of_failure(&mut self, batch: &Batch, error: &str) -> String {
+        let exact = batch.duplicate(error).or_else(|| self.first_missing(batch));
         let places = batch.rows.first().zip(batch.rows.last());
         match (exact, places) {
             (Some(place), _) => place.to_string(),
@@ -176,6 +188,7 @@ impl<'a> Loader<'a> {
         }
     }
 
+    /// Returns the position of the first document of a batch that is not in the table.
     fn first_missing(&mut self, batch: &Batch) -> Option<u64> {
         let info = self.session.run(&self.table.info()).ok()?;
         let primary_key = info.get("primary_key")?;

@@ -17,14 +17,13 @@ pub fn sources(directory: &Path, choices: &[TableChoice]) -> Result<Vec<Input>, 
     let mut sources = Vec::new();
     for folder in entries(directory)?.into_iter().filter(|path| path.is_dir()) {
         for path in entries(&folder)? {
-            let name = |path: &Path| path.file_stem().and_then(|name| name.to_str()).map(str::to_owned);
-            let (Some(format), Some(table)) = (format_of(&path), name(&path)) else { continue };
+            let Some((table, format)) = stem_and_format(&path) else { continue };
             if table.starts_with('.') {
                 continue;
             }
             let Some(database) = folder.file_name().and_then(|name| name.to_str()) else { continue };
-            let table = TableName { database: database.to_owned(), table };
-            let (description, origin) = description(&path.with_extension("info"))?;
+            let table = TableName { database: database.to_owned(), table: table.to_owned() };
+            let (description, origin) = description(&description_path(&path))?;
             let target = Target::described(table, description);
             sources.push(Input { path, format, target, origin });
         }
@@ -63,7 +62,19 @@ fn entries(folder: &Path) -> Result<Vec<PathBuf>, CommandError> {
 
 /// Returns the format given by the extension of a file name.
 pub fn format_of(path: &Path) -> Option<Format> {
-    Format::of_name(path.file_name()?.to_str()?)
+    stem_and_format(path).map(|(_, format)| format)
+}
+
+fn stem_and_format(path: &Path) -> Option<(&str, Format)> {
+    Format::split_name(path.file_name()?.to_str()?)
+}
+
+/// Returns `TABLE.info` for `TABLE.csv` or `TABLE.csv.gz`.
+fn description_path(path: &Path) -> PathBuf {
+    match stem_and_format(path) {
+        Some((stem, _)) => path.with_file_name(format!("{stem}.info")),
+        None => path.with_extension("info"),
+    }
 }
 
 /// Reads the description of a table and the program that wrote it. `None` and `Unknown` if the file
@@ -77,12 +88,10 @@ fn description(path: &Path) -> Result<(Option<TableDescription>, Origin), Comman
     Ok((Some(description), Origin::Export(exported_cells::read(text.as_bytes()))))
 }
 
-/// Returns the program that wrote a file: an export if the file has a description next to it.
-pub fn origin_of(path: &Path) -> Origin {
-    match description(&path.with_extension("info")) {
-        Ok((Some(_), origin)) => origin,
-        _ => Origin::Unknown,
-    }
+/// Returns the description next to a single file, and the program that wrote both. A file of that
+/// name with other content is ignored, because it may belong to another program.
+pub fn description_next_to(path: &Path) -> (Option<TableDescription>, Origin) {
+    description(&description_path(path)).unwrap_or((None, Origin::Unknown))
 }
 
 impl Origin {

@@ -1,6 +1,7 @@
 //! `photondb import`: inserts the documents of files into tables.
 
 mod directory;
+mod flags;
 mod preview;
 mod rows;
 
@@ -8,24 +9,23 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use clap::Args;
-use photondb_client::Term;
 use photondb_datum::Datum;
 use photondb_files::{
-    DateOrder, DecimalMark, Encoding, ExportedCells, Format, ReadOptions, Source, TypedColumn, are_features,
+    DateOrder, DecimalMark, Delimiter, Destination, Encoding, ExportedCells, Format, ReadOptions, Source,
+    TypeList,
 };
-use photondb_reql::TermType;
 
 use crate::command_error::{self, CommandError};
-use crate::export::delimiter;
-use crate::loader::{Conflict, LoadOptions, Loader};
+use crate::loader::{Conflict, DUPLICATE, LoadOptions, Loader};
 use crate::output::{counted, number};
 use crate::progress::Progress;
 use crate::session::Session;
 use crate::table_choice::{TableChoice, TableName, table_or_of_test};
-use crate::target::{self, PRIMARY_KEY_DEFAULT, Placement, Target};
+use crate::target::{self, Placement, Target};
 use crate::tool_arguments::ToolArguments;
-use rows::{FileRows, Limits};
+use rows::FileRows;
 
+pub use flags::flags;
 pub use rows::source;
 
 pub const EXAMPLES: &str = "\
@@ -44,10 +44,11 @@ The database and the table are created if they do not exist. Use --force or --co
 an existing table.
 
 CSV files can be separated by commas, semicolons, tabs or `|`, and have any common encoding. A column
-has the type number, bool, time or json if all of its cells fit, and otherwise string. Empty cells
-are omitted. Columns that --types does not mention are strings; `--types auto,...` detects their
-types instead. If a value is ambiguous, such as 12/11/2024, nothing is imported, and the error
-message names the line and the option to set.
+has the type number, bool, time or json if all of its cells fit, and otherwise string. Codes stay
+strings, as do columns in which different cells would be the same number. Empty cells are omitted.
+Columns that --types does not mention are strings; `--types auto,...` detects their types instead.
+If a value is ambiguous, such as 12/11/2024, nothing is imported, and the error message
+names the line and the option to set.
 
 Each feature of a GeoJSON collection becomes a document. Files can be compressed with gzip.
 
@@ -60,8 +61,6 @@ const GO_ON_BEHIND: &str = "everything above and a part of the rest is imported;
 
 /// How to go on when documents of a new table have the same key.
 const GO_ON_WITH_KEYS: &str = "drop the table, then import the file with --pkey and a field whose values differ, or a new name such as `uid`: each document then gets a key of its own";
-/// Part of the error for a document whose key exists.
-const DUPLICATE: &str = "Duplicate primary key";
 
 /// Arguments of `photondb import`.
 #[derive(Debug, Args)]
@@ -103,14 +102,14 @@ pub struct ImportArguments {
     #[arg(long, value_name = "NAME", requires = "file")]
     encoding: Option<Encoding>,
 
-    /// Primary key of the table, if it is created
+    /// Primary key of the table, if it is created; by default that in TABLE.info next to the file, or `id`
     #[arg(long, value_name = "FIELD", requires = "file")]
     pkey: Option<String>,
 
     /// Types of CSV columns: string, number, bool, time or json. Other columns are strings, or with
     /// `auto` in the list, their types are detected
-    #[arg(long, value_name = "FIELD:TYPE", value_delimiter = ',', requires = "file")]
-    types: Vec<TypedColumn>,
+    #[arg(long, value_name = "FIELD:TYPE", requires = "file")]
+    types: Vec<TypeList>,
 
     /// Decimal separator of numbers in CSV: `point` or `comma`
     #[arg(long, value_name = "MARK", requires = "file")]
@@ -120,7 +119,7 @@ pub struct ImportArguments {
     #[arg(long, value_name = "ORDER", requires = "file")]
     dates: Option<DateOrder>,
 
-    /// Also import the rows of a CSV file that contain units or totals
+    /// Also import the rows of a CSV file that contain units, totals or comments
     #[arg(long, requires = "file")]
     all_rows: bool,
 
@@ -128,9 +127,14 @@ pub struct ImportArguments {
     #[arg(long, value_name = "LINE", requires = "file")]
     from_line: Option<u64>,
 
-    /// Separator of the fields in CSV, detected by default; `\t` is a tab
-    #[arg(long, value_name = "CHARACTER", value_parser = delimiter, requires = "file")]
-    delimiter: Option<u8>,
+    /// Separator of the fields in CSV, detected by default; `\t` is a tab, and with `none` each line is
+    /// one value
+    #[arg(long, value_name = "CHARACTER", requires = "file")]
+    delimiter: Option<Delimiter>,
+
+    /// Line of CSV with the names of the columns, detected by default; the lines above it are skipped
+    #[arg(long, value_name = "LINE", requires = "file", conflicts_with = "no_header")]
+    header_line: Option<u64>,
 
     /// The first line of CSV is not a header
     #[arg(long, requires = "custom_header")]
@@ -195,13 +199,14 @@ struct FileOptions<'a> {
 }
 
 impl FileOptions<'_> {
-    fn open(&self, source: Source, progress: &Progress) -> Result<FileRows, CommandError> {
-        let options = self.arguments.read_options(&self.origin);
-        let limits = Limits {
-            fields: self.arguments.fields.clone(),
-            nesting_depth_max: self.arguments.max_nesting_depth,
-        };
-        FileRows::open(&self.path, source, self.format, &options, limits, progress)
+    fn open(
+        &self,
+        source: Source,
+        destination: Option<Destination>,
+        progress: &Progress,
+    ) -> Result<FileRows, CommandError> {
+        let options = ReadOptions { destination, ..self.arguments.read_options(&self.origin) };
+        FileRows::open(&self.path, source, self.format, &options, progress)
     }
 
     /// Returns the number of bytes to read in total. CSV files are read twice.
@@ -224,15 +229,18 @@ impl ImportArguments {
         let mut options = ReadOptions {
             encoding: self.encoding,
             delimiter: self.delimiter,
+            header_line: self.header_line,
             no_header: self.no_header,
             custom_header: self.custom_header.clone(),
-            types: self.types.clone(),
+            types: self.types.iter().flat_map(|TypeList(types)| types.clone()).collect(),
             decimal: self.decimal,
             dates: self.dates,
             all_rows: self.all_rows,
-            is_export: false,
-            exported: None,
+            fields: self.fields.clone(),
+            from_line: self.from_line,
             document_bytes_max: self.max_document_size,
+            nesting_depth_max: self.max_nesting_depth,
+            ..ReadOptions::default()
         };
         // Options on the command line override the description of the file.
         if self.types.is_empty() && self.custom_header.is_empty() {
@@ -243,20 +251,11 @@ impl ImportArguments {
     }
 
     fn check(&self, format: Format) -> Result<(), CommandError> {
-        let only_for = |flag: &str, format: &str| {
-            Err(CommandError::Usage(format!("{flag} can only be used with the format {format}")))
-        };
-        match format {
-            Format::Csv if self.max_document_size.is_some() => only_for("--max-document-size", "json"),
-            Format::Csv => Ok(()),
-            _ if self.delimiter.is_some() => only_for("--delimiter", "csv"),
-            _ if !self.custom_header.is_empty() => only_for("--custom-header", "csv"),
-            _ if !self.types.is_empty() => only_for("--types", "csv"),
-            _ if self.decimal.is_some() => only_for("--decimal", "csv"),
-            _ if self.dates.is_some() => only_for("--dates", "csv"),
-            _ if self.all_rows => only_for("--all-rows", "csv"),
-            _ => Ok(()),
+        if format == Format::Csv && self.max_document_size.is_some() {
+            let text = "--max-document-size can only be used with the format json";
+            return Err(CommandError::Usage(text.to_owned()));
         }
+        Ok(self.read_options(&Origin::Unknown).check(format)?)
     }
 }
 
@@ -269,7 +268,7 @@ fn import(arguments: &ImportArguments) -> Result<(), CommandError> {
     if let (Some(file), true) = (&arguments.file, arguments.dry_run) {
         return preview::print(arguments, file);
     }
-    let (inputs, mut source) = match (&arguments.directory, &arguments.file, &arguments.table) {
+    let (inputs, source) = match (&arguments.directory, &arguments.file, &arguments.table) {
         (Some(directory), ..) => (directory::sources(directory, &arguments.import)?, None),
         (None, Some(file), Some(table)) => {
             let (format, source) = format_and_source(arguments, file)?;
@@ -290,11 +289,6 @@ fn import(arguments: &ImportArguments) -> Result<(), CommandError> {
         })
         .unzip();
     let progress = Progress::start(files.iter().map(FileOptions::bytes).sum(), arguments.tool.quiet);
-    // Open a single file first, so that errors in it are found before anything is created.
-    let mut opened = match (files.first(), source.take()) {
-        (Some(file), Some(source)) => Some(file.open(source, &progress)?),
-        _ => None,
-    };
     let mut session = arguments.tool.session.open()?;
     target::look(&mut session, &mut targets)?;
     if arguments.file.is_some() && arguments.pkey.is_none() {
@@ -303,17 +297,20 @@ fn import(arguments: &ImportArguments) -> Result<(), CommandError> {
     }
     let may_exist = arguments.force || arguments.conflict.is_some() || arguments.from_line.is_some();
     target::check(&mut session, &targets, may_exist)?;
-    if let (Some(rows), Some(target)) = (&mut opened, targets.first())
-        && target.existed
-        && arguments.types.is_empty()
-    {
-        keep_keys(&mut session, target, rows, &progress)?;
-    }
+    // Open a single file first, so that errors in it are found before anything is created.
+    let mut opened = match (files.first().zip(targets.first()), source) {
+        (Some((file, target)), Some(source)) => {
+            Some(file.open(source, Some(destination(&mut session, target)), &progress)?)
+        }
+        _ => None,
+    };
     target::create(&mut session, &targets, &arguments.placement)?;
     for (file, target) in files.iter().zip(&targets) {
         let rows = match opened.take() {
             Some(rows) => rows,
-            None => file.open(rows::source(&file.path)?, &progress)?,
+            None => {
+                file.open(rows::source(&file.path)?, Some(destination(&mut session, target)), &progress)?
+            }
         };
         progress.set_message(target.name.to_string());
         load(&mut session, target, file, rows, &progress)?;
@@ -343,54 +340,23 @@ fn import(arguments: &ImportArguments) -> Result<(), CommandError> {
 
 fn single(arguments: &ImportArguments, file: &Path, table: &TableName, format: Format) -> Input {
     let mut target = Target::described(table.clone(), None);
-    target.primary_key = arguments.pkey.clone().unwrap_or_else(|| PRIMARY_KEY_DEFAULT.to_owned());
-    let origin = if format == Format::Csv { directory::origin_of(file) } else { Origin::Unknown };
+    let (description, origin) = directory::description_next_to(file);
+    if let Some(primary_key) = arguments.pkey.clone().or(description.map(|known| known.primary_key)) {
+        target.primary_key = primary_key;
+    }
     Input { path: file.to_owned(), format, target, origin }
 }
 
 /// Returns the format of a single file: that of the flag, of the file name, or detected from the
 /// contents.
 fn format_and_source(arguments: &ImportArguments, file: &Path) -> Result<(Format, Source), CommandError> {
-    let needed = |reason: &str| {
-        let text = format!(
-            "--format is needed: the name of {} does not show the format, and {reason}",
-            file.display()
-        );
-        CommandError::Usage(text)
-    };
-    let known = arguments.format.or_else(|| directory::format_of(file));
-    let mut source = match (rows::source(file), known) {
-        (Err(error), None) => return Err(needed(&error.to_string())),
-        (source, _) => source?,
-    };
-    let format = match known {
+    let mut source = rows::source(file)?;
+    let format = match arguments.format.or_else(|| directory::format_of(file)) {
         Some(format) => format,
-        None => {
-            let (head, _) = source.head().map_err(CommandError::file("read", file))?;
-            format_of_text(&head).ok_or_else(|| needed("neither does its content"))?
-        }
+        None => Format::detect(&file.display().to_string(), &mut source)?,
     };
     arguments.check(format)?;
     Ok((format, source))
-}
-
-/// Detects the format from the beginning of a text.
-fn format_of_text(head: &[u8]) -> Option<Format> {
-    let mut text = Vec::new();
-    let mut transcoder = photondb_files::Transcoder::new(Encoding::of_head(head));
-    // The text before an invalid character may be sufficient.
-    transcoder.push(head, false, &mut text).ok();
-    let text = text.trim_ascii_start();
-    match text.first()? {
-        b'{' if are_features(text) => Some(Format::GeoJson),
-        b'{' | b'[' => Some(Format::Json),
-        _ => {
-            let first_line = text.split(|byte| matches!(byte, b'\n' | b'\r')).next()?;
-            let is_table =
-                first_line.len() < text.len() && first_line.iter().any(|byte| b",;\t|".contains(byte));
-            is_table.then_some(Format::Csv)
-        }
-    }
 }
 
 fn adopt_primary_key(session: &mut Session, targets: &mut [Target]) -> Result<(), CommandError> {
@@ -403,26 +369,21 @@ fn adopt_primary_key(session: &mut Session, targets: &mut [Target]) -> Result<()
     Ok(())
 }
 
-/// If the keys of a table are strings, reads those of the file as strings too. Otherwise, 1 and "1"
-/// would be different documents.
-fn keep_keys(
-    session: &mut Session,
-    target: &Target,
-    rows: &mut FileRows,
-    progress: &Progress,
-) -> Result<(), CommandError> {
-    let key = target.primary_key.as_str();
-    let kind = |end: TermType| {
-        let document = Term::call(end, std::slice::from_ref(&target.term), &[("index", key.into())]);
-        document.field(key).type_of().default(Datum::Null)
-    };
-    let kinds = session.run(&Term::array(&[kind(TermType::Min), kind(TermType::Max)]))?;
-    let are_strings =
-        kinds.as_array().is_some_and(|kinds| kinds.iter().all(|kind| kind.as_str() == Some("STRING")));
-    if are_strings && rows.keep_text(key) {
-        progress.note(&format!("note: `{key}` is text, like the keys in {}", target.name));
+/// Returns the primary key of a table, and the types of its fields if it exists.
+fn destination(session: &mut Session, target: &Target) -> Destination {
+    let mut destination = Destination::new(&target.primary_key);
+    let sample = target.term.limit(Destination::SAMPLE_DOCUMENTS).start();
+    // A user may only be allowed to write. Other errors recur with the first insert.
+    if target.existed
+        && let Ok(rows) = session.rows(&sample)
+    {
+        for row in rows.map_while(Result::ok) {
+            if !destination.add(&row) {
+                break;
+            }
+        }
     }
-    Ok(())
+    destination
 }
 
 fn load(
@@ -448,31 +409,29 @@ fn load(
         let is_duplicate = !target.existed && error.to_string().contains(DUPLICATE);
         with_hint(error, if is_duplicate { GO_ON_WITH_KEYS } else { GO_ON_BEHIND })
     };
+    let print_notes = |rows: &FileRows| rows.notes().iter().for_each(|note| progress.note(note));
     if rows.is_table() {
         progress.note(&rows.summary());
+        print_notes(&rows);
     }
     let mut loader = Loader::new(session, &target.term, format!("{}: line", file.path.display()), options);
     let mut bytes_before = rows.bytes_read();
-    print_notes(&mut rows, progress);
-    loop {
+    let loaded = loop {
         let row = match rows.next_row() {
             Ok(Some(row)) => row,
-            Ok(None) => {
-                print_notes(&mut rows, progress);
-                return loader.finish().map_err(refused);
-            }
+            Ok(None) => break loader.finish().map_err(refused),
             // Finish the inserts, so that all documents before the error are imported and its line
             // is where to continue.
-            Err(error) => return loader.finish().map_err(refused).and(Err(with_hint(error, GO_ON))),
+            Err(error) => break loader.finish().map_err(refused).and(Err(with_hint(error.into(), GO_ON))),
         };
-        if arguments.from_line.is_none_or(|line| row.line >= line) {
-            loader.push(row.document, row.line).map_err(refused)?;
-            progress.advance(1, rows.bytes_read() - bytes_before);
-            bytes_before = rows.bytes_read();
+        if let Err(error) = loader.push(row.document, row.line) {
+            break Err(refused(error));
         }
+        progress.advance(1, rows.bytes_read() - bytes_before);
+        bytes_before = rows.bytes_read();
+    };
+    if !rows.is_table() {
+        print_notes(&rows);
     }
-}
-
-fn print_notes(rows: &mut FileRows, progress: &Progress) {
-    rows.new_notes().iter().for_each(|note| progress.note(&format!("note: {note}")));
+    loaded
 }

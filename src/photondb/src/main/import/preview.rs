@@ -3,6 +3,8 @@
 use std::io;
 use std::path::Path;
 
+use photondb_files::Destination;
+
 use super::{FileOptions, ImportArguments, Origin, directory, format_and_source};
 use crate::command_error::CommandError;
 use crate::output::{OutputFormat, RowWriter, write_all};
@@ -12,39 +14,40 @@ use crate::progress::Progress;
 /// Number of documents to show.
 const ROWS_SHOWN: usize = 10;
 
-/// Prints the detected format of a file and its first documents.
+/// Prints the detected format of a file and its first documents. The whole file is read, so that
+/// the notes and errors are those of an import.
 pub fn print(arguments: &ImportArguments, file: &Path) -> Result<(), CommandError> {
     let (format, source) = format_and_source(arguments, file)?;
-    let origin = directory::origin_of(file);
+    let (_, origin) = directory::description_next_to(file);
     let options = FileOptions { path: file.to_owned(), format, origin, arguments };
     let progress = Progress::start(options.bytes(), arguments.tool.quiet);
-    let mut rows = options.open(source, &progress)?;
+    let destination = arguments.pkey.as_deref().map(Destination::new);
+    let mut rows = options.open(source, destination, &progress)?;
     let mut documents = Vec::new();
-    while documents.len() < ROWS_SHOWN {
-        match rows.next_row()? {
-            Some(row) if arguments.from_line.is_none_or(|line| row.line >= line) => {
-                documents.push(row.document)
-            }
-            Some(_) => {}
-            None => break,
+    let mut bytes_before = rows.bytes_read();
+    while let Some(row) = rows.next_row()? {
+        if documents.len() < ROWS_SHOWN {
+            documents.push(row.document);
         }
+        progress.advance(1, rows.bytes_read() - bytes_before);
+        bytes_before = rows.bytes_read();
     }
     progress.finish();
     let output = arguments.tool.output;
     if output.is_given() {
-        rows.new_notes()
+        rows.notes()
             .iter()
             .filter(|_| !arguments.tool.quiet)
-            .for_each(|note| eprintln!("note: {}", printable(note)));
+            .for_each(|note| eprintln!("{}", printable(note)));
     } else {
-        let notes = rows.new_notes().into_iter().map(|note| format!("note: {note}\n"));
+        let notes = rows.notes().into_iter().map(|note| format!("{}\n", printable(&note)));
         let source = match options.origin {
-            Origin::Export(_) => {
+            Origin::Export(_) if rows.is_table() => {
                 "note: this is an export; TABLE.info in the same folder determines the types\n"
             }
-            Origin::Unknown => "",
+            Origin::Export(_) | Origin::Unknown => "",
         };
-        write_all(&format!("{}\n{source}{}", rows.summary(), notes.collect::<String>()))?;
+        write_all(&format!("{}\n{source}{}", printable(&rows.summary()), notes.collect::<String>()))?;
     }
     let format = if output.is_given() { output.format() } else { OutputFormat::Ndjson };
     let mut writer = RowWriter::new(io::stdout().lock(), format);

@@ -5,9 +5,9 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use photondb_datum::Datum;
 use photondb_files::{Description, FileError, Format, ReadOptions, Row, Rows, Source};
 
+use super::flags;
 use crate::command_error::CommandError;
 use crate::progress::Progress;
 
@@ -16,23 +16,14 @@ const FROM_INPUT: &str = "-";
 /// Maximum number of columns in the summary.
 const COLUMNS_SHOWN_MAX: usize = 30;
 
-/// Which fields to read, and the limits of documents.
-#[derive(Clone, Debug, Default)]
-pub struct Limits {
-    /// The fields to read; empty for all.
-    pub fields: Vec<String>,
-    /// Maximum nesting depth of a document.
-    pub nesting_depth_max: Option<usize>,
-}
-
 /// The documents of a file.
 pub struct FileRows {
     name: String,
     rows: Rows,
-    limits: Limits,
+    /// The first document, until it is returned.
+    first: Option<Row>,
+    is_table: bool,
     bytes_read: Arc<AtomicU64>,
-    /// Number of notes that were already returned.
-    notes_returned: usize,
 }
 
 /// Opens a file or the standard input.
@@ -45,39 +36,28 @@ pub fn source(path: &Path) -> Result<Source, CommandError> {
 }
 
 impl FileRows {
-    /// Opens a file. A CSV file is read to its end first, with progress shown in `progress`.
+    /// Opens a file and reads its first document, so that a file of the wrong kind fails here. A CSV
+    /// file is read to its end first, with progress shown in `progress`.
     pub fn open(
         path: &Path,
         mut source: Source,
         format: Format,
         options: &ReadOptions,
-        limits: Limits,
         progress: &Progress,
     ) -> Result<Self, CommandError> {
         let (name, bytes_read) = (path.display().to_string(), source.bytes_read());
         progress.set_message(format!("reading {name}"));
-        let rows = progress.follow(&bytes_read, || Rows::open(&name, &mut source, format, options))?;
-        Ok(Self { name, rows, limits, bytes_read, notes_returned: 0 })
+        let mut rows = progress.follow(&bytes_read, || Rows::open(&name, &mut source, format, options))?;
+        let first = rows.next_row()?;
+        Ok(Self { name, rows, first, is_table: format == Format::Csv, bytes_read })
     }
 
     /// Returns the next document.
-    pub fn next_row(&mut self) -> Result<Option<Row>, CommandError> {
-        let Some(mut row) = self.rows.next_row()? else { return Ok(None) };
-        if let Some(depth_max) = self.limits.nesting_depth_max
-            && row.document.depth() > depth_max
-        {
-            let detail = format!("the document has more than {depth_max} levels");
-            return Err(FileError::Line { name: self.name.clone(), line: row.line, detail }.into());
+    pub fn next_row(&mut self) -> Result<Option<Row>, FileError> {
+        match self.first.take() {
+            Some(first) => Ok(Some(first)),
+            None => self.rows.next_row(),
         }
-        let fields = &self.limits.fields;
-        if !fields.is_empty()
-            && let Datum::Object(object) = &row.document
-        {
-            row.document = Datum::object(
-                object.iter().filter(|(name, _)| fields.iter().any(|field| field == name.as_str())),
-            );
-        }
-        Ok(Some(row))
     }
 
     /// Returns the number of bytes read so far. Those of CSV files count twice.
@@ -87,34 +67,28 @@ impl FileRows {
 
     /// Returns the detected format of the file as text.
     pub fn summary(&self) -> String {
-        let Description { encoding, separator, columns, .. } = self.rows.description();
-        let Some(separator) = separator else { return format!("{}: {encoding}", self.name) };
+        let Description { encoding, separator, columns } = self.rows.description();
         let separator = match separator {
-            '\t' => "tabs".to_owned(),
-            other => format!("`{other}`"),
+            _ if !self.is_table => return format!("{}: {encoding}", self.name),
+            None => String::new(),
+            Some('\t') => ", separated by tabs".to_owned(),
+            Some(other) => format!(", separated by `{other}`"),
         };
         let shown = columns.iter().take(COLUMNS_SHOWN_MAX).map(|(name, kind)| format!("{name} ({kind})"));
         let mut shown = shown.collect::<Vec<String>>().join(", ");
         if columns.len() > COLUMNS_SHOWN_MAX {
             shown.push_str(&format!(" and {} more", columns.len() - COLUMNS_SHOWN_MAX));
         }
-        format!("{}: {encoding}, separated by {separator}; columns: {shown}", self.name)
+        format!("{}: {encoding}{separator}; columns: {shown}", self.name)
     }
 
-    /// Returns the notes since the last call.
-    pub fn new_notes(&mut self) -> Vec<String> {
-        let notes = self.rows.description().notes.get(self.notes_returned..).unwrap_or_default().to_vec();
-        self.notes_returned += notes.len();
-        notes
+    /// Returns the notes so far, as lines to print.
+    pub fn notes(&self) -> Vec<String> {
+        self.rows.notes().iter().map(|note| format!("note: {}", note.render(flags))).collect()
     }
 
-    /// Changes a column of a table to text. Returns false if it was text already.
-    pub fn keep_text(&mut self, column: &str) -> bool {
-        self.rows.keep_text(column)
-    }
-
-    /// Whether the file is a CSV file, whose column types were detected.
+    /// Whether the file is a CSV file, whose column types and notes are known from the start.
     pub fn is_table(&self) -> bool {
-        self.rows.description().separator.is_some()
+        self.is_table
     }
 }

@@ -1,23 +1,26 @@
 //! The same documents, saved in the formats of many programs, operating systems and countries.
 //! Reading returns the same documents, or an error that explains what to do.
 
+mod limits;
+mod losses;
+
 use photondb_datum::Datum;
 use photondb_files::{Encoding, Format, ReadOptions, Rows, Source};
 
-const PEOPLE: &str = include_str!("samples/people.csv");
+const PEOPLE: &str = include_str!("../samples/people.csv");
 
 fn read_with(
     bytes: &[u8],
     format: Format,
     options: &ReadOptions,
 ) -> Result<(Vec<Datum>, Vec<String>), String> {
-    let mut source = Source::memory(bytes);
+    let mut source = Source::memory(bytes.to_vec());
     let mut rows = Rows::open("f", &mut source, format, options).map_err(|error| error.to_string())?;
     let mut documents = Vec::new();
     while let Some(row) = rows.next_row().map_err(|error| error.to_string())? {
         documents.push(row.document);
     }
-    Ok((documents, rows.description().notes.clone()))
+    Ok((documents, rows.notes().iter().map(ToString::to_string).collect()))
 }
 
 fn read(bytes: &[u8]) -> Result<(Vec<Datum>, Vec<String>), String> {
@@ -180,13 +183,10 @@ fn ambiguous_values_are_errors_with_line_and_option() {
     for (text, parts) in [
         (
             "id,day\n1,12/11/2024\n2,01/02/2024\n",
-            vec!["f: line 2: `day` contains `12/11/2024`", "--dates day-first or --dates month-first"],
+            vec!["f: line 2: `day` contains `12/11/2024`", "dates=day-first or dates=month-first"],
         ),
-        (
-            "id,n\n1,\"1,234\"\n",
-            vec!["f: line 2: `n` contains `1,234`", "--decimal point or --decimal comma"],
-        ),
-        ("id;n\n1;1.234\n2;5.678\n", vec!["f: line 2: `n` contains `1.234`", "--decimal"]),
+        ("id,n\n1,\"1,234\"\n", vec!["f: line 2: `n` contains `1,234`", "decimal=point or decimal=comma"]),
+        ("id;n\n1;1.234\n2;5.678\n", vec!["f: line 2: `n` contains `1.234`", "decimal="]),
         (
             "id,n\n1,\"12,5\"\n",
             vec!["f: line 2: `n` contains `12,5`, which could be a fraction or two values"],
@@ -195,7 +195,7 @@ fn ambiguous_values_are_errors_with_line_and_option() {
         ("id,n\n1,a,b\n", vec!["f: line 2: 3 values for 2 columns", "need quotes"]),
         (
             "1,Ann,30\n2,Bob,40\n",
-            vec!["f: line 1: the first line seems to contain values", "--custom-header"],
+            vec!["f: line 1: the first line seems to contain values", "no_header custom_header="],
         ),
         ("", vec!["f: the file is empty"]),
         ("PK\u{3}\u{4}....", vec!["f: this is a workbook", "save it as CSV"]),
@@ -206,7 +206,7 @@ fn ambiguous_values_are_errors_with_line_and_option() {
     let cyrillic = b"id,name\n1,\xcc\xee\xf1\xea\xe2\xe0\n";
     let error = read(cyrillic).expect_err("a code page");
     assert!(
-        error.contains("f: line 2: the text is not UTF-8") && error.contains("--encoding windows-1251"),
+        error.contains("f: line 2: the text is not UTF-8") && error.contains("encoding=windows-1251"),
         "{error}"
     );
     let options = ReadOptions { encoding: "windows-1251".parse().ok(), ..ReadOptions::default() };
@@ -261,8 +261,8 @@ fn columns_with_codes_remain_strings() {
         (["5", "null"], "[5,null]", ""),
         (["{\"a\": 1}", "[true]"], "[{\"a\":1},[true]]", ""),
         (["Ann", "5"], "[\"Ann\",\"5\"]", ""),
-        (["5 kg", "7.50 kg"], "[\"5 kg\",\"7.50 kg\"]", "--types auto,v:number"),
-        (["$5", "-$1,234.50"], "[5,-1234.5]", "--types auto,v:string"),
+        (["5 kg", "7.50 kg"], "[\"5 kg\",\"7.50 kg\"]", "types=auto,v:number"),
+        (["$5", "-$1,234.50"], "[5,-1234.5]", "types=auto,v:string"),
         (["'=1+1", "'x"], "[\"=1+1\",\"'x\"]", ""),
     ] {
         let mut text = "id;v\n".to_owned();
