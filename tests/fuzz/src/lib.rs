@@ -24,6 +24,7 @@
 mod archive;
 mod backup;
 mod datum;
+mod files;
 mod json_oracle;
 mod pieces;
 mod query_path;
@@ -47,10 +48,11 @@ pub struct Target {
 }
 
 /// All targets.
-pub const TARGETS: [Target; 5] = [
+pub const TARGETS: [Target; 6] = [
     Target { name: "archive", check: archive::check, input_bytes_max: 8192 },
     Target { name: "backup", check: backup::check, input_bytes_max: 2048 },
     Target { name: "datum", check: datum::check, input_bytes_max: 2048 },
+    Target { name: "files", check: files::check, input_bytes_max: 2048 },
     Target { name: "reql", check: reql::check, input_bytes_max: 4096 },
     Target { name: "wire", check: wire::check, input_bytes_max: 4096 },
 ];

@@ -1,0 +1,48 @@
+//! The readers of files to import. Every input is read as a table, as JSON and as GeoJSON.
+
+use photondb_datum::Datum;
+use photondb_files::{Format, ReadOptions, Rows, Source, notes_on_json, parse_json};
+
+/// Maximum size of a document in bytes, small enough that inputs can exceed it.
+const DOCUMENT_BYTES_MAX: usize = 1024;
+/// Maximum number of documents, because a few compressed bytes may contain very many small ones.
+const DOCUMENTS_MAX: usize = 2000;
+const MESSAGE_BYTES_MAX: usize = 32 * 1024;
+
+pub(crate) fn check(bytes: &[u8]) {
+    Format::detect("file", &mut Source::memory(bytes.to_vec())).ok();
+    for format in [Format::Csv, Format::Json, Format::GeoJson] {
+        if let Err(message) = read(bytes, format) {
+            assert!(message.len() < MESSAGE_BYTES_MAX, "a message must be readable");
+        }
+    }
+    // An array has the same documents and notes whether it is parsed as a whole or read as a file.
+    if let (Ok(value @ Datum::Array(_)), Ok((documents, notes))) =
+        (parse_json(bytes), read(bytes, Format::Json))
+    {
+        assert_eq!(value, Datum::array(documents));
+        let as_value: Vec<String> =
+            notes_on_json(bytes, &value, "id").iter().map(ToString::to_string).collect();
+        assert_eq!(as_value, notes);
+    }
+}
+
+/// Returns the documents and the notes, or the error.
+fn read(bytes: &[u8], format: Format) -> Result<(Vec<Datum>, Vec<String>), String> {
+    let options = ReadOptions { document_bytes_max: Some(DOCUMENT_BYTES_MAX), ..ReadOptions::default() };
+    let mut source = Source::memory(bytes.to_vec());
+    let mut rows = Rows::open("file", &mut source, format, &options).map_err(|error| error.to_string())?;
+    let mut documents = Vec::new();
+    let mut line = 1;
+    while documents.len() < DOCUMENTS_MAX {
+        let row = match rows.next_row() {
+            Ok(Some(row)) => row,
+            Ok(None) => break,
+            Err(error) => return Err(error.to_string()),
+        };
+        assert!(row.line >= line, "lines must not decrease");
+        line = row.line;
+        documents.push(row.document);
+    }
+    Ok((documents, rows.notes().iter().map(ToString::to_string).collect()))
+}
