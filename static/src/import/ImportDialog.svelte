@@ -1,5 +1,6 @@
 <script lang="ts">
-  import { messageOf, run, upload } from "../api/client";
+  import { untrack } from "svelte";
+  import { ApiError, messageOf, run, upload } from "../api/client";
   import { reql } from "../api/reql";
   import Dialog from "../components/Dialog.svelte";
   import Grid from "../components/Grid.svelte";
@@ -10,7 +11,9 @@
   import { toasts } from "../lib/toasts.svelte";
   import { columnsOf, isDocument } from "../lib/values";
   import { editing } from "../table/editing.svelte";
-  import { choicesIn, ENDINGS, kindOf, previewJson, tableNameOf, type Preview } from "./file";
+  import { DETECTED, parametersOf, tableNameOf, withAdvice, type Advice, type FileMessage, type Preview } from "./file";
+  import FileNotice from "./FileNotice.svelte";
+  import ReadingOptions from "./ReadingOptions.svelte";
 
   interface Props {
     file: File;
@@ -27,34 +30,40 @@
     unchanged: number;
     errors: number;
     first_error?: string;
-    notes?: string[];
+    note_details?: FileMessage[];
   }
 
-  const TYPES = ["auto", "string", "number", "bool", "time", "json"];
+  /** The server detects the format, from the name of the file or its content. */
+  const ANY_FILE = "application/octet-stream";
+  /** Of a larger file, only the start is sent for the preview. */
+  const PREVIEW_BYTES_MAX = 64 << 20;
+  const HEAD_BYTES = 4 << 20;
+  const COLUMNS_SHOWN_MAX = 200;
   const CONFLICTS = [
     ["error", "are skipped and counted"],
     ["replace", "replace the documents in the table"],
     ["update", "are merged into the documents in the table"],
   ] as const;
 
-  const kind = $derived(kindOf(file.name));
   // svelte-ignore state_referenced_locally
   let table = $state(place.table ?? tableNameOf(file.name));
   // svelte-ignore state_referenced_locally
   let database = $state(place.database);
   let primaryKey = $state("id");
   let conflict = $state<string>("error");
-  /** Types that the user has selected for columns. */
-  let types = $state.raw<Record<string, string>>({});
-  /** The user's decisions about ambiguities, such as the order of day and month. */
-  let choices = $state.raw<Record<string, string>>({});
+  let reading = $state.raw(DETECTED);
+  let controls: ReadingOptions | undefined = $state();
   let preview = $state.raw<Preview | null>(null);
-  let failure = $state<string | null>(null);
+  let isLooking = $state(true);
+  let failure = $state.raw<FileMessage | null>(null);
   /** The progress between 0 and 1; null if no import is running. */
   let sent = $state<number | null>(null);
   let summary = $state.raw<Summary | null>(null);
   const isNew = $derived(catalog.find(database, table) === undefined);
-  const rows = $derived(preview?.documents ?? []);
+  /** The table whose fields the file is compared with. */
+  const existing = $derived(isNew ? null : `${database}.${table}`);
+  const rows = $derived(failure ? [] : (preview?.documents ?? []));
+  const notes = $derived(failure ? [] : ((summary ?? preview)?.note_details ?? []));
   /** The columns of a tabular file. */
   const described = $derived(preview?.columns ?? []);
   const columns = $derived(described.length > 0 ? described.map(({ name }) => name) : columnsOf(rows, primaryKey));
@@ -62,40 +71,47 @@
   let abort = new AbortController();
 
   function address(parameters: Record<string, string>): string {
-    const all = { ...choices, ...parameters };
-    const typed = Object.entries(types).filter(([name, type]) => type !== "auto" && !name.includes(","));
-    if (typed.length > 0) all["types"] = [...typed.map(([name, type]) => `${name}:${type}`), "auto"].join(",");
-    const path = `databases/${encodeURIComponent(database)}/tables/${encodeURIComponent(place.table ?? table)}/documents`;
-    return `${path}?${new URLSearchParams(all)}`;
+    const path = `databases/${encodeURIComponent(database)}/tables/${encodeURIComponent(table || "imported")}/documents`;
+    return `${path}?${new URLSearchParams({ name: file.name, ...parametersOf(reading), ...parameters })}`;
   }
 
-  // Read the preview again after each choice, because column types depend on it.
+  // Read the preview again after each choice, because documents and notes depend on it.
   $effect(() => {
-    void [types, choices];
-    void look();
+    void [reading, existing];
+    untrack(() => {
+      if (sent === null && !summary) void look();
+    });
   });
 
   async function look(): Promise<void> {
-    if (!kind) {
-      failure = `Files of this kind cannot be imported. Supported are ${ENDINGS.join(", ")}.`;
-      return;
-    }
     abort.abort();
     abort = new AbortController();
     const { signal } = abort;
+    const isPartial = file.size > PREVIEW_BYTES_MAX;
+    isLooking = true;
     try {
-      const found = kind.described ? await upload<Preview>(address({ preview: "true" }), kind.type, file, () => {}, signal) : await previewJson(file, kind);
-      if (signal.aborted) return;
-      preview = found;
+      const path = address({ preview: "true", partial: String(isPartial) });
+      preview = await upload<Preview>(path, ANY_FILE, isPartial ? file.slice(0, HEAD_BYTES) : file, () => {}, signal);
       failure = null;
     } catch (error) {
-      if (!signal.aborted) failure = messageOf(error);
+      if (signal.aborted) return;
+      failure = detailsOf(error) ?? { text: messageOf(error), advice: [] };
     }
+    isLooking = false;
+  }
+
+  function detailsOf(error: unknown): FileMessage | undefined {
+    return error instanceof ApiError ? (error.body as { details?: FileMessage }).details : undefined;
+  }
+
+  function follow(advice: Advice): void {
+    reading = withAdvice(reading, advice);
+    const open = advice.settings.find(({ value }) => value === undefined);
+    if (open) void controls?.focus(open.parameter);
   }
 
   async function start(event: SubmitEvent): Promise<void> {
     event.preventDefault();
-    if (!kind) return;
     failure = null;
     sent = 0;
     abort = new AbortController();
@@ -104,15 +120,18 @@
         await run(reql`r.db(${database}).tableCreate(${table}, ${{ primaryKey }})`);
         await catalog.load();
       }
-      const done = await upload<Summary>(address({ conflict }), kind.type, file, (part) => (sent = part), abort.signal);
+      const done = await upload<Summary>(address({ conflict }), ANY_FILE, file, (part) => (sent = part), abort.signal);
       summary = done;
       editing.refresh();
-      if (done.errors === 0) {
+      // The dialog stays open for notes that the preview did not show.
+      const shown = new Set(preview?.note_details?.map(({ text }) => text));
+      if (done.errors === 0 && (done.note_details ?? []).every(({ text }) => shown.has(text))) {
         toasts.say(`Imported ${plural(done.inserted + done.replaced + done.unchanged, "document")} into ${table}.`);
         leave();
       }
     } catch (error) {
-      failure = messageOf(error);
+      const details = detailsOf(error);
+      failure = details ? { ...details, text: `${details.text}. Documents that were read before are imported.` } : { text: messageOf(error), advice: [] };
       editing.refresh();
     } finally {
       sent = null;
@@ -124,8 +143,6 @@
     onclose();
     if (summary && !place.table) router.go(["tables", database, table]);
   }
-
-  const nameOf = (value: string): string => value.replaceAll("-", " ");
 </script>
 
 <Dialog title="Import {file.name}" side onclose={leave}>
@@ -151,45 +168,27 @@
         <select class="input" bind:value={conflict}>{#each CONFLICTS as [value, label] (value)}<option {value}>{label}</option>{/each}</select>
       </label>
     {/if}
-    {#if failure}
-      <div class="notice" role="alert">
-        <p>{failure}</p>
-        {#each choicesIn(failure) as { name, value } (value)}
-          <button class="button" type="button" onclick={() => (choices = { ...choices, [name]: value })}>{nameOf(value)}</button>
-        {/each}
-      </div>
-    {/if}
-    {#each [...(preview?.notes ?? []), ...(summary?.notes ?? [])] as note (note)}<p class="notice info">{note}</p>{/each}
-    {#if summary && summary.errors > 0}
-      <p class="notice" role="status">
-        {plural(summary.inserted + summary.replaced + summary.unchanged, "document")} imported, {summary.errors} not. The first reason: {summary.first_error ?? "unknown"}
+    {#if failure}<FileNotice message={failure} isError onfollow={follow} />{/if}
+    {#if summary}
+      {@const imported = plural(summary.inserted + summary.replaced + summary.unchanged, "document")}
+      <p class="notice" class:info={summary.errors === 0} role="status">
+        {imported} imported{summary.errors > 0 ? `, ${summary.errors} not. The first reason: ${summary.first_error ?? "unknown"}` : "."}
       </p>
     {/if}
-    {#if described.length > 0}
-      <details>
-        <summary>Types of the columns</summary>
-        <div class="types">
-          {#each described as { name, type } (name)}
-            <label class="row"><span class="name">{name}</span>
-              <select class="input" value={types[name] ?? "auto"} onchange={(event) => (types = { ...types, [name]: event.currentTarget.value })}>
-                {#each TYPES as choice (choice)}<option value={choice}>{choice === "auto" ? `${type} (detected)` : choice}</option>{/each}
-              </select>
-            </label>
-          {/each}
-        </div>
-      </details>
-    {/if}
+    {#each notes as note, index (index)}<FileNotice message={note} onfollow={summary || sent !== null ? undefined : follow} />{/each}
+    {#if !summary}<ReadingOptions bind:this={controls} {reading} columns={preview?.columns ?? null} onchange={(changed) => (reading = changed)} />{/if}
+    {#if isLooking && !preview}<p class="soft" role="status">Reading the file…</p>{/if}
     {#if sent !== null}<progress class="progress" max="1" value={sent} aria-label="Sent to the server"></progress>{/if}
   </form>
   {#if rows.length > 0}
-    <h3>The first {rows.length === 1 ? "document" : plural(rows.length, "document")}</h3>
+    <h3>The first {rows.length === 1 ? "document" : plural(rows.length, "document")}{columns.length > COLUMNS_SHOWN_MAX ? `, with ${COLUMNS_SHOWN_MAX} of ${plural(columns.length, "field")}` : ""}</h3>
     <div class="preview card">
-      <Grid label="Preview" columns={rows.every(isDocument) ? columns : ["value"]} count={rows.length} row={(index) => rows[index]} />
+      <Grid label="Preview" columns={rows.every(isDocument) ? columns.slice(0, COLUMNS_SHOWN_MAX) : ["value"]} count={rows.length} row={(index) => rows[index]} />
     </div>
   {/if}
   {#snippet footer()}
     <button class="button" type="button" onclick={leave}>{summary ? "Close" : "Cancel"}</button>
-    {#if !summary}<button class="button primary" type="submit" form="import" disabled={preview === null || failure !== null || sent !== null}>{sent === null ? "Import" : "Importing…"}</button>{/if}
+    {#if !summary}<button class="button primary" type="submit" form="import" disabled={isLooking || failure !== null || sent !== null}>{sent === null ? "Import" : "Importing…"}</button>{/if}
   {/snippet}
 </Dialog>
 
@@ -198,33 +197,6 @@
     display: grid;
     grid-template-columns: 1fr 1fr;
     gap: var(--space-3);
-  }
-
-  .notice {
-    flex-wrap: wrap;
-    align-items: center;
-  }
-
-  .types {
-    display: grid;
-    grid-template-columns: repeat(auto-fill, minmax(230px, 1fr));
-    gap: var(--space-1) var(--space-4);
-    padding-top: var(--space-2);
-  }
-
-  .name {
-    flex: 1;
-    overflow: hidden;
-    text-overflow: ellipsis;
-    white-space: nowrap;
-  }
-
-  .types select {
-    width: 120px;
-  }
-
-  summary {
-    cursor: pointer;
   }
 
   h3 {

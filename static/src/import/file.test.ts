@@ -1,37 +1,26 @@
 import { describe, expect, it } from "vitest";
-import { choicesIn, kindOf, previewJson, tableNameOf, type FileKind } from "./file";
+import { DETECTED, labelOf, parametersOf, tableNameOf, withAdvice, withOption, withType, type Advice } from "./file";
 
-const kind = (name: string): FileKind => kindOf(name) ?? { type: "none", described: false };
+const advice = (parameter: string, value: string, purpose = ""): Advice => ({ purpose, settings: [{ parameter, value }] });
 
 describe("files to import", () => {
-  it("are recognised by their extension", () => {
-    expect(["a.CSV", "a.b.tsv", "x.jsonl", "x.geojson"].map((name) => kindOf(name)?.type)).toEqual([
-      "text/csv",
-      "text/tab-separated-values",
-      "application/x-ndjson",
-      "application/geo+json",
-    ]);
-    expect([kindOf("x.xlsx"), kindOf("csv"), kindOf("x.constructor")]).toEqual([null, null, null]);
-  });
-
   it("determine the name of a table", () => {
-    expect(["People 2026.csv", "übersicht.json", "?.csv"].map(tableNameOf)).toEqual(["People_2026", "bersicht", "imported"]);
+    const files = ["People 2026.csv", "übersicht.json", "?.csv", "sales.csv.gz"];
+    expect(files.map(tableNameOf)).toEqual(["People_2026", "bersicht", "imported", "sales"]);
   });
 
-  it("show their first documents", async () => {
-    const lines = Array.from({ length: 50 }, (_, id) => `{"id":${id}}`).join("\n");
-    expect((await previewJson(new Blob([lines]), kind("x.ndjson"))).documents).toHaveLength(20);
-    expect(await previewJson(new Blob(["\uFEFF[{\"a\":1}]"]), kind("x.json"))).toEqual({ documents: [{ a: 1 }] });
-    expect(await previewJson(new Blob(['{"a":1}']), kind("x.json"))).toEqual({ documents: [{ a: 1 }] });
-    await expect(previewJson(new Blob(["[1]"]), kind("x.json"))).rejects.toThrow(/Element 1/);
-    await expect(previewJson(new Blob(['{"a":1}\n{"a"']), kind("x.ndjson"))).rejects.toThrow(/Line 2/);
+  it("are read as the server suggests", () => {
+    const suggested = [advice("dates", "day-first"), advice("types", "auto,a, b:c:string"), advice("types", "auto,constructor:number")];
+    expect(parametersOf(suggested.reduce(withAdvice, DETECTED))).toEqual({ dates: "day-first", types: "auto,a, b:c:string,constructor:number" });
+    const open = { purpose: "name them", settings: [{ parameter: "no_header", value: "true" }, { parameter: "custom_header" }] };
+    expect(parametersOf(withAdvice(DETECTED, open))).toEqual({ no_header: "true" });
+    expect([open, advice("dates", "day-first"), advice("decimal", "comma")].map(labelOf)).toEqual(["Name them…", "Day first", "Decimal comma"]);
   });
 
-  it("offer the options that the server suggests", () => {
-    expect(choicesIn("line 2: `day` has `12/11/2024`; say ?dates=day-first or ?dates=month-first")).toEqual([
-      { name: "dates", value: "day-first" },
-      { name: "dates", value: "month-first" },
-    ]);
-    expect(choicesIn("a checksum is wrong")).toEqual([]);
+  it("lose the choices that no longer fit", () => {
+    const chosen = withType(withOption(DETECTED, "header_line", "2"), "a", "number");
+    expect(parametersOf(withOption(chosen, "no_header", "true"))).toEqual({ no_header: "true" });
+    expect(parametersOf(withOption(chosen, "format", "json"))).toEqual({ format: "json" });
+    expect(parametersOf(withType(withOption(chosen, "dates", ""), "a", "auto"))).toEqual({ header_line: "2" });
   });
 });

@@ -1,85 +1,91 @@
 import type { Json } from "../api/types";
-import { isDocument } from "../lib/values";
-
-/** A supported file format. */
-export interface FileKind {
-  /** Its media type. */
-  type: string;
-  /** Whether the server detects columns and their types. */
-  described: boolean;
-}
-
-const CSV: FileKind = { type: "text/csv", described: true };
-const LINES: FileKind = { type: "application/x-ndjson", described: false };
-const GEOJSON: FileKind = { type: "application/geo+json", described: true };
-
-const KINDS: Record<string, FileKind> = {
-  csv: CSV,
-  tsv: { type: "text/tab-separated-values", described: true },
-  tab: { type: "text/tab-separated-values", described: true },
-  txt: CSV,
-  json: { type: "application/json", described: false },
-  ndjson: LINES,
-  jsonl: LINES,
-  ldjson: LINES,
-  geojson: GEOJSON,
-};
-
-export const ENDINGS = Object.keys(KINDS).map((ending) => `.${ending}`);
-
-export function kindOf(name: string): FileKind | null {
-  const ending = /\.([^.]+)$/.exec(name.toLowerCase())?.[1] ?? "";
-  return (Object.hasOwn(KINDS, ending) && KINDS[ending]) || null;
-}
 
 /** Derives the name of a table from that of a file. */
 export function tableNameOf(file: string): string {
-  return file.replace(/\.[^.]+$/, "").replaceAll(/[^A-Za-z0-9_-]+/g, "_").replaceAll(/^_+|_+$/g, "") || "imported";
+  return file.replace(/\.[^.]+(?:\.gz)?$/i, "").replaceAll(/[^A-Za-z0-9_-]+/g, "_").replaceAll(/^_+|_+$/g, "") || "imported";
 }
 
-/** A preview of a file. */
+/** A parameter that the server suggests. Without a value, the user has to supply one. */
+export interface Setting {
+  parameter: string;
+  value?: string;
+}
+
+/** One way to read a file differently. */
+export interface Advice {
+  /** What the settings achieve; empty if their values say it all. */
+  purpose: string;
+  settings: Setting[];
+}
+
+/** A note or an error about a file. */
+export interface FileMessage {
+  text: string;
+  advice: Advice[];
+}
+
+/** What the server has found in a file. */
 export interface Preview {
   documents: Json[];
   /** The columns of a tabular file with their types. */
-  columns?: { name: string; type: string }[];
-  /** Notes about the file. */
-  notes?: string[];
+  columns: { name: string; type: string }[];
+  note_details?: FileMessage[];
 }
 
-export const PREVIEW_ROWS = 20;
-/** Number of bytes that are read for the preview. */
-const HEAD_BYTES = 1 << 20;
-/** Maximum size of a JSON file, which is sent in one request. */
-const JSON_BYTES_MAX = 64 << 20;
-
-/** Returns the first documents of a JSON or NDJSON file. */
-export async function previewJson(file: Blob, kind: FileKind): Promise<Preview> {
-  if (kind === LINES) {
-    const text = await file.slice(0, HEAD_BYTES).text();
-    // The last line may be incomplete.
-    const lines = text.split("\n").slice(0, file.size > HEAD_BYTES ? -1 : undefined);
-    return { documents: lines.map(parseLine).filter((line) => line !== undefined).slice(0, PREVIEW_ROWS) };
-  }
-  if (file.size > JSON_BYTES_MAX) {
-    throw new Error("A JSON file may have 64 MiB. Import a larger one with `photondb import`, or as NDJSON, with a document in each line.");
-  }
-  const value = JSON.parse((await file.text()).replace(/^\uFEFF/, "")) as Json;
-  const documents = Array.isArray(value) ? value : [value];
-  const wrong = documents.findIndex((document) => !isDocument(document));
-  if (wrong >= 0) throw new Error(`Element ${wrong + 1} of the file is not an object, so it cannot be a document.`);
-  return { documents: documents.slice(0, PREVIEW_ROWS) };
+/** The user's choices for reading a file. Everything else is detected. */
+export interface Reading {
+  /** Parameters of the request, apart from the types. */
+  options: Readonly<Record<string, string>>;
+  /** The types of columns. It is a map, because a column may have any name. */
+  types: ReadonlyMap<string, string>;
 }
 
-function parseLine(line: string, index: number): Json | undefined {
-  if (line.trim() === "") return undefined;
-  try {
-    return JSON.parse(line.replace(/^\uFEFF/, "")) as Json;
-  } catch (error) {
-    throw new Error(`Line ${index + 1} is not valid JSON: ${(error as Error).message}`);
-  }
+export const DETECTED: Reading = { options: {}, types: new Map() };
+
+/** Options that change the names of the columns, so that chosen types would not fit. */
+const RENAMING = new Set(["format", "encoding", "delimiter", "header_line", "no_header", "custom_header"]);
+
+/** Sets an option. An empty value returns it to detection. */
+export function withOption(reading: Reading, parameter: string, value: string): Reading {
+  const replaced = new Set([parameter]);
+  if (parameter === "no_header") replaced.add("header_line");
+  if (parameter === "header_line") replaced.add("no_header");
+  // Most options only exist for one format.
+  const kept = Object.entries(reading.options).filter(([name]) => (parameter === "format" ? name === "encoding" : !replaced.has(name)));
+  const options = Object.fromEntries(value === "" ? kept : [...kept, [parameter, value]]);
+  return { options, types: RENAMING.has(parameter) ? new Map() : reading.types };
 }
 
-/** Extracts the options that an error message suggests, such as `?dates=day-first or ?dates=month-first`. */
-export function choicesIn(message: string): { name: string; value: string }[] {
-  return [...message.matchAll(/\?([\w-]+)=([\w-]+)/g)].map(([, name = "", value = ""]) => ({ name: name.replaceAll("-", "_"), value }));
+/** Sets the type of a column. `auto` returns it to detection. */
+export function withType(reading: Reading, column: string, type: string): Reading {
+  const types = new Map(reading.types);
+  if (type === "auto") types.delete(column);
+  else types.set(column, type);
+  return { ...reading, types };
+}
+
+/** Applies those settings of an advice that have a value. */
+export function withAdvice(reading: Reading, { settings }: Advice): Reading {
+  return settings.reduce((changed, { parameter, value }) => {
+    if (value === undefined) return changed;
+    const [, column, type] = (parameter === "types" && /^auto,(.*):(\w+)$/s.exec(value)) || [];
+    return column !== undefined && type ? withType(changed, column, type) : withOption(changed, parameter, value);
+  }, reading);
+}
+
+/** The parameters of a request. */
+export function parametersOf({ options, types }: Reading): Record<string, string> {
+  const typed = [...types].map(([column, type]) => `${column}:${type}`);
+  return typed.length > 0 ? { ...options, types: ["auto", ...typed].join(",") } : { ...options };
+}
+
+/** The text of the button for an advice. An ellipsis shows that it needs further input. */
+export function labelOf({ purpose, settings }: Advice): string {
+  const words = settings.map(({ parameter, value = "" }) => {
+    if (parameter === "decimal") return `decimal ${value}`;
+    if (parameter === "format") return `read as ${value.toUpperCase()}`;
+    return parameter === "dates" ? value.replace("-", " ") : value;
+  });
+  const label = purpose || words.join(", ");
+  return label.charAt(0).toUpperCase() + label.slice(1) + (settings.some(({ value }) => value === undefined) ? "…" : "");
 }

@@ -24,6 +24,12 @@ fn tables() {
     run("tables.spec.ts");
 }
 
+/// Sends every sample file through the command line, HTTP and the import dialog.
+#[test]
+fn imports() {
+    run_with("import.spec.ts", &[("PHOTONDB_BIN", server_binary())]);
+}
+
 #[test]
 fn search() {
     run("search.spec.ts");
