@@ -1,14 +1,13 @@
 //! Values as MessagePack: binary data has its own type, whole numbers are integers, and
 //! pseudo-types are maps, as in JSON.
 
-use bytes::Bytes;
 use photondb_base::limits::ARRAY_SIZE_DEFAULT_MAX;
 use photondb_base::stack::descend;
 
 use crate::datum::Datum;
 use crate::error::DatumError;
-use crate::object::ObjectBuilder;
-use crate::text::Text;
+use crate::packed::{Duplicates, Writer};
+use crate::pseudo::Literals;
 use crate::view::DatumRef;
 
 /// Maximum nesting of a value.
@@ -118,10 +117,14 @@ fn write_length(length: usize, short: [u8; 2], one: Option<u8>, more: [u8; 2], o
     }
 }
 
-/// Parses a single value. The recursion needs stack for the nesting, as when reading JSON.
+/// Parses a single value directly into packed form. The recursion needs stack for the nesting, as
+/// when reading JSON.
 pub fn parse(bytes: &[u8]) -> Result<Datum, MessagePackError> {
     let mut reader = Reader { rest: bytes };
-    let value = reader.value(0)?;
+    let value = Writer::lent(|writer| -> Read<Datum> {
+        reader.value(writer)?;
+        Ok(writer.take_datum()?)
+    })?;
     if reader.rest.is_empty() { Ok(value) } else { Err(MessagePackError::Trailing(reader.rest.len())) }
 }
 
@@ -158,76 +161,85 @@ struct Reader<'a> {
 }
 
 impl<'a> Reader<'a> {
-    fn value(&mut self, depth: usize) -> Read<Datum> {
-        if depth > NESTING_DEPTH_MAX {
+    fn value(&mut self, writer: &mut Writer) -> Read<()> {
+        if writer.open_depth() > NESTING_DEPTH_MAX {
             return Err(DatumError::NestingTooDeep { max: NESTING_DEPTH_MAX }.into());
         }
         let marker = self.take(1)?[0];
         match marker {
-            0xc0 => Ok(Datum::Null),
-            0xc2 | 0xc3 => Ok(Datum::Bool(marker == 0xc3)),
+            0xc0 => writer.null(),
+            0xc2 | 0xc3 => writer.bool(marker == 0xc3),
             0xc4..=0xc6 => {
                 let length = self.length(1 << (marker - 0xc4))?;
-                Ok(Datum::Binary(Bytes::copy_from_slice(self.take(length)?)))
+                writer.binary(self.take(length)?);
             }
-            0xca => Ok(Datum::number(f64::from(f32::from_be_bytes(self.array()?)))?),
-            0xcb => Ok(Datum::number(f64::from_be_bytes(self.array()?))?),
-            0x00..=0x7f => Ok(Datum::Number(f64::from(marker))),
-            0xe0..=0xff => Ok(Datum::Number(f64::from(marker as i8))),
-            0xcc..=0xcf => Ok(Datum::Number(self.unsigned(1 << (marker - 0xcc))? as f64)),
-            0xd0 => Ok(Datum::Number(f64::from(i8::from_be_bytes(self.array()?)))),
-            0xd1 => Ok(Datum::Number(f64::from(i16::from_be_bytes(self.array()?)))),
-            0xd2 => Ok(Datum::Number(f64::from(i32::from_be_bytes(self.array()?)))),
-            0xd3 => Ok(Datum::Number(i64::from_be_bytes(self.array()?) as f64)),
-            0xa0..=0xbf | 0xd9..=0xdb => Ok(Datum::String(self.text(marker)?)),
-            0x90..=0x9f => self.items(usize::from(marker & 0x0f), depth),
+            0xa0..=0xbf | 0xd9..=0xdb => writer.string(self.text(marker)?),
+            0x90..=0x9f => self.items(usize::from(marker & 0x0f), writer)?,
             0xdc | 0xdd => {
                 let length = self.length(2 << (marker - 0xdc))?;
-                self.items(length, depth)
+                self.items(length, writer)?;
             }
-            0x80..=0x8f => self.fields(usize::from(marker & 0x0f), depth),
+            0x80..=0x8f => self.fields(usize::from(marker & 0x0f), writer)?,
             0xde | 0xdf => {
                 let length = self.length(2 << (marker - 0xde))?;
-                self.fields(length, depth)
+                self.fields(length, writer)?;
             }
-            0xc1 | 0xc7..=0xc9 | 0xd4..=0xd8 => Err(MessagePackError::Marker(marker)),
+            _ => writer.number(self.number(marker)?),
         }
+        Ok(())
     }
 
-    fn items(&mut self, length: usize, depth: usize) -> Read<Datum> {
+    fn number(&mut self, marker: u8) -> Read<f64> {
+        let number = match marker {
+            0xca => f64::from(f32::from_be_bytes(self.array()?)),
+            0xcb => f64::from_be_bytes(self.array()?),
+            0x00..=0x7f => f64::from(marker),
+            0xe0..=0xff => f64::from(marker as i8),
+            0xcc..=0xcf => self.unsigned(1 << (marker - 0xcc))? as f64,
+            0xd0 => f64::from(i8::from_be_bytes(self.array()?)),
+            0xd1 => f64::from(i16::from_be_bytes(self.array()?)),
+            0xd2 => f64::from(i32::from_be_bytes(self.array()?)),
+            0xd3 => i64::from_be_bytes(self.array()?) as f64,
+            _ => return Err(MessagePackError::Marker(marker)),
+        };
+        if number.is_finite() { Ok(number) } else { Err(DatumError::NonFiniteNumber(number).into()) }
+    }
+
+    fn items(&mut self, length: usize, writer: &mut Writer) -> Read<()> {
         if length > ARRAY_SIZE_DEFAULT_MAX {
             return Err(DatumError::ArrayTooLarge { max: ARRAY_SIZE_DEFAULT_MAX }.into());
         }
-        let mut items = Vec::new();
+        writer.begin_array();
         for _ in 0..length {
-            items.push(self.value(depth + 1)?);
+            self.value(writer)?;
         }
-        Ok(Datum::array(items))
+        writer.end_array();
+        Ok(())
     }
 
-    fn fields(&mut self, length: usize, depth: usize) -> Read<Datum> {
-        let mut object = ObjectBuilder::new();
+    fn fields(&mut self, length: usize, writer: &mut Writer) -> Read<()> {
+        let refused = |error| match error {
+            DatumError::DuplicateKey(name) => MessagePackError::Duplicate(name),
+            other => other.into(),
+        };
+        writer.begin_object();
         for _ in 0..length {
             let name = match self.take(1)?[0] {
                 marker @ (0xa0..=0xbf | 0xd9..=0xdb) => self.text(marker)?,
                 _ => return Err(MessagePackError::Name),
             };
-            let value = self.value(depth + 1)?;
-            if object.get(name.as_str()).is_some() {
-                return Err(MessagePackError::Duplicate(name.as_str().to_owned()));
-            }
-            object.insert(name, value);
+            writer.unique_key(name).map_err(refused)?;
+            self.value(writer)?;
         }
-        Ok(object.into_datum()?)
+        writer.end_object(Duplicates::Reject, Literals::Refused).map_err(refused)
     }
 
-    fn text(&mut self, marker: u8) -> Read<Text> {
+    fn text(&mut self, marker: u8) -> Read<&'a str> {
         let length = match marker {
             0xa0..=0xbf => usize::from(marker & 0x1f),
             _ => self.length(1 << (marker - 0xd9))?,
         };
-        let text = std::str::from_utf8(self.take(length)?).map_err(|_| MessagePackError::Utf8)?;
-        Ok(text.into())
+        std::str::from_utf8(self.take(length)?).map_err(|_| MessagePackError::Utf8)
     }
 
     /// Reads a length that takes `bytes` bytes.
@@ -252,6 +264,7 @@ impl<'a> Reader<'a> {
 
 #[cfg(test)]
 mod tests {
+    use bytes::Bytes;
     use photondb_base::limits::THREAD_STACK_BYTES;
 
     use super::*;
@@ -334,6 +347,20 @@ mod tests {
     }
 
     #[test]
+    fn values_are_packed_while_they_are_read() {
+        let bytes = [vec![0xdc, 0x27, 0x10], vec![0x90; 10_000]].concat();
+        assert!(parse(&bytes).expect("an array").memory_bytes() < 8 * bytes.len());
+    }
+
+    #[test]
+    fn repeated_names_are_found_before_the_end_of_a_large_map() {
+        // The map announces more fields than it has.
+        let bytes =
+            [vec![0xdf, 0xff, 0xff, 0xff, 0xff], [0xa1, b'a', 0, 0xa1, b'b', 0].repeat(40_000)].concat();
+        assert_eq!(parse(&bytes), Err(MessagePackError::Duplicate("a".into())));
+    }
+
+    #[test]
     fn nesting_is_limited() {
         let deep = |depth: usize| {
             let bytes = [vec![0x91; depth], vec![0xc0]].concat();
@@ -341,8 +368,8 @@ mod tests {
             let parsed = thread.spawn(move || parse(&bytes).map(|value| value.depth())).expect("starts");
             parsed.join().expect("does not crash")
         };
-        assert!(deep(NESTING_DEPTH_MAX - 1).is_ok());
-        assert!(deep(NESTING_DEPTH_MAX + 2).is_err());
+        assert!(deep(500).is_ok());
+        assert!(deep(501).is_err());
         assert!(deep(1_000_000).is_err());
     }
 }

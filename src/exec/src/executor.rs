@@ -6,7 +6,7 @@ use photondb_catalog::StateObserver;
 use photondb_datum::{Datum, Text};
 use photondb_plan::read::{Narrowing, Parallelism};
 use photondb_plan::{Operation, Plan, lower, lower_expression};
-use photondb_reql::{Ast, ReqlError, StartQuery, TermId, TermType};
+use photondb_reql::{Ast, NODES_UNCOUNTED, ReqlError, StartQuery, TermId, TermType};
 use photondb_table::{Acknowledgement, Budget};
 
 use crate::cheap::is_cheap;
@@ -16,7 +16,7 @@ use crate::evaluate;
 use crate::explain::explain_query;
 use crate::feeds;
 use crate::frame::Frame;
-use crate::memory::QUERY_MEMORY_BYTES_MIN;
+use crate::memory::{ParseBudget, Purpose, QUERY_MEMORY_BYTES_MIN};
 use crate::request::{Answer, Failure, Outcome, Request, ResultStream, Services};
 use crate::sequence::{RowStream, Sequence, Terminal, TerminalAnswer};
 use crate::shared_plans::SharedPlans;
@@ -72,6 +72,11 @@ impl Executor {
         is_cheap(&query.ast)
     }
 
+    /// The budget for reading one query.
+    pub fn parse_budget(&self) -> ParseBudget {
+        ParseBudget::new(Arc::clone(&self.services.memory))
+    }
+
     /// Starts a query.
     pub fn run(&self, request: Request) -> std::result::Result<Answer, Failure> {
         let StartQuery { mut ast, optargs, explain: plan_only } = *request.query;
@@ -103,6 +108,11 @@ impl Executor {
             Arc::new(Environment::new(self.services(), Arc::clone(&ast), options, user, cancel, memory));
         let fail = |error: ReqlError| Failure { error, acknowledgement: env.acknowledgement() };
         ast.check_array_sizes(env.options.array_size_max).map_err(fail)?;
+        if ast.len() > NODES_UNCOUNTED {
+            env.memory
+                .take(Purpose::Terms, ast.len() * Ast::NODE_BYTES)
+                .map_err(|error| failure(error, &ast))?;
+        }
         let plan = lower(Arc::clone(&ast)).map_err(fail)?;
         if plan_only || env.options.explain {
             let plan = explain_query(&env, &plan).map_err(|error| failure(error, &ast))?;

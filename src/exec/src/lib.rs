@@ -43,7 +43,7 @@ pub use fetch::{
     AuthenticationScheme, FetchBody, FetchCredentials, FetchError, FetchMethod, FetchRequest, FetchResponse,
     FetchSession, Fetcher,
 };
-pub use memory::{MemoryLimits, MemoryPool, MemoryUse, QUERY_MEMORY_BYTES_MIN};
+pub use memory::{MemoryLimits, MemoryPool, MemoryUse, ParseBudget, QUERY_MEMORY_BYTES_MIN};
 pub use photondb_plan::read::{Narrowing, Parallelism};
 pub use prepared::PreparedQuery;
 pub use request::{

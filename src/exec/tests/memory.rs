@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use photondb_base::Cancel;
 use photondb_exec::{Executor, MemoryLimits, MemoryPool, MemoryUse, Outcome, Request};
-use photondb_reql::text::TextQuery;
+use photondb_reql::text::{TextLimits, TextQuery};
 use photondb_reql::{ErrorKind, Query, ReqlError, decode_query, encode};
 use photondb_table::Budget;
 
@@ -182,4 +182,26 @@ fn all_queries_share_the_memory_of_the_server() {
     );
     assert_eq!(pool.used_bytes(), 0);
     run(&executor, "r.range(9000).coerceTo('array')", "{}", &Arc::default()).expect("fits");
+}
+
+#[test]
+fn the_terms_of_a_large_query_count_towards_its_limit() {
+    let (executor, pool) = executor(8 * MEBIBYTE);
+    let sum = format!("r.add({}0)", "0,".repeat(30_000));
+    let error = run(&executor, &sum, r#"{"memory_limit":1048576}"#, &Arc::default()).expect_err("too little");
+    assert!(error.message.contains("more are needed for the terms of the query"), "{error}");
+    assert_eq!(run(&executor, &sum, "{}", &Arc::default()), Ok(1));
+    assert_eq!(pool.used_bytes(), 0);
+
+    // Queries that are being read share the memory of all queries.
+    let read = |budget| {
+        let limits = TextLimits { budget: Some(budget), ..TextLimits::default() };
+        TextQuery::parse_within(&sum, limits).map(drop).map_err(|error| error.message)
+    };
+    let budgets: Vec<_> = (0..4).map(|_| executor.parse_budget()).collect();
+    let results: Vec<_> = budgets.iter().map(|budget| read(budget)).collect();
+    assert_eq!(results[0], Ok(()));
+    assert!(results[3].as_ref().is_err_and(|error| error.starts_with("Server over its memory limit")));
+    drop(budgets);
+    assert_eq!(pool.used_bytes(), 0);
 }

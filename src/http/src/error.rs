@@ -92,6 +92,9 @@ impl HttpError {
 
     /// An error in the text of a query.
     pub(crate) fn text(error: TextError, text: String) -> Self {
+        if let Some(kind) = error.kind {
+            return Self::reql(ReqlError::new(kind, error.message), Some((text, error.span)), true);
+        }
         let mut answer = Self::new(StatusCode::BAD_REQUEST, "ReqlTextError", error.message);
         let query = Some((text, error.span));
         answer.place = Some(Box::new(Place { query, is_own_text: true, ..Place::default() }));

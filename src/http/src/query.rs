@@ -3,10 +3,11 @@
 use std::sync::Arc;
 use std::time::Instant;
 
-use axum::body::Body;
+use axum::body::{Body, Bytes};
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
+use photondb_reql::TreeBudget;
 use photondb_server::protocol::{QueryAnswer, QueryReply};
 
 use crate::answer::{Answer, AnswerKind, Form};
@@ -32,10 +33,18 @@ pub(crate) async fn ask(
     let bytes = body::read(&headers, body).await?;
     let wanted = headers.clone();
     let is_large = bytes.len() > INLINE_BODY_BYTES_MAX;
-    let decode = move || request(&headers, &bytes)?.prepare();
+    let budget = shared.context.executor.parse_budget();
+    let decode = move || prepare(&headers, bytes, &budget);
     let Prepared { query, source, explain } =
         if is_large { shared.context.workers.run(decode).await?? } else { decode()? };
-    let reply = caller.session(&shared).run(query).await.map_err(|error| source.locate(error))?;
+    let reply = match caller.session(&shared).run(query).await {
+        Ok(reply) => reply,
+        // Locating an error reads the query again.
+        Err(error) if is_large => {
+            return Err(shared.context.workers.run(move || source.locate(error)).await?);
+        }
+        Err(error) => return Err(source.locate(error)),
+    };
     let QueryReply { answer, profile } = reply;
     let (kind, rows, cursor) = match answer {
         QueryAnswer::Atom(value) => {
@@ -81,13 +90,15 @@ pub(crate) async fn close(
 }
 
 /// Parses a request: JSON, or ReQL as plain text.
-fn request(headers: &HeaderMap, bytes: &[u8]) -> Result<QueryRequest, HttpError> {
+fn prepare(headers: &HeaderMap, bytes: Bytes, budget: &dyn TreeBudget) -> Result<Prepared, HttpError> {
     if body::content_type(headers) != "text/plain" {
-        return body::json(headers, bytes);
+        let request: QueryRequest = body::json(headers, &bytes)?;
+        drop(bytes);
+        return request.prepare(budget);
     }
-    let text = std::str::from_utf8(bytes)
+    let text = String::from_utf8(bytes.into())
         .map_err(|error| HttpError::bad_request(format!("The query is not UTF-8: {error}.")))?;
-    QueryRequest::text(text)
+    Prepared::from_text(text, &[], false, budget)
 }
 
 fn feed_needs_live_endpoint() -> HttpError {

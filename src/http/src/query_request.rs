@@ -1,14 +1,18 @@
 //! Queries in requests: ReQL text or the drivers' JSON form, with options.
 
 use std::collections::BTreeMap;
+use std::fmt;
 
 use bytes::Bytes;
 use photondb_reql::text::{Span, TextQuery};
 use photondb_reql::{
-    EXPLAIN_QUERY_TYPE, Query, ReqlError, TermType, decode_query, encode_canonical, print_term,
+    EXPLAIN_QUERY_TYPE, NODES_UNCOUNTED, Query, ReqlError, TermType, TreeBudget, decode_query,
+    encode_canonical, print_term,
 };
+use photondb_server::limits::OPTIONS_MAX;
 use photondb_server::protocol::ClientQuery;
-use serde::Deserialize;
+use serde::de::{self, MapAccess, Visitor};
+use serde::{Deserialize, Deserializer};
 use serde_json::value::RawValue;
 
 use crate::error::HttpError;
@@ -16,6 +20,8 @@ use crate::stack::with_room;
 
 /// Number of the term `DB` in the wire form.
 const DB_TERM: u16 = TermType::Db.id();
+/// Queries in the wire form that are longer than this, in bytes, are not printed in their errors.
+const PRINTED_BYTES_MAX: usize = 1024 * 1024;
 
 /// A query and its options.
 #[derive(Debug, Deserialize)]
@@ -24,7 +30,7 @@ pub(crate) struct QueryRequest {
     /// A string with ReQL, or a term in the drivers' JSON form.
     pub query: Box<RawValue>,
     /// The run options by their names in the wire form, such as `read_mode`.
-    #[serde(default)]
+    #[serde(default, deserialize_with = "options")]
     pub options: BTreeMap<String, Box<RawValue>>,
     /// Whether to return the query plan instead of the result.
     #[serde(default)]
@@ -49,6 +55,8 @@ pub(crate) enum QuerySource {
     Text(String),
     /// The query in its wire form, from which the text is printed.
     Wire(Bytes),
+    /// A query that would take too much memory to read again. Its errors have only a backtrace.
+    Large,
 }
 
 impl QueryRequest {
@@ -60,28 +68,53 @@ impl QueryRequest {
     }
 
     /// Decodes the query. The time depends on the size of the query.
-    pub(crate) fn prepare(self) -> Result<Prepared, HttpError> {
-        with_room(|| self.prepare_here())
+    pub(crate) fn prepare(self, budget: &dyn TreeBudget) -> Result<Prepared, HttpError> {
+        let Self { query, options, explain, batch_rows } = self;
+        let options = wire_options(&options, batch_rows);
+        if query.get().starts_with('"') {
+            let text = serde_json::from_str(query.get())
+                .map_err(|error| HttpError::bad_request(format!("The query is invalid: {error}.")))?;
+            drop(query);
+            return Prepared::from_text(text, &options, explain, budget);
+        }
+        let kind = if explain { EXPLAIN_QUERY_TYPE } else { 1 };
+        let options = options.iter().map(|(name, value)| format!("{}:{value}", json_string(name)));
+        let options = options.collect::<Vec<_>>().join(",");
+        let wire = Bytes::from([&format!("[{kind},"), query.get(), ",{", &options, "}]"].concat());
+        drop(query);
+        let is_printed = wire.len() <= PRINTED_BYTES_MAX;
+        let source = if is_printed { QuerySource::Wire(wire.clone()) } else { QuerySource::Large };
+        Prepared::new(with_room(|| ClientQuery::decode_within(wire, Some(budget))), source, explain)
+    }
+}
+
+impl Prepared {
+    /// Parses a query in ReQL, whose options are in their wire form.
+    pub(crate) fn from_text(
+        text: String,
+        options: &[(&str, String)],
+        explain: bool,
+        budget: &dyn TreeBudget,
+    ) -> Result<Self, HttpError> {
+        with_room(|| {
+            let pairs = || options.iter().map(|(name, value)| (*name, value.as_str()));
+            let ast = match TextQuery::parse_within(&text, ClientQuery::text_limits(pairs(), budget)) {
+                Ok(parsed) => parsed.ast,
+                Err(error) => return Err(HttpError::text(error, text)),
+            };
+            let source =
+                if ast.len() <= NODES_UNCOUNTED { QuerySource::Text(text) } else { QuerySource::Large };
+            Self::new(ClientQuery::with_options(ast, pairs(), explain, Some(budget)), source, explain)
+        })
     }
 
-    fn prepare_here(self) -> Result<Prepared, HttpError> {
-        let Self { query, options, explain, batch_rows } = self;
-        let (raw, options) = (query.get(), wire_options(&options, batch_rows));
-        let (query, source) = if raw.starts_with('"') {
-            let text: String = serde_json::from_str(raw)
-                .map_err(|error| HttpError::bad_request(format!("The query is invalid: {error}.")))?;
-            let pairs = options.iter().map(|(name, value)| (*name, value.as_str()));
-            let parsed = TextQuery::parse(&text).map_err(|error| HttpError::text(error, text.clone()))?;
-            (ClientQuery::with_options(parsed.ast, pairs, explain), QuerySource::Text(text))
-        } else {
-            let kind = if explain { EXPLAIN_QUERY_TYPE } else { 1 };
-            let options = options.iter().map(|(name, value)| format!("{}:{value}", json_string(name)));
-            let options = options.collect::<Vec<_>>().join(",");
-            let wire = Bytes::from(format!("[{kind},{raw},{{{options}}}]"));
-            (ClientQuery::decode(wire.clone()), QuerySource::Wire(wire))
-        };
+    fn new(
+        query: Result<ClientQuery, ReqlError>,
+        source: QuerySource,
+        explain: bool,
+    ) -> Result<Self, HttpError> {
         match query {
-            Ok(query) => Ok(Prepared { query, source, explain }),
+            Ok(query) => Ok(Self { query, source, explain }),
             Err(error) => Err(source.locate(error)),
         }
     }
@@ -102,12 +135,41 @@ impl QuerySource {
                 }
                 Err(_) => HttpError::reql(error, None, true),
             },
+            Self::Large => HttpError::reql(error, None, false),
             Self::Wire(wire) => {
                 let printed = printed(wire, &error);
                 HttpError::reql(error, printed, false)
             }
         }
     }
+}
+
+/// Deserializes the options of a query. Fails early if there are too many.
+pub(crate) fn options<'de, D: Deserializer<'de>>(
+    input: D,
+) -> Result<BTreeMap<String, Box<RawValue>>, D::Error> {
+    struct Options;
+
+    impl<'de> Visitor<'de> for Options {
+        type Value = BTreeMap<String, Box<RawValue>>;
+
+        fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+            f.write_str("a map")
+        }
+
+        fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Self::Value, A::Error> {
+            let mut options = BTreeMap::new();
+            while let Some((name, value)) = map.next_entry()? {
+                options.insert(name, value);
+                if options.len() > OPTIONS_MAX {
+                    return Err(de::Error::custom(format!("a query has more than {OPTIONS_MAX} options")));
+                }
+            }
+            Ok(options)
+        }
+    }
+
+    input.deserialize_map(Options)
 }
 
 /// Prints a query as text, and finds the part that an error refers to. `None` if parsing the text
@@ -148,12 +210,20 @@ pub(crate) fn json_string(text: &str) -> String {
 mod tests {
     use super::*;
 
+    struct Unlimited;
+
+    impl TreeBudget for Unlimited {
+        fn take(&self, _: usize) -> Result<(), ReqlError> {
+            Ok(())
+        }
+    }
+
     fn request(json: &str) -> QueryRequest {
         serde_json::from_str(json).expect("a request")
     }
 
     fn error(json: &str) -> serde_json::Value {
-        match request(json).prepare() {
+        match request(json).prepare(&Unlimited) {
             Ok(_) => panic!("{json} is a query"),
             Err(error) => error.to_json(),
         }
@@ -165,13 +235,14 @@ mod tests {
             request(r#"{"query": "r.table('x').count()", "options": {"db": "shop", "profile": true}}"#);
         let wire =
             request(r#"{"query": [43,[[15,["x"]]]], "options": {"db": [14,["shop"]], "profile": true}}"#);
-        let (text, wire) = (text.prepare().expect("text"), wire.prepare().expect("wire"));
+        let (text, wire) = (text.prepare(&Unlimited).expect("text"), wire.prepare(&Unlimited).expect("wire"));
         assert_eq!(text.query.query(), wire.query.query());
     }
 
     #[test]
     fn batch_size_is_an_option() {
-        let prepared = request(r#"{"query": "r.range()", "batch_rows": 7}"#).prepare().expect("a query");
+        let prepared =
+            request(r#"{"query": "r.range()", "batch_rows": 7}"#).prepare(&Unlimited).expect("a query");
         let rows = prepared.query.query().constant_optarg("max_batch_rows").and_then(|rows| rows.as_number());
         assert_eq!(rows, Some(7.0));
     }
@@ -190,7 +261,7 @@ mod tests {
     #[test]
     fn errors_of_wire_queries_are_shown_in_printed_form() {
         // r.expr(1).add(r.expr("a").upcase())
-        let wire = request(r#"{"query": [24,[1,[141,["a"]]]]}"#).prepare().expect("a query");
+        let wire = request(r#"{"query": [24,[1,[141,["a"]]]]}"#).prepare(&Unlimited).expect("a query");
         let error = ReqlError::logic("x").at(vec![photondb_reql::Frame::Position(1)]);
         let shown = wire.source.locate(error).to_json();
         let (text, span) = (shown["query"].as_str().expect("text"), &shown["span"]);

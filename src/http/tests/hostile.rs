@@ -204,3 +204,22 @@ async fn errors_in_long_queries_are_short() {
     }
     fixture.stop().await;
 }
+
+#[tokio::test]
+async fn limits_are_checked_while_a_query_is_read() {
+    let fixture = Fixture::start().await;
+    let zeros = "0,".repeat(150_000);
+    // The parser stops before it reaches the syntax error.
+    let reply = fixture.ask(&format!("r.expr([{zeros} @")).await;
+    assert_eq!(reply.error_kind(), "ReqlResourceLimitError");
+    assert_eq!(reply.json()["error"]["position"]["offset"], 7);
+    for text in [format!("r.expr([{zeros}0]).count()"), format!("r.expr([{zeros}r.now()]).count()")] {
+        assert_eq!(fixture.ask(&text).await.error_kind(), "ReqlResourceLimitError");
+        let raised = json!({ "query": text, "options": { "array_limit": 200_000 } });
+        assert_eq!(fixture.post("/api/query", &raised).await.json()["result"], 150_001);
+    }
+    let options: serde_json::Map<_, _> = (0..1000).map(|name| (name.to_string(), json!(1))).collect();
+    let reply = fixture.post("/api/query", &json!({ "query": "1", "options": options })).await;
+    assert!(reply.text.contains("more than 256 options"), "{reply:?}");
+    fixture.stop().await;
+}

@@ -51,7 +51,7 @@ async fn answer_lines(session: &ClientSession, socket: tokio::net::TcpStream) ->
 
 fn query(text: &str) -> Result<ClientQuery, String> {
     let query = TextQuery::parse(text).map_err(|error| error.to_string())?;
-    ClientQuery::with_options(query.ast, [], false).map_err(|error| error.message)
+    ClientQuery::with_options(query.ast, [], false, None).map_err(|error| error.message)
 }
 
 async fn write(output: &mut (impl AsyncWriteExt + Unpin), values: &[Datum]) -> std::io::Result<()> {

@@ -1,5 +1,8 @@
 //! The syntax tree: an arena of nodes with links to their parents.
 
+use std::collections::HashSet;
+
+use photondb_base::limits::ARRAY_SIZE_DEFAULT_MAX;
 use photondb_base::stack::descend;
 use photondb_datum::{Datum, DatumError, DatumRef, Text, limits};
 use smallvec::SmallVec;
@@ -67,6 +70,9 @@ pub struct Ast {
 }
 
 impl Ast {
+    /// Memory of one node in bytes, without that of its literal.
+    pub const NODE_BYTES: usize = size_of::<Node>() + size_of::<Option<Link>>() + size_of::<TermId>();
+
     /// An empty tree.
     pub fn new() -> Self {
         Self::default()
@@ -91,6 +97,9 @@ impl Ast {
         for (position, (_, child)) in optargs.iter().enumerate() {
             self.link(*child, Link { parent, place: Place::Optarg(position as u32) });
         }
+        if args.len() > ARRAY_SIZE_DEFAULT_MAX {
+            self.note_array_size(args.len());
+        }
         self.push(Node::Term { term, args, optargs })
     }
 
@@ -108,6 +117,13 @@ impl Ast {
     pub fn shrink_to_fit(&mut self) {
         self.nodes.shrink_to_fit();
         self.links.shrink_to_fit();
+    }
+
+    /// Makes room for this total number of nodes.
+    pub(crate) fn reserve(&mut self, nodes: usize) {
+        let more = nodes.saturating_sub(self.len());
+        self.nodes.reserve_exact(more);
+        self.links.reserve_exact(more);
     }
 
     /// Whether the tree contains a term.
@@ -234,12 +250,18 @@ impl Ast {
             return Ok(());
         }
         for (position, node) in self.nodes.iter().enumerate() {
-            if let Node::Constant(value) = node
-                && !self.names_parameters(position)
-                && let Err(error) = check_array_sizes(value.view(), max)
-            {
-                return Err(ReqlError::from(error).at(self.backtrace(TermId(position as u32))));
-            }
+            let checked = match node {
+                Node::Constant(value) if !self.names_parameters(position) => {
+                    check_array_sizes(value.view(), max)
+                }
+                // Planning these takes much memory. Shorter ones are checked when they are evaluated.
+                Node::Term { term: TermType::MakeArray, args, .. } if args.len() > ARRAY_SIZE_DEFAULT_MAX => {
+                    let items = args.iter().filter(|arg| self.term_type(**arg) != TermType::Args);
+                    limits::check_array_size(items.count(), max)
+                }
+                _ => Ok(()),
+            };
+            checked.map_err(|error| ReqlError::from(error).at(self.backtrace(TermId(position as u32))))?;
         }
         Ok(())
     }
@@ -249,6 +271,11 @@ impl Ast {
         self.links.get(position).copied().flatten().is_some_and(|link| {
             matches!(link.place, Place::Arg(0)) && self.term_type(link.parent) == TermType::Func
         })
+    }
+
+    /// Upper bound for the length of literal arrays.
+    pub(crate) fn array_size_max(&self) -> usize {
+        self.array_size_max
     }
 
     /// Records that there may be a literal array of this length.
@@ -310,6 +337,12 @@ impl Ast {
         self.links.truncate(nodes);
     }
 
+    /// Removes all nodes except the first `nodes`, and returns them.
+    pub(crate) fn split_off(&mut self, nodes: usize) -> Vec<Node> {
+        self.links.truncate(nodes);
+        self.nodes.drain(nodes..).collect()
+    }
+
     fn push(&mut self, node: Node) -> TermId {
         // A node takes more than one byte of the query, and queries are much shorter than 4 GiB.
         let id = u32::try_from(self.nodes.len()).expect("a tree has fewer than 2^32 nodes");
@@ -323,6 +356,17 @@ impl Ast {
         debug_assert!(slot.is_none(), "a node has one parent");
         *slot = Some(link);
     }
+}
+
+/// The position of the first field whose name occurs earlier, too.
+pub(crate) fn first_duplicate(fields: &[(Text, TermId)]) -> Option<usize> {
+    /// Up to this number of fields, comparing all pairs is faster than hashing.
+    const COMPARED_MAX: usize = 32;
+    if fields.len() <= COMPARED_MAX {
+        return (1..fields.len()).find(|at| fields[..*at].iter().any(|(name, _)| *name == fields[*at].0));
+    }
+    let mut names = HashSet::with_capacity(fields.len());
+    fields.iter().position(|(name, _)| !names.insert(name))
 }
 
 fn check_array_sizes(value: DatumRef<'_>, max: usize) -> Result<(), DatumError> {

@@ -4,7 +4,8 @@
 use photondb_base::stack::descend;
 use photondb_datum::Text;
 
-use crate::{Ast, Node, Parameters, ReqlError, TermId, TermType, Variable};
+use crate::scope_stack::{PARAMETERS_MAX, ScopeStack, too_many_parameters};
+use crate::{Ast, Node, ReqlError, TermId, TermType, Variable};
 
 type Checked = Result<(), ReqlError>;
 
@@ -12,13 +13,13 @@ type Checked = Result<(), ReqlError>;
 /// first.
 pub fn check(ast: &Ast, root: TermId) -> Checked {
     check_placement(ast, root, Above::default(), true)?;
-    Signatures { ast, scopes: Vec::new(), is_whole: false }.check(root)
+    Signatures { ast, bound: ScopeStack::new(), rows: 0, is_whole: false }.check(root)
 }
 
 /// Checks a whole query, in which all variables must be bound.
 pub(crate) fn check_query(ast: &Ast, root: TermId) -> Checked {
     check_placement(ast, root, Above::default(), true)?;
-    Signatures { ast, scopes: Vec::new(), is_whole: true }.check(root)
+    Signatures { ast, bound: ScopeStack::new(), rows: 0, is_whole: true }.check(root)
 }
 
 /// Whether a new term certainly passes all checks wherever it is placed, except those for writes
@@ -81,8 +82,10 @@ fn check_placement(ast: &Ast, id: TermId, above: Above, writes_allowed: bool) ->
 /// Checks from the leaves to the root: numbers of arguments, names of options, variables.
 struct Signatures<'a> {
     ast: &'a Ast,
-    /// The parameters of the enclosing functions, outermost first.
-    scopes: Vec<Parameters>,
+    /// The parameters of the enclosing functions.
+    bound: ScopeStack<Variable, ()>,
+    /// Number of enclosing functions to whose argument `r.row` could refer.
+    rows: usize,
     /// Whether the tree is a whole query, so that no variable can be bound outside.
     is_whole: bool,
 }
@@ -134,19 +137,27 @@ impl Signatures<'_> {
         let [names, body] = args else {
             return self.refuse(id, format!("FUNC takes exactly two arguments (got {})", args.len()));
         };
-        match self.ast.parameter_names(*names) {
-            Ok(parameters) => self.scopes.push(parameters),
+        let parameters = match self.ast.parameter_names(*names) {
+            Ok(parameters) => parameters,
             Err(message) => return self.refuse(id, message),
+        };
+        let outer = self.bound.len();
+        if outer + parameters.len() > PARAMETERS_MAX {
+            return self.refuse(id, too_many_parameters());
         }
+        let row = usize::from(binds_row(&parameters));
+        parameters.iter().for_each(|parameter| self.bound.push(*parameter, ()));
+        self.rows += row;
         let checked = self.check(*body);
-        self.scopes.pop();
+        self.rows -= row;
+        self.bound.truncate(outer);
         checked
     }
 
     fn variable(&self, id: TermId, args: &[TermId]) -> Checked {
         match self.ast.variable_name(args) {
             Err(message) => self.refuse(id, message),
-            Ok(name) if self.is_whole && !self.scopes.iter().any(|scope| scope.contains(&name)) => {
+            Ok(name) if self.is_whole && self.bound.find(&name).is_none() => {
                 self.refuse(id, VARIABLE_NOT_FOUND)
             }
             Ok(_) => Ok(()),
@@ -157,8 +168,7 @@ impl Signatures<'_> {
         if !args.is_empty() || !optargs.is_empty() {
             return self.refuse(id, "Expected no arguments or optional arguments on implicit variable term.");
         }
-        let rows = self.scopes.iter().filter(|scope| binds_row(scope)).count();
-        match row_mistake(rows) {
+        match row_mistake(self.rows) {
             Some(message) if self.is_whole => self.refuse(id, message),
             _ => Ok(()),
         }

@@ -7,7 +7,7 @@ use crate::check::{check, check_query};
 use crate::lexer::Kind;
 use crate::term::GLOBAL_OPTARGS;
 use crate::term_decoder::TermDecoder;
-use crate::{Ast, Backtrace, ReqlError, TermId};
+use crate::{Ast, Backtrace, ReqlError, TermId, TreeBudget};
 
 /// The query type for running a query.
 pub(crate) const START_QUERY_TYPE: u64 = 1;
@@ -64,10 +64,7 @@ impl StartQuery {
     fn check(&self, is_checked: bool) -> Result<(), ReqlError> {
         // Errors of options precede those of the term.
         for (name, value) in &self.optargs {
-            if !GLOBAL_OPTARGS.contains(&name.as_str()) {
-                let message = format!("Unrecognized global optional argument `{}`.", name.as_str());
-                return Err(ReqlError::compile(message));
-            }
+            check_option_name(name)?;
             if !is_checked {
                 // Backtraces refer to the term of the query. Options have no place in them.
                 check_query(&self.ast, *value).map_err(|error| error.at(Backtrace::new()))?;
@@ -98,11 +95,16 @@ impl StartQuery {
 
 /// Decodes a query from a driver: `[type, term, options]`.
 pub fn decode_query(text: &[u8]) -> Result<Query, ReqlError> {
+    decode_query_within(text, None)
+}
+
+/// Like [`decode_query`]. The memory of a large tree is taken from a budget before it is built.
+pub fn decode_query_within(text: &[u8], budget: Option<&dyn TreeBudget>) -> Result<Query, ReqlError> {
     // Shortcut for the usual text, which drivers send for each batch of a feed.
     if text == b"[2]" {
         return Ok(Query::Continue);
     }
-    let mut decoder = TermDecoder::new(text);
+    let mut decoder = TermDecoder::new(text, budget);
     let query = envelope(&mut decoder)?;
     decoder.lexer.end()?;
     Ok(query)
@@ -110,7 +112,12 @@ pub fn decode_query(text: &[u8]) -> Result<Query, ReqlError> {
 
 /// Decodes and checks a single term, such as a stored index function.
 pub fn decode_term(text: &[u8]) -> Result<Ast, ReqlError> {
-    let mut decoder = TermDecoder::new(text);
+    decode_term_within(text, None)
+}
+
+/// Like [`decode_term`]. The memory of a large tree is taken from a budget before it is built.
+pub fn decode_term_within(text: &[u8], budget: Option<&dyn TreeBudget>) -> Result<Ast, ReqlError> {
+    let mut decoder = TermDecoder::new(text, budget);
     let root = decoder.node()?;
     decoder.lexer.end()?;
     decoder.ast.set_root(root);
@@ -217,8 +224,19 @@ fn global_optargs(decoder: &mut TermDecoder<'_>) -> Result<GlobalOptions, ReqlEr
             return Err(ReqlError::compile(message));
         }
         optargs.push((name, value));
+        // At least one of so many names is unknown.
+        if optargs.len() > GLOBAL_OPTARGS.len() {
+            optargs.iter().try_for_each(|(name, _)| check_option_name(name))?;
+        }
     }
     Ok(optargs)
+}
+
+fn check_option_name(name: &str) -> Result<(), ReqlError> {
+    if GLOBAL_OPTARGS.contains(&name) {
+        return Ok(());
+    }
+    Err(ReqlError::compile(format!("Unrecognized global optional argument `{name}`.")))
 }
 
 fn envelope_error(message: &str) -> ReqlError {

@@ -11,7 +11,7 @@ use photondb_datum::{Datum, DatumError};
 use smallvec::SmallVec;
 
 use crate::TermType;
-use crate::term_decoder::TERMS_MAX;
+use crate::tree_size::TERMS_MAX;
 
 /// Deeper literals are left to the general decoder.
 const DEPTH_MAX: usize = 16;
@@ -74,7 +74,7 @@ fn read(text: &str, writer: &mut Writer) -> Result<Option<Literal>, DatumError> 
                 }
                 Some(Open::Object) => {
                     if let Some(key) = reader.next_key()? {
-                        writer.key(&key);
+                        writer.unique_key(&key)?;
                         break;
                     }
                     writer.end_object(Duplicates::Reject, Literals::Refused)?;

@@ -65,6 +65,11 @@ impl<'a> Lexer<'a> {
         self.position
     }
 
+    /// The text that has not been read.
+    pub(crate) fn rest(&self) -> &'a [u8] {
+        self.text.get(self.position..).unwrap_or_default()
+    }
+
     /// Moves to a position.
     pub(crate) const fn go_to(&mut self, position: usize) {
         self.position = position;

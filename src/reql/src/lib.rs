@@ -4,7 +4,8 @@
 //! Invariants: every fact about a term that is used in several places is in the table ([`TERMS`]).
 //! A decoded tree is not deeper than [`NESTING_DEPTH_MAX`], and its numbers of arguments, options
 //! and writes have been checked. Literals are packed once, when they are decoded. Backtraces are
-//! only computed for errors.
+//! only computed for errors. Reading a query takes linear time, and the size of a large tree is checked
+//! before it is built ([`TreeBudget`]).
 //!
 //! Does not know about: execution, tables, sockets.
 //!
@@ -21,18 +22,20 @@ mod lexer;
 mod literal;
 mod print;
 mod scope;
+mod scope_stack;
 mod shape;
 mod term;
 mod term_decoder;
 mod term_table;
 pub mod text;
+mod tree_size;
 mod usual;
 
 pub use ast::{Args, Ast, Node, Optargs, TermId};
 pub use check::{VARIABLE_NOT_FOUND, binds_row, check, row_mistake};
 pub use decode::{
     BACKUP_QUERY_TYPE, COMPACT_QUERY_TYPE, EXPLAIN_QUERY_TYPE, GlobalOptions, Query, StartQuery,
-    decode_query, decode_term,
+    decode_query, decode_query_within, decode_term, decode_term_within,
 };
 pub use encode::{
     encode, encode_canonical, encode_canonical_shape, encode_query, encode_start, encode_value,
@@ -42,3 +45,4 @@ pub use print::{print_function, print_index_create, print_outline, print_term, p
 pub use scope::{FreeVariables, Parameters, Variable};
 pub use shape::{Bindings, Shape};
 pub use term::{Arity, Determinism, Effect, Family, GLOBAL_OPTARGS, Grouping, TERMS, TermInfo, TermType};
+pub use tree_size::{NODES_UNCOUNTED, TreeBudget};

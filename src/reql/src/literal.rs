@@ -90,7 +90,7 @@ fn advance(reader: &mut Reader<'_>, writer: &mut Writer, open: &mut Vec<bool>) -
     while let Some(object) = open.last() {
         if *object {
             if let Some(key) = reader.next_key()? {
-                writer.key(&key);
+                writer.unique_key(&key)?;
                 return Ok(true);
             }
             writer.end_object(Duplicates::Reject, Literals::Refused)?;

@@ -7,16 +7,15 @@
 use photondb_base::limits::QUERY_NESTING_DEPTH_MAX;
 use photondb_datum::{Datum, DatumError, Text};
 
+use crate::ast::first_duplicate;
 use crate::check::is_certainly_valid;
 use crate::lexer::{Kind, Lexer, Malformed};
 use crate::literal::pack;
-use crate::{Args, Ast, ErrorKind, Frame, Optargs, ReqlError, TermId, TermType};
+use crate::tree_size::{SizeCheck, TERMS_MAX, measure_wire, too_many_terms};
+use crate::{Args, Ast, ErrorKind, Frame, Optargs, ReqlError, TermId, TermType, TreeBudget};
 
 /// Initial capacity, which is enough for most queries.
 const NODES_USUAL: usize = 24;
-/// Maximum number of terms in a query, and of elements in a literal array, because each takes much
-/// more memory than its text.
-pub(crate) const TERMS_MAX: usize = 4_000_000;
 /// Numbers with at most this many digits are certainly less than 2^32.
 const WHOLE_DIGITS_MAX: usize = 9;
 /// Maximum number of elements in a term: its number, arguments and options.
@@ -36,13 +35,6 @@ enum Part {
     Literal { start: usize, end: usize },
     /// A node of the tree.
     Node(TermId),
-}
-
-/// An argument, with its name if it is optional.
-struct Child<'a> {
-    /// The name as a JSON string. Empty for positional arguments.
-    key: &'a [u8],
-    part: Part,
 }
 
 /// The part of a term that is read next.
@@ -66,10 +58,12 @@ struct Level<'a> {
     literal: bool,
     /// The start of its JSON in `TermDecoder::plain`, while it is a literal.
     start: usize,
-    /// Index of its first child.
-    children: usize,
-    /// Number of its positional arguments, once known.
-    args: usize,
+    /// Index of its first argument in `TermDecoder::args`.
+    first_arg: usize,
+    /// Index of its first option in `TermDecoder::optargs`.
+    first_optarg: usize,
+    /// Number of its parts so far.
+    parts: usize,
     /// Number of elements read: number, arguments, options.
     elements: usize,
     /// The name of the current child.
@@ -85,8 +79,13 @@ pub(crate) struct TermDecoder<'a> {
     /// JSON of the literals that are not in the tree yet, without the markers of the wire format.
     plain: Vec<u8>,
     levels: Vec<Level<'a>>,
-    /// The children of all levels.
-    children: Vec<Child<'a>>,
+    /// The arguments of all levels that are not literals.
+    args: Vec<TermId>,
+    /// The options and fields of all levels that are not literals.
+    optargs: Vec<(Text, TermId)>,
+    /// The query from the start of the current outermost term.
+    term_text: &'a [u8],
+    pub(crate) size: SizeCheck<'a>,
     /// Whether everything so far has passed its checks: see [`crate::check`].
     pub(crate) is_checked: bool,
     /// Whether there was a write. It certainly is in an allowed place only if it is the last term.
@@ -94,14 +93,17 @@ pub(crate) struct TermDecoder<'a> {
 }
 
 impl<'a> TermDecoder<'a> {
-    pub(crate) fn new(text: &'a [u8]) -> Self {
+    pub(crate) fn new(text: &'a [u8], budget: Option<&'a dyn TreeBudget>) -> Self {
         Self {
             lexer: Lexer::new(text),
             text: std::str::from_utf8(text).ok(),
             ast: Ast::with_capacity(NODES_USUAL),
             plain: Vec::new(),
             levels: Vec::new(),
-            children: Vec::new(),
+            args: Vec::new(),
+            optargs: Vec::new(),
+            term_text: text,
+            size: SizeCheck::new(budget),
             is_checked: true,
             has_write: false,
         }
@@ -109,10 +111,17 @@ impl<'a> TermDecoder<'a> {
 
     /// Decodes a term. It becomes a node without a parent.
     pub(crate) fn node(&mut self) -> Result<TermId, ReqlError> {
+        self.term_text = self.lexer.rest();
         if let Some(term) = self.usual() {
             return Ok(term);
         }
         self.any_node()
+    }
+
+    /// Fails if the tree may not grow further.
+    #[inline]
+    pub(crate) fn check_size(&mut self) -> Result<(), ReqlError> {
+        self.size.check(&mut self.ast, || measure_wire(self.term_text))
     }
 
     /// Decodes a term that may be written in any way.
@@ -239,8 +248,9 @@ impl<'a> TermDecoder<'a> {
             first: true,
             literal: bracket.is_some(),
             start: self.plain.len(),
-            children: self.children.len(),
-            args: 0,
+            first_arg: self.args.len(),
+            first_optarg: self.optargs.len(),
+            parts: 0,
             elements: 2,
             key: b"",
         });
@@ -250,45 +260,57 @@ impl<'a> TermDecoder<'a> {
 
     /// Adds a part to the current level.
     fn accept(&mut self, part: Part) -> Result<(), ReqlError> {
-        let Some(level) = self.levels.last() else { return Ok(()) };
-        let (key, literal) = (level.key, level.literal);
-        if self.ast.len() >= TERMS_MAX || self.children.len() >= TERMS_MAX {
-            let message = format!("Query too large: it has more than {TERMS_MAX} terms.");
-            return Err(ReqlError::resource_limit(message));
+        let Some(&Level { key, literal, parts, .. }) = self.levels.last() else { return Ok(()) };
+        if parts >= TERMS_MAX {
+            return Err(too_many_terms());
         }
-        let part = match part {
-            Part::Literal { .. } if literal => {
-                self.plain.push(b',');
-                part
-            }
-            // The literal is at the end of the buffer, so it becomes a node before its older
-            // siblings.
+        match part {
+            Part::Literal { .. } if literal => self.plain.push(b','),
             part => {
-                Part::Node(self.add_part(part).map_err(|error| self.below(error, self.children.len(), key))?)
+                let id = self.add_part(part).map_err(|error| self.below(error, parts, key))?;
+                if literal {
+                    self.unfold()?;
+                }
+                self.add_child(key, id)?;
             }
-        };
-        self.children.push(Child { key, part });
-        if literal && matches!(part, Part::Node(_)) {
-            self.unfold()?;
+        }
+        if let Some(level) = self.levels.last_mut() {
+            level.parts += 1;
         }
         Ok(())
+    }
+
+    /// Makes a node a child of the current level. `key` is empty for a positional argument.
+    fn add_child(&mut self, key: &[u8], id: TermId) -> Result<(), ReqlError> {
+        match key {
+            [] => self.args.push(id),
+            key => self.optargs.push((text_of(key)?, id)),
+        }
+        self.check_size()
     }
 
     /// Called for the first part that is not a literal. Converts its older siblings to nodes.
     fn unfold(&mut self) -> Result<(), ReqlError> {
         let Some(level) = self.levels.last_mut() else { return Ok(()) };
         level.literal = false;
-        let (first, start) = (level.children, level.start);
-        for position in first..self.children.len() {
-            let Child { key, part } = &self.children[position];
-            if let Part::Literal { start, end } = *part {
-                let key = *key;
-                let value = parse_literal(&self.plain[start..end])
-                    .map_err(|error| self.below(error, position, key))?;
-                self.children[position].part = Part::Node(self.ast.add_constant(value));
+        let Level { term, start, parts, .. } = *level;
+        let mut plain = std::mem::take(&mut self.plain);
+        // The siblings follow the bracket, each with a comma after it.
+        let mut siblings = Lexer::new(&plain[start + 1..]);
+        for position in 0..parts {
+            let mut key = &[][..];
+            if term == TermType::MakeObj {
+                key = siblings.scalar()?;
+                siblings.expect(b':')?;
             }
+            let value =
+                parse_literal(siblings.value()?.0).map_err(|error| self.below(error, position, key))?;
+            siblings.expect(b',')?;
+            let id = self.ast.add_constant(value);
+            self.add_child(key, id)?;
         }
-        self.plain.truncate(start);
+        plain.truncate(start);
+        self.plain = plain;
         Ok(())
     }
 
@@ -325,7 +347,6 @@ impl<'a> TermDecoder<'a> {
                     return self.finish().map(Some);
                 }
                 Stage::Args => {
-                    level.args = self.children.len() - level.children;
                     if !self.lexer.element(&mut false, b']')? {
                         return self.finish().map(Some);
                     }
@@ -338,7 +359,7 @@ impl<'a> TermDecoder<'a> {
                     level.stage = Stage::Optargs;
                     level.first = true;
                     level.elements = 3;
-                    if level.term == TermType::MakeObj && level.args == 0 {
+                    if level.term == TermType::MakeObj && level.parts == 0 {
                         level.literal = true;
                         level.start = self.plain.len();
                         self.plain.push(b'{');
@@ -350,39 +371,27 @@ impl<'a> TermDecoder<'a> {
 
     /// Ends the current level.
     fn finish(&mut self) -> Result<Part, ReqlError> {
-        let Some(level) = self.levels.last() else { return Err(Malformed.into()) };
-        let (term, literal, start, first) = (level.term, level.literal, level.start, level.children);
-        let args_end = first + level.args;
+        let Some(&Level { term, literal, start, first_arg, first_optarg, parts, .. }) = self.levels.last()
+        else {
+            return Err(Malformed.into());
+        };
         if literal {
             if term == TermType::MakeArray {
-                self.ast.note_array_size(level.args);
+                self.ast.note_array_size(parts);
             }
             close(&mut self.plain, if term == TermType::MakeArray { b']' } else { b'}' });
-            self.children.truncate(first);
             self.levels.pop();
             return Ok(Part::Literal { start, end: self.plain.len() });
         }
-        if first == self.children.len() && matches!(term, TermType::MakeArray | TermType::MakeObj) {
+        if parts == 0 && matches!(term, TermType::MakeArray | TermType::MakeObj) {
             self.levels.pop();
             return Ok(self.literal(if term == TermType::MakeArray { b"[]" } else { b"{}" }));
         }
-        let node = |child: &Child<'_>| match child.part {
-            Part::Node(id) => Ok(id),
-            Part::Literal { .. } => Err(ReqlError::internal("A literal was left in a term.")),
-        };
-        let mut args = Args::with_capacity(args_end - first);
-        for child in &self.children[first..args_end] {
-            args.push(node(child)?);
+        let args: Args = self.args.drain(first_arg..).collect();
+        let optargs: Optargs = self.optargs.drain(first_optarg..).collect();
+        if let Some(position) = first_duplicate(&optargs) {
+            return Err(duplicate_error(term, &optargs[position].0));
         }
-        let mut optargs = Optargs::new();
-        for child in &self.children[args_end..] {
-            let name = text_of(child.key)?;
-            if optargs.iter().any(|(other, _)| *other == name) {
-                return Err(duplicate_error(term, &name));
-            }
-            optargs.push((name, node(child)?));
-        }
-        self.children.truncate(first);
         self.levels.pop();
         Ok(Part::Node(self.add_term(term, args, optargs)))
     }
@@ -457,20 +466,16 @@ impl<'a> TermDecoder<'a> {
 
     /// Adds the path through the first `count` levels to an error.
     fn place(&self, mut error: ReqlError, count: usize) -> ReqlError {
-        for (position, level) in self.levels[..count].iter().enumerate().rev() {
-            let next = match self.levels.get(position + 1) {
-                Some(below) => below.children,
-                None => self.children.len(),
-            };
-            error = below(error, level, next - level.children);
+        for level in self.levels[..count].iter().rev() {
+            error = below(error, level, level.parts);
         }
         error
     }
 
     /// Adds the step to a child of the current level to an error.
-    fn below(&self, error: ReqlError, child: usize, key: &[u8]) -> ReqlError {
+    fn below(&self, error: ReqlError, position: usize, key: &[u8]) -> ReqlError {
         match self.levels.last() {
-            Some(level) => below(error, &Level { key, ..*level }, child - level.children),
+            Some(level) => below(error, &Level { key, ..*level }, position),
             None => error,
         }
     }

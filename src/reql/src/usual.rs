@@ -5,10 +5,11 @@
 
 use photondb_datum::{Datum, Text};
 
+use crate::ast::first_duplicate;
 use crate::direct::{self, Literal};
 use crate::lexer::Kind;
 use crate::literal::pack;
-use crate::term_decoder::{TERMS_MAX, TermDecoder};
+use crate::term_decoder::TermDecoder;
 use crate::{Args, Optargs, TermId, TermType};
 
 /// Maximum nesting of terms, because recursion uses the connection's stack.
@@ -33,7 +34,8 @@ impl TermDecoder<'_> {
 
     fn usual_value(&mut self, levels: usize, tries: usize) -> Option<TermId> {
         let levels = levels.checked_sub(1)?;
-        if self.ast.len() >= TERMS_MAX {
+        // Unlike the general decoder, this one can exceed the estimate with the parts of a literal.
+        if self.size.is_past_estimate(self.ast.len()) || self.check_size().is_err() {
             return None;
         }
         match self.lexer.kind().ok()? {
@@ -108,12 +110,9 @@ impl TermDecoder<'_> {
         let (mut fields, mut first) = (Optargs::new(), true);
         while self.lexer.element(&mut first, b'}').ok()? {
             let name = self.usual_name(term)?;
-            if fields.iter().any(|(other, _)| *other == name) {
-                return None;
-            }
             fields.push((name, self.usual_value(levels, tries)?));
         }
-        Some(fields)
+        first_duplicate(&fields).is_none().then_some(fields)
     }
 
     /// Reads the name of a field and the colon after it. Names of options are static and need no
@@ -146,7 +145,8 @@ mod tests {
     /// Decodes the text with both decoders and compares the results. Returns whether the fast one
     /// succeeded.
     fn both(text: &str) -> bool {
-        let (mut usual, mut any) = (TermDecoder::new(text.as_bytes()), TermDecoder::new(text.as_bytes()));
+        let (mut usual, mut any) =
+            (TermDecoder::new(text.as_bytes(), None), TermDecoder::new(text.as_bytes(), None));
         let Some(root) = usual.usual() else {
             assert_eq!((usual.lexer.position(), usual.ast.len()), (0, 0), "{text}");
             return false;
@@ -216,8 +216,8 @@ mod tests {
         for text in texts {
             assert!(!both(text), "{text}");
         }
-        assert!(TermDecoder::new(b"{\"a\":\"\xff\"}").usual().is_none());
-        assert!(TermDecoder::new(b"[14,[\"\xff\"]]").usual().is_none());
+        assert!(TermDecoder::new(b"{\"a\":\"\xff\"}", None).usual().is_none());
+        assert!(TermDecoder::new(b"[14,[\"\xff\"]]", None).usual().is_none());
     }
 
     fn any_term() -> impl Strategy<Value = String> {

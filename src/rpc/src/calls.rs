@@ -2,13 +2,16 @@
 
 use std::cell::Cell;
 use std::rc::Rc;
+use std::sync::Arc;
 
 use capnp::{Error, text_list};
 use photondb_datum::{Datum, json};
 use photondb_proto::photondb_capnp::{answer, batch, cursor, error, query, session};
 use photondb_reql::text::TextQuery;
-use photondb_reql::{Frame, ReqlError, decode_term};
+use photondb_reql::{Frame, ReqlError, TreeBudget, decode_term_within};
+use photondb_server::Context;
 use photondb_server::access::ConnectionCount;
+use photondb_server::limits::OPTIONS_MAX;
 use photondb_server::protocol::{
     ClientQuery, ClientSession, FeedReader, FeedRow, QueryAnswer, QueryReply, RowCursor,
 };
@@ -30,13 +33,14 @@ pub(crate) enum Runner {
 /// An authenticated client.
 pub(crate) struct Session {
     runner: Runner,
+    context: Arc<Context>,
     /// Counts the connection for the limit of its user.
     _of_user: ConnectionCount,
 }
 
 impl Session {
-    pub(crate) fn new(runner: Runner, of_user: ConnectionCount) -> Self {
-        Self { runner, _of_user: of_user }
+    pub(crate) fn new(runner: Runner, context: Arc<Context>, of_user: ConnectionCount) -> Self {
+        Self { runner, context, _of_user: of_user }
     }
 }
 
@@ -46,7 +50,7 @@ impl session::Server for Session {
         params: session::RunParams,
         mut results: session::RunResults,
     ) -> Result<(), Error> {
-        let query = read_query(params.get()?.get_query()?)?;
+        let query = read_query(params.get()?.get_query()?, &self.context.executor.parse_budget())?;
         let answer = results.get().init_answer();
         let query = match query {
             Ok(query) => query,
@@ -241,27 +245,32 @@ impl Refusal {
 
 /// Reads a query. The outer error means that the message is malformed, the inner one that the query is
 /// invalid.
-fn read_query(query: query::Reader<'_>) -> Result<Result<ClientQuery, Refusal>, Error> {
+fn read_query(
+    query: query::Reader<'_>,
+    budget: &dyn TreeBudget,
+) -> Result<Result<ClientQuery, Refusal>, Error> {
     let options = query.get_options()?;
     let mut pairs = Vec::new();
-    for option in options {
+    // One more than the maximum is enough to refuse the query.
+    for option in options.iter().take(OPTIONS_MAX + 1) {
         pairs.push((option.get_name()?.to_str()?, option.get_value()?.to_str()?));
     }
     let ast = match query.which()? {
         query::Text(text) => {
             let text = text?.to_str()?;
-            match TextQuery::parse(text) {
+            match TextQuery::parse_within(text, ClientQuery::text_limits(pairs.iter().copied(), budget)) {
                 Ok(query) => query.ast,
                 Err(error) => {
-                    let (kind, message) = (TEXT_ERROR, error.render(text));
+                    let kind = error.kind.map_or(TEXT_ERROR, |kind| kind.name());
+                    let message = error.render(text);
                     return Ok(Err(Refusal { kind, message, backtrace: Vec::new() }));
                 }
             }
         }
-        query::Term(term) => match decode_term(term?.to_str()?.as_bytes()) {
+        query::Term(term) => match decode_term_within(term?.to_str()?.as_bytes(), Some(budget)) {
             Ok(ast) => ast,
             Err(error) => return Ok(Err(error.into())),
         },
     };
-    Ok(ClientQuery::with_options(ast, pairs, false).map_err(Refusal::from))
+    Ok(ClientQuery::with_options(ast, pairs, false, Some(budget)).map_err(Refusal::from))
 }

@@ -90,7 +90,7 @@ impl server::Server for Logins {
                 Runner::Cluster(Relay { gateway, client, ticket }, Cell::default())
             }
         };
-        let session = Session::new(runner, access.connect_user(user));
+        let session = Session::new(runner, Arc::clone(&self.context), access.connect_user(user));
         results.get().set_session(capnp_rpc::new_client(session));
         Ok(())
     }

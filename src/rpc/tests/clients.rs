@@ -96,10 +96,12 @@ fn queries_return_values_and_rows() {
 #[test]
 fn errors_have_their_kind_and_place() {
     check(async |_server, _connection, session| {
+        let too_long = format!("r.expr([{} @", "0,".repeat(150_000));
         for (query, expected_kind, expected_message, expected_backtrace) in [
             ("r.table('none').count()", "ReqlOpFailedError", "Table `test.none` does not exist.", "[0]"),
             ("r.expr([1]).add(2)", "ReqlQueryLogicError", "Expected type ARRAY but found NUMBER.", "[]"),
             ("r.table('t').cuont()", "ReqlTextError", "count", "[]"),
+            (&too_long, "ReqlResourceLimitError", "Array over size limit `100000`", "[]"),
             (
                 "r.range(2000).map(x => r.expr(1).div(x.sub(1500)))",
                 "ReqlQueryLogicError",

@@ -34,6 +34,8 @@ pub const REFUSAL_TIMEOUT: Duration = Duration::from_secs(3);
 pub const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(10);
 /// Queries larger than this, in bytes, are decoded on a worker.
 pub const INLINE_QUERY_BYTES_MAX: usize = 16 * 1024;
+/// Maximum number of options of a query. There are fewer different ones.
+pub const OPTIONS_MAX: usize = 256;
 /// Number of query plans that each thread caches.
 pub const KNOWN_QUERIES_MAX: usize = 32;
 /// If the cache is full, only one in this number of unknown queries replaces the least recently

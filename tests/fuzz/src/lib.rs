@@ -29,6 +29,7 @@ mod json_oracle;
 mod pieces;
 mod query_path;
 mod reql;
+mod reql_text;
 mod wire;
 
 use std::path::{Path, PathBuf};
@@ -54,6 +55,7 @@ pub const TARGETS: [Target; 6] = [
     Target { name: "datum", check: datum::check, input_bytes_max: 2048 },
     Target { name: "files", check: files::check, input_bytes_max: 2048 },
     Target { name: "reql", check: reql::check, input_bytes_max: 4096 },
+    Target { name: "reql_text", check: reql_text::check, input_bytes_max: 4096 },
     Target { name: "wire", check: wire::check, input_bytes_max: 4096 },
 ];
 

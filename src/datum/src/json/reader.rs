@@ -9,7 +9,7 @@ use super::error::JsonErrorKind;
 use super::write::{escape_marks, plain_prefix};
 use crate::datum::Datum;
 use crate::error::DatumError;
-use crate::packed::Writer;
+use crate::packed::{Duplicates, Writer};
 use crate::pseudo::Literals;
 
 /// The type of the next value.
@@ -475,7 +475,10 @@ impl<'a> Reader<'a> {
 
     fn fields_into(&mut self, writer: &mut Writer) -> Result<(), DatumError> {
         while let Some(key) = self.next_key()? {
-            writer.key(&key);
+            match self.limits.duplicates {
+                Duplicates::Reject => writer.unique_key(&key)?,
+                Duplicates::LastWins => writer.key(&key),
+            }
             self.value_into(writer)?;
         }
         Ok(())

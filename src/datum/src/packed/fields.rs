@@ -5,10 +5,10 @@ use crate::error::DatumError;
 use super::header::{HeaderWriter, Layout};
 use super::layout::{object_tag, read};
 
-/// The position of a value in an open array or object, and of its name.
+/// The position of a value in an open object, and of its name.
 #[derive(Clone, Copy)]
 pub(super) struct Child {
-    pub(super) value_start: usize,
+    value_start: usize,
     name_start: usize,
     name_end: usize,
     /// The first bytes of the name, as a number with the same order.
@@ -16,11 +16,6 @@ pub(super) struct Child {
 }
 
 impl Child {
-    /// A value of an array.
-    pub(super) fn item(value_start: usize) -> Self {
-        Self { value_start, name_start: 0, name_end: 0, name_head: 0 }
-    }
-
     /// A value of an object. Its name is stored with the other names.
     pub(super) fn field(name: &[u8], name_start: usize, value_start: usize) -> Self {
         let name_head = match name.first_chunk() {

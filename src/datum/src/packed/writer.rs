@@ -23,6 +23,10 @@ use super::time::{self, Zone};
 
 /// Larger writers, in bytes, are not kept for the next value.
 const SPARE_BYTES_MAX: usize = 256 << 10;
+/// Larger values, in bytes, take the buffer of their writer instead of a copy.
+const COPIED_BYTES_MAX: usize = 1 << 20;
+/// Objects with fewer fields are checked for repeated names only at their end.
+const FIELDS_UNCHECKED: usize = 1 << 16;
 
 thread_local! {
     static SPARE: Cell<Option<Box<Writer>>> = const { Cell::new(None) };
@@ -46,8 +50,10 @@ pub struct Writer {
     buffer: Vec<u8>,
     /// The open arrays and objects, outermost first.
     frames: Vec<Frame>,
-    /// The children of all open arrays and objects.
+    /// The fields of all open objects.
     children: Vec<Child>,
+    /// The offsets of the items of all open arrays, from the first item of their array.
+    items: Vec<u32>,
     /// The field names of all open objects.
     names: Vec<u8>,
     /// The order that sorted the fields of the last object that was written unordered.
@@ -65,6 +71,7 @@ struct Frame {
     /// Nesting depth of the deepest child.
     depth: u16,
     buffer_start: usize,
+    /// Index of the first field in `children`, or of the first item in `items`.
     children_start: usize,
     names_start: usize,
 }
@@ -75,6 +82,7 @@ pub struct Checkpoint {
     buffer: usize,
     frames: usize,
     children: usize,
+    items: usize,
     names: usize,
 }
 
@@ -103,7 +111,7 @@ impl Writer {
             + self.assembly.capacity()
             + self.names.capacity()
             + self.children.capacity() * size_of::<Child>()
-            + self.order.capacity() * size_of::<u32>()
+            + (self.order.capacity() + self.items.capacity()) * size_of::<u32>()
     }
 
     /// A writer that appends to a buffer.
@@ -120,6 +128,9 @@ impl Writer {
     /// The written value, as a datum with its own memory. The writer can then be reused.
     pub fn take_datum(&mut self) -> Result<Datum, DatumError> {
         debug_assert!(self.frames.is_empty());
+        if self.buffer.len() > COPIED_BYTES_MAX {
+            return super::decode(std::mem::take(&mut self.buffer).into_boxed_slice().into());
+        }
         let datum = super::decode(bytes::Bytes::copy_from_slice(&self.buffer));
         self.buffer.clear();
         datum
@@ -138,6 +149,7 @@ impl Writer {
         self.buffer.clear();
         self.frames.clear();
         self.children.clear();
+        self.items.clear();
         self.names.clear();
         self.copied_bytes = 0;
     }
@@ -145,6 +157,30 @@ impl Writer {
     /// Fails if an untrusted value is so large and deeply nested that packing it takes too long.
     pub fn check_copied(&self) -> Result<(), DatumError> {
         limits::check_copied(self.copied_bytes)
+    }
+
+    /// Fails if the open object repeats a name. Must be called between its fields.
+    #[cold]
+    pub fn check_names(&mut self) -> Result<(), DatumError> {
+        let Some(frame) = self.frames.last().filter(|frame| frame.object) else { return Ok(()) };
+        let fields = Fields::new(&self.children[frame.children_start..], &self.names, &self.buffer);
+        if fields.sort(&mut self.order) { Err(fields.repeated(&self.order)) } else { Ok(()) }
+    }
+
+    /// Like [`key`](Self::key), for untrusted objects that must not repeat names. Large ones are
+    /// checked whenever their size has doubled, so that repetitions cannot fill the memory.
+    #[inline]
+    pub fn unique_key(&mut self, name: &str) -> Result<(), DatumError> {
+        if self.children.len() >= FIELDS_UNCHECKED
+            && let Some(frame) = self.frames.last()
+        {
+            let count = self.children.len() - frame.children_start;
+            if count >= FIELDS_UNCHECKED && count.is_power_of_two() {
+                self.check_names()?;
+            }
+        }
+        self.key(name);
+        Ok(())
     }
 
     fn note_copied(&mut self, depth: u16, bytes: usize) {
@@ -165,6 +201,7 @@ impl Writer {
             buffer: self.buffer.len(),
             frames: self.frames.len(),
             children: self.children.len(),
+            items: self.items.len(),
             names: self.names.len(),
         }
     }
@@ -174,6 +211,7 @@ impl Writer {
         self.buffer.truncate(checkpoint.buffer);
         self.frames.truncate(checkpoint.frames);
         self.children.truncate(checkpoint.children);
+        self.items.truncate(checkpoint.items);
         self.names.truncate(checkpoint.names);
     }
 
@@ -183,7 +221,8 @@ impl Writer {
         if let Some(frame) = self.frames.last()
             && !frame.object
         {
-            self.children.push(Child::item(self.buffer.len()));
+            // Ending an array of 4 GiB fails, so a truncated offset is never stored.
+            self.items.push((self.buffer.len() - frame.buffer_start) as u32);
         }
     }
 
@@ -274,7 +313,7 @@ impl Writer {
             typed: false,
             depth: 0,
             buffer_start: self.buffer.len(),
-            children_start: self.children.len(),
+            children_start: if object { self.children.len() } else { self.items.len() },
             names_start: self.names.len(),
         });
     }
@@ -310,17 +349,17 @@ impl Writer {
         let Some(frame) = self.frames.pop() else { return };
         debug_assert!(!frame.object);
         let depth = frame.depth.saturating_add(1);
-        let count = self.children.len() - frame.children_start;
+        let count = self.items.len() - frame.children_start;
         let contents = self.buffer.len() - frame.buffer_start;
         let layout = Layout::of(contents, count, 1);
         self.note_copied(depth, contents);
         self.open_gap(frame.buffer_start, layout.header_bytes);
         let mut header =
             HeaderWriter::begin(&mut self.buffer[frame.buffer_start..], ARRAY, depth, count, layout);
-        for child in &self.children[frame.children_start..] {
-            header.word(child.value_start - frame.buffer_start + layout.header_bytes);
+        for offset in &self.items[frame.children_start..] {
+            header.word(*offset as usize + layout.header_bytes);
         }
-        self.children.truncate(frame.children_start);
+        self.items.truncate(frame.children_start);
         self.raise_depth(depth);
     }
 

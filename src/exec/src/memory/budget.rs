@@ -26,11 +26,20 @@ pub(crate) enum Purpose {
     Distinct,
     Join,
     Changes,
+    Terms,
 }
 
 impl Purpose {
-    const ALL: [Self; 7] =
-        [Self::Values, Self::Rows, Self::Sort, Self::Groups, Self::Distinct, Self::Join, Self::Changes];
+    const ALL: [Self; 8] = [
+        Self::Values,
+        Self::Rows,
+        Self::Sort,
+        Self::Groups,
+        Self::Distinct,
+        Self::Join,
+        Self::Changes,
+        Self::Terms,
+    ];
 
     /// The name in messages.
     fn name(self) -> &'static str {
@@ -42,6 +51,7 @@ impl Purpose {
             Self::Distinct => "distinct values",
             Self::Join => "rows being joined",
             Self::Changes => "changes to return",
+            Self::Terms => "the terms of the query",
         }
     }
 }
@@ -166,7 +176,10 @@ impl MemoryBudget {
         );
         self.print_use(&mut message);
         let bound = self.pool.limits().query_bytes_max;
-        message.push_str(".  Use an index, `limit` or an aggregation to work on fewer rows at a time");
+        message.push_str(match purpose {
+            Purpose::Terms => ".  Split the query into smaller ones",
+            _ => ".  Use an index, `limit` or an aggregation to work on fewer rows at a time",
+        });
         if bound > self.bytes_max {
             let bound = print_bytes(bound);
             message.push_str(&format!(
@@ -205,6 +218,16 @@ impl MemoryBudget {
         for (position, (bytes, name)) in parts.into_iter().enumerate() {
             let before = if position == 0 { ", where it holds" } else { "," };
             message.push_str(&format!("{before} {} of {name}", print_bytes(bytes)));
+        }
+    }
+}
+
+impl Drop for MemoryBudget {
+    /// The syntax tree is counted as long as any part of its query exists.
+    fn drop(&mut self) {
+        let bytes = *self.by_purpose[Purpose::Terms as usize].get_mut();
+        if bytes > 0 {
+            self.give_back(Purpose::Terms, bytes);
         }
     }
 }

@@ -61,7 +61,8 @@ pub(crate) async fn changes(
         return Ok(StatusCode::NO_CONTENT.into_response());
     }
     let restart = parameters.restart;
-    let Prepared { query, source, .. } = parameters.into_request()?.prepare()?;
+    let Prepared { query, source, .. } =
+        parameters.into_request()?.prepare(&shared.context.executor.parse_budget())?;
     check_reads_only(&query.query().ast)?;
     let wire = query.wire().clone();
     let live = &shared.endpoint.live;

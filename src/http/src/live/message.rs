@@ -46,7 +46,7 @@ struct Fields {
     kind: String,
     id: Option<u64>,
     query: Option<Box<RawValue>>,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "crate::query_request::options")]
     options: BTreeMap<String, Box<RawValue>>,
     #[serde(default)]
     explain: bool,

@@ -38,6 +38,8 @@ static NAMES: LazyLock<HashMap<String, TermType>> = LazyLock::new(|| {
             names.entry(name).or_insert(info.term);
         }
     }
+    // The only method of the JavaScript driver with a second name.
+    names.insert("toJSON".to_owned(), TermType::ToJsonString);
     names
 });
 
@@ -49,11 +51,11 @@ pub(super) fn term_of(name: &str, span: Span) -> Result<TermType, TextError> {
     Err(TextError::new(
         match name {
             "run" => "Omit `run`: the query runs when it is sent.".to_owned(),
-            "then" | "catch" | "toArray" | "next" | "each" => {
+            "then" | "catch" | "toArray" | "next" | "each" | "toString" => {
                 format!("`{name}` is a method of the driver; the query ends before it.")
             }
             _ => {
-                let names = methods().map(|info| info.method).chain(["expr"]);
+                let names = methods().map(|info| info.method).chain(["expr", "toJSON"]);
                 format!("There is no term `{name}`.{}", did_you_mean(name, names))
             }
         },

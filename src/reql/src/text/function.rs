@@ -2,8 +2,10 @@
 
 use photondb_datum::Datum;
 
+use crate::scope_stack::{PARAMETERS_MAX, too_many_parameters};
 use crate::text::parser::{Parser, Part, Result};
 use crate::text::span::{Span, TextError};
+use crate::text::statement::Binding;
 use crate::text::token::Token;
 use crate::{Args, Optargs, TermId, TermType};
 
@@ -14,6 +16,9 @@ impl<'a> Parser<'a> {
         let mut names = Vec::new();
         loop {
             match ahead.next()?.0 {
+                Token::Name(_) if names.len() == PARAMETERS_MAX => {
+                    return Err(TextError::new(too_many_parameters(), self.span));
+                }
                 Token::Name(name) => names.push(name),
                 Token::Mark(')') => break,
                 _ => return Ok(None),
@@ -51,19 +56,21 @@ impl<'a> Parser<'a> {
         self.expect('(')?;
         let mut names = Vec::new();
         while self.token != Token::Mark(')') {
-            names.push(self.name("the name of a parameter")?.0);
-            if !self.take(&Token::Mark(','))? && self.token != Token::Mark(')') {
-                return Err(self.unexpected("`,` or `)`"));
+            if names.len() == PARAMETERS_MAX {
+                return Err(TextError::new(too_many_parameters(), start));
             }
+            names.push(self.name("the name of a parameter")?.0);
+            self.separator(')')?;
         }
         self.advance()?;
         self.body(&names, start, Self::block)
     }
 
-    /// Parses `{ return expression; }`.
+    /// Parses `{ declarations; return expression; }`.
     fn block(&mut self) -> Result<Part> {
         let start = self.span;
         self.expect('{')?;
+        self.declarations()?;
         if self.token != Token::Name("return") {
             let message = "Braces after the parameters of a function must contain a `return`. To return an object, put it in parentheses: row => ({..}).";
             return Err(TextError::new(message, start.to(self.span)));
@@ -82,19 +89,19 @@ impl<'a> Parser<'a> {
         start: Span,
         read: impl FnOnce(&mut Self) -> Result<Part>,
     ) -> Result<Part> {
-        let reach = self.parameters.len();
+        let reach = self.names.len();
         let outer = self.row.take();
         let mut numbers = Vec::with_capacity(names.len());
         for name in names {
-            if self.parameters[reach..].iter().any(|(known, _)| known == name) {
+            if self.names.find(*name).is_some_and(|(position, _)| position >= reach) {
                 return Err(TextError::new(format!("The parameter `{name}` is duplicated."), start));
             }
             numbers.push(self.variable());
-            self.parameters.push((name, self.variables));
+            self.bind(name, Binding::Parameter(self.variables), start)?;
         }
         let part = read(self)?;
         let body = self.node(part)?;
-        self.parameters.truncate(reach);
+        self.names.truncate(reach);
         // `r.row` refers to the argument of the nearest function with one parameter.
         let row = self.row.take().filter(|_| names.len() != 1);
         self.row = outer.or(row);
@@ -108,7 +115,7 @@ impl<'a> Parser<'a> {
     }
 
     fn function_node(&mut self, numbers: Vec<Datum>, body: TermId, span: Span) -> Result<TermId> {
-        let parameters = self.constant(Datum::array(numbers), span);
+        let parameters = self.constant(Datum::array(numbers), span)?;
         self.term_node(TermType::Func, Args::from_slice(&[parameters, body]), Optargs::new(), span)
     }
 

@@ -1,39 +1,52 @@
 //! A recursive descent parser that turns tokens into a syntax tree.
 
-use photondb_datum::{Datum, Text};
+use photondb_datum::{Datum, packed};
 
-use crate::text::call;
+use crate::scope_stack::ScopeStack;
+use crate::text::literal::{EXPANSION_MAX, Elements, Nodes};
 use crate::text::span::{Span, TextError};
+use crate::text::statement::{Binding, Definitions};
 use crate::text::suggestion::did_you_mean;
-use crate::text::token::{Token, Tokens};
+use crate::text::token::{Token, Tokens, operator_message};
+use crate::text::{TextLimits, TextQuery, call, size};
+use crate::tree_size::SizeCheck;
 use crate::{Args, Ast, Optargs, TermId, TermType};
 
 /// The first words of SQL statements. No query begins with such a word and a space.
 const SQL_VERBS: [&str; 9] =
     ["select", "insert", "update", "delete", "create", "drop", "alter", "show", "describe"];
 /// Maximum nesting of a query in text form.
-const NESTING_DEPTH_MAX: usize = 500;
+pub(super) const NESTING_DEPTH_MAX: usize = 500;
+/// Texts of at most this many bytes keep their small literals as trees.
+const SHORT_BYTES_MAX: usize = 64 * 1024;
 
 pub(super) type Result<T> = std::result::Result<T, TextError>;
 
-/// Parses a text. Returns the tree and the position of each node in the text.
-pub(super) fn parse(text: &str) -> Result<(Ast, Vec<Span>)> {
-    if let Some(error) = sql(text) {
-        return Err(error);
-    }
-    let mut parser = Parser::new(text)?;
-    let part = parser.expression()?;
-    parser.take(&Token::Mark(';'))?;
+/// Parses a text with one query.
+pub(super) fn parse(text: &str, limits: TextLimits<'_>) -> Result<TextQuery> {
+    let mut parser = Parser::new(text, limits, None)?;
+    parser.declarations()?;
+    let query = parser.query()?;
     if parser.token != Token::End {
-        return Err(parser.unexpected("the end of the query"));
+        let message = "Only one query can be sent at a time. `photondb query` and the shell run several, one after the other.";
+        return Err(TextError::new(message, parser.span));
     }
-    if let Some(span) = parser.row {
-        let message = "`r.row` can only be used in an argument of a term that takes a function, such as filter or update. In other functions, use a named parameter.";
-        return Err(TextError::new(message, span));
+    Ok(query)
+}
+
+/// Parses a text with any number of queries. If it is valid, its variables are added to `definitions`.
+pub(super) fn parse_all(text: &str, definitions: &mut Definitions) -> Result<Vec<TextQuery>> {
+    let mut parser = Parser::new(text, TextLimits::default(), Some(definitions))?;
+    let mut queries = Vec::new();
+    while parser.take(&Token::Mark(';'))? {}
+    parser.declarations()?;
+    while parser.token != Token::End {
+        queries.push(parser.query()?);
+        (parser.size, parser.copied_bytes) = (SizeCheck::new(None), 0);
+        parser.declarations()?;
     }
-    let root = parser.node(part)?;
-    parser.ast.set_root(root);
-    Ok((parser.ast, parser.spans))
+    *definitions = parser.definitions();
+    Ok(queries)
 }
 
 /// Returns an error if the text is a statement of SQL.
@@ -49,27 +62,16 @@ fn sql(text: &str) -> Option<TextError> {
 
 /// A parsed expression. Literals become nodes only if a node is needed, so that a document of
 /// literals is a single value.
+#[derive(Clone)]
 pub(super) enum Part {
     Literal(Datum, Span),
     Node(TermId),
     /// An object that may turn out to contain options.
-    Object(Vec<Field>, Span),
-}
-
-pub(super) struct Field {
-    pub(super) name: Text,
-    pub(super) span: Span,
-    pub(super) value: Part,
-}
-
-/// An argument of a term.
-struct Argument {
-    part: Part,
-    /// The position of an `r.row` in it that does not belong to a function yet.
-    pub(super) row: Option<Span>,
+    Object(Elements, Span),
 }
 
 pub(super) struct Parser<'a> {
+    pub(super) text: &'a str,
     pub(super) tokens: Tokens<'a>,
     pub(super) token: Token<'a>,
     pub(super) span: Span,
@@ -78,21 +80,31 @@ pub(super) struct Parser<'a> {
     pub(super) ast: Ast,
     /// The text range and the nesting depth of each node.
     pub(super) spans: Vec<Span>,
-    depths: Vec<usize>,
-    /// The visible parameters, innermost last.
-    pub(super) parameters: Vec<(&'a str, u32)>,
+    pub(super) depths: Vec<u16>,
+    /// The visible parameters and variables.
+    pub(super) names: ScopeStack<&'a str, Binding>,
+    /// The variables of earlier texts.
+    pub(super) earlier: Option<&'a Definitions>,
+    /// Total length of the variables that were used, in bytes.
+    pub(super) copied_bytes: usize,
     pub(super) variables: u32,
     /// The first `r.row` that does not belong to a function yet.
     pub(super) row: Option<Span>,
     /// Number of expressions whose end has not been reached.
     nesting: usize,
+    pub(super) size: SizeCheck<'a>,
+    pub(super) array_size_max: usize,
 }
 
 impl<'a> Parser<'a> {
-    fn new(text: &'a str) -> Result<Self> {
+    fn new(text: &'a str, limits: TextLimits<'a>, earlier: Option<&'a Definitions>) -> Result<Self> {
+        if let Some(error) = sql(text) {
+            return Err(error);
+        }
         let mut tokens = Tokens::new(text);
         let (token, span) = tokens.next()?;
         Ok(Self {
+            text,
             tokens,
             token,
             span,
@@ -100,11 +112,29 @@ impl<'a> Parser<'a> {
             ast: Ast::new(),
             spans: Vec::new(),
             depths: Vec::new(),
-            parameters: Vec::new(),
+            names: ScopeStack::new(),
+            earlier,
+            copied_bytes: 0,
             variables: 0,
             row: None,
             nesting: 0,
+            size: SizeCheck::new(limits.budget),
+            array_size_max: limits.array_size_max,
         })
+    }
+
+    /// Parses and checks an expression that is a statement.
+    fn query(&mut self) -> Result<TextQuery> {
+        let part = self.expression()?;
+        self.end_statement("the end of the query")?;
+        if let Some(span) = self.row {
+            let message = "`r.row` can only be used in an argument of a term that takes a function, such as filter or update. In other functions, use a named parameter.";
+            return Err(TextError::new(message, span));
+        }
+        let root = self.node(part)?;
+        self.ast.set_root(root);
+        self.depths.clear();
+        TextQuery::checked(std::mem::take(&mut self.ast), std::mem::take(&mut self.spans))
     }
 
     pub(super) fn expression(&mut self) -> Result<Part> {
@@ -128,6 +158,7 @@ impl<'a> Parser<'a> {
                     let message = format!("Operators are methods in ReQL: write .{method}(..).");
                     return Err(TextError::new(message, self.span));
                 }
+                Token::Mark('=') => return Err(TextError::new(operator_message("=", "eq"), self.span)),
                 Token::Arrow => {
                     let message =
                         "The parameters of a function must be names: write row => .. or (a, b) => ..";
@@ -142,14 +173,15 @@ impl<'a> Parser<'a> {
 
     fn primary(&mut self) -> Result<Part> {
         let span = self.span;
-        match self.token.clone() {
+        match self.token {
             Token::Number(number) => {
                 self.advance()?;
                 Ok(Part::Literal(Datum::Number(number), span))
             }
-            Token::String(text) => {
+            Token::String(ref mut text) => {
+                let text = Datum::string(std::mem::take(text));
                 self.advance()?;
-                Ok(Part::Literal(Datum::string(text.as_ref()), span))
+                Ok(Part::Literal(text, span))
             }
             Token::Mark('-' | '+') => self.signed(),
             Token::Mark('[') => self.array(),
@@ -189,10 +221,9 @@ impl<'a> Parser<'a> {
         if self.token == Token::Arrow {
             return self.arrow_body(&[name], span);
         }
-        if let Some((_, number)) = self.parameters.iter().rev().find(|(known, _)| *known == name) {
-            let number = Datum::Number(f64::from(*number));
-            let number = self.constant(number, span);
-            return self.term(TermType::Var, Args::from_slice(&[number]), Optargs::new(), span);
+        if let Some(part) = self.bound(name, span)? {
+            let is_called = self.token == Token::Mark('(') && self.is_function(&part);
+            return if is_called { self.apply(part) } else { Ok(part) };
         }
         match name {
             "r" => self.root(span),
@@ -200,6 +231,8 @@ impl<'a> Parser<'a> {
             "false" => Ok(Part::Literal(Datum::Bool(false), span)),
             "null" => Ok(Part::Literal(Datum::Null, span)),
             "function" => self.function(span),
+            "new" => self.new_date(span),
+            "Date" => self.date_function(span),
             _ => Err(self.unknown_name(name, span)),
         }
     }
@@ -207,23 +240,21 @@ impl<'a> Parser<'a> {
     fn unknown_name(&self, name: &str, span: Span) -> TextError {
         let message = match name {
             "undefined" | "NaN" | "Infinity" => format!("ReQL has no `{name}`; use null."),
-            "new" | "Date" => {
-                "Create times with terms: r.now(), r.ISO8601('2024-05-06T07:08:09Z'), r.epochTime(seconds)."
-                    .to_owned()
+            "Buffer" => "Create binary data with r.binary('text').".to_owned(),
+            "var" | "let" | "const" => format!("`{name}` can only be used before a query or a `return`."),
+            "return" => "`return` can only be used in the braces of a function.".to_owned(),
+            "if" | "switch" | "for" | "while" => {
+                format!("`{name}` cannot be used in a query. Use r.branch(..), map or forEach.")
             }
-            "return" | "var" | "let" | "const" | "if" | "for" => {
-                format!(
-                    "`{name}` cannot be used: a query is a single expression without statements. Use r.do(..) to name a value."
-                )
-            }
+            "await" | "async" => format!("Omit `{name}`: the query runs when it is sent."),
             _ if self.token == Token::Mark('(') && call::term_of(name, span).is_ok() => {
                 format!("Terms start with r or a value: write r.{name}(..).")
             }
-            _ if self.token == Token::Mark('.') && self.parameters.is_empty() => {
+            _ if self.token == Token::Mark('.') && self.names.len() == 0 => {
                 format!("`{name}` is unknown. Queries start with r, as in r.table('people').")
             }
             _ => {
-                let names = self.parameters.iter().map(|(known, _)| *known);
+                let names = self.names.iter().map(|(known, _)| known);
                 let near = did_you_mean(name, names);
                 format!("`{name}` is unknown.{near} Strings need quotes.")
             }
@@ -263,7 +294,10 @@ impl<'a> Parser<'a> {
     /// Parses the argument of `r.expr`, after the opening parenthesis.
     fn value_of_expr(&mut self) -> Result<Part> {
         let part = self.expression()?;
-        self.take(&Token::Mark(','))?;
+        // The driver takes the maximum depth of the value as a second argument.
+        if self.take(&Token::Mark(','))? && matches!(self.token, Token::Number(_)) {
+            self.advance()?;
+        }
         self.expect(')')?;
         self.fold_literals(part)
     }
@@ -292,76 +326,98 @@ impl<'a> Parser<'a> {
         self.term(TermType::Bracket, args, Optargs::new(), span)
     }
 
+    fn is_function(&self, part: &Part) -> bool {
+        matches!(part, Part::Node(id) if self.ast.term_type(*id) == TermType::Func)
+    }
+
+    /// Parses the call of a variable that holds a function, from the opening parenthesis to the closing one.
+    fn apply(&mut self, function: Part) -> Result<Part> {
+        let start = self.span;
+        let mut args = Args::from_slice(&[self.node(function)?]);
+        self.advance()?;
+        while self.token != Token::Mark(')') {
+            let part = self.expression()?;
+            args.push(self.node(part)?);
+            self.separator(')')?;
+        }
+        self.advance()?;
+        self.term(TermType::Funcall, args, Optargs::new(), self.since(start))
+    }
+
     /// Parses the arguments of a term, from the opening parenthesis to the closing one.
     fn call(&mut self, term: TermType, receiver: Option<Part>, name: Span) -> Result<Part> {
-        let mut arguments = Vec::new();
-        arguments.extend(receiver.map(|part| Argument { part, row: None }));
+        let mut args = Args::new();
+        let mut optargs = Optargs::new();
+        if let Some(receiver) = receiver {
+            args.push(self.node(receiver)?);
+        }
         self.advance()?;
         while self.token != Token::Mark(')') {
             let outer = self.row.take();
             let part = self.expression()?;
-            let row = std::mem::replace(&mut self.row, outer);
-            arguments.push(Argument { part, row });
-            if !self.take(&Token::Mark(','))? && self.token != Token::Mark(')') {
-                return Err(self.unexpected("`,` or `)`"));
+            self.separator(')')?;
+            let is_last = self.token == Token::Mark(')');
+            match part {
+                Part::Object(fields, span) if is_last && call::has_options(term, args.len() + 1) => {
+                    optargs = self.options(term, fields, span)?;
+                }
+                part => {
+                    let id = self.node(part)?;
+                    let is_function = self.row.take_if(|_| call::wraps_row(term)).is_some();
+                    args.push(if is_function { self.function_of_row(id)? } else { id });
+                }
             }
+            self.row = outer.or(self.row);
         }
         self.advance()?;
-        let span = Span { start: name.start, end: self.end };
-        let optargs = self.options(term, &mut arguments)?;
-        let mut args = Args::new();
-        for argument in arguments {
-            let mut id = self.node(argument.part)?;
-            match argument.row {
-                Some(_) if call::wraps_row(term) => id = self.function_of_row(id)?,
-                Some(row) => _ = self.row.get_or_insert(row),
-                None => {}
-            }
-            args.push(id);
-        }
-        if term == TermType::Funcall {
+        if term == TermType::Funcall && !args.is_empty() {
             // The function is the last argument in the text, and the first one in the tree.
             args.rotate_right(1);
         }
-        self.term(term, args, optargs, span)
+        self.term(term, args, optargs, self.since(name))
     }
 
-    /// Removes the options from the arguments, if the last one contains them.
-    fn options(&mut self, term: TermType, arguments: &mut Vec<Argument>) -> Result<Optargs> {
-        let object = matches!(arguments.last(), Some(Argument { part: Part::Object(..), .. }));
-        if !object || !call::has_options(term, arguments.len()) {
-            return Ok(Optargs::new());
-        }
-        let mut optargs = Optargs::new();
-        let Some(Argument { part: Part::Object(fields, _), row }) = arguments.pop() else {
-            return Ok(optargs);
-        };
-        if let Some(row) = row {
-            self.row.get_or_insert(row);
-        }
-        for Field { name, span, value } in fields {
-            let option = call::option_of(term, name.as_str(), span)?;
-            if optargs.iter().any(|(known, _)| *known == option) {
-                return Err(TextError::new(format!("The option `{}` is duplicated.", name.as_str()), span));
+    /// Converts the object at the end of a call to options.
+    fn options(&mut self, term: TermType, fields: Elements, span: Span) -> Result<Optargs> {
+        let Nodes { mut fields, names, .. } = self.unfold(fields, span)?;
+        for (position, span) in names.into_iter().enumerate() {
+            let name = &fields[position].0;
+            let option = call::option_of(term, name, span)?;
+            if fields[..position].iter().any(|(known, _)| *known == option) {
+                return Err(TextError::new(format!("The option `{name}` is duplicated."), span));
             }
-            let value = self.node(value)?;
-            optargs.push((option, value));
+            fields[position].0 = option;
         }
-        Ok(optargs)
+        Ok(fields)
     }
 
     pub(super) fn node(&mut self, part: Part) -> Result<TermId> {
         match self.fold_literals(part)? {
-            Part::Literal(datum, span) => Ok(self.constant(datum, span)),
+            Part::Literal(datum, span) => self.constant(datum, span),
             Part::Node(id) => Ok(id),
             Part::Object(_, span) => Err(TextError::new("An object was left unread.", span)),
         }
     }
 
-    pub(super) fn constant(&mut self, datum: Datum, span: Span) -> TermId {
+    pub(super) fn constant(&mut self, mut datum: Datum, span: Span) -> Result<TermId> {
+        // A long query can have many small literals between its terms.
+        if self.text.len() > SHORT_BYTES_MAX
+            && datum.storage().is_none()
+            && datum.memory_bytes() > EXPANSION_MAX * (span.end - span.start)
+        {
+            datum = packed::decode(packed::encode(&datum)).unwrap_or(datum);
+        }
+        let id = self.ast.add_constant(datum);
+        self.added(1, span).map(|()| id)
+    }
+
+    /// Records the depth and the position of a new node, and checks the size of the tree.
+    fn added(&mut self, depth: u16, span: Span) -> Result<()> {
         self.spans.push(span);
-        self.depths.push(1);
-        self.ast.add_constant(datum)
+        self.depths.push(depth);
+        // A text with several queries is not measured, because the limit applies to each of them.
+        let measure = || if self.earlier.is_some() { 0 } else { size::measure(self.text) };
+        self.size.check(&mut self.ast, measure).map_err(|error| TextError::of_query(error, span))
     }
 
     pub(super) fn term(&mut self, term: TermType, args: Args, optargs: Optargs, span: Span) -> Result<Part> {
@@ -378,15 +434,14 @@ impl<'a> Parser<'a> {
     ) -> Result<TermId> {
         let children = args.iter().chain(optargs.iter().map(|(_, value)| value));
         let depth = 1 + children.map(|child| self.depths[child.index()]).max().unwrap_or(0);
-        if depth > NESTING_DEPTH_MAX {
+        if usize::from(depth) > NESTING_DEPTH_MAX {
             return Err(self.too_deep(span));
         }
-        self.spans.push(span);
-        self.depths.push(depth);
-        Ok(self.ast.add_term(term, args, optargs))
+        let id = self.ast.add_term(term, args, optargs);
+        self.added(depth, span).map(|()| id)
     }
 
-    fn too_deep(&self, span: Span) -> TextError {
+    pub(super) fn too_deep(&self, span: Span) -> TextError {
         TextError::new(format!("The query is nested more than {NESTING_DEPTH_MAX} deep."), span)
     }
 
@@ -402,6 +457,19 @@ impl<'a> Parser<'a> {
             self.advance()?;
         }
         Ok(found)
+    }
+
+    /// Reads the comma after an element, unless the list ends with `close`.
+    pub(super) fn separator(&mut self, close: char) -> Result<()> {
+        if self.take(&Token::Mark(','))? || self.token == Token::Mark(close) {
+            return Ok(());
+        }
+        Err(self.unexpected(&format!("`,` or `{close}`")))
+    }
+
+    /// The range from the start of a token to the end of the last one that was read.
+    pub(super) const fn since(&self, start: Span) -> Span {
+        Span { start: start.start, end: self.end }
     }
 
     pub(super) fn expect(&mut self, mark: char) -> Result<()> {

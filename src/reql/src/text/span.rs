@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+use crate::{ErrorKind, ReqlError};
+
 /// A range of a text, in bytes from its start.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Span {
@@ -33,12 +35,19 @@ pub struct TextError {
     pub message: String,
     /// The part of the text that caused the error.
     pub span: Span,
+    /// The kind of the error if the text is valid, but the query exceeds a limit.
+    pub kind: Option<ErrorKind>,
 }
 
 impl TextError {
     /// An error at a position.
     pub fn new(message: impl Into<String>, span: Span) -> Self {
-        Self { message: message.into(), span }
+        Self { message: message.into(), span, kind: None }
+    }
+
+    /// An error of the query that was found while its text was read.
+    pub(super) fn of_query(error: ReqlError, span: Span) -> Self {
+        Self { message: error.message, span, kind: Some(error.kind) }
     }
 
     /// The message with the numbers of line and column, the line, and a mark below the range.
@@ -65,15 +74,15 @@ pub fn excerpt(text: &str, span: Span) -> String {
     let line_start = text[..start].rfind('\n').map_or(0, |position| position + 1);
     let line_end = text[start..].find('\n').map_or(text.len(), |length| start + length);
     let end = floor(text, span.end).clamp(start, line_end);
-    let before: Vec<char> = text[line_start..start].chars().collect();
-    let shown = before.len().min(CONTEXT_CHARACTERS_MAX);
+    let mut before: Vec<char> = text[line_start..start].chars().rev().take(CONTEXT_CHARACTERS_MAX).collect();
+    before.reverse();
     let blank = |character: &char| if *character == '\t' { '\t' } else { ' ' };
     let marks = text[start..end].chars().count().clamp(1, CONTEXT_CHARACTERS_MAX);
     let mut out = String::from("  ");
-    out.extend(&before[before.len() - shown..]);
+    out.extend(&before);
     out.extend(text[start..line_end].trim_end().chars().take(marks + CONTEXT_CHARACTERS_MAX));
     out.push_str("\n  ");
-    out.extend(before[before.len() - shown..].iter().map(blank));
+    out.extend(before.iter().map(blank));
     out.extend(std::iter::repeat_n('^', marks));
     out
 }

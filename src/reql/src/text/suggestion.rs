@@ -2,7 +2,7 @@
 
 /// The most similar candidate, if one is similar enough.
 pub(super) fn nearest<'a>(name: &str, candidates: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
-    let wanted: Vec<char> = name.to_lowercase().chars().take(NAME_CHARACTERS_MAX).collect();
+    let wanted: Vec<char> = lower_case(name);
     let near = candidates.into_iter().map(|candidate| (distance(&wanted, candidate), candidate));
     let (changes, candidate) = near.min_by_key(|(changes, _)| *changes)?;
     (changes <= 1 + wanted.len() / 4).then_some(candidate)
@@ -16,10 +16,14 @@ pub(super) fn did_you_mean<'a>(name: &str, candidates: impl IntoIterator<Item = 
 /// Longer than all names of the language. Further characters cannot make a name more similar.
 const NAME_CHARACTERS_MAX: usize = 40;
 
+fn lower_case(name: &str) -> Vec<char> {
+    name.chars().flat_map(char::to_lowercase).take(NAME_CHARACTERS_MAX).collect()
+}
+
 /// The number of characters that have to be inserted, removed, replaced or swapped with their
 /// neighbour (Damerau–Levenshtein distance with one edit per position).
 fn distance(wanted: &[char], candidate: &str) -> usize {
-    let candidate: Vec<char> = candidate.to_lowercase().chars().collect();
+    let candidate: Vec<char> = lower_case(candidate);
     let mut before_last = vec![0; candidate.len() + 1];
     let mut last: Vec<usize> = (0..=candidate.len()).collect();
     for (row, left) in wanted.iter().enumerate() {

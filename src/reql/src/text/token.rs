@@ -10,7 +10,7 @@ pub(super) enum Token<'a> {
     Name(&'a str),
     Number(f64),
     String(Cow<'a, str>),
-    /// One of `( ) [ ] { } , : . ; -` or `+`.
+    /// One of `( ) [ ] { } , : . ; - +` or `=`.
     Mark(char),
     /// `=>`
     Arrow,
@@ -52,8 +52,13 @@ const OPERATORS: &[(&str, &str)] = &[
     ("|", "bitOr"),
     ("^", "bitXor"),
     ("?", "r.branch"),
-    ("=", "eq"),
 ];
+
+/// The error for an operator, with the method to use instead.
+pub(super) fn operator_message(operator: &str, method: &str) -> String {
+    let call = if method.starts_with("r.") { method.to_owned() } else { format!(".{method}(..)") };
+    format!("`{operator}` cannot be used, because operators are methods in ReQL: write {call}.")
+}
 
 /// Characters without a width, which are often copied from web pages.
 const INVISIBLE: [char; 4] = ['\u{feff}', '\u{200b}', '\u{2060}', '\u{ad}'];
@@ -100,7 +105,8 @@ impl<'a> Tokens<'a> {
                 self.position += 2;
                 Token::Arrow
             }
-            '(' | ')' | '[' | ']' | '{' | '}' | ',' | ':' | '.' | ';' | '-' | '+' => {
+            '=' if self.rest().starts_with("==") => return Err(self.unknown(first)),
+            '(' | ')' | '[' | ']' | '{' | '}' | ',' | ':' | '.' | ';' | '-' | '+' | '=' => {
                 self.position += 1;
                 Token::Mark(first)
             }
@@ -138,12 +144,7 @@ impl<'a> Tokens<'a> {
         }
         match OPERATORS.iter().find(|(operator, _)| rest.starts_with(operator)) {
             Some((operator, method)) => {
-                let call =
-                    if method.starts_with("r.") { (*method).to_owned() } else { format!(".{method}(..)") };
-                let message = format!(
-                    "`{operator}` cannot be used, because operators are methods in ReQL: write {call}."
-                );
-                self.error(message, self.position, operator.len())
+                self.error(operator_message(operator, method), self.position, operator.len())
             }
             None => {
                 let message = match intended(first) {

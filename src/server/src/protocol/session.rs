@@ -6,12 +6,14 @@ use std::time::Instant;
 
 use bytes::Bytes;
 use photondb_base::Cancel;
+use photondb_base::limits::ARRAY_SIZE_DEFAULT_MAX;
 use photondb_datum::{Datum, Text};
 use photondb_exec::{Answer, Failure, Outcome, ResultStream};
 use photondb_plan::feed::FeedStream;
+use photondb_reql::text::TextLimits;
 use photondb_reql::{
-    Ast, ErrorKind, GlobalOptions, Query, ReqlError, StartQuery, TermType, decode_query, decode_term,
-    encode_start,
+    Ast, ErrorKind, GlobalOptions, Query, ReqlError, StartQuery, TermType, TreeBudget, decode_query_within,
+    decode_term_within, encode_start,
 };
 use photondb_storage::Acknowledgement;
 use photondb_wire::Version;
@@ -23,6 +25,7 @@ use crate::batch::BatchLimits;
 use crate::context::Context;
 use crate::durability::{apply, wait_for_log};
 use crate::gateway::Ticket;
+use crate::limits::OPTIONS_MAX;
 use crate::metrics::{ProtocolMetrics, QueryKind};
 use crate::query_runner::{QueryRunner, ReadyQuery, Start, decode_again, failure};
 
@@ -83,10 +86,28 @@ enum Open {
 impl ClientQuery {
     /// Decodes a query in its wire form, `[1, term, options]`.
     pub fn decode(wire: Bytes) -> Result<Self, ReqlError> {
-        match decode_query(&wire)? {
+        Self::decode_within(wire, None)
+    }
+
+    /// Like [`ClientQuery::decode`]. The memory of a large tree is taken from a budget.
+    pub fn decode_within(wire: Bytes, budget: Option<&dyn TreeBudget>) -> Result<Self, ReqlError> {
+        match decode_query_within(&wire, budget)? {
             Query::Start(query) => Ok(Self { query, wire }),
             _ => Err(ReqlError::client("Expected a query of the type START.")),
         }
+    }
+
+    /// The limits for reading a text that will run with these options, which are given as JSON.
+    pub fn text_limits<'a, 'b>(
+        options: impl IntoIterator<Item = (&'a str, &'a str)>,
+        budget: &'b dyn TreeBudget,
+    ) -> TextLimits<'b> {
+        let array_size_max = match options.into_iter().filter(|(name, _)| *name == "array_limit").last() {
+            None => ARRAY_SIZE_DEFAULT_MAX,
+            // The evaluator handles other values, and lower limits, which save little memory.
+            Some((_, json)) => json.trim().parse().unwrap_or(usize::MAX).max(ARRAY_SIZE_DEFAULT_MAX),
+        };
+        TextLimits { array_size_max, budget: Some(budget) }
     }
 
     /// A syntax tree with the options of `run`, which are given as JSON. The value of `db` is a name.
@@ -95,10 +116,14 @@ impl ClientQuery {
         mut ast: Ast,
         options: impl IntoIterator<Item = (&'a str, &'a str)>,
         explain: bool,
+        budget: Option<&dyn TreeBudget>,
     ) -> Result<Self, ReqlError> {
         let mut optargs = GlobalOptions::new();
         for (name, json) in options {
-            let value = decode_term(json.as_bytes())?;
+            if optargs.len() == OPTIONS_MAX {
+                return Err(ReqlError::compile(format!("A query has more than {OPTIONS_MAX} options.")));
+            }
+            let value = decode_term_within(json.as_bytes(), budget)?;
             let mut id = ast.copy_subtree(&value, value.root());
             if name == "db" && matches!(ast.constant(id), Some(Datum::String(_))) {
                 id = ast.add_term(TermType::Db, [id].into_iter().collect(), Default::default());

@@ -16,7 +16,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use photondb_datum::Datum;
-use photondb_reql::{Query, ReqlError, decode_query};
+use photondb_reql::{Query, ReqlError, decode_query, decode_query_within};
 use photondb_wire::{
     Frame, ResponseType, ResponseWriter, Token, write_error, write_server_info, write_wait_complete,
 };
@@ -77,7 +77,9 @@ impl Session {
             self.context.admission.admit(body.len(), async || self.send_ready_responses().await).await;
         let decoded = if body.len() > INLINE_QUERY_BYTES_MAX {
             let body = body.clone();
-            self.context.workers.run(move || decode_query(&body)).await.and_then(|decoded| decoded)
+            let budget = self.context.executor.parse_budget();
+            let decode = move || decode_query_within(&body, Some(&budget));
+            self.context.workers.run(decode).await.and_then(|decoded| decoded)
         } else {
             decode_query(&body)
         };

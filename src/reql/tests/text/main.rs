@@ -3,10 +3,13 @@
 use std::collections::HashMap;
 
 use photondb_base::limits::THREAD_STACK_BYTES;
-use photondb_reql::text::{TextQuery, methods};
+use photondb_reql::text::{Definitions, TextQuery, methods};
 use photondb_reql::{Query, TERMS, TermType, decode_query, decode_term, encode, print_term};
 use serde_json::{Value, json};
 
+mod javascript;
+mod limits;
+#[path = "../support/mod.rs"]
 mod support;
 
 /// The error message, and the part of the text to which it refers.
@@ -217,6 +220,24 @@ fn every_method_has_a_name_of_its_own() {
 }
 
 proptest::proptest! {
+    #[test]
+    fn any_statements_are_parsed_without_a_panic(
+        text in "((const [ab] = |[ab]|r\\.now\\(\\)|r\\.row|\\{a\\}|\\{b: r\\.now\\(\\)\\}|a => |new Date\\(1\\)|\\.do\\(b\\)|\\(a\\)|\\[a, b\\]|1){1,3}[;\n]){0,6}"
+    ) {
+        let mut definitions = Definitions::default();
+        for part in text.split_inclusive('\n') {
+            match TextQuery::parse_all(part, &mut definitions) {
+                Ok(queries) => {
+                    for query in queries {
+                        let wire = encode(&query.ast, query.ast.root());
+                        proptest::prop_assert!(decode_term(&wire).is_ok());
+                    }
+                }
+                Err(error) => proptest::prop_assert!(error.span.end <= part.len()),
+            }
+        }
+    }
+
     #[test]
     fn any_text_is_parsed_without_a_panic(text in "[-r.()\\[\\]{}'\"`\\\\,:;=>a-e0-9$ \n/*é😀]{0,60}") {
         if let Err(error) = TextQuery::parse(&text) {
