@@ -8,15 +8,23 @@ pub struct HttpOptions {
     /// Otherwise, a malicious site could let its own name resolve to this server's address and use
     /// the browser to access it (DNS rebinding).
     pub host_names: Vec<String>,
-    /// Origins whose pages may send requests, such as `https://app.example.com`; `*` allows all.
-    /// Authentication is still required.
+    /// Origins whose pages may send requests, such as `https://app.example.com`; `*` allows all,
+    /// and `http://localhost:*` any port of a host. Authentication is still required.
     pub cors_origins: Vec<String>,
 }
 
 impl HttpOptions {
     /// Whether the origin is listed.
     pub(crate) fn trusts(&self, origin: &str) -> bool {
-        self.cors_origins.iter().any(|known| known.trim_end_matches('/').eq_ignore_ascii_case(origin))
+        let is_port = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit());
+        let without_port =
+            origin.rsplit_once(':').filter(|(_, port)| is_port(port)).map_or(origin, |(host, _)| host);
+        self.cors_origins.iter().map(|known| known.trim_end_matches('/')).any(|known| {
+            match known.strip_suffix(":*") {
+                Some(host) => host.eq_ignore_ascii_case(without_port),
+                None => known.eq_ignore_ascii_case(origin),
+            }
+        })
     }
 
     /// Whether all origins are allowed.

@@ -112,11 +112,8 @@ fn cors(options: &HttpOptions) -> CorsLayer {
     let origins = if options.trusts_all() {
         AllowOrigin::any()
     } else {
-        let named = options
-            .cors_origins
-            .iter()
-            .filter_map(|origin| HeaderValue::from_str(origin.trim_end_matches('/')).ok());
-        AllowOrigin::list(named)
+        let options = options.clone();
+        AllowOrigin::predicate(move |origin, _| origin.to_str().is_ok_and(|origin| options.trusts(origin)))
     };
     CorsLayer::new()
         .allow_origin(origins)

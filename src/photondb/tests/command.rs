@@ -1,6 +1,7 @@
 //! The binary, run from a shell.
 
-use std::io::{BufRead, BufReader};
+use std::io::{BufRead, BufReader, Read, Write};
+use std::net::TcpStream;
 use std::path::Path;
 use std::process::{Child, Command, Output, Stdio};
 use std::time::{Duration, Instant};
@@ -21,12 +22,12 @@ struct Process {
 impl Process {
     /// Starts a server and waits until it reports that it is ready.
     fn start(directory: &Path, arguments: &[&str]) -> Self {
-        let child = command(directory)
-            .args(arguments)
-            .stdout(Stdio::piped())
-            .stderr(Stdio::null())
-            .spawn()
-            .expect("starts");
+        Self::spawn(command(directory).args(arguments).stderr(Stdio::null()))
+    }
+
+    /// Runs the command of a server and waits until it reports that it is ready.
+    fn spawn(command: &mut Command) -> Self {
+        let child = command.stdout(Stdio::piped()).spawn().expect("starts");
         let mut process = Self { child, lines: Vec::new() };
         let mut output = BufReader::new(process.child.stdout.take().expect("is piped"));
         loop {
@@ -58,6 +59,21 @@ impl Process {
         let Output { status, stdout, .. } = self.query(text).output().expect("runs");
         assert!(status.success(), "{text}");
         String::from_utf8(stdout).expect("is a text").trim_end().to_owned()
+    }
+
+    /// Sends a query over HTTP from a page of an origin. Returns the whole response.
+    fn post(&self, origin: &str, text: &str) -> String {
+        let port = self.line("Listening for administrative HTTP").rsplit(' ').next().expect("a port");
+        let mut stream = TcpStream::connect(format!("127.0.0.1:{port}")).expect("connects");
+        let head = format!(
+            "POST /api/query HTTP/1.0\r\nHost: localhost:{port}\r\nOrigin: {origin}\r\n\
+             Content-Type: text/plain\r\nContent-Length: {}\r\n\r\n",
+            text.len()
+        );
+        stream.write_all((head + text).as_bytes()).expect("sends");
+        let mut response = String::new();
+        stream.read_to_string(&mut response).expect("a response");
+        response
     }
 
     /// Repeats a query until its result fits.
@@ -309,4 +325,37 @@ fn issues_disappear_when_they_are_solved() {
     let mut command = server.query(ISSUES);
     let output = command.arg("--password-file").arg(&secret).output().expect("runs");
     assert_eq!(String::from_utf8_lossy(&output.stdout).trim_end(), "\"too_little_memory\"");
+}
+
+#[test]
+fn development_mode_is_for_this_machine() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let data = folder.path().join("data");
+    let server = Process::start(&data, &["serve", "--dev-mode"]);
+    assert!(["127.0.0.1", "127.0.0.1, ::1"].contains(&&server.line("Listening on addresses: ")[24..]));
+    for origin in ["http://localhost:5173", "https://localhost", "http://127.0.0.1:3000", "http://[::1]:1"] {
+        let response = server.post(origin, "1");
+        let header = format!("access-control-allow-origin: {origin}\r\n");
+        assert!(response.contains(" 200 OK") && response.contains(&header), "{response}");
+    }
+    for origin in ["http://localhost.example", "http://localhost:1@a.example", "http://a.example:80", "null"]
+    {
+        let response = server.post(origin, "1");
+        assert!(response.contains(" 403 ") && !response.contains("allow-origin"), "{response}");
+    }
+    drop(server);
+    assert!(Process::start(&data, &[]).post("http://localhost:5173", "1").contains(" 403 "));
+
+    let (file, unused) = (folder.path().join("photondb.toml"), folder.path().join("unused"));
+    for (settings, arguments) in [
+        ("", &["--dev-mode", "--bind", "127.0.0.1"][..]),
+        ("bind = [\"127.0.0.1\"]", &["serve", "--dev-mode"]),
+        ("dev-mode = true", &["serve", "--bind", "127.0.0.1"]),
+    ] {
+        std::fs::write(&file, format!("[serve]\n{settings}\n")).expect("writes");
+        let output =
+            command(&unused).env("PHOTONDB_CONFIG_FILE", &file).args(arguments).output().expect("runs");
+        assert!(String::from_utf8_lossy(&output.stderr).contains("cannot be used with --bind"), "{output:?}");
+        assert_eq!((output.status.code(), unused.exists()), (Some(2), false));
+    }
 }

@@ -41,6 +41,49 @@ def queries(conn):
     return repl
 
 
+def enter(repl, text):
+    """Types an input, and returns everything that is shown up to the prompt after its last query."""
+    repl.type(text + "\r")
+    repl.wait_for(" s\r\n")
+    repl.wait_for_prompt("test> ")
+    return repl.text()
+
+
+def single_values(repl):
+    for query in ["r.table('people').count()", "r.now()", "r.table('people').get(1)", "r.table('people').get(9)",
+                  "r.table('people').nth(0)", "r.expr([])", ".explain r.table('people')"]:
+        check(f"{query} is a value", "No rows." in enter(repl, query), False)
+    check("an empty sequence is not", "No rows." in enter(repl, "r.table('people').filter(false)"), True)
+
+
+def blocks(repl):
+    block = "r.table('people')\r  .filter({id: 2})\r\r  // Bob\r  .count().add(40)"
+    check("the terminal is asked to mark pasted text", b"\x1b[?2004h" in repl.shown, True)
+    for name, text in [("a pasted block", f"\x1b[200~{block}\r\x1b[201~"), ("an unmarked one", block)]:
+        shown = enter(repl, text)
+        check(f"{name} is one query", ("\n41\r\n" in shown, "Ann" in shown), (True, False))
+    repl.type("\x1b[200~const n = 5\rr.expr(n).mul(3); r.expr(n)\r  .mul(5)\r.tables\x1b[201~\r")
+    shown = repl.wait_for("people")
+    check("a block can have several", "\n15\r\n" in shown and "\n25\r\n" in shown, True)
+    repl.wait_for_prompt("test> ")
+    repl.type("r.expr(n).\r")
+    repl.wait_for("....> ")
+    check("variables stay, and a dot continues a line", "\n35\r\n" in enter(repl, "mul(7)"), True)
+    repl.type(".count()\r")
+    sees("a method alone is explained", repl, "this line continues a query")
+    repl.wait_for_prompt("test> ")
+
+
+def secrets(repl):
+    enter(repl, "r.db('rethinkdb').table('users').insert({id: 'bob', password: 'hunter2'})")
+    check("the session remembers a secret", "hunter2" in enter(repl, "\x1b[A"), True)
+    for text, error in [("r.table('users').update({p: 'hunter2'} r)", "Expected"), ("hunter2", "is unknown"),
+                        (".connect bob hunter2", "no command")]:
+        repl.type(text + "\r")
+        repl.wait_for(error)
+        repl.wait_for_prompt("test> ")
+
+
 def commands(repl):
     repl.type(".tables\r")
     sees("tables are listed", repl, "people")
@@ -104,12 +147,19 @@ def end(repl):
     repl.type(".quit\r")
     check("the session ends well", repl.exit_code(), 0)
     with open(HISTORY, encoding="utf-8") as file:
-        check("what was typed is kept", "r.expr(20).add(2)" in file.read(), True)
+        history = file.read()
+    check("what was typed is kept", "r.expr(20).add(2)" in history, True)
+    check("without secrets", "hunter2" in history, False)
     check("for its owner alone", os.stat(HISTORY).st_mode & 0o077, 0)
     repl = start("repl")
     repl.wait_for_prompt("test> ")
     repl.type("\x04")
     check("Ctrl-D ends a session", repl.exit_code(), 0)
+    repl = start("repl")
+    repl.wait_for_prompt("test> ")
+    check("a later session has the history", "\n22\r\n" in enter(repl, "\x1b[A\x1b[A"), True)
+    repl.type("r.expr(6).mul(7)\r\x04")
+    check("a line right before Ctrl-D runs", (repl.exit_code(), "\n42\r\n" in repl.text()), (0, True))
 
 
 def questions(conn):
@@ -144,6 +194,9 @@ def main():
     r.db_create("shop").run(conn)
     r.db("shop").table_create("orders").run(conn)
     repl = queries(conn)
+    single_values(repl)
+    blocks(repl)
+    secrets(repl)
     commands(repl)
     completion(repl)
     feeds(repl, conn)

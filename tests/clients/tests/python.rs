@@ -20,7 +20,7 @@ fn asyncio_session() {
 
 #[test]
 fn terminal_session() {
-    run("repl_session.py", 30);
+    run("repl_session.py", 48);
 }
 
 /// Runs a script that must execute a number of checks.

@@ -40,6 +40,8 @@ Examples:
       Serve ./photondb_data on localhost: drivers on 28015, HTTP on 8080.
   photondb serve -d /var/lib/photondb --bind all --initial-password auto
       Accept connections from other machines. The password of `admin` is generated and printed once.
+  photondb serve --dev-mode
+      Log each query, and let web pages on localhost send requests.
   photondb -o 10
       Start a second server, with all ports increased by 10.
   photondb check photondb_data
@@ -189,6 +191,11 @@ pub struct ServeArguments {
     #[arg(long, env = "PHOTONDB_NO_DEFAULT_BIND", value_parser = FalseyValueParser::new())]
     pub no_default_bind: bool,
 
+    /// Serve for development: listen only on the loopback addresses, log each query, and allow HTTP
+    /// requests from pages on localhost; cannot be used with --bind
+    #[arg(long, env = "PHOTONDB_DEV_MODE", value_parser = FalseyValueParser::new())]
+    pub dev_mode: bool,
+
     /// Port for drivers; 0 selects a free one
     #[arg(long, value_name = "PORT", default_value_t = 28015, env = "PHOTONDB_DRIVER_PORT")]
     pub driver_port: u16,
@@ -304,7 +311,7 @@ pub struct ServeArguments {
     pub no_http_admin: bool,
 
     /// Allow web pages of this origin, such as https://app.example.com, to send requests over HTTP;
-    /// `*` allows all, which must send a password; may be repeated
+    /// `:*` at its end allows any port; `*` allows all origins, which must send a password; may be repeated
     #[arg(long, value_name = "ORIGIN", value_delimiter = ',', env = "PHOTONDB_CORS")]
     pub cors: Vec<String>,
 

@@ -16,7 +16,7 @@ use crate::nameless_file::{NamelessFile, exists_already, folder_of};
 use crate::output::{counted, number};
 use crate::progress::Progress;
 use crate::session::{Session, SessionPool};
-use crate::table_choice::{TableChoice, TableName, is_chosen, unmatched};
+use crate::table_choice::{DatabaseOption, TableChoice, TableName, is_chosen, unmatched};
 use crate::table_reader::read_tables;
 use crate::tool_arguments::ToolArguments;
 
@@ -49,6 +49,9 @@ pub struct DumpArguments {
     /// Dump only this database or table; may be repeated
     #[arg(short, long, value_name = "DB|DB.TABLE")]
     export: Vec<TableChoice>,
+
+    #[command(flatten)]
+    db: DatabaseOption,
 
     /// Overwrite the file if it exists
     #[arg(long)]
@@ -91,7 +94,7 @@ fn dump(arguments: &DumpArguments) -> Result<(), CommandError> {
         return Err(exists_already(&path));
     }
     let pool = arguments.tool.session.pool()?;
-    let tables = describe_tables(&mut pool.open()?, &arguments.export, "--export")?;
+    let tables = describe_tables(&mut pool.open()?, &arguments.db.choices(&arguments.export)?, "--export")?;
     let estimate = tables.iter().filter_map(TableDescription::documents_estimate).sum();
     let progress = Progress::start(estimate, arguments.tool.quiet);
     let archive_to = |out: &mut dyn Write| {

@@ -24,7 +24,7 @@ use crate::nameless_file::NamelessFile;
 use crate::output::{CellStyle, OutputFormat, RowWriter, counted, number};
 use crate::progress::Progress;
 use crate::session::{Rows, Session, SessionPool};
-use crate::table_choice::TableChoice;
+use crate::table_choice::{DatabaseOption, TableChoice};
 use crate::table_reader::read_tables;
 use crate::tool_arguments::ToolArguments;
 
@@ -57,6 +57,9 @@ pub struct ExportArguments {
     /// Export only this database or table; may be repeated
     #[arg(short, long, value_name = "DB|DB.TABLE")]
     export: Vec<TableChoice>,
+
+    #[command(flatten)]
+    db: DatabaseOption,
 
     /// Export only these fields of a single table
     #[arg(long, value_name = "FIELD", value_delimiter = ',')]
@@ -132,7 +135,7 @@ fn export(arguments: &ExportArguments) -> Result<(), CommandError> {
     }
     let pool = arguments.tool.session.pool()?;
     let mut session = pool.open()?;
-    let tables = describe_tables(&mut session, &arguments.export, "--export")?;
+    let tables = describe_tables(&mut session, &arguments.db.choices(&arguments.export)?, "--export")?;
     if !arguments.fields.is_empty() && tables.len() != 1 {
         return Err(CommandError::Usage(
             "--fields can only be used when exporting a single table".to_owned(),
@@ -178,7 +181,9 @@ fn check(arguments: &ExportArguments) -> Result<(), CommandError> {
         _ if !is_csv && arguments.spreadsheet => {
             Err(CommandError::Usage("--spreadsheet can only be used with --format csv".to_owned()))
         }
-        _ if !arguments.fields.is_empty() && !matches!(&*arguments.export, [one] if one.is_table()) => {
+        _ if !arguments.fields.is_empty()
+            && !matches!(&*arguments.db.choices(&arguments.export)?, [one] if one.is_table()) =>
+        {
             Err(CommandError::Usage("--fields needs a single table: --export DB.TABLE".to_owned()))
         }
         _ => Ok(()),

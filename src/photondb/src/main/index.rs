@@ -15,7 +15,7 @@ use crate::output::OutputArguments;
 use crate::progress::Progress;
 use crate::query::at_its_place;
 use crate::session::{Session, SessionArguments};
-use crate::table_choice::{TableName, table_or_of_test};
+use crate::table_choice::{DatabaseOption, TableArgument, TableName};
 
 pub const EXAMPLES: &str = "\
 Examples:
@@ -25,7 +25,7 @@ Examples:
       Create an index on a function, written as in JavaScript.
   photondb index create shop.people tags --multi
   photondb index create shop.people mail --unique
-  photondb index list shop.people
+  photondb index list --db shop people
   photondb index wait shop.people";
 
 /// Interval at which the progress of index builds is requested.
@@ -44,6 +44,8 @@ pub struct IndexArguments {
     #[command(subcommand)]
     verb: IndexVerb,
     #[command(flatten)]
+    db: DatabaseOption,
+    #[command(flatten)]
     output: OutputArguments,
     #[command(flatten)]
     session: SessionArguments,
@@ -56,9 +58,9 @@ enum IndexVerb {
     Create(CreateArguments),
     /// Drop an index
     Drop {
-        /// The table; its database is `test` by default
-        #[arg(value_name = "[DB.]TABLE", value_parser = table_or_of_test)]
-        table: TableName,
+        /// The table; its database is that of --db, or else `test`
+        #[arg(value_name = "[DB.]TABLE")]
+        table: TableArgument,
         /// The index
         index: String,
         #[command(flatten)]
@@ -66,23 +68,23 @@ enum IndexVerb {
     },
     /// Print the names of a table's indexes
     List {
-        /// The table; its database is `test` by default
-        #[arg(value_name = "[DB.]TABLE", value_parser = table_or_of_test)]
-        table: TableName,
+        /// The table; its database is that of --db, or else `test`
+        #[arg(value_name = "[DB.]TABLE")]
+        table: TableArgument,
     },
     /// Print the properties and the build progress of a table's indexes
     Status {
-        /// The table; its database is `test` by default
-        #[arg(value_name = "[DB.]TABLE", value_parser = table_or_of_test)]
-        table: TableName,
+        /// The table; its database is that of --db, or else `test`
+        #[arg(value_name = "[DB.]TABLE")]
+        table: TableArgument,
         /// These indexes; all of them by default
         indexes: Vec<String>,
     },
     /// Wait until indexes are built
     Wait {
-        /// The table; its database is `test` by default
-        #[arg(value_name = "[DB.]TABLE", value_parser = table_or_of_test)]
-        table: TableName,
+        /// The table; its database is that of --db, or else `test`
+        #[arg(value_name = "[DB.]TABLE")]
+        table: TableArgument,
         /// These indexes; all of them by default
         indexes: Vec<String>,
     },
@@ -90,9 +92,9 @@ enum IndexVerb {
 
 #[derive(Debug, Args)]
 struct CreateArguments {
-    /// The table; its database is `test` by default
-    #[arg(value_name = "[DB.]TABLE", value_parser = table_or_of_test)]
-    table: TableName,
+    /// The table; its database is that of --db, or else `test`
+    #[arg(value_name = "[DB.]TABLE")]
+    table: TableArgument,
     /// The index; without --function, it contains the field with this name
     index: String,
     /// Function that returns the value to index for a row, such as `row => row('a').add(row('b'))`
@@ -112,22 +114,35 @@ struct CreateArguments {
     no_wait: bool,
 }
 
+impl IndexVerb {
+    fn table(&self) -> &TableArgument {
+        match self {
+            Self::Create(CreateArguments { table, .. })
+            | Self::Drop { table, .. }
+            | Self::List { table }
+            | Self::Status { table, .. }
+            | Self::Wait { table, .. } => table,
+        }
+    }
+}
+
 /// Runs the command.
 pub fn run(arguments: &IndexArguments) -> ExitCode {
     command_error::run(|| {
+        let table = &arguments.db.table(arguments.verb.table())?;
         let mut session = arguments.session.open()?;
         let output = arguments.output;
         match &arguments.verb {
-            IndexVerb::Create(create) => create_index(&mut session, create, output),
-            IndexVerb::Drop { table, index, confirmation } => {
+            IndexVerb::Create(create) => create_index(&mut session, table, create, output),
+            IndexVerb::Drop { index, confirmation, .. } => {
                 confirmation.ask(&format!("drop index {index} of {table}"))?;
                 session.run(&table.term().index_drop(index.as_str()))?;
                 let fields = [("dropped", index.as_str().into()), ("table", table.to_string().into())];
                 output.report(&format!("Dropped index {index} of {table}"), &fields)
             }
-            IndexVerb::List { table } => output.names("index", session.names(&table.term().index_list())?),
-            IndexVerb::Status { table, indexes } => print_status(&mut session, table, indexes, output),
-            IndexVerb::Wait { table, indexes } => {
+            IndexVerb::List { .. } => output.names("index", session.names(&table.term().index_list())?),
+            IndexVerb::Status { indexes, .. } => print_status(&mut session, table, indexes, output),
+            IndexVerb::Wait { indexes, .. } => {
                 wait(&mut session, table, indexes)?;
                 print_status(&mut session, table, indexes, output)
             }
@@ -137,10 +152,11 @@ pub fn run(arguments: &IndexArguments) -> ExitCode {
 
 fn create_index(
     session: &mut Session,
+    table_name: &TableName,
     create: &CreateArguments,
     output: OutputArguments,
 ) -> Result<(), CommandError> {
-    let table = create.table.term();
+    let table = table_name.term();
     let name = create.index.as_str();
     let mut term = match &create.function {
         None => table.index_create(name),
@@ -159,10 +175,10 @@ fn create_index(
         _ => error,
     })?;
     if !create.no_wait {
-        wait(session, &create.table, std::slice::from_ref(&create.index))?;
+        wait(session, table_name, std::slice::from_ref(&create.index))?;
     }
-    let fields = [("created", name.into()), ("table", create.table.to_string().into())];
-    output.report(&format!("Created index {name} of {}", create.table), &fields)
+    let fields = [("created", name.into()), ("table", table_name.to_string().into())];
+    output.report(&format!("Created index {name} of {table_name}"), &fields)
 }
 
 /// Parses a function in ReQL's text form.

@@ -11,7 +11,7 @@ use crate::command_error::{self, CommandError};
 use crate::index::wait;
 use crate::output::counted;
 use crate::session::Session;
-use crate::table_choice::{TableChoice, TableName, is_chosen, unmatched};
+use crate::table_choice::{DatabaseOption, TableChoice, TableName, is_chosen, unmatched};
 use crate::tool_arguments::ToolArguments;
 
 pub const EXAMPLES: &str = "\
@@ -33,6 +33,9 @@ pub struct IndexRebuildArguments {
     /// Rebuild only indexes of this database or table; may be repeated
     #[arg(short, long, value_name = "DB|DB.TABLE")]
     rebuild: Vec<TableChoice>,
+
+    #[command(flatten)]
+    db: DatabaseOption,
 
     /// Number of indexes that are rebuilt at the same time
     #[arg(short = 'n', value_name = "NUM", default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..))]
@@ -56,7 +59,7 @@ struct Outdated {
 pub fn run(arguments: &IndexRebuildArguments) -> ExitCode {
     command_error::run(|| {
         let mut session = arguments.tool.session.open()?;
-        let indexes = find(&mut session, &arguments.rebuild, arguments.force)?;
+        let indexes = find(&mut session, &arguments.db.choices(&arguments.rebuild)?, arguments.force)?;
         for together in indexes.chunks(usize::from(arguments.concurrent)) {
             for index in together {
                 let create = index.table.term().index_create_with(draft(index), index.function.clone());

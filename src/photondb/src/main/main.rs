@@ -12,6 +12,7 @@ mod command_line;
 mod config;
 mod confirm;
 mod create;
+mod dev_mode;
 mod dump;
 mod entry;
 mod export;

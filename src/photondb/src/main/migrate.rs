@@ -17,7 +17,7 @@ use crate::output::{counted, number};
 use crate::password;
 use crate::progress::Progress;
 use crate::session::{Address, Session};
-use crate::table_choice::{TableChoice, TableName};
+use crate::table_choice::{DatabaseOption, TableChoice, TableName};
 use crate::target::{self, Placement, Target};
 use crate::tool_arguments::ToolArguments;
 use table::Original;
@@ -62,6 +62,9 @@ pub struct MigrateArguments {
     /// Migrate only this database or table; may be repeated
     #[arg(short, long, value_name = "DB|DB.TABLE")]
     import: Vec<TableChoice>,
+
+    #[command(flatten)]
+    db: DatabaseOption,
 
     /// Continue an earlier run: complete the tables that exist
     #[arg(long)]
@@ -115,7 +118,7 @@ pub fn run(arguments: &MigrateArguments) -> ExitCode {
 fn migrate(arguments: &MigrateArguments) -> Result<(), CommandError> {
     let mut source = open_source(arguments)?;
     let mut session = arguments.tool.session.open()?;
-    let names = chosen_tables(&mut source, &arguments.import, "--import")?;
+    let names = chosen_tables(&mut source, &arguments.db.choices(&arguments.import)?, "--import")?;
     let mut missing = Missing::default();
     let originals = originals(&mut source, names, &mut missing)?;
     let mut targets: Vec<Target> = originals.iter().map(Original::target).collect();

@@ -8,7 +8,7 @@ use clap::Args;
 use photondb_client::Term;
 use photondb_datum::Datum;
 use photondb_files::read_text_of;
-use photondb_reql::text::TextQuery;
+use photondb_reql::text::{Definitions, TextQuery};
 
 use crate::command_error::{self, CommandError};
 use crate::import::source;
@@ -31,7 +31,9 @@ Examples:
 
 Queries are written as in JavaScript, with methods instead of operators. On a terminal, the first rows
 are shown as a table, and --all shows all of them. Otherwise, all rows are written. In JSON, times,
-binary data and geometries are objects with a field $reql_type$, as drivers receive them.";
+binary data and geometries are objects with a field $reql_type$, as drivers receive them.
+
+Queries that are separated by `;` run one after the other, until one fails.";
 
 /// Lines of the terminal that are reserved for the borders of the table and the next prompt.
 const PAGE_MARGIN_LINES: usize = 8;
@@ -51,7 +53,7 @@ pub struct QueryArguments {
     file: Option<PathBuf>,
 
     /// Default database of tables
-    #[arg(short, long, value_name = "NAME", default_value = "test")]
+    #[arg(short, long, visible_alias = "db", value_name = "NAME", default_value = "test")]
     database: String,
 
     /// Show all rows on a terminal, not only the first ones
@@ -77,10 +79,16 @@ pub fn run(arguments: &QueryArguments) -> ExitCode {
             (None, Some(text)) if text != FROM_INPUT => text.clone(),
             _ => read(Path::new(FROM_INPUT))?,
         };
-        let query = TextQuery::parse(&text).map_err(|error| CommandError::Query(error.render(&text)))?;
+        let queries = TextQuery::parse_all(&text, &mut Definitions::default());
+        let queries = queries.map_err(|error| CommandError::Query(error.render(&text)))?;
+        if queries.is_empty() {
+            return Err(CommandError::Query("the text contains no query".to_owned()));
+        }
         let mut session = arguments.session.open()?;
-        let outcome = answer(&mut session, &query, arguments);
-        outcome.map_err(|error| explained(&mut session, error, &query, &text))
+        queries.iter().try_for_each(|query| {
+            answer(&mut session, query, arguments)
+                .map_err(|error| explained(&mut session, error, query, &text))
+        })
     })
 }
 
@@ -192,18 +200,20 @@ pub fn write_rows(
 /// Prints a single value for people: an array of objects as a table, everything else as indented
 /// JSON.
 fn write_value(rows: Rows<'_>, page: Option<Page>) -> Result<bool, CommandError> {
-    let mut writer =
-        RowWriter::new(io::stdout().lock(), OutputFormat::Table).with_lines_max(page.map(|page| page.rows));
     let mut has_more = false;
     for row in rows {
         match row? {
             Datum::Array(items) if !items.is_empty() && items.iter().all(|item| item.is_plain_object()) => {
-                let room = page.map_or(usize::MAX, |page| page.rows);
+                let lines_max = page.map(|page| page.rows);
+                let room = lines_max.unwrap_or(usize::MAX);
                 has_more = items.len() > room;
+                let mut writer =
+                    RowWriter::new(io::stdout().lock(), OutputFormat::Table).with_lines_max(lines_max);
                 items.iter().take(room).try_for_each(|item| writer.push(item))?;
+                writer.finish()?;
             }
             row => crate::output::write_pretty(&row)?,
         }
     }
-    writer.finish().map(|()| has_more)
+    Ok(has_more)
 }

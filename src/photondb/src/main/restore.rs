@@ -14,7 +14,7 @@ use crate::output::{counted, number};
 use crate::progress::Progress;
 use crate::restore_backup::{self, RestoreBackupArguments};
 use crate::session::Session;
-use crate::table_choice::{TableChoice, TableName, is_chosen, unmatched};
+use crate::table_choice::{DatabaseOption, TableChoice, TableName, is_chosen, unmatched};
 use crate::target::{self, Placement, Target};
 use crate::tool_arguments::ToolArguments;
 
@@ -46,6 +46,9 @@ pub struct RestoreArguments {
     #[arg(short, long, value_name = "DB|DB.TABLE")]
     import: Vec<TableChoice>,
 
+    #[command(flatten)]
+    db: DatabaseOption,
+
     /// Write to existing tables, and replace documents with the same key
     #[arg(long)]
     force: bool,
@@ -76,6 +79,9 @@ pub struct RestoreArguments {
 /// Runs the command.
 pub fn run(arguments: &RestoreArguments) -> ExitCode {
     command_error::run(|| match restore_backup::applies(&arguments.file, &arguments.backup) {
+        true if !arguments.db.choices(&[])?.is_empty() => Err(CommandError::Usage(
+            "--db selects tables of an archive; a backup is restored whole".to_owned(),
+        )),
         true => restore_backup::restore(
             &arguments.file,
             &arguments.backup,
@@ -89,7 +95,7 @@ pub fn run(arguments: &RestoreArguments) -> ExitCode {
 
 fn restore(arguments: &RestoreArguments) -> Result<(), CommandError> {
     let archive = Archive::open(&arguments.file)?;
-    let mut targets = choose(&archive, &arguments.import)?;
+    let mut targets = choose(&archive, &arguments.db.choices(&arguments.import)?)?;
     let mut session = arguments.tool.session.open()?;
     target::look(&mut session, &mut targets)?;
     target::check(&mut session, &targets, arguments.force)?;

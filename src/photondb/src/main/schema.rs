@@ -12,7 +12,7 @@ use crate::confirm::Confirmation;
 use crate::output::{OutputArguments, OutputFormat, counted, write_all};
 use crate::session::{Session, SessionArguments};
 use crate::suggestion::with_suggestion;
-use crate::table_choice::{TableName, table_or_of_test};
+use crate::table_choice::{DatabaseOption, TableArgument, TableName};
 
 pub const DATABASE_EXAMPLES: &str = "\
 Examples:
@@ -24,7 +24,8 @@ Examples:
 pub const TABLE_EXAMPLES: &str = "\
 Examples:
   photondb table create shop.people --primary-key mail
-  photondb table list shop -o ndjson
+  photondb table create --db shop orders
+  photondb table list --db shop -o ndjson
   photondb table info shop.people
   photondb table drop shop.people
       Drop a table after a confirmation. --yes skips it.";
@@ -67,6 +68,8 @@ pub struct TableArguments {
     #[command(subcommand)]
     verb: TableVerb,
     #[command(flatten)]
+    db: DatabaseOption,
+    #[command(flatten)]
     output: OutputArguments,
     #[command(flatten)]
     session: SessionArguments,
@@ -76,32 +79,31 @@ pub struct TableArguments {
 enum TableVerb {
     /// Print the names of the tables of a database
     List {
-        /// The database
-        #[arg(default_value = "test")]
-        database: String,
+        /// The database; that of --db by default, or else `test`
+        database: Option<String>,
     },
     /// Create a table
     Create {
-        /// Its name; its database is `test` by default
-        #[arg(value_name = "[DB.]TABLE", value_parser = table_or_of_test)]
-        table: TableName,
+        /// Its name; its database is that of --db, or else `test`
+        #[arg(value_name = "[DB.]TABLE")]
+        table: TableArgument,
         /// The field that identifies a document
         #[arg(long, value_name = "FIELD", default_value = "id")]
         primary_key: String,
     },
     /// Permanently delete a table with all its documents
     Drop {
-        /// Its name; its database is `test` by default
-        #[arg(value_name = "[DB.]TABLE", value_parser = table_or_of_test)]
-        table: TableName,
+        /// Its name; its database is that of --db, or else `test`
+        #[arg(value_name = "[DB.]TABLE")]
+        table: TableArgument,
         #[command(flatten)]
         confirmation: Confirmation,
     },
     /// Print the number of documents, the primary key and the indexes of a table
     Info {
-        /// Its name; its database is `test` by default
-        #[arg(value_name = "[DB.]TABLE", value_parser = table_or_of_test)]
-        table: TableName,
+        /// Its name; its database is that of --db, or else `test`
+        #[arg(value_name = "[DB.]TABLE")]
+        table: TableArgument,
     },
 }
 
@@ -138,18 +140,16 @@ fn work_on_databases(
 pub fn run_table(arguments: &TableArguments) -> ExitCode {
     command_error::run(|| {
         let mut session = arguments.session.open()?;
-        let outcome = work_on_tables(&mut session, &arguments.verb, arguments.output);
+        let outcome = work_on_tables(&mut session, arguments);
         outcome.map_err(|error| with_suggestion(&mut session, error))
     })
 }
 
-fn work_on_tables(
-    session: &mut Session,
-    verb: &TableVerb,
-    output: OutputArguments,
-) -> Result<(), CommandError> {
+fn work_on_tables(session: &mut Session, arguments: &TableArguments) -> Result<(), CommandError> {
+    let TableArguments { verb, db, output, .. } = arguments;
     match verb {
         TableVerb::List { database } => {
+            let database = db.database(database.as_deref())?;
             let names = session.names(&Term::db(database).table_list())?;
             match names.is_empty() && output.format() == OutputFormat::Table {
                 true => write_all(&no_tables(session, database)?),
@@ -157,17 +157,19 @@ fn work_on_tables(
             }
         }
         TableVerb::Create { table, primary_key } => {
+            let table = db.table(table)?;
             let create = Term::db(&table.database).table_create(table.table.as_str());
             session.run(&create.option("primary_key", primary_key.as_str()))?;
             output.report(&format!("Created table {table}"), &[("created", table.to_string().into())])
         }
         TableVerb::Drop { table, confirmation } => {
+            let table = db.table(table)?;
             let count = session.run(&table.term().count())?.as_number().unwrap_or_default();
             confirmation.ask(&format!("drop table {table} with {}", counted(count as u64, "document")))?;
             session.run(&Term::db(&table.database).table_drop(table.table.as_str()))?;
             output.report(&format!("Dropped table {table}"), &[("dropped", table.to_string().into())])
         }
-        TableVerb::Info { table } => print_info(session, table, output),
+        TableVerb::Info { table } => print_info(session, &db.table(table)?, *output),
     }
 }
 

@@ -19,8 +19,9 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use crate::access_arguments::allows_this_machine;
 use crate::certificate_files::CertificateFiles;
-use crate::command_error::CommandError;
+use crate::command_error::{self, CommandError};
 use crate::command_line::{Bind, ServeArguments};
+use crate::dev_mode;
 use crate::freed_memory;
 use crate::logging;
 use crate::member;
@@ -81,7 +82,10 @@ pub enum ServeError {
 
 /// Serves until a signal stops the server.
 pub fn run(arguments: &ServeArguments) -> ExitCode {
-    report(serve(arguments))
+    match dev_mode::check(arguments) {
+        Ok(()) => report(serve(arguments)),
+        Err(error) => command_error::print(&error),
+    }
 }
 
 /// Prints why a server has ended, unless it was asked to.
@@ -334,7 +338,7 @@ fn server_options(arguments: &ServeArguments) -> Result<ServerOptions, ServeErro
         http_port: if arguments.no_http_admin { None } else { Some(moved(arguments.http_port)?) },
         http: HttpOptions {
             host_names: arguments.http_host_name.clone(),
-            cors_origins: arguments.cors.clone(),
+            cors_origins: dev_mode::origins(arguments),
         },
         driver_tls: arguments.tls.driver_files()?,
         http_tls: arguments.tls.http_files()?,

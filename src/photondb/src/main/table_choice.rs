@@ -3,10 +3,76 @@
 use std::fmt;
 use std::str::FromStr;
 
+use clap::Args;
 use photondb_client::Term;
+
+use crate::command_error::CommandError;
 
 /// The default database of tables.
 pub const DATABASE_DEFAULT: &str = "test";
+
+/// The option `--db` of commands that name tables.
+#[derive(Clone, Debug, Default, Args)]
+pub struct DatabaseOption {
+    /// Database of the tables, which can then be named without `DB.`
+    #[arg(long, visible_alias = "database", value_name = "DB", value_parser = database_name, global = true)]
+    db: Option<String>,
+}
+
+/// A table as it is written on the command line: `TABLE` or `DB.TABLE`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct TableArgument(TableChoice);
+
+impl DatabaseOption {
+    /// The full name of a table. Its database is `test` by default.
+    pub fn table(&self, TableArgument(written): &TableArgument) -> Result<TableName, CommandError> {
+        let TableChoice { database, table } = self.choice(written)?;
+        Ok(match table {
+            Some(table) => TableName { database, table },
+            None => TableName { database: DATABASE_DEFAULT.to_owned(), table: database },
+        })
+    }
+
+    /// The database of a command that also takes one as an argument; `test` by default.
+    pub fn database<'a>(&'a self, written: Option<&'a str>) -> Result<&'a str, CommandError> {
+        match (self.db.as_deref(), written) {
+            (Some(option), Some(written)) if option != written => Err(CommandError::Usage(format!(
+                "the command names two databases: `{written}`, and `{option}` with --db"
+            ))),
+            (option, written) => Ok(option.or(written).unwrap_or(DATABASE_DEFAULT)),
+        }
+    }
+
+    /// The selected databases and tables. With `--db`, a single name is one of its tables, and no
+    /// name selects all of them.
+    pub fn choices(&self, written: &[TableChoice]) -> Result<Vec<TableChoice>, CommandError> {
+        match &self.db {
+            Some(database) if written.is_empty() => {
+                Ok(vec![TableChoice { database: database.clone(), table: None }])
+            }
+            _ => written.iter().map(|choice| self.choice(choice)).collect(),
+        }
+    }
+
+    fn choice(&self, written: &TableChoice) -> Result<TableChoice, CommandError> {
+        let Some(database) = &self.db else { return Ok(written.clone()) };
+        match &written.table {
+            None => Ok(TableChoice { database: database.clone(), table: Some(written.database.clone()) }),
+            Some(_) if written.database == *database => Ok(written.clone()),
+            Some(_) => Err(CommandError::Usage(format!(
+                "the command names two databases: `{}` in `{written}`, and `{database}` with --db",
+                written.database
+            ))),
+        }
+    }
+}
+
+fn database_name(text: &str) -> Result<String, String> {
+    match text.parse() {
+        Ok(TableChoice { database, table: None }) => Ok(database),
+        _ => Err(format!("`{text}` is not the name of a database")),
+    }
+}
 
 /// A database, or one table of it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -88,13 +154,11 @@ impl FromStr for TableName {
     }
 }
 
-/// Parses the name of a table, whose database is `test` by default.
-pub fn table_or_of_test(text: &str) -> Result<TableName, String> {
-    match text.parse()? {
-        TableChoice { database, table: Some(table) } => Ok(TableName { database, table }),
-        TableChoice { database: table, table: None } => {
-            Ok(TableName { database: DATABASE_DEFAULT.to_owned(), table })
-        }
+impl FromStr for TableArgument {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        text.parse().map(Self).map_err(|_| format!("`{text}` is neither a TABLE nor a DATABASE.TABLE"))
     }
 }
 
@@ -135,8 +199,22 @@ mod tests {
         }
         assert_eq!("shop.orders".parse::<TableName>().map(|name| name.to_string()), Ok("shop.orders".into()));
         assert!("shop".parse::<TableName>().is_err());
-        assert_eq!(table_or_of_test("people").map(|name| name.to_string()), Ok("test.people".into()));
-        assert_eq!(table_or_of_test("shop.people").map(|name| name.to_string()), Ok("shop.people".into()));
-        assert!(table_or_of_test("a b").is_err());
+    }
+
+    #[test]
+    fn the_option_names_the_database() {
+        let (none, shop) = (DatabaseOption::default(), DatabaseOption { db: Some("shop".into()) });
+        let table = |option: &DatabaseOption, text: &str| {
+            option.table(&text.parse().expect("a table")).ok().map(|name| name.to_string())
+        };
+        assert_eq!(table(&none, "people").as_deref(), Some("test.people"));
+        for (option, text) in [(&none, "shop.people"), (&shop, "people"), (&shop, "shop.people")] {
+            assert_eq!(table(option, text).as_deref(), Some("shop.people"));
+        }
+        assert_eq!(table(&shop, "test.people"), None);
+        assert!("a b".parse::<TableArgument>().is_err());
+        assert_eq!(shop.choices(&[]).ok(), Some(choices(&["shop"])));
+        assert_eq!(shop.choices(&choices(&["a", "shop.b"])).ok(), Some(choices(&["shop.a", "shop.b"])));
+        assert_eq!(none.choices(&choices(&["a"])).ok(), Some(choices(&["a"])));
     }
 }

@@ -14,7 +14,7 @@ use crate::output::{OutputArguments, OutputFormat, plain_text};
 use crate::password;
 use crate::session::{Session, SessionArguments};
 use crate::suggestion::with_suggestion;
-use crate::table_choice::TableChoice;
+use crate::table_choice::{DatabaseOption, TableChoice};
 
 pub const EXAMPLES: &str = "\
 Examples:
@@ -79,6 +79,8 @@ enum UserVerb {
         /// Permissions for this database or table; global ones by default
         #[arg(long, value_name = "DB|DB.TABLE")]
         on: Option<TableChoice>,
+        #[command(flatten)]
+        db: DatabaseOption,
     },
 }
 
@@ -193,7 +195,9 @@ pub fn run(arguments: &UserArguments) -> ExitCode {
                 let sentence = format!("Changed the password of user {name}");
                 output.report(&sentence, &[("changed", name.as_str().into())])
             }
-            UserVerb::Grant { name, rights, on } => grant(&mut session, name, rights, on.as_ref(), output),
+            UserVerb::Grant { name, rights, on, db } => {
+                grant(&mut session, name, rights, db.choices(on.as_slice())?.first(), output)
+            }
         }
     })
 }

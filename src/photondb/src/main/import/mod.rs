@@ -20,7 +20,7 @@ use crate::loader::{Conflict, DUPLICATE, LoadOptions, Loader};
 use crate::output::{counted, number};
 use crate::progress::Progress;
 use crate::session::Session;
-use crate::table_choice::{TableChoice, TableName, table_or_of_test};
+use crate::table_choice::{DatabaseOption, TableArgument, TableChoice, TableName};
 use crate::target::{self, Placement, Target};
 use crate::tool_arguments::ToolArguments;
 use rows::FileRows;
@@ -73,6 +73,9 @@ pub struct ImportArguments {
     #[arg(short, long, value_name = "DB|DB.TABLE", conflicts_with = "file")]
     import: Vec<TableChoice>,
 
+    #[command(flatten)]
+    db: DatabaseOption,
+
     /// Do not create secondary indexes
     #[arg(long)]
     no_secondary_indexes: bool,
@@ -81,9 +84,9 @@ pub struct ImportArguments {
     #[arg(short, long, value_name = "FILE", conflicts_with = "directory")]
     file: Option<PathBuf>,
 
-    /// The table for the single file; its database is `test` by default
-    #[arg(long, value_name = "[DB.]TABLE", value_parser = table_or_of_test, requires = "file")]
-    table: Option<TableName>,
+    /// The table for the single file; its database is that of --db, or else `test`
+    #[arg(long, value_name = "[DB.]TABLE", requires = "file")]
+    table: Option<TableArgument>,
 
     /// Print the first documents and the detected format of the file without writing anything
     #[arg(long, requires = "file")]
@@ -269,10 +272,12 @@ fn import(arguments: &ImportArguments) -> Result<(), CommandError> {
         return preview::print(arguments, file);
     }
     let (inputs, source) = match (&arguments.directory, &arguments.file, &arguments.table) {
-        (Some(directory), ..) => (directory::sources(directory, &arguments.import)?, None),
+        (Some(directory), ..) => {
+            (directory::sources(directory, &arguments.db.choices(&arguments.import)?)?, None)
+        }
         (None, Some(file), Some(table)) => {
             let (format, source) = format_and_source(arguments, file)?;
-            (vec![single(arguments, file, table, format)], Some(source))
+            (vec![single(arguments, file, &arguments.db.table(table)?, format)], Some(source))
         }
         (None, Some(_), None) => {
             return Err(CommandError::Usage(

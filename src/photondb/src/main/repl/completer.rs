@@ -6,8 +6,8 @@ use parking_lot::Mutex;
 use photondb_reql::text::{methods, option_names};
 use reedline::{Completer, CompletionResult, Span, Suggestion};
 
-use super::COMMANDS;
 use super::catalog::{NamesOf, SchemaNames};
+use super::command::COMMANDS;
 
 /// Terms whose first argument is an index.
 const INDEX_TERMS: [&str; 4] = ["indexDrop", "indexRename", "indexStatus", "indexWait"];

@@ -1,73 +1,68 @@
 //! Reads input from a line editor on a terminal, or else from the standard input.
 
-use std::io::{self, BufRead, BufReader, IsTerminal};
+use std::io::{self, IsTerminal};
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
 use parking_lot::Mutex;
-use photondb_files::{Encoding, TextReader};
 use reedline::{
-    ColumnarMenu, Emacs, FileBackedHistory, KeyCode, KeyModifiers, MenuBuilder, Reedline, ReedlineEvent,
-    ReedlineMenu, Signal, ValidationResult, Validator, default_emacs_keybindings,
+    ColumnarMenu, EditMode, Emacs, KeyCode, KeyModifiers, MenuBuilder, PromptEditMode, Reedline,
+    ReedlineEvent, ReedlineMenu, ReedlineRawEvent, Signal, ValidationResult, Validator,
+    default_emacs_keybindings,
 };
 
 use super::catalog::SchemaNames;
 use super::completer::ReqlCompleter;
-use super::history;
+use super::history::HistoryFile;
 use super::prompt::DatabasePrompt;
+use super::script::Script;
+use super::statements::Statements;
 use crate::command_error::CommandError;
 
-/// Maximum number of lines in the history.
-const HISTORY_LINES_MAX: usize = 10_000;
 const MENU: &str = "completion";
 
-/// The source of lines.
+/// The source of statements.
 pub enum Input {
     /// A line editor.
-    Editor(Box<Reedline>),
-    /// The standard input, from a file or another program, as UTF-8.
-    Lines(Box<dyn BufRead>),
+    Editor(Box<Editor>),
+    /// The standard input, from a file or another program.
+    Script(Script),
 }
 
-/// A complete input.
-pub enum Line {
-    /// A query or command.
-    Text(String),
-    /// An empty or cancelled line.
-    Nothing,
-    /// The end of the input.
-    End,
+/// A line editor with its history.
+pub struct Editor {
+    reedline: Reedline,
+    history: Option<HistoryFile>,
+    burst: Arc<Burst>,
 }
 
 impl Input {
     /// Opens a line editor on a terminal, or else the standard input.
     pub fn open(history: Option<PathBuf>, names: Arc<Mutex<SchemaNames>>) -> Result<Self, CommandError> {
         if !io::stdin().is_terminal() {
-            let mut input = io::stdin().lock();
-            let encoding = Encoding::of_head(input.fill_buf().map_err(CommandError::Input)?);
-            return Ok(Self::Lines(Box::new(BufReader::new(TextReader::new(input, encoding)))));
+            return Script::open().map(Self::Script);
         }
         let mut keys = default_emacs_keybindings();
         let complete =
             ReedlineEvent::UntilFound(vec![ReedlineEvent::Menu(MENU.to_owned()), ReedlineEvent::MenuNext]);
         keys.add_binding(KeyModifiers::NONE, KeyCode::Tab, complete);
         let menu = Box::new(ColumnarMenu::default().with_name(MENU));
-        let mut editor = Reedline::create()
+        let burst = Arc::<Burst>::default();
+        let mut reedline = Reedline::create()
+            .use_bracketed_paste(true)
             .with_completer(Box::new(ReqlCompleter::new(names)))
             .with_menu(ReedlineMenu::EngineCompleter(menu))
             .with_quick_completions(true)
             .with_partial_completions(true)
-            .with_edit_mode(Box::new(Emacs::new(keys)))
-            .with_validator(Box::new(Brackets));
-        if let Some(path) = history {
-            history::prepare(&path).map_err(CommandError::file("keep history in", &path))?;
-            let kept = FileBackedHistory::with_file(HISTORY_LINES_MAX, path.clone());
-            let kept = kept.map_err(|error| {
-                CommandError::file("keep history in", &path)(io::Error::other(error.to_string()))
-            })?;
-            editor = editor.with_history(Box::new(kept));
+            .with_edit_mode(Box::new(Keys(Emacs::new(keys), Arc::clone(&burst))))
+            .with_validator(Box::new(InputEnd(Arc::clone(&burst))));
+        let history = history.map(HistoryFile::open).transpose()?;
+        if let Some(file) = &history {
+            reedline = reedline.with_history(file.copy_in_memory()?);
         }
-        Ok(Self::Editor(Box::new(editor)))
+        Ok(Self::Editor(Box::new(Editor { reedline, history, burst })))
     }
 
     /// Whether a user types the input and can correct errors.
@@ -75,115 +70,73 @@ impl Input {
         matches!(self, Self::Editor(_))
     }
 
-    /// Reads lines until a query or command is complete.
-    pub fn read(&mut self, database: &str) -> Result<Line, CommandError> {
-        let text = match self {
-            Self::Editor(editor) => {
-                let prompt = DatabasePrompt { database: database.to_owned() };
-                match editor.read_line(&prompt).map_err(CommandError::Terminal)? {
-                    Signal::Success(text) => text,
-                    Signal::CtrlD => return Ok(Line::End),
-                    _ => return Ok(Line::Nothing),
-                }
-            }
-            Self::Lines(input) => match read_lines(input.as_mut())? {
-                Some(text) => text,
-                None => return Ok(Line::End),
-            },
+    /// Reads the statements of one input, which may have none. Returns `None` at the end. They are
+    /// written to the history file if `is_harmless` accepts them.
+    pub fn read(
+        &mut self,
+        database: &str,
+        is_harmless: impl FnOnce(&[String]) -> bool,
+    ) -> Result<Option<Vec<String>>, CommandError> {
+        let editor = match self {
+            Self::Script(script) => return Ok(script.next_statement()?.map(|statement| vec![statement])),
+            Self::Editor(editor) if editor.burst.is_last.load(Ordering::Relaxed) => return Ok(None),
+            Self::Editor(editor) => editor,
         };
-        let text = text.trim();
-        Ok(if text.is_empty() { Line::Nothing } else { Line::Text(text.to_owned()) })
-    }
-}
-
-fn read_lines(input: &mut dyn BufRead) -> Result<Option<String>, CommandError> {
-    let mut text = String::new();
-    loop {
-        let bytes = input.read_line(&mut text).map_err(CommandError::Input)?;
-        if bytes == 0 {
-            return Ok((!text.is_empty()).then_some(text));
-        }
-        if is_whole(&text) {
-            return Ok(Some(text));
-        }
-    }
-}
-
-/// Accepts a line when its brackets are closed.
-struct Brackets;
-
-impl Validator for Brackets {
-    fn validate(&self, line: &str) -> ValidationResult {
-        if is_whole(line) { ValidationResult::Complete } else { ValidationResult::Incomplete }
-    }
-}
-
-/// Whether all brackets, quotes and comments are closed. Mismatched ones count as closed, so that
-/// the parser reports them.
-fn is_whole(text: &str) -> bool {
-    let mut depth = 0_usize;
-    let mut rest = text;
-    while let Some(character) = rest.chars().next() {
-        let (length, closed) = match character {
-            '/' if rest.starts_with("//") => (rest.find('\n').unwrap_or(rest.len()), true),
-            '/' if rest.starts_with("/*") => match rest[2..].find("*/") {
-                Some(length) => (length + 4, true),
-                None => return false,
-            },
-            '\'' | '"' | '`' => string_bytes(rest, character),
-            _ => (character.len_utf8(), true),
+        let prompt = DatabasePrompt { database: database.to_owned() };
+        editor.burst.is_waiting.store(false, Ordering::Relaxed);
+        let text = match editor.reedline.read_line(&prompt).map_err(CommandError::Terminal)? {
+            Signal::Success(text) => text,
+            Signal::CtrlD => return Ok(None),
+            _ => String::new(),
         };
-        match character {
-            '(' | '[' | '{' => depth += 1,
-            ')' | ']' | '}' => depth = depth.saturating_sub(1),
-            // Only template strings may contain line breaks.
-            quote if !closed => return quote != '`',
-            _ => {}
-        }
-        rest = &rest[length..];
-    }
-    depth == 0
-}
-
-/// Returns the length in bytes of the string at the start of a text, and whether it is closed.
-fn string_bytes(text: &str, quote: char) -> (usize, bool) {
-    let mut characters = text.char_indices().skip(1);
-    while let Some((position, character)) = characters.next() {
-        match character {
-            '\\' => {
-                characters.next();
-            }
-            '\n' if quote != '`' => return (position, false),
-            other if other == quote => return (position + 1, true),
-            _ => {}
-        }
-    }
-    (text.len(), false)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn input_ends_with_the_last_bracket() {
-        for whole in [
-            "",
-            "r.dbList()",
-            ".help",
-            "r.expr('(')",
-            "r.expr(\"\\\"(\")",
-            "r.expr(1) // (",
-            "r.expr(1 /* ( */)",
-            "r.expr('unfinished",
-            "r.expr(1))",
-        ] {
-            assert!(is_whole(whole), "{whole}");
-        }
-        for open in
-            ["r.expr(", "r.expr({a: [1", "r.expr(')'", "r.expr(1 /* )", "r.expr(`a\n)", "r.expr(1 // )"]
+        let statements = Statements::split(&text);
+        if let Some(file) = editor.history.as_mut().filter(|_| is_harmless(&statements))
+            && let Err(error) = file.append(text.trim())
         {
-            assert!(!is_whole(open), "{open}");
+            eprintln!("{error}");
+            editor.history = None;
         }
+        Ok(Some(statements))
+    }
+}
+
+/// Lines that arrive at once, which is how a terminal without bracketed paste sends a pasted block.
+#[derive(Default)]
+struct Burst {
+    /// Whether a complete input was held back, because more had arrived.
+    is_waiting: AtomicBool,
+    /// Whether it ended with Ctrl-D.
+    is_last: AtomicBool,
+}
+
+/// Accepts an input when its last statement is complete and nothing else has arrived.
+struct InputEnd(Arc<Burst>);
+
+impl Validator for InputEnd {
+    fn validate(&self, text: &str) -> ValidationResult {
+        let is_complete = !Statements::is_unfinished(text);
+        let is_waiting = is_complete && crossterm::event::poll(Duration::ZERO).unwrap_or(false);
+        self.0.is_waiting.store(is_waiting, Ordering::Relaxed);
+        if is_complete && !is_waiting { ValidationResult::Complete } else { ValidationResult::Incomplete }
+    }
+}
+
+/// The keys of Emacs. Ctrl-D right after a line that was held back runs it and ends the session.
+struct Keys(Emacs, Arc<Burst>);
+
+impl EditMode for Keys {
+    fn parse_event(&mut self, event: ReedlineRawEvent) -> ReedlineEvent {
+        let was_waiting = self.1.is_waiting.swap(false, Ordering::Relaxed);
+        match self.0.parse_event(event) {
+            ReedlineEvent::CtrlD if was_waiting => {
+                self.1.is_last.store(true, Ordering::Relaxed);
+                ReedlineEvent::Submit
+            }
+            event => event,
+        }
+    }
+
+    fn edit_mode(&self) -> PromptEditMode {
+        self.0.edit_mode()
     }
 }

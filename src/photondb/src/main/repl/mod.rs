@@ -1,11 +1,15 @@
 //! `photondb repl`: runs queries interactively.
 
 mod catalog;
+mod command;
 mod completer;
 mod history;
 mod input;
 mod interrupt;
 mod prompt;
+mod script;
+mod secrets;
+mod statements;
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -15,7 +19,7 @@ use std::time::Instant;
 use clap::Args;
 use parking_lot::Mutex;
 use photondb_client::Term;
-use photondb_reql::text::TextQuery;
+use photondb_reql::text::{Definitions, TextQuery};
 
 use crate::command_error::{self, CommandError};
 use crate::output::{OutputArguments, write_all, write_pretty};
@@ -24,7 +28,8 @@ use crate::query::{Page, explained, wire_form, write_rows};
 use crate::session::{Session, SessionArguments};
 use crate::suggestion::nearest;
 use catalog::SchemaNames;
-use input::{Input, Line};
+use command::{COMMANDS, Command, Mode, continues_query};
+use input::Input;
 use interrupt::Interrupt;
 
 pub const EXAMPLES: &str = "\
@@ -35,35 +40,23 @@ Examples:
   photondb repl < queries.txt
       Run all queries of a file and print their results.
 
-A query can have several lines and ends when its brackets are closed. Tab completes terms, databases,
-tables, fields and indexes. Ctrl-C stops a query or a changefeed; `exit` or Ctrl-D ends the session.
-`.help` lists the commands.";
+A query continues on the next line while a bracket is open, after a dot, and with Alt-Enter. In a pasted
+block or a file, a line that begins with a method continues it, too. `const t = r.table('people')` names
+a part of a query. Tab completes terms, databases, tables, fields and indexes. Ctrl-C stops a query or a
+changefeed; `exit` or Ctrl-D ends the session. `.help` lists the commands.
+
+Inputs that may contain a password, and those with syntax errors, are not written to the history file.";
 
 /// The text at the start of a session.
 const GREETING: &str = "\
 Queries are written as in JavaScript: r.table('people').limit(10)
 Tab completes names, .help lists the commands, exit ends the session.";
-/// Commands that can be written without a dot.
-const WORDS: [&str; 4] = ["exit", "quit", "help", "tables"];
-/// The same for a command with an argument.
-const USE: &str = "use ";
-/// All commands with their descriptions.
-pub const COMMANDS: [(&str, &str); 8] = [
-    (".help", "lists these commands"),
-    (".use DATABASE", "sets the default database"),
-    (".tables", "prints the tables of the database"),
-    (".all QUERY", "runs a query and shows all of its rows, not only the first ones"),
-    (".explain QUERY", "prints how a query would run, without running it"),
-    (".profile QUERY", "runs a query and prints how long each step took"),
-    (".output FORMAT", "sets the format of results: table, json, ndjson or csv"),
-    (".quit", "ends the session, as `quit`, `exit` and Ctrl-D do"),
-];
 
 /// Arguments of `photondb repl`.
 #[derive(Debug, Args)]
 pub struct ReplArguments {
     /// Default database of tables
-    #[arg(short, long, value_name = "NAME", default_value = "test")]
+    #[arg(short, long, visible_alias = "db", value_name = "NAME", default_value = "test")]
     database: String,
 
     /// File for the history of inputs; in $XDG_STATE_HOME or ~/.local/state by default
@@ -86,6 +79,7 @@ pub fn run(arguments: &ReplArguments) -> ExitCode {
             session: pool.open()?,
             database: arguments.database.clone(),
             output: arguments.output,
+            definitions: Definitions::default(),
             interrupt: Interrupt::listen(arguments.session.data_dir.is_none())?,
             names: Arc::new(Mutex::new(names)),
         };
@@ -97,14 +91,17 @@ pub fn run(arguments: &ReplArguments) -> ExitCode {
         loop {
             // Reset before reading: Ctrl-C after the input is complete should stop its query.
             shell.interrupt.forget();
-            match input.read(&shell.database)? {
-                Line::End => return Ok(()),
-                Line::Nothing => {}
-                Line::Text(text) => {
-                    if !shell.answer(&text, input.is_watched())? {
-                        return Ok(());
-                    }
+            let is_harmless =
+                |all: &[String]| secrets::are_harmless(all, &shell.database, &shell.definitions);
+            let Some(statements) = input.read(&shell.database, is_harmless)? else { return Ok(()) };
+            match shell.execute(&statements) {
+                Ok(true) => {}
+                Ok(false) => return Ok(()),
+                // Errors end the session, unless a user can correct them.
+                Err(error) if input.is_watched() && !error.is_fatal() => {
+                    eprintln!("{}", printable(&error.to_string()));
                 }
+                Err(error) => return Err(error),
             }
         }
     })
@@ -115,55 +112,32 @@ struct Shell {
     session: Session,
     database: String,
     output: OutputArguments,
+    definitions: Definitions,
     interrupt: Interrupt,
     names: Arc<Mutex<SchemaNames>>,
 }
 
 impl Shell {
-    /// Executes an input. Returns false if the session should end. Errors are only printed if a
-    /// user can correct them; otherwise, they end the session.
-    fn answer(&mut self, text: &str, is_watched: bool) -> Result<bool, CommandError> {
-        let outcome = match text.strip_prefix('.') {
-            Some(command) => self.command(command),
-            None if WORDS.contains(&text.trim_end_matches([';', '(', ')'])) => {
-                self.command(text.trim_end_matches([';', '(', ')']))
+    /// Executes the statements of an input, up to an error or Ctrl-C. Returns false if the session
+    /// should end.
+    fn execute(&mut self, statements: &[String]) -> Result<bool, CommandError> {
+        for statement in statements {
+            match Command::parse(statement) {
+                Command::Quit => return Ok(false),
+                Command::Help => write_all(&help())?,
+                Command::Use(name) => self.use_database(name)?,
+                Command::Tables => {
+                    let tables = self.session.names(&Term::db(&self.database).table_list())?;
+                    self.output.names("name", tables)?;
+                }
+                Command::Output(format) => {
+                    self.output = self.output.with_format(format).map_err(CommandError::Usage)?;
+                }
+                Command::Run(text, mode) => self.queries(text, mode)?,
+                Command::Unknown(verb) => return Err(unknown(statement, verb)),
             }
-            None if text.starts_with(USE) => self.command(text.trim_end_matches(';')),
-            None => self.query(text, &[], Page::of_terminal()).map(|()| true),
-        };
-        match outcome {
-            Err(error) if is_watched && !error.is_fatal() => {
-                eprintln!("{}", printable(&error.to_string()));
-                Ok(true)
-            }
-            other => other,
-        }
-    }
-
-    fn command(&mut self, text: &str) -> Result<bool, CommandError> {
-        let (verb, rest) = text.split_once(char::is_whitespace).unwrap_or((text, ""));
-        let rest = rest.trim();
-        match verb {
-            "quit" | "exit" => return Ok(false),
-            "help" => write_all(&help())?,
-            "use" => self.use_database(rest)?,
-            "tables" => {
-                let tables = self.session.names(&Term::db(&self.database).table_list())?;
-                self.output.names("name", tables)?;
-            }
-            "all" => self.query(rest, &[], None)?,
-            "explain" => self.query(rest, &[("explain", true.into())], None)?,
-            "profile" => self.query(rest, &[("profile", true.into())], Page::of_terminal())?,
-            "output" => self.output = self.output.with_format(rest).map_err(CommandError::Usage)?,
-            _ => {
-                let verbs = COMMANDS
-                    .iter()
-                    .filter_map(|(command, _)| command.trim_start_matches('.').split(' ').next());
-                let advice = match nearest(verb, verbs) {
-                    Some(verb) => format!("did you mean .{verb}?"),
-                    None => ".help lists the commands".to_owned(),
-                };
-                return Err(CommandError::Usage(format!("there is no command .{verb}; {advice}")));
+            if self.interrupt.is_interrupted() {
+                break;
             }
         }
         Ok(true)
@@ -181,19 +155,30 @@ impl Shell {
         Ok(())
     }
 
-    fn query(
-        &mut self,
-        text: &str,
-        options: &[(&str, Term)],
-        page: Option<Page>,
-    ) -> Result<(), CommandError> {
-        let query = TextQuery::parse(text).map_err(|error| CommandError::Query(error.render(text)))?;
+    fn queries(&mut self, text: &str, mode: Mode) -> Result<(), CommandError> {
+        let queries = TextQuery::parse_all(text, &mut self.definitions);
+        for query in queries.map_err(|error| CommandError::Query(error.render(text)))? {
+            self.query(&query, text, mode)?;
+            if self.interrupt.is_interrupted() {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    fn query(&mut self, query: &TextQuery, text: &str, mode: Mode) -> Result<(), CommandError> {
+        let (option, page) = match mode {
+            Mode::FirstPage => (None, Page::of_terminal()),
+            Mode::All => (None, None),
+            Mode::Explain => (Some("explain"), None),
+            Mode::Profile => (Some("profile"), Page::of_terminal()),
+        };
         let mut all = vec![("db", Term::db(&self.database))];
-        all.extend_from_slice(options);
+        all.extend(option.map(|name| (name, true.into())));
         let started = Instant::now();
-        let outcome = self.show(&wire_form(&query, &all), page);
+        let outcome = self.show(&wire_form(query, &all), page);
         self.session.wait_without_end()?;
-        let continues = outcome.map_err(|error| explained(&mut self.session, error, &query, text))?;
+        let continues = outcome.map_err(|error| explained(&mut self.session, error, query, text))?;
         if continues {
             eprintln!("{:.3} s", started.elapsed().as_secs_f64());
         } else {
@@ -217,6 +202,20 @@ impl Shell {
         }
         Ok(continues())
     }
+}
+
+/// The error for a statement that begins with a dot and is not a command.
+fn unknown(statement: &str, verb: &str) -> CommandError {
+    if continues_query(statement) {
+        let message = "this line continues a query, but there is none before it; to type a query on several lines, end them with the dot or with Alt-Enter";
+        return CommandError::Usage(message.to_owned());
+    }
+    let verbs = COMMANDS.iter().filter_map(|(command, _)| command.trim_start_matches('.').split(' ').next());
+    let advice = match nearest(verb, verbs) {
+        Some(verb) => format!("did you mean .{verb}?"),
+        None => ".help lists the commands".to_owned(),
+    };
+    CommandError::Usage(format!("there is no command .{verb}; {advice}"))
 }
 
 fn help() -> String {

@@ -1,0 +1,73 @@
+//! The commands of the shell, and how they are told from queries.
+
+/// Commands that can be written without a dot.
+const WORDS: [&str; 4] = ["exit", "quit", "help", "tables"];
+/// The same for a command with an argument.
+const USE: &str = "use ";
+/// All commands with their descriptions.
+pub const COMMANDS: [(&str, &str); 8] = [
+    (".help", "lists these commands"),
+    (".use DATABASE", "sets the default database"),
+    (".tables", "prints the tables of the database"),
+    (".all QUERY", "runs a query and shows all of its rows, not only the first ones"),
+    (".explain QUERY", "prints how a query would run, without running it"),
+    (".profile QUERY", "runs a query and prints how long each step took"),
+    (".output FORMAT", "sets the format of results: table, json, ndjson or csv"),
+    (".quit", "ends the session, as `quit`, `exit` and Ctrl-D do"),
+];
+
+/// The meaning of a statement.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Command<'a> {
+    /// Queries and declarations.
+    Run(&'a str, Mode),
+    Help,
+    Use(&'a str),
+    Tables,
+    Output(&'a str),
+    Quit,
+    /// A dot and a word that is not a command.
+    Unknown(&'a str),
+}
+
+/// How a query is run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Mode {
+    FirstPage,
+    All,
+    Explain,
+    Profile,
+}
+
+impl<'a> Command<'a> {
+    pub fn parse(text: &'a str) -> Self {
+        let word = text.trim_end_matches([';', '(', ')']);
+        let command = match text.strip_prefix('.') {
+            // A number can begin with a dot, too.
+            Some(command) if !command.starts_with(|first: char| first.is_ascii_digit()) => command,
+            None if WORDS.contains(&word) => word,
+            None if text.starts_with(USE) => text.trim_end_matches(';'),
+            _ => return Self::Run(text, Mode::FirstPage),
+        };
+        let (verb, rest) = command.split_once(char::is_whitespace).unwrap_or((command, ""));
+        let rest = rest.trim();
+        match verb {
+            "quit" | "exit" => Self::Quit,
+            "help" => Self::Help,
+            "use" => Self::Use(rest),
+            "tables" => Self::Tables,
+            "all" => Self::Run(rest, Mode::All),
+            "explain" => Self::Run(rest, Mode::Explain),
+            "profile" => Self::Run(rest, Mode::Profile),
+            "output" => Self::Output(rest),
+            _ => Self::Unknown(verb),
+        }
+    }
+}
+
+/// Whether a line begins with a method, and so continues the query above it.
+pub fn continues_query(line: &str) -> bool {
+    let line = line.trim();
+    let Command::Unknown(verb) = Command::parse(line) else { return false };
+    line.contains('(') || photondb_reql::text::methods().any(|term| term.method == verb)
+}
