@@ -359,3 +359,32 @@ fn development_mode_is_for_this_machine() {
         assert_eq!((output.status.code(), unused.exists()), (Some(2), false));
     }
 }
+
+#[test]
+fn development_mode_logs_each_query_without_passwords() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let log_of = |mode: &str| {
+        let path = folder.path().join("log");
+        let mut command = command(&folder.path().join(mode));
+        command.env("PHOTONDB_DEV_MODE", mode).stderr(std::fs::File::create(&path).expect("creates"));
+        let server = Process::spawn(&mut command);
+        server.answer("r.expr(20).add(22)");
+        server.answer("r.range(10000).count()");
+        server.answer("r.db('rethinkdb').table('users').insert({id: 'ann', password: 'hunter2'})");
+        server.post("http://localhost:1", "r.expr({password: 'hunter2'})('missing')");
+        assert!(!server.answer(LOGS).contains("add(20, 22)"));
+        std::fs::read_to_string(path).expect("reads")
+    };
+    let log = log_of("true");
+    for parts in [
+        ["r.add(20, 22)", r#"user="admin" db="test" time="#],
+        ["r.range(10000).count()", "time="],
+        [r#".table("users").insert(?)"#, "time="],
+        ["r.expr(?)(?)", r#"error="ReqlNonExistenceError""#],
+    ] {
+        let lines = log.lines().filter(|line| parts.iter().all(|part| line.contains(part)));
+        assert_eq!(lines.count(), 1, "{parts:?}: {log}");
+    }
+    assert!(!log.contains("hunter2"), "{log}");
+    assert!(!log_of("false").contains("add(20, 22)"));
+}

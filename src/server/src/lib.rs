@@ -43,6 +43,7 @@ mod peers;
 mod pipe;
 mod places;
 pub mod protocol;
+pub mod query_log;
 mod query_runner;
 mod relayed;
 mod server;

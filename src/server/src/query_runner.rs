@@ -23,6 +23,7 @@ use crate::context::Context;
 use crate::known_queries::{self, KnownQuery};
 use crate::limits::{INLINE_BUDGET, INLINE_QUERY_BYTES_MAX};
 use crate::metrics::{ProtocolMetrics, QueryKind};
+use crate::query_log::LoggedQuery;
 use crate::workers::guarded;
 
 /// Runs the queries of one client.
@@ -125,6 +126,7 @@ impl QueryRunner {
     pub(crate) fn run_short<T>(
         &self,
         query: ReadyQuery,
+        wire: &[u8],
         cancel: &Cancel,
         respond: impl FnOnce(Answer) -> Result<T, Failure>,
     ) -> Option<Result<T, Failure>> {
@@ -133,7 +135,12 @@ impl QueryRunner {
         let run = || query.run(executor, user, cancel, Arc::default());
         let audit = &self.context.sources.audit;
         let work = || respond(audit.attribute(&self.user, self.client, run)?);
-        run_inline(INLINE_BUDGET, || guarded(work).unwrap_or_else(failure)).ok()
+        let logged = LoggedQuery::begin(wire);
+        let result = run_inline(INLINE_BUDGET, || guarded(work).unwrap_or_else(failure)).ok()?;
+        if let Some(logged) = logged {
+            logged.end(&self.user, result.as_ref().err());
+        }
+        Some(result)
     }
 
     /// [`QueryRunner::run_short`] for a query that may stage a write. The caller must append that write, and hold back
@@ -141,10 +148,11 @@ impl QueryRunner {
     pub(crate) fn run_staged<T>(
         &self,
         query: ReadyQuery,
+        wire: &[u8],
         cancel: &Cancel,
         respond: impl FnOnce(Answer) -> Result<T, Failure>,
     ) -> Option<(Result<T, Failure>, Option<StagedWrite>)> {
-        let (started, write) = StagedWrite::collect(|| self.run_short(query, cancel, respond));
+        let (started, write) = StagedWrite::collect(|| self.run_short(query, wire, cancel, respond));
         Some((started?, write))
     }
 
@@ -161,12 +169,17 @@ impl QueryRunner {
         let memory = Arc::<MemoryUse>::default();
         let (user, cancel) = (self.user.clone(), cancel.clone());
         let jobs = &self.context.jobs;
-        let job = jobs.begin(user.clone(), self.client, wire, cancel.clone(), Arc::clone(&memory));
+        let job = jobs.begin(user.clone(), self.client, wire.clone(), cancel.clone(), Arc::clone(&memory));
         let (context, client) = (Arc::clone(&self.context), self.client);
         let work = move || {
             let (_job, _admitted) = (job, admitted);
             let run = || query.run(&context.executor, user.clone(), cancel, memory);
-            respond(context.sources.audit.attribute(&user, client, run)?)
+            let logged = LoggedQuery::begin(&wire);
+            let result = context.sources.audit.attribute(&user, client, run).and_then(respond);
+            if let Some(logged) = logged {
+                logged.end(&user, result.as_ref().err());
+            }
+            result
         };
         self.context.workers.run(work).await.unwrap_or_else(failure)
     }

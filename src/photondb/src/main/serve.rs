@@ -120,6 +120,9 @@ fn serve(arguments: &ServeArguments) -> Result<(), ServeError> {
     let logs = Arc::new(LogBook::default());
     logging::start(&arguments.log_level, arguments.log_format, Arc::clone(&logs))
         .map_err(|source| ServeError::LogLevel { level: arguments.log_level.clone(), source })?;
+    if arguments.dev_mode {
+        photondb_server::query_log::turn_on();
+    }
     let server_options = server_options(arguments)?;
     let rpc = rpc_options(arguments, &server_options)?;
     check_before_the_disk_is_touched(arguments, &server_options)?;

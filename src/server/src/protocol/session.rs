@@ -264,11 +264,11 @@ impl ClientSession {
         };
         let respond = |answer| start(answer, limits, cancel);
         let query = match ready.start(context) {
-            Start::Inline => match self.runner.run_short(ready, cancel, respond) {
+            Start::Inline => match self.runner.run_short(ready, &wire, cancel, respond) {
                 Some(started) => return started,
                 None => decode_again(&wire).or_else(failure)?,
             },
-            Start::Staged => match self.runner.run_staged(ready, cancel, respond) {
+            Start::Staged => match self.runner.run_staged(ready, &wire, cancel, respond) {
                 Some((started, write)) => {
                     if let Some(write) = write {
                         apply(context.engine.as_ref(), write).await.or_else(failure)?;

@@ -125,8 +125,8 @@ impl Session {
             return self.send_error(token, &error);
         }
         let answered = match query.start(&self.context) {
-            Start::Inline => self.start_inline(token, query),
-            Start::Staged => self.start_staged(token, query),
+            Start::Inline => self.start_inline(token, query, &body),
+            Start::Staged => self.start_staged(token, query, &body),
             Start::OnWorker => return self.start_on_worker(token, query, body, admitted).await,
         };
         if answered.is_some() {

@@ -18,12 +18,12 @@ use crate::query_runner::ReadyQuery;
 impl Session {
     /// Runs a short query that writes. Returns `None` if it has to wait for something else than its write; then it has
     /// changed nothing.
-    pub(super) fn start_staged(self: &Arc<Self>, token: Token, query: ReadyQuery) -> Option<()> {
+    pub(super) fn start_staged(self: &Arc<Self>, token: Token, query: ReadyQuery, body: &[u8]) -> Option<()> {
         let permit = Arc::clone(&self.permits).try_acquire_owned().ok()?;
         let (began, noreply, limits) = (Instant::now(), query.noreply(), query.limits());
         let cancel = Cancel::default();
         let respond = |answer| first_answer(token, answer, limits, &cancel);
-        let (started, write) = self.runner.run_staged(query, &cancel, respond)?;
+        let (started, write) = self.runner.run_staged(query, body, &cancel, respond)?;
         let Some(write) = write else {
             self.answer_inline(token, began, noreply, limits, started);
             return Some(());

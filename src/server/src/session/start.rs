@@ -63,12 +63,12 @@ enum Rest {
 impl Session {
     /// Runs a short query on this thread. Returns `None` if it takes too long; then it has changed
     /// nothing.
-    pub(super) fn start_inline(self: &Arc<Self>, token: Token, query: ReadyQuery) -> Option<()> {
+    pub(super) fn start_inline(self: &Arc<Self>, token: Token, query: ReadyQuery, body: &[u8]) -> Option<()> {
         let began = Instant::now();
         let (noreply, limits) = (query.noreply(), query.limits());
         let cancel = Cancel::default();
         let respond = |answer| first_answer(token, answer, limits, &cancel);
-        let started = self.runner.run_short(query, &cancel, respond)?;
+        let started = self.runner.run_short(query, body, &cancel, respond)?;
         self.answer_inline(token, began, noreply, limits, started);
         Some(())
     }

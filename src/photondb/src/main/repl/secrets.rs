@@ -3,11 +3,13 @@
 //! An input is written only if it is understood and shows no sign of a secret. Text that cannot be
 //! parsed could be anything, such as a password typed at the wrong prompt.
 
-use photondb_datum::Datum;
+use photondb_client::Term;
 use photondb_reql::text::{Definitions, TextQuery};
-use photondb_reql::{Ast, TermId, TermType, encode};
+use photondb_reql::{Query, decode_query};
+use photondb_server::RecordedQuery;
 
 use super::command::Command;
+use crate::query::wire_form;
 
 /// Parts of names that secrets have, in lower case.
 const MARKS: [&str; 12] = [
@@ -26,8 +28,6 @@ const MARKS: [&str; 12] = [
 ];
 /// The same for whole words, because `passenger` and `author` are harmless.
 const WORDS: [&str; 3] = ["pass", "pw", "auth"];
-const SYSTEM_DATABASE: &str = "rethinkdb";
-const USERS: &str = "users";
 
 /// Whether the statements of an input are free of secrets, in a session with this default database
 /// and these variables.
@@ -39,7 +39,7 @@ pub fn are_harmless(statements: &[String], database: &str, definitions: &Definit
         !mentions_secret(statement)
             && match Command::parse(statement) {
                 Command::Run(text, _) => {
-                    let is_harmless = |query: &TextQuery| is_harmless(&query.ast, database);
+                    let is_harmless = |query: &TextQuery| is_harmless(query, database);
                     let queries = TextQuery::parse_all(text, &mut definitions);
                     !declares_string(text) && queries.is_ok_and(|queries| queries.iter().all(is_harmless))
                 }
@@ -76,35 +76,13 @@ fn declares_string(text: &str) -> bool {
         && before_strings.any(|code| !code.ends_with(".table(") && !code.ends_with(".db("))
 }
 
-fn is_harmless(ast: &Ast, database: &str) -> bool {
-    let nodes = || (0..ast.len() as u32).map(TermId::from_index);
-    let writes = nodes().any(|id| ast.term_type(id).info().effect.is_write());
+/// Whether the server would record the values of a query, and they show no other sign of a secret.
+fn is_harmless(query: &TextQuery, database: &str) -> bool {
     // In the wire form, escape sequences and variables are resolved.
-    !mentions_secret(&String::from_utf8_lossy(&encode(ast, ast.root())))
-        && nodes().all(|id| match (ast.term_type(id), ast.args(id)) {
-            (TermType::Http, [url]) => {
-                ast.optargs(id).is_empty() && string(ast, *url).is_some_and(|url| !url.contains(['@', '?']))
-            }
-            (TermType::Http, _) => false,
-            (TermType::Table, args) => !writes || !may_be_users(ast, args, database),
-            _ => true,
-        })
-}
-
-/// Whether the arguments of `table` may name the system table with the users.
-fn may_be_users(ast: &Ast, args: &[TermId], default_database: &str) -> bool {
-    let (database, table) = match args {
-        [table] => (Some(default_database), string(ast, *table)),
-        [database, table] if ast.term_type(*database) == TermType::Db => {
-            (ast.args(*database).first().and_then(|name| string(ast, *name)), string(ast, *table))
-        }
-        _ => (None, None),
-    };
-    database.is_none_or(|name| name == SYSTEM_DATABASE) && table.is_none_or(|name| name == USERS)
-}
-
-fn string(ast: &Ast, id: TermId) -> Option<&str> {
-    ast.constant(id).and_then(Datum::as_str)
+    let wire = wire_form(query, &[("db", Term::db(database))]);
+    let Ok(Query::Start(query)) = decode_query(&wire) else { return false };
+    !mentions_secret(&String::from_utf8_lossy(&wire))
+        && RecordedQuery::new(&query, &wire, 0).with_values.is_some()
 }
 
 #[cfg(test)]
