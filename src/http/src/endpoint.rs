@@ -28,6 +28,8 @@ pub struct HttpEndpoint {
     pub(crate) live: Arc<LiveFeeds>,
     pub(crate) requests: Arc<Semaphore>,
     pub(crate) answers: Answers,
+    /// Held while a query is saved, so that concurrent requests cannot exceed a user's limit.
+    pub(crate) saving_query: tokio::sync::Mutex<()>,
     /// The leader of the cluster, if this is the endpoint of another server.
     leader: Option<Arc<dyn Leader>>,
 }
@@ -83,6 +85,7 @@ impl HttpEndpoint {
             live: Arc::default(),
             requests: Arc::new(Semaphore::new(REQUESTS_MAX)),
             answers: Answers::default(),
+            saving_query: tokio::sync::Mutex::default(),
             leader,
         })
     }

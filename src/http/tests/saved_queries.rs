@@ -78,3 +78,72 @@ async fn queries_are_shared_by_choice() {
     assert_eq!(fixture.get(QUERIES).await.status, StatusCode::UNAUTHORIZED);
     fixture.stop().await;
 }
+
+/// Starts a server with users who have no permissions.
+async fn start_with_users(names: &[&str]) -> Fixture {
+    let fixture = Fixture::start().await;
+    let users: Vec<Value> = names.iter().map(|name| json!({ "id": name, "password": name })).collect();
+    fixture.result(&format!("r.db('rethinkdb').table('users').insert({})", json!(users))).await;
+    fixture.result("r.dbCreate('photondb')").await;
+    fixture.result("r.db('photondb').tableCreate('saved_queries')").await;
+    fixture
+}
+
+/// Stores shared queries `q0`, `q1`, … in the format of the first release.
+async fn store(fixture: &Fixture, owner: &str, count: usize) {
+    let query = |n| {
+        let name = format!("q{n}");
+        json!({ "id": [owner, name], "name": name, "owner": owner, "saved_ms": 1, "shared": true, "text": "1" })
+    };
+    let queries: Vec<Value> = (0..count).map(query).collect();
+    fixture.result(&format!("r.db('photondb').table('saved_queries').insert({})", json!(queries))).await;
+}
+
+#[tokio::test]
+async fn each_user_has_a_limit() {
+    let fixture = start_with_users(&["ann", "anna", "bob"]).await;
+    let [ann, anna, bob] = ["ann", "anna", "bob"].map(|name| User(&fixture, name));
+    store(&fixture, "ann", 497).await;
+    assert_eq!(ann.save(&"я".repeat(100), "1", false).await.status, StatusCode::OK);
+    let names: Vec<String> = (0..8).map(|n| format!("concurrent{n}")).collect();
+    let replies = futures_util::future::join_all(names.iter().map(|name| ann.save(name, "1", false))).await;
+    let count = |status| replies.iter().filter(|reply| reply.status == status).count();
+    assert_eq!((count(StatusCode::OK), count(StatusCode::CONFLICT)), (2, 6), "{replies:?}");
+    assert_eq!(ann.remove("q0").await, StatusCode::NO_CONTENT);
+    assert_eq!(ann.save("new", "1", false).await.status, StatusCode::OK);
+
+    // Queries above the limit stay readable and replaceable.
+    store(&fixture, "bob", 2000).await;
+    assert_eq!(bob.save("new", "1", true).await.status, StatusCode::CONFLICT);
+    assert_eq!(bob.save("q1999", "2", true).await.status, StatusCode::OK);
+    assert_eq!(bob.names().await.iter().filter(|name| name.starts_with("bob/")).count(), 2000);
+
+    // The queries of others neither use up a user's limit nor displace each other in the list.
+    assert_eq!(anna.save("mine", "1", false).await.status, StatusCode::OK);
+    let names = anna.names().await;
+    let owned_by = |owner| names.iter().filter(|name| name.starts_with(owner)).count();
+    assert_eq!(["ann/", "anna/", "bob/"].map(owned_by), [496, 1, 1504]);
+    assert_eq!(anna.send(Method::GET, QUERIES, None).await.json()["omitted"], 496);
+    fixture.stop().await;
+}
+
+#[tokio::test]
+async fn names_have_a_hundred_characters_in_any_script() {
+    let longest_user = "u".repeat(126);
+    let fixture = start_with_users(&["ann", &longest_user]).await;
+    for user in [User(&fixture, "ann"), User(&fixture, &longest_user)] {
+        let names = ["x", "я", "語", "😀"].map(|letter| letter.repeat(99));
+        let names: Vec<String> =
+            names.iter().flat_map(|name| [format!("{name}a"), format!("{name}b")]).collect();
+        for name in names.iter().chain(&names) {
+            let saved = user.save(name, "1", false).await;
+            assert_eq!((saved.status, &saved.json()["name"]), (StatusCode::OK, &json!(name)), "{saved:?}");
+        }
+        assert_eq!(user.names().await.len(), names.len());
+        for name in &names {
+            assert_eq!(user.remove(name).await, StatusCode::NO_CONTENT);
+        }
+        assert_eq!(user.save(&"я".repeat(101), "1", false).await.status, StatusCode::BAD_REQUEST);
+    }
+    fixture.stop().await;
+}

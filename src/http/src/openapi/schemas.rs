@@ -22,7 +22,7 @@ pub(super) fn all() -> Vec<(&'static str, Value)> {
         ("Page", page()),
         ("NewSavedQuery", closed(object(&[("text", string()), ("shared", boolean())], &["text"]))),
         ("SavedQuery", saved_query()),
-        ("SavedQueries", object(&[("queries", list(saved_query()))], &["queries"])),
+        ("SavedQueries", object(&[("queries", list(saved_query())), ("omitted", number())], &["queries"])),
         (
             "NewBackup",
             closed(object(&[("mode", json!({ "enum": ["automatic", "full", "incremental"] }))], &[])),

@@ -2,16 +2,19 @@
 //! documents of an ordinary table, so dumps and backups contain them. Every user may use this
 //! resource, with or without a permission for the table.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use axum::body::Body;
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
+use photondb_datum::key::encode_primary;
 use photondb_datum::{Datum, Text};
-use photondb_reql::{ReqlError, TermType};
+use photondb_reql::{ReqlError, TermId, TermType};
 use photondb_server::protocol::ClientQuery;
 use serde::Deserialize;
+use uuid::Uuid;
 
 use super::outcome::{conflict, count, first_error, respond, value_in};
 use super::place::{has_database, has_table};
@@ -26,8 +29,10 @@ const DATABASE: &str = "photondb";
 const TABLE: &str = "saved_queries";
 /// The user as whom the table is read and written, and who may delete the queries of others.
 const ADMIN: &str = "admin";
-/// Maximum number of queries of all users.
-const QUERIES_MAX: usize = 2000;
+/// Maximum number of queries of one user. There is no common limit, which others could use up.
+const QUERIES_PER_USER_MAX: u32 = 500;
+/// Maximum number of queries of other users in a list.
+const SHARED_LISTED_MAX: usize = 2000;
 /// Maximum length of a name in characters.
 const NAME_LENGTH_MAX: usize = 100;
 /// Maximum size of a query in bytes.
@@ -53,14 +58,35 @@ pub(super) struct Owner {
 
 /// Returns the user's own queries and those that others share, ordered by name.
 pub(super) async fn list(State(shared): State<Arc<Shared>>, caller: Caller) -> Result<Response, HttpError> {
-    let own = Datum::String(caller.user().clone());
-    let is_visible = |query: &Datum| {
-        query.get("shared") == Some(Datum::Bool(true)) || query.get("owner").as_ref() == Some(&own)
-    };
-    let mut visible: Vec<Datum> = all(&shared, &caller).await?.into_iter().filter(is_visible).collect();
+    let (mut visible, mut omitted) = (Vec::new(), 0);
+    if has_table(&shared.context.catalog.state(), DATABASE, TABLE) {
+        let own = Datum::String(caller.user().clone());
+        let mut keys = keys_by_owner(&shared, &caller, ("shared", Datum::Bool(true))).await?;
+        keys.remove(&own);
+        let mut keys = in_turns(keys.into_values());
+        omitted = keys.len().saturating_sub(SHARED_LISTED_MAX);
+        keys.truncate(SHARED_LISTED_MAX);
+        keys.extend(keys_by_owner(&shared, &caller, ("owner", own.clone())).await?.into_values().flatten());
+        visible = with_keys(&shared, &caller, keys).await?;
+        // A query may have become private in the meantime.
+        visible.retain(|query| {
+            query.get("shared") == Some(Datum::Bool(true)) || query.get("owner").as_ref() == Some(&own)
+        });
+    }
     visible.sort_by_key(|query| (query.get("name"), query.get("owner")));
     let queries = Datum::array(visible.iter().filter_map(describe));
-    respond(StatusCode::OK, &Datum::object([("queries", queries)]))
+    respond(
+        StatusCode::OK,
+        &Datum::object([("omitted", Datum::Number(omitted as f64)), ("queries", queries)]),
+    )
+}
+
+/// Returns the first key of each user, then the second ones, and so on, so that users with many
+/// queries do not displace those of others.
+fn in_turns(users: impl Iterator<Item = Vec<Datum>>) -> Vec<Datum> {
+    let mut ranked: Vec<(usize, Datum)> = users.flat_map(|keys| keys.into_iter().enumerate()).collect();
+    ranked.sort_by_key(|(rank, _)| *rank);
+    ranked.into_iter().map(|(_, key)| key).collect()
 }
 
 /// Saves a query, or replaces the user's query of this name.
@@ -81,9 +107,11 @@ pub(super) async fn save(
     }
     create_table(&shared, &caller).await?;
     let key = key(caller.user(), &name);
-    let known = all(&shared, &caller).await?;
-    if known.len() >= QUERIES_MAX && !known.iter().any(|query| query.get("id").as_ref() == Some(&key)) {
-        let message = format!("There are already {QUERIES_MAX} saved queries. Delete one first.");
+    let _saving = shared.endpoint.saving_query.lock().await;
+    if count_own(&shared, &caller).await? >= f64::from(QUERIES_PER_USER_MAX)
+        && with_keys(&shared, &caller, vec![key.clone()]).await?.is_empty()
+    {
+        let message = format!("A user can save at most {QUERIES_PER_USER_MAX} queries. Delete one first.");
         return Err(conflict(message));
     }
     let document = Datum::object([
@@ -129,8 +157,19 @@ pub(super) async fn remove(
     if count(&summary, "deleted") == 0 { Err(missing()) } else { Ok(StatusCode::NO_CONTENT) }
 }
 
+/// Returns the primary key of a query: `[owner, name]`, or `[[hash of owner], hash of name]` if that
+/// is not a valid key, for example because it is too long.
 fn key(owner: &str, name: &str) -> Datum {
-    Datum::array([Datum::string(owner), Datum::string(name)])
+    plain_key(owner, name).unwrap_or_else(|| Datum::array([Datum::array([hash(owner)]), hash(name)]))
+}
+
+fn plain_key(owner: &str, name: &str) -> Option<Datum> {
+    let key = Datum::array([Datum::string(owner), Datum::string(name)]);
+    encode_primary(&key).is_ok().then_some(key)
+}
+
+fn hash(text: &str) -> Datum {
+    Datum::string(Uuid::new_v5(&Uuid::nil(), text.as_bytes()).to_string())
 }
 
 /// Returns a saved query without its key. `None` for documents of another form.
@@ -139,17 +178,57 @@ fn describe(document: &Datum) -> Option<Datum> {
     Some(Datum::object(fields?))
 }
 
-/// Returns the documents of all users.
-async fn all(shared: &Shared, caller: &Caller) -> Result<Vec<Datum>, HttpError> {
-    if !has_table(&shared.context.catalog.state(), DATABASE, TABLE) {
-        return Ok(Vec::new());
-    }
+/// Returns the keys of the queries in which a field has a value.
+async fn keys_by_owner(
+    shared: &Shared,
+    caller: &Caller,
+    field: (&'static str, Datum),
+) -> Result<BTreeMap<Datum, Vec<Datum>>, ReqlError> {
     let mut query = QueryBuilder::new();
-    let root = query.table(DATABASE, TABLE);
-    match run(shared, caller, query.finish(root)?).await? {
-        Datum::Array(documents) => Ok(documents.to_vec()),
-        _ => Ok(Vec::new()),
+    let (table, pattern) = (query.table(DATABASE, TABLE), query.value(Datum::object([field])));
+    let arguments =
+        [query.term(TermType::Filter, &[table, pattern]), query.value("id"), query.value("owner")];
+    let root = query.term(TermType::Pluck, &arguments);
+    let mut keys: BTreeMap<Datum, Vec<Datum>> = BTreeMap::new();
+    for row in rows(shared, caller, query.finish(root)?).await? {
+        if let (Some(owner), Some(key)) = (row.get("owner"), row.get("id")) {
+            keys.entry(owner).or_default().push(key);
+        }
     }
+    Ok(keys)
+}
+
+async fn with_keys(shared: &Shared, caller: &Caller, keys: Vec<Datum>) -> Result<Vec<Datum>, ReqlError> {
+    let mut query = QueryBuilder::new();
+    let mut arguments = vec![query.table(DATABASE, TABLE)];
+    arguments.extend(keys.into_iter().map(|key| query.value(key)));
+    let root = query.term(TermType::GetAll, &arguments);
+    rows(shared, caller, query.finish(root)?).await
+}
+
+/// Counts the user's queries in the ranges of both kinds of keys, without reading them.
+async fn count_own(shared: &Shared, caller: &Caller) -> Result<f64, ReqlError> {
+    let owner = caller.user().as_str();
+    let mut query = QueryBuilder::new();
+    let mut root = count_range(&mut query, Datum::array([hash(owner)]));
+    if plain_key(owner, "x").is_some() {
+        let plain = count_range(&mut query, Datum::string(owner));
+        root = query.term(TermType::Add, &[root, plain]);
+    }
+    Ok(run(shared, caller, query.finish(root)?).await?.as_number().unwrap_or_default())
+}
+
+/// Adds a term that counts the keys that begin with `first`.
+fn count_range(query: &mut QueryBuilder, first: Datum) -> TermId {
+    let start = query.value(Datum::array([first.clone()]));
+    let end = [query.value(first), query.term(TermType::Maxval, &[])];
+    let (table, end) = (query.table(DATABASE, TABLE), query.term(TermType::MakeArray, &end));
+    let range = query.term(TermType::Between, &[table, start, end]);
+    query.term(TermType::Count, &[range])
+}
+
+async fn rows(shared: &Shared, caller: &Caller, query: ClientQuery) -> Result<Vec<Datum>, ReqlError> {
+    Ok(run(shared, caller, query).await?.as_array().map(|rows| rows.to_vec()).unwrap_or_default())
 }
 
 async fn create_table(shared: &Shared, caller: &Caller) -> Result<(), HttpError> {
