@@ -263,3 +263,72 @@ async fn location_header_leads_to_the_new_document() {
     }
     fixture.stop().await;
 }
+
+#[tokio::test]
+async fn keys_of_the_wrong_type_get_a_hint_and_no_twin() {
+    let fixture = Fixture::start().await;
+    fixture.result("r.tableCreate('t')").await;
+    fixture.result("r.table('t').insert([{id: 1}, {id: -2.5}, {id: true}, {id: [1, 'a']}, {id: '7'}])").await;
+    let all = "/api/tables/t/documents";
+    for key in ["1", "-2.5", "true", "%5B1,%22a%22%5D"] {
+        let path = format!("{all}/{key}");
+        for (reply, status) in [
+            (fixture.get(&path).await, StatusCode::NOT_FOUND),
+            (call(&fixture, Method::PATCH, &path, json!({ "a": 1 })).await, StatusCode::NOT_FOUND),
+            (delete(&fixture, &path).await, StatusCode::NOT_FOUND),
+            (call(&fixture, Method::PUT, &path, json!({ "a": 1 })).await, StatusCode::CONFLICT),
+            (fixture.get(&format!("{all}?after={key}")).await, StatusCode::BAD_REQUEST),
+        ] {
+            assert_eq!(reply.status, status, "{reply:?}");
+            assert!(reply.text.contains("add `json_key=true`"), "{reply:?}");
+        }
+    }
+    let differing = call(&fixture, Method::PUT, &format!("{all}/3"), json!({ "id": 3 })).await;
+    assert!(differing.status == 400 && differing.text.contains("add `json_key=true`"), "{differing:?}");
+    assert!(fixture.get(&format!("{all}/7?json_key=true")).await.text.contains("Leave out `json_key=true`"));
+    for key in ["8", "null", "%7B%7D", "text"] {
+        let reply = fixture.get(&format!("{all}/{key}")).await;
+        assert!(reply.status == 404 && !reply.text.contains("json_key"), "{reply:?}");
+    }
+    assert_eq!(fixture.result("r.table('t').count()").await, 5);
+
+    // A request that states the type may create both keys. From then on, the plain path is the string.
+    for (path, status) in [("1?json_key=false", 201), ("1", 200), ("7?json_key=true", 201), ("8", 201)] {
+        let reply = call(&fixture, Method::PUT, &format!("{all}/{path}"), json!({})).await;
+        assert_eq!(reply.status, status, "{path}: {reply:?}");
+    }
+    assert_eq!(ids_after(&fixture, "1").await, json!([{ "id": "7" }, { "id": "8" }]));
+    assert_eq!(call(&fixture, Method::PUT, "/api/tables/none/documents/1", json!({})).await.status, 404);
+    fixture.stop().await;
+}
+
+async fn ids_after(fixture: &Fixture, key: &str) -> Value {
+    fixture.get(&format!("/api/tables/t/documents?after={key}")).await.json()["documents"].clone()
+}
+
+#[tokio::test]
+async fn hints_about_keys_need_a_permission() {
+    let fixture = Fixture::start().await;
+    fixture.result("r.tableCreate('t')").await;
+    fixture.result("r.table('t').insert({id: 1})").await;
+    let users = "r.expr(['reader', 'writer', 'stranger']).map(id => ({id: id, password: 'pw'}))";
+    fixture.result(&format!("r.db('rethinkdb').table('users').insert({users})")).await;
+    fixture.result("r.table('t').grant('writer', {write: true})").await;
+    fixture.result("r.table('t').grant('reader', {read: true})").await;
+    for (user, method, status) in [
+        ("reader", Method::GET, 404),
+        ("reader", Method::PUT, 403),
+        ("writer", Method::PUT, 403),
+        ("writer", Method::DELETE, 403),
+        ("writer", Method::GET, 403),
+        ("stranger", Method::PUT, 403),
+        ("stranger", Method::PATCH, 403),
+        ("stranger", Method::DELETE, 403),
+    ] {
+        let request = fixture.request(method, "/api/tables/t/documents/1").basic_auth(user, Some("pw"));
+        let reply = send(request.json(&json!({}))).await;
+        assert_eq!(reply.status, status, "{user}: {reply:?}");
+        assert_eq!(reply.text.contains("json_key"), status != 403, "{user}: {reply:?}");
+    }
+    fixture.stop().await;
+}

@@ -14,6 +14,7 @@ use serde::Deserialize;
 use super::advice::with_notes;
 use super::files::{self, Import};
 use super::insert_parameters::InsertParameters;
+use super::key_type::AmbiguousKey;
 use super::outcome::{conflict, count, first_error, parse, respond, respond_as, unless_missing, value};
 use super::place::{DocumentPath, KeyStyle, TablePath, has_table};
 use super::query::QueryBuilder;
@@ -33,8 +34,7 @@ pub(super) struct WriteParameters {
     durability: Option<String>,
     /// What to do if a document with the same key exists: `error`, `replace` or `update`.
     conflict: Option<String>,
-    #[serde(default)]
-    json_key: bool,
+    json_key: Option<bool>,
 }
 
 pub(super) async fn read(
@@ -48,7 +48,7 @@ pub(super) async fn read(
     let root = document(&mut query, &path, style)?;
     let found = run(&shared, &caller, query, root, &path.table()).await?;
     if found.is_null() {
-        return Err(missing(&path));
+        return Err(missing(&shared, &caller, &path, style).await);
     }
     respond_as(Form::of(&headers), StatusCode::OK, &found)
 }
@@ -63,9 +63,9 @@ pub(super) async fn replace(
     body: Body,
 ) -> Result<Response, HttpError> {
     let given = object(&headers, body).await?;
-    let key = KeyStyle { json_key: parameters.json_key }.read(&path.id)?;
     let field = path.table().primary_key(&shared.context.catalog.state());
-    let document = with_key(given, field, key)?;
+    let document = with_key(given, field, &path, parameters.key_style())?;
+    refuse_twin(&shared, &caller, &path, &parameters).await?;
     let mut query = QueryBuilder::new();
     let (table, document) = (query.table(&path.db, &path.table), query.value(document));
     let replace = query.value("replace");
@@ -88,13 +88,13 @@ pub(super) async fn update(
 ) -> Result<Response, HttpError> {
     let change = object(&headers, body).await?;
     let mut query = QueryBuilder::new();
-    let selection = document(&mut query, &path, KeyStyle { json_key: parameters.json_key })?;
+    let selection = document(&mut query, &path, parameters.key_style())?;
     let change = query.value(change);
     let options = parameters.durability(&mut query);
     let root = query.term_with(TermType::Update, &[selection, change], &options);
     let summary = written(&shared, &caller, query, root, &path.table()).await?;
     if count(&summary, "skipped") > 0 {
-        return Err(missing(&path));
+        return Err(missing(&shared, &caller, &path, parameters.key_style()).await);
     }
     respond(StatusCode::OK, &summary)
 }
@@ -106,12 +106,12 @@ pub(super) async fn remove(
     QueryParameters(parameters): QueryParameters<WriteParameters>,
 ) -> Result<StatusCode, HttpError> {
     let mut query = QueryBuilder::new();
-    let selection = document(&mut query, &path, KeyStyle { json_key: parameters.json_key })?;
+    let selection = document(&mut query, &path, parameters.key_style())?;
     let options = parameters.durability(&mut query);
     let root = query.term_with(TermType::Delete, &[selection], &options);
     let summary = written(&shared, &caller, query, root, &path.table()).await?;
     if count(&summary, "skipped") > 0 {
-        return Err(missing(&path));
+        return Err(missing(&shared, &caller, &path, parameters.key_style()).await);
     }
     Ok(StatusCode::NO_CONTENT)
 }
@@ -184,7 +184,11 @@ pub(super) async fn insert_rows(
 
 impl WriteParameters {
     pub(super) fn new(durability: Option<String>, conflict: Option<String>, json_key: bool) -> Self {
-        Self { durability, conflict, json_key }
+        Self { durability, conflict, json_key: Some(json_key) }
+    }
+
+    fn key_style(&self) -> KeyStyle {
+        KeyStyle { json_key: self.json_key }
     }
 
     fn durability(&self, query: &mut QueryBuilder) -> Vec<(&'static str, TermId)> {
@@ -248,17 +252,40 @@ async fn object(headers: &HeaderMap, body: Body) -> Result<Datum, HttpError> {
 }
 
 /// Returns the document with the key from the path.
-fn with_key(document: Datum, field: Text, key: Datum) -> Result<Datum, HttpError> {
+fn with_key(document: Datum, field: Text, path: &DocumentPath, style: KeyStyle) -> Result<Datum, HttpError> {
+    let key = style.read(&path.id)?;
     match document.get(field.as_str()) {
-        Some(other) if other != key => Err(HttpError::bad_request(format!(
-            "The field `{}` of the document differs from the key in the path.",
-            field
-        ))),
+        Some(other) if other != key => {
+            let ambiguous = AmbiguousKey::parse(&path.id, style).filter(|key| key.has_alternative(&other));
+            let advice = ambiguous.map(|key| format!(" {}", key.advice())).unwrap_or_default();
+            Err(HttpError::bad_request(format!(
+                "The field `{field}` of the document differs from the key in the path.{advice}"
+            )))
+        }
         _ => match document {
             Datum::Object(object) => Ok(Datum::Object(object.with(field, key))),
             other => Ok(other),
         },
     }
+}
+
+/// Refuses to create the key "1" next to the key 1, unless the request states the type of its key.
+async fn refuse_twin(
+    shared: &Shared,
+    caller: &Caller,
+    path: &DocumentPath,
+    parameters: &WriteParameters,
+) -> Result<(), HttpError> {
+    let table = path.table();
+    // The write itself reports a missing table or permission.
+    if parameters.json_key.is_some() || !table.is_writable(&shared.context.catalog.state(), caller.user()) {
+        return Ok(());
+    }
+    let Some(key) = AmbiguousKey::parse(&path.id, parameters.key_style()) else { return Ok(()) };
+    let Some(hint) = key.hint(shared, caller, &table).await? else { return Ok(()) };
+    Err(conflict(format!(
+        "{hint} To create a second document with a string as its key, add `json_key=false`."
+    )))
 }
 
 /// Returns the path of a document.
@@ -288,6 +315,14 @@ pub(super) fn escape(bytes: &[u8]) -> String {
     out
 }
 
-fn missing(path: &DocumentPath) -> HttpError {
-    HttpError::not_found(format!("The table `{}.{}` has no document with this key.", path.db, path.table))
+/// The error for a document that does not exist.
+async fn missing(shared: &Shared, caller: &Caller, path: &DocumentPath, style: KeyStyle) -> HttpError {
+    let mut message = format!("The table `{}.{}` has no document with this key.", path.db, path.table);
+    // The document is missing whether or not the search for a hint succeeds.
+    if let Some(key) = AmbiguousKey::parse(&path.id, style)
+        && let Ok(Some(hint)) = key.hint(shared, caller, &path.table()).await
+    {
+        message = format!("{message} {hint}");
+    }
+    HttpError::not_found(message)
 }

@@ -10,6 +10,7 @@ use photondb_reql::{ReqlError, TermId, TermType};
 use photondb_server::protocol::QueryAnswer;
 use serde::Deserialize;
 
+use super::key_type::AmbiguousKey;
 use super::outcome::{parse, respond_as, unless_missing, value};
 use super::place::{KeyStyle, TablePath, has_table};
 use super::query::QueryBuilder;
@@ -41,8 +42,7 @@ pub(super) struct Parameters {
     #[serde(default)]
     skip: usize,
     limit: Option<usize>,
-    #[serde(default)]
-    json_key: bool,
+    json_key: Option<bool>,
 }
 
 /// Returns a page of documents, by default in the order of their keys.
@@ -80,6 +80,7 @@ pub(super) async fn list(
     };
     if is_stream {
         let reply = caller.session(&shared).run(query).await.map_err(missing)?;
+        check_after(&shared, &caller, &path, &parameters).await?;
         return match reply.answer {
             QueryAnswer::Rows(rows, rest) => lines::stream(rows, rest),
             QueryAnswer::Atom(value) => lines::stream(lines::rows_of(value), None),
@@ -87,6 +88,7 @@ pub(super) async fn list(
         };
     }
     let rows = value(&shared, &caller, query).await.map_err(missing)?;
+    check_after(&shared, &caller, &path, &parameters).await?;
     let mut rows: Vec<Datum> = rows.as_array().map(|rows| rows.iter().collect()).unwrap_or_default();
     let is_last = limit.is_none_or(|limit| rows.len() <= limit);
     rows.truncate(limit.unwrap_or(usize::MAX));
@@ -94,6 +96,24 @@ pub(super) async fn list(
     let next = last.filter(|_| by_key && !is_last).unwrap_or(Datum::Null);
     let page = [("documents", Datum::array(rows)), ("more", Datum::Bool(!is_last)), ("next", next)];
     respond_as(Form::of(&headers), StatusCode::OK, &Datum::object(page))
+}
+
+/// Refuses `after=1` as a string if the last page ended with the number 1, because all other numbers
+/// would be skipped.
+async fn check_after(
+    shared: &Shared,
+    caller: &Caller,
+    path: &TablePath,
+    parameters: &Parameters,
+) -> Result<(), HttpError> {
+    let after = parameters.after.as_deref().filter(|_| parameters.json_key.is_none());
+    let Some(key) = after.and_then(|after| AmbiguousKey::parse(after, KeyStyle::default())) else {
+        return Ok(());
+    };
+    match key.hint(shared, caller, path).await? {
+        Some(hint) => Err(HttpError::bad_request(format!("`after` is not a key of the table. {hint}"))),
+        None => Ok(()),
+    }
 }
 
 /// Adds the terms for the selected documents in the requested order.

@@ -6,6 +6,7 @@ mod databases;
 mod documents;
 mod files;
 mod insert_parameters;
+mod key_type;
 mod listing;
 mod outcome;
 mod place;

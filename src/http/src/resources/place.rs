@@ -1,6 +1,6 @@
 //! Path parameters of resources.
 
-use photondb_catalog::{SYSTEM_DATABASE, State};
+use photondb_catalog::{Permission, SYSTEM_DATABASE, Scope, State};
 use photondb_datum::{Datum, Text, json};
 use serde::Deserialize;
 
@@ -38,9 +38,8 @@ pub(super) struct DocumentPath {
 /// The format of keys in URLs.
 #[derive(Clone, Copy, Default, Deserialize)]
 pub(super) struct KeyStyle {
-    /// Whether keys are JSON; otherwise they are strings.
-    #[serde(default)]
-    pub json_key: bool,
+    /// Whether keys are JSON. Without the parameter they are strings, but the client may not know it.
+    pub json_key: Option<bool>,
 }
 
 fn database_default() -> String {
@@ -48,9 +47,13 @@ fn database_default() -> String {
 }
 
 impl KeyStyle {
+    pub(super) fn is_json(self) -> bool {
+        self.json_key == Some(true)
+    }
+
     /// Parses a key.
     pub(super) fn read(self, text: &str) -> Result<Datum, HttpError> {
-        if !self.json_key {
+        if !self.is_json() {
             return Ok(text.into());
         }
         json::parse(text.as_bytes(), json::ParseLimits::default())
@@ -59,6 +62,13 @@ impl KeyStyle {
 }
 
 impl TablePath {
+    /// Whether the table exists and a user has the permission to write to it.
+    pub(super) fn is_writable(&self, state: &State, user: &Text) -> bool {
+        state.table(&self.db, &self.table).is_ok_and(|table| {
+            state.allows(user.as_str(), Permission::Write, Scope::Table(table.database, table.id))
+        })
+    }
+
     /// Returns the name of the table's primary key.
     pub(super) fn primary_key(&self, state: &State) -> Text {
         let table = state.table(&self.db, &self.table);
