@@ -326,7 +326,7 @@ impl Planner {
 /// Changes are evaluated once for all readers, and the old document may be evaluated again later.
 /// Functions must have the same result each time.
 fn check_function(function: &Function) -> Result<()> {
-    if function.as_closure().is_some() && !function.determinism().allows_folding() {
+    if !function.determinism().allows_folding() {
         return Err(undetermined(function.body_site()));
     }
     Ok(())

@@ -12,6 +12,7 @@ use photondb_base::inline_budget;
 use photondb_datum::json::exact_number;
 use photondb_datum::{Datum, PseudoType, Text, pseudo};
 use photondb_geometry::{Position, Shape};
+use photondb_plan::Determinism;
 
 use crate::encoding::{Decoded, Decoder, Encoder, part};
 use crate::environment::Environment;
@@ -267,6 +268,10 @@ impl NativeFunction for Related {
         }
         before_comparing(row)?;
         Ok(Datum::Bool(self.relation.holds(&self.relation.subject(row)?, other)))
+    }
+
+    fn determinism(&self) -> Determinism {
+        Determinism::SINGLE_SERVER
     }
 
     fn encode(&self, out: &mut Encoder<'_>) -> Option<()> {
