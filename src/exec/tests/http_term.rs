@@ -259,3 +259,10 @@ fn users_need_the_permission_to_connect() {
     assert_eq!(answer_to(&executor, "bob", &term_of("r.http('u')")), message);
     assert!(server.requests.lock().unwrap().is_empty());
 }
+
+#[test]
+fn the_timeout_is_an_hour_at_most() {
+    let server = Scripted::new(|request| Err(FetchError::TimedOut(request.timeout)));
+    assert_eq!(server.run("r.http('u', {timeout: 100000})").0, server.run("r.http('u', {timeout: 3600})").0);
+    assert_ne!(server.run("r.http('u', {timeout: 3599})").0, server.run("r.http('u', {timeout: 3600})").0);
+}

@@ -1,5 +1,7 @@
-//! Checks the claims of `docs/compatibility.md`: every term is tested by recorded responses, and
-//! every known difference has a reason.
+//! Checks the claims of `docs/compatibility.md`: every term is tested by recorded responses, every
+//! known difference has a reason, and every other statement has a test.
+
+mod claims;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
