@@ -8,7 +8,7 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
-use photondb_test_support::{JavascriptClient, PythonClient, Script, Server, workspace_root};
+use photondb_test_support::{JavascriptClient, PythonClient, Script, Server, server_binary, workspace_root};
 
 const SESSION_TIMEOUT: Duration = Duration::from_secs(60);
 const DEFAULT_PORT: &str = "28015";
@@ -38,6 +38,54 @@ fn examples_of_the_readme_work() {
         run(session, &server, folder.path(), &javascript);
         server.kill().expect("the server can be killed");
     }
+}
+
+/// The README leaves its table on the server, on which a reader continues with the first steps.
+#[test]
+fn first_steps_work_after_the_readme() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let server = Server::start(&folder.path().join("data")).expect("the server starts");
+    let javascript = JavascriptClient::fetch().expect("the npm packages can be fetched");
+    for session in sessions("README.md") {
+        run(&session, &server, folder.path(), &javascript);
+    }
+    let page = std::fs::read_to_string(workspace_root().join("docs/guide/start.md")).expect("the page");
+    let mut printed = String::new();
+    let mut outputs = 0;
+    for block in page.split("```").skip(1).step_by(2) {
+        match block.split_once('\n').expect("a language") {
+            // The server is already running.
+            ("sh", "photondb\n") => {}
+            ("sh", code) => printed = run_shell(code, &server, folder.path()),
+            ("output", expected) => {
+                assert_eq!(printed, expected);
+                outputs += 1;
+            }
+            _ => {}
+        }
+    }
+    assert!(outputs >= 5, "{outputs} outputs were compared");
+    let programs = sessions("docs/guide/start.md");
+    assert!(!programs.is_empty());
+    for program in &programs {
+        run(program, &server, folder.path(), &javascript);
+    }
+}
+
+/// Runs commands that connect to the server, and returns their output.
+fn run_shell(code: &str, server: &Server, folder: &Path) -> String {
+    let binary = server_binary();
+    let programs = binary.parent().expect("a folder").display().to_string();
+    let mut command = Command::new("bash");
+    command
+        .args(["-euo", "pipefail", "-c", code])
+        .current_dir(folder)
+        .env("PATH", format!("{programs}:{}", std::env::var("PATH").unwrap_or_default()))
+        .env("HOME", folder)
+        .env("PHOTONDB_CONNECT", format!("127.0.0.1:{}", server.port()));
+    let output = Script::new(command, SESSION_TIMEOUT).run().expect("bash can be started");
+    assert!(output.success, "{code}\n{}\n{}", output.stdout, output.stderr);
+    output.stdout
 }
 
 fn run(session: &Session, server: &Server, folder: &Path, javascript: &JavascriptClient) {
