@@ -1,5 +1,6 @@
 <script lang="ts">
   import type { Component } from "svelte";
+  import Loading from "./components/Loading.svelte";
   import Shell from "./components/Shell.svelte";
   import Toasts from "./components/Toasts.svelte";
   import { saved } from "./explorer/saved.svelte";
@@ -22,7 +23,7 @@
 
   void session.load();
 
-  const name = $derived(router.page in PAGES ? router.page : "dashboard");
+  const name = $derived(Object.hasOwn(PAGES, router.page) ? router.page : "dashboard");
   const page = $derived(PAGES[name]?.());
 
   $effect(() => {
@@ -34,7 +35,9 @@
 
 {#if session.open}
   <Shell {name}>
-    {#await page then loaded}
+    {#await page}
+      <Loading />
+    {:then loaded}
       {#if loaded}<loaded.default />{/if}
     {:catch}
       <div class="page stack">
@@ -51,5 +54,7 @@
     <p class="notice" role="alert">{session.failure}</p>
     <p><button class="button" type="button" onclick={() => session.load()}>Try again</button></p>
   </main>
+{:else}
+  <main><Loading /></main>
 {/if}
 <Toasts />

@@ -63,6 +63,10 @@ export async function request<T>(method: string, path: string, body?: unknown, s
     throw new ApiError(0, { kind: "Unreachable", message: "The server cannot be reached." });
   }
   const answer = response.status === 204 ? null : await response.json().catch(() => null);
+  if (response.ok && answer === null && response.status !== 204) {
+    signal?.throwIfAborted();
+    throw new ApiError(0, { kind: "Unreachable", message: "The answer of the server is incomplete." });
+  }
   if (response.ok) return answer as T;
   if (response.status === 401 && path !== "login") onUnauthorized();
   throw new ApiError(response.status, errorOf(answer, response.status, response.statusText));

@@ -1,5 +1,6 @@
-import { socketAddress } from "./client";
-import type { ErrorBody, QueryOptions, SocketMessage } from "./types";
+import { ApiError, socketAddress } from "./client";
+import type { Query } from "./reql";
+import type { ErrorBody, Json, QueryOptions, SocketMessage } from "./types";
 
 export type RowsMessage = Extract<SocketMessage, { type: "rows" }>;
 
@@ -93,3 +94,35 @@ class Socket {
 }
 
 export const socket = new Socket();
+
+/** Returns the rows of a sequence. Each batch is requested when it is needed, and `signal` stops the query. */
+export async function* socketBatches(query: Query, signal: AbortSignal): AsyncGenerator<Json[]> {
+  signal.throwIfAborted();
+  let receive: (event: RowsMessage | Error | null) => void = () => {};
+  /** How the stream has ended, which can happen while nobody waits for a batch. Null is its regular end. */
+  let end: Error | null | undefined;
+  const finish = (reason: Error | null): void => receive((end = reason));
+  const stream = socket.open(query.text, {}, {
+    rows: (message) => receive(message),
+    error: (error) => finish(new ApiError(400, error)),
+    done: () => finish(null),
+  });
+  const abort = (): void => {
+    stream.cancel();
+    finish(new DOMException("The query was stopped.", "AbortError"));
+  };
+  signal.addEventListener("abort", abort);
+  try {
+    for (;;) {
+      const event = end === undefined ? await new Promise<RowsMessage | Error | null>((resolve) => (receive = resolve)) : end;
+      if (event instanceof Error) throw event;
+      if (event === null) return;
+      yield event.kind === "atom" ? event.rows.flat() : event.rows;
+      if (!event.more) return;
+      if (end === undefined) stream.more();
+    }
+  } finally {
+    signal.removeEventListener("abort", abort);
+    stream.cancel();
+  }
+}

@@ -16,6 +16,8 @@
   const [LEFT_PX, RIGHT_PX, TOP_PX, BOTTOM_PX] = [56, 16, 26, 30];
   /** Maximum number of points on a line that are marked. */
   const MARKED_MAX = 60;
+  /** Maximum number of points that are elements with a tooltip. More points are drawn as one path. */
+  const CIRCLES_MAX = 2000;
   let width_px = $state(600);
   let height_px = $state(300);
 
@@ -30,6 +32,7 @@
   const x = (value: number): number => LEFT_PX + ((value - left) / (right - left || 1)) * (width_px - LEFT_PX - RIGHT_PX);
   const y = (value: number): number => height_px - BOTTOM_PX - ((value - low) / (high - low || 1)) * (height_px - TOP_PX - BOTTOM_PX);
   const path = $derived(points.map(([at, value], index) => `${index === 0 ? "M" : "L"}${x(at).toFixed(1)} ${y(value).toFixed(1)}`).join(""));
+  const dots = $derived([...new Set(points.map(([at, value]) => `M${x(at).toFixed(0)} ${y(value).toFixed(0)}h0`))].join(""));
   const across_ticks = $derived(ticks(left, right, Math.max(Math.floor((width_px - LEFT_PX) / (isTime ? 130 : 90)), 2)));
 
   function rangeOf(values: readonly number[]): [number, number] {
@@ -54,12 +57,14 @@
     {#each across_ticks as value (value)}<text class="across" x={x(value)} y={height_px - 10}>{label(value)}</text>{/each}
     <text class="name" x={LEFT_PX} y={14}>{names[1]}</text>
     {#if shape === "histogram"}
-      {#each bins as { from, to, count } (from)}
+      {#each bins as { from, to, count }, index (index)}
         <rect x={x(from) + 0.5} y={y(count)} width={Math.max(x(to) - x(from) - 1, 1)} height={y(0) - y(count)}><title>{exact(from)} – {exact(to)}: {formatNumber(count)}</title></rect>
       {/each}
     {:else}
       {#if shape === "line"}<path d={path} />{/if}
-      {#if shape === "points" || points.length <= MARKED_MAX}
+      {#if shape === "points" && points.length > CIRCLES_MAX}
+        <path class="dots" d={dots} />
+      {:else if shape === "points" || points.length <= MARKED_MAX}
         {#each points as [at, value], index (index)}<circle class={shape} cx={x(at)} cy={y(value)} r={shape === "line" ? 3 : 4}><title>{exact(at)}: {formatNumber(value)}</title></circle>{/each}
       {/if}
     {/if}
@@ -115,5 +120,11 @@
 
   circle.points {
     fill-opacity: 0.6;
+  }
+
+  path.dots {
+    stroke-width: 4;
+    stroke-linecap: round;
+    opacity: 0.6;
   }
 </style>

@@ -1,8 +1,8 @@
 <script lang="ts">
-  import { formatNumber, plural } from "../lib/format";
+  import { formatNumber } from "../lib/format";
   import type { Bar } from "./chart";
 
-  let { bars, left_out }: { bars: Bar[]; left_out: number } = $props();
+  let { bars }: { bars: Bar[] } = $props();
   /** Negative bars extend to the left. */
   const low = $derived(Math.min(...bars.map(({ value }) => value), 0));
   const span = $derived(Math.max(...bars.map(({ value }) => value), 0) - low || 1);
@@ -10,7 +10,7 @@
 </script>
 
 <ul>
-  {#each bars as { label, value } (label)}
+  {#each bars as { label, value }, index (index)}
     <li>
       <span class="label" title={label}>{label || "(empty)"}</span>
       <span class="track"><span class="bar" class:negative={value < 0} style:margin-left={percent(Math.min(value, 0) - low)} style:width={percent(Math.abs(value))}></span></span>
@@ -18,7 +18,6 @@
     </li>
   {/each}
 </ul>
-{#if left_out > 0}<p class="soft">{plural(left_out, "smaller bar")} not shown.</p>{/if}
 
 <style>
   ul {

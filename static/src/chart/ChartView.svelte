@@ -1,24 +1,37 @@
 <script lang="ts">
   import type { Json } from "../api/types";
-  import { plural } from "../lib/format";
+  import Omissions from "../components/Omissions.svelte";
+  import { formatCount, plural } from "../lib/format";
   import Axes from "./Axes.svelte";
   import Bars from "./Bars.svelte";
-  import { barsOf, binsOf, fieldsOf, pointsOf, ROWS_MAX, suggest, tableOf, type Chart, type ChartKind } from "./chart";
+  import { barsOf, binsOf, fieldsOf, pointsOf, suggest, tableOf, type Chart, type ChartKind } from "./chart";
 
-  let { rows }: { rows: readonly Json[] } = $props();
+  /** `missing` is a sentence about the rows of the result that are not in `rows`. */
+  let { rows, missing }: { rows: readonly Json[]; missing: string | null } = $props();
 
   const KINDS: [ChartKind, string][] = [["bars", "Bars"], ["line", "Line"], ["points", "Points"], ["histogram", "Histogram"]];
-  /** The option for counting rows. */
-  const COUNT = "";
 
   const table = $derived(tableOf(rows));
   const fields = $derived(fieldsOf(table));
-  const suggested = $derived(suggest(table));
+  const suggested = $derived(suggest(table, fields));
   /** The user's changes to the suggested chart. */
   let changes = $state.raw<Partial<Chart>>({});
   const chart = $derived(suggested ? { ...suggested, ...changes } : null);
   const along = $derived(fields.filter(({ type }) => chart?.kind === "bars" || type !== "text"));
   const measures = $derived(fields.filter(({ type }) => type === "number"));
+
+  const bars = $derived(chart?.kind === "bars" ? barsOf(table, chart) : null);
+  const bins = $derived(chart?.kind === "histogram" ? binsOf(table, chart) : []);
+  const points = $derived(chart?.kind === "line" || chart?.kind === "points" ? pointsOf(table, chart) : []);
+  const notes = $derived.by(() => {
+    const undrawn = table.length - (bars?.rows ?? bins.reduce((sum, { count }) => sum + count, points.length));
+    const names = [...new Set([chart?.x, chart?.kind === "histogram" ? null : chart?.y])].filter((name) => typeof name === "string");
+    return [
+      missing,
+      undrawn > 0 ? `Left out: ${formatCount(undrawn)} of ${plural(table.length, "row")} without a usable value in ${names.map((name) => `“${name}”`).join(" or ")}.` : null,
+      bars && bars.left_out > 0 ? `Only the ${bars.bars.length} highest of ${formatCount(bars.bars.length + bars.left_out)} bars are shown.` : null,
+    ];
+  });
 
   function choose(kind: ChartKind): void {
     const needsNumber = kind !== "bars";
@@ -26,7 +39,7 @@
     const x = needsNumber && isText ? fields.find(({ type }) => type !== "text")?.name : chart?.x;
     const needsMeasure = kind === "line" || kind === "points";
     const y = needsMeasure ? (chart?.y ?? measures.find(({ name }) => name !== x)?.name ?? null) : (chart?.y ?? null);
-    changes = { kind, y, ...(x ? { x } : {}) };
+    changes = { kind, y, ...(x === undefined ? {} : { x }) };
   }
 
   const isPossible = (kind: ChartKind): boolean =>
@@ -43,29 +56,29 @@
       </div>
       <label class="row"><span class="soft">of</span>
         <select class="input" aria-label="Field along the chart" value={chart.x} onchange={(event) => (changes = { ...changes, x: event.currentTarget.value })}>
-          {#each along as { name } (name)}<option>{name}</option>{/each}
+          {#each along as { name } (name)}<option value={name}>{name}</option>{/each}
         </select>
       </label>
       {#if chart.kind !== "histogram"}
         <label class="row"><span class="soft">by</span>
-          <select class="input" aria-label="Measured field" value={chart.y ?? COUNT} onchange={(event) => (changes = { ...changes, y: event.currentTarget.value || null })}>
-            {#if chart.kind === "bars"}<option value={COUNT}>number of rows</option>{/if}
-            {#each measures as { name } (name)}<option>{name}</option>{/each}
+          <select class="input" aria-label="Measured field" bind:value={() => chart.y, (y) => (changes = { ...changes, y })}>
+            {#if chart.kind === "bars"}<option value={null}>number of rows</option>{/if}
+            {#each measures as { name } (name)}<option value={name}>{name}</option>{/each}
           </select>
         </label>
       {/if}
-      {#if rows.length > ROWS_MAX}<span class="soft">of the first {plural(ROWS_MAX, "row")}</span>{/if}
     </div>
+    <Omissions {notes} />
     <!-- svelte-ignore a11y_no_noninteractive_tabindex -->
     <div class="canvas" tabindex="0" role="region" aria-label="Chart">
-      {#if chart.kind === "bars"}<Bars {...barsOf(table, chart)} />
+      {#if chart.kind === "bars"}<Bars bars={bars?.bars ?? []} />
       {:else}
         <Axes
           isTime={fields.find(({ name }) => name === chart.x)?.type === "time"}
           names={[chart.x, chart.kind === "histogram" ? "rows" : (chart.y ?? "")]}
           shape={chart.kind}
-          points={chart.kind === "histogram" ? [] : pointsOf(table, chart)}
-          bins={chart.kind === "histogram" ? binsOf(table, chart) : []}
+          {points}
+          {bins}
         />
       {/if}
     </div>
@@ -95,7 +108,7 @@
   .canvas {
     flex: 1;
     min-height: 0;
-    padding: 0 var(--space-3) var(--space-3);
+    padding: var(--space-2) var(--space-3) var(--space-3);
     overflow: auto;
   }
 

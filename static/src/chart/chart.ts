@@ -1,5 +1,5 @@
 import type { Document, Json } from "../api/types";
-import { columnsOf, isDocument, momentOf, printShort, typeOf } from "../lib/values";
+import { columnsOf, fieldOf, isDocument, momentOf, printShort, typeOf } from "../lib/values";
 
 export type ChartKind = "bars" | "line" | "points" | "histogram";
 
@@ -20,8 +20,6 @@ export interface Field {
   distinct: number;
 }
 
-/** Maximum number of rows that are analysed. */
-export const ROWS_MAX = 10_000;
 /** Maximum number of bars. Smaller ones are omitted. */
 export const BARS_MAX = 40;
 const BINS = 20;
@@ -35,13 +33,13 @@ export function tableOf(rows: readonly Json[]): Document[] {
     const numbers = Object.entries(only).filter(([, value]) => typeof value === "number");
     if (numbers.length > 1) return numbers.map(([name, value]) => ({ field: name, value }));
   }
-  return rows.slice(0, ROWS_MAX).map((row) => (typeOf(row) === "object" ? (row as Document) : { value: row }));
+  return rows.map((row) => (typeOf(row) === "object" ? (row as Document) : { value: row }));
 }
 
 /** Returns the fields that a chart can show. */
 export function fieldsOf(table: readonly Document[]): Field[] {
   return columnsOf(table).flatMap((name) => {
-    const values = table.map((row) => row[name]).filter((value) => value !== undefined && value !== null) as Json[];
+    const values = table.map((row) => fieldOf(row, name)).filter((value) => value !== undefined && value !== null) as Json[];
     const type = commonType(values);
     return type ? [{ name, type, distinct: new Set(values.map((value) => printShort(value))).size }] : [];
   });
@@ -60,9 +58,8 @@ function commonType(values: readonly Json[]): Field["type"] | null {
 }
 
 /** Returns the most suitable chart for some rows, or null if there is none. */
-export function suggest(table: readonly Document[]): Chart | null {
+export function suggest(table: readonly Document[], fields = fieldsOf(table)): Chart | null {
   if (table.length < 2) return null;
-  const fields = fieldsOf(table);
   const times = fields.filter(({ type }) => type === "time");
   const texts = fields.filter(({ type }) => type === "text");
   // A first field with a different number in each row is probably a key, so prefer other fields.
@@ -89,31 +86,46 @@ export interface Bar {
   value: number;
 }
 
+/** The bars of a chart. */
+export interface BarChart {
+  bars: Bar[];
+  /** Number of smaller bars that are omitted. */
+  left_out: number;
+  /** Number of rows with a name and a value, including those of omitted bars. */
+  rows: number;
+}
+
 /** Returns the largest bars. If there are only a few, returns all in the order of the rows. */
-export function barsOf(table: readonly Document[], { x, y }: Chart): { bars: Bar[]; left_out: number } {
-  const sums = new Map<string, number>();
+export function barsOf(table: readonly Document[], { x, y }: Chart): BarChart {
+  // Different values can have the same label, such as 1 and "1", or texts that are cut off.
+  const sums = new Map<string, Bar>();
+  let rows = 0;
   for (const row of table) {
-    const value = y === null ? 1 : row[y];
-    if (row[x] === undefined || typeof value !== "number") continue;
-    const label = printShort(row[x] ?? null, 60);
-    sums.set(label, (sums.get(label) ?? 0) + value);
+    const name = fieldOf(row, x);
+    const value = y === null ? 1 : fieldOf(row, y);
+    if (name === undefined || typeof value !== "number") continue;
+    const key = JSON.stringify(name);
+    const bar = sums.get(key) ?? { label: printShort(name), value: 0 };
+    bar.value += value;
+    sums.set(key, bar);
+    rows += 1;
   }
-  const all = [...sums].map(([label, value]) => ({ label, value }));
+  const all = [...sums.values()];
   const bars = y === null || all.length > BARS_MAX ? all.sort((left, right) => right.value - left.value) : all;
-  return { bars: bars.slice(0, BARS_MAX), left_out: Math.max(bars.length - BARS_MAX, 0) };
+  return { bars: bars.slice(0, BARS_MAX), left_out: Math.max(bars.length - BARS_MAX, 0), rows };
 }
 
 /** Returns points in the order of their number or time. */
 export function pointsOf(table: readonly Document[], { x, y }: Chart): [number, number][] {
   return table
-    .map((row): [number, number] => [numberOf(row[x]), numberOf(row[y ?? ""])])
+    .map((row): [number, number] => [numberOf(fieldOf(row, x)), y === null ? NaN : numberOf(fieldOf(row, y))])
     .filter(([at, value]) => Number.isFinite(at) && Number.isFinite(value))
     .sort(([left], [right]) => left - right);
 }
 
 /** Counts the values in ranges of equal width. */
 export function binsOf(table: readonly Document[], { x }: Chart): { from: number; to: number; count: number }[] {
-  const values = table.map((row) => numberOf(row[x])).filter(Number.isFinite);
+  const values = table.map((row) => numberOf(fieldOf(row, x))).filter(Number.isFinite);
   const low = values.reduce((least, value) => Math.min(least, value), Infinity);
   const high = values.reduce((most, value) => Math.max(most, value), -Infinity);
   if (values.length === 0) return [];

@@ -2,6 +2,7 @@
   import { catalog } from "../lib/catalog.svelte";
   import { href } from "../lib/route";
   import { session } from "../lib/session.svelte";
+  import Loading from "./Loading.svelte";
 
   const RIGHTS = [
     ["read", "read"],
@@ -28,6 +29,8 @@
         </tbody>
       </table>
     </div>
+  {:else if !catalog.loaded}
+    {#if catalog.failure}<p class="none soft">Unknown: {catalog.failure}</p>{:else}<Loading />{/if}
   {:else}
     <p class="none soft">
       Nothing yet: <strong>{session.user}</strong> has no permission on any table. An admin can grant one, for example with

@@ -24,7 +24,22 @@
   }
 
   function onpointerdown(event: PointerEvent): void {
-    if (event.target === event.currentTarget) onclose();
+    if (event.target !== event.currentTarget) return;
+    // Otherwise the press would take the focus from a dialog that opens now.
+    event.preventDefault();
+    onclose();
+  }
+
+  /** Browsers close a dialog at the second Escape even if `cancel` is prevented, so the key must not reach them. */
+  function onkeydown(event: KeyboardEvent): void {
+    if (event.key !== "Escape" || event.defaultPrevented || event.isComposing) return;
+    event.preventDefault();
+    onclose();
+  }
+
+  /** The browser has closed the dialog without asking, but its owner decides whether it ends. */
+  function reopen({ currentTarget: dialog }: { currentTarget: HTMLDialogElement }): void {
+    if (dialog.isConnected && !dialog.open) dialog.showModal();
   }
 </script>
 
@@ -33,6 +48,8 @@
   aria-label={title}
   {@attach open}
   {onpointerdown}
+  {onkeydown}
+  onclose={reopen}
   oncancel={(event) => {
     event.preventDefault();
     onclose();

@@ -2,9 +2,10 @@
   import ArrowDown from "@lucide/svelte/icons/arrow-down";
   import ArrowUp from "@lucide/svelte/icons/arrow-up";
   import { onMount, untrack } from "svelte";
+  import { SvelteMap } from "svelte/reactivity";
   import type { Json } from "../api/types";
   import { fitWidths, textWidth } from "../lib/columns";
-  import { isDocument, printShort } from "../lib/values";
+  import { fieldOf, isDocument, printShort } from "../lib/values";
   import { rowWindow, scrollToRow } from "../lib/window";
   import Value from "./Value.svelte";
 
@@ -49,7 +50,8 @@
   /** Number of rows that determine the width of a column, and whether it contains numbers. */
   const SAMPLE_ROWS = 50;
 
-  let widths = $state<Record<string, number>>({});
+  /** The widths that the user has chosen. */
+  const widths = new SvelteMap<string, number>();
   let scroll_px = $state(0);
   let view_px = $state(400);
   let width_px = $state(800);
@@ -62,10 +64,10 @@
   const samples = $derived(new Map(columns.map((name) => [name, sampleOf(name)])));
   const natural = $derived.by(() => {
     const fitted = fitWidths(columns.map(widthOf), width_px - MARGIN_PX, COLUMN_LEAST_PX);
-    return Object.fromEntries(columns.map((name, at) => [name, Math.ceil(fitted[at] ?? 0)]));
+    return new Map(columns.map((name, at) => [name, Math.ceil(fitted[at] ?? 0)]));
   });
   const template = $derived(
-    (chosen ? "36px " : "") + columns.map((name) => `${widths[name] ?? natural[name]}px`).join(" ") + " minmax(24px, 1fr)",
+    (chosen ? "36px " : "") + columns.map((name) => `${widths.get(name) ?? natural.get(name)}px`).join(" ") + " minmax(24px, 1fr)",
   );
 
   $effect(() => {
@@ -105,7 +107,7 @@
   }
 
   function cellOf(value: Json | undefined, name: string): Json | undefined {
-    if (isDocument(value)) return value[name];
+    if (isDocument(value)) return fieldOf(value, name);
     return name === "value" ? value : undefined;
   }
 
@@ -148,9 +150,9 @@
     event.preventDefault();
     event.stopPropagation();
     const handle = event.currentTarget as HTMLElement;
-    const start = event.clientX - (widths[name] ?? natural[name] ?? COLUMN_MIN_PX);
+    const start = event.clientX - (widths.get(name) ?? natural.get(name) ?? COLUMN_MIN_PX);
     handle.setPointerCapture(event.pointerId);
-    handle.onpointermove = (moved) => (widths[name] = Math.max(moved.clientX - start, COLUMN_MIN_PX));
+    handle.onpointermove = (moved) => widths.set(name, Math.max(moved.clientX - start, COLUMN_MIN_PX));
     handle.onpointerup = () => (handle.onpointermove = null);
   }
 </script>

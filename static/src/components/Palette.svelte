@@ -54,7 +54,7 @@
     { id: "new query", label: "New query", kind: "Action", icon: Zap, run: () => (notebook.open(), router.go(["explorer"])) },
     ...(["light", "dark", "system"] as const).map((choice) => ({ id: `theme ${choice}`, label: `Theme: ${choice}`, kind: "Action", icon: Zap, run: () => theme.choose(choice) })),
     ...(session.closable ? [{ id: "log out", label: "Log out", kind: "Action", icon: Zap, run: () => void session.logout().catch((error) => toasts.fail(error)) }] : []),
-    ...saved.list.map(({ name, owner, text }) => ({ id: `saved ${owner} ${name}`, label: name, kind: "Saved query", icon: Save, run: () => show(text) })),
+    ...saved.list.map(({ name, owner, text }) => ({ id: `saved ${JSON.stringify([owner, name])}`, label: name, kind: "Saved query", icon: Save, run: () => show(text) })),
     ...catalog.tables.map(({ db, name }) => ({ id: `query ${db}.${name}`, label: `Query ${db}.${name}`, kind: "Explorer", icon: Zap, run: () => show(`r.db(${JSON.stringify(db)}).table(${JSON.stringify(name)})`) })),
     ...notebook.history.slice(0, HISTORY_SHOWN).map(({ text, at_ms }) => ({ id: `history ${at_ms}`, label: titleOf(text), kind: "History", icon: History, run: () => show(text) })),
   ]);
@@ -94,7 +94,10 @@
     oninput={() => (at = 0)}
     onkeydown={pressed}
   />
-  {#if found.length === 0}<p class="soft none" role="status">Nothing matches “{typed}”.</p>{/if}
+  {#if !catalog.loaded || !saved.loaded}
+    {@const failure = catalog.failure ?? saved.failure}
+    <p class="soft none" role="status">{failure ? `Tables or saved queries are missing. ${failure}` : "Loading tables and saved queries…"}</p>
+  {:else if found.length === 0}<p class="soft none" role="status">Nothing matches “{typed}”.</p>{/if}
   <ul id="commands" role="listbox" aria-label="Found" hidden={found.length === 0}>
     {#each found as command, index (command.id)}
       <!-- svelte-ignore a11y_click_events_have_key_events -->

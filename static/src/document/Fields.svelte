@@ -21,7 +21,7 @@
   let wrong = $state.raw<ReadonlySet<string>>(new Set());
   let added = $state("");
   const isFixed = (name: string): boolean => readOnly || (stored && name === primaryKey);
-  const names = $derived([...new Set([...(primaryKey in document ? [primaryKey] : []), ...Object.keys(document)])]);
+  const names = $derived([...new Set([...(Object.hasOwn(document, primaryKey) ? [primaryKey] : []), ...Object.keys(document)])]);
 
   // svelte-ignore state_referenced_locally
   const first = names.find((name) => !isFixed(name));
@@ -46,7 +46,7 @@
 
   function add(event: SubmitEvent): void {
     event.preventDefault();
-    if (!(added in document)) onchange({ ...document, [added]: "" });
+    if (!Object.hasOwn(document, added)) onchange({ ...document, [added]: "" });
     added = "";
   }
 </script>

@@ -84,7 +84,7 @@ export function convert(value: Json, kind: FieldKind, now = new Date()): Json {
 }
 
 function timeOf(value: Json, now: Date): Json {
-  const given = typeof value === "number" ? value : Date.parse(String(value)) / 1000;
+  const given = typeof value === "number" ? value : typeof value === "string" ? Date.parse(value) / 1000 : NaN;
   // The current time is only a start for editing, which whole seconds make easier.
   const seconds = Number.isFinite(given) ? given : Math.floor(now.getTime() / 1000);
   return { $reql_type$: "TIME", epoch_time: seconds, timezone: "+00:00" };

@@ -1,6 +1,7 @@
 <script lang="ts">
   import Trash from "@lucide/svelte/icons/trash-2";
   import X from "@lucide/svelte/icons/x";
+  import Loading from "../components/Loading.svelte";
   import { formatMilliseconds, formatMoment, plural } from "../lib/format";
   import { find } from "../lib/search";
   import { session } from "../lib/session.svelte";
@@ -49,7 +50,9 @@
     <div class="find"><input class="input" type="search" placeholder="Find" aria-label="Find in the {shown === 'history' ? 'history' : 'saved queries'}" spellcheck="false" bind:value={typed} /></div>
   {/if}
   <ul>
-    {#if typed && (shown === "history" ? history : kept).length === 0}
+    {#if shown === "saved" && !saved.loaded}
+      <li class="none">{#if saved.failure}<p class="notice" role="alert">{saved.failure}</p>{:else}<Loading />{/if}</li>
+    {:else if typed && (shown === "history" ? history : kept).length === 0}
       <li class="none soft">No query contains “{typed}”.</li>
     {:else if shown === "history"}
       {#each history.slice(0, SHOWN_MAX) as entry (entry.at_ms)}
@@ -58,7 +61,7 @@
             <code>{entry.text}</code>
             <small class="faint figures">
               {formatMoment(new Date(entry.at_ms))} ·
-              {#if entry.rows === null}<span class="failed">failed</span>{:else if entry.live}live{:else}{plural(entry.rows, "row")}{/if}
+              {#if entry.draft}not run{:else if entry.rows === null}<span class="failed">failed</span>{:else if entry.live}live{:else}{plural(entry.rows, "row")}{/if}
               {#if entry.time_ms !== null}· {formatMilliseconds(entry.time_ms)}{/if}
             </small>
           </button>
@@ -66,7 +69,7 @@
       {:else}<li class="none soft">The queries that you run appear here.</li>{/each}
     {:else}
       {#if saved.failure}<li class="none"><p class="notice" role="alert">{saved.failure}</p></li>{/if}
-      {#each kept as query (`${query.owner} ${query.name}`)}
+      {#each kept as query (JSON.stringify([query.owner, query.name]))}
         <li class="saved">
           <button class="entry" type="button" onclick={() => notebook.show(query.text)}>
             <strong>{query.name}</strong>
@@ -78,6 +81,7 @@
           {/if}
         </li>
       {:else}<li class="none soft">Save a query with <kbd>Ctrl</kbd> <kbd>S</kbd> to find it here.</li>{/each}
+      {#if saved.omitted > 0}<li class="none soft">{plural(saved.omitted, "more shared query is", "more shared queries are")} not listed.</li>{/if}
     {/if}
   </ul>
 </aside>

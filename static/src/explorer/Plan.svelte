@@ -2,6 +2,7 @@
   import { messageOf, run } from "../api/client";
   import { Query } from "../api/reql";
   import type { Json } from "../api/types";
+  import Loading from "../components/Loading.svelte";
   import Tree from "../components/Tree.svelte";
   import { isDocument } from "../lib/values";
   import Stages from "./Stages.svelte";
@@ -45,6 +46,8 @@
     <p><span class="tag {writes ? 'warn' : ''}">{writes ? "writes" : "reads only"}</span></p>
     {#if isDocument(plan)}<Stages {plan} />{/if}
     <div class="tree"><Tree values={[tree]} label="Plan" /></div>
+  {:else}
+    <Loading />
   {/if}
 </div>
 

@@ -5,12 +5,15 @@
 <script lang="ts">
   import Pause from "@lucide/svelte/icons/pause";
   import Play from "@lucide/svelte/icons/play";
+  import { untrack } from "svelte";
   import type { Json } from "../api/types";
   import ChartView from "../chart/ChartView.svelte";
   import CodeEditor from "../components/CodeEditor.svelte";
   import Dialog from "../components/Dialog.svelte";
   import ExportMenu from "../components/ExportMenu.svelte";
   import Grid from "../components/Grid.svelte";
+  import Loading from "../components/Loading.svelte";
+  import Omissions from "../components/Omissions.svelte";
   import Tree from "../components/Tree.svelte";
   import { formatCount, formatMilliseconds, plural } from "../lib/format";
   import { groupedData, tableOfGroups } from "../lib/groups";
@@ -18,6 +21,7 @@
   import { columnsOf, isDocument } from "../lib/values";
   import MapView from "../map/MapView.svelte";
   import { hasGeometry } from "../map/shapes";
+  import Coverage from "./Coverage.svelte";
   import ErrorReport from "./ErrorReport.svelte";
   import Plan from "./Plan.svelte";
   import Profile from "./Profile.svelte";
@@ -59,10 +63,15 @@
   const views = $derived(ALL.filter(([name]) => name !== "map" || view === "map" || hasGeometry(run.rows.slice(0, PLACES_SAMPLE))));
   const table = $derived(run.grouped ? tableOfGroups(run.rows) : run.rows);
   const columns = $derived.by(() => {
-    const names = columnsOf(table.slice(0, 500), run.grouped ? "group" : "id");
+    const names = columnsOf(table, run.grouped ? "group" : "id");
     return names.length > 0 && table.some(isDocument) ? names : ["value"];
   });
   const raw = $derived(view === "raw" ? print(run.rows) : "");
+
+  // A first batch can be empty although there are more rows.
+  $effect(() => {
+    if (run.rows.length === 0 && run.more) untrack(() => run.fetchMore());
+  });
 
   function print(rows: Json[]): string {
     const shown = rows.slice(0, RAW_ROWS_MAX);
@@ -135,14 +144,16 @@
   {#if view === "plan"}
     <!-- A query that just failed has no plan, and its error is already visible. -->
     {#if !(run.error && run.text === query)}<Plan {query} {database} />{/if}
+  {:else if run.status === "running" || (run.more && run.rows.length === 0)}
+    <div class="empty"><Loading text="Waiting for the result…" /></div>
   {:else if view === "profile" && !run.error}
     <Profile profile={run.profile} asked={run.status !== "idle"} {onprofile} />
   {:else if run.status === "idle"}
     <div class="empty"><p class="soft"><kbd>Ctrl</kbd> <kbd>Enter</kbd> runs the query, or the part of it that is selected.</p></div>
   {:else if run.rows.length === 0}
-    {#if !run.error && run.status !== "running"}
+    {#if !run.error}
       <div class="empty">
-        <p class="soft">{run.status === "live" ? "Waiting for changes." : "No rows."}</p>
+        <p class="soft">{run.status === "aborted" ? "The query was stopped before it had a result." : run.active ? "Waiting for changes." : "No rows."}</p>
       </div>
     {/if}
   {:else if view === "tree"}
@@ -157,11 +168,16 @@
       onopen={(index) => (opened = index)}
     />
   {:else if view === "chart"}
-    {#key run.text}<ChartView rows={table} />{/key}
+    {#key run.text}
+      <Coverage {run}>{#snippet children(missing)}<ChartView rows={table} {missing} />{/snippet}</Coverage>
+    {/key}
   {:else if view === "map"}
-    <MapView rows={table} onopen={(index) => (opened = index)} />
+    <Coverage {run}>{#snippet children(missing)}<MapView rows={table} {missing} onopen={(index) => (opened = index)} />{/snippet}</Coverage>
   {:else}
-    <CodeEditor value={raw} label="Result as JSON" readOnly />
+    <div class="raw">
+      <Omissions notes={[run.rows.length > RAW_ROWS_MAX ? `Only the first ${formatCount(RAW_ROWS_MAX)} rows are shown. Export saves all of them.` : null]} />
+      <div class="text"><CodeEditor value={raw} label="Result as JSON" readOnly /></div>
+    </div>
   {/if}
 </div>
 {#if opened !== null && table[opened] !== undefined}
@@ -201,6 +217,17 @@
 
   .body > .notice {
     margin: var(--space-2) var(--space-3);
+  }
+
+  .raw {
+    display: flex;
+    flex-direction: column;
+    height: 100%;
+  }
+
+  .text {
+    flex: 1;
+    min-height: 0;
   }
 
   .empty {

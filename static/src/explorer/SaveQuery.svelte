@@ -34,7 +34,7 @@
     <label class="field">
       <span>Name</span>
       <!-- svelte-ignore a11y_autofocus -->
-      <input class="input" bind:value={name} required maxlength="100" pattern=".*\S.*" autofocus />
+      <input class="input" bind:value={name} required pattern="(?=.*\S).{'{1,100}'}" title="At most 100 characters" autofocus />
       <small>{replaced ? "Your query with this name is replaced." : "It is stored in the database."}</small>
     </label>
     <label class="check"><input type="checkbox" bind:checked={() => shared, (value) => (choice = value)} />Share with all users</label>

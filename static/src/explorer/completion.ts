@@ -1,4 +1,5 @@
 import type { Term } from "../api/types";
+import { fieldOf } from "../lib/values";
 import { contextAt, type Names } from "./context";
 
 /** Information about the server for completion. */
@@ -117,7 +118,7 @@ const PREFERRED: Record<string, string[]> = {
 };
 
 function terms(knowledge: Knowledge, onR: boolean, after: string | null): Proposal[] {
-  const preferred = PREFERRED[after ?? ""] ?? [];
+  const preferred = fieldOf(PREFERRED, after ?? "") ?? [];
   const fits = (term: Term): boolean => (onR ? isCalledOnR(term) : receiverOf(term) !== null && receiverOf(term) !== "r");
   return knowledge.terms.filter(fits).map((term) => ({
     label: writtenName(term),
@@ -141,7 +142,8 @@ function values(knowledge: Knowledge, call: string, names: Names): Proposal[] {
   const database = names.database ?? knowledge.defaultDatabase;
   if (call === "db" || call === "dbDrop") return as(knowledge.databases(), "database");
   if (call === "table" || call === "tableDrop") return as(knowledge.tables(database), "table", database);
-  if (VALUES[call]) return as(VALUES[call], "value");
+  const choices = fieldOf(VALUES, call);
+  if (choices) return as(choices, "value");
   if (INDEX_CALLS.has(call) && names.table) return as(knowledge.indexes(database, names.table), "index", names.table);
   return FIELD_CALLS.has(call) ? fieldsOf(knowledge, names, "filter") : [];
 }

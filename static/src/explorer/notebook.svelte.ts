@@ -9,6 +9,8 @@ export interface HistoryEntry {
   rows: number | null;
   /** Whether it is a changefeed, which has no number of rows. */
   live?: boolean;
+  /** Whether the text is from a closed tab, and was not run. */
+  draft?: boolean;
 }
 
 /** Maximum number of queries in the history. */
@@ -75,6 +77,10 @@ class Notebook {
   close(tab: Tab): void {
     const index = this.tabs.indexOf(tab);
     tab.run.abort();
+    // The history keeps the text of a closed tab, also if it was never run.
+    if (tab.text.trim() !== "" && !this.history.some(({ text }) => text === tab.text)) {
+      this.note({ text: tab.text, at_ms: Date.now(), time_ms: null, rows: null, draft: true });
+    }
     this.tabs = this.tabs.filter((other) => other !== tab);
     if (this.tabs.length === 0) this.tabs = [new Tab(this.#nextId++, "")];
     if (this.active === tab) this.active = this.tabs[Math.max(index - 1, 0)] as Tab;

@@ -1,3 +1,5 @@
+import { run } from "../api/client";
+import { Query } from "../api/reql";
 import { LOST, socket, type RowsMessage, type Stream } from "../api/socket";
 import type { ErrorBody, Json, QueryOptions } from "../api/types";
 import { groupsOf } from "../lib/groups";
@@ -30,8 +32,11 @@ export class QueryRun {
   held = $state.raw<Json[] | null>(null);
   /** Whether a changefeed could not be resumed exactly, so that changes may be missing. */
   gap = $state(false);
+  /** Whether a sequence was stopped before its end. */
+  interrupted = $state(false);
   /** The text of the query. */
   text = $state("");
+  #options: QueryOptions = {};
   #stream: Stream | null = null;
   #fetching = false;
   /** The token for resuming a changefeed after a lost connection. */
@@ -55,6 +60,8 @@ export class QueryRun {
     this.error = null;
     this.held = null;
     this.gap = false;
+    this.interrupted = false;
+    this.#options = options;
     this.#fetching = true;
     this.#resume = undefined;
     this.#open(text, options, onEnd);
@@ -109,12 +116,14 @@ export class QueryRun {
     }
     const batches: (readonly Json[])[] = [this.rows];
     let wake = (): void => {};
+    let isStopped = this.interrupted;
     this.#tap = (rows) => {
+      isStopped ||= this.interrupted;
       batches.push(rows);
       wake();
     };
     try {
-      while (batches.length > 0 || this.more) {
+      while (batches.length > 0 || (this.more && !isStopped)) {
         const batch = batches.shift();
         if (batch) {
           yield batch;
@@ -125,8 +134,22 @@ export class QueryRun {
         await arrival;
       }
       if (this.error) throw new Error(this.error.message);
+      if (isStopped) throw new Error("The query was stopped before all rows were exported.");
     } finally {
       this.#tap = null;
+    }
+  }
+
+  /** Counts all rows of the result with a second query. Returns null if that fails, or if it could have effects. */
+  async countAll(signal: AbortSignal): Promise<number | null> {
+    if (/\bhttp\b/.test(this.text)) return null;
+    const options = { ...this.#options, profile: false };
+    const query = new Query(`${this.text.replace(/;\s*$/, "")}\n.count()`);
+    try {
+      const plan = await run<{ writes?: boolean }>(query, { ...options, explain: true }, signal);
+      return plan.writes === false ? await run<number>(query, options, signal) : null;
+    } catch {
+      return null;
     }
   }
 
@@ -135,6 +158,7 @@ export class QueryRun {
     this.#stream?.cancel();
     this.#stream = null;
     if (this.active) this.status = "aborted";
+    this.interrupted ||= this.more;
     this.more = false;
     this.#tap?.([]);
   }

@@ -20,6 +20,9 @@ const pathOf = (name: string): string => `saved-queries/${encodeURIComponent(nam
 /** The saved queries of the user, and those that others share. They are stored in the database. */
 class SavedQueries {
   list = $state.raw<SavedQuery[]>([]);
+  loaded = $state(false);
+  /** Number of shared queries that the server has left out of the list. */
+  omitted = $state(0);
   failure = $state<string | null>(null);
 
   async load(): Promise<void> {
@@ -51,7 +54,10 @@ class SavedQueries {
   }
 
   async #fetch(): Promise<void> {
-    this.list = (await request<{ queries: SavedQuery[] }>("GET", "saved-queries")).queries;
+    const { queries, omitted = 0 } = await request<{ queries: SavedQuery[]; omitted?: number }>("GET", "saved-queries");
+    this.list = queries;
+    this.omitted = omitted;
+    this.loaded = true;
   }
 
   async #moveLocal(): Promise<void> {

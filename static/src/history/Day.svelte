@@ -1,5 +1,6 @@
 <script lang="ts">
   import { run } from "../api/client";
+  import Loading from "../components/Loading.svelte";
   import Plot from "../components/Plot.svelte";
   import PollFailure from "../components/PollFailure.svelte";
   import { Poll } from "../lib/poll.svelte";
@@ -15,7 +16,9 @@
 </script>
 
 <PollFailure {poll} what="the measurements of the server" />
-{#if poll.value && poll.value[0].length > 1}
+{#if poll.loading}
+  <Loading />
+{:else if poll.value && poll.value[0].length > 1}
   <Plot label="{shown.name} of the last day" columns={poll.value} lines={shown.lines} span_s={DAY_S} format={shown.format} top={shown.top} />
 {:else if poll.value}
   <p class="soft">The server measures once a minute and keeps the last day. The first line appears two or three minutes after its start.</p>

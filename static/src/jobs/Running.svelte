@@ -3,6 +3,7 @@
   import { run, write } from "../api/client";
   import { reql, SYSTEM_DATABASE, systemTable } from "../api/reql";
   import type { Json } from "../api/types";
+  import Loading from "../components/Loading.svelte";
   import PollFailure from "../components/PollFailure.svelte";
   import { formatBytes, formatSeconds } from "../lib/format";
   import { Poll } from "../lib/poll.svelte";
@@ -49,15 +50,17 @@
 </script>
 
 <PollFailure poll={jobs} what="the jobs of the server" />
-{#if !jobs.denied}
+{#if jobs.loading}
+  <Loading />
+{:else if jobs.value && !jobs.failure}
   <div class="card scroll-x">
-    {#if (jobs.value ?? []).length === 0}
+    {#if jobs.value.length === 0}
       <p class="empty soft">Nothing is running. Long queries, index builds and backfills appear here. You can stop queries.</p>
     {:else}
       <table class="table">
         <thead><tr><th>Job</th><th>User</th><th class="number">Memory</th><th class="number">Runs for</th><th><span class="unseen">Actions</span></th></tr></thead>
         <tbody>
-          {#each jobs.value ?? [] as job (job.id.join())}
+          {#each jobs.value as job (job.id.join())}
             <tr>
               <td class="what">
                 {#if job.type === "query"}<code>{job.info.query || "a query"}</code>

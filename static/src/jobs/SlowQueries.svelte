@@ -1,6 +1,7 @@
 <script lang="ts">
   import { run } from "../api/client";
   import { reql, systemTable } from "../api/reql";
+  import Loading from "../components/Loading.svelte";
   import PollFailure from "../components/PollFailure.svelte";
   import { Poll } from "../lib/poll.svelte";
   import SlowQuery, { type SlowRow } from "./SlowQuery.svelte";
@@ -11,7 +12,9 @@
 </script>
 
 <PollFailure poll={queries} what="the slow queries" />
-{#if !queries.denied && queries.value}
+{#if queries.loading}
+  <Loading />
+{:else if !queries.denied && queries.value}
   <ul class="card" aria-label="Slow queries">
     {#each queries.value as query (query.id)}
       <SlowQuery {query} onchange={() => queries.refresh()} />

@@ -1,4 +1,4 @@
-import { messageOf, run } from "../api/client";
+import { isDenied, messageOf, run } from "../api/client";
 import { Query, reql, SYSTEM_DATABASE, systemTable, tableQuery } from "../api/reql";
 import type { Document } from "../api/types";
 import { session } from "./session.svelte";
@@ -37,6 +37,8 @@ class CatalogStore {
   databases = $state.raw<string[]>([]);
   tables = $state.raw<TableInfo[]>([]);
   systemTables = $state.raw<string[]>([]);
+  /** Whether the lists have been loaded. Until then, they are empty. */
+  loaded = $state(false);
   failure = $state<string | null>(null);
   /** Whether the user cannot read the configuration of tables, so that only tables with a permission are shown. */
   restricted = $state(false);
@@ -49,6 +51,7 @@ class CatalogStore {
       if (!session.isAdmin) await session.load();
       this.restricted = !session.sees("table_config");
       await (this.restricted ? this.#loadOwn() : this.#loadAll());
+      this.loaded = true;
       this.failure = null;
     } catch (error) {
       this.failure = messageOf(error);
@@ -135,13 +138,19 @@ async function describe(tables: TableName[]): Promise<TableInfo[]> {
     const part = tables.slice(at, at + DESCRIBED_MAX);
     const described = await run<Partial<TableInfo>[]>(new Query(`[${part.map(description).join(", ")}]`))
       // One of the tables may have been dropped in the meantime, so read them one by one.
-      .catch(() => Promise.all(part.map((table) => run<Partial<TableInfo>>(description(table)).catch(() => null))));
+      .catch(() => Promise.all(part.map((table) => run<Partial<TableInfo>>(description(table)).catch(unlessGone))));
     part.forEach((names, index) => {
       const info = described[index];
       if (info) found.push({ ...USUAL, indexes: [], id: `${names.db}.${names.name}`, ...info, ...names });
     });
   }
   return found;
+}
+
+/** Returns null for the error of a table that was dropped or is no longer permitted, and throws other errors. */
+function unlessGone(error: unknown): null {
+  if (isDenied(error) || messageOf(error).includes("does not exist")) return null;
+  throw error;
 }
 
 function description({ db, name }: TableName): Query {

@@ -1,5 +1,5 @@
 import type { Document, Json } from "../api/types";
-import { FieldSurvey, isDocument, printShort, typeOf } from "./values";
+import { fieldOf, FieldSurvey, isDocument, printShort, typeOf } from "./values";
 
 /** `spreadsheet` is CSV for spreadsheet programs. */
 export type ExportFormat = "json" | "ndjson" | "csv" | "spreadsheet";
@@ -66,7 +66,7 @@ export function save(file: Blob, format: ExportFormat, name: string): void {
 }
 
 function cellsOf(row: Json, columns: readonly string[] | null): (Json | undefined)[] {
-  return columns ? columns.map((name) => (row as Document)[name]) : [row];
+  return columns ? columns.map((name) => fieldOf(row as Document, name)) : [row];
 }
 
 /** Formats a line as in RFC 4180, with quotes where necessary and CRLF at the end. */

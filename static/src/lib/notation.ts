@@ -217,7 +217,7 @@ const CALLS: Record<string, Call> = {
 const TIME = /^([+-]?\d{4,6}-\d\d-\d\d)[T ](\d\d:\d\d(?::\d\d(?:\.\d+)?)?)(Z|[+-]\d\d:?\d\d)$/;
 
 function timeOf(text: Json | undefined): Document | string {
-  const [, date = "", time = "", zone = ""] = TIME.exec(String(text)) ?? [];
+  const [, date = "", time = "", zone = ""] = TIME.exec(typeof text === "string" ? text : "") ?? [];
   const timezone = zone === "Z" ? "+00:00" : zone.replace(/^(...)(\d\d)$/, "$1:$2");
   const moment_ms = Date.parse(`${date}T${time}${timezone}`);
   if (Number.isNaN(moment_ms)) return 'r.ISO8601 takes a date, a time and a time zone: r.ISO8601("2026-01-31T12:00:00+01:00").';

@@ -11,6 +11,8 @@ export class Poll<T> {
   denied = $state(false);
   /** The time of the last response. */
   answered = $state.raw<Date | null>(null);
+  /** Whether there has been neither a response nor a failure yet. */
+  readonly loading = $derived(this.answered === null && this.failure === null);
   #fetch: () => Promise<T>;
   #pending: Promise<void> | null = null;
 

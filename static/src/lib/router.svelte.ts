@@ -1,12 +1,14 @@
 import { href, parseRoute, type Route } from "./route";
+import { confirmLeaving } from "./unsaved.svelte";
 
 class Router {
   route = $state.raw<Route>(parseRoute(location.hash));
   readonly page = $derived(this.route.path[0] ?? "dashboard");
 
   constructor() {
-    addEventListener("hashchange", () => {
-      this.route = parseRoute(location.hash);
+    addEventListener("hashchange", ({ oldURL }) => {
+      if (confirmLeaving()) this.route = parseRoute(location.hash);
+      else history.pushState(null, "", oldURL);
     });
   }
 

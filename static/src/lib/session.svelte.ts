@@ -3,6 +3,7 @@ import { SYSTEM_DATABASE } from "../api/reql";
 import { socket } from "../api/socket";
 import type { SessionAnswer } from "../api/types";
 import { ADMIN, allows, type Right, type Scope } from "../users/permissions";
+import { confirmLeaving, hasUnsaved } from "./unsaved.svelte";
 
 /** The current user with its permissions. */
 class Session {
@@ -18,8 +19,10 @@ class Session {
   readonly server = $derived(this.answer?.server ?? { name: "", id: "", version: "" });
   readonly permissions = $derived(this.answer?.permissions ?? []);
 
+  readonly #reload = (): void => void this.load();
+
   constructor() {
-    whenUnauthorized(() => void this.load());
+    whenUnauthorized(this.#reload);
   }
 
   may(right: Right, scope: Scope): boolean {
@@ -33,7 +36,10 @@ class Session {
 
   async load(): Promise<void> {
     try {
-      this.#take(await fetchSession());
+      const answer = await fetchSession();
+      // The login page would replace a form with its changes. The user can log in in another tab instead.
+      if (answer.user == null && hasUnsaved()) addEventListener("focus", this.#reload, { once: true });
+      else this.#take(answer);
       this.failure = null;
     } catch (error) {
       this.failure = messageOf(error);
@@ -45,9 +51,10 @@ class Session {
   }
 
   async logout(): Promise<void> {
+    if (!confirmLeaving()) return;
     await postLogout();
     socket.close();
-    await this.load();
+    this.#take(await fetchSession());
   }
 
   #take(answer: SessionAnswer): void {

@@ -31,7 +31,6 @@ export const ENTRIES_MAX = 10_000;
 const SUMMARY_FIELDS_MAX = 6;
 const INNER_FIELDS_MAX = 5;
 const SUMMARY_LENGTH_MAX = 240;
-const SEPARATOR = "\u001f";
 
 /** Returns the lines for some values. */
 export function flatten(values: readonly Json[], state: TreeState): TreeLine[] {
@@ -62,8 +61,11 @@ function addLine(
   if (!open) return;
   const entries = Array.isArray(value) ? value.map((item, index) => [String(index), item] as const) : Object.entries(value as Document);
   for (const [name, entry] of entries.slice(0, ENTRIES_MAX)) {
-    addLine(lines, entry, name, path + SEPARATOR + name, depth + 1, state);
+    addLine(lines, entry, name, path + JSON.stringify(name), depth + 1, state);
   }
+  if (entries.length <= ENTRIES_MAX) return;
+  const text = `${plural(entries.length - ENTRIES_MAX, "more entry", "more entries")} not shown`;
+  lines.push({ path: `${path}…`, depth: depth + 1, label: null, type: "null", text, size: "", branch: false, open: false });
 }
 
 function hasFields(value: Json): boolean {

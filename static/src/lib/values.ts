@@ -4,10 +4,20 @@ import { plural } from "./format";
 /** Returns the type of a value, including pseudo-types. */
 export type ValueType = "null" | "bool" | "number" | "string" | "array" | "object" | "time" | "binary" | "geometry";
 
-const PSEUDO: Record<string, ValueType> = { TIME: "time", BINARY: "binary", GEOMETRY: "geometry" };
+const PSEUDO = new Map<Json | undefined, ValueType>([["TIME", "time"], ["BINARY", "binary"], ["GEOMETRY", "geometry"]]);
 
 export function isDocument(value: Json | undefined): value is Document {
   return typeof value === "object" && value !== null && !Array.isArray(value);
+}
+
+/** Returns a field. Use it for all names that users choose: `document[name]` also finds inherited ones, such as `constructor`. */
+export function fieldOf<T>(document: Readonly<Record<string, T>>, name: string): T | undefined {
+  return Object.hasOwn(document, name) ? document[name] : undefined;
+}
+
+/** Returns the primary key of a document as text that differs for different keys, such as 1 and "1". */
+export function identityOf(document: Document, primaryKey: string): string {
+  return JSON.stringify(fieldOf(document, primaryKey) ?? null);
 }
 
 export function typeOf(value: Json): ValueType {
@@ -16,8 +26,7 @@ export function typeOf(value: Json): ValueType {
   if (typeof value === "number") return "number";
   if (typeof value === "string") return "string";
   if (Array.isArray(value)) return "array";
-  const pseudo = value["$reql_type$"];
-  return (typeof pseudo === "string" && PSEUDO[pseudo]) || "object";
+  return PSEUDO.get(value["$reql_type$"]) ?? "object";
 }
 
 /** Converts a ReQL time to a date. */

@@ -2,6 +2,7 @@
   import { run } from "../api/client";
   import { reql, systemTable } from "../api/reql";
   import type { Json } from "../api/types";
+  import Loading from "../components/Loading.svelte";
   import PollFailure from "../components/PollFailure.svelte";
   import { Poll } from "../lib/poll.svelte";
   import LogTable from "./LogTable.svelte";
@@ -37,7 +38,9 @@
 </script>
 
 <PollFailure poll={events} what="the audit log" />
-{#if !events.denied && events.value}
+{#if events.loading}
+  <Loading />
+{:else if !events.denied && events.value}
   {#if events.value.length === 0}
     <p class="card empty soft">No events. If the server runs with the option <code>--audit-log</code>, changes of users, permissions and tables appear here, and failed logins.</p>
   {:else}

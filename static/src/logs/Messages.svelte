@@ -3,6 +3,7 @@
   import Play from "@lucide/svelte/icons/play";
   import { run } from "../api/client";
   import { reql, systemTable } from "../api/reql";
+  import Loading from "../components/Loading.svelte";
   import PollFailure from "../components/PollFailure.svelte";
   import { Poll } from "../lib/poll.svelte";
   import type { LogMessage } from "../pages/dashboard";
@@ -30,7 +31,9 @@
 </script>
 
 <PollFailure poll={logs} what="the log of the server" />
-{#if !logs.denied}
+{#if logs.loading}
+  <Loading />
+{:else if !logs.denied && logs.value}
   <LogTable {lines} kind="Level" nothing={search || level !== "debug" ? "No message matches." : "No messages."} bind:search searchLabel="Find in the messages">
     {#snippet controls()}
       <select class="input level" aria-label="Lowest level" bind:value={level}>

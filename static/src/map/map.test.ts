@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import type { Json } from "../api/types";
 import { distance, fit, project, projectLine, zoom, type View } from "./projection";
-import { hasGeometry, shapesOf } from "./shapes";
+import { drawingOf, hasGeometry } from "./shapes";
 import { ringsOf } from "./world";
 
 const shape = (type: string, coordinates: unknown): never => ({ $reql_type$: "GEOMETRY", type, coordinates }) as never;
@@ -16,6 +16,7 @@ describe("the projection", () => {
   it("draws lines over the date line the short way", () => {
     const [from = 0, to = 0] = projectLine([[179, 0], [-179, 0]]).map(([x]) => x);
     expect(to - from).toBeCloseTo(2 / 360);
+    expect(projectLine([[-180, 0], [180, 0]]).map(([x]) => x)).toEqual([0, 1]);
   });
 
   it("shows all points, and the surroundings of a single one", () => {
@@ -44,12 +45,31 @@ describe("shapes", () => {
   it("are found in nested values", () => {
     const ring = [[0, 0], [0, 1], [1, 1], [0, 0]];
     const rows: Json[] = [{ id: 7, at: shape("Point", [10, 60]) }, { name: "Way", parts: [{ line: shape("LineString", [[0, 0], [1, 1]]) }] }, shape("Polygon", [ring, ring]), 5];
-    expect(shapesOf(rows).map(({ kind, row, label, rings }) => [kind, row, label, rings.length])).toEqual([
+    expect(drawingOf(rows).shapes.map(({ kind, row, label, rings }) => [kind, row, label, rings.length])).toEqual([
       ["point", 0, "7", 1],
       ["line", 1, "Way", 1],
       ["area", 2, "Polygon, 3 corners, 1 hole", 2],
     ]);
     expect([hasGeometry(rows), hasGeometry([{ a: 1 }])]).toEqual([true, false]);
+  });
+
+  it("include all types of GeoJSON", () => {
+    const ring = [[0, 0, 9], [0, 1, 9], [1, 1, 9], [0, 0, 9]];
+    const collection = { type: "GeometryCollection", geometries: [{ type: "Point", coordinates: [1, 2] }, { type: "LineString", coordinates: ring }] };
+    const rows: Json[] = [
+      { type: "MultiPoint", coordinates: ring },
+      { type: "MultiLineString", coordinates: [ring, ring] },
+      { type: "MultiPolygon", coordinates: [[ring, ring], [ring]] },
+      { type: "FeatureCollection", features: [{ type: "Feature", geometry: collection }] },
+    ];
+    const found = drawingOf(rows).shapes.map(({ kind, rings }) => [kind, rings.map(({ length }) => length)]);
+    expect(found).toEqual([["point", [1, 1, 1, 1]], ["line", [4, 4]], ["area", [4, 4, 4]], ["point", [1]], ["line", [4]]]);
+  });
+
+  it("are counted if they are left out", () => {
+    const point = (...coordinates: Json[]): Json => ({ type: "Point", coordinates });
+    const rows = [point(1, 2), point(3, 4), point(500_000, 6_000_000), point("1", 2), { type: "Polygon", coordinates: [[]] }, { geometry: null }];
+    expect(drawingOf(rows, 1)).toMatchObject({ shapes: [{ row: 0 }], excess: 1, invalid: 3, placeless: 1 });
   });
 });
 

@@ -11,6 +11,8 @@ export function project(longitude: number, latitude: number): Point {
 
 /** Projects a line. Each point is placed on the side of the date line that is nearer to the previous point. */
 export function projectLine(line: readonly (readonly [number, number])[]): Point[] {
+  // A line with all points on the date line, such as a box around the world, spans the map.
+  if (line.every(([longitude]) => Math.abs(longitude) === 180)) return line.map(([longitude, latitude]) => project(longitude, latitude));
   let before: number | null = null;
   return line.map(([longitude, latitude]) => {
     let [x, y] = project(longitude, latitude);
@@ -42,7 +44,7 @@ export function fit(points: readonly Point[], width_px: number, height_px: numbe
   const [[west, east], [north, south]] = [range(0), range(1)];
   const span = (low: number, high: number): number => Math.max((high - low) * 1.2, FITTED_SPAN_MIN);
   const world_px = Math.min(width_px / span(west, east), height_px / span(north, south));
-  return { centre: [(west + east) / 2, (north + south) / 2], world_px: Math.max(world_px, width_px) };
+  return { centre: [(west + east) / 2, (north + south) / 2], world_px: Math.max(world_px, Math.min(width_px, height_px)) };
 }
 
 /** Zooms around the pointer, whose position is given in pixels from the centre. */

@@ -1,31 +1,60 @@
 import type { Document, Json } from "../api/types";
-import { isDocument, printShort, typeOf } from "../lib/values";
-import { project, projectLine, type Point } from "./projection";
+import { isDocument, printShort } from "../lib/values";
+import { projectLine, type Point } from "./projection";
 
 /** A shape on the map and the row that contains it. */
 export interface Shape {
   kind: "point" | "line" | "area";
-  /** One list of points for each ring. */
+  /** One list of points for each point, line or ring of the shape. */
   rings: Point[][];
   /** The row's position. */
   row: number;
   label: string;
 }
 
-/** Maximum number of shapes. */
-export const SHAPES_MAX = 20_000;
+/** The shapes of some rows, and what the map leaves out. */
+export interface Drawing {
+  shapes: Shape[];
+  /** Number of rows without geometry. */
+  placeless: number;
+  /** Number of geometries whose coordinates are not longitudes and latitudes. */
+  invalid: number;
+  /** Number of geometries beyond `SHAPES_MAX`. */
+  excess: number;
+}
 
-/** Returns all geometry in some rows, including nested values. */
-export function shapesOf(rows: readonly Json[]): Shape[] {
-  const shapes: Shape[] = [];
+/** Maximum number of shapes. */
+export const SHAPES_MAX = 100_000;
+
+/**
+ * GeoJSON's types with coordinates, and the depth of the arrays around their positions. Collections and features contain
+ * such geometry in their fields.
+ */
+const TYPES = new Map<Json | undefined, [kind: Shape["kind"], depth: number]>([
+  ["Point", ["point", 0]],
+  ["MultiPoint", ["point", 1]],
+  ["LineString", ["line", 1]],
+  ["MultiLineString", ["line", 2]],
+  ["Polygon", ["area", 2]],
+  ["MultiPolygon", ["area", 3]],
+]);
+
+type Position = [longitude: number, latitude: number];
+
+/** Returns all geometry in some rows, including nested values: that of ReQL, and objects in the form of GeoJSON. */
+export function drawingOf(rows: readonly Json[], shapes_max = SHAPES_MAX): Drawing {
+  const drawing: Drawing = { shapes: [], placeless: 0, invalid: 0, excess: 0 };
   for (const [row, value] of rows.entries()) {
-    if (shapes.length >= SHAPES_MAX) break;
-    for (const geometry of geometriesIn(value)) {
+    const geometries = [...geometriesIn(value)];
+    if (geometries.length === 0) drawing.placeless += 1;
+    for (const geometry of geometries) {
       const shape = shapeOf(geometry);
-      if (shape) shapes.push({ ...shape, row, label: labelOf(value, geometry) });
+      if (!shape) drawing.invalid += 1;
+      else if (drawing.shapes.length >= shapes_max) drawing.excess += 1;
+      else drawing.shapes.push({ ...shape, row, label: labelOf(value, geometry) });
     }
   }
-  return shapes;
+  return drawing;
 }
 
 export function hasGeometry(rows: readonly Json[]): boolean {
@@ -33,28 +62,34 @@ export function hasGeometry(rows: readonly Json[]): boolean {
 }
 
 function* geometriesIn(value: Json): Generator<Document> {
-  if (Array.isArray(value)) for (const item of value) yield* geometriesIn(item);
-  else if (!isDocument(value)) return;
-  else if (typeOf(value) === "geometry") yield value;
-  else if (typeOf(value) === "object") for (const field of Object.values(value)) yield* geometriesIn(field);
+  if (isDocument(value) && TYPES.has(value["type"]) && Array.isArray(value["coordinates"])) yield value;
+  else if (typeof value === "object" && value !== null) {
+    for (const part of Object.values(value)) if (typeof part === "object") yield* geometriesIn(part);
+  }
 }
 
 function shapeOf(geometry: Document): Pick<Shape, "kind" | "rings"> | null {
-  const coordinates = geometry["coordinates"] as never;
-  switch (geometry["type"]) {
-    case "Point":
-      return { kind: "point", rings: [[project(...(coordinates as [number, number]))]] };
-    case "LineString":
-      return { kind: "line", rings: [projectLine(coordinates)] };
-    case "Polygon":
-      return { kind: "area", rings: (coordinates as [number, number][][]).map(projectLine) };
-    default:
-      return null;
-  }
+  const [kind, depth] = TYPES.get(geometry["type"]) ?? ["point", 0];
+  const coordinates = geometry["coordinates"] ?? null;
+  if (!hasPositions(coordinates, depth)) return null;
+  const parts = ([coordinates] as unknown[]).flat(kind === "point" ? depth : depth - 1);
+  const lines = kind === "point" ? (parts as Position[]).map((position) => [position]) : (parts as Position[][]);
+  const rings = lines.filter((line) => line.length > 0).map(projectLine);
+  return rings.length > 0 ? { kind, rings } : null;
+}
+
+/** Whether arrays of a depth contain positions in degrees. Some data has longitudes from 0 to 360. */
+function hasPositions(value: Json, depth: number): boolean {
+  if (!Array.isArray(value)) return false;
+  if (depth > 0) return value.every((part) => hasPositions(part, depth - 1));
+  const [longitude, latitude] = value;
+  // Coordinates that were computed can be slightly beyond a pole.
+  return typeof longitude === "number" && typeof latitude === "number" && Math.abs(longitude) <= 360 && Math.abs(latitude) < 90.001;
 }
 
 /** Returns a label for a row: a field with a name, otherwise its key. */
 function labelOf(row: Json, geometry: Document): string {
-  const name = isDocument(row) ? (row["name"] ?? row["title"] ?? row["id"]) : undefined;
+  const properties = isDocument(row) && isDocument(row["properties"]) ? row["properties"] : {};
+  const name = isDocument(row) ? (row["name"] ?? row["title"] ?? properties["name"] ?? row["id"]) : undefined;
   return name === undefined || name === null ? printShort(geometry) : printShort(name, 60);
 }

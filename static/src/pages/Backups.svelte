@@ -9,6 +9,7 @@
   import { cancelBackup, deleteBackup, downloadAddress, fetchBackups, startBackup, verifyBackup, type BackupMode, type BackupOutcome, type BackupSet } from "../api/backups";
   import RestoreTable from "../backups/RestoreTable.svelte";
   import Confirm from "../components/Confirm.svelte";
+  import Loading from "../components/Loading.svelte";
   import { catalog } from "../lib/catalog.svelte";
   import { copyText } from "../lib/clipboard";
   import { formatBytes, formatCount, formatDate, formatMilliseconds, formatSeconds, plural } from "../lib/format";
@@ -101,6 +102,8 @@
 
   {#if !allowed}
     <p class="notice info">Only the user admin may work with backups: they contain all tables, users and permissions.</p>
+  {:else if backups.loading}
+    <Loading />
   {:else if backups.failure}
     <p class="notice" role="alert">{backups.failure}</p>
   {:else}

@@ -55,7 +55,7 @@
   const poll = new Poll(async () => {
     const snapshot = await fetchSnapshot();
     if (snapshot.metered) measure(snapshot.metered);
-    series.add(Date.now() / 1000, [snapshot.reads, snapshot.writes]);
+    series.add(Date.now() / 1000, session.sees("stats") ? [snapshot.reads, snapshot.writes] : []);
     columns = series.columns();
     return snapshot;
   }, PERIOD_MS);
@@ -67,6 +67,12 @@
   const hitRate = $derived(
     now?.metered && now.metered.cache_reads > 0 ? Math.floor((now.metered.cache_hits / now.metered.cache_reads) * 100) : null,
   );
+  /** The figures from `stats`; undefined if the user may not read it. */
+  const figures = $derived(session.sees("stats") ? now : undefined);
+  const connections = $derived(now?.metered?.connections ?? figures?.connections);
+  const seesIssues = $derived(session.sees("current_issues"));
+  /** What stands in place of a list that is not known. */
+  const unknown = $derived(poll.failure ? "Unknown while the server does not answer." : now ? "You may not read this." : "Loading…");
   const critical = $derived(now?.issues.some((issue) => issue.critical) ?? false);
   const address = $derived(now?.status ? `${now.status.network.hostname}:${now.status.network.reql_port}` : "");
 </script>
@@ -88,7 +94,7 @@
       <span class="tag bad"><span class="dot"></span>Unknown</span>
     {:else if now && now.issues.length > 0}
       <span class="tag {critical ? "bad" : "warn"}"><span class="dot"></span>{now.issues.length} {now.issues.length === 1 ? "issue" : "issues"}</span>
-    {:else if now}
+    {:else if now && seesIssues}
       <span class="tag good"><span class="dot"></span>Healthy</span>
     {/if}
   </header>
@@ -99,22 +105,22 @@
     <Tour tables={catalog.tables.length} />
 
     <div class="tiles figures">
-      <div class="tile card"><span>Reads / s</span><strong class="reads">{now ? formatShort(now.reads) : "–"}</strong><small>documents</small></div>
-      <div class="tile card"><span>Writes / s</span><strong class="writes">{now ? formatShort(now.writes) : "–"}</strong>
+      <div class="tile card"><span>Reads / s</span><strong class="reads">{figures ? formatShort(figures.reads) : "–"}</strong><small>documents</small></div>
+      <div class="tile card"><span>Writes / s</span><strong class="writes">{figures ? formatShort(figures.writes) : "–"}</strong>
         <small title={SYNC_MEANING}>{sync_ms === null ? "documents" : `disk: ${formatMilliseconds(sync_ms)}`}</small></div>
-      <div class="tile card"><span>Queries / s</span><strong>{now ? formatShort(now.queries) : "–"}</strong><small>{formatCount(now?.active ?? 0)} running, {formatBytes(now?.query_memory_bytes ?? 0)}</small></div>
+      <div class="tile card"><span>Queries / s</span><strong>{figures ? formatShort(figures.queries) : "–"}</strong><small>{figures ? `${formatCount(figures.active)} running, ${formatBytes(figures.query_memory_bytes)}` : "–"}</small></div>
       <div class="tile card">
         <span>Latency</span><strong>{latency_ms ? formatMilliseconds(latency_ms.median) : "–"}</strong>
         <small>{latency_ms ? `99 %: ${formatMilliseconds(latency_ms.tail)}` : "median"}</small>
       </div>
-      <div class="tile card"><span>Connections</span><strong>{now ? formatCount(now.metered?.connections ?? now.connections) : "–"}</strong><small>{formatCount(now?.connections ?? 0)} of drivers</small></div>
+      <div class="tile card"><span>Connections</span><strong>{connections === undefined ? "–" : formatCount(connections)}</strong><small>{figures ? formatCount(figures.connections) : "–"} of drivers</small></div>
       <div class="tile card"><span>Feeds</span><strong>{now?.metered ? formatCount(now.metered.feeds) : "–"}</strong><small>live queries</small></div>
       <div class="tile card">
         <span>Cache{#if hitRate !== null}, {hitRate} % hits{/if}</span><strong>{now?.storage ? formatBytes(now.storage.cache_bytes) : "–"}</strong>
-        <small>of {formatBytes(cache_max_bytes)}</small>
+        <small>of {now?.status ? formatBytes(cache_max_bytes) : "–"}</small>
         <progress class="progress" max={cache_max_bytes || 1} value={now?.storage?.cache_bytes ?? 0} aria-label="Cache in use"></progress>
       </div>
-      <div class="tile card"><span>Disk</span><strong>{now?.storage ? formatBytes(diskBytes(now.storage)) : "–"}</strong><small>{formatBytes(now?.storage?.metadata_bytes ?? 0)} of log</small></div>
+      <div class="tile card"><span>Disk</span><strong>{now?.storage ? formatBytes(diskBytes(now.storage)) : "–"}</strong><small>{now?.storage ? formatBytes(now.storage.metadata_bytes) : "–"} of log</small></div>
     </div>
 
     {#if now && now.members.length > 0}<Members members={now.members} sharding={now.sharding} />{/if}
@@ -134,8 +140,8 @@
             </div>
           </div>
         {:else}
-          {#if now}<p class="fine"><CircleCheck />No issues.</p>
-          {:else}<p class="fine soft">{poll.failure ? "Unknown while the server does not answer." : "Loading…"}</p>{/if}
+          {#if now && seesIssues}<p class="fine"><CircleCheck />No issues.</p>
+          {:else}<p class="fine soft">{unknown}</p>{/if}
         {/each}
       </section>
       <section class="card" aria-label="Recent log">
@@ -148,7 +154,7 @@
               <span class="level {message.level}">{message.level}</span>
               <span class="message">{message.message}</span>
             </li>
-          {:else}<li class="soft none">{now ? "No messages since the start." : "No messages to show."}</li>{/each}
+          {:else}<li class="soft none">{now && session.sees("logs") ? "No messages since the start." : unknown}</li>{/each}
         </ul>
       </section>
     </div>

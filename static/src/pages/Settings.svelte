@@ -3,12 +3,14 @@
   import { reql, SYSTEM_DATABASE, systemTable } from "../api/reql";
   import type { Json } from "../api/types";
   import Access from "../components/Access.svelte";
+  import Loading from "../components/Loading.svelte";
   import PollFailure from "../components/PollFailure.svelte";
   import { formatBytes, formatDate, formatSeconds } from "../lib/format";
   import { Poll } from "../lib/poll.svelte";
   import { session } from "../lib/session.svelte";
   import { theme, type ThemeChoice } from "../lib/theme.svelte";
   import { toasts } from "../lib/toasts.svelte";
+  import { guardUnsaved } from "../lib/unsaved.svelte";
   import { momentOf } from "../lib/values";
   import type { ServerStatus } from "./dashboard";
 
@@ -49,6 +51,7 @@
   const status = $derived(answer.value?.statuses.find(({ id }) => id === config?.id));
   const started = $derived(momentOf(status?.process.time_started));
   const changed = $derived((name !== null && name !== config?.name) || (tags !== null && tags !== config?.tags.join(", ")));
+  guardUnsaved(() => changed);
 
   const writable = $derived(session.may("write", { database: SYSTEM_DATABASE, table: "server_config" }));
 
@@ -85,7 +88,9 @@
   <header><h1>Settings</h1></header>
   {#if !answer.denied}<PollFailure poll={answer} what="the settings of the server" />{/if}
   <div class="columns">
-    {#if !answer.denied}
+    {#if answer.loading}
+      <div class="card"><Loading /></div>
+    {:else if !answer.denied && answer.value}
       <form class="card" onsubmit={save}>
         <header>
           <h2>Server</h2>
@@ -131,7 +136,7 @@
       </div>
     </section>
 
-    {#if !answer.denied}
+    {#if !answer.denied && answer.value}
       <section class="card">
         <header><h2>Process</h2></header>
         {#if status}

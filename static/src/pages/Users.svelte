@@ -5,6 +5,7 @@
   import { run, write } from "../api/client";
   import { reql, systemTable } from "../api/reql";
   import type { PermissionRow } from "../api/types";
+  import Loading from "../components/Loading.svelte";
   import PollFailure from "../components/PollFailure.svelte";
   import Confirm from "../components/Confirm.svelte";
   import { Poll } from "../lib/poll.svelte";
@@ -75,6 +76,7 @@
     {#if !users.denied}<button class="button primary" type="button" onclick={() => (passwordOf = null)}><Plus />User</button>{/if}
   </header>
   <PollFailure poll={users} what="users and their permissions" />
+  {#if users.loading}<Loading />{/if}
   <div class="stack">
     {#if users.value?.length === 1 && users.value[0]?.name === "admin"}
       <p class="notice info">There is only the user admin, who is meant for people who run the server. Give each program its own user, with a password and the permissions that it needs.</p>

@@ -3,6 +3,7 @@
   import Play from "@lucide/svelte/icons/play";
   import { onDestroy } from "svelte";
   import { reql, tableQuery } from "../api/reql";
+  import Loading from "../components/Loading.svelte";
   import Value from "../components/Value.svelte";
   import { QueryRun } from "../explorer/run.svelte";
   import type { TableInfo } from "../lib/catalog.svelte";
@@ -16,6 +17,8 @@
   const COLOURS = { inserted: "good", changed: "accent", deleted: "bad" };
   /** Maximum number of visible messages. */
   const SHOWN_MAX = 200;
+  /** Maximum number of visible fields of a change. */
+  const FIELDS_MAX = 12;
 
   const run = new QueryRun();
   const changes = $derived(run.rows.slice(0, SHOWN_MAX).filter(isChange));
@@ -39,7 +42,9 @@
 <div class="page">
   <header>
     <span class="tag {badge.colour}"><span class="dot"></span>{badge.label}</span>
-    <p class="soft figures" role="status">{plural(run.received, "change")} since you opened this page</p>
+    <p class="soft figures" role="status">
+      {#if run.status === "live" || run.received > 0}{plural(run.received, "change")} since you opened this page{/if}{run.received > SHOWN_MAX ? `; the last ${SHOWN_MAX} are shown` : ""}
+    </p>
     <span class="spacer"></span>
     {#if !run.active}
       <button class="button" type="button" onclick={start}><Play />Start again</button>
@@ -52,18 +57,21 @@
   {#if run.error}<p class="notice" role="alert">{run.error.message}</p>{/if}
   {#if run.gap}<p class="notice info">The connection was lost for too long: changes in between are missing.</p>{/if}
   {#if skipped && isDocument(skipped)}<p class="notice info">{skipped["error"]}</p>{/if}
-  {#if changes.length === 0}
-    <p class="empty soft">Waiting for the first change of <code>{place.table}</code>.</p>
+  {#if run.status === "running"}
+    <Loading />
+  {:else if changes.length === 0}
+    {#if run.status === "live"}<p class="empty soft">Waiting for the first change of <code>{place.table}</code>.</p>{/if}
   {:else}
     <ol class="card">
       {#each changes as change, index (run.received - index)}
         {@const kind = kindOf(change)}
         {@const document = change.new_val ?? change.old_val ?? {}}
+        {@const fields = differences(change, info.primary_key)}
         <li>
           <span class="tag {COLOURS[kind]}">{kind}</span>
           <span class="key"><Value value={document[info.primary_key]} length_max={60} /></span>
           <dl>
-            {#each differences(change, info.primary_key).slice(0, 12) as { field, before, after } (field)}
+            {#each fields.slice(0, FIELDS_MAX) as { field, before, after } (field)}
               <div>
                 <dt>{field}</dt>
                 <dd>
@@ -72,6 +80,7 @@
                 </dd>
               </div>
             {/each}
+            {#if fields.length > FIELDS_MAX}<div><dt>not shown</dt><dd>{plural(fields.length - FIELDS_MAX, "more field")}</dd></div>{/if}
           </dl>
         </li>
       {/each}

@@ -1,17 +1,19 @@
 <script lang="ts">
   import Trash from "@lucide/svelte/icons/trash-2";
-  import { messageOf, run } from "../api/client";
-  import { reql } from "../api/reql";
+  import { ApiError, messageOf, run } from "../api/client";
+  import { reql, tableQuery } from "../api/reql";
   import type { Document } from "../api/types";
   import CodeEditor from "../components/CodeEditor.svelte";
-  import Dialog from "../components/Dialog.svelte";
+  import EditDialog from "../components/EditDialog.svelte";
   import Fields from "../document/Fields.svelte";
   import { printNotation } from "../lib/notation";
   import { recall, remember } from "../lib/storage";
-  import { equalJson, printShort } from "../lib/values";
+  import { equalJson, fieldOf, printShort } from "../lib/values";
+  import Conflict from "./Conflict.svelte";
   import { deletion, editing } from "./editing.svelte";
-  import { parseDocument, type TableName } from "./edits";
+  import { CHANGED_MEANWHILE, parseDocument, type TableName } from "./edits";
   import type { IndexStatus } from "./indexes";
+  import { mergeEdits } from "./merge";
   import Similar from "./Similar.svelte";
 
   interface Props {
@@ -28,8 +30,13 @@
     onopen?: (document: Document) => void;
   }
 
-  let { place, primaryKey, document: shown, readOnly = false, indexes = [], onclose, onopen }: Props = $props();
+  let { place, primaryKey, document: opened, readOnly = false, indexes = [], onclose, onopen }: Props = $props();
 
+  /** The stored document on which the edit is based. After a conflict, it becomes that of the other user. */
+  // svelte-ignore state_referenced_locally
+  let shown = $state.raw(opened);
+  /** The current document, or null if it was deleted, after the server has refused an edit of an outdated one. */
+  let conflict = $state.raw<{ theirs: Document | null } | null>(null);
   // svelte-ignore state_referenced_locally
   let text = $state(shown ? printNotation(shown) : "{\n  \n}");
   /** A new document is usually pasted, so it begins as JSON. */
@@ -44,7 +51,8 @@
   let refused = $state(false);
   const typed = $derived(parseDocument(text, primaryKey, shown));
   const changed = $derived(typed.problem !== undefined || !equalJson(typed.document, shown ?? {}));
-  const savable = $derived(changed && valid && !busy && !readOnly);
+  const savable = $derived(changed && valid && !busy && !readOnly && !conflict);
+  const merge = $derived(conflict?.theirs && shown ? mergeEdits(shown, typed.problem === undefined ? typed.document : shown, conflict.theirs) : null);
   const hasSpecial = $derived(/\b(?:r\.\w+|Buffer\.from)\(|\$reql_type\$/.test(text));
   const title = $derived(shown ? printShort(shown[primaryKey] ?? null, 60) : `New document in ${place.table}`);
 
@@ -56,9 +64,34 @@
       onclose();
     } catch (error) {
       failure = messageOf(error);
+      if (error instanceof ApiError && error.status === 401) failure = "Your login has ended. Log in again in another tab, then save your changes here.";
+      if (failure === CHANGED_MEANWHILE) await examineConflict();
     } finally {
       busy = false;
     }
+  }
+
+  async function examineConflict(): Promise<void> {
+    if (!shown) {
+      failure = "A document with this key already exists.";
+      return;
+    }
+    try {
+      conflict = { theirs: await run<Document | null>(reql`${tableQuery(place.database, place.table)}.get(${shown[primaryKey] ?? null})`) };
+      failure = null;
+      editing.refresh();
+    } catch (error) {
+      failure = `${CHANGED_MEANWHILE} ${messageOf(error)}`;
+    }
+  }
+
+  /** Continues with the other user's document as the base, and with `next` in the editor. */
+  function resolve(next: Document | null | undefined): void {
+    if (!conflict) return;
+    if (next) text = printNotation(next);
+    shown = conflict.theirs;
+    conflict = null;
+    valid = true;
   }
 
   async function save(): Promise<void> {
@@ -69,7 +102,7 @@
     const after = typed.document;
     await attempt(async () => {
       // Generate a key for a new document without one, as the server does.
-      const key = after[primaryKey] ?? (await run<string>(reql`r.uuid()`));
+      const key = fieldOf(after, primaryKey) ?? (await run<string>(reql`r.uuid()`));
       const edit = { key, before: shown, after: { ...after, [primaryKey]: key } };
       await editing.make({ label: `${shown ? "Changed" : "Inserted"} ${printShort(key, 40)}.`, place, edits: [edit] });
     });
@@ -96,7 +129,16 @@
 
 <svelte:window onkeydown={pressed} />
 
-<Dialog {title} side {onclose}>
+<EditDialog {title} side dirty={changed || !valid} {onclose}>
+  {#if conflict}
+    <Conflict
+      changes={merge?.changes ?? null}
+      edited={changed || !valid}
+      valid={valid && typed.problem === undefined}
+      onkeep={() => resolve(merge?.document)}
+      ondiscard={() => resolve(conflict?.theirs)}
+    />
+  {/if}
   <div class="segments" role="group" aria-label="View">
     <button type="button" aria-pressed={view === "fields"} disabled={typed.problem !== undefined} onclick={() => choose("fields")}>Fields</button>
     <button type="button" aria-pressed={view === "json"} onclick={() => choose("json")}>JSON</button>
@@ -105,7 +147,9 @@
   {#if view === "similar" && shown && onopen}
     <Similar {place} {primaryKey} {vectors} document={shown} {onopen} locked={changed} />
   {:else if view === "fields" && typed.problem === undefined}
-    <Fields document={typed.document} {primaryKey} stored={shown !== null} {readOnly} onchange={(next) => (text = printNotation(next))} bind:valid />
+    {#key shown}
+      <Fields document={typed.document} {primaryKey} stored={shown !== null} {readOnly} onchange={(next) => (text = printNotation(next))} bind:valid />
+    {/key}
   {:else}
     <div class="edit card">
       <CodeEditor bind:value={text} label="Document as JSON" {readOnly} autofocus onrun={() => savable && save()} />
@@ -117,17 +161,17 @@
   {#if failure}<p class="notice" role="alert">{failure}</p>{/if}
   {#if typed.problem !== undefined && refused}<p class="notice" role="alert">{typed.problem}</p>
   {:else if typed.problem !== undefined && changed && text.trim().length > 3}<p class="soft problem">{typed.problem}</p>{/if}
-  {#snippet footer()}
+  {#snippet buttons(cancel)}
     {#if shown && !readOnly}
-      <button class="button danger" type="button" disabled={busy} onclick={remove}><Trash />Delete</button>
+      <button class="button danger" type="button" disabled={busy || conflict !== null} onclick={remove}><Trash />Delete</button>
       <span class="spacer"></span>
     {/if}
-    <button class="button" type="button" onclick={onclose}>{readOnly ? "Close" : "Cancel"}</button>
+    <button class="button" type="button" onclick={cancel}>{readOnly ? "Close" : "Cancel"}</button>
     {#if !readOnly}<button class="button primary" type="button" title="Ctrl S" disabled={!savable || typed.problem !== undefined} onclick={save}>
       {shown ? "Save" : "Insert"}
     </button>{/if}
   {/snippet}
-</Dialog>
+</EditDialog>
 
 <style>
   .segments {

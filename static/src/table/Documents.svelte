@@ -10,6 +10,7 @@
   import CodeEditor from "../components/CodeEditor.svelte";
   import ExportMenu from "../components/ExportMenu.svelte";
   import Grid from "../components/Grid.svelte";
+  import Loading from "../components/Loading.svelte";
   import { reqlSupport } from "../editor/reql";
   import { knowledgeOf } from "../explorer/knowledge";
   import { catalog, type TableInfo } from "../lib/catalog.svelte";
@@ -18,7 +19,6 @@
   import { session } from "../lib/session.svelte";
   import { terms } from "../lib/terms.svelte";
   import { toasts } from "../lib/toasts.svelte";
-  import { columnsOf } from "../lib/values";
   import DropArea from "../import/DropArea.svelte";
   import DocumentPanel from "./DocumentPanel.svelte";
   import { deletion, editing } from "./editing.svelte";
@@ -37,32 +37,44 @@
   let typed = $state("");
   /** The selected documents by position. They are kept even if their rows are no longer loaded. */
   let chosen = $state.raw<ReadonlyMap<number, Document>>(new Map());
-  let opened = $state<{ document: Document | null; index: number } | null>(null);
-  const columns = $derived(columnsOf(rows.sample(), info.primary_key));
+  let opened = $state.raw<{ document: Document | null; index: number } | null>(null);
   /** Indexes that are searched have no order. */
-  const searched = $derived(new Set(indexes.filter(({ geo, kind }) => geo || kind).map(({ index }) => index)));
-  const sortable = $derived([info.primary_key, ...info.indexes.filter((index) => !searched.has(index))]);
+  const ordered = $derived(indexes.filter(({ ready, geo, kind }) => ready && !geo && !kind));
+  const sortable = $derived([info.primary_key, ...ordered.map(({ index }) => index)]);
   const writable = $derived(session.may("write", place));
   const exported = $derived.by(() => {
-    if (rows.filter) return rows.searching ? "All documents found" : `The ${plural(rows.count, "document")} found`;
-    return rows.order.index === info.primary_key ? `All ${formatCount(rows.count)} documents` : `The ${plural(rows.count, "document")} in “${rows.order.index}”`;
+    const isCounted = !rows.loading && !rows.failure && !rows.more;
+    if (rows.filter) return isCounted ? `The ${plural(rows.count, "document")} found` : "All documents found";
+    return isCounted ? `All ${formatCount(rows.count)} documents` : "All documents";
+  });
+  const found = $derived.by(() => {
+    if (!rows.filter || rows.loading || rows.failure) return "";
+    const rest = rows.more && rows.count >= FILTERED_ROWS_MAX ? ", the rest is not shown" : "";
+    return `${formatCount(rows.count)}${rows.more ? "+" : ""} found${rest}`;
   });
 
   // Load at the beginning and after each edit.
   $effect(() => {
     void editing.version;
-    untrack(() => {
-      chosen = new Map();
-      void rows.reload();
-    });
+    untrack(() => void rows.reload());
+  });
+
+  // The positions of the selected documents change with each reload, order and filter.
+  $effect(() => {
+    void rows.loading;
+    chosen = new Map();
   });
 
   $effect(() => {
-    if (columns.length > 0) catalog.learnFields(place.database, place.table, columns);
+    if (rows.columns.length > 0) catalog.learnFields(place.database, place.table, rows.columns);
   });
 
   // Complete the fields of this table in the filter.
   const filterSupport = reqlSupport(() => ({ ...knowledgeOf(place.database), thisTable: place.table }));
+
+  function orderBy(name: string): void {
+    rows.setOrder(name, ordered.some(({ index, multi }) => index === name && multi));
+  }
 
   function choose(index: number): void {
     const next = new Map(chosen);
@@ -122,14 +134,12 @@
     {/if}
     <label class="row sort">
       <span class="soft">order by</span>
-      <select class="input" aria-label="Order by" value={rows.order.index} onchange={(event) => rows.setOrder(event.currentTarget.value)}>
-        {#each sortable as index (index)}<option>{index}</option>{/each}
+      <select class="input" aria-label="Order by" value={rows.order.index} onchange={(event) => orderBy(event.currentTarget.value)}>
+        {#each sortable as index (index)}<option value={index}>{index}</option>{/each}
       </select>
     </label>
     <span class="spacer"></span>
-    <p class="soft figures count" role="status">
-      {#if rows.filter}{formatCount(rows.count)}{rows.searching ? "+" : ""} found{#if rows.count >= FILTERED_ROWS_MAX}, the rest is not shown{/if}{/if}
-    </p>
+    <p class="soft figures count" role="status">{rows.loading && rows.count > 0 ? "Loading…" : found}</p>
     <div class="row actions">
       {#if chosen.size > 0}
         <button class="button danger" type="button" title="Delete the ticked documents (Delete)" onclick={remove}><Trash />Delete {formatCount(chosen.size)}</button>
@@ -148,26 +158,30 @@
   </div>
   {#if rows.failure}<p class="notice" role="alert">{rows.failure}</p>{/if}
   <div class="grid">
-    {#if rows.count === 0 && !rows.searching}
+    {#if rows.count === 0}
       <div class="empty">
-        {#if rows.filter}
+        {#if rows.loading}
+          <Loading text={rows.filter ? "Searching…" : "Loading…"} />
+        {:else if rows.failure}
+          <button class="button" type="button" onclick={() => rows.reload()}>Try again</button>
+        {:else if rows.filter}
           <p class="soft">No documents match this filter.</p>
-        {:else if !rows.failure}
-          <p class="soft">No documents{rows.order.index === info.primary_key ? " yet" : ` in the index “${rows.order.index}”`}.</p>
+        {:else}
+          <p class="soft">No documents yet.</p>
           {#if writable}<button class="button" type="button" onclick={() => (opened = { document: null, index: -1 })}><Plus />Insert the first one</button>{/if}
         {/if}
       </div>
     {:else}
       <Grid
         label="Documents of {place.table}"
-        {columns}
+        columns={rows.columns}
         count={rows.count}
         row={(index) => rows.row(index)}
         onview={(first, end) => rows.look(first, end)}
         onopen={open}
         {sortable}
         sorted={{ column: rows.order.index, descending: rows.order.descending }}
-        onsort={(column) => rows.setOrder(column)}
+        onsort={orderBy}
         chosen={writable ? chosen : undefined}
         onchoose={choose}
         active={opened?.index ?? -1}

@@ -4,6 +4,7 @@
   import { run } from "../api/client";
   import { reql, tableQuery } from "../api/reql";
   import Confirm from "../components/Confirm.svelte";
+  import Loading from "../components/Loading.svelte";
   import { catalog, type TableInfo } from "../lib/catalog.svelte";
   import { Poll } from "../lib/poll.svelte";
   import { session } from "../lib/session.svelte";
@@ -84,6 +85,7 @@
         {/each}
       </tbody>
     </table>
+    {#if indexes.loading}<Loading />{/if}
   </div>
 </div>
 

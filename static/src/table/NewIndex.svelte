@@ -2,7 +2,7 @@
   import { messageOf, run } from "../api/client";
   import { Query, reql, tableQuery } from "../api/reql";
   import CodeEditor from "../components/CodeEditor.svelte";
-  import Dialog from "../components/Dialog.svelte";
+  import EditDialog from "../components/EditDialog.svelte";
   import { reqlSupport } from "../editor/reql";
   import { knowledgeOf } from "../explorer/knowledge";
   import { catalog } from "../lib/catalog.svelte";
@@ -27,9 +27,9 @@
 
   function functionQuery(): Query {
     if (kind === "function") return new Query(text);
-    if (kind === "field") return fieldQuery(field);
+    if (kind === "field") return fieldQuery(field, known);
     const parts = field.split(",").filter((part) => part.trim() !== "");
-    return new Query(`[${parts.map((part) => fieldQuery(part).text).join(", ")}]`);
+    return new Query(`[${parts.map((part) => fieldQuery(part, known).text).join(", ")}]`);
   }
 
   async function create(event: SubmitEvent): Promise<void> {
@@ -46,7 +46,7 @@
   }
 </script>
 
-<Dialog title="New index on {place.table}" {onclose}>
+<EditDialog title="New index on {place.table}" dirty={text.trim() !== ""} {onclose}>
   <form id="new-index" class="stack" onsubmit={create}>
     <div class="segments" role="group" aria-label="What is indexed">
       <button type="button" aria-pressed={kind === "field"} onclick={() => (kind = "field")}>One field</button>
@@ -78,11 +78,11 @@
     </div>
     {#if failure}<p class="notice" role="alert">{failure}</p>{/if}
   </form>
-  {#snippet footer()}
-    <button class="button" type="button" onclick={onclose}>Cancel</button>
+  {#snippet buttons(cancel)}
+    <button class="button" type="button" onclick={cancel}>Cancel</button>
     <button class="button primary" type="submit" form="new-index">Create</button>
   {/snippet}
-</Dialog>
+</EditDialog>
 
 <style>
   .area {

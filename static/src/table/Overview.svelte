@@ -2,10 +2,12 @@
   import Plus from "@lucide/svelte/icons/plus";
   import Trash from "@lucide/svelte/icons/trash-2";
   import Upload from "@lucide/svelte/icons/upload";
+  import { untrack } from "svelte";
   import { run } from "../api/client";
-  import { reql, SYSTEM_DATABASE } from "../api/reql";
+  import { Query, reql, SYSTEM_DATABASE, tableQuery } from "../api/reql";
   import Access from "../components/Access.svelte";
   import Confirm from "../components/Confirm.svelte";
+  import Loading from "../components/Loading.svelte";
   import Tour from "../components/Tour.svelte";
   import { catalog, likelyDatabase, type TableInfo } from "../lib/catalog.svelte";
   import DropArea from "../import/DropArea.svelte";
@@ -34,7 +36,15 @@
   );
   const configurable = $derived(catalog.databases.filter((database) => session.may("config", { database })));
   const likely = $derived(likelyDatabase(configurable));
-  const documents = $derived([...(sizes.value?.counts.values() ?? [])].reduce((sum, count) => sum + count, 0));
+  const summary = $derived.by(() => {
+    const parts = [`${plural(catalog.tables.length, "table")} in ${plural(catalog.databases.length, "database")}`];
+    const counts = [...(sizes.value?.counts.values() ?? [])];
+    const documents = plural(counts.reduce((sum, count) => sum + count, 0), "document");
+    if (counts.length >= catalog.tables.length) parts.push(documents);
+    else if (counts.length > 0) parts.push(`at least ${documents}`);
+    if (sizes.value?.storage) parts.push(`${formatBytes(diskBytes(sizes.value.storage))} on disk`);
+    return parts.join(", ");
+  });
 
   void catalog.load().then(() => sizes.refresh());
 
@@ -53,13 +63,19 @@
   async function lostDocuments(): Promise<number> {
     const target = dropping;
     if (!target) return 0;
+    if (!session.may("read", { database: target.database, ...(target.table ? { table: target.table } : {}) })) throw new Error("The user may not count them.");
     const tables = target.table ? [target.table] : catalog.tableNames(target.database);
-    return tables.reduce((sum, name) => sum + (sizes.value?.counts.get(`${target.database}.${name}`) ?? 0), 0);
+    const counts = tables.map((name) => reql`${tableQuery(target.database, name)}.count()`);
+    return run<number>(new Query(`r.expr([${counts.join(", ")}]).sum()`));
   }
 
   /** Whether the user may read the statistics of tables. */
   const measured = $derived(session.sees("stats"));
-  const rateOf = (table: TableInfo, field: "reads" | "writes"): number => sizes.value?.rates.get(table.id)?.[field] ?? 0;
+
+  function rateOf(table: TableInfo, field: "reads" | "writes"): string {
+    const rate = sizes.value?.rates.get(table.id)?.[field];
+    return rate === undefined ? "–" : formatShort(rate);
+  }
 </script>
 
 <DropArea place={likely === undefined ? null : { database: likely }}>
@@ -68,10 +84,7 @@
   <header>
     <div>
       <h1>Tables</h1>
-      <p class="soft figures">
-        {plural(catalog.tables.length, "table")} in {plural(catalog.databases.length, "database")},
-        {plural(documents, "document")}{#if sizes.value?.storage}, {formatBytes(diskBytes(sizes.value.storage))} on disk{/if}
-      </p>
+      <p class="soft figures">{#if catalog.loaded}{summary}{:else}&nbsp;{/if}</p>
     </div>
     <span class="spacer"></span>
     <input class="input search" type="search" placeholder="Find a table" aria-label="Find a table" bind:value={search} />
@@ -80,8 +93,10 @@
     {#if configurable.length > 0}<button class="button primary" type="button" onclick={() => (creating = { database: likely ?? "test" })}><Plus />Table</button>{/if}
   </header>
 
-  {#if catalog.failure}<p class="notice" role="alert">{catalog.failure}</p>{/if}
-  {#if catalog.restricted && catalog.tables.length === 0}<Access />{/if}
+  {#if catalog.failure}<p class="notice" role="alert">{catalog.failure}</p>
+  {:else if !catalog.loaded}<Loading />
+  {:else if sizes.failure}<p class="notice" role="alert">The sizes of the tables could not be read. {sizes.failure}</p>{/if}
+  {#if catalog.loaded && catalog.restricted && catalog.tables.length === 0}<Access />{/if}
   {#if session.may("config", {})}<Tour tables={catalog.tables.length} onloaded={() => sizes.refresh()} />{/if}
 
   <div class="stack groups">
@@ -114,8 +129,8 @@
                     <td class="number">{count === undefined ? "–" : formatCount(count)}</td>
                     {#if measured}
                       <td class="number">{bytes === undefined ? "–" : `≈ ${formatBytes(bytes)}`}</td>
-                      <td class="number rate">{formatShort(rateOf(table, "reads"))}</td>
-                      <td class="number rate">{formatShort(rateOf(table, "writes"))}</td>
+                      <td class="number rate">{rateOf(table, "reads")}</td>
+                      <td class="number rate">{rateOf(table, "writes")}</td>
                     {/if}
                     <td><code>{table.primary_key}</code></td>
                     <td class="indexes">{#if table.indexes.length > 0}<a class="soft" href={href(["tables", database, table.name, "indexes"])}>{plural(table.indexes.length, "index", "indexes")}</a>{/if}</td>
@@ -133,11 +148,11 @@
             </table>
           </div>
         {:else}
-          <p class="none soft">No tables yet.</p>
+          <p class="none soft">{catalog.tableNames(database).length > 0 ? `No table matches “${search}”.` : "No tables yet."}</p>
         {/if}
       </section>
     {:else}
-      {#if search}<p class="soft">No table or database matches “{search}”.</p>{/if}
+      {#if search && catalog.loaded}<p class="soft">No table or database matches “{search}”.</p>{/if}
     {/each}
     {#if catalog.systemTables.length > 0}
       <section class="card" aria-label="System tables">
@@ -166,12 +181,12 @@
 {#if dropping}
   {@const name = dropping.table ?? dropping.database}
   <Confirm title="Drop {dropping.table ? 'table' : 'database'} {name}?" action="Drop {name}" typed={name} onconfirm={drop} onclose={() => (dropping = null)}>
-    {#await lostDocuments() then lost}
-      <p>
-        {lost > 0 ? `${plural(lost, "document")} will be lost.` : "It contains no documents."}
-        This cannot be undone.
-      </p>
-    {/await}
+    <p>
+      {#await untrack(lostDocuments)}Counting its documents…
+      {:then lost}{lost > 0 ? `${plural(lost, "document")} will be lost.` : "It contains no documents."}
+      {:catch}Its documents, which could not be counted, will be lost.{/await}
+      This cannot be undone.
+    </p>
   </Confirm>
 {/if}
 

@@ -1,7 +1,8 @@
 <script lang="ts">
-  import { messageOf, run } from "../api/client";
+  import { batchesOf, messageOf, run } from "../api/client";
   import { reql, tableQuery } from "../api/reql";
   import type { Document } from "../api/types";
+  import Loading from "../components/Loading.svelte";
   import type { TableInfo } from "../lib/catalog.svelte";
   import { formatCount } from "../lib/format";
   import { session } from "../lib/session.svelte";
@@ -12,33 +13,50 @@
 
   let { place, info }: { place: TableName; info: TableInfo } = $props();
 
-  /** Maximum number of documents on the map. */
-  const DOCUMENTS_MAX = 10_000;
+  /** Maximum number of documents on the map, and their maximum length as JSON. */
+  const DOCUMENTS_MAX = 100_000;
+  const LENGTH_MAX = 200_000_000;
 
-  let documents = $state.raw<Document[]>([]);
+  let loaded = $state.raw<{ documents: Document[]; missing: string | null } | null>(null);
   let failure = $state<string | null>(null);
   let opened = $state.raw<Document | null>(null);
 
-  async function load(): Promise<void> {
-    try {
-      documents = await run<Document[]>(reql`${tableQuery(place.database, place.table)}.limit(${DOCUMENTS_MAX})`);
-      failure = null;
-    } catch (error) {
-      failure = messageOf(error);
+  async function load(signal: AbortSignal): Promise<NonNullable<typeof loaded>> {
+    const table = tableQuery(place.database, place.table);
+    const documents: Document[] = [];
+    let length = 0;
+    for await (const batch of batchesOf(reql`${table}.limit(${DOCUMENTS_MAX})`, {}, signal)) {
+      documents.push(...(batch as Document[]));
+      length += JSON.stringify(batch).length;
+      if (length >= LENGTH_MAX) break;
     }
+    const isCut = length >= LENGTH_MAX || documents.length >= DOCUMENTS_MAX;
+    const total = isCut ? await run<number>(reql`${table}.count()`, {}, signal) : 0;
+    const missing = total > documents.length ? `Only the first ${formatCount(documents.length)} of ${formatCount(total)} documents are shown.` : null;
+    return { documents, missing };
   }
 
   // Load at the beginning and after each edit.
   $effect(() => {
     void editing.version;
-    void load();
+    const leaving = new AbortController();
+    load(leaving.signal).then(
+      (result) => !leaving.signal.aborted && ([loaded, failure] = [result, null]),
+      (error: unknown) => !leaving.signal.aborted && ([loaded, failure] = [null, messageOf(error)]),
+    );
+    return () => leaving.abort();
   });
 </script>
 
 <div class="places">
-  {#if failure}<p class="notice" role="alert">{failure}</p>{/if}
-  {#if documents.length >= DOCUMENTS_MAX}<p class="notice info">The map shows the first {formatCount(DOCUMENTS_MAX)} documents.</p>{/if}
-  <div class="map"><MapView rows={documents} onopen={(row) => (opened = documents[row] ?? null)} /></div>
+  {#if failure}
+    <p class="notice" role="alert">{failure}</p>
+  {:else if loaded}
+    {@const { documents, missing } = loaded}
+    <div class="map"><MapView rows={documents} {missing} onopen={(row) => (opened = documents[row] ?? null)} /></div>
+  {:else}
+    <Loading />
+  {/if}
 </div>
 {#if opened}
   <DocumentPanel {place} primaryKey={info.primary_key} document={opened} readOnly={!session.may("write", place)} onclose={() => (opened = null)} />

@@ -24,7 +24,7 @@
     event.preventDefault();
     const name = field.trim();
     try {
-      await run(reql`${tableQuery(place.database, place.table)}.indexCreate(${name}, ${fieldQuery(name)})`);
+      await run(reql`${tableQuery(place.database, place.table)}.indexCreate(${name}, ${fieldQuery(field, known)})`);
       field = "";
       onmade();
     } catch (error) {

@@ -61,7 +61,7 @@
       <table class="table">
         <thead><tr><th>Field</th><th class="number">Present</th><th>Types</th><th>Values</th></tr></thead>
         <tbody>
-          {#each fields as field (field.path.join("\u001f"))}
+          {#each fields as field (JSON.stringify(field.path))}
             <tr>
               <td class="name" style:padding-left="{16 + (field.path.length - 1) * 18}px">
                 <code class:item={field.path.at(-1) === ITEMS}>{nameOf(field)}</code>

@@ -6,7 +6,7 @@
   import type { TableInfo } from "../lib/catalog.svelte";
   import { plural } from "../lib/format";
   import { session } from "../lib/session.svelte";
-  import { printShort } from "../lib/values";
+  import { identityOf, printShort } from "../lib/values";
   import DocumentPanel from "./DocumentPanel.svelte";
   import { editing } from "./editing.svelte";
   import type { TableName } from "./edits";
@@ -29,6 +29,7 @@
   const index = $derived(texts.includes(chosen) ? chosen : texts[0]);
   let typed = $state("");
   let matches = $state.raw<Match[] | null>(null);
+  let searching = $state(false);
   let failure = $state<string | null>(null);
   let opened = $state.raw<Document | null>(null);
 
@@ -36,6 +37,7 @@
   $effect(() => {
     void editing.version;
     const [text, of] = [typed.trim(), index];
+    searching = text !== "" && of !== undefined;
     if (text === "" || of === undefined) {
       matches = failure = null;
       return;
@@ -44,8 +46,8 @@
     const timer = setTimeout(() => {
       const query = reql`${tableQuery(place.database, place.table)}.getNearest({text: ${text}, highlight: true}, {index: ${of}, maxResults: ${RESULTS_MAX}})`;
       run<Match[]>(query).then(
-        (found) => current && ([matches, failure] = [found, null]),
-        (error: unknown) => current && ([matches, failure] = [null, messageOf(error)]),
+        (found) => current && ([matches, failure, searching] = [found, null, false]),
+        (error: unknown) => current && ([matches, failure, searching] = [null, messageOf(error), false]),
       );
     }, PAUSE_MS);
     return () => {
@@ -60,18 +62,18 @@
     <label class="box"><SearchIcon /><input class="input" type="search" aria-label="Search" placeholder={'Words, "a phrase", begin*, -without'} bind:value={typed} /></label>
     {#if texts.length > 1}
       <select class="input index" aria-label="Index" bind:value={() => index, (next) => (chosen = next ?? "")}>
-        {#each texts as name (name)}<option>{name}</option>{/each}
+        {#each texts as name (name)}<option value={name}>{name}</option>{/each}
       </select>
     {/if}
     <p class="soft" role="status">
-      {#if matches}{matches.length >= RESULTS_MAX ? `The best ${RESULTS_MAX} documents` : plural(matches.length, "document")}{/if}
+      {#if searching}Searching…{:else if matches}{matches.length >= RESULTS_MAX ? `The best ${RESULTS_MAX} documents` : plural(matches.length, "document")}{/if}
     </p>
   </div>
   {#if failure}<p class="notice" role="alert">{failure}</p>{/if}
   {#if texts.length === 0}<p class="notice info">This table has no text index yet.</p>{/if}
   {#if matches && matches.length > 0}
     <ol class="card results">
-      {#each matches as { doc, highlights } (printShort(doc[info.primary_key] ?? null))}
+      {#each matches as { doc, highlights } (identityOf(doc, info.primary_key))}
         <li>
           <button type="button" onclick={() => (opened = doc)}>
             <code>{printShort(doc[info.primary_key] ?? null, 60)}</code>

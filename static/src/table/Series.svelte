@@ -4,7 +4,9 @@
   import { Query, reql, tableQuery } from "../api/reql";
   import type { Json } from "../api/types";
   import Axes from "../chart/Axes.svelte";
-  import { formatCount, formatSeconds } from "../lib/format";
+  import Loading from "../components/Loading.svelte";
+  import Omissions from "../components/Omissions.svelte";
+  import { formatCount, formatSeconds, plural } from "../lib/format";
   import { momentOf } from "../lib/values";
   import type { TableName } from "./edits";
   import { ordersBy, type IndexStatus } from "./indexes";
@@ -35,6 +37,9 @@
     time: string;
     value: string;
     step_s: number;
+    /** Number of documents without a time, and of those in the time span without a number. */
+    timeless: number;
+    valueless: number;
   }
 
   const fields = $derived(seriesFields(sample));
@@ -52,6 +57,7 @@
   $effect(() => {
     void rounds;
     if (time === undefined || value === undefined || !allowed) return;
+    plot = failure = null;
     const leaving = new AbortController();
     load(time, value, chosen.method, span_s, leaving.signal).then(
       (loaded) => !leaving.signal.aborted && ([plot, failure] = [loaded, null]),
@@ -69,15 +75,25 @@
     const end = (order: string): Query =>
       index ? reql`${times}.orderBy({index: ${new Query(`r.${order}`)}(${index})}).nth(0)` : reql`${times}.${new Query(order === "asc" ? "min" : "max")}(${time})`;
     const ends = await run<[number, number] | null>(reql`[${end("asc")}(${time}).toEpochTime(), ${end("desc")}(${time}).toEpochTime()].default(null)`, {}, signal);
-    if (ends === null) return { points: [], time, value, step_s: 0 };
+    if (ends === null) return { points: [], time, value, step_s: 0, timeless: 0, valueless: 0 };
     const [first, last] = ends;
     const start = span_s === null ? first : Math.max(last - span_s, first);
     const step_s = stepFor(last - start);
     const from = reql`r.epochTime(${start})`;
     const rows = index ? reql`${table}.between(${from}, r.epochTime(${LAST_TIME_S}), {index: ${index}})` : reql`${times}.filter(r.row(${time}).ge(${from}))`;
-    const found = await run<{ time: Json; value: number | null }[]>(reql`${rows}.resample(${time}, ${value}, ${step_s}, {method: ${method}}).coerceTo("array")`, {}, signal);
+    const type = reql`r.row(${value}).default(null).typeOf()`;
+    const numbers = reql`${rows}.filter(${type}.eq("NUMBER"))`;
+    const [found, timeless, valueless] = await run<[{ time: Json; value: number | null }[], number, number]>(
+      reql`[
+        ${numbers}.resample(${time}, ${value}, ${step_s}, {method: ${method}}).coerceTo("array"),
+        ${table}.count().sub(${times}.count()),
+        ${rows}.filter(${type}.ne("NUMBER")).count()
+      ]`,
+      {},
+      signal,
+    );
     const points = found.flatMap(({ time: at, value }): [number, number][] => (value === null ? [] : [[momentOf(at)?.getTime() ?? 0, value]]));
-    return { points, time, value, step_s };
+    return { points, time, value, step_s, timeless, valueless };
   }
 </script>
 
@@ -85,7 +101,7 @@
   <div class="choices">
     <label class="row"><span class="soft">Show</span>
       <select class="input" aria-label="Value" value={value ?? ""} onchange={(event) => (chosen.value = event.currentTarget.value)}>
-        {#each fields.numbers as name (name)}<option>{name}</option>{/each}
+        {#each fields.numbers as name (name)}<option value={name}>{name}</option>{/each}
       </select>
     </label>
     <select class="input" aria-label="Method" bind:value={chosen.method}>
@@ -93,7 +109,7 @@
     </select>
     <label class="row"><span class="soft">by</span>
       <select class="input" aria-label="Time" value={time ?? ""} onchange={(event) => (chosen.time = event.currentTarget.value)}>
-        {#each fields.times as name (name)}<option>{name}</option>{/each}
+        {#each fields.times as name (name)}<option value={name}>{name}</option>{/each}
       </select>
     </label>
     <div class="segments" role="group" aria-label="Time span">
@@ -111,7 +127,15 @@
     </p>
   {:else if plot?.points.length === 0}<p class="notice info">There are no values in this time.</p>
   {:else if plot}
+    <Omissions
+      notes={[
+        plot.timeless > 0 ? `Left out: ${plural(plot.timeless, "document")} without a time in “${plot.time}”.` : null,
+        plot.valueless > 0 ? `Left out: ${plural(plot.valueless, "document")} without a number in “${plot.value}”.` : null,
+      ]}
+    />
     <div class="canvas"><Axes shape="line" points={plot.points} bins={[]} isTime names={[plot.time, plot.value]} /></div>
+  {:else if !failure}
+    <Loading />
   {/if}
 </div>
 

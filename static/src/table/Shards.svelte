@@ -1,4 +1,5 @@
 <script lang="ts">
+  import Loading from "../components/Loading.svelte";
   import { formatCount } from "../lib/format";
   import { Poll } from "../lib/poll.svelte";
   import type { TableName } from "./edits";
@@ -17,7 +18,9 @@
 
 <div class="page stack">
   {#if poll.failure}<p class="notice" role="alert">{poll.failure}</p>{/if}
-  {#if layout?.shards.length === 1}
+  {#if poll.loading}
+    <Loading />
+  {:else if layout?.shards.length === 1}
     <p class="soft">This table has one shard, so every server stores all of its documents.</p>
   {:else if layout}
     <p class="soft">Each shard is a range of primary keys. Its documents are stored on the servers of its replicas.</p>

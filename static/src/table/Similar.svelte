@@ -2,8 +2,9 @@
   import { messageOf, run } from "../api/client";
   import { Query, reql, tableQuery } from "../api/reql";
   import type { Document } from "../api/types";
+  import Loading from "../components/Loading.svelte";
   import { formatMark } from "../lib/format";
-  import { printShort } from "../lib/values";
+  import { identityOf, printShort } from "../lib/values";
   import type { TableName } from "./edits";
   import { functionOfIndex, type IndexStatus } from "./indexes";
 
@@ -29,12 +30,13 @@
   $effect(() => {
     if (!index) return;
     let current = true;
+    found = failure = null;
     const table = tableQuery(place.database, place.table);
     // The function of the index returns the vector of the document.
     const vector = reql`${table}.get(${shown[primaryKey] ?? null}).do(${new Query(functionOfIndex(index))})("vector")`;
     const nearest = reql`${vector}.do(vector => ${table}.getNearest({vector: vector}, {index: ${index.index}, maxResults: ${RESULTS_MAX + 1}}))`;
     run<{ dist: number; doc: Document }[]>(nearest).then(
-      (rows) => current && ([found, failure] = [rows.filter(({ doc }) => printShort(doc[primaryKey] ?? null) !== printShort(shown[primaryKey] ?? null)).slice(0, RESULTS_MAX), null]),
+      (rows) => current && ([found, failure] = [rows.filter(({ doc }) => identityOf(doc, primaryKey) !== identityOf(shown, primaryKey)).slice(0, RESULTS_MAX), null]),
       (error: unknown) => current && ([found, failure] = [null, messageOf(error)]),
     );
     return () => (current = false);
@@ -50,15 +52,15 @@
 <div class="similar">
   {#if vectors.length > 1}
     <select class="input" aria-label="Index" bind:value={() => index?.index, (next) => (chosen = next ?? "")}>
-      {#each vectors as { index: name } (name)}<option>{name}</option>{/each}
+      {#each vectors as { index: name } (name)}<option value={name}>{name}</option>{/each}
     </select>
   {/if}
   {#if locked}<p class="notice info">Save or cancel your changes to open another document.</p>{/if}
-  {#if failure}<p class="notice" role="alert">{failure}</p>{/if}
+  {#if failure}<p class="notice" role="alert">{failure}</p>{:else if !found}<Loading />{/if}
   {#if found?.length === 0}<p class="soft">There are no other documents in the index.</p>{/if}
   {#if found && found.length > 0}
     <ol class="results" aria-label="Similar documents">
-      {#each found as { dist, doc } (printShort(doc[primaryKey] ?? null))}
+      {#each found as { dist, doc } (identityOf(doc, primaryKey))}
         <li>
           <button type="button" disabled={locked} onclick={() => onopen(doc)}>
             <code>{printShort(doc[primaryKey] ?? null, 40)}</code><span class="figures soft">distance {formatMark(Number(dist.toPrecision(3)))}</span>

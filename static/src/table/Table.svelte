@@ -1,9 +1,10 @@
 <script lang="ts">
   import ChevronRight from "@lucide/svelte/icons/chevron-right";
   import Terminal from "@lucide/svelte/icons/terminal";
-  import { run } from "../api/client";
+  import { messageOf, run } from "../api/client";
   import { reql, tableQuery } from "../api/reql";
   import type { Json } from "../api/types";
+  import Loading from "../components/Loading.svelte";
   import { catalog } from "../lib/catalog.svelte";
   import { formatCount } from "../lib/format";
   import { Poll } from "../lib/poll.svelte";
@@ -56,20 +57,25 @@
   async function look(): Promise<void> {
     await catalog.load();
     looked = true;
+    // The pending request may have begun before the table was known.
     await count.refresh();
+    if (count.value === undefined) await count.refresh();
   }
 
   const tabs = $derived(TABS.filter(([name, , right]) => (right === null || session.may(right, place)) && (useful[name] !== false || tab === name)));
   const allowed = $derived(tabs.some(([name]) => name === tab));
 
   // Some tabs are only shown for tables with places, with times and numbers, with a text index, or with several shards or servers.
-  let sample = $state.raw<Json[]>([]);
-  let indexes = $state.raw<IndexStatus[]>([]);
+  // The sample and the indexes are null until they are loaded.
+  let sample = $state.raw<Json[] | null>(null);
+  let indexes = $state.raw<IndexStatus[] | null>(null);
+  let sampleFailure = $state<string | null>(null);
+  let indexFailure = $state<string | null>(null);
   let distributed = $state(false);
   const useful: Record<string, boolean> = $derived({
-    map: hasGeometry(sample),
-    series: seriesFields(sample).numbers.length > 0,
-    search: indexes.some(({ kind }) => kind === "text"),
+    map: hasGeometry(sample ?? []),
+    series: seriesFields(sample ?? []).numbers.length > 0,
+    search: indexes?.some(({ kind }) => kind === "text") ?? false,
     shards: distributed,
   });
   const id = $derived(info?.id);
@@ -80,8 +86,8 @@
     void [editing.version, isEmpty];
     if (!id || !session.may("read", place)) return;
     run<Json[]>(reql`${tableQuery(place.database, place.table)}.limit(${SAMPLE_ROWS})`).then(
-      (rows) => (sample = rows),
-      () => (sample = []),
+      (rows) => ([sample, sampleFailure] = [rows, null]),
+      (error: unknown) => (sampleFailure = messageOf(error)),
     );
   });
   $effect(() => {
@@ -98,10 +104,13 @@
     let timer: ReturnType<typeof setTimeout> | undefined;
     run<IndexStatus[]>(reql`${tableQuery(place.database, place.table)}.indexStatus()`).then(
       (found) => {
-        indexes = found;
+        [indexes, indexFailure] = [found, null];
         if (found.some(({ ready, error }) => !ready && error === undefined)) timer = setTimeout(() => (rounds += 1), PERIOD_MS);
       },
-      () => (indexes = []),
+      (error: unknown) => {
+        indexFailure = messageOf(error);
+        timer = setTimeout(() => (rounds += 1), PERIOD_MS);
+      },
     );
     return () => clearTimeout(timer);
   });
@@ -114,6 +123,10 @@
     if (tab && tabs.length > 0) bar?.querySelector("[aria-current]")?.scrollIntoView({ block: "nearest", inline: "center" });
   });
 </script>
+
+{#snippet pending(failure: string | null)}
+  {#if failure}<div class="page"><p class="notice" role="alert">{failure}</p></div>{:else}<Loading />{/if}
+{/snippet}
 
 <div class="frame">
   <header>
@@ -136,17 +149,22 @@
     {#if info}
       {#if !allowed}
         <div class="page"><p class="notice info">User {session.user} may not {tab === "settings" ? "configure" : "read"} this table.</p></div>
-      {:else if tab === "search"}<Search {place} {info} {indexes} />
+      {:else if tab === "search"}
+        {#if indexes}<Search {place} {info} {indexes} />{:else}{@render pending(indexFailure)}{/if}
       {:else if tab === "schema"}<Schema {place} {info} />
-      {:else if tab === "series"}<Series {place} {sample} {indexes} count={count.value ?? 0} />
+      {:else if tab === "series"}
+        {#if sample && indexes && count.value !== undefined}<Series {place} {sample} {indexes} count={count.value} />
+        {:else}{@render pending(sampleFailure ?? indexFailure ?? count.failure)}{/if}
       {:else if tab === "map"}<Places {place} {info} />
       {:else if tab === "indexes"}<Indexes {place} {info} />
       {:else if tab === "shards"}<Shards {place} />
       {:else if tab === "changes"}<Changes {place} {info} />
       {:else if tab === "settings"}<TableSettings {place} {info} />
-      {:else}<Documents {place} {info} {indexes} />{/if}
-    {:else if looked}
-      <div class="page"><p class="notice info">{catalog.failure ?? `There is no table “${table}” in the database “${database}”.`}<a href="#/tables">All tables</a></p></div>
+      {:else}<Documents {place} {info} indexes={indexes ?? []} />{/if}
+    {:else if looked && !catalog.failure}
+      <div class="page"><p class="notice info">There is no table “{table}” in the database “{database}”.<a href="#/tables">All tables</a></p></div>
+    {:else}
+      {@render pending(catalog.failure)}
     {/if}
   </div>
 </div>

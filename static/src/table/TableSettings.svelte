@@ -9,6 +9,7 @@
   import { router } from "../lib/router.svelte";
   import { terms } from "../lib/terms.svelte";
   import { toasts } from "../lib/toasts.svelte";
+  import { guardUnsaved } from "../lib/unsaved.svelte";
   import type { TableName } from "./edits";
   import { functionOfHook } from "./indexes";
 
@@ -31,8 +32,15 @@
   let hookFailure = $state<string | null>(null);
   const support = reqlSupport(() => knowledgeOf(place.database));
 
+  const entered = (): string => JSON.stringify([name, database, durability, acks, expires && [expiryField, seconds]]);
+  /** The inputs when they were last saved. */
+  // svelte-ignore state_referenced_locally
+  const saved = { settings: entered(), hook };
+  guardUnsaved(() => entered() !== saved.settings || hook !== saved.hook);
+
   async function save(event: SubmitEvent): Promise<void> {
     event.preventDefault();
+    const settings = entered();
     const ttl: Json = expires ? { field: expiryField, ...(seconds ? { seconds } : {}) } : null;
     const edit: Document = { name, db: database, durability, write_acks: acks };
     // `config()` needs the permission `config` on this table. Writing to `table_config` would need permissions on the system table.
@@ -41,6 +49,7 @@
     const query = ttl ? reql`${row}.replace(t => t.merge(${edit}).merge({ttl: r.literal(${ttl})}))` : reql`${row}.replace(${merged})`;
     try {
       await write(query);
+      saved.settings = settings;
       failure = null;
       await catalog.load();
       toasts.say("Saved.");
@@ -51,9 +60,11 @@
   }
 
   async function saveHook(): Promise<void> {
-    const value = hook.trim() === "" ? reql`${null}` : new Query(hook);
+    const text = hook;
+    const value = text.trim() === "" ? reql`${null}` : new Query(text);
     try {
       await run(reql`${tableQuery(place.database, place.table)}.setWriteHook(${value})`);
+      saved.hook = text;
       hookFailure = null;
       await catalog.load();
       toasts.say(hook.trim() === "" ? "The write hook was removed." : "The write hook is set.");

@@ -1,5 +1,5 @@
 import type { Document, Json } from "../api/types";
-import { equalJson, isDocument } from "../lib/values";
+import { equalJson, fieldOf, isDocument } from "../lib/values";
 
 /** A change of a changefeed. */
 export interface Change {
@@ -27,8 +27,8 @@ export function differences(change: Change, primaryKey: string): FieldChange[] {
   const names = new Set([...Object.keys(before), ...Object.keys(after)]);
   names.delete(primaryKey);
   return [...names]
-    .filter((field) => !equalJson(before[field], after[field]))
-    .map((field) => ({ field, before: before[field], after: after[field] }));
+    .map((field) => ({ field, before: fieldOf(before, field), after: fieldOf(after, field) }))
+    .filter((values) => !equalJson(values.before, values.after));
 }
 
 export function isChange(row: Json): row is Json & Change & Document {

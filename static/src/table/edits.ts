@@ -1,7 +1,7 @@
 import { reql, tableQuery, type Query } from "../api/reql";
 import type { Document, Json } from "../api/types";
 import { NotationError, parseNotation } from "../lib/notation";
-import { equalJson, typeOf } from "../lib/values";
+import { equalJson, fieldOf, typeOf } from "../lib/values";
 
 export interface TableName {
   database: string;
@@ -45,7 +45,7 @@ export function parseDocument(text: string, primaryKey: string, before: Document
     return { problem: 'A document is an object: { "field": value }.' };
   }
   const document = value as Document;
-  if (before && !equalJson(document[primaryKey], before[primaryKey])) {
+  if (before && !equalJson(fieldOf(document, primaryKey), fieldOf(before, primaryKey))) {
     return { problem: `The primary key \`${primaryKey}\` of a document cannot be changed.` };
   }
   return { document };

@@ -46,7 +46,8 @@ export function functionOfHook(query: string): string {
   return arrowForm(/^(?:r\.)?setWriteHook\(([\s\S]*)\)$/.exec(query)?.[1] ?? query);
 }
 
-/** Converts a field name, which can be nested (`address.city`), to a term. */
-export function fieldQuery(path: string): Query {
-  return path.trim().split(".").reduce((row, part) => reql`${row}(${part})`, new Query("r.row"));
+/** Converts a field name to a term. Dots select nested fields (`address.city`), unless the table is known to have a field of this name. */
+export function fieldQuery(path: string, known: readonly string[] = []): Query {
+  const whole = [path, path.trim()].find((name) => known.includes(name));
+  return (whole === undefined ? path.trim().split(".") : [whole]).reduce((row, part) => reql`${row}(${part})`, new Query("r.row"));
 }

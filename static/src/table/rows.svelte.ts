@@ -1,13 +1,9 @@
-import { ApiError, batchesOf, messageOf, run } from "../api/client";
-import { Query, reql, tableQuery } from "../api/reql";
-import { socket, type Stream } from "../api/socket";
+import { batchesOf, messageOf, run } from "../api/client";
+import { socketBatches } from "../api/socket";
 import type { Document, Json } from "../api/types";
+import { columnsOf } from "../lib/values";
 import type { TableName } from "./edits";
-
-export interface Order {
-  index: string;
-  descending: boolean;
-}
+import { OrderedTable, type Order } from "./ordering";
 
 /** Number of rows that are fetched together. */
 const PAGE_ROWS = 100;
@@ -15,158 +11,175 @@ const PAGE_ROWS = 100;
 const PAGES_MAX = 200;
 /** Maximum number of filtered rows in memory. */
 export const FILTERED_ROWS_MAX = 20_000;
+/** Number of filtered rows that are fetched beyond the visible ones. */
+const AHEAD_ROWS = 20;
+/** Rows that are loaded later add their fields as columns only up to this number. */
+const COLUMNS_MAX = 200;
+
+/** One reading of a table, with one order and filter. */
+interface Reading {
+  table: OrderedTable;
+  /** Aborted when the next reading begins. Responses are ignored from then on. */
+  signal: AbortSignal;
+  pages: Map<number, Document[]>;
+  requested: Set<number>;
+  /** The filtered rows, which are read as a stream, so that their number is only known at the end. */
+  matches: Document[];
+  stream: AsyncGenerator<Json[]> | null;
+  isPulling: boolean;
+}
 
 /** The rows of a table in some order, which are fetched when they become visible. */
 export class TableRows {
   count = $state(0);
+  /** Whether the first rows of the current order and filter have not arrived yet. */
+  loading = $state(true);
   failure = $state<string | null>(null);
   /** Whether there may be more rows that match the filter. */
-  searching = $state(false);
+  more = $state(false);
   filter = $state("");
-  order = $state.raw<Order>({ index: "", descending: false });
+  order = $state.raw<Order>({ index: "", descending: false, multi: false });
+  columns = $state.raw<string[]>([]);
   /** Increases when rows have arrived. */
-  version = $state(0);
-  #pages = new Map<number, Document[]>();
-  #asked = new Set<number>();
-  /** Identifies the current order and filter. Responses to earlier requests are ignored. */
-  #generation = 0;
-  #found: Document[] = [];
-  #stream: Stream | null = null;
-  #more = false;
+  #version = $state(0);
+  /** The reading whose rows are shown. It stays until the next one has rows, so that the grid keeps its position. */
+  #shown: Reading | null = null;
+  #current = new AbortController();
   #view = { first: 0, end: 0 };
 
   constructor(
     readonly place: TableName,
     readonly primaryKey: string,
   ) {
-    this.order = { index: primaryKey, descending: false };
+    this.order = { index: primaryKey, descending: false, multi: false };
   }
 
   row(index: number): Document | undefined {
-    void this.version;
-    if (this.filter) return this.#found[index];
-    return this.#pages.get(Math.floor(index / PAGE_ROWS))?.[index % PAGE_ROWS];
+    void this.#version;
+    if (this.#shown?.stream) return this.#shown.matches[index];
+    return this.#shown?.pages.get(Math.floor(index / PAGE_ROWS))?.[index % PAGE_ROWS];
   }
 
-  /** Returns some loaded rows, to determine the columns. */
-  sample(): Document[] {
-    void this.version;
-    return this.filter ? this.#found.slice(0, PAGE_ROWS) : ([...this.#pages.values()][0] ?? []);
-  }
-
-  setOrder(index: string): void {
+  /** Orders by an index, or reverses the order if it is the current one. */
+  setOrder(index: string, multi: boolean): void {
     const again = this.order.index === index;
-    this.order = { index, descending: again && !this.order.descending };
+    this.order = { index, descending: again && !this.order.descending, multi };
     void this.reload();
   }
 
   /** Shows only rows that match a predicate: an object or a function in ReQL. */
   setFilter(text: string): void {
     this.filter = text.trim();
+    this.#clear();
     void this.reload();
   }
 
   /** Loads the rows in view. */
   look(first: number, end: number): void {
     this.#view = { first, end };
-    if (this.filter) {
-      if (end >= this.#found.length - 20) this.#findMore();
-      return;
-    }
-    for (let page = Math.floor(first / PAGE_ROWS); page * PAGE_ROWS < end; page++) void this.#fetch(page);
+    const reading = this.#shown;
+    if (!reading || reading.signal.aborted || this.failure) return;
+    this.#fill(reading, this.count).catch((error: unknown) => {
+      if (!reading.signal.aborted) this.failure = messageOf(error);
+    });
   }
 
   async reload(): Promise<void> {
-    this.#generation += 1;
-    const generation = this.#generation;
-    this.#stream?.cancel();
-    this.#stream = null;
-    this.#asked.clear();
+    this.close();
+    this.#current = new AbortController();
+    const reading = this.#begin(this.#current.signal);
     this.failure = null;
-    if (this.filter) {
-      this.#find();
-      return;
-    }
-    this.searching = false;
+    this.loading = true;
     try {
-      const count = await run<number>(reql`${this.#ordered()}.count()`);
-      if (generation !== this.#generation) return;
-      this.#pages.clear();
+      const count = reading.stream ? 0 : await reading.table.count();
+      await this.#fill(reading, count);
+      if (reading.signal.aborted) return;
+      this.#shown = reading;
       this.count = count;
-      this.version += 1;
-      this.look(this.#view.first, Math.min(Math.max(this.#view.end, 1), count));
+      this.columns = [];
+      this.#show(reading, reading.stream ? reading.matches : [...reading.pages.values()].flat());
+      // The user may have scrolled in the meantime.
+      this.look(this.#view.first, this.#view.end);
     } catch (error) {
-      if (generation === this.#generation) this.#fail(error);
+      if (reading.signal.aborted) return;
+      this.#clear();
+      this.failure = messageOf(error);
     }
+    this.loading = false;
   }
 
   /** Returns all rows of the table, or those that match the filter, in the visible order. */
   everything(): AsyncGenerator<Json[]> {
-    return batchesOf(this.filter ? reql`${this.#ordered()}.filter(${new Query(this.filter)})` : this.#ordered());
+    return new OrderedTable(this.place, this.primaryKey, this.order, { value: run, batches: batchesOf }).documents(this.filter);
   }
 
   close(): void {
-    this.#generation += 1;
-    this.#stream?.cancel();
+    this.#current.abort();
   }
 
-  #ordered(): Query {
-    const { index, descending } = this.order;
-    const by = descending ? reql`r.desc(${index})` : reql`${index}`;
-    return reql`${tableQuery(this.place.database, this.place.table)}.orderBy({index: ${by}})`;
+  #begin(signal: AbortSignal): Reading {
+    // Unlike a cursor, a stream on the socket does not expire while the user reads.
+    const table = new OrderedTable(this.place, this.primaryKey, this.order, { value: run, batches: (query) => socketBatches(query, signal) });
+    const stream = this.filter ? table.documents(this.filter) : null;
+    this.more = stream !== null;
+    return { table, signal, pages: new Map(), requested: new Set(), matches: [], stream, isPulling: false };
   }
 
-  async #fetch(page: number): Promise<void> {
-    if (this.#pages.has(page) || this.#asked.has(page)) return;
-    this.#asked.add(page);
-    const generation = this.#generation;
-    try {
-      const rows = await run<Document[]>(reql`${this.#ordered()}.skip(${page * PAGE_ROWS}).limit(${PAGE_ROWS}).coerceTo("array")`);
-      if (generation !== this.#generation) return;
-      this.#pages.set(page, rows);
-      for (const old of this.#pages.keys()) {
-        if (this.#pages.size <= PAGES_MAX) break;
-        this.#pages.delete(old);
-      }
-      this.version += 1;
-    } catch (error) {
-      if (generation === this.#generation) this.#fail(error);
-    } finally {
-      if (generation === this.#generation) this.#asked.delete(page);
-    }
-  }
-
-  /** Filtered rows are read as a stream, so their number is only known at the end. */
-  #find(): void {
-    this.#found = [];
+  #clear(): void {
+    this.#shown = null;
+    this.#view = { first: 0, end: 0 };
     this.count = 0;
-    this.searching = true;
-    this.#more = false;
-    this.version += 1;
-    const query = reql`${this.#ordered()}.filter(${new Query(this.filter)})`;
-    this.#stream = socket.open(query.text, {}, {
-      rows: (message) => {
-        const rows = (message.kind === "atom" ? message.rows.flat() : message.rows) as Json[];
-        this.#found.push(...(rows as Document[]));
-        this.#more = message.more && this.#found.length < FILTERED_ROWS_MAX;
-        this.searching = this.#more;
-        this.count = this.#found.length;
-        this.version += 1;
-        if (this.#found.length < this.#view.end) this.#findMore();
-      },
-      error: (error) => this.#fail(new ApiError(400, error)),
-      done: () => (this.searching = false),
-    });
   }
 
-  #findMore(): void {
-    if (!this.#more) return;
-    this.#more = false;
-    this.#stream?.more();
+  async #fill(reading: Reading, count: number): Promise<void> {
+    if (reading.stream) return this.#pull(reading, reading.stream);
+    const end = Math.min(Math.max(this.#view.end, 1), count);
+    const first = Math.max(Math.min(this.#view.first, end - 1), 0);
+    const pages = [];
+    for (let page = Math.floor(first / PAGE_ROWS); page * PAGE_ROWS < end; page++) pages.push(this.#fetch(reading, page, count));
+    await Promise.all(pages);
   }
 
-  #fail(error: unknown): void {
-    this.failure = messageOf(error);
-    this.searching = false;
+  async #fetch(reading: Reading, page: number, count: number): Promise<void> {
+    const { pages, requested, table } = reading;
+    if (pages.has(page) || requested.has(page)) return;
+    requested.add(page);
+    const rows = await table.slice(page * PAGE_ROWS, Math.min((page + 1) * PAGE_ROWS, count));
+    requested.delete(page);
+    pages.set(page, rows);
+    for (const old of pages.keys()) {
+      if (pages.size <= PAGES_MAX) break;
+      pages.delete(old);
+    }
+    this.#show(reading, rows);
+  }
+
+  /** Reads filtered rows until the view is full. */
+  async #pull(reading: Reading, stream: AsyncGenerator<Json[]>): Promise<void> {
+    if (reading.isPulling) return;
+    reading.isPulling = true;
+    const { matches, signal } = reading;
+    // The first matches are shown without waiting for more.
+    const ahead = reading === this.#shown ? AHEAD_ROWS : 1;
+    while (this.more && matches.length < Math.min(this.#view.end + ahead, FILTERED_ROWS_MAX)) {
+      const batch = await stream.next();
+      if (signal.aborted) return;
+      if (batch.done) this.more = false;
+      else {
+        matches.push(...(batch.value as Document[]));
+        this.#show(reading, batch.value);
+      }
+    }
+    reading.isPulling = false;
+  }
+
+  /** Shows rows that have arrived. Their new fields are appended, so that columns do not move. */
+  #show(reading: Reading, rows: readonly Json[]): void {
+    if (reading !== this.#shown) return;
+    if (reading.stream) this.count = reading.matches.length;
+    const columns = [...new Set([...this.columns, ...columnsOf(rows, this.primaryKey)])];
+    const kept = this.columns.length === 0 ? columns : columns.slice(0, Math.max(COLUMNS_MAX, this.columns.length));
+    if (kept.length > this.columns.length) this.columns = kept;
+    this.#version += 1;
   }
 }

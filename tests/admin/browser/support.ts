@@ -1,3 +1,4 @@
+import { readFileSync } from "node:fs";
 import AxeBuilder from "@axe-core/playwright";
 import { test as base, expect, type APIRequestContext, type Page } from "@playwright/test";
 
@@ -84,6 +85,28 @@ export async function type(page: Page, label: string, text: string): Promise<voi
   await page.keyboard.press("ControlOrMeta+a");
   // Inserting all text at once avoids automatic brackets and the list of completions.
   await page.keyboard.insertText(text);
+}
+
+/** Runs a query in the explorer, and shows a view of its result. */
+export async function explore(page: Page, text: string, view: string): Promise<void> {
+  await open(page, "explorer");
+  await type(page, "ReQL query", text);
+  await page.getByRole("button", { name: "Run", exact: true }).click();
+  await page.getByRole("tab", { name: view, exact: true }).click();
+}
+
+/** Exports the rows of the page, and returns the text of the file. */
+export async function exportAs(page: Page, format: string): Promise<string> {
+  await page.getByRole("button", { name: "Export" }).click();
+  const download = page.waitForEvent("download");
+  await page.getByRole("menuitem", { name: format, exact: true }).click();
+  return readFileSync(await (await download).path(), "utf8");
+}
+
+/** Creates a table in the database `test` from documents in ReQL. */
+export async function createTable(request: APIRequestContext, name: string, documents: string, primaryKey = "id"): Promise<void> {
+  await query(request, `r.tableCreate("${name}", {durability: "soft", primaryKey: ${JSON.stringify(primaryKey)}})`);
+  expect(await query(request, `r.table("${name}").insert(${documents})("errors")`)).toBe(0);
 }
 
 /** Shows the open document as JSON instead of fields. */

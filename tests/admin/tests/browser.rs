@@ -31,6 +31,31 @@ fn imports() {
 }
 
 #[test]
+fn ordering() {
+    run("ordering.spec.ts");
+}
+
+#[test]
+fn charts_and_maps() {
+    run("drawings.spec.ts");
+}
+
+#[test]
+fn unsaved_edits() {
+    run("unsaved.spec.ts");
+}
+
+#[test]
+fn unusual_names() {
+    run("names.spec.ts");
+}
+
+#[test]
+fn loading_and_failures() {
+    run("states.spec.ts");
+}
+
+#[test]
 fn search() {
     run("search.spec.ts");
 }
