@@ -158,7 +158,7 @@ impl FromStr for TableArgument {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        text.parse().map(Self).map_err(|_| format!("`{text}` is neither a TABLE nor a DATABASE.TABLE"))
+        text.parse().map(Self)
     }
 }
 
