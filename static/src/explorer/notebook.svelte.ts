@@ -1,5 +1,6 @@
 import { recall, remember } from "../lib/storage";
 import { QueryRun } from "./run.svelte";
+import { mayContainPassword } from "./secrets";
 
 export interface HistoryEntry {
   text: string;
@@ -34,7 +35,7 @@ export class Tab {
   }
 }
 
-/** Tabs and history, which are stored in the browser. */
+/** Tabs and history, which are stored in the browser. Texts with passwords last only as long as the page. */
 class Notebook {
   tabs = $state.raw<Tab[]>([]);
   active = $state.raw<Tab>(new Tab(0, FIRST_TEXT));
@@ -89,7 +90,7 @@ class Notebook {
 
   /** Stores the tabs. */
   keep(): void {
-    remember("tabs", this.tabs.map(({ text }) => text));
+    remember("tabs", this.tabs.map(({ text }) => (mayContainPassword(text) ? "" : text)));
     remember("tab", this.tabs.indexOf(this.active));
     remember("database", this.database);
   }
@@ -98,7 +99,7 @@ class Notebook {
     if (entry.text.length > TEXT_LENGTH_MAX) return;
     const others = this.history.filter(({ text }) => text !== entry.text);
     this.history = [entry, ...others].slice(0, HISTORY_MAX);
-    remember("history", this.history);
+    remember("history", this.history.filter(({ text }) => !mayContainPassword(text)));
   }
 
   clearHistory(): void {

@@ -5,6 +5,8 @@
   export interface SlowRow {
     id: string;
     query: string;
+    /** Whether the text has `?` in place of its values. */
+    values_hidden?: boolean;
     /** The default database of the query. */
     database: string | null;
     user: string;
@@ -44,8 +46,8 @@
   const database = $derived(query.database ?? DATABASE_DEFAULT);
   const advice = $derived(plan ? adviseOn(plan, catalog.tables, database) : []);
   const last = $derived(momentOf(query.last_time));
-  /** Whether the text was shortened, so that it cannot run. */
-  const whole = $derived(/^r\b/.test(query.query) && !query.query.endsWith("..."));
+  /** Whether the text is neither shortened nor without its values, so that it can run. */
+  const whole = $derived(/^r\b/.test(query.query) && !query.query.endsWith("...") && !query.values_hidden);
 
   async function turn(): Promise<void> {
     open = !open;
@@ -112,6 +114,7 @@
       {/each}
       {#if failure}<p class="notice info">{failure}</p>
       {:else if plan}<Stages {plan} />
+      {:else if query.values_hidden}<p class="soft">The values are hidden, because the query is another user’s or may contain a password. So there is no plan.</p>
       {:else if !whole}<p class="soft">The text is not complete, so there is no plan.</p>{/if}
       <div class="row">
         {#if whole}<a class="button" href={href(["explorer"], { query: query.query })}><Terminal />Open in the explorer</a>{/if}
