@@ -15,7 +15,7 @@ pub(crate) struct FileName {
     /// Counts the files of the directory into which it was written.
     pub number: u32,
     /// The time of the backup in milliseconds since 1970, but later than those of all files that its directory had.
-    /// Version 0.1 wrote none.
+    /// Earlier versions wrote none.
     pub timestamp_ms: Option<u64>,
 }
 

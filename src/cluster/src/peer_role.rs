@@ -66,7 +66,7 @@ impl RoleReader {
         if is_named || self.is_long_lived(certificate, now) { PeerRole::Proxy } else { PeerRole::Member }
     }
 
-    /// The proxy tokens of version 0.1 state no role, but only they are valid for years.
+    /// The proxy tokens of earlier versions state no role, but only they are valid for years.
     fn is_long_lived(&self, certificate: &CertificateDer<'_>, now: SystemTime) -> bool {
         let Some(authority) = &self.own_authority else { return false };
         [now - YEAR, now + YEAR].into_iter().any(|time| {

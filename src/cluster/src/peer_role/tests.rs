@@ -12,7 +12,7 @@ use crate::endpoints::Dialer;
 use crate::frames;
 use crate::mesh::{Mesh, MeshOptions};
 
-/// The certificate of a proxy, and the one that version 0.1 gave to proxies.
+/// The certificate of a proxy, and the one that earlier versions gave to proxies.
 fn proxies(authority: &Authority) -> [Identity; 2] {
     [authority.proxy(), authority.issue(AUTHORITY_VALID)].map(|identity| identity.expect("a certificate"))
 }

@@ -95,7 +95,7 @@ fn cluster_secret(arguments: &ServeArguments, is_member: bool) -> Result<Option<
     }
 }
 
-/// Whether the authority of a member was derived from a path. Version 0.1 did that if the file was missing.
+/// Whether the authority of a member was derived from a path. Earlier versions did that if the file was missing.
 fn is_founded_with_path(directory: &Path, text: &str) -> bool {
     let (Ok(Some(files)), Ok(derived)) = (MemberFiles::read(directory), Authority::of_secret(text)) else {
         return false;

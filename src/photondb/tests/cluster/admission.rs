@@ -14,7 +14,7 @@ use tokio::sync::Notify;
 use super::{Server, Term, port, tool};
 
 const SECRET: &str = "/k3Jx0uQ9mZr/7bTqVn2LwYh5sCe8DfGa1PoXi4RtUc=";
-/// How long the proxy tokens of version 0.1 are valid. They state no role.
+/// How long the proxy tokens of earlier versions are valid. They state no role.
 const EARLIER_TOKEN_VALID: Duration = Duration::from_hours(30 * 365 * 24);
 
 fn started(server: &mut Server, arguments: &[&str]) {
