@@ -11,8 +11,6 @@ use crate::message::excerpt;
 
 /// Cells with more values are not parsed as JSON, which takes much more memory than their text.
 const CELL_VALUES_MAX: usize = 1_000_000;
-/// Length of dates such as 20-11-12.
-const SHORT_DATE_BYTES: usize = 8;
 /// Cells that represent a missing value in columns that do not contain text. ReQL has no infinite
 /// numbers.
 const MISSING: [&str; 18] = [
@@ -132,8 +130,10 @@ pub struct ColumnFacts {
     pub rounded: Example,
     /// A fraction with more digits than a number can hold.
     pub imprecise: Example,
-    /// A date with a year of two digits, between hyphens or points.
-    pub short_date: Example,
+    /// A date with a year of two digits.
+    pub short_year: Example,
+    /// A time with digits below a millisecond that are not zero.
+    pub fine_time: Example,
     /// The spellings of the numbers with a decimal point and with a decimal comma.
     spellings: [Option<Box<Spellings>>; 2],
     /// The sums of the numbers, interpreted with a decimal point and with a decimal comma.
@@ -164,7 +164,8 @@ impl Default for ColumnFacts {
             code: None,
             rounded: None,
             imprecise: None,
-            short_date: None,
+            short_year: None,
+            fine_time: None,
             spellings: [None, None],
             sums: [0.0; 2],
             least: f64::INFINITY,
@@ -195,8 +196,11 @@ impl ColumnFacts {
             self.add_number(&number, cell, line);
         } else if let Some(time) = WrittenTime::read(cell) {
             self.dates.add(time.day_first, time.month_first, cell, line);
-            if cell.len() <= SHORT_DATE_BYTES && is_short_date(cell) {
-                Sample::keep(&mut self.short_date, cell, line);
+            if time.has_short_year() {
+                Sample::keep(&mut self.short_year, cell, line);
+            }
+            if !time.lost_digits.is_empty() {
+                Sample::keep(&mut self.fine_time, cell, line);
             }
         } else if is_structure(cell) {
             self.structures += 1;
@@ -279,10 +283,6 @@ pub fn is_missing(cell: &str) -> bool {
     let is_error = cell.starts_with('#') && cell.ends_with(['!', '?']) || cell.eq_ignore_ascii_case("#n/a");
     is_error
         || cell.len() <= MISSING_BYTES_MAX && MISSING.iter().any(|missing| cell.eq_ignore_ascii_case(missing))
-}
-
-fn is_short_date(cell: &str) -> bool {
-    cell.split(['-', '.']).all(|part| part.len() <= 2)
 }
 
 fn is_structure(cell: &str) -> bool {

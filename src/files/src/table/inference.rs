@@ -2,10 +2,12 @@
 
 use std::ops::RangeInclusive;
 
+use photondb_datum::pseudo::CivilDate;
+
 use super::column::{Reading, TimeNumber};
 use super::facts::{ColumnFacts, Sample, Ways};
 use super::meaning::{contains_codes, contains_dates, is_redundant, may_contain_dates};
-use super::moment::DateOrder;
+use super::moment::{DateOrder, WrittenTime, YEAR_PIVOT};
 use super::number::DecimalMark;
 use super::spelling::Suspicion;
 use crate::message::{Advice, Message, OptionName};
@@ -105,7 +107,7 @@ impl Conventions {
         }
         if facts.are_dates() {
             return Ok(match self.date_order(name, facts)? {
-                Some(order) => (Reading::Time(order, TimeNumber::Seconds), short_dates(name, facts)),
+                Some(order) => (Reading::Time(order, TimeNumber::Seconds), None),
                 None => text_because(name, "its dates have different formats", None),
             });
         }
@@ -295,11 +297,34 @@ fn lost_spelling(name: &str, facts: &ColumnFacts, mark: DecimalMark) -> Option<M
     Some(Message::new(text).with(Advice::keep_text(name)))
 }
 
-/// The note about dates such as 20-11-12, which sort codes and version numbers resemble.
-fn short_dates(name: &str, facts: &ColumnFacts) -> Option<Message> {
-    let Sample { text, line } = facts.short_date.as_deref()?;
-    let text = format!("`{name}` is imported as times, but `{text}` on line {line} could be a code");
-    Some(Message::new(text).with(Advice::keep_text(name)))
+/// The notes about what is assumed or lost in a column of times.
+pub fn time_notes(name: &str, facts: &ColumnFacts, order: DateOrder) -> impl Iterator<Item = Message> {
+    let years = facts.short_year.as_deref().and_then(|sample| short_year(name, sample, order));
+    let digits = facts.fine_time.as_deref().map(|Sample { text, line }| {
+        format!(
+            "`{name}` is rounded to milliseconds, so smaller digits are dropped, first in `{text}` on line {line}"
+        )
+    });
+    years.into_iter().chain(digits).map(|text| Message::new(text).with(Advice::keep_text(name)))
+}
+
+/// Explains how a date with a year of two digits is read.
+fn short_year(name: &str, Sample { text, line }: &Sample, order: DateOrder) -> Option<String> {
+    let time = WrittenTime::read(text)?;
+    let CivilDate { year, month, day } = time.date(order)?;
+    let parts = match time.order(order) {
+        DateOrder::DayFirst => "day, month, year",
+        DateOrder::MonthFirst => "month, day, year",
+    };
+    // Sort codes and version numbers resemble dates such as 20-11-12.
+    let is_like_code = text.split(['-', '.']).all(|part| part.len() <= 2);
+    let doubt = if is_like_code { ", but could be a code" } else { "" };
+    Some(format!(
+        "`{name}` has years with two digits, which are taken to be from {} to {}: \
+         `{text}` on line {line} is read as {parts} ({year}-{month:02}-{day:02}){doubt}",
+        1900 + YEAR_PIVOT,
+        1999 + YEAR_PIVOT
+    ))
 }
 
 /// The common value, if all are equal.

@@ -76,13 +76,16 @@ pub struct Layout {
     pub is_fenced: bool,
     /// Whether the header may be a row of values.
     pub is_doubtful: bool,
+    /// Whether nothing sets the header apart from the rows below it, as in a table of texts.
+    pub is_header_like_rows: bool,
     /// Lines with text above the header.
     pub above: Vec<u64>,
     /// Whether the name of the only column is followed by an empty line, as a title would be.
     pub may_be_title: bool,
     /// A skipped title that could as well be the name of the only column.
     pub doubtful_title: Example,
-    /// Whether the header or a line above it is a comment.
+    /// Whether the header or a line above it is a comment. Without a header, whether the file begins
+    /// with comments.
     pub has_comments: bool,
     /// The greatest number of cells in the first rows.
     pub width: usize,
@@ -149,6 +152,14 @@ fn is_comment(row: &Record) -> bool {
     row.cells().next().is_some_and(|cell| cell.starts_with('#'))
 }
 
+/// Whether the first rows are comments, and not values such as `#ff0000,red`.
+fn begin_with_comments(rows: &[Record]) -> bool {
+    let is_table = usual_width(rows).0 > 1;
+    let is_sentence = |row: &Record| row.cells().next().is_some_and(|cell| cell.starts_with("# "));
+    let mut first = rows.iter().filter(|row| !row.is_blank()).take_while(|row| is_comment(row));
+    first.any(|row| is_sentence(row) || is_table && row.len() == 1)
+}
+
 /// The most frequent width of rows, and the number of rows with this width.
 fn usual_width(rows: &[Record]) -> (usize, usize) {
     let widths: Vec<usize> =
@@ -172,8 +183,11 @@ impl Layout {
         let is_fenced = rows.iter().find(|row| !row.is_blank()).is_some_and(is_fence);
         rows.retain(|row| !(is_fenced && is_fence(row)));
         let first_line = rows.first().map_or(1, |row| row.line);
-        let width = rows.iter().map(Record::len).max().unwrap_or_default();
-        let mut layout = Self { separator, is_fenced, first_line, width, ..Self::default() };
+        let has_comments = place == HeaderPlace::Nowhere && begin_with_comments(&rows);
+        // Comments above the table do not add columns.
+        let start = rows.iter().position(|row| !has_comments || !row.is_blank() && !is_comment(row));
+        let width = rows[start.unwrap_or(0)..].iter().map(Record::len).max().unwrap_or_default();
+        let mut layout = Self { separator, is_fenced, first_line, has_comments, width, ..Self::default() };
         let header = match place {
             HeaderPlace::Line(_) => Some(0).filter(|_| !rows.is_empty()),
             HeaderPlace::Unknown => find_header(&rows),
@@ -184,6 +198,8 @@ impl Layout {
             layout.above = rows[..header].iter().filter(is_text).map(|row| row.line).collect();
             layout.is_doubtful =
                 place == HeaderPlace::Unknown && is_like_data(&rows[header], &rows[header + 1..]);
+            layout.is_header_like_rows = layout.is_doubtful
+                || place == HeaderPlace::Unknown && has_same_types(&rows[header], &rows[header + 1..]);
             layout.may_be_title = place == HeaderPlace::Unknown
                 && usual_width(&rows).0 == 1
                 && rows.get(header + 1).is_some_and(Record::is_blank)
@@ -345,6 +361,16 @@ fn is_above_values_only(header: &Record, below: &[Record]) -> bool {
         .cells()
         .zip(&columns)
         .any(|(cell, facts)| is_text(cell) && (facts.are_numbers() || facts.are_dates()))
+}
+
+/// Whether a row only has text above columns that have text, too.
+fn has_same_types(row: &Record, below: &[Record]) -> bool {
+    let is_name = |(cell, column): (&str, &ColumnFacts)| {
+        let mut own = ColumnFacts::default();
+        own.add(cell, row.line);
+        own.text.is_some() && column.values > 0 && column.text.is_none()
+    };
+    !is_comment(row) && !row.cells().zip(&first_columns(row, below)).any(is_name)
 }
 
 /// Whether all cells of a row look like units.

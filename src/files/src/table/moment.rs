@@ -17,7 +17,9 @@ pub enum DateOrder {
 /// The time zone of times without an offset.
 pub const TIME_ZONE_DEFAULT: &str = "+00:00";
 /// Years with two digits are from 1930 to 2029, as in Excel.
-const YEAR_PIVOT: i64 = 30;
+pub const YEAR_PIVOT: i64 = 30;
+/// Number of decimals of a second that a time holds.
+const SECOND_DECIMALS: usize = 3;
 /// The spreadsheet date of 1970-01-01.
 const SERIAL_1970: f64 = 25_569.0;
 /// Earlier spreadsheet dates are off by one day, because spreadsheets include a non-existent 29
@@ -48,6 +50,10 @@ pub struct WrittenTime<'a> {
     pub day_first: Option<CivilDate>,
     /// With the month before the day.
     pub month_first: Option<CivilDate>,
+    /// The date as it is written.
+    date_text: &'a str,
+    /// The decimals of the seconds below a millisecond, without zeros at the end. A time cannot hold them.
+    pub lost_digits: &'a str,
     /// Seconds since midnight.
     seconds: f64,
     zone: Option<&'a str>,
@@ -64,16 +70,41 @@ impl<'a> WrittenTime<'a> {
         let (date, rest) = split_date(text)?;
         let (day_first, month_first) = read_date(date)?;
         let (seconds, zone) = read_time(rest)?;
-        Some(Self { day_first, month_first, seconds, zone })
+        Some(Self { day_first, month_first, date_text: date, lost_digits: lost_digits(rest), seconds, zone })
+    }
+
+    /// Whether the year is written without its century.
+    pub fn has_short_year(&self) -> bool {
+        let mut numbers = self
+            .date_text
+            .split(|character: char| !character.is_ascii_digit())
+            .filter(|part| !part.is_empty());
+        numbers.all(|number| number.len() <= 2)
+    }
+
+    /// The order in which a date that ends with its year is read, in a column with the order `usual`.
+    /// Points and names of months decide it by themselves.
+    pub fn order(&self, usual: DateOrder) -> DateOrder {
+        if self.date_text.starts_with(char::is_alphabetic) {
+            DateOrder::MonthFirst
+        } else if self.date_text.contains(|character: char| character == '.' || character.is_alphabetic()) {
+            DateOrder::DayFirst
+        } else {
+            usual
+        }
+    }
+
+    /// The date, if it exists in this order.
+    pub fn date(&self, order: DateOrder) -> Option<CivilDate> {
+        match order {
+            DateOrder::DayFirst => self.day_first,
+            DateOrder::MonthFirst => self.month_first,
+        }
     }
 
     /// The time as a value.
     pub fn value(&self, order: DateOrder) -> Option<Datum> {
-        let date = match order {
-            DateOrder::DayFirst => self.day_first,
-            DateOrder::MonthFirst => self.month_first,
-        };
-        civil_time(date?, 0, 0, self.seconds, self.zone.unwrap_or(TIME_ZONE_DEFAULT)).ok()
+        civil_time(self.date(order)?, 0, 0, self.seconds, self.zone.unwrap_or(TIME_ZONE_DEFAULT)).ok()
     }
 }
 
@@ -200,6 +231,13 @@ fn read_time(text: &str) -> Option<(f64, Option<&str>)> {
     };
     let is_time = is_clock && hours < 24.0 && minutes < 60.0 && seconds < 61.0;
     is_time.then_some((hours * 3600.0 + minutes * 60.0 + seconds, zone))
+}
+
+/// The decimals below a millisecond in a time of day, without zeros at the end.
+fn lost_digits(text: &str) -> &str {
+    let Some((_, rest)) = text.split_once('.') else { return "" };
+    let decimals = rest.split(|character: char| !character.is_ascii_digit()).next().unwrap_or_default();
+    decimals.get(SECOND_DECIMALS..).unwrap_or_default().trim_end_matches('0')
 }
 
 impl FromStr for DateOrder {

@@ -174,6 +174,7 @@ impl Survey {
         drop(text);
         check_layout(name, &layout, options)?;
         let mut notes = if options.header_line.is_none() { layout_notes(&layout) } else { Vec::new() };
+        notes.extend(replaced_row(&layout, &options.custom_header));
         let names = names::of_columns(&layout, options);
         let mut table = Table {
             name: name.to_owned(),
@@ -292,6 +293,19 @@ fn layout_notes(layout: &Layout) -> Vec<Message> {
         notes.push(Message::new(text).with(other_header("skip it as a title")));
     }
     notes
+}
+
+/// The note about a first row that is replaced by the user's `names`, although it may contain values.
+fn replaced_row(layout: &Layout, names: &[String]) -> Option<Message> {
+    let header = layout.header.as_ref().filter(|_| layout.is_header_like_rows && !names.is_empty())?;
+    if header.cells().zip(names).any(|(cell, name)| !cell.is_empty() && cell.eq_ignore_ascii_case(name)) {
+        return None;
+    }
+    let separator = if layout.separator.is_ascii_graphic() { char::from(layout.separator) } else { ' ' };
+    let row = excerpt(&header.cells().collect::<Vec<&str>>().join(&separator.to_string()));
+    let text =
+        format!("line {} (`{row}`) is replaced as the header, but looks like the rows below it", header.line);
+    Some(Message::new(text).with(Advice::new(OptionName::NoHeader, SettingValue::On, "import it as values")))
 }
 
 /// Counts the records between the rows that are skipped or suspicious.

@@ -2,11 +2,10 @@
 
 use std::collections::{HashMap, HashSet};
 
-use super::collisions::{CollisionSearch, Verdict};
+use super::collisions::{CollisionSearch, Searched, Verdict};
 use super::column::{Column, Reading};
 use super::facts::ColumnFacts;
-use super::inference::{Ambiguity, Conventions};
-use super::number::DecimalMark;
+use super::inference::{Ambiguity, Conventions, time_notes};
 use super::records::Record;
 use super::spelling::Spellings;
 use super::survey::Table;
@@ -51,10 +50,10 @@ pub fn columns(
     let mut choices = choices
         .collect::<Result<Vec<Choice>, Ambiguity>>()
         .map_err(|Ambiguity { line, message }| FileError::advised(name, line, message))?;
-    let marks: Vec<Option<DecimalMark>> =
-        choices.iter().zip(facts).map(|(choice, facts)| choice.mark_if_it_may_collide(facts)).collect();
-    if marks.iter().any(Option::is_some) {
-        let verdicts = search_collisions(name, source, table, marks)?;
+    let searched: Vec<Option<Searched>> =
+        choices.iter().zip(facts).map(|(choice, facts)| choice.searched(facts)).collect();
+    if searched.iter().any(Option::is_some) {
+        let verdicts = search_collisions(name, source, table, searched)?;
         choices.iter_mut().zip(verdicts).for_each(|(choice, verdict)| choice.apply(verdict));
     }
     if let Some(destination) = &options.destination {
@@ -85,9 +84,9 @@ fn search_collisions(
     name: &str,
     source: &mut Source,
     table: &Table,
-    marks: Vec<Option<DecimalMark>>,
+    searched: Vec<Option<Searched>>,
 ) -> Result<Vec<Verdict>, FileError> {
-    let mut search = CollisionSearch::new(marks);
+    let mut search = CollisionSearch::new(searched);
     let mut record = Record::default();
     for pass in [CollisionSearch::remember, CollisionSearch::compare] {
         let mut records =
@@ -153,6 +152,9 @@ impl<'a> Chooser<'a> {
                 Reading::Text
             }
         };
+        if let Reading::Time(order, _) = reading {
+            notes.extend(time_notes(name, facts, order));
+        }
         let column = Column {
             name: name.into(),
             reading,
@@ -174,30 +176,44 @@ fn missing_cells(name: &str, facts: &ColumnFacts) -> Option<Message> {
 }
 
 impl Choice {
-    /// The decimal mark of a detected column of numbers in which two cells may have the same value.
-    fn mark_if_it_may_collide(&self, facts: &ColumnFacts) -> Option<DecimalMark> {
-        let Reading::Number(mark) = self.column.reading else { return None };
-        let may_collide =
-            facts.spellings(mark).is_some_and(Spellings::may_collide) || facts.imprecise.is_some();
-        (may_collide && !self.column.is_given).then_some(mark)
+    /// How a detected column is read, if two of its cells may have the same value.
+    fn searched(&self, facts: &ColumnFacts) -> Option<Searched> {
+        match self.column.reading {
+            _ if self.column.is_given => None,
+            Reading::Number(mark) => {
+                let may_collide =
+                    facts.spellings(mark).is_some_and(Spellings::may_collide) || facts.imprecise.is_some();
+                may_collide.then_some(Searched::Numbers(mark))
+            }
+            Reading::Time(order, _) => facts.fine_time.is_some().then_some(Searched::Times(order)),
+            _ => None,
+        }
     }
 
     fn apply(&mut self, verdict: Verdict) {
         let name = self.column.name.as_str();
+        let (kind, purpose, doubt) = match self.column.reading {
+            Reading::Time(..) => (ColumnType::Time, "round them to milliseconds", "times that are rounded"),
+            _ => (ColumnType::Number, "import numbers", "numbers in several spellings"),
+        };
         match verdict {
             Verdict::Distinct => {}
             Verdict::Collision(first, second) => {
                 let text = format!(
-                    "`{name}` is text because `{}` on line {} and `{}` on line {} would be the same number",
-                    first.text, first.line, second.text, second.line
+                    "`{name}` is text because `{}` on line {} and `{}` on line {} would be the same {}",
+                    first.text,
+                    first.line,
+                    second.text,
+                    second.line,
+                    kind.name()
                 );
-                let advice = Advice::column_type(name, ColumnType::Number, "import numbers");
+                let advice = Advice::column_type(name, kind, purpose);
                 self.notes = vec![Message::new(text).with(advice)];
                 self.column.reading = Reading::Text;
             }
             Verdict::Unknown => {
                 let text = format!(
-                    "`{name}` has numbers in several spellings, and too many to check that different cells stay different"
+                    "`{name}` has {doubt}, and too many to check that different cells stay different"
                 );
                 self.notes.push(Message::new(text).with(Advice::keep_text(name)));
             }

@@ -76,6 +76,112 @@ fn spellings_that_codes_share_get_a_note() {
 }
 
 #[test]
+fn years_with_two_digits_get_one_note() {
+    for (cells, reading) in [
+        (["24/01/15", "24/02/17"], "`24/01/15` on line 2 is read as day, month, year (2015-01-24);"),
+        (["14/02/30", "25/12/29"], "`14/02/30` on line 2 is read as day, month, year (1930-02-14);"),
+        (["2024-01-01", "25/12/29"], "`25/12/29` on line 3 is read as day, month, year (2029-12-25);"),
+        (["1/1/85 2:30 PM", "12/31/85"], "on line 2 is read as month, day, year (1985-01-01);"),
+        (["31-Dec-24", "12/31/24"], "is read as day, month, year (2024-12-31);"),
+        (["Dec 31, 24", "Jan 1, 25"], "is read as month, day, year (2024-12-31);"),
+        (["31.12.24", "01.01.25"], "day, month, year (2024-12-31), but could be a code;"),
+    ] {
+        for options in [ReadOptions::default(), typed("v:time")] {
+            let (values, notes) = column(&cells, &options);
+            assert!(values.as_array().into_iter().flatten().all(|value| value.is_time()), "{cells:?}");
+            assert_eq!(notes.lines().count(), 1, "{notes}");
+            for part in [reading, "from 1930 to 2029", "types=auto,v:string"] {
+                assert!(notes.contains(part), "{notes}");
+            }
+        }
+        assert_eq!(
+            column(&cells, &typed("auto,v:string")),
+            (Datum::array(cells.map(Datum::from)), String::new())
+        );
+    }
+    assert_eq!(column(&["24/01/2015", "2015-01-24", "24 Jan 2015"], &ReadOptions::default()).1, "");
+}
+
+#[test]
+fn times_that_rounding_would_merge_stay_text() {
+    for cells in [
+        ["2024-01-01T10:00:00.123456Z", "2024-01-01T10:00:00.123457Z"],
+        ["2024-01-01T10:00:00.123Z", "2024-01-01T10:00:00.123000001Z"],
+        ["2024-01-01 23:59:59.9996", "2024-01-02"],
+        ["2024-01-01T10:00:00.1231Z", "2024-01-01T11:00:00.1232+01:00"],
+        ["1969-12-31T23:59:59.9999Z", "1970-01-01T00:00:00Z"],
+    ] {
+        let (values, notes) = column(&cells, &ReadOptions::default());
+        assert_eq!(values, Datum::array(cells.map(Datum::from)));
+        assert_eq!(notes.lines().count(), 1, "{notes}");
+        assert!(notes.contains("on line 3 would be the same time; use types=auto,v:time"), "{notes}");
+        let (values, notes) = column(&cells, &typed("auto,v:time"));
+        assert!(values.as_array().into_iter().flatten().all(|value| value.is_time()), "{cells:?}");
+        assert!(notes.contains("rounded to milliseconds"), "{notes}");
+    }
+}
+
+#[test]
+fn only_dropped_digits_of_times_get_a_note() {
+    for (cells, line) in [
+        (["2024-01-01T10:00:00.123Z", "2024-01-01T10:00:00.124456Z"], Some(3)),
+        (["2024-01-01T10:00:00.123456Z", "2024-01-01T10:00:00.123456Z"], Some(2)),
+        (["2024-01-01T10:00:00.1234Z", "2024-01-01 11:00:00.123400+01:00"], Some(2)),
+        (["2024-01-01T10:00:00.123000Z", "2024-01-01T10:00:00.123Z"], None),
+        (["31.12.2024 10:00:00", "31.12.2024 10:00:00.5+0130"], None),
+    ] {
+        let (values, notes) = column(&cells, &ReadOptions::default());
+        assert!(values.as_array().into_iter().flatten().all(|value| value.is_time()), "{cells:?}");
+        let expected = line.map(|line: usize| {
+            format!(
+                "`v` is rounded to milliseconds, so smaller digits are dropped, first in `{}` on line {line}; \
+                 use types=auto,v:string to keep the text",
+                cells[line - 2]
+            )
+        });
+        assert_eq!(notes, expected.unwrap_or_default());
+    }
+}
+
+/// Reads a table with the names `a`, `b` and `c`. Returns the number of documents and the notes.
+fn renamed(text: &str, no_header: bool) -> (usize, String) {
+    let custom_header = ["a", "b", "c"].map(str::to_owned).to_vec();
+    let options = ReadOptions { no_header, custom_header, ..ReadOptions::default() };
+    let (documents, notes) = read_with(text.as_bytes(), Format::Csv, &options).expect(text);
+    (documents.len(), notes.join("\n"))
+}
+
+#[test]
+fn comments_are_left_out_of_files_without_a_header() {
+    for first in ["# Airports", "#airports"] {
+        let text = format!("{first}\n#code\tcity\t\t\tremark\nOSL\tOslo\nFCO\tRome\tbusy\nAMS\tAmsterdam\n");
+        let (count, notes) = renamed(&text, true);
+        assert_eq!(count, 3);
+        assert!(notes.contains("comments between the rows: 2"), "{notes}");
+        let nameless = ReadOptions { no_header: true, ..ReadOptions::default() };
+        assert_eq!(read_with(text.as_bytes(), Format::Csv, &nameless).expect("reads").0.len(), 3);
+    }
+    assert_eq!(renamed("#ff0000,red\n#00ff00,green,go\n", true), (2, String::new()));
+}
+
+#[test]
+fn a_replaced_header_that_looks_like_values_gets_a_note() {
+    for (text, quoted) in [
+        ("1,Ann,30\n2,Bob,40\n", "line 1 (`1,Ann,30`)"),
+        ("2019,Ann,x\n2020,Bob,y\n", "line 1 (`2019,Ann,x`)"),
+        ("# Airports\nOSL\tOslo\tNO\nFCO\tRome\tIT\n", "line 2 (`OSL Oslo NO`)"),
+    ] {
+        let (count, notes) = renamed(text, false);
+        assert_eq!(count, 1);
+        assert!(notes.contains(quoted) && notes.contains("use no_header to"), "{notes}");
+        assert_eq!(renamed(text, true).0, 2);
+    }
+    for text in ["id,name,age\n1,Ann,30\n", "name,city,active\nAnn,Oslo,true\n", "A,x,y\nAnn,Oslo,NO\n"] {
+        assert_eq!(renamed(text, false), (1, String::new()));
+    }
+}
+
+#[test]
 fn ordinary_numbers_get_no_note() {
     for cells in [
         ["12.50", "8.00", "1,234.10"],
