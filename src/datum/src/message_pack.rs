@@ -1,7 +1,7 @@
 //! Values as MessagePack: binary data has its own type, whole numbers are integers, and
 //! pseudo-types are maps, as in JSON.
 
-use photondb_base::limits::ARRAY_SIZE_DEFAULT_MAX;
+use photondb_base::limits::{ARRAY_SIZE_DEFAULT_MAX, VALUE_BYTES_MAX};
 use photondb_base::stack::descend;
 
 use crate::datum::Datum;
@@ -120,12 +120,23 @@ fn write_length(length: usize, short: [u8; 2], one: Option<u8>, more: [u8; 2], o
 /// Parses a single value directly into packed form. The recursion needs stack for the nesting, as
 /// when reading JSON.
 pub fn parse(bytes: &[u8]) -> Result<Datum, MessagePackError> {
-    let mut reader = Reader { rest: bytes };
+    parse_within(bytes, VALUE_BYTES_MAX)
+}
+
+/// Like [`parse`], but stops as soon as the packed form exceeds `packed_bytes_max`. It can be eight times as long as
+/// the input.
+pub fn parse_within(bytes: &[u8], packed_bytes_max: usize) -> Result<Datum, MessagePackError> {
+    let mut reader = Reader { rest: bytes, packed_bytes_max };
     let value = Writer::lent(|writer| -> Read<Datum> {
         reader.value(writer)?;
         Ok(writer.take_datum()?)
     })?;
     if reader.rest.is_empty() { Ok(value) } else { Err(MessagePackError::Trailing(reader.rest.len())) }
+}
+
+/// Whether some bytes begin with an array.
+pub fn is_array(bytes: &[u8]) -> bool {
+    matches!(bytes.first(), Some(0x90..=0x9f | 0xdc | 0xdd))
 }
 
 /// Bytes that are not a valid MessagePack value.
@@ -149,6 +160,9 @@ pub enum MessagePackError {
     /// A field name is repeated.
     #[error("the field `{0}` is duplicated")]
     Duplicate(String),
+    /// The packed form is longer than this many bytes.
+    #[error("it takes more than {0} bytes when it is stored")]
+    TooLarge(usize),
     /// The value is not valid.
     #[error("{0}")]
     Value(#[from] DatumError),
@@ -158,6 +172,7 @@ type Read<T> = std::result::Result<T, MessagePackError>;
 
 struct Reader<'a> {
     rest: &'a [u8],
+    packed_bytes_max: usize,
 }
 
 impl<'a> Reader<'a> {
@@ -186,7 +201,10 @@ impl<'a> Reader<'a> {
             }
             _ => writer.number(self.number(marker)?),
         }
-        Ok(())
+        if writer.packed_bytes() > self.packed_bytes_max {
+            return Err(MessagePackError::TooLarge(self.packed_bytes_max));
+        }
+        Ok(writer.check_copied()?)
     }
 
     fn number(&mut self, marker: u8) -> Read<f64> {
@@ -272,6 +290,16 @@ mod tests {
 
     fn of_json(text: &str) -> Datum {
         json::parse(text.as_bytes(), json::ParseLimits::default()).expect("JSON")
+    }
+
+    #[test]
+    fn the_packed_size_is_limited_while_reading() {
+        let mut bytes = Vec::new();
+        write(&of_json(&format!("[{}[]]", "[0,0,0],".repeat(1000))), &mut bytes).expect("it can be written");
+        assert!(parse_within(&bytes, 100_000).is_ok());
+        // The missing end is never reached.
+        bytes.pop();
+        assert_eq!(parse_within(&bytes, 5000), Err(MessagePackError::TooLarge(5000)));
     }
 
     #[test]

@@ -229,7 +229,7 @@ impl Replica {
 
     /// Refuses writes with an error, or accepts them again. A server should do that while there is still
     /// some space, because it needs a little to take part in elections and to finish earlier writes. Must be
-    /// called regularly, because it also tells the others whether the engine has reached its reserve.
+    /// called regularly, because it also reports to the peers whether the engine has reached its reserve.
     pub fn set_full(&self, error: Option<StorageError>) {
         let is_full = self.shared.note_full(Finder::Server, error);
         self.send(Input::Full(is_full));

@@ -126,7 +126,7 @@ impl Described {
     /// Returns `None` for backups and other requests that are not queries.
     fn new(wire: &[u8]) -> Option<Self> {
         if wire.len() > WIRE_BYTES_MAX {
-            let query = RecordedQuery::described(format!("(a query of {} kB)", wire.len() / 1000));
+            let query = RecordedQuery::large(wire);
             return wire.starts_with(b"[1,").then(|| Self { id: hash(b"large"), query });
         }
         let Ok(Query::Start(start)) = decode_query(wire) else { return None };

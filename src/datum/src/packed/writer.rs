@@ -154,6 +154,11 @@ impl Writer {
         self.copied_bytes = 0;
     }
 
+    /// The length of what has been packed so far, without the headers of open arrays and objects.
+    pub fn packed_bytes(&self) -> usize {
+        self.buffer.len()
+    }
+
     /// Fails if an untrusted value is so large and deeply nested that packing it takes too long.
     pub fn check_copied(&self) -> Result<(), DatumError> {
         limits::check_copied(self.copied_bytes)

@@ -20,7 +20,7 @@ const EXTENDED_TYPES: [&str; 10] = [
     "$regularExpression",
 ];
 
-/// Tells for increasing offsets whether they are inside of a string.
+/// Determines for increasing offsets whether they are inside a string.
 #[derive(Default)]
 struct Strings {
     at: usize,

@@ -7,6 +7,7 @@ use axum::extract::State;
 use axum::http::header::LOCATION;
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
+use photondb_base::limits::VALUE_BYTES_MAX;
 use photondb_datum::{Datum, Text, message_pack};
 use photondb_reql::{ReqlError, TermId, TermType};
 use serde::Deserialize;
@@ -24,6 +25,7 @@ use crate::caller::Caller;
 use crate::endpoint::Shared;
 use crate::error::HttpError;
 use crate::extract::{PathParameters, QueryParameters};
+use crate::limits::BODY_BYTES_MAX;
 use crate::stack::with_room;
 
 /// Options of writes.
@@ -235,7 +237,9 @@ async fn written(
 async fn documents_of(headers: &HeaderMap, body: Body) -> Result<Datum, HttpError> {
     let bytes = body::read(headers, body).await?;
     if body::content_type(headers) == MESSAGE_PACK {
-        let parsed = with_room(|| message_pack::parse(&bytes));
+        // A single document may be as large as a body.
+        let packed_bytes_max = if message_pack::is_array(&bytes) { VALUE_BYTES_MAX } else { BODY_BYTES_MAX };
+        let parsed = with_room(|| message_pack::parse_within(&bytes, packed_bytes_max));
         return parsed
             .map_err(|error| HttpError::bad_request(format!("The document cannot be read: {error}.")));
     }

@@ -83,7 +83,7 @@ fn cluster_secret(arguments: &ServeArguments, is_member: bool) -> Result<Option<
     let text = arguments.cluster_secret.as_deref();
     if is_member && text.is_some_and(|text| is_founded_with_path(&arguments.directory, text)) {
         tracing::warn!(
-            "the secret of this cluster is the path in --cluster-secret, not the content of a file. Whoever guesses it can read all data: switch to --cluster-tls-cert, or restore a backup into a new cluster"
+            "the secret of this cluster is the path in --cluster-secret, not the content of a file. Anyone who guesses it can read all data: switch to --cluster-tls-cert, or restore a backup into a new cluster"
         );
     }
     match secret::read(CLUSTER_SECRET, text, arguments.cluster_secret_file.as_deref()) {

@@ -40,6 +40,11 @@ impl RecordedQuery {
         Self { with_values: Some(outline.clone()), outline, database: None }
     }
 
+    /// A query that is too large to be decoded again.
+    pub(crate) fn large(wire: &[u8]) -> Self {
+        Self::described(format!("(a query of {} kB)", wire.len() / 1000))
+    }
+
     /// The most complete text.
     pub fn text(&self) -> &str {
         self.with_values.as_ref().unwrap_or(&self.outline)

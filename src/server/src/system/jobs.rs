@@ -16,6 +16,8 @@ use crate::peers::BackfillJob;
 
 /// Maximum length of a query's text in characters.
 const QUERY_TEXT_MAX: usize = 1000;
+/// Larger queries are not decoded again, because no limit would count the memory for that.
+const WIRE_BYTES_MAX: usize = 2 * 1024 * 1024;
 
 pub(super) struct JobsTable(pub(super) Arc<Sources>);
 
@@ -144,6 +146,9 @@ fn describe_query(job: &Job, prefix: u64, servers: Datum) -> Datum {
 }
 
 fn recorded_query(job: &Job) -> RecordedQuery {
+    if job.query.len() > WIRE_BYTES_MAX {
+        return RecordedQuery::large(&job.query);
+    }
     match decode_query(&job.query) {
         Ok(Query::Start(query)) => RecordedQuery::new(&query, &job.query, QUERY_TEXT_MAX),
         Ok(Query::Backup(_)) => RecordedQuery::described("backup"),

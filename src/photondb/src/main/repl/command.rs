@@ -1,4 +1,4 @@
-//! The commands of the shell, and how they are told from queries.
+//! The commands of the shell, and how they are distinguished from queries.
 
 /// Commands that can be written without a dot.
 const WORDS: [&str; 4] = ["exit", "quit", "help", "tables"];
