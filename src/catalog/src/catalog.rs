@@ -8,7 +8,7 @@ use parking_lot::{Mutex, RwLock};
 use photondb_base::{IndexId, LogPosition, Random, TableId, TreeId};
 use photondb_datum::Text;
 use photondb_scram::{ITERATIONS_DEFAULT, SALT_BYTES, ScramCredentials};
-use photondb_storage::{Batch, Engine};
+use photondb_storage::{Batch, Engine, Purpose};
 use photondb_table::{IndexObserver, ShardMap, TableLayout, TableLayouts, Tables, WritePause};
 
 use crate::codec::{self, METADATA_TREE};
@@ -209,9 +209,7 @@ impl Catalog {
             .into_iter()
             .filter_map(|(old, new)| Some((old.or(new)?.id, new.map(|table| table.layout()))))
             .collect();
-        if !losing.is_empty() {
-            batch.declare_freeing();
-        }
+        batch.set_purpose(if losing.is_empty() { Purpose::Maintaining } else { Purpose::Freeing });
         // A write that runs now must not store anything in a tree after it was dropped.
         let pause = self.tables.pause_writes(&losing);
         state.position = self.engine.commit(batch)?;

@@ -54,7 +54,7 @@ impl ReplicatedEngine {
         if let Some(full) = self.replica.full() {
             return Err(full);
         }
-        if self.inner.headroom().is_full && !batch.frees_space() {
+        if !self.inner.headroom().allows(batch.purpose()) {
             return Err(Headroom::refusal());
         }
         if batch.bytes() > BATCH_BYTES_MAX - ADDED_BYTES_MAX {

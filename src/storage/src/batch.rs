@@ -5,6 +5,7 @@ use bytes::Bytes;
 use photondb_base::TreeId;
 
 use crate::error::StorageError;
+use crate::reserve::Purpose;
 
 /// Longest key, in bytes.
 pub const KEY_BYTES_MAX: usize = 2048;
@@ -28,7 +29,7 @@ pub struct Batch {
     key_bytes_max: usize,
     value_bytes_max: usize,
     is_awaited: bool,
-    frees_space: bool,
+    purpose: Purpose,
 }
 
 /// One operation of a [`Batch`].
@@ -119,14 +120,14 @@ impl Batch {
         self.is_awaited
     }
 
-    /// Declares that the purpose of the batch is to remove data, so that it may use the reserve of a full disk.
-    pub fn declare_freeing(&mut self) {
-        self.frees_space = true;
+    /// Declares what the batch is for, which decides whether it may use the reserve of a full disk.
+    pub fn set_purpose(&mut self, purpose: Purpose) {
+        self.purpose = purpose;
     }
 
-    /// Whether [`Batch::declare_freeing`] was called.
-    pub fn frees_space(&self) -> bool {
-        self.frees_space
+    /// What the batch is for.
+    pub fn purpose(&self) -> Purpose {
+        self.purpose
     }
 
     /// Appends the operations of another batch.

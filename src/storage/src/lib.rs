@@ -94,5 +94,5 @@ pub use open_options::OpenOptions;
 pub use page::StoredValue;
 pub use photondb_base::{LogPosition, TreeId};
 pub use range::{Direction, KeyRange};
-pub use reserve::{Headroom, ReservePolicy};
+pub use reserve::{Headroom, Purpose, ReservePolicy};
 pub use staged::StagedWrite;

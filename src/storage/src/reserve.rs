@@ -45,19 +45,42 @@ pub enum ReservePolicy {
     Enforce,
 }
 
+/// What a batch is for.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Purpose {
+    /// It adds or changes data, and must leave the reserve alone.
+    #[default]
+    Adding,
+    /// It changes settings or prepares deletions, and may use half of the reserve.
+    Maintaining,
+    /// It removes data, and may use all of the reserve.
+    Freeing,
+}
+
 /// What the space on the disk allows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Headroom {
-    /// Whether only the reserve is left. Then only batches that [free space](Batch::frees_space) should be appended, and
-    /// snapshots should be short-lived, because they keep deleted pages from being reused.
+    /// Whether only the reserve is left. Then snapshots
+    /// should be short-lived, because they keep deleted pages from being reused.
     pub is_full: bool,
+    /// Whether at least half of the reserve is left.
+    pub has_half: bool,
     /// Work that can be divided should use batches of at most this many operations, so that a checkpoint can store each.
     pub operations_max: usize,
 }
 
 impl Headroom {
     /// The headroom of an engine that does not watch its disk.
-    pub const UNLIMITED: Self = Self { is_full: false, operations_max: usize::MAX };
+    pub const UNLIMITED: Self = Self { is_full: false, has_half: true, operations_max: usize::MAX };
+
+    /// Whether a batch with a purpose should be appended.
+    pub fn allows(self, purpose: Purpose) -> bool {
+        match purpose {
+            Purpose::Adding => !self.is_full,
+            Purpose::Maintaining => self.has_half,
+            Purpose::Freeing => true,
+        }
+    }
 
     /// The error for a batch that was refused because only the reserve is left.
     pub fn refusal() -> StorageError {
@@ -74,7 +97,7 @@ pub(crate) struct Demand {
     own_bytes: u64,
     /// For the pages that it changes, at most.
     page_bytes: u64,
-    frees_space: bool,
+    purpose: Purpose,
 }
 
 impl Demand {
@@ -82,13 +105,8 @@ impl Demand {
         Self {
             own_bytes: 2 * batch.bytes() as u64,
             page_bytes: batch.len() as u64 * OPERATION_BYTES,
-            frees_space: batch.frees_space(),
+            purpose: batch.purpose(),
         }
-    }
-
-    /// Whether the batch is refused when only the reserve is left.
-    pub(crate) fn is_refusable(self, shared: &Shared) -> bool {
-        shared.options.reserve == ReservePolicy::Enforce && !self.frees_space
     }
 }
 
@@ -111,6 +129,7 @@ pub(crate) struct Reserve {
     /// Bytes that can be used before the disk has to be measured again. Only changed while appending.
     credit: AtomicU64,
     is_full: AtomicBool,
+    has_half: AtomicBool,
     operations_max: AtomicUsize,
     /// Held while space is freed.
     relief: Mutex<Relief>,
@@ -129,6 +148,7 @@ impl Default for Reserve {
         Self {
             credit: AtomicU64::new(0),
             is_full: AtomicBool::new(false),
+            has_half: AtomicBool::new(true),
             operations_max: AtomicUsize::new(usize::MAX),
             relief: Mutex::default(),
         }
@@ -137,7 +157,11 @@ impl Default for Reserve {
 
 impl Reserve {
     pub(crate) fn headroom(&self) -> Headroom {
-        Headroom { is_full: self.is_full(), operations_max: self.operations_max.load(Ordering::Relaxed) }
+        Headroom {
+            is_full: self.is_full(),
+            has_half: self.has_half.load(Ordering::Relaxed),
+            operations_max: self.operations_max.load(Ordering::Relaxed),
+        }
     }
 
     pub(crate) fn is_full(&self) -> bool {
@@ -184,15 +208,19 @@ impl Reserve {
         }
         let is_enforced = shared.options.reserve == ReservePolicy::Enforce;
         let needed = demand.own_bytes + demand.page_bytes.min(reserve / BATCH_PARTS);
-        match is_relieved {
-            false => Ok(!demand.is_refusable(shared) && self.is_full() && room >= reserve / 2 + needed),
+        let fits_upper_half = room >= reserve / 2 + needed;
+        match demand.purpose {
+            Purpose::Adding if is_enforced && !is_relieved => Ok(false),
+            _ if !is_relieved => Ok(self.is_full() && fits_upper_half),
+            _ if !is_enforced => Ok(true),
+            Purpose::Maintaining if fits_upper_half => Ok(true),
+            Purpose::Adding | Purpose::Maintaining => Err(Headroom::refusal()),
+            Purpose::Freeing if room >= needed => Ok(true),
             // Without the room for its checkpoint, even a deletion would leave the engine stuck.
-            true if !is_enforced || (demand.frees_space && room >= needed) => Ok(true),
-            true if demand.frees_space => Err(StorageError::Full {
+            Purpose::Freeing => Err(StorageError::Full {
                 file: "the changes of a deletion".to_owned(),
                 operation: "find room for",
             }),
-            true => Err(Headroom::refusal()),
         }
     }
 
@@ -257,6 +285,7 @@ impl Reserve {
         let reserve = RESERVE_BYTES_MAX.min(space.total_bytes / RESERVE_PARTS).min(own_bytes);
         let operations = usize::try_from(room / BATCH_PARTS / OPERATION_BYTES).unwrap_or(usize::MAX);
         self.operations_max.store(operations.max(OPERATIONS_MIN), Ordering::Relaxed);
+        self.has_half.store(room >= reserve / 2, Ordering::Relaxed);
         Some(Gauge { room, reserve })
     }
 }

@@ -21,7 +21,7 @@ use crate::held::HeldNodes;
 use crate::log::{Log, Poison};
 use crate::memory_loan::MemoryLoan;
 use crate::open_options::OpenOptions;
-use crate::reserve::{Demand, Reserve};
+use crate::reserve::{Demand, Reserve, ReservePolicy};
 use crate::state::State;
 use crate::state_cell::StateCell;
 use crate::store::Store;
@@ -161,7 +161,8 @@ impl Shared {
                 Attempt::Applied(position) => break position,
                 Attempt::NoMemory => {}
                 Attempt::NoSpace => {
-                    self.reserve.relieve(self, demand.is_refusable(self))?;
+                    // A replica must keep up with its cluster, so it compacts only in the background.
+                    self.reserve.relieve(self, self.options.reserve == ReservePolicy::Enforce)?;
                     is_relieved = true;
                 }
             }

@@ -70,6 +70,11 @@ impl TableError {
         matches!(self, Self::Storage(StorageError::Unreachable))
     }
 
+    /// Whether the disk is full.
+    pub fn is_full(&self) -> bool {
+        matches!(self, Self::Storage(error) if error.is_full())
+    }
+
     /// Whether the operation may succeed later or on another server, without a repair.
     pub fn is_unavailable(&self) -> bool {
         match self {

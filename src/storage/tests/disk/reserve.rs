@@ -1,7 +1,7 @@
 //! Leaving a full disk by deleting.
 
 use photondb_base::{Random, SeededRandom};
-use photondb_storage::ReservePolicy;
+use photondb_storage::{Purpose, ReservePolicy};
 
 use super::{
     Batch, Cut, DiskEngine, Engine, KeyRange, OpenOptions, SimulatedDisk, StorageError, TREE, TreeId,
@@ -44,7 +44,7 @@ fn delete(engine: &dyn Engine, numbers: impl Iterator<Item = u32>) {
     let mut numbers = numbers.peekable();
     while numbers.peek().is_some() {
         let mut batch = Batch::new();
-        batch.declare_freeing();
+        batch.set_purpose(Purpose::Freeing);
         for n in numbers.by_ref().take(engine.headroom().operations_max.min(512) / 2) {
             batch.delete(TREE, n.to_be_bytes());
             batch.delete(SCATTERED, scattered(n));
@@ -97,9 +97,24 @@ fn dropping_a_tree_makes_room() {
     assert_eq!(engine.statistics().checkpoints, checkpoints, "further refusals are cheap");
     let mut batch = Batch::new();
     batch.drop_tree(TREE);
-    batch.declare_freeing();
+    batch.set_purpose(Purpose::Freeing);
     engine.commit(batch).unwrap();
     assert!(fill(&engine, end, || 1000) - end > end / 2);
+}
+
+#[test]
+fn maintenance_leaves_half_of_the_reserve() {
+    let engine = open(&small_disk(), ReservePolicy::Enforce);
+    let end = fill(&engine, 0, || 1000);
+    let maintain = |n: &u32| {
+        let mut batch = Batch::new();
+        batch.set_purpose(Purpose::Maintaining);
+        batch.put(TreeId(9), n.to_be_bytes(), [0; 10_000]);
+        engine.commit(batch).is_ok()
+    };
+    assert!((0..).take_while(maintain).count() > 10);
+    delete(&engine, (0..end).step_by(2));
+    insert(&engine, end, 1000).unwrap();
 }
 
 #[test]

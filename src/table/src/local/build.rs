@@ -20,7 +20,7 @@ use photondb_base::limits::THREAD_STACK_BYTES;
 use photondb_base::{IndexId, TableId, TreeId};
 use photondb_datum::{Datum, packed};
 use photondb_storage::stub::Fetcher;
-use photondb_storage::{Batch, Direction, Engine, KeyRange, Snapshot, StorageError};
+use photondb_storage::{Batch, Direction, Engine, KeyRange, Purpose, Snapshot, StorageError};
 
 use self::upkeep::UpkeepQueue;
 pub use self::upkeep::{IndexChange, IndexUpkeep};
@@ -354,7 +354,7 @@ impl Builder {
             index.fail(failure);
             let mut batch = Batch::new();
             batch.drop_tree(index.tree);
-            batch.declare_freeing();
+            batch.set_purpose(Purpose::Freeing);
             self.engine.commit(batch)?;
             Ok(())
         })
@@ -427,6 +427,9 @@ impl Cover<'_> {
         self.snapshot = None;
         if !self.batch.is_empty() {
             self.batch.sort();
+            if self.index.expiry {
+                self.batch.set_purpose(Purpose::Maintaining);
+            }
             self.engine.commit(std::mem::take(&mut self.batch))?;
         }
         if let Some(values) = &mut self.values {

@@ -298,7 +298,7 @@ impl Shards for LocalShards {
 
     fn write(&self, op: WriteOp) -> Result<WriteSummary, TableError> {
         let table = self.table(op.table)?;
-        let summary = write::write(self.engine(), &table, &op);
+        let summary = write::write(self.engine(), Some(&self.context.sweeper), &table, &op);
         self.report_stale(&table);
         self.builder.keep_up_table(&table);
         summary

@@ -55,7 +55,7 @@ impl Position {
     }
 
     /// Lets the next batch take a newer snapshot, unless the query has specified this one.
-    pub(crate) fn release(&mut self) {
+    fn release(&mut self) {
         if !self.pinned {
             self.scan.release();
             self.snapshot = None;
@@ -105,6 +105,15 @@ impl Sweeper {
     pub(crate) fn stop(&self) {
         let thread = self.watched.lock().thread.take();
         thread.into_iter().for_each(PeriodicThread::stop);
+    }
+
+    /// Releases the snapshots of all streams that are between two batches.
+    pub(crate) fn release_all(&self) {
+        for position in self.watched.lock().positions.iter().filter_map(Weak::upgrade) {
+            if let Some(mut position) = position.try_lock() {
+                position.release();
+            }
+        }
     }
 
     /// Releases old snapshots. Returns `false` when no stream is left.

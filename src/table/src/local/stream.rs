@@ -198,10 +198,6 @@ impl ShardStream for LocalStream {
             return Ok(false);
         }
         let result = self.fill(&mut position, budget, out);
-        // A deletion that is fed by this stream could otherwise not reuse any space until its end.
-        if matches!(result, Ok(true)) && self.context.engine.headroom().is_full {
-            position.release();
-        }
         match result {
             Ok(true) if !self.watched => {
                 self.watched = true;

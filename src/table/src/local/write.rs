@@ -7,13 +7,14 @@ use bytes::Bytes;
 use photondb_base::inline_budget;
 use photondb_datum::{Datum, FieldLookup, packed, pseudo};
 use photondb_storage::stub::{Fetcher, is_stub};
-use photondb_storage::{Acknowledgement, Batch, Durability, Engine, Lookup, Snapshot, StorageError};
+use photondb_storage::{Acknowledgement, Batch, Durability, Engine, Lookup, Purpose, Snapshot, StorageError};
 use rustc_hash::{FxBuildHasher, FxHashMap};
 
 use super::effect::{Effect, Scratch};
 use super::expiry::NEVER_DUE;
 use super::in_flight::StageLocks;
 use super::keys;
+use super::position::Sweeper;
 use super::rollup::Touched;
 use super::row;
 use super::table::{OpenTable, TableState};
@@ -26,13 +27,14 @@ use crate::write::{ChangePair, Conflict, ReturnChanges, Verb, WriteKind, WriteOp
 /// Number of rows from which the operations of a batch are sorted.
 const SORTED_ROWS_MIN: usize = 16;
 
-/// Executes a write.
+/// Executes a write. `streams` give up their snapshots if it deletes on a full disk.
 pub(crate) fn write(
     engine: &dyn Engine,
+    streams: Option<&Sweeper>,
     table: &Arc<OpenTable>,
     op: &WriteOp,
 ) -> Result<WriteSummary, TableError> {
-    run(Writer { engine, table, op, expires: false, staged: None, summary: WriteSummary::default() })
+    run(Writer { engine, streams, table, op, expires: false, staged: None, summary: WriteSummary::default() })
 }
 
 /// Executes a deletion of expired documents, which remain in rollups.
@@ -41,7 +43,15 @@ pub(crate) fn expire(
     table: &Arc<OpenTable>,
     op: &WriteOp,
 ) -> Result<WriteSummary, TableError> {
-    run(Writer { engine, table, op, expires: true, staged: None, summary: WriteSummary::default() })
+    run(Writer {
+        engine,
+        streams: None,
+        table,
+        op,
+        expires: true,
+        staged: None,
+        summary: WriteSummary::default(),
+    })
 }
 
 fn run(mut writer: Writer<'_>) -> Result<WriteSummary, TableError> {
@@ -69,6 +79,7 @@ enum TaskKind<'a> {
 
 struct Writer<'a> {
     engine: &'a dyn Engine,
+    streams: Option<&'a Sweeper>,
     table: &'a Arc<OpenTable>,
     op: &'a WriteOp,
     /// Whether documents are deleted because they have expired.
@@ -361,7 +372,11 @@ impl<'a> Writer<'a> {
             batch.expect_sync();
         }
         if effects.iter().all(|effect| effect.new.is_none()) {
-            batch.declare_freeing();
+            batch.set_purpose(Purpose::Freeing);
+            // Snapshots keep the replaced pages from being reused, above all that of the stream that feeds a deletion.
+            if let Some(streams) = self.streams.filter(|_| self.engine.headroom().is_full) {
+                streams.release_all();
+            }
         }
         if effects.len() >= SORTED_ROWS_MIN && !pending.state.indexes.is_empty() {
             batch.sort();
