@@ -380,3 +380,13 @@ fn directories_are_exported_and_imported_without_a_server() {
     let text = std::fs::read_to_string(place.path().join("out/test/a.ndjson")).expect("reads");
     assert_eq!(text, "{\"id\":1}\n{\"id\":2}\n");
 }
+
+#[test]
+fn repeated_keys_are_noted_when_they_are_no_error() {
+    let (fixture, folder) = (Fixture::start(), tempfile::tempdir().expect("a folder"));
+    std::fs::write(folder.path().join("d.csv"), "id,n\n1,a\n1,b\n2,c\n").expect("written");
+    fixture.did("table create test.e");
+    let ran =
+        fixture.command_with(folder.path(), &["import", "-f", "d.csv", "--table", "test.e", "--force"], "");
+    assert!(ran.errors.contains("1 document had the key of an earlier line"), "{ran:?}");
+}

@@ -267,3 +267,9 @@ fn prepare(admin: &mut Connection, granted: &[&str]) {
         admin.run(&term.start()).unwrap_or_else(|error| panic!("{}: {error}", term.wire()));
     }
 }
+
+#[test]
+fn a_table_can_be_dropped_without_reading_it() {
+    let (fixture, ..) = with_closed_table();
+    assert!(fixture.did("table drop test.t --yes -u ann").contains("Dropped"));
+}

@@ -66,6 +66,8 @@ pub struct Loader<'a> {
     unanswered: VecDeque<(Ticket, Batch)>,
     /// Counts documents that cannot be inserted. If `None`, the first one is an error.
     refused: Option<Refused>,
+    /// Number of documents whose key existed, and for which that was no error.
+    conflicts: u64,
 }
 
 /// The documents of an insert, with their positions in the source.
@@ -90,7 +92,7 @@ impl<'a> Loader<'a> {
     /// Creates a loader. `name` is the source in error messages.
     pub fn new(session: &'a mut Session, table: &'a Term, name: String, options: LoadOptions) -> Self {
         let (batch, unanswered) = (Batch::default(), VecDeque::new());
-        Self { session, table, name, options, batch, unanswered, refused: None }
+        Self { session, table, name, options, batch, unanswered, refused: None, conflicts: 0 }
     }
 
     /// Counts documents that cannot be inserted instead of returning an error.
@@ -117,13 +119,23 @@ impl<'a> Loader<'a> {
         self.finish_counted().map(drop)
     }
 
+    /// Like [`finish`](Self::finish), but returns the number of documents whose key existed.
+    pub fn finish_with_conflicts(mut self) -> Result<u64, CommandError> {
+        self.flush()?;
+        Ok(self.conflicts)
+    }
+
     /// Like [`finish`](Self::finish), but returns the number of documents that could not be
     /// inserted.
     pub fn finish_counted(mut self) -> Result<Refused, CommandError> {
+        self.flush()?;
+        Ok(self.refused.unwrap_or_default())
+    }
+
+    fn flush(&mut self) -> Result<(), CommandError> {
         self.send()?;
         while self.receive()? {}
-        self.session.run(&self.table.sync())?;
-        Ok(self.refused.unwrap_or_default())
+        self.session.run(&self.table.sync()).map(drop)
     }
 
     fn send(&mut self) -> Result<(), CommandError> {
@@ -154,6 +166,8 @@ impl<'a> Loader<'a> {
         let Some((ticket, batch)) = self.unanswered.pop_front() else { return Ok(false) };
         let Some(summary) = self.session.receive(ticket)?.next() else { return Ok(true) };
         let summary = summary?;
+        let count = |name| summary.get(name).and_then(|count| count.as_number()).unwrap_or_default() as u64;
+        self.conflicts += count("replaced") + count("unchanged");
         let first_error = summary.get("first_error");
         match (first_error.as_ref().and_then(Datum::as_str), &mut self.refused) {
             (None, _) => Ok(true),

@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use clap::{Args, Subcommand};
 use photondb_client::Term;
 use photondb_datum::Datum;
-use photondb_reql::TermType;
+use photondb_reql::{ErrorKind, TermType};
 
 use crate::command_error::{self, CommandError};
 use crate::confirm::Confirmation;
@@ -164,8 +164,15 @@ fn work_on_tables(session: &mut Session, arguments: &TableArguments) -> Result<(
         }
         TableVerb::Drop { table, confirmation } => {
             let table = db.table(table)?;
-            let count = session.run(&table.term().count())?.as_number().unwrap_or_default();
-            confirmation.ask(&format!("drop table {table} with {}", counted(count as u64, "document")))?;
+            let contents = match session.run(&table.term().count()) {
+                Ok(count) => counted(count.as_number().unwrap_or_default() as u64, "document"),
+                // Dropping needs no permission to read.
+                Err(error) if error.query().is_some_and(|error| error.kind == ErrorKind::Permission) => {
+                    "all its documents".to_owned()
+                }
+                Err(error) => return Err(error),
+            };
+            confirmation.ask(&format!("drop table {table} with {contents}"))?;
             session.run(&Term::db(&table.database).table_drop(table.table.as_str()))?;
             output.report(&format!("Dropped table {table}"), &[("dropped", table.to_string().into())])
         }

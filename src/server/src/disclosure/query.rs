@@ -4,8 +4,8 @@ use photondb_catalog::SYSTEM_DATABASE;
 use photondb_datum::{Datum, Text};
 use photondb_reql::{Ast, Effect, StartQuery, TermId, TermType, print_outline, print_term};
 
-/// The common beginning of `password` and `passwd`.
-const PASSWORD_WORD: &[u8] = b"passw";
+/// Parts of the usual names for passwords.
+const PASSWORD_WORDS: [&[u8]; 3] = [b"passw", b"passphrase", b"pwd"];
 /// The options of `r.http` that can carry credentials.
 const HTTP_CREDENTIAL_OPTIONS: [&str; 4] = ["auth", "data", "header", "params"];
 
@@ -61,7 +61,7 @@ fn shortened(mut text: String, length_max: usize) -> String {
 
 /// Applications keep the passwords of their own users in fields with such names, too.
 fn mentions_password(wire: &[u8]) -> bool {
-    wire.windows(PASSWORD_WORD.len()).any(|word| word.eq_ignore_ascii_case(PASSWORD_WORD))
+    PASSWORD_WORDS.iter().any(|word| wire.windows(word.len()).any(|part| part.eq_ignore_ascii_case(word)))
 }
 
 /// Whether the query writes, and uses a table that may be `rethinkdb.users`. A password can reach that table through
@@ -134,6 +134,7 @@ mod tests {
             ),
             (format!("r.table(r.args([r.add('us', 'ers')])).update(r.object({field}, 'hunter2'))"), None),
             ("r.table('accounts').filter(a => a('newPassword').eq('hunter2'))".to_owned(), None),
+            ("r.table('accounts').insert({pwd: 'hunter2'})".to_owned(), None),
             ("r.http('http://ann:hunter2@localhost/')".to_owned(), None),
             ("r.http('http://localhost/?key=hunter2')".to_owned(), None),
             ("r.http('http://localhost/', {auth: {user: 'ann', pass: 'hunter2'}})".to_owned(), None),

@@ -343,6 +343,16 @@ fn import(arguments: &ImportArguments) -> Result<(), CommandError> {
     )
 }
 
+/// Says that the table has gained fewer documents than were imported.
+fn note_conflicts(conflicts: u64, progress: &Progress) {
+    if conflicts > 0 {
+        progress.note(&format!(
+            "note: {} had the key of an earlier line or of a stored document; use --conflict error to stop at the first",
+            counted(conflicts, "document")
+        ));
+    }
+}
+
 fn single(arguments: &ImportArguments, file: &Path, table: &TableName, format: Format) -> Input {
     let mut target = Target::described(table.clone(), None);
     let (description, origin) = directory::description_next_to(file);
@@ -424,7 +434,10 @@ fn load(
     let loaded = loop {
         let row = match rows.next_row() {
             Ok(Some(row)) => row,
-            Ok(None) => break loader.finish().map_err(refused),
+            Ok(None) => {
+                let conflicts = loader.finish_with_conflicts().map_err(refused);
+                break conflicts.map(|conflicts| note_conflicts(conflicts, progress));
+            }
             // Finish the inserts, so that all documents before the error are imported and its line
             // is where to continue.
             Err(error) => break loader.finish().map_err(refused).and(Err(with_hint(error.into(), GO_ON))),
