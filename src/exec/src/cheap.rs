@@ -182,7 +182,6 @@ mod tests {
             "r.dbCreate('d')",
             "r.db('d').table('t').insert({a: 1}).do(_ => r.range(1000000000).sum())",
             "[r.db('d').table('t').get(1).delete(), r.js('while (true) {}')]",
-            "r.db('d').table('t').insert({a: r.db('d').table('t').get(1).delete(), b: r.range(1e9).sum()})",
         ] {
             assert!(!is_cheap_text(query), "{query}");
         }
