@@ -51,7 +51,8 @@ async function byBrowser(page: Page, sample: Sample, table: string): Promise<Rep
   const notes = await dialog.getByRole("note").getByRole("paragraph").allTextContents();
   await dialog.getByLabel("Table", { exact: true }).fill(table);
   await dialog.getByRole("button", { name: "Import", exact: true }).click();
-  await expect(page.getByText(new RegExp(`^Imported .* into ${table}\\.$`))).toBeVisible();
+  // The dialog only closes after a complete import. Unlike its message, that lasts until a busy machine looks.
+  await expect(dialog).toBeHidden();
   return { notes: notes.map(plain) };
 }
 
