@@ -17,8 +17,10 @@ pub(crate) fn check(bytes: &[u8]) {
         }
     }
     // An array has the same documents and notes whether it is parsed as a whole or read as a file.
-    if let (Ok(value @ Datum::Array(_)), Ok((documents, notes))) =
-        (parse_json(bytes), read(bytes, Format::Json))
+    // Only a file can have another encoding than UTF-8, which a byte in a comment is enough to select.
+    if str::from_utf8(bytes).is_ok()
+        && let Ok(value @ Datum::Array(_)) = parse_json(bytes)
+        && let Ok((documents, notes)) = read(bytes, Format::Json)
     {
         assert_eq!(value, Datum::array(documents));
         let as_value: Vec<String> =
