@@ -20,6 +20,7 @@ use crate::load;
 use crate::model::{CacheSetting, Database, Server, ServerId, Table};
 use crate::names::{NameKind, check_name};
 use crate::placement::DEFAULT_TAG;
+use crate::principal::Principal;
 use crate::rollup_targets;
 use crate::state::{ClusterMember, State};
 use crate::table_directory::DIRECTORY_TABLES_MIN;
@@ -58,8 +59,8 @@ pub struct Applied<T> {
 /// Receives every new state, in order. The next command waits meanwhile, so this must be quick, and
 /// must not execute commands.
 pub trait StateObserver: Send + Sync {
-    /// Receives the states before and after a command.
-    fn changed(&self, old: &Arc<State>, new: &Arc<State>);
+    /// Receives the states before and after a command. `author` is `None` for commands of the server itself.
+    fn changed(&self, old: &Arc<State>, new: &Arc<State>, author: Option<&Principal>);
 }
 
 /// The metadata of a server.
@@ -74,6 +75,19 @@ pub struct Catalog {
     /// Held while a command is executed.
     commands: Mutex<Commands>,
     observers: RwLock<Vec<Arc<dyn StateObserver>>>,
+}
+
+/// Executes the commands that users can request, and reports their author to the observers.
+#[derive(Clone, Copy)]
+pub struct CatalogEditor<'a> {
+    pub(crate) catalog: &'a Catalog,
+    author: Option<&'a Principal>,
+}
+
+impl CatalogEditor<'_> {
+    pub(crate) fn execute(&self, command: Command) -> Result<Done, CatalogError> {
+        self.catalog.execute(command, self.author)
+    }
 }
 
 /// Data that only the current command may access.
@@ -116,7 +130,7 @@ impl Catalog {
         if let Some(name) = options.server_name
             && catalog.state().server().name != name
         {
-            let renamed = catalog.rename_server(&name)?;
+            let renamed = catalog.edit().rename_server(&name)?;
             catalog.engine.wait_durable(renamed.position)?;
         }
         let state = catalog.state();
@@ -137,6 +151,16 @@ impl Catalog {
     /// The metadata as of now.
     pub fn state(&self) -> Arc<State> {
         self.state.load_full()
+    }
+
+    /// An editor for changes that a principal has requested. The caller has checked its permissions.
+    pub fn edit_as<'a>(&'a self, author: &'a Principal) -> CatalogEditor<'a> {
+        CatalogEditor { catalog: self, author: Some(author) }
+    }
+
+    /// An editor for changes that the server makes on its own.
+    pub fn edit(&self) -> CatalogEditor<'_> {
+        CatalogEditor { catalog: self, author: None }
     }
 
     /// Sets the servers of the cluster.
@@ -190,7 +214,7 @@ impl Catalog {
 
     /// Executes a command: stores the changed metadata, and then makes the tables follow it. If the
     /// metadata cannot be stored, nothing changes.
-    pub(crate) fn execute(&self, command: Command) -> Result<Done, CatalogError> {
+    fn execute(&self, command: Command, author: Option<&Principal>) -> Result<Done, CatalogError> {
         let _one_by_one = self.commands.lock();
         let old = self.state();
         let mut edit = Edit { state: (*old).clone(), batch: Batch::new(), engine: Arc::clone(&self.engine) };
@@ -218,7 +242,7 @@ impl Catalog {
         let followed = self.tables.follow(layouts, pause);
         self.state.store(new.clone());
         for observer in self.observers.read().iter() {
-            observer.changed(&old, &new);
+            observer.changed(&old, &new, author);
         }
         followed?;
         Ok(Done { old, new })
@@ -259,7 +283,7 @@ impl ReadyRecorder {
     fn record(&self, table: TableId, index: IndexId, ready: bool) {
         let Some(catalog) = self.0.upgrade() else { return };
         // Not awaited: if a crash loses this record, the next start only builds the index again.
-        if let Err(error) = catalog.execute(Command::MarkIndex { table, index, ready }) {
+        if let Err(error) = catalog.edit().execute(Command::MarkIndex { table, index, ready }) {
             // The index can be used until a restart, which rebuilds it.
             tracing::warn!(%table, %index, ready, %error, "could not record the state of an index");
         }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use photondb_base::DatabaseId;
 use photondb_datum::Text;
 
-use crate::catalog::{Applied, Catalog, new_uuid};
+use crate::catalog::{Applied, CatalogEditor, new_uuid};
 use crate::codec;
 use crate::command::{Command, DatabaseChoice, Edit};
 use crate::error::CatalogError;
@@ -35,10 +35,10 @@ pub struct DatabaseDrop {
     pub tables: Vec<Arc<Table>>,
 }
 
-impl Catalog {
+impl CatalogEditor<'_> {
     /// Executes `dbCreate`.
     pub fn create_database(&self, name: &str) -> Result<Applied<DatabaseChange>, CatalogError> {
-        self.create_database_as(DatabaseId(new_uuid(self.random.as_ref())), name)
+        self.create_database_as(DatabaseId(new_uuid(self.catalog.random.as_ref())), name)
     }
 
     /// Creates a database with a given id, which must not be in use.

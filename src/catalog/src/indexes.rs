@@ -6,7 +6,7 @@ use bytes::Bytes;
 use photondb_base::{IndexId, IndexKind, TableId};
 use photondb_datum::Text;
 
-use crate::catalog::{Applied, Catalog, new_uuid};
+use crate::catalog::{Applied, CatalogEditor, new_uuid};
 use crate::codec;
 use crate::command::{Command, Edit};
 use crate::error::CatalogError;
@@ -35,14 +35,14 @@ pub struct WriteHookChange {
     pub new: Option<WriteHookConfig>,
 }
 
-impl Catalog {
+impl CatalogEditor<'_> {
     /// Executes `indexCreate`. The index is built in the background.
     pub fn create_index(
         &self,
         table: TableId,
         options: IndexOptions,
     ) -> Result<Applied<Arc<Index>>, CatalogError> {
-        let id = IndexId(new_uuid(self.random.as_ref()));
+        let id = IndexId(new_uuid(self.catalog.random.as_ref()));
         let name = options.name.clone();
         let done = self.execute(Command::CreateIndex { id, table, options: Box::new(options) })?;
         done.try_map(|_, new| index_of(new, table, &name))

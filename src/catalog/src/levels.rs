@@ -20,7 +20,7 @@ pub(crate) const LEVEL_SHARD_MAPS: u64 = 1;
 impl Catalog {
     /// Raises the level of the cluster to that of this version, if all servers run it. Returns whether it was lower.
     pub fn raise_level(&self) -> Result<Applied<bool>, CatalogError> {
-        Ok(self.execute(Command::RaiseLevel)?.map(|old, new| old.level < new.level))
+        Ok(self.edit().execute(Command::RaiseLevel)?.map(|old, new| old.level < new.level))
     }
 }
 

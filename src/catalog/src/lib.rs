@@ -29,6 +29,7 @@ mod model;
 mod names;
 mod permissions;
 mod placement;
+mod principal;
 mod record;
 mod replica_moves;
 mod rollup;
@@ -44,7 +45,7 @@ mod table_set;
 mod tables;
 mod users;
 
-pub use catalog::{Applied, Catalog, CatalogOptions, StateObserver};
+pub use catalog::{Applied, Catalog, CatalogEditor, CatalogOptions, StateObserver};
 pub use check::{CheckProgress, CheckReport, check};
 pub use command::{Command, DatabaseChoice, NewPassword, TableChoice};
 pub use databases::{DatabaseChange, DatabaseDrop};
@@ -59,6 +60,7 @@ pub use model::{
 pub use names::{NameKind, check_name};
 pub use permissions::{Grants, Permission, Permissions, PermissionsEdit, PermissionsError, Scope};
 pub use placement::{DEFAULT_TAG, Replicas};
+pub use principal::Principal;
 pub use replica_moves::ReplicaMoves;
 pub use rollup::Rollup;
 pub use server::ServerEdit;

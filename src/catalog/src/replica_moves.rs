@@ -27,7 +27,7 @@ impl Catalog {
         let is_needed =
             state.table_by_id(table).is_some_and(|table| moved(&state, &table.shards, moves) != table.shards);
         if is_needed {
-            self.execute(Command::MoveReplicas { table, moves: moves.clone() })?;
+            self.edit().execute(Command::MoveReplicas { table, moves: moves.clone() })?;
         }
         Ok(is_needed)
     }

@@ -47,7 +47,7 @@ impl Catalog {
             None => {
                 let target = TableId(new_uuid(self.random.as_ref()));
                 let is_replacement = had_target;
-                self.execute(Command::CreateRollupTarget {
+                self.edit().execute(Command::CreateRollupTarget {
                     source: source.id,
                     rollup: id,
                     target,

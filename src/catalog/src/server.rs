@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use photondb_datum::Text;
 
-use crate::catalog::{Applied, Catalog};
+use crate::catalog::{Applied, Catalog, CatalogEditor};
 use crate::command::{Command, Edit};
 use crate::error::CatalogError;
 use crate::model::{CacheSetting, ClusterConfig, Server, ServerId};
@@ -23,11 +23,11 @@ pub struct ServerEdit {
     pub cache_bytes: Option<Option<u64>>,
 }
 
-impl Catalog {
+impl CatalogEditor<'_> {
     /// Renames this server.
     pub fn rename_server(&self, name: &str) -> Result<Applied<Arc<Server>>, CatalogError> {
         let edit = ServerEdit { name: Some(Text::from(name)), ..ServerEdit::default() };
-        self.configure_server(self.state().server().id, edit)
+        self.configure_server(self.catalog.state().server().id, edit)
     }
 
     /// Changes the settings of a server.
@@ -43,20 +43,22 @@ impl Catalog {
             .try_map(|_, new| new.server_by_id(id).cloned().ok_or(CatalogError::ServerGone))
     }
 
+    /// Changes the settings of the cluster.
+    pub fn configure_cluster(&self, cluster: ClusterConfig) -> Result<Applied<()>, CatalogError> {
+        Ok(self.execute(Command::ConfigureCluster(cluster))?.map(|_, _| ()))
+    }
+}
+
+impl Catalog {
     /// Adds a server of the cluster, or notes that it has started again. Its name and tags only apply to a new
     /// one.
     pub fn register_server(&self, server: Server) -> Result<Applied<()>, CatalogError> {
-        Ok(self.execute(Command::RegisterServer(server))?.map(|_, _| ()))
+        Ok(self.edit().execute(Command::RegisterServer(server))?.map(|_, _| ()))
     }
 
     /// Forgets the servers that have left the cluster.
     pub fn forget_servers(&self, gone: Vec<ServerId>) -> Result<Applied<()>, CatalogError> {
-        Ok(self.execute(Command::ForgetServers(gone))?.map(|_, _| ()))
-    }
-
-    /// Changes the settings of the cluster.
-    pub fn configure_cluster(&self, cluster: ClusterConfig) -> Result<Applied<()>, CatalogError> {
-        Ok(self.execute(Command::ConfigureCluster(cluster))?.map(|_, _| ()))
+        Ok(self.edit().execute(Command::ForgetServers(gone))?.map(|_, _| ()))
     }
 }
 

@@ -13,7 +13,7 @@ use photondb_storage::stub::is_stub;
 use photondb_storage::{KeyRange, Snapshot};
 use photondb_table::{Shard, ShardMap};
 
-use crate::catalog::{Applied, Catalog, new_uuid};
+use crate::catalog::{Applied, Catalog, CatalogEditor, new_uuid};
 use crate::codec::FORMAT_VERSION_SHARD_MAPS;
 use crate::command::{Command, Edit};
 use crate::error::CatalogError;
@@ -30,25 +30,27 @@ pub(crate) enum Starts {
     Balanced,
 }
 
-impl Catalog {
+impl CatalogEditor<'_> {
     /// Executes `rebalance`: gives all shards of a table equally many documents.
     pub fn rebalance_table(&self, id: TableId) -> Result<Applied<()>, CatalogError> {
         Ok(self.execute(Command::RebalanceTable(id))?.map(|_, _| ()))
     }
 
+    /// Deletes documents that no server has any more, by their encoded primary keys. Their index entries cannot be found
+    /// without them, so all indexes of the table are built again.
+    pub fn erase_documents(&self, table: TableId, keys: Vec<Bytes>) -> Result<Applied<()>, CatalogError> {
+        let count = self.catalog.state().table_by_id(table).map_or(0, |table| table.trees().count());
+        let indexes = (0..count).map(|_| IndexId(new_uuid(self.catalog.random.as_ref()))).collect();
+        Ok(self.execute(Command::EraseDocuments { table, keys, indexes })?.map(|_, _| ()))
+    }
+}
+
+impl Catalog {
     /// The number of documents in each shard of a table. `None` if it has no shard map.
     pub fn rows_by_shard(&self, table: &Table) -> Result<Option<Vec<u64>>, CatalogError> {
         let snapshot = self.engine.snapshot();
         let Some(map) = ShardMap::read(snapshot.as_ref(), table.tree)? else { return Ok(None) };
         Ok(Some(map.ranges().map(|keys| snapshot.count(table.tree, &keys)).collect::<Result<_, _>>()?))
-    }
-
-    /// Deletes documents that no server has any more, by their encoded primary keys. Their index entries cannot be found
-    /// without them, so all indexes of the table are built again.
-    pub fn erase_documents(&self, table: TableId, keys: Vec<Bytes>) -> Result<Applied<()>, CatalogError> {
-        let count = self.state().table_by_id(table).map_or(0, |table| table.trees().count());
-        let indexes = (0..count).map(|_| IndexId(new_uuid(self.random.as_ref()))).collect();
-        Ok(self.execute(Command::EraseDocuments { table, keys, indexes })?.map(|_, _| ()))
     }
 }
 

@@ -7,7 +7,7 @@ use photondb_base::{DatabaseId, IndexId, TableId};
 use photondb_datum::{Datum, Text};
 use photondb_table::{Durability, RollupRule};
 
-use crate::catalog::{Applied, Catalog, new_uuid};
+use crate::catalog::{Applied, Catalog, CatalogEditor, new_uuid};
 use crate::codec;
 use crate::command::{Command, Edit, TableChoice};
 use crate::error::CatalogError;
@@ -93,7 +93,7 @@ pub struct TableChange {
     pub database_name: Text,
 }
 
-impl Catalog {
+impl CatalogEditor<'_> {
     /// Executes `tableCreate`.
     pub fn create_table(
         &self,
@@ -105,8 +105,8 @@ impl Catalog {
         if database == SYSTEM_DATABASE {
             return Err(CatalogError::SystemDatabase("create new tables in it"));
         }
-        let id = options.id.unwrap_or_else(|| TableId(new_uuid(self.random.as_ref())));
-        let expiry = IndexId(new_uuid(self.random.as_ref()));
+        let id = options.id.unwrap_or_else(|| TableId(new_uuid(self.catalog.random.as_ref())));
+        let expiry = IndexId(new_uuid(self.catalog.random.as_ref()));
         let rollups = self.rollup_ids(Some(&options.rollups));
         let (database, name, options) = (Text::from(database), Text::from(name), Box::new(options));
         let done = self.execute(Command::CreateTable { id, database, name, options, expiry, rollups })?;
@@ -141,7 +141,7 @@ impl Catalog {
         if let Some(name) = &edit.name {
             check_name(NameKind::Table, name)?;
         }
-        let expiry = IndexId(new_uuid(self.random.as_ref()));
+        let expiry = IndexId(new_uuid(self.catalog.random.as_ref()));
         let rollups = self.rollup_ids(edit.rollups.as_deref());
         let done = self.execute(Command::ConfigureTable { id, edit: Box::new(edit), expiry, rollups })?;
         Ok(done.map(|old, new| TableChange::new(old, new, id)))
@@ -149,9 +149,11 @@ impl Catalog {
 
     fn rollup_ids(&self, rules: Option<&[RollupRule]>) -> Vec<IndexId> {
         let rules = rules.unwrap_or_default();
-        rules.iter().map(|_| IndexId(new_uuid(self.random.as_ref()))).collect()
+        rules.iter().map(|_| IndexId(new_uuid(self.catalog.random.as_ref()))).collect()
     }
+}
 
+impl Catalog {
     /// The servers for the shards of a new table, or of an existing one that is placed again.
     pub fn shards(
         &self,

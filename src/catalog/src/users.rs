@@ -5,7 +5,7 @@ use std::sync::Arc;
 use photondb_datum::Text;
 use photondb_scram::ScramCredentials;
 
-use crate::catalog::{Applied, Catalog, new_credentials};
+use crate::catalog::{Applied, CatalogEditor, new_credentials};
 use crate::codec;
 use crate::command::{Command, Edit, NewPassword};
 use crate::error::CatalogError;
@@ -43,7 +43,7 @@ pub struct UserChange {
     pub new: Option<Arc<User>>,
 }
 
-impl Catalog {
+impl CatalogEditor<'_> {
     /// Adds a user without permissions.
     pub fn create_user<'a>(
         &self,
@@ -88,7 +88,7 @@ impl Catalog {
     }
 
     fn new_password(&self, password: Password<'_>) -> NewPassword {
-        let credentials = new_credentials(self.random.as_ref(), password);
+        let credentials = new_credentials(self.catalog.random.as_ref(), password);
         NewPassword { credentials, is_set: !password.text.is_empty() }
     }
 }

@@ -42,7 +42,7 @@ fn wait(what: &str, mut done: impl FnMut() -> bool) {
 fn uniqueness_survives_reopening() {
     let server = new_server();
     let table = server.create_table("t");
-    server.catalog.create_index(table, unique("id2")).unwrap();
+    server.catalog.edit().create_index(table, unique("id2")).unwrap();
     server.wait_recorded_ready(table, "id2");
     let server = server.reopened(2);
     let state = server.catalog.state();
@@ -55,7 +55,7 @@ fn unique_index_build_fails_while_duplicates_exist() {
     let server = new_server();
     let table = server.create_table("t");
     server.insert(table, 0..20);
-    server.catalog.create_index(table, unique("a")).unwrap();
+    server.catalog.edit().create_index(table, unique("a")).unwrap();
     let error = |server: &Server| {
         let index = server.catalog.state().table_by_id(table).unwrap().indexes["a"].id;
         server.shards.index_progress(table, index).unwrap().error
@@ -64,7 +64,7 @@ fn unique_index_build_fails_while_duplicates_exist() {
     let server = server.reopened(2);
     wait("the build fails", || error(&server).is_some());
     assert!(!server.catalog.state().table_by_id(table).unwrap().indexes["a"].ready);
-    server.catalog.drop_index(table, "a").unwrap();
+    server.catalog.edit().drop_index(table, "a").unwrap();
     server.check_trees();
 }
 
@@ -72,7 +72,7 @@ fn unique_index_build_fails_while_duplicates_exist() {
 fn expiry_survives_reopening_and_changes() {
     let server = new_server();
     let options = TableOptions { ttl: Some(ttl("at", Some(60.0))), ..TableOptions::default() };
-    server.catalog.create_table("test", "t", options).unwrap();
+    server.catalog.edit().create_table("test", "t", options).unwrap();
     let table = server.table("t");
     let described = |server: &Server| {
         let state = server.catalog.state();
@@ -85,17 +85,17 @@ fn expiry_survives_reopening_and_changes() {
     assert_eq!(described(&server), Some(ttl("at", Some(60.0)).describe()));
     // Setting the same rule again changes nothing. Another rule gets a new tree.
     let edit = |ttl: Option<TimeToLive>| TableEdit { ttl: Some(ttl), ..TableEdit::default() };
-    server.catalog.configure_table(table, edit(Some(ttl("at", Some(60.0))))).unwrap();
+    server.catalog.edit().configure_table(table, edit(Some(ttl("at", Some(60.0))))).unwrap();
     assert_eq!(server.catalog.state().table_by_id(table).unwrap().expiry, Some(first.clone()));
     server.insert(table, 0..300);
-    server.catalog.configure_table(table, edit(Some(ttl("at", None)))).unwrap();
+    server.catalog.edit().configure_table(table, edit(Some(ttl("at", None)))).unwrap();
     let expiry = |server: &Server| server.catalog.state().table_by_id(table).unwrap().expiry.clone();
     wait("the order of expiry is built", || expiry(&server).is_some_and(|expiry| expiry.ready));
     let second = expiry(&server).unwrap();
     assert!(second.id != first.id && second.tree != first.tree);
-    server.catalog.configure_table(table, TableEdit::default()).unwrap();
+    server.catalog.edit().configure_table(table, TableEdit::default()).unwrap();
     assert_eq!(expiry(&server), Some(second));
-    server.catalog.configure_table(table, edit(None)).unwrap();
+    server.catalog.edit().configure_table(table, edit(None)).unwrap();
     assert_eq!((expiry(&server), described(&server)), (None, None));
     let server = server.reopened(3);
     assert_eq!(expiry(&server), None);

@@ -13,8 +13,9 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use photondb_base::{DatabaseId, IdentifierFormat, TableId};
 use photondb_catalog::{
-    CatalogError, CatalogOptions, ErrorClass, Password, Permission, Permissions, PermissionsEdit, Replicas,
-    SYSTEM_DATABASE_ID, Scope, ServerEdit, State, StateObserver, TableEdit, TableOptions, WriteHookConfig,
+    CatalogError, CatalogOptions, ErrorClass, Password, Permission, Permissions, PermissionsEdit, Principal,
+    Replicas, SYSTEM_DATABASE_ID, Scope, ServerEdit, State, StateObserver, TableEdit, TableOptions,
+    WriteHookConfig,
 };
 use photondb_datum::{Datum, Text};
 use photondb_storage::MemoryEngine;
@@ -75,34 +76,38 @@ fn a_new_directory() {
 fn databases() {
     let server = new_server();
     let catalog = &server.catalog;
-    let created = catalog.create_database("bar").unwrap().outcome;
+    let created = catalog.edit().create_database("bar").unwrap().outcome;
     assert!(created.old.is_none());
     let bar = created.new.unwrap();
     assert_eq!(bar.describe().get("name"), Some(Datum::from("bar")));
-    check(catalog.create_database("bar"), ErrorClass::OpFailed, "Database `bar` already exists.");
-    check(catalog.create_database("rethinkdb"), ErrorClass::OpFailed, "Database `rethinkdb` already exists.");
+    check(catalog.edit().create_database("bar"), ErrorClass::OpFailed, "Database `bar` already exists.");
     check(
-        catalog.create_database("a b"),
+        catalog.edit().create_database("rethinkdb"),
+        ErrorClass::OpFailed,
+        "Database `rethinkdb` already exists.",
+    );
+    check(
+        catalog.edit().create_database("a b"),
         ErrorClass::Logic,
         "Database name `a b` invalid (Use A-Z, a-z, 0-9, _ and - only).",
     );
     check(
-        catalog.drop_database("rethinkdb"),
+        catalog.edit().drop_database("rethinkdb"),
         ErrorClass::OpFailed,
         "Database `rethinkdb` is special; you can't delete it.",
     );
     check(
-        catalog.rename_database(bar.id, "test"),
+        catalog.edit().rename_database(bar.id, "test"),
         ErrorClass::OpFailed,
         "Cannot rename database `bar` to `test` because database `test` already exists.",
     );
-    let renamed = catalog.rename_database(bar.id, "baz").unwrap().outcome;
+    let renamed = catalog.edit().rename_database(bar.id, "baz").unwrap().outcome;
     assert_eq!(renamed.old.unwrap().name, "bar");
     assert_eq!(renamed.new.unwrap().name, "baz");
-    catalog.create_table("baz", "t", TableOptions::default()).unwrap();
-    let dropped = catalog.drop_database("baz").unwrap().outcome;
+    catalog.edit().create_table("baz", "t", TableOptions::default()).unwrap();
+    let dropped = catalog.edit().drop_database("baz").unwrap().outcome;
     assert_eq!((dropped.database.id, dropped.tables.len()), (bar.id, 1));
-    check(catalog.drop_database("baz"), ErrorClass::OpFailed, "Database `baz` does not exist.");
+    check(catalog.edit().drop_database("baz"), ErrorClass::OpFailed, "Database `baz` does not exist.");
 }
 
 #[test]
@@ -110,7 +115,7 @@ fn tables() {
     let server = new_server();
     let catalog = &server.catalog;
     let soft = TableOptions { durability: Durability::Soft, shards: 2, ..TableOptions::default() };
-    let created = catalog.create_table("test", "foo", soft).unwrap().outcome;
+    let created = catalog.edit().create_table("test", "foo", soft).unwrap().outcome;
     let table = created.new.unwrap();
     let row = catalog.state().describe_table(&table, IdentifierFormat::Name);
     let field = |name: &str| row.get(name).unwrap();
@@ -121,7 +126,7 @@ fn tables() {
     let shard = field("shards").as_array().unwrap().get(0).unwrap();
     assert_eq!(shard.get("primary_replica").unwrap().as_text(), Some(&catalog.state().server().name));
 
-    let create = |database, name| catalog.create_table(database, name, TableOptions::default());
+    let create = |database, name| catalog.edit().create_table(database, name, TableOptions::default());
     check(create("test", "foo"), ErrorClass::OpFailed, "Table `test.foo` already exists.");
     check(create("nope", "foo"), ErrorClass::OpFailed, "Database `nope` does not exist.");
     check(
@@ -134,7 +139,7 @@ fn tables() {
         ErrorClass::Logic,
         "Table name `foo!` invalid (Use A-Z, a-z, 0-9, _ and - only).",
     );
-    check(catalog.drop_table("test", "x"), ErrorClass::OpFailed, "Table `test.x` does not exist.");
+    check(catalog.edit().drop_table("test", "x"), ErrorClass::OpFailed, "Table `test.x` does not exist.");
     check(
         catalog.shards(None, 0, &Replicas::count(1)),
         ErrorClass::Logic,
@@ -152,7 +157,7 @@ fn tables() {
     let name = catalog.state().server().name.clone();
     let tags = ["default", "x"].map(Text::from_static).into_iter().collect();
     let edit = ServerEdit { tags: Some(tags), ..ServerEdit::default() };
-    catalog.configure_server(catalog.state().server().id, edit).unwrap();
+    catalog.edit().configure_server(catalog.state().server().id, edit).unwrap();
     assert_eq!(tagged(&[("x", 1)]).unwrap().len(), 1);
     check(
         tagged(&[("default", 1), ("x", 1)]),
@@ -171,21 +176,21 @@ fn tables() {
 
     create("test", "other").unwrap();
     let rename = |name: &str| TableEdit { name: Some(Text::from(name)), ..TableEdit::default() };
-    let refused = catalog.configure_table(table.id, rename("other"));
+    let refused = catalog.edit().configure_table(table.id, rename("other"));
     check(
         refused,
         ErrorClass::OpFailed,
         "Can't rename table `test.foo` to `test.other` because table `test.other` already exists.",
     );
-    catalog.configure_table(table.id, rename("foo2")).unwrap();
+    catalog.edit().configure_table(table.id, rename("foo2")).unwrap();
     assert!(catalog.state().table("test", "foo").is_err());
     assert_eq!(server.table("foo2"), table.id);
     server.insert(table.id, 0..10);
     assert_eq!(server.trees(), [0, table.tree.0]);
-    catalog.drop_table("test", "foo2").unwrap();
+    catalog.edit().drop_table("test", "foo2").unwrap();
     assert_eq!(server.trees(), [0]);
     assert!(server.shards.statistics(table.id).is_err());
-    let gone = catalog.configure_table(table.id, TableEdit::default());
+    let gone = catalog.edit().configure_table(table.id, TableEdit::default());
     assert!(matches!(gone, Err(CatalogError::TableGone)));
 }
 
@@ -210,7 +215,7 @@ fn indexes() {
     let state = catalog.state();
     let found = state.index(state.table("test", "t").unwrap(), "fake").map(|_| ());
     check(found, ErrorClass::OpFailed, "Index `fake` was not found on table `test.t`.");
-    let rename = |old, new, overwrite| catalog.rename_index(table, old, new, overwrite);
+    let rename = |old, new, overwrite| catalog.edit().rename_index(table, old, new, overwrite);
     check(
         rename("a", "b", false),
         ErrorClass::OpFailed,
@@ -227,11 +232,11 @@ fn indexes() {
     server.wait_recorded_ready(table, "b");
     assert!(rename("b", "last", false).unwrap().outcome);
     check(
-        catalog.drop_index(table, "b"),
+        catalog.edit().drop_index(table, "b"),
         ErrorClass::OpFailed,
         "Index `b` does not exist on table `test.t`.",
     );
-    let last = catalog.drop_index(table, "last").unwrap().outcome;
+    let last = catalog.edit().drop_index(table, "last").unwrap().outcome;
     assert_eq!(last.function, "a");
     assert!(!server.trees().contains(&last.tree.0));
     assert!(catalog.state().table("test", "t").unwrap().indexes.is_empty());
@@ -243,12 +248,12 @@ fn users() {
     let catalog = &server.catalog;
     let database = catalog.state().database("test").unwrap().id;
     let table = server.create_table("t");
-    catalog.create_user("ann", "secret").unwrap();
-    check(catalog.create_user("ann", ""), ErrorClass::OpFailed, "User `ann` already exists.");
+    catalog.edit().create_user("ann", "secret").unwrap();
+    check(catalog.edit().create_user("ann", ""), ErrorClass::OpFailed, "User `ann` already exists.");
     let ann = catalog.state().user("ann").unwrap().clone();
     assert!(ann.credentials.verify("secret") && ann.has_password);
     assert_eq!(ann.describe().get("password"), Some(Datum::Bool(true)));
-    catalog.set_password("ann", "").unwrap();
+    catalog.edit().set_password("ann", "").unwrap();
     assert!(catalog.state().user("ann").unwrap().credentials.verify(""));
 
     let scope = Scope::Table(database, table);
@@ -257,14 +262,14 @@ fn users() {
         ErrorClass::Permission,
         "User `ann` does not have the required `read` permission.",
     );
-    let granted = catalog.grant("ann", scope, set("read", Some(true))).unwrap().outcome;
+    let granted = catalog.edit().grant("ann", scope, set("read", Some(true))).unwrap().outcome;
     assert_eq!((granted.0, granted.1.read), (Permissions::default(), Some(true)));
     assert_eq!(granted.1.describe(), Datum::object([("read", Datum::Bool(true))]));
     assert!(catalog.state().allows("ann", Permission::Read, scope));
     assert!(!catalog.state().allows("ann", Permission::Write, scope));
-    catalog.grant("ann", scope, set("write", Some(true))).unwrap();
+    catalog.edit().grant("ann", scope, set("write", Some(true))).unwrap();
     assert!(catalog.state().allows("ann", Permission::Write, scope));
-    catalog.grant("ann", scope, set("read", Some(false))).unwrap();
+    catalog.edit().grant("ann", scope, set("read", Some(false))).unwrap();
     check(
         catalog.state().check_permission("ann", Permission::Write, scope),
         ErrorClass::Permission,
@@ -272,18 +277,18 @@ fn users() {
     );
     assert!(!catalog.state().allows("ann", Permission::Read, Scope::Database(database)));
     assert!(catalog.state().allows("admin", Permission::Config, Scope::Global));
-    let refused = catalog.grant("admin", Scope::Global, set("read", None));
+    let refused = catalog.edit().grant("admin", Scope::Global, set("read", None));
     check(refused, ErrorClass::OpFailed, "The permissions of the user `admin` can't be modified.");
     check(
-        catalog.grant("bob", scope, PermissionsEdit::default()),
+        catalog.edit().grant("bob", scope, PermissionsEdit::default()),
         ErrorClass::OpFailed,
         "User `bob` not found.",
     );
-    check(catalog.drop_user("admin"), ErrorClass::OpFailed, "The user `admin` can't be deleted.");
+    check(catalog.edit().drop_user("admin"), ErrorClass::OpFailed, "The user `admin` can't be deleted.");
 
-    catalog.drop_table("test", "t").unwrap();
+    catalog.edit().drop_table("test", "t").unwrap();
     assert!(catalog.state().user("ann").unwrap().grants.tables.is_empty());
-    catalog.drop_user("ann").unwrap();
+    catalog.edit().drop_user("ann").unwrap();
     assert!(catalog.state().user("ann").is_none());
 }
 
@@ -291,21 +296,21 @@ fn users() {
 fn reopening_gives_the_same_state() {
     let server = new_server();
     let catalog = &server.catalog;
-    catalog.create_database("other").unwrap();
-    catalog.create_user("ann", "secret").unwrap();
+    catalog.edit().create_database("other").unwrap();
+    catalog.edit().create_user("ann", "secret").unwrap();
     let database = catalog.state().database("other").unwrap().id;
-    catalog.grant("ann", Scope::Global, set("read", Some(false))).unwrap();
-    catalog.grant("ann", Scope::Database(database), set("write", Some(true))).unwrap();
+    catalog.edit().grant("ann", Scope::Global, set("read", Some(false))).unwrap();
+    catalog.edit().grant("ann", Scope::Database(database), set("write", Some(true))).unwrap();
     let table = server.create_table("t");
     server.insert(table, 0..50);
     server.create_index(table, "a").unwrap();
     server.wait_recorded_ready(table, "a");
     let data = Datum::object([("note", Datum::from("kept"))]);
-    catalog.configure_table(table, TableEdit { data: Some(data), ..TableEdit::default() }).unwrap();
+    catalog.edit().configure_table(table, TableEdit { data: Some(data), ..TableEdit::default() }).unwrap();
     let hook = WriteHookConfig { function: Bytes::from_static(b"hook"), query: Text::from("setWriteHook") };
-    let set = catalog.set_write_hook(table, Some(hook.clone())).unwrap().outcome;
+    let set = catalog.edit().set_write_hook(table, Some(hook.clone())).unwrap().outcome;
     assert_eq!((set.old, set.new), (None, Some(hook)));
-    catalog.rename_server("renamed").unwrap();
+    catalog.edit().rename_server("renamed").unwrap();
     let before = summary(&catalog.state());
     let (version, trees) = (catalog.state().version(), server.trees());
 
@@ -324,7 +329,7 @@ fn reopening_gives_the_same_state() {
 struct Versions(Mutex<Vec<(u64, u64)>>);
 
 impl StateObserver for Versions {
-    fn changed(&self, old: &Arc<State>, new: &Arc<State>) {
+    fn changed(&self, old: &Arc<State>, new: &Arc<State>, _: Option<&Principal>) {
         self.0.lock().push((old.version(), new.version()));
     }
 }
@@ -335,9 +340,29 @@ fn observers_see_every_state() {
     let versions = Arc::new(Versions::default());
     server.catalog.observe(versions.clone());
     server.create_table("a");
-    assert!(server.catalog.create_database("test").is_err());
+    assert!(server.catalog.edit().create_database("test").is_err());
     server.create_table("b");
     assert_eq!(*versions.0.lock(), [(1, 2), (2, 3)]);
+}
+
+#[derive(Default)]
+struct Authors(Mutex<Vec<Option<Principal>>>);
+
+impl StateObserver for Authors {
+    fn changed(&self, _: &Arc<State>, _: &Arc<State>, author: Option<&Principal>) {
+        self.0.lock().push(author.cloned());
+    }
+}
+
+#[test]
+fn observers_see_the_author_of_each_change() {
+    let server = new_server();
+    let authors = Arc::new(Authors::default());
+    server.catalog.observe(authors.clone());
+    let ann = Principal::remote("ann", "10.0.0.1:9".parse().unwrap());
+    assert!(server.catalog.edit_as(&ann).create_database("a").is_ok());
+    assert!(server.catalog.edit().create_database("b").is_ok());
+    assert_eq!(*authors.0.lock(), [Some(ann), None]);
 }
 
 #[test]
@@ -351,7 +376,7 @@ fn many_tables() {
     let server = server.reopened(5);
     assert!(start.elapsed() < Duration::from_secs(5), "opening took {:?}", start.elapsed());
     let before = server.engine.applied();
-    let dropped = server.catalog.drop_database("test").unwrap();
+    let dropped = server.catalog.edit().drop_database("test").unwrap();
     assert_eq!(dropped.outcome.tables.len(), TABLES);
     assert_eq!(dropped.position, server.engine.applied());
     assert!(dropped.position > before);
@@ -363,20 +388,20 @@ fn ids_can_be_chosen_by_the_caller() {
     let server = new_server();
     let catalog = &server.catalog;
     let (database, table) = (DatabaseId(7), TableId(8));
-    assert_eq!(catalog.create_database_as(database, "d").unwrap().outcome.new.unwrap().id, database);
+    assert_eq!(catalog.edit().create_database_as(database, "d").unwrap().outcome.new.unwrap().id, database);
     let options = TableOptions { id: Some(table), ..TableOptions::default() };
-    assert_eq!(catalog.create_table("d", "t", options).unwrap().outcome.new.unwrap().id, table);
-    assert_eq!(catalog.drop_table_by_id(table).unwrap().outcome.database_name, "d");
-    check(catalog.drop_table_by_id(table), ErrorClass::OpFailed, "The table was dropped.");
-    assert_eq!(catalog.drop_database_by_id(database).unwrap().outcome.database.name, "d");
-    check(catalog.drop_database_by_id(database), ErrorClass::OpFailed, "The database was dropped.");
+    assert_eq!(catalog.edit().create_table("d", "t", options).unwrap().outcome.new.unwrap().id, table);
+    assert_eq!(catalog.edit().drop_table_by_id(table).unwrap().outcome.database_name, "d");
+    check(catalog.edit().drop_table_by_id(table), ErrorClass::OpFailed, "The table was dropped.");
+    assert_eq!(catalog.edit().drop_database_by_id(database).unwrap().outcome.database.name, "d");
+    check(catalog.edit().drop_database_by_id(database), ErrorClass::OpFailed, "The database was dropped.");
 }
 
 #[test]
 fn hash_iterations_can_be_chosen() {
     let server = new_server();
     let password = Password { text: "secret", iterations: Some(64) };
-    server.catalog.create_user("ann", password).unwrap();
+    server.catalog.edit().create_user("ann", password).unwrap();
     let ann = server.catalog.state().user("ann").unwrap().clone();
     assert_eq!((ann.credentials.iterations, ann.has_password), (64, true));
     assert!(ann.credentials.verify("secret"));

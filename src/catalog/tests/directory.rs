@@ -32,10 +32,10 @@ fn server_of_many() -> Server {
 }
 
 fn make_tables(server: &Server, count: usize) {
-    drop(server.catalog.create_database("other").unwrap());
+    drop(server.catalog.edit().create_database("other").unwrap());
     for n in 0..count {
         let (database, name) = (["test", "other"][n % 2], format!("t{}", n * 7919 % count));
-        drop(server.catalog.create_table(database, &name, TableOptions::default()).unwrap());
+        drop(server.catalog.edit().create_table(database, &name, TableOptions::default()).unwrap());
     }
 }
 
@@ -136,10 +136,10 @@ fn changed_tables_are_found_after_a_start_with_a_directory() {
     server.catalog.list_tables().unwrap();
     let server = server.reopened(2);
     let first = server.catalog.state();
-    drop(server.catalog.create_database("more").unwrap());
+    drop(server.catalog.edit().create_database("more").unwrap());
     let second = server.catalog.state();
     assert!(first.changed_tables(&second).is_empty());
-    let dropped = server.catalog.drop_table("test", "t0").unwrap().outcome.old.unwrap();
+    let dropped = server.catalog.edit().drop_table("test", "t0").unwrap().outcome.old.unwrap();
     let third = server.catalog.state();
     assert_eq!(first.changed_tables(&third), [(Some(&dropped), None)]);
     assert_eq!(second.changed_tables(&third), [(Some(&dropped), None)]);
@@ -156,18 +156,18 @@ fn some_command(server: &Server, random: &SeededRandom, turn: u64) {
     let database = names[random.below(names.len() as u64) as usize].clone();
     let tables: Vec<Arc<Table>> = state.tables().cloned().collect();
     let table = tables[random.below(tables.len() as u64) as usize].clone();
-    let edit = |edit: TableEdit| drop(server.catalog.configure_table(table.id, edit));
+    let edit = |edit: TableEdit| drop(server.catalog.edit().configure_table(table.id, edit));
     let ttl = TimeToLive { field: Text::from("at"), seconds: Some(1e9) };
     match random.below(12) {
         0 | 1 => {
             let name = format!("n{}", random.below(500));
-            drop(server.catalog.create_table(&database, &name, TableOptions::default()));
+            drop(server.catalog.edit().create_table(&database, &name, TableOptions::default()));
         }
         2 => {
             let options = TableOptions { ttl: Some(ttl), ..TableOptions::default() };
-            drop(server.catalog.create_table(&database, &format!("e{turn}"), options));
+            drop(server.catalog.edit().create_table(&database, &format!("e{turn}"), options));
         }
-        3 | 4 => drop(server.catalog.drop_table_by_id(table.id)),
+        3 | 4 => drop(server.catalog.edit().drop_table_by_id(table.id)),
         5 => edit(TableEdit { name: Some(Text::from(format!("r{turn}"))), ..TableEdit::default() }),
         6 => {
             let to = state.database(&database).unwrap().id;
@@ -176,11 +176,11 @@ fn some_command(server: &Server, random: &SeededRandom, turn: u64) {
         7 => edit(TableEdit { write_acks: Some(WriteAcks::Single), ..TableEdit::default() }),
         8 => edit(TableEdit { data: Some(Datum::from(turn as i32)), ..TableEdit::default() }),
         9 => drop(server.create_index(table.id, "a")),
-        10 => drop(server.catalog.create_database(&format!("d{}", random.below(4)))),
-        _ if database != "test" && tables.len() > 500 => drop(server.catalog.drop_database(&database)),
+        10 => drop(server.catalog.edit().create_database(&format!("d{}", random.below(4)))),
+        _ if database != "test" && tables.len() > 500 => drop(server.catalog.edit().drop_database(&database)),
         _ => {
             let to = state.database(&database).unwrap().id;
-            drop(server.catalog.rename_database(to, &format!("d{}", random.below(4))));
+            drop(server.catalog.edit().rename_database(to, &format!("d{}", random.below(4))));
         }
     }
 }
@@ -248,7 +248,7 @@ fn directory_matches_the_records_after_a_power_failure() {
         }
         let edit = TableEdit { name: Some(Text::from(format!("r{round}"))), ..TableEdit::default() };
         let id = server.catalog.state().table("test", &format!("t{}", round * 2)).unwrap().id;
-        let renamed = server.catalog.configure_table(id, edit).unwrap();
+        let renamed = server.catalog.edit().configure_table(id, edit).unwrap();
         let state = server.catalog.state();
         states.insert(state.version(), names(&state));
         server.engine.wait_durable(renamed.position).unwrap();
@@ -362,7 +362,7 @@ fn damaged_record_affects_only_its_table() {
         assert!(server.shards.statistics(id).is_err());
         assert_eq!(server.shards.statistics(whole).unwrap().rows, 3);
         assert_eq!((state.table_count(), state.tables().count()), (300, 299));
-        let again = server.catalog.create_table("test", "t2", TableOptions::default());
+        let again = server.catalog.edit().create_table("test", "t2", TableOptions::default());
         assert!(matches!(again, Err(CatalogError::Damaged(_))), "its name is taken");
     }
 }
@@ -396,9 +396,9 @@ fn directory_is_written_after_changes_to_many_tables() {
     assert!(!written(&server), "it is there already");
     let server = server.reopened(2);
     assert!(!written(&server), "it is there since the last stop");
-    drop(server.catalog.create_database("more").unwrap());
+    drop(server.catalog.edit().create_database("more").unwrap());
     assert!(written(&server), "it is of a former version");
-    drop(server.catalog.drop_database("other").unwrap());
+    drop(server.catalog.edit().drop_database("other").unwrap());
     assert!(written(&server));
     assert_eq!(directory(server.engine.as_ref()), None, "few tables need none");
     assert!(!written(&server) && !written(&server.reopened(3)));
@@ -424,10 +424,10 @@ fn tables_are_not_loaded_inline() {
     assert!(found(), "work that may wait reads it");
     assert_eq!(run_inline(BUDGET, found), Ok(true));
     // A command fails if it would have to skip tables because it may not wait for the disk.
-    let dropped = run_inline(BUDGET, || server.catalog.drop_database("other").is_ok());
+    let dropped = run_inline(BUDGET, || server.catalog.edit().drop_database("other").is_ok());
     assert_eq!(dropped, Err(OverBudget));
     assert_eq!(server.catalog.state().table_count(), 300);
-    assert_eq!(server.catalog.drop_database("other").unwrap().outcome.tables.len(), 150);
+    assert_eq!(server.catalog.edit().drop_database("other").unwrap().outcome.tables.len(), 150);
     assert_eq!(table_records(server.engine.as_ref()).len(), 150);
 }
 

@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 use photondb_base::{LogPosition, TableId};
-use photondb_catalog::{Applied, CatalogOptions, ErrorClass, State, StateObserver, TableOptions};
+use photondb_catalog::{Applied, CatalogOptions, ErrorClass, Principal, State, StateObserver, TableOptions};
 use photondb_storage::{
     Batch, Cut, DiskEngine, Engine, Health, LogRecords, MemoryEngine, OpenOptions, ScrubReport,
     SimulatedDisk, Snapshot, Statistics, StorageError, WhenReached,
@@ -30,7 +30,7 @@ struct Versions {
 }
 
 impl StateObserver for Versions {
-    fn changed(&self, _old: &Arc<State>, new: &Arc<State>) {
+    fn changed(&self, _old: &Arc<State>, new: &Arc<State>, _: Option<&Principal>) {
         self.by_position.lock().insert(new.position(), new.version());
     }
 }
@@ -47,7 +47,7 @@ fn work(server: &Server, versions: &Versions, round: i32) {
     let catalog = &server.catalog;
     let done = |applied| acknowledge(server, versions, applied);
     let create = |database: &str, name: &str| {
-        let created = catalog.create_table(database, name, TableOptions::default()).unwrap();
+        let created = catalog.edit().create_table(database, name, TableOptions::default()).unwrap();
         done(created).new.unwrap().id
     };
     let name = format!("table_{round}");
@@ -58,15 +58,15 @@ fn work(server: &Server, versions: &Versions, round: i32) {
     server.insert(table, 300..400);
     server.wait_recorded_ready(table, "a");
     server.wait_recorded_ready(table, "b");
-    acknowledge(server, versions, catalog.drop_index(table, "b").unwrap());
-    acknowledge(server, versions, catalog.create_database("other").unwrap());
+    acknowledge(server, versions, catalog.edit().drop_index(table, "b").unwrap());
+    acknowledge(server, versions, catalog.edit().create_database("other").unwrap());
     let other = create("other", "first");
     server.insert(other, 0..50);
     server.create_index(other, "a").unwrap();
     create("other", "second");
-    acknowledge(server, versions, catalog.drop_database("other").unwrap());
+    acknowledge(server, versions, catalog.edit().drop_database("other").unwrap());
     if round > 0 {
-        done(catalog.drop_table("test", &format!("table_{}", round - 1)).unwrap());
+        done(catalog.edit().drop_table("test", &format!("table_{}", round - 1)).unwrap());
     }
 }
 
@@ -205,15 +205,15 @@ fn a_command_that_fails_changes_nothing() {
     engine.full.store(true, Ordering::SeqCst);
     let catalog = &server.catalog;
     let refused = [
-        catalog.create_database("x").err(),
-        catalog.create_table("test", "x", TableOptions::default()).err(),
-        catalog.drop_table("test", "t").err(),
-        catalog.drop_database("test").err(),
-        catalog.drop_index(table, "a").err(),
-        catalog.rename_index(table, "a", "b", true).err(),
+        catalog.edit().create_database("x").err(),
+        catalog.edit().create_table("test", "x", TableOptions::default()).err(),
+        catalog.edit().drop_table("test", "t").err(),
+        catalog.edit().drop_database("test").err(),
+        catalog.edit().drop_index(table, "a").err(),
+        catalog.edit().rename_index(table, "a", "b", true).err(),
         server.create_index(table, "c").err(),
-        catalog.set_write_hook(table, None).err(),
-        catalog.create_user("x", "").err(),
+        catalog.edit().set_write_hook(table, None).err(),
+        catalog.edit().create_user("x", "").err(),
     ];
     for error in refused {
         let error = error.expect("refused");
@@ -228,7 +228,7 @@ fn a_command_that_fails_changes_nothing() {
     server.insert(table, 20..30);
     server.check_trees();
     assert_eq!(*listener.0.lock(), (10, None));
-    assert!(catalog.drop_table("test", "t").is_ok());
+    assert!(catalog.edit().drop_table("test", "t").is_ok());
     assert_eq!(listener.0.lock().1, Some(CloseReason::TableDropped));
     assert_eq!(server.trees(), [0]);
 }

@@ -113,7 +113,7 @@ fn tables_are_placed_as_in_rethinkdb() {
         ("ssd", 2, "ssd=1 east-=1", "c:ca-a c:ca-a"),
     ] {
         let options = TableOptions { shards, replicas: replicas(wanted), ..TableOptions::default() };
-        let created = catalog.create_table("test", table, options).unwrap().outcome.new.unwrap();
+        let created = catalog.edit().create_table("test", table, options).unwrap().outcome.new.unwrap();
         assert_eq!(print(&created.shards), expected, "{table}");
     }
     let state = catalog.state();
@@ -140,7 +140,7 @@ fn lost_servers_get_no_replicas() {
     let catalog = &server.catalog;
     let create = |table, count| {
         let options = TableOptions { replicas: Replicas::count(count), ..TableOptions::default() };
-        catalog.create_table("test", table, options).map(|created| created.outcome.new.unwrap())
+        catalog.edit().create_table("test", table, options).map(|created| created.outcome.new.unwrap())
     };
     let place = |table: &str, shards: &[(u128, &[u128])]| {
         let shard = |(primary, replicas): &(u128, &[u128])| ShardConfig {
@@ -150,7 +150,7 @@ fn lost_servers_get_no_replicas() {
         };
         let shards = Some(shards.iter().map(shard).collect());
         let table = catalog.state().table("test", table).unwrap().id;
-        catalog.configure_table(table, TableEdit { shards, ..TableEdit::default() }).unwrap();
+        catalog.edit().configure_table(table, TableEdit { shards, ..TableEdit::default() }).unwrap();
     };
     let repaired = |table: &str| {
         let state = catalog.state();
@@ -186,7 +186,7 @@ fn names_are_unique_and_settings_are_kept() {
     let catalog = &server.catalog;
     let rename = |id, name: &str| {
         let edit = ServerEdit { name: Some(name.into()), ..ServerEdit::default() };
-        catalog.configure_server(ServerId(id), edit).map(|renamed| renamed.outcome.name.to_string())
+        catalog.edit().configure_server(ServerId(id), edit).map(|renamed| renamed.outcome.name.to_string())
     };
     let taken = rename(3, "a").expect_err("the name is taken").to_string();
     assert_eq!(taken, "Cannot rename server `b` to `a` because server `a` already exists.");
@@ -205,7 +205,7 @@ fn names_are_unique_and_settings_are_kept() {
     };
     assert_eq!((start(Some(5)), start(None)), (Some(5), None));
     let resize = ServerEdit { cache_bytes: Some(Some(6)), ..ServerEdit::default() };
-    catalog.configure_server(ServerId(2), resize).unwrap();
+    catalog.edit().configure_server(ServerId(2), resize).unwrap();
     assert_eq!((start(None), start(Some(7))), (Some(6), Some(7)));
 
     // Another server takes over.
@@ -254,6 +254,7 @@ fn data_of_single_servers_and_clusters_can_be_exchanged() {
     let shard = ShardConfig { primary: ServerId(3), replicas: vec![ServerId(3)], nonvoting: Vec::new() };
     founder
         .catalog
+        .edit()
         .configure_table(table, TableEdit { shards: Some(vec![shard]), ..TableEdit::default() })
         .unwrap();
     founder.shards.shut_down();
@@ -279,8 +280,11 @@ fn upgrade(server: &Server, name: &str) {
 fn tables_get_shard_maps_when_an_upgrade_is_finished() {
     let server = cluster();
     ["a", "b"].into_iter().for_each(|name| upgrade(&server, name));
-    let created =
-        server.catalog.create_table("test", "t", TableOptions { shards: 3, ..TableOptions::default() });
+    let created = server.catalog.edit().create_table(
+        "test",
+        "t",
+        TableOptions { shards: 3, ..TableOptions::default() },
+    );
     let table = created.unwrap().outcome.new.unwrap();
     let refusal = || server.catalog.raise_level().unwrap_err().to_string();
     assert!(refusal().starts_with("The server `c` runs an earlier version"));
@@ -288,19 +292,19 @@ fn tables_get_shard_maps_when_an_upgrade_is_finished() {
     connect(&server, &["a", "c"]);
     assert!(refusal().starts_with("The server `b`"));
     connect(&server, &["a", "b", "c"]);
-    server.catalog.rebalance_table(table.id).unwrap();
+    server.catalog.edit().rebalance_table(table.id).unwrap();
     let level = || stored_level(server.engine.snapshot().as_ref()).unwrap();
     assert_eq!((mapped(&server), level()), (None, 0), "the servers can still return to the earlier version");
     assert!(server.catalog.raise_level().unwrap().outcome);
     assert!(!server.catalog.raise_level().unwrap().outcome);
     assert_eq!(level(), LEVEL);
-    server.catalog.rebalance_table(table.id).unwrap();
+    server.catalog.edit().rebalance_table(table.id).unwrap();
     assert_eq!(mapped(&server), Some(table.shards.iter().map(|shard| vec![shard.primary.0]).collect()));
 
     let shards = Some(table.shards[..1].to_vec());
-    server.catalog.configure_table(table.id, TableEdit { shards, ..TableEdit::default() }).unwrap();
+    server.catalog.edit().configure_table(table.id, TableEdit { shards, ..TableEdit::default() }).unwrap();
     assert_eq!(mapped(&server), Some(vec![Vec::new()]), "a single shard is on all servers");
-    server.catalog.drop_database("test").unwrap();
+    server.catalog.edit().drop_database("test").unwrap();
     assert_eq!(ShardMap::read_all(server.engine.snapshot().as_ref()).unwrap(), []);
 }
 
@@ -315,8 +319,11 @@ fn replicas_move_away_from_servers_that_leave() {
         nonvoting: replicas.iter().skip(1).copied().map(ServerId).collect(),
     };
     let placement = Some(vec![shard(&[2]), shard(&[2]), shard(&[3, 2]), shard(&[3, 2, 1])]);
-    let created =
-        server.catalog.create_table("test", "t", TableOptions { placement, ..TableOptions::default() });
+    let created = server.catalog.edit().create_table(
+        "test",
+        "t",
+        TableOptions { placement, ..TableOptions::default() },
+    );
     let table = created.unwrap().outcome.new.unwrap().id;
     let moved = |leaving: &[u128], balances| {
         let moves = ReplicaMoves { leaving: leaving.iter().copied().map(ServerId).collect(), balances };
@@ -329,7 +336,11 @@ fn replicas_move_away_from_servers_that_leave() {
     assert_eq!(moved(&[2], false), None);
 
     let tags = Some(settings("a").tags.into_iter().collect());
-    server.catalog.configure_server(ServerId(2), ServerEdit { tags, ..ServerEdit::default() }).unwrap();
+    server
+        .catalog
+        .edit()
+        .configure_server(ServerId(2), ServerEdit { tags, ..ServerEdit::default() })
+        .unwrap();
     assert_eq!(moved(&[], false), None);
     assert_eq!(moved(&[], true), Some(vec![vec![2], vec![1], vec![3, 1], vec![3, 2, 1]]));
 }

@@ -40,11 +40,11 @@ fn tables_are_loaded_on_first_use() {
     let server = server.reopened(2);
     server.create_index(ids[0], "b").unwrap();
     server.wait_recorded_ready(ids[0], "b");
-    drop(server.catalog.drop_index(ids[1], "a").unwrap());
-    drop(server.catalog.rename_index(ids[2], "a", "c", false).unwrap());
+    drop(server.catalog.edit().drop_index(ids[1], "a").unwrap());
+    drop(server.catalog.edit().rename_index(ids[2], "a", "c", false).unwrap());
     let edit = TableEdit { name: Some(Text::from("renamed")), ..TableEdit::default() };
-    drop(server.catalog.configure_table(ids[3], edit).unwrap());
-    drop(server.catalog.drop_table("test", "t4").unwrap());
+    drop(server.catalog.edit().configure_table(ids[3], edit).unwrap());
+    drop(server.catalog.edit().drop_table("test", "t4").unwrap());
     for id in [0, 1, 2, 3, 5] {
         server.insert(ids[id], 20..30);
         assert_eq!(server.shards.statistics(ids[id]).unwrap().rows, 30);
@@ -63,10 +63,10 @@ fn tables_are_loaded_on_first_use() {
 #[test]
 fn many_tables_are_found_by_name_and_by_id() {
     let server = new_server();
-    drop(server.catalog.create_database("other").unwrap());
+    drop(server.catalog.edit().create_database("other").unwrap());
     for n in 0..1500 {
         let (database, name) = (["test", "other"][n % 2], format!("t{}", n * 7919 % 1500));
-        drop(server.catalog.create_table(database, &name, TableOptions::default()).unwrap());
+        drop(server.catalog.edit().create_table(database, &name, TableOptions::default()).unwrap());
     }
     let names = |state: &State, database: &str| -> Vec<Text> {
         state.table_names(state.database(database).unwrap().id).collect()
@@ -85,7 +85,7 @@ fn many_tables_are_found_by_name_and_by_id() {
         }
     }
     assert!(state.tables().eq(before.tables()));
-    let same = server.catalog.drop_table("test", "t0").unwrap().outcome.old.unwrap();
+    let same = server.catalog.edit().drop_table("test", "t0").unwrap().outcome.old.unwrap();
     let newer = server.catalog.state();
     assert_eq!(state.changed_tables(&newer), [(Some(&same), None)]);
 }
@@ -121,7 +121,7 @@ fn damaged_record_affects_only_its_table() {
     assert!(server.shards.statistics(broken).is_err());
     assert_eq!(server.shards.statistics(whole).unwrap().rows, 3);
     assert_eq!((state.table_count(), state.tables().count()), (2, 1));
-    let again = server.catalog.create_table("test", "broken", TableOptions::default());
+    let again = server.catalog.edit().create_table("test", "broken", TableOptions::default());
     assert!(matches!(again, Err(CatalogError::Damaged(_))), "its name is taken");
     let functions: Arc<dyn Evaluator> = Arc::new(Functions);
     let found = check(&server.engine.snapshot(), &functions, &mut |_| {});

@@ -6,6 +6,7 @@ use std::sync::{Arc, OnceLock};
 
 use photondb_base::limits::{ARRAY_SIZE_DEFAULT_MAX, VALUE_BYTES_MAX};
 use photondb_base::{Cancel, Clock};
+use photondb_catalog::Principal;
 use photondb_datum::{Datum, Text, pseudo};
 use photondb_plan::Expression;
 use photondb_plan::read::{Narrowing, Parallelism};
@@ -123,7 +124,7 @@ impl Environment {
         services: Arc<Services>,
         ast: Arc<Ast>,
         options: Arc<EvaluationOptions>,
-        user: Text,
+        principal: Principal,
         cancel: Cancel,
         usage: Arc<MemoryUse>,
     ) -> Self {
@@ -133,7 +134,7 @@ impl Environment {
         let observer =
             if options.profile { Observer::Profiler(Box::new(Profiler::new())) } else { Observer::None };
         Self {
-            surroundings: Surroundings::Query(QueryContext::new(services, user)),
+            surroundings: Surroundings::Query(QueryContext::new(services, principal)),
             ast,
             bindings: Bindings::new(),
             options,
@@ -176,7 +177,7 @@ impl Environment {
 
     /// A copy for explaining the query, with other services.
     pub(crate) fn explaining(&self, services: Arc<Services>, explainer: Box<Explainer>) -> Result<Self> {
-        let query = QueryContext::new(services, self.query()?.user.clone());
+        let query = QueryContext::new(services, self.query()?.principal.clone());
         Ok(Self {
             surroundings: Surroundings::Query(query),
             cancel: self.cancel.clone(),

@@ -80,7 +80,7 @@ impl Executor {
     /// Starts a query.
     pub fn run(&self, request: Request) -> std::result::Result<Answer, Failure> {
         let StartQuery { mut ast, optargs, explain: plan_only } = *request.query;
-        let Request { user, cancel, memory, .. } = request;
+        let Request { principal, cancel, memory, .. } = request;
         if ast.has(TermType::Changes) {
             // A changefeed keeps its query as long as it is open.
             if !plan_only && has_session_options_only(&ast, &optargs) {
@@ -89,7 +89,7 @@ impl Executor {
                 ast.check_array_sizes(options.array_size_max).map_err(fail)?;
                 if let Some((shared, bindings)) = self.shared_plans.of(&mut ast).map_err(fail)? {
                     let tree = Arc::clone(&shared.plan.ast);
-                    let env = Environment::new(self.services(), tree, options, user, cancel, memory);
+                    let env = Environment::new(self.services(), tree, options, principal, cancel, memory);
                     let env = Arc::new(env.with_bindings(bindings).with_shared_plan(Arc::clone(&shared)));
                     return answer(&env, &shared.plan);
                 }
@@ -99,13 +99,19 @@ impl Executor {
         let ast = Arc::new(ast);
         let mut options = Arc::clone(&self.options);
         if !optargs.is_empty() {
-            let (tree, user, cancel) = (Arc::clone(&ast), user.clone(), cancel.clone());
-            let env =
-                Environment::new(self.services(), tree, Arc::default(), user, cancel, Arc::clone(&memory));
+            let (tree, principal, cancel) = (Arc::clone(&ast), principal.clone(), cancel.clone());
+            let env = Environment::new(
+                self.services(),
+                tree,
+                Arc::default(),
+                principal,
+                cancel,
+                Arc::clone(&memory),
+            );
             options = self.options(&Arc::new(env), &optargs).map_err(|error| failure(error, &ast))?;
         }
         let env =
-            Arc::new(Environment::new(self.services(), Arc::clone(&ast), options, user, cancel, memory));
+            Arc::new(Environment::new(self.services(), Arc::clone(&ast), options, principal, cancel, memory));
         let fail = |error: ReqlError| Failure { error, acknowledgement: env.acknowledgement() };
         ast.check_array_sizes(env.options.array_size_max).map_err(fail)?;
         if ast.len() > NODES_UNCOUNTED {

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use photondb_base::Cancel;
+use photondb_catalog::Principal;
 use photondb_datum::Text;
 use photondb_plan::{Expression, Plan, lower_expression, lower_with_placeholders};
 use photondb_reql::{Bindings, StartQuery, TermId, TermType};
@@ -52,7 +53,7 @@ impl Executor {
         &self,
         query: &PreparedQuery,
         bindings: Bindings,
-        user: Text,
+        principal: Principal,
         cancel: Cancel,
         memory: Arc<MemoryUse>,
     ) -> Result<Answer, Failure> {
@@ -61,7 +62,7 @@ impl Executor {
             Arc::make_mut(&mut options).globals = Arc::clone(&query.globals);
         }
         let ast = Arc::clone(&query.plan.ast);
-        let env = Environment::new(self.services(), ast, options, user, cancel, memory);
+        let env = Environment::new(self.services(), ast, options, principal, cancel, memory);
         executor::answer(&Arc::new(env.with_bindings(bindings)), &query.plan)
     }
 }

@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use photondb_base::{Cancel, Clock, DatabaseId, IdentifierFormat, Random, TableId};
-use photondb_catalog::{Catalog, Table};
-use photondb_datum::{Datum, Text};
+use photondb_catalog::{Catalog, Principal, Table};
+use photondb_datum::Datum;
 use photondb_plan::feed::{FeedOpener, FeedStream};
 use photondb_reql::{ReqlError, StartQuery};
 use photondb_table::{Acknowledgement, Budget, Shards};
@@ -64,8 +64,8 @@ pub struct SystemWrite<'a> {
     pub new: &'a Datum,
     /// Whether the rows refer to other objects by name or id.
     pub identifiers: IdentifierFormat,
-    /// The user. The permission to write to the table has been checked.
-    pub user: &'a Text,
+    /// The writer, whose permission to write to the table has been checked.
+    pub principal: &'a Principal,
 }
 
 /// The tables of the `rethinkdb` database, which are not stored on disk.
@@ -76,7 +76,7 @@ pub trait SystemTables: Send + Sync {
         &self,
         table: &str,
         format: IdentifierFormat,
-        reader: &str,
+        reader: &Principal,
     ) -> Option<Result<Vec<Datum>, ReqlError>>;
     /// Returns the row with a primary key as `reader` may see it, or null if it does not exist. `None` if there is no
     /// such table.
@@ -85,7 +85,7 @@ pub trait SystemTables: Send + Sync {
         table: &str,
         key: &Datum,
         format: IdentifierFormat,
-        reader: &str,
+        reader: &Principal,
     ) -> Option<Result<Datum, ReqlError>>;
     /// Writes a row. Returns its new state, which is null if it does not exist.
     fn write(&self, table: &str, write: SystemWrite<'_>) -> Result<Datum, ReqlError>;
@@ -110,7 +110,7 @@ pub trait SystemTables: Send + Sync {
     }
 
     /// Deletes these documents. May block.
-    fn erase_lost_documents(&self, _table: &Table) -> Result<(), ReqlError> {
+    fn erase_lost_documents(&self, _table: &Table, _author: &Principal) -> Result<(), ReqlError> {
         Err(ReqlError::op_failed("This server belongs to no cluster."))
     }
 }
@@ -119,8 +119,8 @@ pub trait SystemTables: Send + Sync {
 pub struct Request {
     /// The query.
     pub query: Box<StartQuery>,
-    /// The user with whose permissions the query runs.
-    pub user: Text,
+    /// On whose behalf the query runs.
+    pub principal: Principal,
     /// Cancels the query.
     pub cancel: Cancel,
     /// Receives the memory use of the query, for other threads.

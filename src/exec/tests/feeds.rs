@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex};
 
 use photondb_base::Cancel;
 use photondb_datum::{Datum, json};
-use photondb_exec::{Executor, NoSpill, Request};
+use photondb_exec::{Executor, NoSpill, Principal, Request};
 use photondb_plan::feed::{FeedIdentity, FeedOpener, FeedPlan, FeedStream};
 use photondb_reql::{Query, ReqlError, StartQuery, decode_query};
 use support::{Absent, answer_of, error_text, executor_feeding, query_of};
@@ -126,7 +126,7 @@ impl FeedFixture {
     fn open(&self, query: Box<StartQuery>) -> (usize, String) {
         let first = self.feeds.0.lock().expect("the lock is not poisoned").len();
         let (cancel, memory) = (Cancel::default(), Arc::default());
-        let request = Request { query, user: "admin".into(), cancel, memory };
+        let request = Request { query, principal: Principal::embedded_admin(), cancel, memory };
         let opened = self.executor.run(request).err().map(|failure| error_text(failure.error));
         (first, opened.unwrap_or_default())
     }

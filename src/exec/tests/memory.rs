@@ -6,7 +6,7 @@ use std::fs;
 use std::sync::Arc;
 
 use photondb_base::Cancel;
-use photondb_exec::{Executor, MemoryLimits, MemoryPool, MemoryUse, Outcome, Request};
+use photondb_exec::{Executor, MemoryLimits, MemoryPool, MemoryUse, Outcome, Principal, Request};
 use photondb_reql::text::{TextLimits, TextQuery};
 use photondb_reql::{ErrorKind, Query, ReqlError, decode_query, encode};
 use photondb_table::Budget;
@@ -91,7 +91,8 @@ fn run(executor: &Executor, text: &str, options: &str, memory: &Arc<MemoryUse>) 
         panic!("{text}")
     };
     let memory = Arc::clone(memory);
-    let request = Request { query, user: "admin".into(), cancel: Cancel::default(), memory };
+    let request =
+        Request { query, principal: Principal::embedded_admin(), cancel: Cancel::default(), memory };
     let mut count = 0;
     match executor.run(request).map_err(|failure| failure.error)?.outcome {
         Outcome::Atom(_) => count = 1,

@@ -14,7 +14,9 @@ use std::sync::Arc;
 use photondb_base::{Cancel, IndexId, ManualClock, TableId};
 use photondb_catalog::Catalog;
 use photondb_datum::{Datum, json};
-use photondb_exec::{Executor, Narrowing, Outcome, Parallelism, Request, Services, StoredFunctions};
+use photondb_exec::{
+    Executor, Narrowing, Outcome, Parallelism, Principal, Request, Services, StoredFunctions,
+};
 use photondb_reql::text::TextQuery;
 use photondb_reql::{Query, decode_query, encode};
 use photondb_storage::MemoryEngine;
@@ -160,7 +162,12 @@ fn request(text: &str, options: &str) -> Request {
     let Ok(Query::Start(query)) = decode_query(format!("[1,{term},{options}]").as_bytes()) else {
         panic!("{text}")
     };
-    Request { query, user: "admin".into(), cancel: Cancel::default(), memory: Arc::default() }
+    Request {
+        query,
+        principal: Principal::embedded_admin(),
+        cancel: Cancel::default(),
+        memory: Arc::default(),
+    }
 }
 
 fn list(datum: &Datum, name: &str) -> Vec<Datum> {

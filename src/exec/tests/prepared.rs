@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use photondb_base::Cancel;
 use photondb_datum::{Datum, json};
-use photondb_exec::{Executor, PreparedQuery};
+use photondb_exec::{Executor, PreparedQuery, Principal};
 use photondb_reql::text::TextQuery;
 use photondb_reql::{Ast, Node, Query, Shape, StartQuery, TermId, TermType, decode_query};
 use support::{Absent, answer, answer_of, answer_text, executor};
@@ -173,8 +173,13 @@ fn queries_of_the_same_shape_share_a_plan() {
         for (text, term) in texts.iter().zip(&family) {
             let expected = answer(&planning, term);
             let bindings = shape.read(text.as_bytes()).unwrap_or_else(|| panic!("{text} is no {model}"));
-            let answered =
-                prepared.run_prepared(&plan, bindings, "admin".into(), Cancel::default(), Arc::default());
+            let answered = prepared.run_prepared(
+                &plan,
+                bindings,
+                Principal::embedded_admin(),
+                Cancel::default(),
+                Arc::default(),
+            );
             assert_eq!(answer_text(answered), expected, "{text}");
         }
     }
@@ -196,8 +201,13 @@ fn plans_include_the_default_database() {
     let (plan, _) = PreparedQuery::new(&query, &placeholders).expect("a plan");
     for (key, expected) in [(1, r#"{"id":1}"#), (2, "null")] {
         let bindings = shape.read(get(key).as_bytes()).expect("its values");
-        let answered =
-            executor.run_prepared(&plan, bindings, "admin".into(), Cancel::default(), Arc::default());
+        let answered = executor.run_prepared(
+            &plan,
+            bindings,
+            Principal::embedded_admin(),
+            Cancel::default(),
+            Arc::default(),
+        );
         assert_eq!(answer_text(answered), expected);
     }
 }

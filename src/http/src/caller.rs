@@ -9,7 +9,7 @@ use axum::http::request::Parts;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use photondb_datum::Text;
-use photondb_server::protocol::{ClientSession, Identity};
+use photondb_server::protocol::{ClientSession, Identity, Principal};
 
 use crate::connection::Peer;
 use crate::endpoint::Shared;
@@ -36,7 +36,11 @@ pub(crate) struct KnownUser(pub Arc<OnceLock<Text>>);
 impl Caller {
     /// Returns a session that runs queries as this user.
     pub(crate) fn session(&self, shared: &Shared) -> ClientSession {
-        shared.session(self.identity.user().clone(), self.peer.client)
+        shared.session(self.principal())
+    }
+
+    pub(crate) fn principal(&self) -> Principal {
+        self.identity.principal(self.peer.client)
     }
 
     pub(crate) fn user(&self) -> &Text {

@@ -1,12 +1,11 @@
 //! State that all requests share.
 
-use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Instant;
 
 use axum::Router;
 use axum::http::StatusCode;
-use photondb_datum::Text;
+use photondb_catalog::Principal;
 use photondb_server::Context;
 use photondb_server::metrics::Count;
 use photondb_server::protocol::ClientSession;
@@ -60,9 +59,9 @@ pub(crate) struct Shared {
 
 impl Shared {
     /// A session in which an authenticated user runs queries.
-    pub(crate) fn session(&self, user: Text, client: SocketAddr) -> ClientSession {
+    pub(crate) fn session(&self, principal: Principal) -> ClientSession {
         let metrics = Arc::clone(&self.context.metrics.http);
-        ClientSession::new(Arc::clone(&self.context), metrics, user, client)
+        ClientSession::new(Arc::clone(&self.context), metrics, principal)
     }
 }
 

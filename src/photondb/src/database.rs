@@ -9,7 +9,7 @@ use std::time::{Duration, UNIX_EPOCH};
 #[cfg(feature = "cluster")]
 use photondb_base::IdentifierFormat;
 use photondb_base::{Clock, Random, SystemClock, SystemRandom};
-use photondb_catalog::{Catalog, CatalogOptions, Server as CatalogServer, State};
+use photondb_catalog::{Catalog, CatalogOptions, Principal, Server as CatalogServer, State};
 use photondb_client::Term;
 use photondb_datum::Datum;
 use photondb_exec::{
@@ -270,7 +270,7 @@ impl Database {
         if started_ms.is_none() {
             sources.resize_cache(catalog.state().server().cache.bytes);
         }
-        catalog.observe(Arc::new(ConfigurationLog));
+        catalog.observe(Arc::new(ConfigurationLog(Arc::clone(&sources.audit))));
         catalog.observe(Arc::new(AuditObserver(Arc::clone(&sources.audit))));
         let system_tables = Arc::new(SystemCatalog::new(Arc::clone(&sources)));
         let feeds = Feeds::new(shards.clone(), Arc::clone(&clock)).with_row_tables(system_tables.clone());
@@ -293,7 +293,7 @@ impl Database {
             .with_narrowing(options.narrowing);
         let executor = Arc::new(executor);
         if let Some(backups) = &sources.backups {
-            backups.set_restorer(Box::new(TableCopier::new(&executor, &engine, &sources.audit)));
+            backups.set_restorer(Box::new(TableCopier::new(&executor, &engine)));
         }
         let database =
             Self { engine, catalog, executor, sources, system_tables, feeds, fetcher, clock, random, closer };
@@ -317,7 +317,7 @@ impl Database {
     pub fn explain(&self, term: &str) -> Result<Datum, RunError> {
         let (query, _) = term_text::read(EXPLAIN_QUERY_TYPE, term)?;
         let budget = Budget { rows_max: 1, ..Budget::default() };
-        let mut plan = Rows::open(&self.executor, &self.engine, query, budget)?;
+        let mut plan = Rows::open(&self.executor, &self.engine, query, Principal::embedded_admin(), budget)?;
         plan.next().unwrap_or(Ok(Datum::Null))
     }
 

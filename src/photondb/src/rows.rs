@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use photondb_base::Cancel;
 use photondb_datum::Datum;
-use photondb_exec::{Answer, Executor, Failure, Outcome, Request, ResultStream};
+use photondb_exec::{Answer, Executor, Failure, Outcome, Principal, Request, ResultStream};
 use photondb_reql::StartQuery;
 use photondb_server::{run_known, run_unknown};
 use photondb_storage::{Acknowledgement, Engine};
@@ -13,9 +13,6 @@ use photondb_table::Budget;
 
 use crate::closer::Closer;
 use crate::error::RunError;
-
-/// The user of embedded queries.
-const ADMIN: &str = "admin";
 
 /// The rows of a query as an iterator, which computes them in batches. It ends after the last row
 /// or an error. A single value, including an array, is returned as one row.
@@ -33,15 +30,15 @@ pub struct Rows {
 }
 
 impl Rows {
-    /// Runs a query as `admin`.
+    /// Runs a query on behalf of a principal.
     pub(crate) fn open(
         executor: &Executor,
         engine: &Arc<dyn Engine>,
         query: Box<StartQuery>,
+        principal: Principal,
         budget: Budget,
     ) -> Result<Self, RunError> {
-        let request =
-            Request { query, user: ADMIN.into(), cancel: Cancel::default(), memory: Arc::default() };
+        let request = Request { query, principal, cancel: Cancel::default(), memory: Arc::default() };
         Self::of(executor.run(request), engine, budget)
     }
 
@@ -52,7 +49,7 @@ impl Rows {
         text: &[u8],
         budget: Budget,
     ) -> Option<Result<Self, RunError>> {
-        run_known(executor, text, ADMIN.into()).map(|answer| Self::of(answer, engine, budget))
+        run_known(executor, text, Principal::embedded_admin()).map(|answer| Self::of(answer, engine, budget))
     }
 
     /// Runs a query as `admin`, and caches its plan if that is worthwhile.
@@ -63,7 +60,7 @@ impl Rows {
         text: &[u8],
         budget: Budget,
     ) -> Result<Self, RunError> {
-        Self::of(run_unknown(executor, query, text, ADMIN.into()), engine, budget)
+        Self::of(run_unknown(executor, query, text, Principal::embedded_admin()), engine, budget)
     }
 
     fn of(

@@ -5,9 +5,8 @@ use std::sync::{Arc, Weak};
 
 use photondb_client::Term;
 use photondb_datum::Datum;
-use photondb_exec::Executor;
+use photondb_exec::{Executor, Principal};
 use photondb_reql::{ReqlError, TermType};
-use photondb_server::AuditLog;
 use photondb_server::backups::{TablePlace, TableRestore, TableRestorer};
 use photondb_storage::Engine;
 use photondb_table::Budget;
@@ -30,7 +29,12 @@ pub(crate) struct TableCopier {
     /// The executor owns the system tables, and these own the backups that own this.
     executor: Weak<Executor>,
     engine: Arc<dyn Engine>,
-    audit: Arc<AuditLog>,
+}
+
+/// Runs the queries of one restore in the open database.
+struct Target<'a> {
+    copier: &'a TableCopier,
+    principal: &'a Principal,
 }
 
 /// A table in a restored directory.
@@ -45,16 +49,19 @@ struct Source {
 }
 
 impl TableCopier {
-    pub(crate) fn new(executor: &Arc<Executor>, engine: &Arc<dyn Engine>, audit: &Arc<AuditLog>) -> Self {
-        Self { executor: Arc::downgrade(executor), engine: Arc::clone(engine), audit: Arc::clone(audit) }
+    pub(crate) fn new(executor: &Arc<Executor>, engine: &Arc<dyn Engine>) -> Self {
+        Self { executor: Arc::downgrade(executor), engine: Arc::clone(engine) }
     }
+}
 
+impl Target<'_> {
     /// Runs a term in the open database, and returns its single value.
     fn run(&self, term: &Term) -> Result<Datum, RunError> {
         let stopping = || RunError::from(ReqlError::op_failed("The database is being closed."));
-        let executor = self.executor.upgrade().ok_or_else(stopping)?;
+        let executor = self.copier.executor.upgrade().ok_or_else(stopping)?;
         let query = term_text::start(term.start())?;
-        let mut rows = Rows::open(&executor, &self.engine, query, Budget::default())?;
+        let mut rows =
+            Rows::open(&executor, &self.copier.engine, query, self.principal.clone(), Budget::default())?;
         rows.next().unwrap_or(Ok(Datum::Null))
     }
 
@@ -142,11 +149,12 @@ impl TableCopier {
 impl TableRestorer for TableCopier {
     fn check(&self, restore: &TableRestore) -> Result<(), String> {
         let TablePlace { database, table } = &restore.target;
-        let databases = self.run(&Term::call(TermType::DbList, &[], &[])).map_err(text)?;
+        let target = Target { copier: self, principal: &restore.principal };
+        let databases = target.run(&Term::call(TermType::DbList, &[], &[])).map_err(text)?;
         if !has(&databases, database) {
             return Err(format!("Database `{database}` does not exist. Create it, or choose another one."));
         }
-        let tables = self.run(&Term::db(database).table_list()).map_err(text)?;
+        let tables = target.run(&Term::db(database).table_list()).map_err(text)?;
         match has(&tables, table) {
             true => Err(format!(
                 "Table `{}` exists already. Choose another name for the restored one.",
@@ -163,7 +171,7 @@ impl TableRestorer for TableCopier {
         advance: &mut dyn FnMut(u64, u64) -> bool,
     ) -> Result<Option<u64>, String> {
         let source = Source::open(data, &restore.source)?;
-        self.audit.attribute(&restore.user, restore.client, || self.create(&source, restore, advance))
+        Target { copier: self, principal: &restore.principal }.create(&source, restore, advance)
     }
 }
 

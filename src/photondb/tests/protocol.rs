@@ -22,7 +22,7 @@ async fn serve(mut listener: ProtocolListener) {
         tokio::spawn(async move {
             let _place = place;
             let Some(identity) = context.logins.without_password() else { return };
-            let session = ClientSession::new(context, metrics, identity.user().clone(), client);
+            let session = ClientSession::new(context, metrics, identity.principal(client));
             tokio::select! {
                 _ = answer_lines(&session, socket) => {}
                 _ = stopping.wait_for(|stop| *stop) => {}

@@ -81,7 +81,7 @@ impl server::Server for Logins {
         let runner = match &self.gateway {
             None => {
                 let (context, metrics) = (Arc::clone(&self.context), Arc::clone(&self.context.metrics.rpc));
-                Runner::Here(ClientSession::new(context, metrics, identity.user().clone(), self.client))
+                Runner::Here(ClientSession::new(context, metrics, identity.principal(self.client)))
             }
             Some(gateway) => {
                 let ticket = ticket_of(&self.context, &identity);

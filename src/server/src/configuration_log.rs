@@ -5,23 +5,23 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use photondb_catalog::{
-    Grants, Index, Permission, Permissions, SYSTEM_DATABASE, SYSTEM_DATABASE_ID, Scope, State, StateObserver,
-    Table, User,
+    Grants, Index, Permission, Permissions, Principal, SYSTEM_DATABASE, SYSTEM_DATABASE_ID, Scope, State,
+    StateObserver, Table, User,
 };
 
-use crate::audit::Author;
+use crate::audit::AuditLog;
 use crate::system::system_table_ids;
 
-/// Writes every change of the catalog to the server's log.
+/// Writes every change of the catalog to the server's log, with its author if the audit log is on.
 #[derive(Debug)]
-pub struct ConfigurationLog;
+pub struct ConfigurationLog(pub Arc<AuditLog>);
 
 impl StateObserver for ConfigurationLog {
-    fn changed(&self, old: &Arc<State>, new: &Arc<State>) {
-        let author = Author::current();
+    fn changed(&self, old: &Arc<State>, new: &Arc<State>, author: Option<&Principal>) {
+        let author = self.0.attribution(author);
         for Change { text, .. } in changes(old, new) {
-            match &author {
-                Some(Author { user, client }) => tracing::info!(%user, %client, "{text}"),
+            match author {
+                Some((user, client)) => tracing::info!(%user, %client, "{text}"),
                 None => tracing::info!("{text}"),
             }
         }

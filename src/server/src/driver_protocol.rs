@@ -6,7 +6,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, OnceLock};
 
 use bytes::BytesMut;
-use photondb_catalog::State;
+use photondb_catalog::{Principal, State};
 use photondb_wire::gateway::Notice;
 use photondb_wire::{
     Credentials, Event, HandshakeError, NONCE_BYTES, ScramCredentials, ServerProtocol, Version,
@@ -146,7 +146,8 @@ async fn read(
     tracing::debug!(%client, %user, ?version, "client connected");
     let new_ticket =
         gateway.is_some().then(|| Ticket::new(&context.catalog.state(), &user, version)).flatten();
-    let session = OpenSession(Arc::new(Session::new(context, &user, client, Arc::clone(outbox))));
+    let principal = Principal::remote(user, client);
+    let session = OpenSession(Arc::new(Session::new(context, principal, Arc::clone(outbox))));
     let Some(gateway) = gateway else { return queries(&session.0, &mut protocol, outbox, version).await };
     let new_ticket = new_ticket.ok_or(io::ErrorKind::PermissionDenied)?;
     send(outbox, &Notice::LoggedIn(new_ticket.encode().into()));

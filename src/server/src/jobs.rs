@@ -1,7 +1,6 @@
 //! The running queries, for the system table `jobs`.
 
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Instant;
@@ -9,7 +8,7 @@ use std::time::Instant;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use photondb_base::Cancel;
-use photondb_datum::Text;
+use photondb_catalog::Principal;
 use photondb_exec::MemoryUse;
 
 use crate::slow_queries::SlowQueries;
@@ -19,10 +18,8 @@ use crate::slow_queries::SlowQueries;
 pub struct Job {
     /// Number of the query since the start of the process.
     pub number: u64,
-    /// The user.
-    pub user: Text,
-    /// The client's address.
-    pub client: SocketAddr,
+    /// On whose behalf the query runs.
+    pub principal: Principal,
     /// The query in its wire form.
     pub query: Bytes,
     /// When the query started.
@@ -59,8 +56,7 @@ impl Jobs {
     /// Adds a query.
     pub(crate) fn begin(
         self: &Arc<Self>,
-        user: Text,
-        client: SocketAddr,
+        principal: Principal,
         query: Bytes,
         cancel: Cancel,
         memory: Arc<MemoryUse>,
@@ -68,7 +64,7 @@ impl Jobs {
         let mut state = self.state.lock();
         let number = NEXT.fetch_add(1, Ordering::Relaxed);
         let started = Instant::now();
-        state.running.insert(number, Job { number, user, client, query, started, memory, cancel });
+        state.running.insert(number, Job { number, principal, query, started, memory, cancel });
         JobGuard { jobs: Arc::clone(self), number }
     }
 

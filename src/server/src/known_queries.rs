@@ -8,7 +8,7 @@ use std::cell::RefCell;
 use std::sync::Arc;
 
 use photondb_base::Cancel;
-use photondb_datum::Text;
+use photondb_catalog::Principal;
 use photondb_exec::{Answer, Executor, Failure, PreparedQuery, Request};
 use photondb_reql::{Bindings, Shape, StartQuery, TERMS};
 
@@ -55,9 +55,9 @@ pub(crate) fn learn(query: &StartQuery, text: &[u8]) -> Option<(Arc<KnownQuery>,
 }
 
 /// Runs a query outside of a session, on this thread, if its plan is cached. `text` is its wire form.
-pub fn run_known(executor: &Executor, text: &[u8], user: Text) -> Option<Result<Answer, Failure>> {
+pub fn run_known(executor: &Executor, text: &[u8], principal: Principal) -> Option<Result<Answer, Failure>> {
     let (known, bindings) = recognize(text)?;
-    Some(executor.run_prepared(&known.plan, bindings, user, Cancel::default(), Arc::default()))
+    Some(executor.run_prepared(&known.plan, bindings, principal, Cancel::default(), Arc::default()))
 }
 
 /// Runs a query outside of a session, on this thread. Caches its plan if it is cheap.
@@ -65,14 +65,14 @@ pub fn run_unknown(
     executor: &Executor,
     query: Box<StartQuery>,
     text: &[u8],
-    user: Text,
+    principal: Principal,
 ) -> Result<Answer, Failure> {
     let learned = if executor.is_cheap(&query) { learn(&query, text) } else { None };
     match learned {
         Some((known, bindings)) => {
-            executor.run_prepared(&known.plan, bindings, user, Cancel::default(), Arc::default())
+            executor.run_prepared(&known.plan, bindings, principal, Cancel::default(), Arc::default())
         }
-        None => executor.run(Request { query, user, cancel: Cancel::default(), memory: Arc::default() }),
+        None => executor.run(Request { query, principal, cancel: Cancel::default(), memory: Arc::default() }),
     }
 }
 

@@ -3,7 +3,7 @@
 use std::time::{Duration, SystemTime};
 
 use photondb_base::{IdentifierFormat, TableId};
-use photondb_catalog::{ClusterMember, ServerId, State, Table};
+use photondb_catalog::{ClusterMember, Principal, ServerId, State, Table};
 use photondb_datum::Datum;
 use uuid::Uuid;
 
@@ -71,7 +71,7 @@ pub trait Peers: Send + Sync {
     fn backfills(&self) -> Vec<BackfillJob>;
 
     /// Deletes the documents of a table that no connected server has. The error is the reason why not. May block.
-    fn erase_lost(&self, table: &Table) -> Result<(), String>;
+    fn erase_lost(&self, table: &Table, author: &Principal) -> Result<(), String>;
 
     /// Cancels a query, if it runs on another server.
     fn stop_query(&self, id: Uuid);

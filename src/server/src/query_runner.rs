@@ -5,14 +5,13 @@
 //! and runs again on a worker like all other queries. In a cluster, short writes are staged, because
 //! they wait for other servers.
 
-use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use photondb_base::Cancel;
 use photondb_base::inline_budget::run_inline;
-use photondb_datum::Text;
+use photondb_catalog::Principal;
 use photondb_exec::{Answer, Executor, Failure, MemoryUse, Request};
 use photondb_reql::{Bindings, Query, ReqlError, StartQuery, decode_query};
 use photondb_storage::{Acknowledgement, StagedWrite};
@@ -30,8 +29,7 @@ use crate::workers::guarded;
 #[derive(Clone)]
 pub(crate) struct QueryRunner {
     pub(crate) context: Arc<Context>,
-    pub(crate) user: Text,
-    pub(crate) client: SocketAddr,
+    pub(crate) principal: Principal,
     /// The counters of the client's protocol.
     pub(crate) metrics: Arc<ProtocolMetrics>,
 }
@@ -85,15 +83,17 @@ impl ReadyQuery {
     fn run(
         self,
         executor: &Executor,
-        user: Text,
+        principal: Principal,
         cancel: Cancel,
         memory: Arc<MemoryUse>,
     ) -> Result<Answer, Failure> {
         match self {
             Self::Known(known, bindings) => {
-                executor.run_prepared(&known.plan, bindings, user, cancel, memory)
+                executor.run_prepared(&known.plan, bindings, principal, cancel, memory)
             }
-            Self::Short(query) | Self::Long(query) => executor.run(Request { query, user, cancel, memory }),
+            Self::Short(query) | Self::Long(query) => {
+                executor.run(Request { query, principal, cancel, memory })
+            }
         }
     }
 
@@ -118,7 +118,7 @@ impl QueryRunner {
     /// Counts a query. Fails if the user or the address has sent too many.
     pub(crate) fn count(&self) -> Result<(), ReqlError> {
         self.context.activity.count_query();
-        self.context.access.check_query(&self.user, self.client.ip())
+        self.context.access.check_query(&self.principal)
     }
 
     /// Runs a short query on this thread. `respond` reads the first rows and creates the response.
@@ -131,14 +131,11 @@ impl QueryRunner {
         respond: impl FnOnce(Answer) -> Result<T, Failure>,
     ) -> Option<Result<T, Failure>> {
         let executor = &self.context.executor;
-        let (user, cancel) = (self.user.clone(), cancel.clone());
-        let run = || query.run(executor, user, cancel, Arc::default());
-        let audit = &self.context.sources.audit;
-        let work = || respond(audit.attribute(&self.user, self.client, run)?);
+        let work = || respond(query.run(executor, self.principal.clone(), cancel.clone(), Arc::default())?);
         let logged = LoggedQuery::begin(wire);
         let result = run_inline(INLINE_BUDGET, || guarded(work).unwrap_or_else(failure)).ok()?;
         if let Some(logged) = logged {
-            logged.end(&self.user, result.as_ref().err());
+            logged.end(self.principal.user(), result.as_ref().err());
         }
         Some(result)
     }
@@ -167,17 +164,17 @@ impl QueryRunner {
         respond: impl FnOnce(Answer) -> Result<T, Failure> + Send + 'static,
     ) -> Result<T, Failure> {
         let memory = Arc::<MemoryUse>::default();
-        let (user, cancel) = (self.user.clone(), cancel.clone());
+        let principal = self.principal.clone();
+        let cancel = cancel.clone();
         let jobs = &self.context.jobs;
-        let job = jobs.begin(user.clone(), self.client, wire.clone(), cancel.clone(), Arc::clone(&memory));
-        let (context, client) = (Arc::clone(&self.context), self.client);
+        let job = jobs.begin(principal.clone(), wire.clone(), cancel.clone(), Arc::clone(&memory));
+        let context = Arc::clone(&self.context);
         let work = move || {
             let (_job, _admitted) = (job, admitted);
-            let run = || query.run(&context.executor, user.clone(), cancel, memory);
             let logged = LoggedQuery::begin(&wire);
-            let result = context.sources.audit.attribute(&user, client, run).and_then(respond);
+            let result = query.run(&context.executor, principal.clone(), cancel, memory).and_then(respond);
             if let Some(logged) = logged {
-                logged.end(&user, result.as_ref().err());
+                logged.end(principal.user(), result.as_ref().err());
             }
             result
         };

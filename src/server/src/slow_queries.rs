@@ -3,11 +3,11 @@
 
 use std::collections::HashMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
-use std::net::SocketAddr;
 use std::time::{Duration, SystemTime};
 
 use parking_lot::Mutex;
-use photondb_datum::{Datum, Text};
+use photondb_catalog::Principal;
+use photondb_datum::Datum;
 use photondb_reql::{Ast, Query, decode_query, encode_canonical_shape};
 
 use crate::disclosure::RecordedQuery;
@@ -31,10 +31,8 @@ pub struct SlowQuery {
     pub id: u64,
     /// The slowest of the queries.
     pub slowest: RecordedQuery,
-    /// The user who sent the slowest query.
-    pub user: Text,
-    /// The address from which the slowest query was sent.
-    pub client: SocketAddr,
+    /// Who sent the slowest query.
+    pub principal: Principal,
     /// Number of slow queries.
     pub count: u64,
     /// Duration of all slow queries.
@@ -76,8 +74,7 @@ impl SlowQueries {
         let entry = entries.entry(id).or_insert_with(|| SlowQuery {
             id,
             slowest: RecordedQuery::default(),
-            user: job.user.clone(),
-            client: job.client,
+            principal: job.principal.clone(),
             count: 0,
             total: Duration::ZERO,
             longest: Duration::ZERO,
@@ -91,8 +88,7 @@ impl SlowQueries {
         if elapsed > entry.longest {
             entry.longest = elapsed;
             entry.slowest = query;
-            entry.user = job.user.clone();
-            entry.client = job.client;
+            entry.principal = job.principal.clone();
         }
     }
 
@@ -175,9 +171,9 @@ mod tests {
 
     fn job(wire: &str) -> Job {
         let jobs = Arc::new(Jobs::default());
-        let (user, client) = (Text::from("ann"), "127.0.0.1:1".parse().expect("an address"));
+        let principal = Principal::remote("ann", "127.0.0.1:1".parse().expect("an address"));
         let wire = Bytes::copy_from_slice(wire.as_bytes());
-        let _running = jobs.begin(user, client, wire, Cancel::default(), Arc::default());
+        let _running = jobs.begin(principal, wire, Cancel::default(), Arc::default());
         jobs.list().remove(0)
     }
 

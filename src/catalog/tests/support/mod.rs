@@ -66,7 +66,7 @@ impl Server {
     }
 
     pub fn create_table(&self, name: &str) -> TableId {
-        let created = self.catalog.create_table("test", name, TableOptions::default()).unwrap();
+        let created = self.catalog.edit().create_table("test", name, TableOptions::default()).unwrap();
         created.outcome.new.unwrap().id
     }
 
@@ -77,7 +77,7 @@ impl Server {
             function: Bytes::copy_from_slice(name.as_bytes()),
             query: Text::from("indexCreate"),
         };
-        self.catalog.create_index(table, options).map(|_| ())
+        self.catalog.edit().create_index(table, options).map(|_| ())
     }
 
     pub fn insert(&self, table: TableId, ids: std::ops::Range<i32>) {

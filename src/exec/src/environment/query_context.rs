@@ -1,11 +1,10 @@
-//! What only the query itself can use: the services of its server, its user and its writes.
+//! What only the query itself can use: the services of its server, its principal and its writes.
 
 use std::sync::Arc;
 
 use parking_lot::Mutex;
 use photondb_base::LogPosition;
-use photondb_catalog::{Permission, Scope, State, Table};
-use photondb_datum::Text;
+use photondb_catalog::{CatalogEditor, Permission, Principal, Scope, State, Table};
 use photondb_table::{Acknowledgement, Durability};
 
 use crate::error::Result;
@@ -15,22 +14,21 @@ use crate::value::TableRef;
 
 pub(crate) struct QueryContext {
     pub(crate) services: Arc<Services>,
-    /// The name of the user.
-    pub(crate) user: Text,
+    pub(crate) principal: Principal,
     /// The plan of a changefeed. Shared with queries that only differ in their values.
     pub(crate) shared_plan: Option<Arc<SharedPlan>>,
     acknowledgement: Mutex<Acknowledgement>,
 }
 
 impl QueryContext {
-    pub(super) fn new(services: Arc<Services>, user: Text) -> Self {
-        Self { services, user, shared_plan: None, acknowledgement: Mutex::default() }
+    pub(super) fn new(services: Arc<Services>, principal: Principal) -> Self {
+        Self { services, principal, shared_plan: None, acknowledgement: Mutex::default() }
     }
 
     /// A copy that has not written anything.
     pub(super) fn renewed(&self) -> Self {
         let shared_plan = self.shared_plan.clone();
-        Self { shared_plan, ..Self::new(Arc::clone(&self.services), self.user.clone()) }
+        Self { shared_plan, ..Self::new(Arc::clone(&self.services), self.principal.clone()) }
     }
 
     /// The current metadata.
@@ -38,9 +36,14 @@ impl QueryContext {
         self.services.catalog.state()
     }
 
+    /// Changes the metadata on behalf of the principal.
+    pub(crate) fn edit_catalog(&self) -> CatalogEditor<'_> {
+        self.services.catalog.edit_as(&self.principal)
+    }
+
     /// Fails with RethinkDB's error if the user does not have a permission.
     pub(crate) fn check_permission(&self, permission: Permission, scope: Scope) -> Result<()> {
-        Ok(self.catalog().check_permission(&self.user, permission, scope)?)
+        Ok(self.catalog().check_permission(self.principal.user(), permission, scope)?)
     }
 
     /// The same for a table.
@@ -50,7 +53,7 @@ impl QueryContext {
 
     /// Whether the user may see the documents of a table, and what is derived from them.
     pub(crate) fn may_read(&self, table: &Table) -> bool {
-        self.catalog().allows(&self.user, Permission::Read, Scope::Table(table.database, table.id))
+        self.catalog().allows(self.principal.user(), Permission::Read, Scope::Table(table.database, table.id))
     }
 
     /// Records a write that must be durable before the response is sent.

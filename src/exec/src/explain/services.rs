@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use photondb_base::{Cancel, IdentifierFormat, IndexId, IndexKind, LogPosition, TableId};
+use photondb_catalog::Principal;
 use photondb_datum::Datum;
 use photondb_plan::feed::{FeedOpener, FeedPlan, FeedStream};
 use photondb_reql::{ErrorKind, ReqlError};
@@ -124,11 +125,17 @@ impl Shards for WithoutEffects<Arc<dyn Shards>> {
 }
 
 impl SystemTables for WithoutEffects<Arc<dyn SystemTables>> {
-    fn rows(&self, _: &str, _: IdentifierFormat, _: &str) -> Option<Result<Vec<Datum>, ReqlError>> {
+    fn rows(&self, _: &str, _: IdentifierFormat, _: &Principal) -> Option<Result<Vec<Datum>, ReqlError>> {
         Some(Err(refused()))
     }
 
-    fn row(&self, _: &str, _: &Datum, _: IdentifierFormat, _: &str) -> Option<Result<Datum, ReqlError>> {
+    fn row(
+        &self,
+        _: &str,
+        _: &Datum,
+        _: IdentifierFormat,
+        _: &Principal,
+    ) -> Option<Result<Datum, ReqlError>> {
         Some(Err(refused()))
     }
 

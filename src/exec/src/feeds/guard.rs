@@ -5,8 +5,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use photondb_base::{DatabaseId, TableId};
-use photondb_catalog::{ADMIN, Permission, SYSTEM_DATABASE_ID, Scope, State, StateObserver};
-use photondb_datum::Text;
+use photondb_catalog::{Permission, Principal, SYSTEM_DATABASE_ID, Scope, State, StateObserver};
 use photondb_plan::feed::{FeedKind, FeedRow, FeedStream, Wake};
 use photondb_reql::ReqlError;
 use photondb_table::Budget;
@@ -20,7 +19,7 @@ pub(crate) struct FeedGuards(Mutex<Vec<Weak<Guard>>>);
 
 /// The permissions that a changefeed needs, and the error after one was lost.
 struct Guard {
-    user: Text,
+    principal: Principal,
     tables: Vec<(DatabaseId, TableId)>,
     revoked: OnceLock<ReqlError>,
     wake: Mutex<Option<Wake>>,
@@ -28,7 +27,7 @@ struct Guard {
 
 impl std::fmt::Debug for Guard {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Guard").field("user", &self.user).finish_non_exhaustive()
+        f.debug_struct("Guard").field("principal", &self.principal).finish_non_exhaustive()
     }
 }
 
@@ -44,7 +43,7 @@ impl FeedGuards {
 }
 
 impl StateObserver for FeedGuards {
-    fn changed(&self, _old: &Arc<State>, new: &Arc<State>) {
+    fn changed(&self, _old: &Arc<State>, new: &Arc<State>, _author: Option<&Principal>) {
         let guards: Vec<Arc<Guard>> = self.0.lock().iter().filter_map(Weak::upgrade).collect();
         for guard in guards {
             guard.check(new);
@@ -61,7 +60,9 @@ impl Guard {
                 SYSTEM_DATABASE_ID => SYSTEM_DATABASE_ID,
                 _ => state.table_by_id(*table)?.database,
             };
-            state.check_permission(&self.user, Permission::Read, Scope::Table(database, *table)).err()
+            state
+                .check_permission(self.principal.user(), Permission::Read, Scope::Table(database, *table))
+                .err()
         });
         let Some(denied) = denied else { return };
         let error = EvalError::from(denied);
@@ -88,11 +89,11 @@ impl GuardedFeed {
         inner: Box<dyn FeedStream>,
     ) -> Result<Box<dyn FeedStream>> {
         let query = env.query()?;
-        if query.user.as_str() == ADMIN {
+        if query.principal.is_admin() {
             return Ok(inner);
         }
-        let user = query.user.clone();
-        let guard = Arc::new(Guard { user, tables, revoked: OnceLock::new(), wake: Mutex::new(None) });
+        let principal = query.principal.clone();
+        let guard = Arc::new(Guard { principal, tables, revoked: OnceLock::new(), wake: Mutex::new(None) });
         env.options.feed_guards.add(&guard);
         // The permission may have been lost since the query was checked.
         guard.check(query.catalog().as_ref());

@@ -24,7 +24,7 @@ pub(super) fn system_rows(env: &Arc<Environment>, read: &TableRead) -> Result<Ar
         inline_budget::before_waiting()?;
     }
     let tables = &env.query()?.services.system_tables;
-    let reader = &env.query()?.user;
+    let reader = &env.query()?.principal;
     let (name, format) = (&read.table.name, read.table.identifiers);
     let missing = || EvalError::failed(format!("Table `{}` does not exist.", read.table.full_name()));
     let key = |row: &Datum| row.get(&read.table.primary_key).unwrap_or(Datum::Null);

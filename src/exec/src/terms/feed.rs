@@ -292,7 +292,7 @@ impl Planner {
             delivery: None,
             options: self.options.clone(),
             identifiers: table.identifiers,
-            reader: self.env.query()?.user.clone(),
+            reader: self.env.query()?.principal.user().clone(),
             identity: None,
         });
         Ok(())

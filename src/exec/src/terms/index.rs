@@ -109,7 +109,7 @@ pub(crate) fn index_create(call: &Invocation<'_>) -> Result<Value> {
     let function = stored_function::blob(&index)?;
     services.shards.check_index(&index.kind, &function).map_err(|error| EvalError::logic(error.message))?;
     let options = IndexOptions { name, kind: index.kind, function, query };
-    let applied = services.catalog.create_index(table.id, options)?;
+    let applied = call.env.query()?.edit_catalog().create_index(table.id, options)?;
     call.env.query()?.wrote(applied.position);
     call.answer(status("created"))
 }
@@ -142,7 +142,7 @@ pub(crate) fn index_drop(call: &Invocation<'_>) -> Result<Value> {
         return Err(no_index(&read.table, &name));
     }
     let table = config_to_change(call, &read.table)?;
-    let applied = call.env.query()?.services.catalog.drop_index(table.id, &name)?;
+    let applied = call.env.query()?.edit_catalog().drop_index(table.id, &name)?;
     call.env.query()?.wrote(applied.position);
     call.answer(status("dropped"))
 }
@@ -166,7 +166,7 @@ pub(crate) fn index_rename(call: &Invocation<'_>) -> Result<Value> {
         return Err(no_index(&read.table, &old));
     }
     let table = config_to_change(call, &read.table)?;
-    let applied = call.env.query()?.services.catalog.rename_index(table.id, &old, &new, overwrite)?;
+    let applied = call.env.query()?.edit_catalog().rename_index(table.id, &old, &new, overwrite)?;
     call.env.query()?.wrote(applied.position);
     call.answer(Datum::object([("renamed", Datum::Number(f64::from(u8::from(applied.outcome))))]))
 }
@@ -321,7 +321,7 @@ pub(crate) fn set_write_hook(call: &Invocation<'_>) -> Result<Value> {
         }),
     };
     let removed = hook.is_none();
-    let applied = call.env.query()?.services.catalog.set_write_hook(table.id, hook)?;
+    let applied = call.env.query()?.edit_catalog().set_write_hook(table.id, hook)?;
     call.env.query()?.wrote(applied.position);
     call.answer(status(match (removed, applied.outcome.old.is_some()) {
         (true, _) => "deleted",

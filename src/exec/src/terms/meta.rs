@@ -56,7 +56,7 @@ pub(crate) fn db_create(call: &Invocation<'_>) -> Result<Value> {
         return Err(CatalogError::DatabaseExists(name.to_string()).into());
     }
     call.env.query()?.check_permission(Permission::Config, Scope::Global)?;
-    let applied = call.env.query()?.services.catalog.create_database(&name)?;
+    let applied = call.env.query()?.edit_catalog().create_database(&name)?;
     call.env.query()?.wrote(applied.position);
     let changes = vec![change(Datum::Null, described(applied.outcome.new.as_ref()))];
     call.answer(one("dbs_created", changes, None))
@@ -70,7 +70,7 @@ pub(crate) fn db_drop(call: &Invocation<'_>) -> Result<Value> {
     let state = call.env.query()?.catalog();
     let database = state.database(&name)?;
     check_whole_database(call, database.id, state.tables_of(database.id))?;
-    let applied = call.env.query()?.services.catalog.drop_database(&name)?;
+    let applied = call.env.query()?.edit_catalog().drop_database(&name)?;
     call.env.query()?.wrote(applied.position);
     let changes = vec![change(applied.outcome.database.describe(), Datum::Null)];
     let tables = Datum::Number(applied.outcome.tables.len() as f64);
@@ -147,7 +147,7 @@ pub(crate) fn table_create(call: &Invocation<'_>) -> Result<Value> {
         return Err(special("create new tables in it"));
     }
     call.env.query()?.check_permission(Permission::Config, Scope::Database(database.id))?;
-    let applied = call.env.query()?.services.catalog.create_table(&database.name, &name, options)?;
+    let applied = call.env.query()?.edit_catalog().create_table(&database.name, &name, options)?;
     call.env.query()?.wrote(applied.position);
     let new = described_table(call, applied.outcome.new.as_ref())?;
     call.answer(one("tables_created", vec![change(Datum::Null, new)], None))
@@ -167,7 +167,7 @@ pub(crate) fn table_drop(call: &Invocation<'_>) -> Result<Value> {
     let state = call.env.query()?.catalog();
     let table = state.table(&database.name, &name)?;
     call.env.query()?.check_permission(Permission::Config, Scope::Table(database.id, table.id))?;
-    let applied = call.env.query()?.services.catalog.drop_table(&database.name, &name)?;
+    let applied = call.env.query()?.edit_catalog().drop_table(&database.name, &name)?;
     call.env.query()?.wrote(applied.position);
     let old = applied
         .outcome
@@ -233,8 +233,9 @@ fn system_row(call: &Invocation<'_>, name: &str, key: Datum, configuration: bool
     let tables = &call.env.query()?.services.system_tables;
     let missing = || EvalError::failed(format!("Table `rethinkdb.{name}` does not exist."));
     let primary_key = tables.primary_key(name).ok_or_else(missing)?;
-    let datum =
-        tables.row(name, &key, IdentifierFormat::Name, &call.env.query()?.user).ok_or_else(missing)??;
+    let datum = tables
+        .row(name, &key, IdentifierFormat::Name, &call.env.query()?.principal)
+        .ok_or_else(missing)??;
     let database = table::database(call, &Text::from(SYSTEM_DATABASE))?;
     let table = Arc::new(TableRef {
         id: system_table_id(name),
@@ -280,7 +281,7 @@ pub(crate) fn status(call: &Invocation<'_>) -> Result<Value> {
 pub(crate) fn document_estimates(call: &Invocation<'_>, table: &TableRef) -> Result<Datum> {
     if table.system {
         let query = call.env.query()?;
-        let rows = query.services.system_tables.rows(&table.name, IdentifierFormat::Uuid, &query.user);
+        let rows = query.services.system_tables.rows(&table.name, IdentifierFormat::Uuid, &query.principal);
         let count = rows.transpose()?.map_or(0, |rows| rows.len());
         return Ok(Datum::array([Datum::Number(count as f64)]));
     }
@@ -320,7 +321,7 @@ pub(crate) fn grant(call: &Invocation<'_>) -> Result<Value> {
         return Err(CatalogError::NoUser(user.to_string()).into());
     }
     let edit = PermissionsEdit::parse(&asked, scope).map_err(|error| EvalError::failed(error.to_string()))?;
-    let applied = call.env.query()?.services.catalog.grant(&user, scope, edit)?;
+    let applied = call.env.query()?.edit_catalog().grant(&user, scope, edit)?;
     call.env.query()?.wrote(applied.position);
     let (old, new) = applied.outcome;
     let described = |granted: Permissions| if granted.is_empty() { Datum::Null } else { granted.describe() };

@@ -18,7 +18,7 @@ use std::time::Duration;
 use photondb_base::limits::THREAD_STACK_BYTES;
 use photondb_base::{Cancel, SeededRandom};
 use photondb_datum::{Datum, json};
-use photondb_exec::{Executor, Outcome, Request};
+use photondb_exec::{Executor, Outcome, Principal, Request};
 use photondb_reql::{Ast, ErrorKind, Frame, ReqlError, StartQuery, TERMS, decode_query};
 use photondb_table::Budget;
 
@@ -91,7 +91,7 @@ fn run(executor: &Executor, query: StartQuery) -> Result<(), ReqlError> {
     let watch = Watch::start();
     let request = Request {
         query: Box::new(query),
-        user: "admin".into(),
+        principal: Principal::embedded_admin(),
         cancel: watch.cancel.clone(),
         memory: Arc::default(),
     };

@@ -13,8 +13,8 @@ use photondb_catalog::{Catalog, CatalogOptions, check};
 use photondb_datum::{Datum, json};
 use photondb_exec::{
     Answer, Executor, Failure, FetchError, FetchRequest, FetchResponse, FetchSession, Fetcher, MemoryPool,
-    NoSpill, Outcome, Request, Script, ScriptLimits, Scripts, Services, SpillSpace, StoredFunctions,
-    SystemTables, SystemWrite,
+    NoSpill, Outcome, Principal, Request, Script, ScriptLimits, Scripts, Services, SpillSpace,
+    StoredFunctions, SystemTables, SystemWrite,
 };
 use photondb_plan::feed::{FeedOpener, FeedPlan, FeedStream};
 use photondb_reql::text::TextQuery;
@@ -32,11 +32,17 @@ impl FeedOpener for Absent {
 }
 
 impl SystemTables for Absent {
-    fn rows(&self, _: &str, _: IdentifierFormat, _: &str) -> Option<Result<Vec<Datum>, ReqlError>> {
+    fn rows(&self, _: &str, _: IdentifierFormat, _: &Principal) -> Option<Result<Vec<Datum>, ReqlError>> {
         None
     }
 
-    fn row(&self, _: &str, _: &Datum, _: IdentifierFormat, _: &str) -> Option<Result<Datum, ReqlError>> {
+    fn row(
+        &self,
+        _: &str,
+        _: &Datum,
+        _: IdentifierFormat,
+        _: &Principal,
+    ) -> Option<Result<Datum, ReqlError>> {
         None
     }
 
@@ -143,7 +149,12 @@ pub fn answer_to(executor: &Executor, user: &str, term: &str) -> String {
         Ok(_) => panic!("{term}"),
         Err(error) => return error_text(error),
     };
-    let request = Request { query, user: user.into(), cancel: Cancel::default(), memory: Arc::default() };
+    let request = Request {
+        query,
+        principal: Principal::embedded(user),
+        cancel: Cancel::default(),
+        memory: Arc::default(),
+    };
     answer_text(executor.run(request))
 }
 

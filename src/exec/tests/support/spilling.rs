@@ -7,7 +7,8 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use photondb_base::Cancel;
 use photondb_datum::{Datum, json};
 use photondb_exec::{
-    Executor, MemoryLimits, MemoryPool, MemoryUse, NoSpill, Outcome, Request, SpillFile, SpillSpace,
+    Executor, MemoryLimits, MemoryPool, MemoryUse, NoSpill, Outcome, Principal, Request, SpillFile,
+    SpillSpace,
 };
 use photondb_table::Budget;
 
@@ -49,7 +50,8 @@ pub fn executor_within(limit: usize, spill: Arc<dyn SpillSpace>) -> Executor {
 /// Returns the rows of a query in text form, or its error message.
 pub fn rows(executor: &Executor, text: &str, options: &str) -> Result<Vec<Datum>, String> {
     let (query, memory) = (query_of(text, options), Arc::new(MemoryUse::default()));
-    let request = Request { query, user: "admin".into(), cancel: Cancel::default(), memory };
+    let request =
+        Request { query, principal: Principal::embedded_admin(), cancel: Cancel::default(), memory };
     let rows = match executor.run(request).map_err(|failure| failure.error.message)?.outcome {
         Outcome::Atom(Datum::Array(rows)) => rows.to_vec(),
         Outcome::Atom(other) => vec![other],

@@ -145,8 +145,8 @@ async fn restore(
 ) -> Answer {
     let NewRestore { table, into, time_ms } = body::json(&headers, &body::read(&headers, body).await?)?;
     let target = table_place(into.as_deref().unwrap_or(&table))?;
-    let (source, user, client) = (table_place(&table)?, caller.user().clone(), caller.peer.client);
-    let restore = TableRestore { set, time_ms, source, target, user, client };
+    let source = table_place(&table)?;
+    let restore = TableRestore { set, time_ms, source, target, principal: caller.principal() };
     begin(&shared, backups, TaskKind::Restore(restore)).await
 }
 

@@ -9,8 +9,9 @@ use axum::body::Body;
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
+use photondb_catalog::Principal;
+use photondb_datum::Datum;
 use photondb_datum::key::encode_primary;
-use photondb_datum::{Datum, Text};
 use photondb_reql::{ReqlError, TermId, TermType};
 use photondb_server::protocol::ClientQuery;
 use serde::Deserialize;
@@ -257,6 +258,6 @@ async fn create_table(shared: &Shared, caller: &Caller) -> Result<(), HttpError>
 
 /// Runs a query with all permissions.
 async fn run(shared: &Shared, caller: &Caller, query: ClientQuery) -> Result<Datum, ReqlError> {
-    let admin = Text::from_static(ADMIN);
-    value_in(&shared.session(admin, caller.peer.client), query).await
+    let admin = Principal::remote(ADMIN, caller.peer.client);
+    value_in(&shared.session(admin), query).await
 }

@@ -12,8 +12,8 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use photondb_base::IdentifierFormat;
 use photondb_catalog::{
-    CacheSetting, Catalog, ClusterMember as CatalogMember, DEFAULT_TAG, LEVEL, Server, ServerId, State,
-    Table, stored_servers,
+    CacheSetting, Catalog, ClusterMember as CatalogMember, DEFAULT_TAG, LEVEL, Principal, Server, ServerId,
+    State, Table, stored_servers,
 };
 use photondb_cluster::{Evacuation, Mesh, ShardHost};
 use photondb_datum::Datum;
@@ -433,13 +433,13 @@ impl Peers for Others {
         self.placement.backfills()
     }
 
-    fn erase_lost(&self, table: &Table) -> Result<(), String> {
+    fn erase_lost(&self, table: &Table, author: &Principal) -> Result<(), String> {
         let Leading { catalog, since, .. } =
             self.leading.lock().clone().ok_or("this server does not lead")?;
         // At first, a new leader has not heard of the others, and would take them for lost.
         std::thread::sleep(SILENCE_MAX.saturating_sub(since.elapsed()));
         self.update_members(&catalog);
-        self.placement.erase_lost(&catalog, table).map_err(|error| error.to_string())
+        self.placement.erase_lost(&catalog, table, author).map_err(|error| error.to_string())
     }
 
     fn stop_query(&self, id: Uuid) {

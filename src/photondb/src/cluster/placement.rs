@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use parking_lot::Mutex;
-use photondb_catalog::{Catalog, CatalogError, ReplicaMoves, ServerId, ShardConfig, State, Table};
+use photondb_catalog::{Catalog, CatalogError, Principal, ReplicaMoves, ServerId, ShardConfig, State, Table};
 use photondb_cluster::Evacuation;
 use photondb_server::{BackfillJob, ShardState};
 use photondb_sharding::{Backfill, Removal, Sharding};
@@ -93,7 +93,7 @@ impl Placement {
                 && state.placement(table).iter().zip(self.shards(&state, table)).all(is_complete)
             {
                 tracing::info!(table = %table.name, "the shards of a table are rebalanced");
-                drop(catalog.rebalance_table(table.id)?);
+                drop(catalog.edit().rebalance_table(table.id)?);
             }
         }
         Ok(())
@@ -181,7 +181,12 @@ impl Placement {
     }
 
     /// Deletes the documents of a table that no reachable server has. Blocks.
-    pub(super) fn erase_lost(&self, catalog: &Catalog, table: &Table) -> Result<(), CatalogError> {
+    pub(super) fn erase_lost(
+        &self,
+        catalog: &Catalog,
+        table: &Table,
+        author: &Principal,
+    ) -> Result<(), CatalogError> {
         let (mut next, mut erased) = (Some(Bytes::new()), 0);
         while let Some(start) = next {
             let keys;
@@ -189,7 +194,7 @@ impl Placement {
                 self.sharding.lost_keys(table.tree, &reachable(&catalog.state()), start, ERASED_KEYS)?;
             if !keys.is_empty() {
                 erased += keys.len();
-                drop(catalog.erase_documents(table.id, keys)?);
+                drop(catalog.edit_as(author).erase_documents(table.id, keys)?);
             }
         }
         tracing::warn!(table = %table.name, erased, "documents whose replicas are lost were erased");

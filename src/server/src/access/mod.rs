@@ -12,6 +12,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
+use photondb_catalog::Principal;
 use photondb_datum::Text;
 use photondb_reql::{ErrorKind, ReqlError};
 use thiserror::Error;
@@ -158,23 +159,24 @@ impl Access {
     }
 
     /// Counts a query. Returns an error if the user or the client has sent too many.
-    pub(crate) fn check_query(&self, user: &Text, client: IpAddr) -> Result<(), ReqlError> {
+    pub(crate) fn check_query(&self, principal: &Principal) -> Result<(), ReqlError> {
         if !self.limits_queries {
             return Ok(());
         }
-        self.count_query(user, client, Instant::now()).map_err(|error| {
+        let client = principal.client().map(|client| client.ip());
+        self.count_query(principal.user(), client, Instant::now()).map_err(|error| {
             self.refused_queries.add(1);
             ReqlError::resource_limit(error.to_string())
         })
     }
 
-    fn count_query(&self, user: &Text, client: IpAddr, now: Instant) -> Result<(), AccessError> {
+    fn count_query(&self, user: &Text, client: Option<IpAddr>, now: Instant) -> Result<(), AccessError> {
         let of_user = limit_of_user(&self.options.queries_per_user, user);
-        let of_address = limit_of_address(&self.options.queries_per_address, client);
-        let limits = [
-            of_user.map(|max| (Subject::User(user.clone()), max)),
-            of_address.map(|max| (Subject::Address(client_network(client)), max)),
-        ];
+        let of_address = |client| {
+            let max = limit_of_address(&self.options.queries_per_address, client)?;
+            Some((Subject::Address(client_network(client)), max))
+        };
+        let limits = [of_user.map(|max| (Subject::User(user.clone()), max)), client.and_then(of_address)];
         let mut usage = self.usage.lock();
         // Check both before counting, so that a refused query does not use up the other limit.
         for (subject, max) in limits.iter().flatten() {
@@ -324,7 +326,7 @@ mod tests {
         };
         let access = Access::new(options);
         let now = Instant::now();
-        let run = |user: &str, at| access.count_query(&user.into(), address("10.0.0.1"), at);
+        let run = |user: &str, at| access.count_query(&user.into(), Some(address("10.0.0.1")), at);
         let count = |user: &str, at| (0..20).filter(|_| run(user, at).is_ok()).count();
         assert_eq!((count("ann", now), count("bob", now), count("eve", now)), (4, 4, 2));
         let error = run("ann", now).expect_err("too many").to_string();
@@ -345,7 +347,7 @@ mod tests {
         for number in 0..COUNTERS_MAX as u32 * 3 {
             let at = now + Duration::from_millis(number.into());
             let client = IpAddr::from(number.to_be_bytes());
-            access.count_query(&"ann".into(), client, at).expect("one query");
+            access.count_query(&"ann".into(), Some(client), at).expect("one query");
             assert!(access.usage.lock().of.len() <= COUNTERS_MAX);
         }
     }

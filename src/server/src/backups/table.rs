@@ -1,9 +1,8 @@
 //! Restoring a single table of a backup into the running server.
 
-use std::net::SocketAddr;
 use std::path::Path;
 
-use photondb_datum::Text;
+use photondb_catalog::Principal;
 
 /// A table to restore.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -16,10 +15,8 @@ pub struct TableRestore {
     pub source: TablePlace,
     /// The new table.
     pub target: TablePlace,
-    /// The user who has requested it, for the audit log.
-    pub user: Text,
-    /// The address of this user.
-    pub client: SocketAddr,
+    /// Who has requested it. The table is created and filled on behalf of this principal.
+    pub principal: Principal,
 }
 
 /// The names of a database and a table.

@@ -5,12 +5,12 @@
 //! changes.
 
 use std::collections::HashMap;
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Instant;
 
 use parking_lot::Mutex;
-use photondb_catalog::Catalog;
+use photondb_catalog::{ADMIN, Catalog, Principal};
 use photondb_datum::Text;
 use photondb_wire::ScramCredentials;
 use sha2::{Digest, Sha256};
@@ -31,8 +31,6 @@ pub const LOGIN_TEXT_BYTES_MAX: usize = 4096;
 const DERIVATIONS_MAX: usize = 4;
 /// Number of hash iterations for unknown users, so that they take as long as existing ones.
 const ITERATIONS_UNKNOWN_USER: u32 = 4096;
-/// The user that always exists.
-const ADMIN: &str = "admin";
 
 /// Why a login failed.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
@@ -59,6 +57,11 @@ impl Identity {
     /// The user's name.
     pub fn user(&self) -> &Text {
         &self.user
+    }
+
+    /// The principal for this user's queries on a connection from `client`.
+    pub fn principal(&self, client: SocketAddr) -> Principal {
+        Principal::remote(self.user.clone(), client)
     }
 }
 

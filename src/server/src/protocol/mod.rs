@@ -17,6 +17,7 @@ pub use cursor::{RowBatch, RowCursor};
 pub use feed::{FeedBatch, FeedReader};
 pub use listener::{Accepted, ConnectionPlace, FreePlace, ProtocolListener, ProtocolState};
 pub use login::{Identity, LoginError, Logins};
+pub use photondb_catalog::Principal;
 pub use photondb_plan::feed::{FeedKind, FeedRow};
 pub use relayed_query::{Gateway, Stream};
 pub use session::{ClientQuery, ClientSession, QueryAnswer, QueryReply};

@@ -1,13 +1,14 @@
 //! Queries of clients of protocols other than the driver protocol.
 
-use std::net::SocketAddr;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::Instant;
 
 use bytes::Bytes;
 use photondb_base::Cancel;
 use photondb_base::limits::ARRAY_SIZE_DEFAULT_MAX;
-use photondb_datum::{Datum, Text};
+use photondb_catalog::Principal;
+use photondb_datum::Datum;
 use photondb_exec::{Answer, Failure, Outcome, ResultStream};
 use photondb_plan::feed::FeedStream;
 use photondb_reql::text::TextLimits;
@@ -152,13 +153,13 @@ impl ClientQuery {
 
 impl ClientSession {
     /// Creates a session for an authenticated user. `metrics` counts the queries of the protocol.
-    pub fn new(context: Arc<Context>, metrics: Arc<ProtocolMetrics>, user: Text, client: SocketAddr) -> Self {
-        Self { runner: QueryRunner { context, user, client, metrics } }
+    pub fn new(context: Arc<Context>, metrics: Arc<ProtocolMetrics>, principal: Principal) -> Self {
+        Self { runner: QueryRunner { context, principal, metrics } }
     }
 
-    /// The user's name.
-    pub fn user(&self) -> &Text {
-        &self.runner.user
+    /// On whose behalf the queries run.
+    pub fn principal(&self) -> &Principal {
+        &self.runner.principal
     }
 
     /// Runs a query, and waits until its writes have the requested durability. Dropping the future
@@ -173,8 +174,8 @@ impl ClientSession {
         };
         let (context, refresh) = (Arc::clone(&follower.context), Arc::clone(&follower.refresh));
         context.workers.run(move || refresh()).await?;
-        let QueryRunner { user, client, metrics, .. } = self.runner.clone();
-        Self::new(context, metrics, user, client).run_here(query).await
+        let QueryRunner { principal, metrics, .. } = self.runner.clone();
+        Self::new(context, metrics, principal).run_here(query).await
     }
 
     /// Runs a query here if possible, and otherwise on the leader.
@@ -191,11 +192,13 @@ impl ClientSession {
                 return reply;
             }
         }
-        let QueryRunner { context, user, client, metrics } = &self.runner;
+        let QueryRunner { context, principal, metrics } = &self.runner;
+        let user = principal.user();
+        let client = principal.client().unwrap_or_else(|| SocketAddr::from((Ipv4Addr::LOCALHOST, 0)));
         let ticket = Ticket::new(&context.catalog.state(), user, Version::V1_0);
         let ticket =
             ticket.ok_or_else(|| ReqlError::permission(format!("The user `{user}` was removed.")))?;
-        let stream = gateway.connect(*client, ticket.encode().into());
+        let stream = gateway.connect(client, ticket.encode().into());
         let (relayed, first) = RelayedQuery::start(stream, &query.wire).await?;
         let RelayedRows { mut rows, is_value, more, profile } = first;
         let answer = if is_value {

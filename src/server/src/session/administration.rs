@@ -17,9 +17,6 @@ use crate::batch::BatchLimits;
 use crate::context::Context;
 use crate::jobs::JobGuard;
 
-/// The only user who may start them.
-const ADMIN: &str = "admin";
-
 impl Session {
     /// Starts an operation on a worker. `refusal` is the error for other users.
     pub(super) async fn administrate<F>(self: &Arc<Self>, token: Token, body: Bytes, refusal: &str, begin: F)
@@ -40,13 +37,7 @@ impl Session {
         tokio::spawn(async move {
             let (context, cancel) = (Arc::clone(&session.context), open.cancel.clone());
             let memory = Arc::<MemoryUse>::default();
-            let job = context.jobs.begin(
-                session.runner.user.clone(),
-                session.runner.client,
-                body,
-                cancel.clone(),
-                memory,
-            );
+            let job = context.jobs.begin(session.runner.principal.clone(), body, cancel.clone(), memory);
             let shared = Arc::clone(&context);
             let begun = context.workers.run(move || begin(&shared, job, &cancel)).await;
             let started = begun
@@ -58,6 +49,6 @@ impl Session {
     }
 
     fn check_admin(&self, refusal: &str) -> Result<(), ReqlError> {
-        if self.runner.user.as_str() == ADMIN { Ok(()) } else { Err(ReqlError::permission(refusal)) }
+        if self.runner.principal.is_admin() { Ok(()) } else { Err(ReqlError::permission(refusal)) }
     }
 }

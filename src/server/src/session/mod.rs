@@ -10,11 +10,11 @@ mod staged;
 mod start;
 
 use std::collections::HashMap;
-use std::net::SocketAddr;
 use std::sync::Arc;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
+use photondb_catalog::Principal;
 use photondb_datum::Datum;
 use photondb_reql::{Query, ReqlError, decode_query, decode_query_within};
 use photondb_wire::{
@@ -47,9 +47,9 @@ pub(crate) struct Session {
 }
 
 impl Session {
-    pub(crate) fn new(context: Arc<Context>, user: &str, client: SocketAddr, outbox: Arc<Outbox>) -> Self {
+    pub(crate) fn new(context: Arc<Context>, principal: Principal, outbox: Arc<Outbox>) -> Self {
         let metrics = Arc::clone(&context.metrics.driver);
-        let runner = QueryRunner { context: Arc::clone(&context), user: user.into(), client, metrics };
+        let runner = QueryRunner { context: Arc::clone(&context), principal, metrics };
         Self {
             context,
             runner,

@@ -38,8 +38,12 @@ impl SystemTable for ClusterConfigTable {
             ));
         }
         let heartbeat_timeout_seconds = parse(write.new)?;
-        self.0
-            .wait_until_durable(self.0.catalog.configure_cluster(ClusterConfig { heartbeat_timeout_seconds }))
+        self.0.wait_until_durable(
+            self.0
+                .catalog
+                .edit_as(write.principal)
+                .configure_cluster(ClusterConfig { heartbeat_timeout_seconds }),
+        )
     }
 }
 

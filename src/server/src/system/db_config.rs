@@ -34,18 +34,22 @@ impl SystemTable for DbConfig {
         let known = id.filter(|id| catalog.state().database_by_id(*id).is_some());
         let allowed = |scope| {
             let state = catalog.state();
-            state.check_permission(write.user, Permission::Config, scope).map_err(|error| refused(&error))
+            state
+                .check_permission(write.principal.user(), Permission::Config, scope)
+                .map_err(|error| refused(&error))
         };
         match (known, write.new.is_null()) {
             (None, true) => Ok(()),
             (Some(id), true) => {
                 allowed(Scope::Global)?;
-                self.0.wait_until_durable(catalog.drop_database_by_id(id)).map(drop)
+                self.0.wait_until_durable(catalog.edit_as(write.principal).drop_database_by_id(id)).map(drop)
             }
             (Some(id), false) => {
                 let name = parse(write.new).map_err(wrong_format(self.name()))?;
                 allowed(Scope::Database(id))?;
-                self.0.wait_until_durable(catalog.rename_database(id, &name)).map(drop)
+                self.0
+                    .wait_until_durable(catalog.edit_as(write.principal).rename_database(id, &name))
+                    .map(drop)
             }
             (None, false) => {
                 let name = parse(write.new).map_err(wrong_format(self.name()))?;
@@ -57,7 +61,9 @@ impl SystemTable for DbConfig {
                     ));
                 };
                 allowed(Scope::Global)?;
-                self.0.wait_until_durable(catalog.create_database_as(id, &name)).map(drop)
+                self.0
+                    .wait_until_durable(catalog.edit_as(write.principal).create_database_as(id, &name))
+                    .map(drop)
             }
         }
     }

@@ -124,14 +124,15 @@ fn describe_backfill(job: &BackfillJob, state: &State, format: IdentifierFormat)
 
 fn describe_query(job: &Job, prefix: u64, servers: Datum) -> Datum {
     let query = recorded_query(job);
+    let client = job.principal.client();
     let info = |text: &str| {
         Datum::object([
-            ("client_address", Datum::string(job.client.ip().to_string())),
-            ("client_port", Datum::from(u32::from(job.client.port()))),
+            ("client_address", client.map_or(Datum::Null, |client| Datum::string(client.ip().to_string()))),
+            ("client_port", client.map_or(Datum::Null, |client| Datum::from(u32::from(client.port())))),
             ("memory_bytes", number(job.memory.used_bytes() as u64)),
             ("memory_peak_bytes", number(job.memory.peak_bytes() as u64)),
             ("query", Datum::from(text)),
-            ("user", Datum::String(job.user.clone())),
+            ("user", Datum::String(job.principal.user().clone())),
         ])
     };
     let id = [Datum::from("query"), Datum::string(Uuid::from_u64_pair(prefix, job.number).to_string())];
@@ -142,7 +143,7 @@ fn describe_query(job: &Job, prefix: u64, servers: Datum) -> Datum {
         ("servers", servers),
         ("type", Datum::from("query")),
     ]);
-    restrict(row, Some(&job.user), Datum::object([("info", info(query.text()))]))
+    restrict(row, Some(job.principal.user()), Datum::object([("info", info(query.text()))]))
 }
 
 fn recorded_query(job: &Job) -> RecordedQuery {

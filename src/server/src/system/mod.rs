@@ -32,7 +32,7 @@ use std::time::{Duration, SystemTime};
 
 use parking_lot::RwLock;
 use photondb_base::{IdentifierFormat, LogPosition, TableId, inline_budget};
-use photondb_catalog::{Applied, Catalog, CatalogError, ErrorClass, State, StateObserver, Table};
+use photondb_catalog::{Applied, Catalog, CatalogError, ErrorClass, Principal, State, StateObserver, Table};
 use photondb_datum::{Datum, pseudo};
 use photondb_exec::{MemoryPool, SystemTables, SystemWrite, system_table_id};
 use photondb_feed::{RowTable, RowTables, Wake};
@@ -318,9 +318,9 @@ impl SystemTables for SystemCatalog {
         &self,
         table: &str,
         format: IdentifierFormat,
-        reader: &str,
+        reader: &Principal,
     ) -> Option<Result<Vec<Datum>, ReqlError>> {
-        self.find(table).map(|table| Ok(disclose_all(table.rows_for_query(format)?, reader)))
+        self.find(table).map(|table| Ok(disclose_all(table.rows_for_query(format)?, reader.user())))
     }
 
     fn row(
@@ -328,9 +328,9 @@ impl SystemTables for SystemCatalog {
         table: &str,
         key: &Datum,
         format: IdentifierFormat,
-        reader: &str,
+        reader: &Principal,
     ) -> Option<Result<Datum, ReqlError>> {
-        self.find(table).map(|table| Ok(disclose(table.row(key, format)?, reader)))
+        self.find(table).map(|table| Ok(disclose(table.row(key, format)?, reader.user())))
     }
 
     fn write(&self, table: &str, write: SystemWrite<'_>) -> Result<Datum, ReqlError> {
@@ -342,7 +342,7 @@ impl SystemTables for SystemCatalog {
         if table.returns_updates_as_written() && !write.old.is_null() && !write.new.is_null() {
             return Ok(write.new.clone());
         }
-        Ok(disclose(table.row(write.key, write.identifiers)?, write.user))
+        Ok(disclose(table.row(write.key, write.identifiers)?, write.principal.user()))
     }
 
     fn primary_key(&self, table: &str) -> Option<&'static str> {
@@ -369,9 +369,9 @@ impl SystemTables for SystemCatalog {
             .has_unavailable_shard()
     }
 
-    fn erase_lost_documents(&self, table: &Table) -> Result<(), ReqlError> {
+    fn erase_lost_documents(&self, table: &Table, author: &Principal) -> Result<(), ReqlError> {
         let peers = self.sources.peers.read().clone();
-        let erased = peers.map_or(Ok(()), |peers| peers.erase_lost(table));
+        let erased = peers.map_or(Ok(()), |peers| peers.erase_lost(table, author));
         erased.map_err(|reason| ReqlError::op_failed(format!("The table was not repaired: {reason}.")))
     }
 }

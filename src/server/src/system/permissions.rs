@@ -138,7 +138,7 @@ impl SystemTable for PermissionsTable {
             return Err(ReqlError::op_failed(format!("No user named `{user}`.")));
         }
         if write.new.is_null() {
-            let granted = catalog.grant(&user, scope, PermissionsEdit::unset_all());
+            let granted = catalog.edit_as(write.principal).grant(&user, scope, PermissionsEdit::unset_all());
             return self.sources.wait_until_durable(granted).map(drop);
         }
         // For `admin`, the change is rejected anyway, so errors in the row do not matter.
@@ -146,7 +146,7 @@ impl SystemTable for PermissionsTable {
             Err(_) if user.as_str() == ADMIN => PermissionsEdit::default(),
             edit => edit?,
         };
-        self.sources.wait_until_durable(catalog.grant(&user, scope, edit)).map(drop)
+        self.sources.wait_until_durable(catalog.edit_as(write.principal).grant(&user, scope, edit)).map(drop)
     }
 }
 

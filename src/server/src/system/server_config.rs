@@ -61,7 +61,8 @@ impl SystemTable for ServerConfig {
             ),
             ..error
         })?;
-        let server = self.0.wait_until_durable(self.0.catalog.configure_server(id, edit))?;
+        let server =
+            self.0.wait_until_durable(self.0.catalog.edit_as(write.principal).configure_server(id, edit))?;
         if server.id == state.server().id {
             self.0.resize_cache(server.cache.bytes);
         }

@@ -58,7 +58,10 @@ impl SystemTable for SlowQueriesTable {
 
 fn describe(query: SlowQuery, server: Datum) -> Datum {
     let row = Datum::object([
-        ("client_address", Datum::string(query.client.ip().to_string())),
+        (
+            "client_address",
+            query.principal.client().map_or(Datum::Null, |client| Datum::string(client.ip().to_string())),
+        ),
         (COUNT, number(query.count)),
         ("database", query.slowest.database.map_or(Datum::Null, Datum::String)),
         (LONGEST, Datum::Number(query.longest.as_secs_f64())),
@@ -68,12 +71,12 @@ fn describe(query: SlowQuery, server: Datum) -> Datum {
         (MEMORY, number(query.memory_peak_bytes)),
         ("query", Datum::string(query.slowest.outline)),
         ("server", server),
-        ("user", Datum::String(query.user.clone())),
+        ("user", Datum::String(query.principal.user().clone())),
         ("values_hidden", Datum::Bool(true)),
     ]);
     let Some(text) = query.slowest.with_values else { return row };
     let fields = [("query", Datum::string(text)), ("values_hidden", Datum::Bool(false))];
-    restrict(row, Some(&query.user), Datum::object(fields))
+    restrict(row, Some(query.principal.user()), Datum::object(fields))
 }
 
 /// Combines the rows of several servers about queries of the same kind. Those that took the most time in total are first.

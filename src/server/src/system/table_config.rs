@@ -59,7 +59,9 @@ impl SystemTable for TableConfig {
             (None, true) => Ok(()),
             (Some(table), true) => {
                 require(&state, write, Permission::Config, Scope::Table(table.database, table.id))?;
-                self.0.wait_until_durable(self.0.catalog.drop_table_by_id(table.id)).map(drop)
+                self.0
+                    .wait_until_durable(self.0.catalog.edit_as(write.principal).drop_table_by_id(table.id))
+                    .map(drop)
             }
             (Some(table), false) => self.edit(&state, table, write),
             (None, false) => {
@@ -105,7 +107,11 @@ impl TableConfig {
             rollups: row.rollups,
         };
         self.0
-            .wait_until_durable(self.0.catalog.create_table(&row.database.name, &row.name, options))
+            .wait_until_durable(self.0.catalog.edit_as(write.principal).create_table(
+                &row.database.name,
+                &row.name,
+                options,
+            ))
             .map(drop)
     }
 
@@ -135,7 +141,9 @@ impl TableConfig {
             ttl: (row.ttl.as_ref() != ttl).then_some(row.ttl),
             rollups: (!has_rollups).then_some(row.rollups),
         };
-        self.0.wait_until_durable(self.0.catalog.configure_table(table.id, edit)).map(drop)
+        self.0
+            .wait_until_durable(self.0.catalog.edit_as(write.principal).configure_table(table.id, edit))
+            .map(drop)
     }
 }
 

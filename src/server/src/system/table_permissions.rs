@@ -21,7 +21,7 @@ pub(super) fn require(
     permission: Permission,
     scope: Scope,
 ) -> Result<(), ReqlError> {
-    state.check_permission(write.user, permission, scope).map_err(|error| refused(&error))
+    state.check_permission(write.principal.user(), permission, scope).map_err(|error| refused(&error))
 }
 
 /// Checks that moving a table to another database does not give the user access to its documents.
@@ -35,8 +35,8 @@ pub(super) fn check_move(
     let scope = Scope::Table(table.database, table.id);
     let mut inherited = [Permission::Read, Permission::Write].into_iter().filter(|permission| {
         // Permissions on the table itself move with it.
-        let own = state.user(write.user).and_then(|user| user.grants.at(scope).get(*permission));
-        own.is_none() && state.allows(write.user, *permission, Scope::Database(database))
+        let own = state.user(write.principal.user()).and_then(|user| user.grants.at(scope).get(*permission));
+        own.is_none() && state.allows(write.principal.user(), *permission, Scope::Database(database))
     });
     inherited.try_for_each(|permission| require(state, write, permission, scope))
 }

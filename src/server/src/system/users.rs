@@ -45,7 +45,7 @@ impl SystemTable for Users {
         }
         let catalog = &self.0.catalog;
         if write.new.is_null() {
-            return self.0.wait_until_durable(catalog.drop_user(name)).map(drop);
+            return self.0.wait_until_durable(catalog.edit_as(write.principal).drop_user(name)).map(drop);
         }
         let has_password = catalog.state().user(name).map(|user| user.has_password);
         match (parse(write.new, has_password == Some(true))?, has_password) {
@@ -53,8 +53,8 @@ impl SystemTable for Users {
             (PasswordEdit::Set { text, iterations }, known) => {
                 let password = Password { text: &text, iterations };
                 let applied = match known {
-                    Some(_) => catalog.set_password(name, password),
-                    None => catalog.create_user(name, password),
+                    Some(_) => catalog.edit_as(write.principal).set_password(name, password),
+                    None => catalog.edit_as(write.principal).create_user(name, password),
                 };
                 self.0.wait_until_durable(applied).map(drop)
             }

@@ -3,7 +3,7 @@
 use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
-use photondb_catalog::{State, StateObserver};
+use photondb_catalog::{Principal, State, StateObserver};
 use photondb_feed::Wake;
 
 /// The callbacks of changefeeds, called after a possible change of any system table. The feeds then
@@ -29,7 +29,7 @@ impl Watchers {
 }
 
 impl StateObserver for Watchers {
-    fn changed(&self, _old: &Arc<State>, _new: &Arc<State>) {
+    fn changed(&self, _old: &Arc<State>, _new: &Arc<State>, _author: Option<&Principal>) {
         self.wake_all();
     }
 }

@@ -119,7 +119,7 @@ fn repair(
                 .ok_or_else(|| EvalError::failed("This table doesn't need to be repaired."))?,
         };
         if is_lost && !dry_run {
-            query.services.system_tables.erase_lost_documents(table)?;
+            query.services.system_tables.erase_lost_documents(table, &query.principal)?;
         }
         outcome.place(call, table, shards, dry_run)?;
     }
@@ -141,7 +141,7 @@ pub(crate) fn rebalance(call: &Invocation<'_>) -> Result<Value> {
         let old_status = status(call, table)?;
         if rebalanced && table.shards.len() > 1 {
             let query = call.env.query()?;
-            query.wrote(query.services.catalog.rebalance_table(table.id)?.position);
+            query.wrote(query.edit_catalog().rebalance_table(table.id)?.position);
         }
         outcome.status_changes.push(change(old_status, status_after(call, table, rebalanced)?));
         outcome.count += usize::from(rebalanced);
@@ -183,7 +183,7 @@ impl Outcome {
         let moved = call.env.query()?.catalog().placement(table) != shards;
         let old_status = status(call, table)?;
         let edit = TableEdit { shards: Some(shards), ..TableEdit::default() };
-        let applied = call.env.query()?.services.catalog.configure_table(table.id, edit)?;
+        let applied = call.env.query()?.edit_catalog().configure_table(table.id, edit)?;
         call.env.query()?.wrote(applied.position);
         self.config_changes.push(change(old, described_table(call, applied.outcome.new.as_ref())?));
         self.status_changes.push(change(old_status, status_after(call, table, moved)?));

@@ -72,7 +72,7 @@ fn all_are(call: &Invocation<'_>, tables: &[Arc<Table>], condition: &str) -> Res
     for table in tables {
         let id = Datum::string(table.id.to_string());
         let row = system_tables
-            .row("table_status", &id, IdentifierFormat::Name, &call.env.query()?.user)
+            .row("table_status", &id, IdentifierFormat::Name, &call.env.query()?.principal)
             .transpose()?;
         // A table that was dropped meanwhile has no status.
         let state = row.and_then(|row| row.get("status")?.get(condition));

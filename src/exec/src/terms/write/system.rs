@@ -77,7 +77,7 @@ impl<'a> SystemRows<'a> {
     fn row(&self, key: &Datum) -> Result<Datum> {
         let TableRef { name, identifiers, .. } = &**self.table;
         let query = self.env.query()?;
-        let row = query.services.system_tables.row(name, key, *identifiers, &query.user);
+        let row = query.services.system_tables.row(name, key, *identifiers, &query.principal);
         let missing = || EvalError::failed(format!("Table `{}` does not exist.", self.table.full_name()));
         Ok(row.ok_or_else(missing)??)
     }
@@ -102,8 +102,8 @@ impl<'a> SystemRows<'a> {
             }
         };
         let TableRef { name, identifiers, .. } = &**self.table;
-        let (identifiers, user) = (*identifiers, &self.env.query()?.user);
-        let write = SystemWrite { key, key_is_generated, old, new: &new, identifiers, user };
+        let (identifiers, principal) = (*identifiers, &self.env.query()?.principal);
+        let write = SystemWrite { key, key_is_generated, old, new: &new, identifiers, principal };
         match self.env.query()?.services.system_tables.write(name, write) {
             Ok(row) => {
                 // A deleted row may still exist for a moment, for example a cancelled query.

@@ -1,22 +1,17 @@
 //! The audit log: who has changed users, permissions, databases, tables and indexes, and who has
 //! failed to log in.
 //!
-//! It is off by default. Catalog changes are attributed to the author of the query that runs on the same
-//! thread. Queries set their author only while the log is on.
-
-mod author;
+//! It is off by default. Changes of the server itself and of an embedding program are not recorded.
 
 use std::collections::VecDeque;
-use std::net::{IpAddr, SocketAddr};
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::SystemTime;
 
 use parking_lot::Mutex;
-use photondb_catalog::{State, StateObserver};
+use photondb_catalog::{Principal, State, StateObserver};
 use photondb_datum::Text;
-
-pub(crate) use author::Author;
 
 use crate::configuration_log::changes;
 
@@ -76,12 +71,10 @@ impl AuditLog {
         self.events.lock().stored.iter().cloned().collect()
     }
 
-    /// Runs a part of a query. Its changes of the catalog are attributed to the user and the client.
-    pub fn attribute<T>(&self, user: &Text, client: SocketAddr, work: impl FnOnce() -> T) -> T {
-        match self.is_on() {
-            true => Author { user: user.clone(), client: client.ip().to_canonical() }.run(work),
-            false => work(),
-        }
+    /// The user and the address under which a change is recorded. `None` if it is not recorded.
+    pub(crate) fn attribution<'a>(&self, author: Option<&'a Principal>) -> Option<(&'a Text, IpAddr)> {
+        let author = author.filter(|_| self.is_on())?;
+        Some((author.user(), author.client()?.ip().to_canonical()))
     }
 
     /// Records a failed login.
@@ -89,11 +82,11 @@ impl AuditLog {
         if self.is_on() {
             let user = user.chars().take(NAME_LENGTH_MAX).collect::<String>();
             let text = format!("A login as `{user}` failed.");
-            self.push(FAILED_LOGIN, &Author { user: user.into(), client: client.to_canonical() }, text);
+            self.push(FAILED_LOGIN, user.into(), client.to_canonical(), text);
         }
     }
 
-    fn push(&self, kind: &'static str, author: &Author, text: String) {
+    fn push(&self, kind: &'static str, user: Text, client: IpAddr, text: String) {
         let mut events = self.events.lock();
         let number = events.next;
         events.next += 1;
@@ -105,7 +98,6 @@ impl AuditLog {
         } else if events.stored.len() >= EVENTS_MAX {
             events.stored.pop_front();
         }
-        let Author { user, client } = author.clone();
         events.stored.push_back(AuditEvent { number, at: SystemTime::now(), kind, user, client, text });
     }
 }
@@ -115,20 +107,18 @@ impl AuditLog {
 pub struct AuditObserver(pub Arc<AuditLog>);
 
 impl StateObserver for AuditObserver {
-    fn changed(&self, old: &Arc<State>, new: &Arc<State>) {
-        if !self.0.is_on() {
-            return;
-        }
-        // The server itself makes changes too, for example when an index is ready.
-        let Some(author) = Author::current() else { return };
+    fn changed(&self, old: &Arc<State>, new: &Arc<State>, author: Option<&Principal>) {
+        let Some((user, client)) = self.0.attribution(author) else { return };
         for change in changes(old, new) {
-            self.0.push(change.kind, &author, change.text);
+            self.0.push(change.kind, user.clone(), client, change.text);
         }
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use std::net::SocketAddr;
+
     use super::*;
 
     fn client() -> SocketAddr {
@@ -136,18 +126,14 @@ mod tests {
     }
 
     #[test]
-    fn changes_have_an_author_only_while_the_log_is_on() {
+    fn changes_of_clients_are_attributed_while_the_log_is_on() {
         let log = AuditLog::default();
-        log.attribute(&"ann".into(), client(), || assert_eq!(Author::current(), None));
+        let ann = Principal::remote("ann", client());
+        assert_eq!(log.attribution(Some(&ann)), None);
         log.turn_on();
-        log.attribute(&"ann".into(), client(), || {
-            log.attribute(&"bob".into(), client(), || {
-                assert_eq!(Author::current().map(|author| author.user), Some("bob".into()));
-            });
-            let author = Author::current().expect("an author");
-            assert_eq!((author.user.as_str(), author.client.to_string().as_str()), ("ann", "10.0.0.1"));
-        });
-        assert_eq!(Author::current(), None);
+        assert_eq!(log.attribution(Some(&ann)), Some((ann.user(), IpAddr::from([10, 0, 0, 1]))));
+        assert_eq!(log.attribution(Some(&Principal::embedded_admin())), None);
+        assert_eq!(log.attribution(None), None);
     }
 
     #[test]
@@ -156,9 +142,8 @@ mod tests {
         log.note_failed_login("eve", client().ip());
         assert!(log.events().is_empty(), "it is off");
         log.turn_on();
-        let author = Author { user: "ann".into(), client: client().ip() };
         for _ in 0..EVENTS_MAX {
-            log.push("table", &author, String::new());
+            log.push("table", "ann".into(), client().ip(), String::new());
         }
         for _ in 0..EVENTS_MAX * 3 {
             log.note_failed_login(&"e".repeat(5000), client().ip());
