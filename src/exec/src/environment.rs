@@ -1,6 +1,7 @@
 //! The context in which the functions of a query are evaluated, wherever their rows are.
 
 mod query_context;
+mod query_services;
 
 use std::sync::{Arc, OnceLock};
 
@@ -19,10 +20,10 @@ use crate::feeds::FeedGuards;
 use crate::kept::KeptValues;
 use crate::memory::{MemoryBudget, MemoryUse};
 use crate::profile::{Profiler, on_row};
-use crate::request::Services;
 use crate::shared_plans::SharedPlan;
 
 pub(crate) use query_context::QueryContext;
+pub(crate) use query_services::QueryServices;
 
 /// The error of a query that was terminated by another user.
 pub const TERMINATED_MESSAGE: &str = "Query terminated by the `rethinkdb.jobs` table.";
@@ -121,7 +122,7 @@ impl Surroundings {
 
 impl Environment {
     pub(crate) fn new(
-        services: Arc<Services>,
+        services: Arc<QueryServices>,
         ast: Arc<Ast>,
         options: Arc<EvaluationOptions>,
         principal: Principal,
@@ -176,7 +177,7 @@ impl Environment {
     }
 
     /// A copy for explaining the query, with other services.
-    pub(crate) fn explaining(&self, services: Arc<Services>, explainer: Box<Explainer>) -> Result<Self> {
+    pub(crate) fn explaining(&self, services: Arc<QueryServices>, explainer: Box<Explainer>) -> Result<Self> {
         let query = QueryContext::new(services, self.query()?.principal.clone());
         Ok(Self {
             surroundings: Surroundings::Query(query),

@@ -10,7 +10,7 @@ use photondb_reql::{Ast, NODES_UNCOUNTED, ReqlError, StartQuery, TermId, TermTyp
 use photondb_table::{Acknowledgement, Budget};
 
 use crate::cheap::is_cheap;
-use crate::environment::{Environment, EvaluationOptions};
+use crate::environment::{Environment, EvaluationOptions, QueryServices};
 use crate::error::{EvalError, Result};
 use crate::evaluate;
 use crate::explain::explain_query;
@@ -38,7 +38,7 @@ const FOR_THE_SESSION: &[&str] = &["noreply", "time_format", "binary_format", "g
 /// Runs queries. Cheap to clone.
 #[derive(Clone)]
 pub struct Executor {
-    services: Arc<Services>,
+    services: Arc<QueryServices>,
     /// The default options.
     options: Arc<EvaluationOptions>,
     shared_plans: Arc<SharedPlans>,
@@ -49,6 +49,7 @@ impl Executor {
     pub fn new(services: Arc<Services>) -> Self {
         let options = Arc::<EvaluationOptions>::default();
         services.catalog.observe(Arc::clone(&options.feed_guards) as Arc<dyn StateObserver>);
+        let services = Arc::new(Arc::unwrap_or_clone(services).into());
         Self { services, options, shared_plans: Arc::default() }
     }
 
@@ -131,7 +132,7 @@ impl Executor {
         answer(&env, &plan)
     }
 
-    pub(crate) fn services(&self) -> Arc<Services> {
+    pub(crate) fn services(&self) -> Arc<QueryServices> {
         Arc::clone(&self.services)
     }
 

@@ -5,7 +5,8 @@
 //!
 //! Invariants: evaluation never waits for a disk sync (the result contains the log position to wait
 //! for). All growth has a named limit. Errors contain the backtrace of the term that raised them. A
-//! cancelled query stops at its next batch.
+//! cancelled query stops at its next batch. Documents are only reached through a table handle, which has
+//! checked the permission of the query's principal.
 //!
 //! Does not know about: sockets, sessions, the cluster.
 
@@ -34,6 +35,7 @@ mod sequence;
 mod shared_plans;
 mod sort;
 mod stored_function;
+mod tables;
 mod terms;
 mod value;
 

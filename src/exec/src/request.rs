@@ -15,6 +15,7 @@ use crate::memory::{MemoryPool, MemoryUse};
 use crate::sort::SpillSpace;
 
 /// The services that the evaluator uses. Created once for a server.
+#[derive(Clone)]
 pub struct Services {
     /// The databases, tables and users.
     pub catalog: Arc<Catalog>,

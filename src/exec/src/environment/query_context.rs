@@ -4,16 +4,16 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use photondb_base::LogPosition;
-use photondb_catalog::{CatalogEditor, Permission, Principal, Scope, State, Table};
+use photondb_catalog::{CatalogEditor, Permission, Principal, Scope, State};
 use photondb_table::{Acknowledgement, Durability};
 
+use super::QueryServices;
 use crate::error::Result;
-use crate::request::Services;
 use crate::shared_plans::SharedPlan;
 use crate::value::TableRef;
 
 pub(crate) struct QueryContext {
-    pub(crate) services: Arc<Services>,
+    pub(crate) services: Arc<QueryServices>,
     pub(crate) principal: Principal,
     /// The plan of a changefeed. Shared with queries that only differ in their values.
     pub(crate) shared_plan: Option<Arc<SharedPlan>>,
@@ -21,7 +21,7 @@ pub(crate) struct QueryContext {
 }
 
 impl QueryContext {
-    pub(super) fn new(services: Arc<Services>, principal: Principal) -> Self {
+    pub(super) fn new(services: Arc<QueryServices>, principal: Principal) -> Self {
         Self { services, principal, shared_plan: None, acknowledgement: Mutex::default() }
     }
 
@@ -43,17 +43,16 @@ impl QueryContext {
 
     /// Fails with RethinkDB's error if the user does not have a permission.
     pub(crate) fn check_permission(&self, permission: Permission, scope: Scope) -> Result<()> {
+        if self.principal.is_admin() {
+            // Saves loading the metadata.
+            return Ok(());
+        }
         Ok(self.catalog().check_permission(self.principal.user(), permission, scope)?)
     }
 
-    /// The same for a table.
-    pub(crate) fn check_table(&self, permission: Permission, table: &TableRef) -> Result<()> {
-        self.check_permission(permission, Scope::Table(table.database.id, table.id))
-    }
-
-    /// Whether the user may see the documents of a table, and what is derived from them.
-    pub(crate) fn may_read(&self, table: &Table) -> bool {
-        self.catalog().allows(self.principal.user(), Permission::Read, Scope::Table(table.database, table.id))
+    /// Fails with RethinkDB's error if the user may not configure a table.
+    pub(crate) fn check_config(&self, table: &TableRef) -> Result<()> {
+        self.check_permission(Permission::Config, Scope::Table(table.database.id, table.id))
     }
 
     /// Records a write that must be durable before the response is sent.

@@ -27,6 +27,7 @@ use crate::sequence::{Sequence, Terminal};
 use crate::value::{Kind, Value};
 
 pub(crate) use reads::Expected;
+pub(crate) use services::refused;
 pub(crate) use unknown::{is_unknown, is_unknown_range, unknown_value};
 
 /// Maximum number of terms that are evaluated. The reads of further ones are not shown.

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use photondb_catalog::Permission;
 use photondb_datum::Datum;
 use photondb_plan::read::{Access, Method, Outcome, ReadDescription, TermRole};
 use photondb_reql::{Ast, TermId, TermType};
@@ -15,6 +14,7 @@ use crate::sequence::{
     Groups, INNER_BUDGET, Output, RowStream, Sequence, Source, Stage, TableRead, TableSource, Terminal,
     TerminalAnswer,
 };
+use crate::tables::Read;
 
 /// What the reader of a sequence needs of it.
 #[derive(Clone, Copy)]
@@ -145,7 +145,7 @@ impl Explainer {
         sequence: Option<&Sequence>,
         planned: Planned,
     ) -> Result<()> {
-        env.query()?.check_table(Permission::Read, &read.table)?;
+        env.query()?.open_table::<Read>(&read.table)?;
         let access = match planned.outcome {
             Outcome::Joined => Access::Keys,
             Outcome::Nearest => Access::Search,

@@ -3,26 +3,20 @@
 
 use std::sync::Arc;
 
-use photondb_base::{Cancel, IdentifierFormat, IndexId, IndexKind, LogPosition, TableId};
+use photondb_base::{Cancel, IdentifierFormat};
 use photondb_catalog::Principal;
 use photondb_datum::Datum;
-use photondb_plan::feed::{FeedOpener, FeedPlan, FeedStream};
 use photondb_reql::{ErrorKind, ReqlError};
-use photondb_table::{
-    IndexMethod, IndexProgress, KeyVisitor, KeysOp, NarrowOp, Narrowed, ProgramError, ReadMode, ReadOp,
-    ReadSnapshot, RowError, ShardStream, Shards, Subscriber, Subscription, TableError, TableSizes,
-    TableStatistics, WriteOp, WriteSummary,
-};
 
+use crate::environment::QueryServices;
 use crate::fetch::{FetchError, FetchRequest, FetchResponse, FetchSession, Fetcher};
-use crate::request::{Script, ScriptLimits, Scripts, Services, SystemTables, SystemWrite};
+use crate::request::{Script, ScriptLimits, Scripts, SystemTables, SystemWrite};
 
 /// The services of a query, without their effects.
-pub(super) fn without_effects(services: &Services) -> Services {
-    Services {
+pub(super) fn without_effects(services: &QueryServices) -> QueryServices {
+    QueryServices {
         catalog: Arc::clone(&services.catalog),
-        shards: Arc::new(WithoutEffects(Arc::clone(&services.shards))),
-        feeds: Arc::new(WithoutEffects(())),
+        tables: services.tables.without_effects(),
         system_tables: Arc::new(WithoutEffects(Arc::clone(&services.system_tables))),
         scripts: Arc::new(WithoutEffects(())),
         fetcher: Arc::new(WithoutEffects(())),
@@ -36,92 +30,9 @@ pub(super) fn without_effects(services: &Services) -> Services {
 /// A service that refuses everything that has effects or may take long.
 struct WithoutEffects<T>(T);
 
-fn refused() -> ReqlError {
+/// The error of everything that an explained query must not do.
+pub(crate) fn refused() -> ReqlError {
     ReqlError::new(ErrorKind::Internal, "The query is only explained.")
-}
-
-fn refused_by_table<T>() -> Result<T, TableError> {
-    Err(ProgramError::new(refused()).into())
-}
-
-impl Shards for WithoutEffects<Arc<dyn Shards>> {
-    fn narrow(&self, op: &NarrowOp) -> Result<Option<Narrowed>, TableError> {
-        self.0.narrow(op)
-    }
-
-    fn count(&self, op: &ReadOp) -> Result<u64, TableError> {
-        self.0.count(op)
-    }
-
-    fn has_index_kind(&self, kind: &IndexKind) -> bool {
-        self.0.has_index_kind(kind)
-    }
-
-    fn check_index(&self, kind: &IndexKind, function: &[u8]) -> Result<(), RowError> {
-        self.0.check_index(kind, function)
-    }
-
-    fn index_method(&self, table: TableId, index: IndexId) -> Result<Arc<dyn IndexMethod>, TableError> {
-        self.0.index_method(table, index)
-    }
-
-    fn index_progress(&self, table: TableId, index: IndexId) -> Result<IndexProgress, TableError> {
-        self.0.index_progress(table, index)
-    }
-
-    fn statistics(&self, table: TableId) -> Result<TableStatistics, TableError> {
-        self.0.statistics(table)
-    }
-
-    fn get(
-        &self,
-        _: TableId,
-        _: &Datum,
-        _: ReadMode,
-        _: Option<&ReadSnapshot>,
-    ) -> Result<Option<Datum>, TableError> {
-        refused_by_table()
-    }
-
-    fn look_up(&self, _: &KeysOp, _: KeyVisitor<'_>) -> Result<(), TableError> {
-        refused_by_table()
-    }
-
-    fn read(&self, _: ReadOp) -> Result<Box<dyn ShardStream>, TableError> {
-        refused_by_table()
-    }
-
-    fn read_split(&self, _: ReadOp, _: usize) -> Result<Vec<Box<dyn ShardStream>>, TableError> {
-        refused_by_table()
-    }
-
-    fn write(&self, _: WriteOp) -> Result<WriteSummary, TableError> {
-        refused_by_table()
-    }
-
-    fn subscribe(&self, _: TableId, _: Arc<dyn Subscriber>) -> Result<Subscription, TableError> {
-        refused_by_table()
-    }
-
-    fn snapshot(&self, _: TableId) -> Result<ReadSnapshot, TableError> {
-        refused_by_table()
-    }
-
-    fn sync(&self, _: TableId) -> Result<LogPosition, TableError> {
-        refused_by_table()
-    }
-
-    fn matches(&self, _: TableId, _: IndexId, _: &Datum, _: &Datum) -> Result<bool, TableError> {
-        refused_by_table()
-    }
-
-    fn sizes(&self, _: TableId) -> Result<TableSizes, TableError> {
-        refused_by_table()
-    }
-
-    fn index_values(&self, _: TableId, _: IndexId, _: &Datum) -> Result<Vec<Datum>, TableError> {
-        refused_by_table()
-    }
 }
 
 impl SystemTables for WithoutEffects<Arc<dyn SystemTables>> {
@@ -152,12 +63,6 @@ impl SystemTables for WithoutEffects<Arc<dyn SystemTables>> {
     }
 
     fn repair_cluster(&self) -> Result<(), ReqlError> {
-        Err(refused())
-    }
-}
-
-impl FeedOpener for WithoutEffects<()> {
-    fn open(&self, _: Vec<FeedPlan>) -> Result<Box<dyn FeedStream>, ReqlError> {
         Err(refused())
     }
 }

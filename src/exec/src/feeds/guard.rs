@@ -76,14 +76,14 @@ impl Guard {
 }
 
 /// A changefeed that ends when its user loses the permission to read.
-pub(super) struct GuardedFeed {
+pub(crate) struct GuardedFeed {
     inner: Box<dyn FeedStream>,
     guard: Arc<Guard>,
 }
 
 impl GuardedFeed {
     /// Guards a feed, unless the permissions of its user cannot be changed.
-    pub(super) fn wrap(
+    pub(crate) fn wrap(
         env: &Environment,
         tables: Vec<(DatabaseId, TableId)>,
         inner: Box<dyn FeedStream>,

@@ -10,18 +10,18 @@ mod window;
 use std::sync::Arc;
 
 use photondb_datum::Datum;
-use photondb_plan::feed::{FeedDelivery, FeedPlan, FeedStream};
+use photondb_plan::feed::{FeedDelivery, FeedStream};
 use photondb_reql::ReqlError;
 
 use crate::environment::Environment;
 use crate::error::Result;
 use crate::sequence::{Density, Interleave, Machine, Output, Pipeline, RowRef, Sequence, Source, Stage};
+use crate::tables::TableFeed;
 
-pub(crate) use guard::FeedGuards;
+pub(crate) use guard::{FeedGuards, GuardedFeed};
 pub(crate) use identity::{SharedQuery, is_feed};
 pub(crate) use rows::FeedRows;
 
-use guard::GuardedFeed;
 use mixed::MixedFeed;
 use threaded::ThreadedFeed;
 use window::FeedWindow;
@@ -48,20 +48,18 @@ pub(crate) fn open(env: &Arc<Environment>, sequence: Sequence) -> Result<Box<dyn
 /// Opens the feeds of `changes()`. The stages directly after it are shared by all readers.
 pub(crate) fn open_plans(
     env: &Arc<Environment>,
-    mut plans: Vec<FeedPlan>,
+    mut plans: Vec<TableFeed>,
     stages: Vec<Stage>,
 ) -> Result<Box<dyn FeedStream>> {
     if !stages.is_empty() {
-        let shared = plans.iter().any(|plan| plan.identity.is_some());
+        let shared = plans.iter().any(TableFeed::is_shared);
         let env = if shared { Arc::new(env.lasting()) } else { Arc::clone(env) };
         let delivery: Arc<dyn FeedDelivery> = Arc::new(StageDelivery(pipeline(&env, stages)));
         for plan in &mut plans {
-            plan.delivery = Some(Arc::clone(&delivery));
+            plan.set_delivery(Arc::clone(&delivery));
         }
     }
-    let tables = plans.iter().map(|plan| (plan.database, plan.table)).collect();
-    let feed = env.query()?.services.feeds.open(plans)?;
-    GuardedFeed::wrap(env, tables, feed)
+    TableFeed::open_all(env, plans)
 }
 
 /// Opens a union with some changefeeds among its inputs.

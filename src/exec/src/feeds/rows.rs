@@ -6,12 +6,13 @@ use std::time::Duration;
 use parking_lot::{Condvar, Mutex};
 use photondb_base::inline_budget;
 use photondb_datum::Datum;
-use photondb_plan::feed::{FeedKind, FeedPlan, FeedRow, FeedStream};
+use photondb_plan::feed::{FeedKind, FeedRow, FeedStream};
 use photondb_table::Budget;
 
 use crate::environment::Environment;
 use crate::error::Result;
 use crate::sequence::{RowStream, Stage};
+use crate::tables::TableFeed;
 
 /// Interval at which a waiting reader checks for cancellation.
 const CANCEL_CHECK: Duration = Duration::from_millis(200);
@@ -32,7 +33,7 @@ struct Signal {
 
 impl FeedRows {
     /// Opens the feeds of `changes()`, with the stages after it.
-    pub(crate) fn open(env: &Arc<Environment>, plans: Vec<FeedPlan>, stages: Vec<Stage>) -> Result<Self> {
+    pub(crate) fn open(env: &Arc<Environment>, plans: Vec<TableFeed>, stages: Vec<Stage>) -> Result<Self> {
         // The thread of a connection must not wait, so opening the feed there would be useless.
         inline_budget::before_waiting()?;
         let mut feed = super::open_plans(env, plans, stages)?;

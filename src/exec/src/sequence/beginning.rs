@@ -5,7 +5,6 @@
 
 use std::sync::Arc;
 
-use photondb_catalog::Permission;
 use photondb_datum::{Datum, Text};
 use photondb_plan::read::BEGINNING_ROWS_MAX;
 use photondb_table::{Budget, Flow, Program, ProgramError, Row, RowMachine};
@@ -17,6 +16,7 @@ use crate::sequence::open::RowStream;
 use crate::sequence::row_detacher::Density;
 use crate::sequence::streams::ProgramStream;
 use crate::sequence::{Sequence, Source};
+use crate::tables::Read;
 
 /// The description of the filter in an explained query.
 const SEARCHES_BEGINNING: &str = "runs for each row where the documents are stored; the index is only used if the \
@@ -31,8 +31,7 @@ impl Sequence {
             explainer.note(self.site, SEARCHES_BEGINNING);
             return self.open_step(env);
         }
-        let query = env.query()?;
-        query.check_table(Permission::Read, &read.table)?;
+        let table = env.query()?.open_table::<Read>(&read.table)?;
         let pipeline = Pipeline {
             env: Arc::clone(env),
             stages: self.stages.clone(),
@@ -45,7 +44,7 @@ impl Sequence {
         };
         let program = Beginning(PipelineProgram(Arc::new(pipeline)));
         let operation = read.as_ref().clone().into_operation(Some(Arc::new(program)))?;
-        let stream = query.services.shards.read(operation);
+        let stream = table.read(operation);
         let stream = stream.map_err(|error| EvalError::of_read(error, false))?;
         Ok(Box::new(BeginningFirst {
             env: Arc::clone(env),

@@ -31,7 +31,7 @@ use std::sync::Arc;
 
 use photondb_datum::packed::Writer;
 use photondb_datum::{Array, Datum, DatumRef, Text};
-use photondb_plan::feed::{FeedKind, FeedPlan};
+use photondb_plan::feed::FeedKind;
 use photondb_reql::{ErrorKind, TermId};
 
 use crate::encoding::Encoder;
@@ -40,6 +40,7 @@ use crate::error::{EvalError, Result};
 use crate::function::Function;
 use crate::profile::SequenceMeter;
 use crate::row_expression::Fallback;
+use crate::tables::TableFeed;
 use crate::value::{Kind, TableRef, Value, wrong_type};
 
 pub(crate) use batch::Batch;
@@ -89,7 +90,7 @@ pub(crate) enum Source {
     /// The order of an index, with further sort keys.
     Refined(Box<TableRead>, Arc<dyn Refinement>),
     Stream(Box<dyn RowStream>),
-    Feed(Vec<FeedPlan>),
+    Feed(Vec<TableFeed>),
 }
 
 /// Sorts rows with equal index values.
@@ -304,7 +305,7 @@ impl Sequence {
     pub(crate) fn feed_kind(&self) -> Option<FeedKind> {
         match &self.source {
             Source::Feed(plans) => {
-                plans.iter().fold(None, |kind, plan| FeedKind::joined(kind, Some(plan.scope.kind())))
+                plans.iter().fold(None, |kind, plan| FeedKind::joined(kind, Some(plan.scope().kind())))
             }
             Source::Stream(stream) => stream.feed(),
             Source::Window { inner, .. } => inner.feed_kind(),

@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use photondb_base::inline_budget;
 use photondb_base::limits::{BATCH_BYTES_MAX, BATCH_ROWS_MAX};
-use photondb_catalog::Permission;
 use photondb_datum::{Array, Datum};
 use photondb_plan::feed::FeedKind;
 use photondb_plan::read::Method;
@@ -31,6 +30,7 @@ use crate::sequence::system_rows::system_rows;
 use crate::sequence::terminal::{Partial, Terminal, TerminalAnswer};
 use crate::sequence::{Sequence, Source, Stage};
 use crate::sort::Interleaved;
+use crate::tables::Read;
 
 /// An open sequence.
 pub(crate) trait RowStream: Send {
@@ -156,10 +156,9 @@ impl Sequence {
             return explainer.run(env, self, method, &terminal);
         }
         if let (Method::Count, Source::Table(read)) = (method, &self.source) {
-            env.query()?.check_table(Permission::Read, &read.table)?;
-            let shards = &env.query()?.services.shards;
+            let table = env.query()?.open_table::<Read>(&read.table)?;
             let operation = read.clone().into_operation(None)?;
-            let count = env.task("Perform read on shard.", || shards.count(&operation));
+            let count = env.task("Perform read on shard.", || table.count(&operation));
             let count = count.map_err(|error| EvalError::of_read(error, read.index.is_some()))?;
             return Ok(TerminalAnswer::Single(Datum::Number(count as f64)));
         }
@@ -227,8 +226,9 @@ impl Sequence {
         };
         let program: Arc<dyn Program> = Arc::new(PipelineProgram(Arc::new(pipeline)));
         let by_index = read.index.is_some();
+        let table = Arc::clone(&read.table);
         let operation = ReadOp { index_values, ..read.into_operation(Some(program))? };
-        let streams = env.query()?.services.shards.read_split(operation, parts);
+        let streams = env.query()?.open_table::<Read>(&table)?.read_split(operation, parts);
         let streams = streams.map_err(|error| EvalError::of_read(error, by_index))?;
         let streams = streams.into_iter().enumerate().map(|(part, stream)| {
             let stream: Box<dyn RowStream> = Box::new(ProgramStream { stream });
@@ -355,12 +355,13 @@ impl Sequence {
         let source: Box<dyn RowStream> = match self.source {
             Source::Table(read) if read.table.system => Box::new(ItemsStream::new(system_rows(env, &read)?)),
             Source::Table(read) => {
-                env.query()?.check_table(Permission::Read, &read.table)?;
+                let table = Arc::clone(&read.table);
+                let table = env.query()?.open_table::<Read>(&table)?;
                 let program = (!bare).then(|| Arc::new(PipelineProgram(pipeline)) as Arc<dyn Program>);
                 let has_index = read.index.is_some();
                 let mut operation = (*read).into_operation(program)?;
                 operation.index_values = by_index || output != Output::Rows;
-                let stream = env.query()?.services.shards.read(operation);
+                let stream = table.read(operation);
                 let stream = stream.map_err(|error| EvalError::of_read(error, has_index))?;
                 return Ok(if bare {
                     Box::new(TableStream { stream })

@@ -5,7 +5,6 @@
 
 use std::sync::Arc;
 
-use photondb_catalog::Permission;
 use photondb_datum::Text;
 use photondb_plan::read::{IndexUse, Method, ReadFacts, Use, index_range, plan_read};
 use photondb_table::{DatumRange, IndexBounds, NarrowOp, ReadOp};
@@ -16,6 +15,7 @@ use crate::explain::is_unknown_range;
 use crate::row_expression::Bounds;
 use crate::sequence::read::{FoundRows, IndexRef, TableRead, TableSource};
 use crate::sequence::{FilterDefault, Sequence, Source, Stage, Terminal};
+use crate::tables::{Read, TableHandle};
 
 impl Sequence {
     /// Decides how the rows are read, and restricts a read of a table to the rows that an index finds.
@@ -40,6 +40,12 @@ struct TableFacts<'a> {
     stages: &'a [Stage],
     terminal: Option<&'a Terminal>,
     rows_needed: Option<u64>,
+}
+
+impl TableFacts<'_> {
+    fn open_table(&self) -> Result<TableHandle<'_, Read>> {
+        self.env.query()?.open_table(&self.read.table)
+    }
 }
 
 impl ReadFacts for TableFacts<'_> {
@@ -74,8 +80,7 @@ impl ReadFacts for TableFacts<'_> {
     }
 
     fn table_rows(&self) -> Result<u64> {
-        self.env.query()?.check_table(Permission::Read, &self.read.table)?;
-        Ok(self.env.query()?.services.shards.count(&ReadOp::all(self.read.table.id))?)
+        Ok(self.open_table()?.count(&ReadOp::all(self.read.table.id))?)
     }
 
     fn rows_needed(&self) -> Option<u64> {
@@ -99,10 +104,9 @@ impl ReadFacts for TableFacts<'_> {
         }
         let postponed = candidates.iter().position(|candidate| is_unknown_range(&candidate.range));
         let op = NarrowOp { table: self.read.table.id, candidates, rows_per_key_min, mode: self.read.mode };
-        let shards = &self.env.query()?.services.shards;
         let (position, found) = match postponed {
             Some(position) => (position, FoundRows::postponed(self.table_rows()?)),
-            None => match shards.narrow(&op)? {
+            None => match self.open_table()?.narrow(&op)? {
                 Some(found) => (found.candidate, FoundRows::new(found)),
                 None => return Ok(IndexUse::TooManyRows),
             },
@@ -114,7 +118,7 @@ impl ReadFacts for TableFacts<'_> {
     }
 
     fn rows(&self) -> Result<u64> {
-        self.env.query()?.check_table(Permission::Read, &self.read.table)?;
+        let table = self.open_table()?;
         match &self.read.source {
             TableSource::Found(found) => Ok(found.keys.len() as u64),
             TableSource::Keys(keys) if self.read.index.is_none() => Ok(keys.len() as u64),
@@ -122,7 +126,7 @@ impl ReadFacts for TableFacts<'_> {
             TableSource::Raw(_) | TableSource::Search(_) => Ok(0),
             _ => {
                 let operation = self.read.clone().into_operation(None)?;
-                Ok(self.env.query()?.services.shards.count(&operation)?)
+                Ok(table.count(&operation)?)
             }
         }
     }

@@ -3,19 +3,19 @@
 use std::sync::Arc;
 
 use photondb_base::inline_budget;
-use photondb_catalog::Permission;
 use photondb_datum::{Array, Datum};
 
 use crate::environment::Environment;
-use crate::error::{EvalError, Result};
+use crate::error::Result;
 use crate::sequence::read::{TableRead, TableSource};
+use crate::tables::Read;
 
 /// Number of tables up to which reading a system table is quick.
 const FEW_TABLES_MAX: usize = 64;
 
 /// The rows of a system table that a read selects.
 pub(super) fn system_rows(env: &Arc<Environment>, read: &TableRead) -> Result<Array> {
-    env.query()?.check_table(Permission::Read, &read.table)?;
+    let table = env.query()?.open_table::<Read>(&read.table)?;
     if let Some(index) = &read.index {
         index.id()?;
     }
@@ -23,20 +23,15 @@ pub(super) fn system_rows(env: &Arc<Environment>, read: &TableRead) -> Result<Ar
         // Most system tables have a row for each table.
         inline_budget::before_waiting()?;
     }
-    let tables = &env.query()?.services.system_tables;
-    let reader = &env.query()?.principal;
-    let (name, format) = (&read.table.name, read.table.identifiers);
-    let missing = || EvalError::failed(format!("Table `{}` does not exist.", read.table.full_name()));
     let key = |row: &Datum| row.get(&read.table.primary_key).unwrap_or(Datum::Null);
     let mut rows: Vec<Datum> = match &read.source {
-        TableSource::All => tables.rows(name, format, reader).ok_or_else(missing)??,
+        TableSource::All => table.system_rows()?,
         TableSource::Between(range) => {
-            let rows = tables.rows(name, format, reader).ok_or_else(missing)??;
+            let rows = table.system_rows()?;
             rows.into_iter().filter(|row| range.contains(&key(row))).collect()
         }
         TableSource::Keys(keys) => {
-            let rows =
-                keys.iter().map(|key| Ok(tables.row(name, key, format, reader).ok_or_else(missing)??));
+            let rows = keys.iter().map(|key| table.system_row(key));
             rows.filter(|row: &Result<Datum>| !matches!(row, Ok(Datum::Null))).collect::<Result<_>>()?
         }
         // System tables have no indexes.

@@ -5,9 +5,8 @@ use std::sync::Arc;
 
 use photondb_base::stack::descend;
 use photondb_base::{IndexId, TableId};
-use photondb_catalog::Permission;
 use photondb_datum::{Datum, Text};
-use photondb_plan::feed::{FeedOptions, FeedPlan, FeedScope, FeedTransform, Squash};
+use photondb_plan::feed::{FeedOptions, FeedScope, FeedTransform, Squash};
 use photondb_reql::{Ast, Node, ReqlError, TermId, TermType};
 use photondb_table::DatumRange;
 
@@ -20,6 +19,7 @@ use crate::sequence::{
     FilterDefault, IndexRef, Interleave, RowRef, RowTransform, Sequence, Source, Stage, TableRead,
     TableSource, keeps,
 };
+use crate::tables::{Read, TableFeed};
 use crate::terms::nearest;
 use crate::value::{Kind, Row, RowOrigin, TableRef, Value};
 
@@ -66,8 +66,8 @@ pub(crate) fn changes(call: &Invocation<'_>) -> Result<Value> {
     let mut plans = planner.plans;
     if let Some(query) = query {
         for (position, plan) in plans.iter_mut().enumerate() {
-            let index = plan.scope.index().or(planner.searched.get(position).copied().flatten());
-            plan.identity = Some(query.identity((call.site.index(), position), index));
+            let index = plan.scope().index().or(planner.searched.get(position).copied().flatten());
+            plan.share(query.identity((call.site.index(), position), index));
         }
     }
     // Errors about the feed of a row refer to the row.
@@ -169,7 +169,7 @@ fn check_arguments(ast: &Ast, id: TermId) -> Result<()> {
 struct Planner {
     env: Arc<Environment>,
     options: FeedOptions,
-    plans: Vec<FeedPlan>,
+    plans: Vec<TableFeed>,
     /// The index that each plan searches, if any.
     searched: Vec<Option<IndexId>>,
 }
@@ -280,21 +280,10 @@ impl Planner {
         if table.system && matches!(scope, FeedScope::OrderLimit { .. }) {
             return Err(EvalError::failed("System tables don't support changefeeds on `.limit()`."));
         }
-        self.env.query()?.check_table(Permission::Read, table)?;
-        self.searched.push(transforms.searched);
-        self.plans.push(FeedPlan {
-            database: table.database.id,
-            table: table.id,
-            primary_key: table.primary_key.clone(),
-            scope,
-            transform: transforms.shape,
-            filter_after_limit: transforms.filter_after_limit,
-            delivery: None,
-            options: self.options.clone(),
-            identifiers: table.identifiers,
-            reader: self.env.query()?.principal.user().clone(),
-            identity: None,
-        });
+        let Transforms { shape, filter_after_limit, searched } = transforms;
+        let table = self.env.query()?.open_table::<Read>(table)?;
+        self.searched.push(searched);
+        self.plans.push(table.subscribe(scope, shape, filter_after_limit, self.options.clone()));
         Ok(())
     }
 
@@ -371,14 +360,14 @@ struct Matching {
 impl Matching {
     fn new(env: &Arc<Environment>, table: TableId, index: IndexId, query: &Datum) -> Result<Self> {
         // Report a wrong query now.
-        env.query()?.services.shards.index_method(table, index)?.matches(query, &Datum::Null)?;
+        env.query()?.services.tables.index_method(table, index)?.matches(query, &Datum::Null)?;
         Ok(Self { table, index, query: query.clone() })
     }
 }
 
 impl RowTransform for Matching {
     fn apply(&self, env: &Arc<Environment>, row: &Datum) -> Result<Option<Datum>> {
-        let matches = env.query()?.services.shards.matches(self.table, self.index, &self.query, row)?;
+        let matches = env.query()?.services.tables.matches(self.table, self.index, &self.query, row)?;
         Ok(matches.then(|| row.clone()))
     }
 }

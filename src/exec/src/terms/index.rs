@@ -5,17 +5,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use photondb_base::{IndexFlags, IndexKind};
-use photondb_catalog::{CatalogError, Index, IndexOptions, Permission, Table, WriteHookConfig};
+use photondb_catalog::{CatalogError, Index, IndexOptions, Table, WriteHookConfig};
 use photondb_datum::{Datum, ObjectBuilder, Text};
 use photondb_reql::index_function::IndexFunction;
 use photondb_reql::{Ast, Determinism, print_index_create, print_write_hook};
-use photondb_table::{IndexProgress, Shards};
 
 use crate::error::{EvalError, Result};
 use crate::evaluate::Invocation;
 use crate::function::Function;
 use crate::named_index;
 use crate::stored_function;
+use crate::tables::{Read, TableStore};
 use crate::terms::table::table_argument;
 use crate::value::{Kind, TableRef, Value, text};
 
@@ -34,7 +34,7 @@ fn config(call: &Invocation<'_>, table: &TableRef) -> Result<Arc<Table>> {
 /// The same, to change them. Checks the permission.
 fn config_to_change(call: &Invocation<'_>, table: &TableRef) -> Result<Arc<Table>> {
     let config = config(call, table)?;
-    call.env.query()?.check_table(Permission::Config, table)?;
+    call.env.query()?.check_config(table)?;
     Ok(config)
 }
 
@@ -93,10 +93,10 @@ pub(crate) fn index_create(call: &Invocation<'_>) -> Result<Value> {
     let table = config_to_change(call, &read.table)?;
     // Whether the build succeeds would answer any question that the function asks about the documents.
     if flags.unique && index.field().is_none() {
-        call.env.query()?.check_table(Permission::Read, &read.table)?;
+        call.env.query()?.open_table::<Read>(&read.table)?;
     }
-    let services = &call.env.query()?.services;
-    index.kind = match named_kind(&index.function, services.shards.as_ref()) {
+    let tables = &call.env.query()?.services.tables;
+    index.kind = match named_kind(&index.function, tables) {
         None => flags.kind().ok_or(CatalogError::UniqueGeo)?,
         Some(kind) if flags == IndexFlags::default() => kind,
         Some(_) => {
@@ -107,7 +107,7 @@ pub(crate) fn index_create(call: &Invocation<'_>) -> Result<Value> {
     };
     let query = Text::from(print_index_create(&name, &index));
     let function = stored_function::blob(&index)?;
-    services.shards.check_index(&index.kind, &function).map_err(|error| EvalError::logic(error.message))?;
+    tables.check_index(&index.kind, &function).map_err(|error| EvalError::logic(error.message))?;
     let options = IndexOptions { name, kind: index.kind, function, query };
     let applied = call.env.query()?.edit_catalog().create_index(table.id, options)?;
     call.env.query()?.wrote(applied.position);
@@ -115,10 +115,10 @@ pub(crate) fn index_create(call: &Invocation<'_>) -> Result<Value> {
 }
 
 /// The kind that an index function names: it returns an object literal with a field of that name.
-fn named_kind(function: &Ast, shards: &dyn Shards) -> Option<IndexKind> {
+fn named_kind(function: &Ast, tables: &TableStore) -> Option<IndexKind> {
     let mut kinds =
         named_index::fields(function).into_iter().map(|name| IndexKind::Named(name.as_str().into()));
-    kinds.find(|kind| shards.has_index_kind(kind))
+    kinds.find(|kind| tables.has_index_kind(kind))
 }
 
 /// The syntax tree of a function that will be stored. It must be deterministic.
@@ -176,7 +176,7 @@ pub(crate) fn index_status(call: &Invocation<'_>) -> Result<Value> {
     let names = wanted_names(call)?;
     let rows = match indexes(call, &read.table, &names)? {
         None => Vec::new(),
-        Some((table, indexes)) => describe_all(call, &table, &indexes)?,
+        Some(indexes) => describe_all(call, &read.table, &indexes)?,
     };
     call.answer(Datum::array(rows))
 }
@@ -187,12 +187,12 @@ pub(crate) fn index_wait(call: &Invocation<'_>) -> Result<Value> {
     let is_in_cluster = !call.env.query()?.catalog().members().is_empty();
     loop {
         call.env.check_cancelled()?;
-        let Some((table, indexes)) = indexes(call, &read.table, &names)? else {
+        let Some(indexes) = indexes(call, &read.table, &names)? else {
             return call.answer(Datum::array([]));
         };
         let mut ready = true;
         for index in &indexes {
-            let progress = progress(call, &table, index)?;
+            let progress = call.env.query()?.index_progress(&read.table, index.id)?;
             if let Some(error) = progress.error {
                 return Err(unusable(&index.name, &read.table, &error));
             }
@@ -200,23 +200,11 @@ pub(crate) fn index_wait(call: &Invocation<'_>) -> Result<Value> {
             ready &= progress.ready && (index.ready || !is_in_cluster);
         }
         if ready {
-            let rows = describe_all(call, &table, &indexes)?;
+            let rows = describe_all(call, &read.table, &indexes)?;
             return call.answer(Datum::array(rows));
         }
         std::thread::sleep(WAIT_INTERVAL);
     }
-}
-
-/// The state of an index. Its `error` quotes documents only if the user may read them.
-pub(crate) fn progress(call: &Invocation<'_>, table: &Table, index: &Index) -> Result<IndexProgress> {
-    let query = call.env.query()?;
-    let mut progress = query.services.shards.index_progress(table.id, index.id)?;
-    if let Some(error) = progress.error_with_values.take()
-        && query.may_read(table)
-    {
-        progress.error = Some(error);
-    }
-    Ok(progress)
 }
 
 /// The error for an index that will never be ready.
@@ -229,15 +217,13 @@ fn wanted_names(call: &Invocation<'_>) -> Result<BTreeSet<Text>> {
     (1..call.count()).map(|position| call.value(position)?.into_text()).collect()
 }
 
-type IndexesOfTable = (Arc<Table>, Vec<Arc<Index>>);
-
-/// A table with the named indexes, or all of them, sorted by name. `None` for a system table, which
+/// The named indexes of a table, or all of them, sorted by name. `None` for a system table, which
 /// has no indexes.
 fn indexes(
     call: &Invocation<'_>,
     table: &TableRef,
     names: &BTreeSet<Text>,
-) -> Result<Option<IndexesOfTable>> {
+) -> Result<Option<Vec<Arc<Index>>>> {
     if table.system {
         let Some(name) = names.first() else { return Ok(None) };
         let (database, table) = (table.database.name.to_string(), table.name.to_string());
@@ -251,15 +237,15 @@ fn indexes(
             names.iter().map(|name| Ok(Arc::clone(state.index(&config, name)?))).collect::<Result<_>>()?
         }
     };
-    Ok(Some((config, found)))
+    Ok(Some(found))
 }
 
-fn describe_all(call: &Invocation<'_>, table: &Table, indexes: &[Arc<Index>]) -> Result<Vec<Datum>> {
+fn describe_all(call: &Invocation<'_>, table: &TableRef, indexes: &[Arc<Index>]) -> Result<Vec<Datum>> {
     indexes.iter().map(|index| describe(call, table, index)).collect()
 }
 
-fn describe(call: &Invocation<'_>, table: &Table, index: &Index) -> Result<Datum> {
-    let progress = progress(call, table, index)?;
+fn describe(call: &Invocation<'_>, table: &TableRef, index: &Index) -> Result<Datum> {
+    let progress = call.env.query()?.index_progress(table, index.id)?;
     let flags = index.kind.flags();
     let mut row = ObjectBuilder::new();
     row.insert(Text::from("index"), Datum::String(index.name.clone()));
@@ -280,8 +266,8 @@ fn describe(call: &Invocation<'_>, table: &Table, index: &Index) -> Result<Datum
         row.insert(Text::from("kind"), Datum::string(kind.to_string()));
     }
     // The number depends on the contents of the documents.
-    if call.env.query()?.may_read(table)
-        && let Some(skipped) = call.env.query()?.services.shards.index_skipped(table.id, index.id)?
+    if let Ok(table) = call.env.query()?.open_table::<Read>(table)
+        && let Some(skipped) = table.index_skipped(index.id)?
     {
         row.insert(Text::from("skipped"), Datum::Number(skipped as f64));
     }

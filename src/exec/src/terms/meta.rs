@@ -16,6 +16,7 @@ use photondb_datum::{Datum, Text};
 use crate::error::{EvalError, Result};
 use crate::evaluate::Invocation;
 use crate::request::system_table_id;
+use crate::tables::Read;
 use crate::terms::{table, write};
 use crate::value::{DatabaseRef, Kind, Row, RowOrigin, TableRef, Value};
 use placement::Placement;
@@ -218,7 +219,7 @@ impl Target {
     fn check_config(&self, call: &Invocation<'_>, tables: &[Arc<Table>]) -> Result<()> {
         match self {
             Self::Database(database) => check_whole_database(call, database.id, tables),
-            Self::Table(table) => call.env.query()?.check_table(Permission::Config, table),
+            Self::Table(table) => call.env.query()?.check_config(table),
         }
     }
 }
@@ -285,15 +286,8 @@ pub(crate) fn document_estimates(call: &Invocation<'_>, table: &TableRef) -> Res
         let count = rows.transpose()?.map_or(0, |rows| rows.len());
         return Ok(Datum::array([Datum::Number(count as f64)]));
     }
-    call.env.query()?.check_table(Permission::Read, table)?;
-    let stored = existing(&call.env.query()?.catalog(), table)?.clone();
-    if let Some(rows) = call.env.query()?.services.catalog.rows_by_shard(&stored)? {
-        return Ok(Datum::array(rows.into_iter().map(|rows| Datum::Number(rows as f64))));
-    }
-    let shards = stored.shards.len().max(1) as u64;
-    let rows = call.env.query()?.services.shards.statistics(table.id)?.rows;
-    let share = |shard| rows / shards + u64::from(shard < rows % shards);
-    Ok(Datum::array((0..shards).map(|shard| Datum::Number(share(shard) as f64))))
+    let rows = call.env.query()?.open_table::<Read>(table)?.rows_by_shard()?;
+    Ok(Datum::array(rows.into_iter().map(|rows| Datum::Number(rows as f64))))
 }
 
 pub(crate) fn grant(call: &Invocation<'_>) -> Result<Value> {

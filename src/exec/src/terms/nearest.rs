@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use hashbrown::HashMap;
 use photondb_base::{IndexId, IndexKind};
-use photondb_catalog::Permission;
 use photondb_datum::{Datum, Object, ObjectBuilder, Text};
 use photondb_plan::Operation;
 use photondb_plan::read::Outcome;
@@ -25,6 +24,7 @@ use crate::memory::{Purpose, Reservation};
 use crate::sequence::{
     FilterDefault, INNER_BUDGET, IndexRef, RowRef, Sequence, Source, Stage, TableRead, TableSource, keeps,
 };
+use crate::tables::{Read, TableHandle};
 use crate::terms::{geometry, table};
 use crate::value::{Kind, Value, wrong_type};
 
@@ -169,7 +169,7 @@ impl Search {
 
     fn run(self, call: &Invocation<'_>) -> Result<Value> {
         let env = call.env;
-        env.query()?.check_table(Permission::Read, &self.read.table)?;
+        let table = env.query()?.open_table::<Read>(&self.read.table)?;
         if let Some(explainer) = env.explainer() {
             for index in &self.indexes {
                 let index = Some(IndexRef { name: index.name.clone(), found: Ok(index.id) });
@@ -182,16 +182,16 @@ impl Search {
         let rows = match self.indexes.as_slice() {
             [index] => {
                 let op = self.operation(env, index, self.query.clone(), self.results_max, candidates);
-                self.matches(env, op, None, &mut memory)?
+                self.matches(env, &table, op, None, &mut memory)?
             }
             indexes => {
-                let snapshot = env.query()?.services.shards.snapshot(self.read.table.id)?;
+                let snapshot = table.snapshot()?;
                 let matches_max = self.results_max.saturating_mul(MATCHES_PER_RESULT);
                 let mut lists = Vec::with_capacity(indexes.len());
                 for index in indexes {
                     let query = part_of_query(&self.query, index.method.query_fields());
                     let op = self.operation(env, index, query, matches_max, candidates.clone());
-                    lists.push(self.matches(env, op, Some(snapshot.clone()), &mut memory)?);
+                    lists.push(self.matches(env, &table, op, Some(snapshot.clone()), &mut memory)?);
                 }
                 combined(lists, &self.read.table.primary_key, self.results_max)
             }
@@ -232,6 +232,7 @@ impl Search {
     fn matches(
         &self,
         env: &Arc<Environment>,
+        table: &TableHandle<'_, Read>,
         op: NearestOp,
         snapshot: Option<ReadSnapshot>,
         memory: &mut Reservation,
@@ -245,8 +246,7 @@ impl Search {
             program: Some(Arc::new(DescribedRows(Arc::clone(env)))),
             index_values: true,
         };
-        let shards = &env.query()?.services.shards;
-        let mut stream = env.task("Perform search on shard.", || shards.read(op))?;
+        let mut stream = env.task("Perform search on shard.", || table.read(op))?;
         let (mut rows, mut batch) = (Vec::new(), Vec::new());
         loop {
             env.check_cancelled()?;
@@ -274,7 +274,7 @@ fn searched_index(call: &Invocation<'_>, read: &TableRead, name: &Text) -> Resul
         let message = format!("Index `{name}` cannot be searched together with others.");
         return Err(EvalError::logic(message));
     };
-    let method = call.env.query()?.services.shards.index_method(read.table.id, found.id)?;
+    let method = call.env.query()?.services.tables.index_method(read.table.id, found.id)?;
     Ok(SearchedIndex { name: name.clone(), id: found.id, kind, method })
 }
 

@@ -5,7 +5,7 @@ use std::ops::Bound;
 use std::sync::Arc;
 
 use photondb_base::{IdentifierFormat, IndexId, IndexKind};
-use photondb_catalog::{NameKind, Permission, SYSTEM_DATABASE, check_name};
+use photondb_catalog::{NameKind, SYSTEM_DATABASE, check_name};
 use photondb_datum::{Datum, DatumError, Text, key};
 use photondb_plan::read::Outcome;
 use photondb_plan::{Input, Operation};
@@ -18,6 +18,7 @@ use crate::error::{EvalError, Result};
 use crate::evaluate::Invocation;
 use crate::explain::unknown_value;
 use crate::sequence::{IndexRef, RowCount, Sequence, Stage, TableRead, TableSource};
+use crate::tables::Read;
 use crate::terms::array;
 use crate::value::{DatabaseRef, Kind, Row, RowOrigin, TableRef, Value};
 
@@ -224,7 +225,7 @@ fn find_index(call: &Invocation<'_>, table: &TableRef, name: &Text) -> Result<Fo
     let state = call.env.query()?.catalog();
     let config = state.table_by_id(table.id).ok_or_else(missing)?;
     let index = config.indexes.get(name.as_str()).ok_or_else(missing)?;
-    let progress = super::index::progress(call, config, index)?;
+    let progress = call.env.query()?.index_progress(table, index.id)?;
     if let Some(error) = &progress.error {
         return Err(super::index::unusable(name, table, error));
     }
@@ -288,9 +289,8 @@ fn row_by_key(call: &Invocation<'_>, must_read: bool) -> Result<Value> {
         explainer.look_up(call.env, &read, if must_read { Outcome::Row } else { Outcome::WrittenRow })?;
         Some(unknown_value())
     } else if must_read {
-        call.env.query()?.check_table(Permission::Read, &table)?;
-        let shards = &call.env.query()?.services.shards;
-        let found = call.env.task("Perform read on shard.", || shards.get(table.id, &key, read.mode, None));
+        let handle = call.env.query()?.open_table::<Read>(&table)?;
+        let found = call.env.task("Perform read on shard.", || handle.get(&key, read.mode));
         // RethinkDB reads the row when the enclosing term needs it, so errors refer to that term.
         let reader = call.env.ast.parent(call.site).unwrap_or(call.site);
         found.map_err(|error| EvalError::from(error).at(reader))?

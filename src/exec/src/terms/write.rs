@@ -8,7 +8,6 @@ mod system;
 
 use std::sync::Arc;
 
-use photondb_catalog::Permission;
 use photondb_datum::{Datum, merge};
 use photondb_table::{ChangePair, Durability, ReturnChanges, RowError, WriteKind, WriteOp, WriteSummary};
 
@@ -16,6 +15,7 @@ use crate::environment::Environment;
 use crate::error::{EvalError, Result};
 use crate::evaluate::Invocation;
 use crate::memory::{Purpose, Reservation};
+use crate::tables::Write;
 use crate::terms::document::check_mergeable;
 use crate::terms::table;
 use crate::value::{TableRef, Value};
@@ -101,7 +101,7 @@ impl Written {
         options: &WriteOptions,
     ) -> Result<()> {
         env.check_cancelled()?;
-        env.query()?.check_table(Permission::Write, table)?;
+        let handle = env.query()?.open_table::<Write>(table)?;
         let rows = match &kind {
             WriteKind::Insert { documents, .. } => documents.len(),
             WriteKind::Replace { keys, .. } => keys.len(),
@@ -116,8 +116,7 @@ impl Written {
             ignore_write_hook: options.ignore_write_hook,
             now_seconds: env.now_seconds(),
         };
-        let shards = &env.query()?.services.shards;
-        let part = env.task("Perform write.", || shards.write(operation)).map_err(|error| {
+        let part = env.task("Perform write.", || handle.write(operation)).map_err(|error| {
             let is_partial = may_be_partial && error.is_full();
             let error = EvalError::of_write(error);
             match is_partial {
@@ -125,7 +124,6 @@ impl Written {
                 false => error,
             }
         })?;
-        env.query()?.acknowledge_after(part.acknowledgement);
         self.absorb(env, part);
         Ok(())
     }
@@ -163,7 +161,7 @@ impl Written {
 
 /// Checks the permission for the option `ignore_write_hook`, which is the one to change the hook.
 fn check_hook_permission(call: &Invocation<'_>, table: &TableRef, options: &WriteOptions) -> Result<()> {
-    if options.ignore_write_hook { call.env.query()?.check_table(Permission::Config, table) } else { Ok(()) }
+    if options.ignore_write_hook { call.env.query()?.check_config(table) } else { Ok(()) }
 }
 
 /// Merges changes into a row.
@@ -178,10 +176,10 @@ fn row_error(error: EvalError) -> RowError {
 
 pub(crate) fn sync(call: &Invocation<'_>) -> Result<Value> {
     let read = table::table_argument(call, 0)?;
-    call.env.query()?.check_table(Permission::Write, &read.table)?;
+    let table = call.env.query()?.open_table::<Write>(&read.table)?;
     if read.table.system {
         return Err(EvalError::failed("Artificial tables don't support `sync()`."));
     }
-    call.env.query()?.wrote(call.env.query()?.services.shards.sync(read.table.id)?);
+    table.sync()?;
     call.answer(Datum::object([("synced", Datum::Number(1.0))]))
 }

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 use std::vec::IntoIter;
 
-use photondb_catalog::Permission;
 use photondb_datum::Datum;
 use photondb_plan::feed::FeedKind;
 use photondb_plan::read::Outcome;
@@ -15,6 +14,7 @@ use crate::error::{EvalError, Result};
 use crate::evaluate::Invocation;
 use crate::function::{Function, Shortcut};
 use crate::sequence::{INNER_BUDGET, RowStream, Sequence, Source, TableRead, TableSource};
+use crate::tables::Read;
 use crate::terms::table;
 use crate::value::{self, Value};
 
@@ -138,12 +138,12 @@ impl EqualityStream {
         if table.system {
             return Ok(Matches::Streamed(MatchStream::new(keys)));
         }
-        self.env.query()?.check_table(Permission::Read, table)?;
+        let handle = self.env.query()?.open_table::<Read>(table)?;
         let index = index.as_ref().map(|index| index.id()).transpose()?;
         let op = KeysOp { table: table.id, index, keys, mode: *mode };
         let mut found: Vec<(usize, Datum)> = Vec::with_capacity(op.keys.len());
         let (mut bytes, mut too_many) = (0, false);
-        let looked_up = self.env.query()?.services.shards.look_up(&op, &mut |positions, document| {
+        let looked_up = handle.look_up(&op, &mut |positions, document| {
             bytes += document.memory_bytes();
             found.extend(positions.iter().map(|position| (*position, document.clone())));
             too_many = found.len() > MATCHES_MAX || bytes > MATCHES_BYTES_MAX;

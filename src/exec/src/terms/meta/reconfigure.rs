@@ -114,7 +114,7 @@ fn repair(
                 ));
             }
             _ => state
-                .repaired_placement(table, query.services.shards.statistics(table.id)?.rows)
+                .repaired_placement(table, query.services.tables.rows_to_place(table.id)?)
                 .or_else(|| (is_affected || is_lost).then(|| state.placement(table)))
                 .ok_or_else(|| EvalError::failed("This table doesn't need to be repaired."))?,
         };
@@ -136,7 +136,7 @@ pub(crate) fn rebalance(call: &Invocation<'_>) -> Result<Value> {
     let mut outcome = Outcome::default();
     for table in &tables {
         // Shards are divided between documents, so there must be enough of them.
-        let documents = call.env.query()?.services.shards.statistics(table.id)?.rows;
+        let documents = call.env.query()?.services.tables.rows_to_place(table.id)?;
         let rebalanced = documents >= table.shards.len() as u64;
         let old_status = status(call, table)?;
         if rebalanced && table.shards.len() > 1 {

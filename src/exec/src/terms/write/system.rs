@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use photondb_base::inline_budget;
-use photondb_catalog::Permission;
 use photondb_datum::Datum;
 use photondb_reql::ErrorKind;
 use photondb_table::{
@@ -13,13 +12,13 @@ use photondb_table::{
 
 use super::row_error;
 use crate::environment::Environment;
-use crate::error::{EvalError, Result};
-use crate::request::SystemWrite;
+use crate::error::Result;
+use crate::tables::{TableHandle, Write};
 use crate::value::TableRef;
 
 /// A writable table of the `rethinkdb` database.
 pub(super) struct SystemRows<'a> {
-    env: &'a Arc<Environment>,
+    handle: TableHandle<'a, Write>,
     table: &'a Arc<TableRef>,
     return_changes: ReturnChanges,
 }
@@ -32,10 +31,7 @@ impl<'a> SystemRows<'a> {
     ) -> Result<Self> {
         inline_budget::before_waiting()?;
         env.check_cancelled()?;
-        if !table.configuration {
-            env.query()?.check_table(Permission::Write, table)?;
-        }
-        Ok(Self { env, table, return_changes })
+        Ok(Self { handle: env.query()?.open_table(table)?, table, return_changes })
     }
 
     pub(super) fn insert(
@@ -53,7 +49,7 @@ impl<'a> SystemRows<'a> {
                 return Ok(());
             }
         };
-        let old = self.row(&key)?;
+        let old = self.handle.system_row(&key)?;
         let new = match (&old, conflict) {
             (Datum::Null, _) | (_, Conflict::Replace) => Ok(document),
             (old, Conflict::Function(function)) => function.resolve(old, &document),
@@ -68,18 +64,9 @@ impl<'a> SystemRows<'a> {
         function: &dyn WriteFunction,
         summary: &mut WriteSummary,
     ) -> Result<()> {
-        let old = self.row(key)?;
+        let old = self.handle.system_row(key)?;
         let new = function.new_row(&old);
         self.write(key, false, &old, new, summary)
-    }
-
-    /// Returns the row with a key; null if there is none.
-    fn row(&self, key: &Datum) -> Result<Datum> {
-        let TableRef { name, identifiers, .. } = &**self.table;
-        let query = self.env.query()?;
-        let row = query.services.system_tables.row(name, key, *identifiers, &query.principal);
-        let missing = || EvalError::failed(format!("Table `{}` does not exist.", self.table.full_name()));
-        Ok(row.ok_or_else(missing)??)
     }
 
     fn write(
@@ -101,10 +88,7 @@ impl<'a> SystemRows<'a> {
                 return Ok(());
             }
         };
-        let TableRef { name, identifiers, .. } = &**self.table;
-        let (identifiers, principal) = (*identifiers, &self.env.query()?.principal);
-        let write = SystemWrite { key, key_is_generated, old, new: &new, identifiers, principal };
-        match self.env.query()?.services.system_tables.write(name, write) {
+        match self.handle.write_system_row(key, key_is_generated, old, &new) {
             Ok(row) => {
                 // A deleted row may still exist for a moment, for example a cancelled query.
                 let row = if new.is_null() { Datum::Null } else { row };

@@ -1,0 +1,44 @@
+//! The services of a server as queries see them.
+
+use std::sync::Arc;
+
+use photondb_base::{Clock, Random};
+use photondb_catalog::Catalog;
+
+use crate::fetch::Fetcher;
+use crate::memory::MemoryPool;
+use crate::request::{Scripts, Services, SystemTables};
+use crate::sort::SpillSpace;
+use crate::tables::TableStore;
+
+/// [`Services`] without direct access to documents: they can only be reached through a table handle.
+pub(crate) struct QueryServices {
+    pub(crate) catalog: Arc<Catalog>,
+    pub(crate) tables: TableStore,
+    pub(crate) system_tables: Arc<dyn SystemTables>,
+    pub(crate) scripts: Arc<dyn Scripts>,
+    pub(crate) fetcher: Arc<dyn Fetcher>,
+    pub(crate) clock: Arc<dyn Clock>,
+    pub(crate) random: Arc<dyn Random>,
+    pub(crate) memory: Arc<MemoryPool>,
+    pub(crate) spill: Arc<dyn SpillSpace>,
+}
+
+impl From<Services> for QueryServices {
+    fn from(services: Services) -> Self {
+        let Services {
+            catalog,
+            shards,
+            feeds,
+            system_tables,
+            scripts,
+            fetcher,
+            clock,
+            random,
+            memory,
+            spill,
+        } = services;
+        let tables = TableStore::new(shards, feeds);
+        Self { catalog, tables, system_tables, scripts, fetcher, clock, random, memory, spill }
+    }
+}

@@ -1,0 +1,134 @@
+//! Access to tables on behalf of a principal.
+//!
+//! [`QueryContext::open_table`] checks the permission and returns a [`TableHandle`], which is the only way to read,
+//! count, search, subscribe to or write documents. The shards and the opener of changefeeds are private to this
+//! module, so a rule about what a principal may see is applied here and nowhere else.
+
+mod feed;
+mod reader;
+mod without_effects;
+mod writer;
+
+use std::marker::PhantomData;
+use std::sync::Arc;
+
+use photondb_base::{IndexId, IndexKind, TableId};
+use photondb_catalog::{Permission, Scope};
+use photondb_datum::Datum;
+use photondb_plan::feed::FeedOpener;
+use photondb_table::{IndexMethod, IndexProgress, RowError, Shards};
+
+use crate::environment::QueryContext;
+use crate::error::{EvalError, Result};
+use crate::value::TableRef;
+
+pub(crate) use feed::TableFeed;
+
+/// The documents of all tables. Its own methods only return metadata, which needs no permission.
+pub(crate) struct TableStore {
+    shards: Arc<dyn Shards>,
+    feeds: Arc<dyn FeedOpener>,
+}
+
+/// What a table is opened for.
+pub(crate) trait AccessMode {
+    /// The permission that this needs.
+    const PERMISSION: Permission;
+}
+
+/// Reading, counting, searching and subscribing.
+pub(crate) enum Read {}
+
+/// Writing and syncing.
+pub(crate) enum Write {}
+
+impl AccessMode for Read {
+    const PERMISSION: Permission = Permission::Read;
+}
+
+impl AccessMode for Write {
+    const PERMISSION: Permission = Permission::Write;
+}
+
+/// A table that the principal of a query may access in mode `M`.
+pub(crate) struct TableHandle<'a, M> {
+    query: &'a QueryContext,
+    table: &'a TableRef,
+    mode: PhantomData<M>,
+}
+
+impl QueryContext {
+    /// Opens a table for the principal. Fails with RethinkDB's error if the permission is missing.
+    pub(crate) fn open_table<'a, M: AccessMode>(&'a self, table: &'a TableRef) -> Result<TableHandle<'a, M>> {
+        // A system table with configuration checks the permission for each row that is written.
+        if !(table.configuration && M::PERMISSION == Permission::Write) {
+            self.check_permission(M::PERMISSION, Scope::Table(table.database.id, table.id))?;
+        }
+        Ok(TableHandle { query: self, table, mode: PhantomData })
+    }
+
+    /// The state of an index. Its `error` quotes documents only if the principal may read them.
+    pub(crate) fn index_progress(&self, table: &TableRef, index: IndexId) -> Result<IndexProgress> {
+        let mut progress = self.services.tables.shards.index_progress(table.id, index)?;
+        if let Some(error) = progress.error_with_values.take()
+            && self.open_table::<Read>(table).is_ok()
+        {
+            progress.error = Some(error);
+        }
+        Ok(progress)
+    }
+}
+
+impl<M> TableHandle<'_, M> {
+    /// The row of a system table with a primary key, or null if there is none. Writes need it, too.
+    pub(crate) fn system_row(&self, key: &Datum) -> Result<Datum> {
+        let TableRef { name, identifiers, .. } = self.table;
+        let row = self.query.services.system_tables.row(name, key, *identifiers, &self.query.principal);
+        Ok(row.ok_or_else(|| self.missing())??)
+    }
+
+    fn shards(&self) -> &dyn Shards {
+        self.query.services.tables.shards.as_ref()
+    }
+
+    /// The shards, for an operation that names its table itself.
+    fn shards_for(&self, table: TableId) -> &dyn Shards {
+        assert!(table == self.table.id, "an operation must refer to the table of its handle");
+        self.shards()
+    }
+
+    fn missing(&self) -> EvalError {
+        EvalError::failed(format!("Table `{}` does not exist.", self.table.full_name()))
+    }
+}
+
+impl TableStore {
+    pub(crate) fn new(shards: Arc<dyn Shards>, feeds: Arc<dyn FeedOpener>) -> Self {
+        Self { shards, feeds }
+    }
+
+    /// Whether tables can have indexes of this kind.
+    pub(crate) fn has_index_kind(&self, kind: &IndexKind) -> bool {
+        self.shards.has_index_kind(kind)
+    }
+
+    /// Checks the options in the stored function of an index that will be created.
+    pub(crate) fn check_index(&self, kind: &IndexKind, function: &[u8]) -> std::result::Result<(), RowError> {
+        self.shards.check_index(kind, function)
+    }
+
+    /// The method of an index, which knows the form of its queries.
+    pub(crate) fn index_method(&self, table: TableId, index: IndexId) -> Result<Arc<dyn IndexMethod>> {
+        Ok(self.shards.index_method(table, index)?)
+    }
+
+    /// Whether a search of an index would find a document that the caller already has.
+    pub(crate) fn matches(&self, table: TableId, index: IndexId, query: &Datum, row: &Datum) -> Result<bool> {
+        Ok(self.shards.matches(table, index, query, row)?)
+    }
+
+    /// Number of documents in a table, for deciding where its shards are placed. Not for the result of a query.
+    pub(crate) fn rows_to_place(&self, table: TableId) -> Result<u64> {
+        Ok(self.shards.statistics(table)?.rows)
+    }
+}

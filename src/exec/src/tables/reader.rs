@@ -1,0 +1,76 @@
+//! Reading, counting and searching through a table handle.
+
+use photondb_base::IndexId;
+use photondb_datum::Datum;
+use photondb_table::{
+    KeyVisitor, KeysOp, NarrowOp, Narrowed, ReadMode, ReadOp, ReadSnapshot, ShardStream, TableError,
+};
+
+use super::{Read, TableHandle};
+use crate::error::EvalError;
+use crate::value::TableRef;
+
+impl TableHandle<'_, Read> {
+    /// The document with a primary key.
+    pub(crate) fn get(&self, key: &Datum, mode: ReadMode) -> Result<Option<Datum>, TableError> {
+        self.shards().get(self.table.id, key, mode, None)
+    }
+
+    /// Visits the documents of many keys.
+    pub(crate) fn look_up(&self, op: &KeysOp, visit: KeyVisitor<'_>) -> Result<(), TableError> {
+        self.shards_for(op.table).look_up(op, visit)
+    }
+
+    /// Searches for an index that avoids reading all documents. `None` if none is worthwhile.
+    pub(crate) fn narrow(&self, op: &NarrowOp) -> Result<Option<Narrowed>, TableError> {
+        self.shards_for(op.table).narrow(op)
+    }
+
+    /// Opens a read.
+    pub(crate) fn read(&self, op: ReadOp) -> Result<Box<dyn ShardStream>, TableError> {
+        self.shards_for(op.table).read(op)
+    }
+
+    /// Opens a read as up to `parts` streams, which can be read in parallel.
+    pub(crate) fn read_split(
+        &self,
+        op: ReadOp,
+        parts: usize,
+    ) -> Result<Vec<Box<dyn ShardStream>>, TableError> {
+        self.shards_for(op.table).read_split(op, parts)
+    }
+
+    /// Number of rows of a read. Ignores its program.
+    pub(crate) fn count(&self, op: &ReadOp) -> Result<u64, TableError> {
+        self.shards_for(op.table).count(op)
+    }
+
+    /// The newest state, for several reads that must agree.
+    pub(crate) fn snapshot(&self) -> Result<ReadSnapshot, TableError> {
+        self.shards().snapshot(self.table.id)
+    }
+
+    /// Number of documents that an index omits. `None` if this kind of index does not count them.
+    pub(crate) fn index_skipped(&self, index: IndexId) -> Result<Option<u64>, TableError> {
+        self.shards().index_skipped(self.table.id, index)
+    }
+
+    /// The approximate number of documents in each shard.
+    pub(crate) fn rows_by_shard(&self) -> Result<Vec<u64>, EvalError> {
+        let state = self.query.catalog();
+        let config = state.table_by_id(self.table.id).ok_or_else(|| self.missing())?;
+        if let Some(rows) = self.query.services.catalog.rows_by_shard(config)? {
+            return Ok(rows);
+        }
+        let shards = config.shards.len().max(1) as u64;
+        let rows = self.shards().statistics(self.table.id)?.rows;
+        Ok((0..shards).map(|shard| rows / shards + u64::from(shard < rows % shards)).collect())
+    }
+
+    /// All rows of a system table.
+    pub(crate) fn system_rows(&self) -> Result<Vec<Datum>, EvalError> {
+        let TableRef { name, identifiers, .. } = self.table;
+        let rows = self.query.services.system_tables.rows(name, *identifiers, &self.query.principal);
+        Ok(rows.ok_or_else(|| self.missing())??)
+    }
+}

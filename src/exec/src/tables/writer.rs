@@ -1,0 +1,37 @@
+//! Writing through a table handle.
+
+use photondb_datum::Datum;
+use photondb_reql::ReqlError;
+use photondb_table::{TableError, WriteOp, WriteSummary};
+
+use super::{TableHandle, Write};
+use crate::request::SystemWrite;
+
+impl TableHandle<'_, Write> {
+    /// Executes a write. The response to the query waits until it has the requested durability.
+    pub(crate) fn write(&self, op: WriteOp) -> Result<WriteSummary, TableError> {
+        let summary = self.shards_for(op.table).write(op)?;
+        self.query.acknowledge_after(summary.acknowledgement);
+        Ok(summary)
+    }
+
+    /// Makes the response to the query wait until all earlier writes to the table are durable.
+    pub(crate) fn sync(&self) -> Result<(), TableError> {
+        self.query.wrote(self.shards().sync(self.table.id)?);
+        Ok(())
+    }
+
+    /// Replaces a row of a system table. Returns its new state. A missing row is null.
+    pub(crate) fn write_system_row(
+        &self,
+        key: &Datum,
+        key_is_generated: bool,
+        old: &Datum,
+        new: &Datum,
+    ) -> Result<Datum, ReqlError> {
+        let identifiers = self.table.identifiers;
+        let principal = &self.query.principal;
+        let write = SystemWrite { key, key_is_generated, old, new, identifiers, principal };
+        self.query.services.system_tables.write(&self.table.name, write)
+    }
+}
