@@ -3,6 +3,7 @@
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use photondb_base::TreeId;
+use photondb_base::varint::{self, VarintError};
 use photondb_storage::{BATCH_BYTES_MAX, KEY_BYTES_MAX, VALUE_BYTES_MAX};
 
 const TREE: u8 = 1;
@@ -100,23 +101,17 @@ struct Head<'a> {
 impl Head<'_> {
     /// Returns `None` if the number is incomplete.
     fn varint(&mut self) -> Result<Option<u64>, &'static str> {
-        let mut value = 0u64;
-        for shift in (0..64).step_by(7) {
-            let Some(byte) = self.bytes.get(self.at) else { return Ok(None) };
-            self.at += 1;
-            value |= u64::from(byte & 0x7f) << shift;
-            if byte & 0x80 == 0 {
-                return Ok(Some(value));
+        match varint::read(self.bytes.get(self.at..).unwrap_or_default()) {
+            Ok((number, length)) => {
+                self.at += length;
+                Ok(Some(number))
             }
+            Err(VarintError::Truncated) => Ok(None),
+            Err(VarintError::TooLarge) => Err("a number is not terminated"),
         }
-        Err("a number is not terminated")
     }
 }
 
-fn put_varint(out: &mut BytesMut, mut value: u64) {
-    while value >= 0x80 {
-        out.put_u8((value as u8) | 0x80);
-        value >>= 7;
-    }
-    out.put_u8(value as u8);
+fn put_varint(out: &mut BytesMut, number: u64) {
+    varint::write_with(number, |byte| out.put_u8(byte));
 }

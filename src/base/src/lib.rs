@@ -1,5 +1,5 @@
 //! The foundation of all other crates: typed ids, time and randomness as traits, shared limits,
-//! cancellation, and budgets for work that must be short.
+//! cancellation, varints, and budgets for work that must be short.
 //!
 //! Invariants: nothing here blocks or allocates without a bound. Ids of different kinds of things
 //! cannot be mixed up.
@@ -15,6 +15,7 @@ pub mod limits;
 mod log_positions;
 mod random;
 pub mod stack;
+pub mod varint;
 
 pub use cancel::Cancel;
 pub use clock::{Clock, ManualClock, SystemClock};

@@ -8,6 +8,7 @@
 //! body is `[number, arguments, options, backtrace number]`, and a value is `[1, value, backtrace
 //! number]`.
 
+use photondb_base::varint::{self, VarintError};
 use photondb_base::{IndexFlags, IndexKind};
 use photondb_datum::{Datum, Text, json};
 use smallvec::smallvec;
@@ -160,7 +161,7 @@ fn write_function(function: &Ast, out: &mut Vec<u8>) -> Result<(), IndexFunction
     // There are no captured variables, and `r.row` is not bound.
     out.extend_from_slice(&[KIND_REQL, 0]);
     out.extend_from_slice(&0u32.to_le_bytes());
-    write_varint(parameters.len() as u64, out);
+    varint::write(parameters.len() as u64, out);
     for parameter in parameters {
         out.extend_from_slice(&parameter.0.to_le_bytes());
     }
@@ -327,14 +328,6 @@ fn strip_optargs(lexer: &mut Lexer<'_>, depth: usize, out: &mut Vec<u8>) -> Resu
     Ok(())
 }
 
-fn write_varint(mut value: u64, out: &mut Vec<u8>) {
-    while value >= 0x80 {
-        out.push((value as u8) | 0x80);
-        value >>= 7;
-    }
-    out.push(value as u8);
-}
-
 struct Input<'a>(&'a [u8]);
 
 impl<'a> Input<'a> {
@@ -365,15 +358,12 @@ impl<'a> Input<'a> {
     }
 
     fn varint(&mut self) -> Result<u64, IndexFunctionError> {
-        let mut value = 0u64;
-        for shift in (0..64).step_by(7) {
-            let byte = self.byte()?;
-            value |= u64::from(byte & 0x7f) << shift;
-            if byte & 0x80 == 0 {
-                return Ok(value);
-            }
-        }
-        Err(IndexFunctionError::Malformed("A number does not end."))
+        let (number, length) = varint::read(self.0).map_err(|error| match error {
+            VarintError::Truncated => IndexFunctionError::Malformed("It ends early."),
+            VarintError::TooLarge => IndexFunctionError::Malformed("A number does not end."),
+        })?;
+        self.take(length)?;
+        Ok(number)
     }
 }
 

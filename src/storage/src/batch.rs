@@ -2,7 +2,7 @@
 //! copies keys and values once and the trees share that buffer.
 
 use bytes::Bytes;
-use photondb_base::TreeId;
+use photondb_base::{TreeId, varint};
 
 use crate::error::StorageError;
 use crate::reserve::Purpose;
@@ -79,9 +79,9 @@ impl Batch {
         let length = start.len() + end.len();
         self.encoded.reserve(16 + key.len() + length);
         self.encoded.push(PUT);
-        put_varint(&mut self.encoded, tree.0);
-        put_varint(&mut self.encoded, key.len() as u64);
-        put_varint(&mut self.encoded, length as u64);
+        varint::write(tree.0, &mut self.encoded);
+        varint::write(key.len() as u64, &mut self.encoded);
+        varint::write(length as u64, &mut self.encoded);
         self.encoded.extend_from_slice(key);
         self.encoded.extend_from_slice(start);
         if !end.is_empty() {
@@ -96,8 +96,8 @@ impl Batch {
     pub fn delete(&mut self, tree: TreeId, key: impl AsRef<[u8]>) {
         let key = key.as_ref();
         self.encoded.push(DELETE);
-        put_varint(&mut self.encoded, tree.0);
-        put_varint(&mut self.encoded, key.len() as u64);
+        varint::write(tree.0, &mut self.encoded);
+        varint::write(key.len() as u64, &mut self.encoded);
         self.encoded.extend_from_slice(key);
         self.operations += 1;
         self.key_bytes_max = self.key_bytes_max.max(key.len());
@@ -106,7 +106,7 @@ impl Batch {
     /// Removes a whole tree.
     pub fn drop_tree(&mut self, tree: TreeId) {
         self.encoded.push(DROP);
-        put_varint(&mut self.encoded, tree.0);
+        varint::write(tree.0, &mut self.encoded);
         self.operations += 1;
     }
 
@@ -303,16 +303,9 @@ impl<'a> OperationRefs<'a> {
     }
 
     fn varint(&mut self) -> Option<u64> {
-        let mut value = 0u64;
-        for shift in (0..64).step_by(7) {
-            let byte = *self.encoded.get(self.at)?;
-            self.at += 1;
-            value |= u64::from(byte & 0x7f) << shift;
-            if byte & 0x80 == 0 {
-                return Some(value);
-            }
-        }
-        None
+        let (number, length) = varint::read(self.encoded.get(self.at..)?).ok()?;
+        self.at += length;
+        Some(number)
     }
 
     fn take(&mut self, length: u64) -> Option<&'a [u8]> {
@@ -362,14 +355,6 @@ fn head(key: &[u8]) -> u64 {
         Some(chunk) => u64::from_be_bytes(*chunk),
         None => key.iter().enumerate().fold(0, |head, (at, byte)| head | u64::from(*byte) << (56 - 8 * at)),
     }
-}
-
-fn put_varint(out: &mut Vec<u8>, mut value: u64) {
-    while value >= 0x80 {
-        out.push((value as u8) | 0x80);
-        value >>= 7;
-    }
-    out.push(value as u8);
 }
 
 #[cfg(test)]

@@ -1,15 +1,14 @@
 //! The format of the entries of words.
 //!
-//! The key of an entry is the word and a zero. Its payload consists of variable-length numbers: the
+//! The key of an entry is the word and a zero. Its payload consists of varints: the
 //! number of words in the document, and the distance of each occurrence of the word from the previous
-//! one, the first from position 0. The last byte of a number is the only one below 128.
+//! one, the first from position 0.
 
 use bytes::{BufMut, BytesMut};
+use photondb_base::varint;
 
 /// Ends the word in a key. No word contains it.
 pub(crate) const WORD_END: u8 = 0;
-
-const MORE: u8 = 0x80;
 
 /// The key of a word.
 pub(crate) fn key_of(word: &str) -> Vec<u8> {
@@ -19,24 +18,14 @@ pub(crate) fn key_of(word: &str) -> Vec<u8> {
     key
 }
 
-fn write_number(mut number: u32, out: &mut BytesMut) {
-    while number >= u32::from(MORE) {
-        out.put_u8(number as u8 | MORE);
-        number >>= 7;
-    }
-    out.put_u8(number as u8);
+fn write_number(number: u32, out: &mut BytesMut) {
+    varint::write_with(number.into(), |byte| out.put_u8(byte));
 }
 
 /// Returns a number and the bytes after it.
 fn read_number(bytes: &[u8]) -> Option<(u32, &[u8])> {
-    let mut number = 0u32;
-    for (place, byte) in bytes.iter().enumerate() {
-        number |= u32::from(byte & !MORE).checked_shl(7 * place as u32)?;
-        if byte & MORE == 0 {
-            return Some((number, bytes.get(place + 1..)?));
-        }
-    }
-    None
+    let (number, length) = varint::read(bytes).ok()?;
+    Some((number.try_into().ok()?, bytes.get(length..)?))
 }
 
 /// Appends the payload of a word.
@@ -61,7 +50,7 @@ pub(crate) struct Frequency {
 /// Reads a payload without its positions.
 pub(crate) fn frequency(payload: &[u8]) -> Frequency {
     let Some((document_length, positions)) = read_number(payload) else { return Frequency::default() };
-    let count = positions.iter().filter(|byte| **byte & MORE == 0).count() as u32;
+    let count = positions.iter().filter(|byte| varint::is_last_byte(**byte)).count() as u32;
     Frequency { count, document_length }
 }
 

@@ -13,6 +13,7 @@ mod results;
 mod values;
 
 use bytes::{Buf, Bytes};
+use photondb_base::varint::{self, VarintError};
 use photondb_datum::{Datum, Text, packed};
 use thiserror::Error;
 
@@ -95,12 +96,8 @@ impl ByteWriter {
     }
 
     /// Appends a number in one to ten bytes.
-    pub fn number(&mut self, mut number: u64) {
-        while number >= 0x80 {
-            self.0.push(number as u8 | 0x80);
-            number >>= 7;
-        }
-        self.0.push(number as u8);
+    pub fn number(&mut self, number: u64) {
+        varint::write(number, &mut self.0);
     }
 
     /// Appends bytes, whose number the reader knows.
@@ -153,19 +150,12 @@ impl<'a> ByteReader<'a> {
 
     /// Reads a number.
     pub fn number(&mut self) -> Result<u64, ByteFormError> {
-        let mut number = 0u64;
-        for shift in (0..u64::BITS).step_by(7) {
-            let byte = self.byte()?;
-            let bits = u64::from(byte & 0x7f);
-            if bits << shift >> shift != bits {
-                break;
-            }
-            number |= bits << shift;
-            if byte & 0x80 == 0 {
-                return Ok(number);
-            }
-        }
-        Err(ByteFormError::Malformed("a number is too large"))
+        let (number, length) = varint::read(&self.rest).map_err(|error| match error {
+            VarintError::Truncated => ByteFormError::Malformed("it ends early"),
+            VarintError::TooLarge => ByteFormError::Malformed("a number is too large"),
+        })?;
+        self.rest.advance(length);
+        Ok(number)
     }
 
     /// Reads this many bytes.
