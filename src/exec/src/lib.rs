@@ -51,7 +51,7 @@ pub use photondb_plan::read::{Narrowing, Parallelism};
 pub use prepared::PreparedQuery;
 pub use request::{
     Answer, Failure, Outcome, Request, ResultStream, Script, ScriptFunction, ScriptLimits, Scripts, Services,
-    SystemTables, SystemWrite, system_database_id, system_table_id,
+    SystemTables, SystemWrite, system_table_id,
 };
 pub use sort::{NoSpill, SpillFile, SpillSpace};
 pub use stored_function::StoredFunctions;

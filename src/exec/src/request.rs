@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use photondb_base::{Cancel, Clock, DatabaseId, IdentifierFormat, Random, TableId};
-use photondb_catalog::{Catalog, Principal, Table};
+use photondb_base::{Cancel, Clock, IdentifierFormat, Random, TableId};
+use photondb_catalog::{Catalog, Principal, SYSTEM_DATABASE_ID, Table};
 use photondb_datum::Datum;
 use photondb_plan::feed::{FeedOpener, FeedStream};
 use photondb_reql::{ReqlError, StartQuery};
@@ -39,17 +39,9 @@ pub struct Services {
     pub spill: Arc<dyn SpillSpace>,
 }
 
-/// The UUID namespace for the ids of objects that are the same on every RethinkDB server.
-const SYSTEM_NAMES: uuid::Uuid = uuid::uuid!("39a24924-14ec-4deb-99f1-742eda7aba5e");
-
-/// The id of the `rethinkdb` database, which is the same on every server.
-pub fn system_database_id() -> DatabaseId {
-    DatabaseId(uuid::Uuid::new_v5(&SYSTEM_NAMES, b"rethinkdb").as_u128())
-}
-
 /// The id of a table in the `rethinkdb` database. Changefeeds refer to it.
 pub fn system_table_id(name: &str) -> TableId {
-    let database = uuid::Uuid::from_u128(system_database_id().0);
+    let database = uuid::Uuid::from_u128(SYSTEM_DATABASE_ID.0);
     TableId(uuid::Uuid::new_v5(&database, name.as_bytes()).as_u128())
 }
 

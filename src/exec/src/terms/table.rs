@@ -5,7 +5,7 @@ use std::ops::Bound;
 use std::sync::Arc;
 
 use photondb_base::{IdentifierFormat, IndexId, IndexKind};
-use photondb_catalog::{NameKind, SYSTEM_DATABASE, check_name};
+use photondb_catalog::{NameKind, SYSTEM_DATABASE, SYSTEM_DATABASE_ID, check_name};
 use photondb_datum::{Datum, DatumError, Text, key};
 use photondb_plan::read::Outcome;
 use photondb_plan::{Input, Operation};
@@ -43,7 +43,7 @@ pub(crate) fn database(call: &Invocation<'_>, name: &Text) -> Result<DatabaseRef
     match state.database(name) {
         Ok(database) => Ok(DatabaseRef { id: database.id, name: name.clone() }),
         Err(_) if name.as_str() == SYSTEM_DATABASE => {
-            Ok(DatabaseRef { id: crate::request::system_database_id(), name: name.clone() })
+            Ok(DatabaseRef { id: SYSTEM_DATABASE_ID, name: name.clone() })
         }
         Err(error) => Err(error.into()),
     }
