@@ -4,9 +4,10 @@ use std::net::IpAddr;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use ipnet::IpNet;
 use ureq::{Proxy, ProxyProtocol};
 
-use crate::address::Address;
+use crate::address::{Address, given_port};
 
 /// The port of a proxy if its URL contains none.
 const PORT_DEFAULT: u16 = 1080;
@@ -104,22 +105,8 @@ fn has_name(exception: &str, name: &str) -> bool {
 /// `10.0.0.0/8`.
 fn has_address(exception: &str, address: IpAddr) -> bool {
     let exception = exception.trim_start_matches('[').trim_end_matches(']');
-    let (network, bits) = match exception.split_once('/') {
-        Some((network, bits)) => (network, bits.parse().ok()),
-        None => (exception, Some(u32::MAX)),
-    };
-    let (Ok(network), Some(bits)) = (network.parse::<IpAddr>(), bits) else { return false };
-    match (network, address) {
-        (IpAddr::V4(network), IpAddr::V4(address)) => {
-            let differing = network.to_bits() ^ address.to_bits();
-            differing.leading_zeros() >= bits.min(u32::BITS)
-        }
-        (IpAddr::V6(network), IpAddr::V6(address)) => {
-            let differing = network.to_bits() ^ address.to_bits();
-            differing.leading_zeros() >= bits.min(u128::BITS)
-        }
-        _ => false,
-    }
+    let network = exception.parse().or_else(|_| exception.parse::<IpAddr>().map(IpNet::from));
+    network.is_ok_and(|network| network.contains(&address))
 }
 
 impl ProxyServer {
@@ -128,8 +115,8 @@ impl ProxyServer {
     fn parse(url: &str) -> Option<Self> {
         let address = Address::parse(url).ok()?;
         let secure = address.is_secure();
-        let port = address.given_port().unwrap_or(if secure { SECURE_PORT_DEFAULT } else { PORT_DEFAULT });
-        Some(Self { secure, host: address.host().to_owned(), port, user: address.user().cloned() })
+        let port = given_port(url).unwrap_or(if secure { SECURE_PORT_DEFAULT } else { PORT_DEFAULT });
+        Some(Self { secure, host: address.host().to_owned(), port, user: address.user() })
     }
 
     fn route(&self, to_secure: bool) -> Route {
@@ -183,6 +170,7 @@ mod tests {
             (&[("ALL_PROXY", "p:1"), ("http_proxy", "q:2")], "http://q:2", "CONNECT p:1"),
             (&[("ALL_PROXY", "socks5://p:1"), ("http_proxy", "q:2")], "http://q:2", "-"),
             (&[("http_proxy", ""), ("all_proxy", "p:1")], "http://p:1", "CONNECT p:1"),
+            (&[("http_proxy", "http://p:80")], "http://p:80", "-"),
             (&[("http_proxy", "https://p")], "CONNECT p:443", "-"),
         ] {
             let settings = settings(variables);

@@ -92,7 +92,7 @@ impl Hop {
         }
         headers.extend(request.headers.iter().cloned());
         let credentials = request.credentials.clone().or_else(|| {
-            let (user, password) = address.user().cloned()?;
+            let (user, password) = address.user()?;
             Some(FetchCredentials { scheme: AuthenticationScheme::Basic, user, password })
         });
         Ok(Self { method: request.method, address, headers, body, credentials })

@@ -1,4 +1,10 @@
 //! The Gregorian calendar: conversion between dates and days since 1970.
+//!
+//! `chrono` ends at the year 262,142, but JavaScript's dates reach the year 275,760, and timestamps may be any
+//! number. The calendar repeats every 400 years, so dates are moved into the era that begins with
+//! the year 0 before `chrono` converts them.
+
+use chrono::{Datelike, NaiveDate};
 
 /// A date of the Gregorian calendar.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -11,55 +17,43 @@ pub struct CivilDate {
     pub day: u32,
 }
 
-/// Number of days in 400 years, after which the calendar repeats.
+/// Number of years after which the calendar repeats.
+const ERA_YEARS: i64 = 400;
+/// Number of days in these years.
 const ERA_DAYS: i64 = 146_097;
+/// Number of days from 0000-01-01 to 1970-01-01.
+const DAYS_BEFORE_1970: i64 = 719_528;
 
 impl CivilDate {
     /// The date `days` days after 1970-01-01.
     pub fn from_days(days: i64) -> Self {
-        // Years that begin on the first of March have their leap day at the end.
-        let days = days + 719_468;
-        let era = days.div_euclid(ERA_DAYS);
-        let of_era = days.rem_euclid(ERA_DAYS);
-        let year_of_era = (of_era - of_era / 1_460 + of_era / 36_524 - of_era / 146_096) / 365;
-        let of_year = of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
-        let shifted_month = (5 * of_year + 2) / 153;
-        let day = of_year - (153 * shifted_month + 2) / 5 + 1;
-        let month = if shifted_month < 10 { shifted_month + 3 } else { shifted_month - 9 };
-        let year = year_of_era + era * 400 + i64::from(month <= 2);
-        Self { year, month: month as u32, day: day as u32 }
+        let days = days + DAYS_BEFORE_1970;
+        let date = NaiveDate::from_epoch_days((days.rem_euclid(ERA_DAYS) - DAYS_BEFORE_1970) as i32)
+            .expect("the era is within the range of chrono");
+        let year = days.div_euclid(ERA_DAYS) * ERA_YEARS + i64::from(date.year());
+        Self { year, month: date.month(), day: date.day() }
     }
 
     /// Number of the day in its year, from 1.
     pub fn day_of_year(self) -> u32 {
-        (days_from_civil(self.year, self.month, self.day) - days_from_civil(self.year, 1, 1)) as u32 + 1
+        first_of_month(self.year, self.month).ordinal0() + self.day
     }
 }
 
-/// Number of days from 1970-01-01 to a date.
+/// Number of days from 1970-01-01 to a date, whose month must be from 1 to 12.
 pub fn days_from_civil(year: i64, month: u32, day: u32) -> i64 {
-    let year = year - i64::from(month <= 2);
-    let era = year.div_euclid(400);
-    let year_of_era = year.rem_euclid(400);
-    let shifted_month = i64::from((month + 9) % 12);
-    let of_year = (153 * shifted_month + 2) / 5 + i64::from(day) - 1;
-    let of_era = year_of_era * 365 + year_of_era / 4 - year_of_era / 100 + of_year;
-    era * ERA_DAYS + of_era - 719_468
+    let first = i64::from(first_of_month(year, month).to_epoch_days());
+    year.div_euclid(ERA_YEARS) * ERA_DAYS + first + i64::from(day) - 1
 }
 
-/// Whether a year has 366 days.
-pub fn is_leap_year(year: i64) -> bool {
-    year % 4 == 0 && (year % 100 != 0 || year % 400 == 0)
-}
-
-/// Number of days in a month, which is from 1 to 12.
+/// Number of days in a month, which must be from 1 to 12.
 pub fn days_in_month(year: i64, month: u32) -> u32 {
-    match month {
-        2 if is_leap_year(year) => 29,
-        2 => 28,
-        4 | 6 | 9 | 11 => 30,
-        _ => 31,
-    }
+    first_of_month(year, month).num_days_in_month().into()
+}
+
+/// The first day of a month, moved into the era that begins with the year 0.
+fn first_of_month(year: i64, month: u32) -> NaiveDate {
+    NaiveDate::from_ymd_opt(year.rem_euclid(ERA_YEARS) as i32, month, 1).expect("a month from 1 to 12")
 }
 
 #[cfg(test)]
@@ -87,5 +81,13 @@ mod tests {
         assert_eq!(days_from_civil(1970, 1, 1), 0);
         assert_eq!(days_from_civil(2000, 3, 1), 11_017);
         assert_eq!(CivilDate { year: 2012, month: 12, day: 31 }.day_of_year(), 366);
+    }
+
+    #[test]
+    fn the_first_and_last_dates_of_javascript_are_converted() {
+        for (days, year, month, day) in [(100_000_000, 275_760, 9, 13), (-100_000_000, -271_821, 4, 20)] {
+            assert_eq!(CivilDate::from_days(days), CivilDate { year, month, day });
+            assert_eq!(days_from_civil(year, month, day), days);
+        }
     }
 }

@@ -13,7 +13,7 @@ use crate::text::Text;
 use crate::view::ObjectRef;
 
 pub use binary::{BinaryError, decode_base64, encode_base64};
-pub use civil::{CivilDate, days_from_civil, days_in_month, is_leap_year};
+pub use civil::{CivilDate, days_from_civil, days_in_month};
 pub use geometry::{GeometryError, GeometryKind, geometry, geometry_kind};
 pub use iso8601::{parse_iso8601, print_iso8601};
 pub use time::{

@@ -4,41 +4,25 @@ use std::fmt;
 use std::net::IpAddr;
 use std::str::FromStr;
 
-const BITS_V4: u8 = 32;
-const BITS_V6: u8 = 128;
+use ipnet::IpNet;
+
 /// Length of the prefix of IPv4 addresses that are written as IPv6 addresses (`::ffff:10.0.0.1`).
 const BITS_MAPPED: u8 = 96;
 
 /// A network such as `10.0.0.0/8` or `2001:db8::/32`, or a single address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Network {
-    address: IpAddr,
-    prefix_bits: u8,
-}
+pub struct Network(IpNet);
 
 impl Network {
     /// Whether an address belongs to the network. IPv4 addresses that are mapped to IPv6 are treated
     /// as IPv4.
     pub fn contains(&self, address: IpAddr) -> bool {
-        let rest = u32::from(self.bits() - self.prefix_bits);
-        match (self.address, address.to_canonical()) {
-            (IpAddr::V4(network), IpAddr::V4(address)) => {
-                (network.to_bits() ^ address.to_bits()).checked_shr(rest).unwrap_or(0) == 0
-            }
-            (IpAddr::V6(network), IpAddr::V6(address)) => {
-                (network.to_bits() ^ address.to_bits()).checked_shr(rest).unwrap_or(0) == 0
-            }
-            _ => false,
-        }
+        self.0.contains(&address.to_canonical())
     }
 
     /// Length of the prefix that all addresses of the network share, in bits.
     pub fn prefix_bits(&self) -> u8 {
-        self.prefix_bits
-    }
-
-    fn bits(&self) -> u8 {
-        if self.address.is_ipv4() { BITS_V4 } else { BITS_V6 }
+        self.0.prefix_len()
     }
 }
 
@@ -56,27 +40,24 @@ impl FromStr for Network {
             None => (text.trim(), None),
         };
         let address: IpAddr = address.parse().map_err(|_| invalid())?;
-        let mut network = Self { address, prefix_bits: 0 };
-        network.prefix_bits = match prefix {
+        let prefix_bits = match prefix {
             Some(prefix) => prefix.parse().map_err(|_| invalid())?,
-            None => network.bits(),
+            None => IpNet::from(address).prefix_len(),
         };
-        if network.prefix_bits > network.bits() {
-            return Err(invalid());
-        }
         let canonical = address.to_canonical();
-        if canonical != address && network.prefix_bits >= BITS_MAPPED {
-            return Ok(Self { address: canonical, prefix_bits: network.prefix_bits - BITS_MAPPED });
-        }
-        Ok(network)
+        let network = match canonical != address && prefix_bits >= BITS_MAPPED {
+            true => IpNet::new(canonical, prefix_bits - BITS_MAPPED),
+            false => IpNet::new(address, prefix_bits),
+        };
+        network.map(Self).map_err(|_| invalid())
     }
 }
 
 impl fmt::Display for Network {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.prefix_bits == self.bits() {
-            true => write!(f, "{}", self.address),
-            false => write!(f, "{}/{}", self.address, self.prefix_bits),
+        match self.0.prefix_len() == self.0.max_prefix_len() {
+            true => write!(f, "{}", self.0.addr()),
+            false => write!(f, "{}", self.0),
         }
     }
 }
@@ -108,12 +89,21 @@ mod tests {
 
     #[test]
     fn invalid_networks_are_rejected() {
-        for text in ["", "all", "10.0.0.0/33", "::/129", "10.0.0.0/", "10.0.0/8", "10.0.0.0/-1", "localhost"]
-        {
+        for text in [
+            "",
+            "all",
+            "10.0.0.0/33",
+            "::/129",
+            "::ffff:10.0.0.1/129",
+            "10.0.0.0/",
+            "10.0.0/8",
+            "10.0.0.0/-1",
+            "localhost",
+        ] {
             let error = text.parse::<Network>().expect_err(text);
             assert!(error.contains("such as 192.168.1.5"), "{error}");
         }
-        for text in ["10.0.0.0/8", "::1", "2001:db8::/32"] {
+        for text in ["10.0.0.0/8", "10.1.2.3/8", "::1", "2001:db8::/32"] {
             assert_eq!(text.parse::<Network>().expect(text).to_string(), text);
         }
     }
