@@ -1,5 +1,7 @@
-//! Queries that would use all memory end with an error first.
+//! Queries that would use all memory end with an error first. This test has its own process, because it measures
+//! the memory of all of it.
 
+#[path = "it/support/mod.rs"]
 mod support;
 
 use std::fs;

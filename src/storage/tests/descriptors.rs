@@ -1,4 +1,4 @@
-//! A process without free file descriptors. This test is alone in its binary, because others need
+//! A process without free file descriptors. This test has its own process, because others need
 //! some.
 
 use std::fs::File;

@@ -11,14 +11,14 @@
 //! searching for inputs that reach new code. This needs a C++ compiler. Without one, only the
 //! corpus is replayed, except in CI, where the compiler is required.
 //!
-//! * To run longer: `PHOTONDB_FUZZ_SECONDS=3600 cargo test -p photondb-fuzz --test fuzz`. To select
+//! * To run longer: `PHOTONDB_FUZZ_SECONDS=3600 cargo test -p photondb-fuzz fuzz::`. To select
 //!   a target, add `PHOTONDB_FUZZ_TARGET=reql`. New inputs are stored in `fuzz/` in the build
 //!   folder, where the next run continues. With 0 seconds, the corpus is only replayed.
 //! * If an error is found, the test prints the file. To reproduce the error: `cargo run -p
 //!   photondb-fuzz -- reql FILE`. After fixing it, add the file to `corpus/reql/` with a
 //!   descriptive name.
 //! * To add the inputs of a long run to the corpus, without redundant ones: `PHOTONDB_FUZZ_MERGE=1
-//!   cargo test -p photondb-fuzz --test fuzz`.
+//!   cargo test -p photondb-fuzz fuzz::`.
 //! * A new target is a module with a function `check` and a line in [`TARGETS`].
 
 mod archive;

@@ -1,4 +1,4 @@
-//! Serves a database whose tables are divided into shards, with the options of `photondb serve` that the
+//! Serves a database that has only stubs of its documents, with the options of `photondb serve` that the
 //! test suites use. All data is in memory. Other commands are passed on to `photondb`, which must be in the
 //! same folder.
 
@@ -7,7 +7,6 @@ use std::process::{Command, ExitCode};
 
 use photondb::{DatabaseOptions, ServerOptions};
 use photondb_base::limits::THREAD_STACK_BYTES;
-use photondb_shards::Bounds;
 use tokio::signal::unix::{SignalKind, signal};
 
 const USAGE: &str = "usage: photondb-shards serve [--driver-port PORT] [--http-port PORT] [--no-http-admin]";
@@ -20,12 +19,7 @@ fn main() -> ExitCode {
         eprintln!("{USAGE}");
         return ExitCode::FAILURE;
     };
-    let in_memory = DatabaseOptions::in_memory();
-    let database = match std::env::var_os("PHOTONDB_EVICTED") {
-        Some(_) => photondb_shards::open_evicted(&in_memory).map(|(database, _)| database),
-        None => photondb_shards::open(&in_memory, Bounds::default()).map(|(database, _)| database),
-    };
-    let database = database.expect("a database");
+    let (database, _) = photondb_shards::open_evicted(&DatabaseOptions::in_memory()).expect("a database");
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .thread_stack_size(THREAD_STACK_BYTES)
         .enable_all()

@@ -35,8 +35,8 @@ pub fn server_binary() -> &'static Path {
 
 /// Builds the binary if it is outdated.
 ///
-/// Including a test target makes Cargo select the same features of dependencies as `cargo test
-/// --workspace`. Otherwise, the server would be compiled a second time.
+/// Selecting `photondb-full-features` gives the dependencies the same features as in `cargo test`. Otherwise, the
+/// server would be compiled a second time.
 fn build() -> PathBuf {
     let profile_folder = profile_folder();
     let profile = match profile_folder.file_name().and_then(|name| name.to_str()) {
@@ -45,7 +45,7 @@ fn build() -> PathBuf {
     };
     let output = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()))
         .current_dir(workspace_root())
-        .args(["build", "--quiet", "--workspace", "--bin", "photondb", "--test", "recorded_answers"])
+        .args(["build", "--quiet", "-p", "photondb", "-p", "photondb-full-features", "--bin", "photondb"])
         .args(["--profile", profile])
         .arg("--target-dir")
         .arg(target_root())

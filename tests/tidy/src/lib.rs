@@ -4,8 +4,10 @@
 //!
 //! Does not know about: the purpose of any crate.
 
+mod features;
 mod packages;
 mod workspace;
 
+pub use features::{PIN_CRATES, Unit, features};
 pub use packages::{Package, Packages};
 pub use workspace::{Source, dependencies, manifests, root, sources};

@@ -100,7 +100,7 @@ fn needed(node: &Value) -> Vec<String> {
 }
 
 /// Returns the platform of this machine, because packages for others may not have been downloaded.
-fn host() -> String {
+pub(crate) fn host() -> String {
     let output = Command::new("rustc").arg("-vV").output().expect("rustc can be started");
     let text = String::from_utf8_lossy(&output.stdout).into_owned();
     text.lines().find_map(|line| line.strip_prefix("host: ")).expect("rustc names its host").to_owned()

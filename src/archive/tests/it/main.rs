@@ -1,0 +1,4 @@
+//! The integration tests of `photondb-archive`.
+
+mod archive;
+mod documents;

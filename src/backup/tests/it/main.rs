@@ -1,0 +1,5 @@
+//! The integration tests of `photondb-backup`.
+
+mod format;
+mod sets;
+mod support;

@@ -1,0 +1,9 @@
+//! The integration tests of `photondb-catalog`.
+
+mod beyond;
+mod catalog;
+mod directory;
+mod failure;
+mod placement;
+mod support;
+mod when_used;

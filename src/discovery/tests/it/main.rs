@@ -1,0 +1,3 @@
+//! The integration tests of `photondb-discovery`.
+
+mod pods;

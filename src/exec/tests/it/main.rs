@@ -1,0 +1,30 @@
+//! The integration tests of `photondb-exec`.
+
+mod accumulators;
+mod classes;
+mod control;
+mod endless;
+mod feeds;
+mod first_rows;
+mod geometry_index;
+mod groups;
+mod hostile_terms;
+mod http_term;
+mod index_kind;
+mod inline_budget;
+mod interleave;
+mod many_groups;
+mod multi_index;
+mod narrowing;
+mod plans;
+mod predicates;
+mod prepared;
+mod row_functions;
+mod scalar_terms;
+mod series;
+mod short_ways;
+mod sorting;
+mod support;
+mod text_index;
+mod value_ranges;
+mod vector_index;

@@ -1,0 +1,7 @@
+//! The integration tests of `photondb-fetch`.
+
+mod certificates;
+mod failures;
+mod proxies;
+mod requests;
+mod support;

@@ -1,0 +1,15 @@
+//! The integration tests of `photondb-http`.
+
+mod access;
+mod backups;
+mod events;
+mod files;
+mod hostile;
+mod metrics;
+mod query;
+mod resources;
+mod saved_queries;
+mod slow_queries;
+mod socket;
+mod support;
+mod tls;

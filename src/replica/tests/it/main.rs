@@ -1,0 +1,3 @@
+//! The integration tests of `photondb-replica`.
+
+mod cluster;

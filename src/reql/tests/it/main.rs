@@ -1,0 +1,6 @@
+//! The integration tests of `photondb-reql`.
+
+mod recorded;
+mod support;
+mod text;
+mod wire_form;

@@ -1,0 +1,4 @@
+//! The integration tests of `photondb-series`.
+
+mod odd_input;
+mod reference;

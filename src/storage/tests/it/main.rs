@@ -1,0 +1,10 @@
+//! The integration tests of `photondb-storage`.
+
+mod checkpoints;
+mod disk;
+mod history;
+mod load;
+mod log;
+mod long_batches;
+mod missing_log;
+mod model;

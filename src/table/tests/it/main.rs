@@ -1,0 +1,13 @@
+//! The integration tests of `photondb-table`.
+
+mod byte_form;
+mod check;
+mod expiry;
+mod model;
+mod read;
+mod replicated;
+mod served;
+mod staged;
+mod support;
+mod unique;
+mod write;

@@ -1,0 +1,5 @@
+//! The integration tests of `photondb-admin`.
+
+mod browser;
+mod bundle;
+mod guide;

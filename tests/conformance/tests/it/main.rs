@@ -1,0 +1,5 @@
+//! The integration tests of `photondb-conformance`.
+
+mod claims;
+mod compatibility_page;
+mod recorded_answers;

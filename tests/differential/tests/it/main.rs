@@ -1,0 +1,4 @@
+//! The integration tests of `photondb-differential`.
+
+mod agreement;
+mod changes;

@@ -1,0 +1,168 @@
+//! An administrator who changes the shards, the indexes and the servers of a cluster while clients use it.
+
+use std::sync::atomic::Ordering;
+use std::thread;
+use std::time::Duration;
+
+use photondb_base::Random;
+use photondb_test_support::Failure;
+use serde_json::{Value, json};
+
+use super::Trial;
+use super::clients::{PATIENCE, SERVERS, wait};
+use super::writer::table;
+
+const SHARDS_MAX: u64 = 8;
+const EVICTION_PAUSE: Duration = Duration::from_secs(2);
+
+/// Something that the administrator does.
+#[derive(Clone, Copy, Debug)]
+pub enum Step {
+    /// Splits or merges shards, and changes the number of replicas.
+    Reconfigure,
+    Rebalance,
+    /// Places all shards on one server by updating `table_config`.
+    Move,
+    /// Builds an index, compares it with the table, and drops it.
+    Index,
+    Restart,
+    /// Removes a server that has lost its disk, and joins a new one.
+    Replace,
+    /// Loses all servers but the leader, repairs it, and joins new ones.
+    Repair,
+}
+
+pub const STEPS: [Step; 8] = [
+    Step::Reconfigure,
+    Step::Reconfigure,
+    Step::Rebalance,
+    Step::Move,
+    Step::Index,
+    Step::Restart,
+    Step::Replace,
+    Step::Repair,
+];
+
+impl Trial<'_> {
+    /// Carries out a step, and waits until the cluster has settled and all writers have continued.
+    pub fn administer(&mut self, step: Step) {
+        let server = self.random.below(SERVERS as u64) as usize;
+        match step {
+            Step::Reconfigure => {
+                let [shards, replicas] = [SHARDS_MAX, SERVERS as u64].map(|max| 1 + self.random.below(max));
+                let done =
+                    self.ask(server, json!([176, [table()], {"shards": shards, "replicas": replicas}]));
+                let placed = done["config_changes"][0]["new_val"]["shards"].as_array().map(Vec::len);
+                assert_eq!(placed, Some(shards as usize), "{done}");
+            }
+            Step::Rebalance => drop(self.ask(server, json!([179, [table()]]))),
+            Step::Move => {
+                let name = self.cluster.members[server].name;
+                let shard = json!({"primary_replica": name, "replicas": [2, [name]]});
+                let done = self.ask(server, json!([53, [[174, [table()]], {"shards": [2, [shard, shard]]}]]));
+                assert_eq!(done["errors"], 0, "{done}");
+            }
+            Step::Index => self.compare_index(server),
+            Step::Restart => {
+                self.require_replicas(server, 2);
+                self.servers.set_port(server, 0);
+                let running = self.cluster.members[server].server.take().expect("it runs");
+                assert!(running.stop("TERM").expect("it stops").success());
+                self.start(server);
+            }
+            Step::Replace => {
+                self.require_replicas(server, 2);
+                self.lose(server);
+                let (name, other) = (self.cluster.members[server].name, (server + 1) % SERVERS);
+                // It counts as running for some seconds.
+                let remove = || self.cluster.members[other].command(&["remove", name, "--dead", "--yes"]);
+                wait("the removal", || remove().expect("it runs").status.success());
+                self.join(server, other);
+            }
+            Step::Repair => {
+                self.require_replicas(server, SERVERS);
+                self.repair();
+            }
+        }
+        self.cluster.wait_until_ready(SERVERS).expect("all servers are ready");
+        assert_eq!(self.ask(server, json!([177, [table()]]))["ready"], 1);
+        self.wait_for_writes();
+        // Long enough for evicting documents, so that the next step has to move them.
+        thread::sleep(EVICTION_PAUSE);
+    }
+
+    /// Gives all shards enough replicas for the loss of servers.
+    fn require_replicas(&self, server: usize, count: usize) {
+        let config = self.ask(server, json!([174, [table()]]));
+        let shards = config["shards"].as_array().expect("shards");
+        let has_few =
+            |shard: &Value| shard["replicas"].as_array().is_some_and(|replicas| replicas.len() < count);
+        if shards.iter().any(has_few) {
+            self.ask(server, json!([176, [table()], {"shards": shards.len(), "replicas": count}]));
+            self.ask(server, json!([177, [table()]]));
+        }
+    }
+
+    fn wait_for_writes(&self) {
+        self.writers.iter().for_each(|writer| writer.note_failure());
+        self.writers.iter().for_each(|writer| writer.wait_until_resumed());
+    }
+
+    fn try_ask(&self, server: usize, term: &Value) -> Result<Value, Failure> {
+        let running = self.cluster.members[server].server.as_ref().expect("it runs");
+        let mut connection = running.connect().map_err(Failure::Support)?;
+        connection.timeout = PATIENCE;
+        connection.value(&term.to_string())
+    }
+
+    fn ask(&self, server: usize, term: Value) -> Value {
+        self.try_ask(server, &term).unwrap_or_else(|error| panic!("{term}: {error}"))
+    }
+
+    fn compare_index(&self, server: usize) {
+        self.ask(server, json!([75, [table(), "number"]]));
+        self.ask(server, json!([140, [table(), "number"]]));
+        self.wait_for_writes();
+        // Documents with these numbers are no longer written.
+        let next = self.writers.iter().map(|writer| writer.next.load(Ordering::SeqCst));
+        let end = next.min().unwrap_or_default();
+        let by_index = json!([43, [[182, [table(), 0, end], {"index": "number"}]]]);
+        let all = self.ask(server, json!([31, [table(), "number"]]));
+        let earlier = all.as_array().into_iter().flatten().filter(|number| number.as_u64() < Some(end));
+        assert_eq!(self.ask(server, by_index), earlier.count());
+        self.ask(server, json!([76, [table(), "number"]]));
+    }
+
+    /// Kills a server and removes its data.
+    fn lose(&mut self, server: usize) {
+        self.servers.set_port(server, 0);
+        let member = &mut self.cluster.members[server];
+        member.server.take().expect("it runs").kill().expect("killed");
+        std::fs::remove_dir_all(&member.directory).expect("removed");
+    }
+
+    fn join(&mut self, server: usize, known: usize) {
+        self.cluster.join(server, known).expect("it joins");
+        self.note_port(server);
+    }
+
+    /// The leader has all acknowledged writes, so none may be lost.
+    fn repair(&mut self) {
+        let survivor = self.cluster.leader().expect("a leader");
+        let others = [1, 2].map(|distance| (survivor + distance) % SERVERS);
+        self.servers.set_port(survivor, 0);
+        others.into_iter().for_each(|other| self.lose(other));
+        let is_lost = || {
+            let status = self.try_ask(survivor, &json!([175, [table()]]));
+            status.is_ok_and(|status| status["status"]["ready_for_writes"] == false)
+        };
+        wait("the loss of the majority", is_lost);
+        let repair = json!([176, [table()], {"emergency_repair": "unsafe_rollback"}]);
+        assert_eq!(self.ask(survivor, repair)["repaired"], 1);
+        for (joined, other) in others.into_iter().enumerate() {
+            self.join(other, survivor);
+            self.cluster.wait_until_ready(joined + 2).expect("it is ready");
+        }
+        self.note_port(survivor);
+    }
+}

@@ -1,0 +1,37 @@
+//! The integration tests of `photondb-e2e`.
+
+mod administration;
+mod backup;
+mod cluster_reads;
+mod cluster_rpc;
+mod disclosure;
+mod drivers;
+mod failover;
+mod failures;
+mod feeds;
+mod full_disk;
+mod hostile;
+mod http_guide;
+mod kill;
+mod kubernetes;
+mod memory;
+mod migrate;
+mod openapi;
+mod packaging;
+mod process;
+mod proxy;
+mod readme;
+mod reql;
+mod rollups;
+mod search;
+mod stopping;
+mod tls;
+mod vectors;
+
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+/// Waits until no other test has a busy cluster, because several at a time are too much for small machines.
+fn cluster_turn() -> MutexGuard<'static, ()> {
+    static TURN: Mutex<()> = Mutex::new(());
+    TURN.lock().unwrap_or_else(PoisonError::into_inner)
+}

@@ -1,0 +1,4 @@
+//! The integration tests of `photondb-fuzz`.
+
+mod fuzz;
+mod replay;

@@ -1,0 +1,6 @@
+//! The integration tests of `photondb-shards`.
+
+mod agreement;
+mod feeds;
+mod fetches;
+mod recorded_answers;

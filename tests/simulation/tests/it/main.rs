@@ -1,0 +1,4 @@
+//! The integration tests of `photondb-simulation`.
+
+mod clusters;
+mod shards;

@@ -1,0 +1,7 @@
+//! The integration tests of `photondb-tidy`.
+
+mod dependencies;
+mod features;
+mod files;
+mod layers;
+mod test_programs;
