@@ -4,9 +4,6 @@ use std::fmt::Write;
 
 use photondb_base::{Random, SeededRandom};
 
-/// Approximate size of a small document as JSON, in bytes.
-pub const SMALL_DOCUMENT_BYTES: usize = 90;
-
 /// Number of text fields in a large document, as in YCSB, and their length.
 const FIELDS: u64 = 10;
 const FIELD_LETTERS: usize = 90;

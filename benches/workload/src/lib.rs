@@ -9,7 +9,7 @@ mod documents;
 mod popularity;
 mod queries;
 
-pub use documents::{Documents, SMALL_DOCUMENT_BYTES};
+pub use documents::Documents;
 pub use popularity::Zipf;
 pub use queries::{
     DATABASE, Kind, LARGE_KEY, QueryMaker, TABLE, TABLE_EVENTS, TABLE_SMALL, WORKLOADS, Workload, workload,

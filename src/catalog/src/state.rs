@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
-use photondb_base::{DatabaseId, IndexId, LogPosition, TableId};
+use photondb_base::{DatabaseId, LogPosition, TableId};
 use photondb_datum::Text;
 
 use crate::error::CatalogError;
@@ -212,11 +212,6 @@ impl State {
             database: self.database_name(table).to_string(),
             table: table.name.to_string(),
         })
-    }
-
-    /// An index of a table by id.
-    pub fn index_by_id<'a>(&self, table: &'a Table, id: IndexId) -> Option<&'a Arc<Index>> {
-        table.indexes.values().find(|index| index.id == id)
     }
 
     /// The users, in the order of their names. Always includes `admin`.

@@ -1,6 +1,6 @@
 """The command line tools of the Python package must not change any data.
 
-A database with every type of index and value, 50,000 documents and write hooks is dumped and
+A database with every type of index and value, many documents and write hooks is dumped and
 restored, and exported and imported. Then `photondb restore` reads the dumps of these tools, and they
 read those of `photondb dump`."""
 import datetime
@@ -16,7 +16,8 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../
 from harness import PORT, check, connect, finish, r
 
 FOLDER = os.environ["WORK_FOLDER"]
-DOCUMENTS = 50_000
+# A multiple of BATCH_DOCUMENTS.
+DOCUMENTS = int(sys.argv[1])
 BATCH_DOCUMENTS = 1_000
 TOOL_TIMEOUT_SECONDS = 120
 

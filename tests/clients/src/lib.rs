@@ -38,9 +38,10 @@ impl Report {
     }
 }
 
-/// Whether to run the complete test suites.
-pub fn suites_are_full() -> bool {
-    std::env::var(SUITES_VARIABLE).is_ok_and(|value| value == "full")
+/// Whether the caller leaves out `part`, which only runs with the complete test suites.
+#[track_caller]
+pub fn omits(part: &str) -> bool {
+    !std::env::var(SUITES_VARIABLE).is_ok_and(|value| value == "full") && photondb_sample::omits(part)
 }
 
 /// Returns the path of a file of this crate.

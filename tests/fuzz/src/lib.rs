@@ -6,10 +6,9 @@
 //!
 //! Does not know about: sockets, disks, how a query is evaluated.
 //!
-//! `cargo test -p photondb-fuzz` first replays the corpus. Then it builds the targets with
-//! instrumentation, and libFuzzer mutates the corpus for [`SECONDS_DEFAULT`] seconds per target,
-//! searching for inputs that reach new code. This needs a C++ compiler. Without one, only the
-//! corpus is replayed, except in CI, where the compiler is required.
+//! `cargo test -p photondb-fuzz` replays the corpus. With `PHOTONDB_LONG=1`, it also builds the
+//! targets with instrumentation, and libFuzzer mutates the corpus for [`SECONDS_DEFAULT`] seconds
+//! per target, searching for inputs that reach new code. This needs a C++ compiler.
 //!
 //! * To run longer: `PHOTONDB_FUZZ_SECONDS=3600 cargo test -p photondb-fuzz fuzz::`. To select
 //!   a target, add `PHOTONDB_FUZZ_TARGET=reql`. New inputs are stored in `fuzz/` in the build

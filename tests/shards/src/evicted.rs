@@ -22,6 +22,9 @@ pub struct Calls {
     pub fetches: AtomicU64,
     /// For parts of scans.
     pub scans: AtomicU64,
+    /// The scans, so that a test can repeat them with other bytes.
+    #[cfg(test)]
+    pub(crate) recorded_scans: Mutex<Vec<crate::hostile::RecordedScan>>,
 }
 
 pub(crate) struct EvictingEngine {
@@ -186,6 +189,13 @@ impl Snapshot for EvictedSnapshot {
     }
 
     fn scan_elsewhere(&self, tree: TreeId, _key: &[u8], request: Vec<u8>) -> Option<Bytes> {
+        #[cfg(test)]
+        self.calls.recorded_scans.lock().push(crate::hostile::RecordedScan {
+            replica: Arc::clone(&self.replica),
+            evaluator: Arc::clone(&self.evaluator),
+            tree,
+            request: request.clone(),
+        });
         // Every other answer has the keys that a replica sends when it is ahead.
         let is_newer = self.calls.scans.fetch_add(1, Ordering::Relaxed).is_multiple_of(2);
         answer_scan(self.replica.as_ref(), tree, self.evaluator.as_ref(), request.into(), is_newer)

@@ -11,6 +11,8 @@
 //! point other test suites at it.
 
 mod evicted;
+#[cfg(test)]
+mod hostile;
 
 use std::sync::Arc;
 

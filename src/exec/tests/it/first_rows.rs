@@ -45,9 +45,11 @@ fn first_rows_equal_those_of_a_sort() {
         "r.table('t').orderBy({index: 'id'}).coerceTo('array')",
         "r.range(300).map(x => ({id: x, k: x.mod(17), n: 3}))",
     ];
-    for executor in executors() {
-        for input in inputs {
-            for key in keys {
+    // The sample still has every input and every key.
+    let stride = if photondb_sample::omits("two thirds of the pairs of input and key") { 3 } else { 1 };
+    for (shift, executor) in executors().into_iter().enumerate() {
+        for (number, input) in inputs.into_iter().enumerate() {
+            for key in keys.into_iter().skip((number + shift) % stride).step_by(stride) {
                 // `coerceTo` forces a complete sort.
                 let all = format!("{input}.orderBy({key}).coerceTo('array')");
                 let all = rows(&executor, &all, "{}");

@@ -39,7 +39,10 @@ fn spilled_groups_equal_those_in_memory() {
     for executor in spilling.iter().chain([&plain]) {
         fill(executor, 12_000);
     }
-    for aggregation in [
+    // The sample still has every aggregation and every kind of group.
+    let stride =
+        if photondb_sample::omits("two thirds of the pairs of aggregation and group") { 3 } else { 1 };
+    let aggregations = [
         "count()",
         "sum('n')",
         "avg('n')",
@@ -49,8 +52,10 @@ fn spilled_groups_equal_those_in_memory() {
         "map(x => [x('n')]).reduce((a, b) => [a.nth(0), b.nth(-1)])",
         "getField('n')",
         "filter(x => x('n').mod(4).eq(1)).count()",
-    ] {
-        for group in ["group('g')", "group('tags', {multi: true})", "group(x => x('n').mod(17))"] {
+    ];
+    let groups = ["group('g')", "group('tags', {multi: true})", "group(x => x('n').mod(17))"];
+    for (number, aggregation) in aggregations.into_iter().enumerate() {
+        for group in groups.into_iter().skip(number % stride).step_by(stride) {
             let query = format!("r.table('t').orderBy({{index: 'id'}}).{group}.{aggregation}.ungroup()");
             let expected = rows(&plain, &query, "{}").unwrap();
             for executor in &spilling {

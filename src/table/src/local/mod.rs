@@ -147,11 +147,6 @@ impl LocalShards {
         Watch::work_now(self.expirer.as_ref());
     }
 
-    /// Updates rollups. This also happens automatically several times a second.
-    pub fn update_rollups(&self) {
-        Watch::work_now(self.roller.as_ref());
-    }
-
     fn engine(&self) -> &dyn Engine {
         self.context.engine.as_ref()
     }

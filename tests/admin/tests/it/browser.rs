@@ -1,4 +1,6 @@
 //! The pages in Chromium, with a real server.
+//!
+//! The sample opens every page, and does the everyday jobs. The other files only run with `PHOTONDB_LONG=1`.
 
 use std::path::Path;
 use std::process::Command;
@@ -8,6 +10,7 @@ use photondb_admin::{Browser, Specs};
 use photondb_test_support::{Server, ServerOptions, server_binary};
 
 const TIMEOUT: Duration = Duration::from_secs(1800);
+const SAMPLE: [&str; 4] = ["backups.spec.ts", "everyday.spec.ts", "keyboard.spec.ts", "pages.spec.ts"];
 
 #[test]
 fn pages() {
@@ -116,6 +119,9 @@ fn run(spec: &str) {
 
 /// Like [`run`], with environment variables for the test file.
 fn run_with(spec: &str, variables: &[(&str, &Path)]) {
+    if !SAMPLE.contains(&spec) && photondb_sample::omits(spec) {
+        return;
+    }
     let browser = Browser::find().unwrap_or_else(|error| panic!("{error}"));
     let specs = Specs::open(browser).expect("Playwright can be fetched");
     let folder = tempfile::tempdir().expect("a temporary folder");

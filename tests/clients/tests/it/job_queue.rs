@@ -4,7 +4,7 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use photondb_clients::{ExpectedFailures, Report, file, redirect_default_port, run_tap, suites_are_full};
+use photondb_clients::{ExpectedFailures, Report, file, omits, redirect_default_port, run_tap};
 use photondb_test_support::{JavascriptClient, Server};
 
 const PACKAGES: [&str; 3] = ["rethinkdb-job-queue@3.1.7", "tap@11.1.1", "proxyquire@1.8.0"];
@@ -14,8 +14,7 @@ const PASSED_PERCENT_MIN: f64 = 98.0;
 
 #[test]
 fn own_suite() {
-    if !suites_are_full() {
-        println!("not run: set PHOTONDB_CLIENT_SUITES=full");
+    if omits("the suite of rethinkdb-job-queue") {
         return;
     }
     let client =

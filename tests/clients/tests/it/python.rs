@@ -10,21 +10,22 @@ const SCRIPT_TIMEOUT: Duration = Duration::from_secs(900);
 
 #[test]
 fn the_tools_copy_everything() {
-    run("tools.py", 19);
+    let documents = photondb_sample::size(3_000, 50_000, "documents");
+    run("tools.py", &[documents.to_string()], 19);
 }
 
 #[test]
 fn asyncio_session() {
-    run("asyncio_session.py", 18);
+    run("asyncio_session.py", &[], 18);
 }
 
 #[test]
 fn terminal_session() {
-    run("repl_session.py", 48);
+    run("repl_session.py", &[], 48);
 }
 
 /// Runs a script that must execute a number of checks.
-fn run(script: &str, checks: usize) {
+fn run(script: &str, arguments: &[String], checks: usize) {
     let client = PythonClient::fetch().expect("the Python driver can be fetched");
     let folder = tempfile::tempdir().expect("a temporary folder");
     let server = Server::start(&folder.path().join("data")).expect("the server starts");
@@ -33,6 +34,7 @@ fn run(script: &str, checks: usize) {
     let mut command = client.command();
     command
         .arg(file("scripts").join(script))
+        .args(arguments)
         .env("PHOTONDB_PORT", server.port().to_string())
         .env("PHOTONDB_BINARY", server_binary())
         .env("WORK_FOLDER", work);

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use photondb_clients::{ExpectedFailures, file, redirect_default_port, run_mocha, suites_are_full};
+use photondb_clients::{ExpectedFailures, file, omits, redirect_default_port, run_mocha};
 use photondb_test_support::{JavascriptClient, Script, Server};
 
 const PACKAGES: [&str; 3] = ["rethinkdbdash@2.3.31", "mocha@10.8.2", "dev-null@0.1.1"];
@@ -21,7 +21,7 @@ fn own_suite() {
     let client = JavascriptClient::fetch_packages(FOLDER, &PACKAGES).expect("rethinkdbdash can be fetched");
     let folder = tempfile::tempdir().expect("a temporary folder");
     let server = Server::start(&folder.path().join("data")).expect("the server starts");
-    let whole = suites_are_full();
+    let whole = !omits("the slow tests of streams");
     let files = files(&client.folder().join("node_modules/rethinkdbdash/test"), whole);
     let mut node = client.command();
     redirect_default_port(&mut node, server.port());

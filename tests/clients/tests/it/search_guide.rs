@@ -3,7 +3,7 @@
 use std::process::Command;
 use std::time::Duration;
 
-use photondb_clients::{file, suites_are_full};
+use photondb_clients::{file, omits};
 use photondb_test_support::{JavascriptClient, PythonClient, Script, Server, target_root, workspace_root};
 use serde_json::Value;
 
@@ -36,8 +36,7 @@ fn queries_with_rethinkdbdash() {
 
 #[test]
 fn semantic_search_in_python() {
-    if !suites_are_full() {
-        println!("not run: set PHOTONDB_CLIENT_SUITES=full");
+    if omits("a program that downloads an embedding model") {
         return;
     }
     let packages = ["rethinkdb==2.4.10.post1", "fastembed==0.10.0"];
@@ -50,8 +49,7 @@ fn semantic_search_in_python() {
 
 #[test]
 fn semantic_search_in_javascript() {
-    if !suites_are_full() {
-        println!("not run: set PHOTONDB_CLIENT_SUITES=full");
+    if omits("a program that downloads an embedding model") {
         return;
     }
     let packages = ["rethinkdb@2.4.2", "@huggingface/transformers@4.3.2"];

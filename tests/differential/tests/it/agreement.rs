@@ -25,7 +25,10 @@ fn all_ways_of_evaluation_agree() {
         Some(seed) => seed..seed + 1,
         None => {
             let first = number("PHOTONDB_DIFFERENTIAL_FIRST_SEED").unwrap_or(1);
-            first..first + number("PHOTONDB_DIFFERENTIAL_QUERIES").unwrap_or(QUERIES)
+            first
+                ..first
+                    + number("PHOTONDB_DIFFERENTIAL_QUERIES")
+                        .unwrap_or_else(|| photondb_sample::size(400, QUERIES, "queries"))
         }
     };
     let world = World::new().expect("databases are filled");

@@ -94,7 +94,10 @@ fn chart_fits_kubernetes() {
     let objects: BTreeSet<&str> = manifests.iter().flat_map(|manifest| manifest.split("\n---\n")).collect();
     let file = folder.path().join("objects.yaml");
     fs::write(&file, objects.into_iter().collect::<Vec<_>>().join("\n---\n")).expect("written");
-    for version in VERSIONS {
+    let is_sample = photondb_sample::omits("all versions of Kubernetes but the oldest and the newest");
+    for version in
+        VERSIONS.filter(|version| !is_sample || [VERSIONS.start(), VERSIONS.end()].contains(&version))
+    {
         let mut validate = validator.command();
         let version = format!("1.{version}");
         validate.args(["-m", "kubernetes_validate", "--strict", "--quiet", "-k", &version]).arg(&file);

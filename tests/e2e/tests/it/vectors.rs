@@ -6,7 +6,7 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 use crate::reql::Ask;
-use photondb_base::{Random, SeededRandom, SystemRandom};
+use photondb_base::{Random, SeededRandom};
 use photondb_test_support::{Connection, Failure, Server, server_binary};
 use serde_json::{Value, json};
 
@@ -125,7 +125,7 @@ fn entries(connection: &mut Connection) -> u64 {
 #[test]
 fn searches_are_right_after_kills() {
     let seed = std::env::var(SEED_VARIABLE).ok().and_then(|seed| seed.parse().ok());
-    let seed = seed.unwrap_or_else(|| SystemRandom::default().next_u64());
+    let seed = seed.unwrap_or_else(photondb_sample::seed);
     println!("{SEED_VARIABLE}={seed}");
     let folder = tempfile::tempdir().expect("a temporary folder");
     let data = folder.path().join("data");
@@ -138,7 +138,7 @@ fn searches_are_right_after_kills() {
     connection.ask("r.tableCreate('t')").expect("a table");
     connection.ask(INDEX).expect("an index");
     vectors.insert_all(&mut connection);
-    for _ in 0..ROUNDS {
+    for _ in 0..photondb_sample::size(2, ROUNDS, "rounds") {
         let (port, round_ms) = (server.port(), random.below(ROUND_MS_MAX));
         std::thread::scope(|scope| {
             let vectors = &mut vectors;

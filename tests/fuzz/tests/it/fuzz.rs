@@ -31,7 +31,12 @@ const INSTRUMENTATION: [&str; 6] = [
 
 #[test]
 fn hostile_bytes_do_no_harm() {
-    let seconds = number("PHOTONDB_FUZZ_SECONDS").unwrap_or(SECONDS_DEFAULT);
+    let merges = number("PHOTONDB_FUZZ_MERGE").is_some();
+    let seconds = match number("PHOTONDB_FUZZ_SECONDS") {
+        Some(seconds) => seconds,
+        None if !merges && photondb_sample::omits("the search for new inputs") => 0,
+        None => SECONDS_DEFAULT,
+    };
     let only = env::var("PHOTONDB_FUZZ_TARGET").ok();
     let mut targets: Vec<Target> =
         TARGETS.into_iter().filter(|target| only.as_deref().is_none_or(|name| name == target.name)).collect();
@@ -39,13 +44,9 @@ fn hostile_bytes_do_no_harm() {
     if seconds == 0 {
         return;
     }
-    if !has_compiler() {
-        assert!(env::var("CI").as_deref() != Ok("true"), "in CI the search needs a C++ compiler");
-        eprintln!("no C++ compiler (CXX or c++): the corpus was replayed, and nothing is searched");
-        return;
-    }
+    assert!(has_compiler(), "the search needs a C++ compiler (CXX or c++)");
     let fuzzer = Fuzzer::build();
-    if number("PHOTONDB_FUZZ_MERGE").is_some() {
+    if merges {
         targets.iter().for_each(|target| fuzzer.merge(target));
         return;
     }

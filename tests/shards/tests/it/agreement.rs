@@ -22,7 +22,10 @@ fn cached_tables_agree_with_arrays() {
 
 fn compare(open: &dyn Fn(&DatabaseOptions) -> Result<Database, OpenError>) {
     let queries = env::var("PHOTONDB_DIFFERENTIAL_QUERIES");
-    let queries = queries.map_or(QUERIES, |queries| queries.parse().expect("a number of queries"));
+    let queries = queries.map_or_else(
+        |_| photondb_sample::size(100, QUERIES, "queries"),
+        |queries| queries.parse().expect("a number of queries"),
+    );
     let world = World::opened_by(open).expect("databases are filled");
     let mut answered = 0;
     for seed in 1..=queries {

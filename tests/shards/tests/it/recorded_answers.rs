@@ -27,7 +27,9 @@ fn server_without_replicas_answers_as_recorded() {
 }
 
 fn selection() -> String {
-    std::env::var(ONLY_VARIABLE).unwrap_or_else(|_| SAMPLE.to_owned())
+    std::env::var(ONLY_VARIABLE).unwrap_or_else(|_| {
+        if photondb_sample::omits("most files") { SAMPLE.to_owned() } else { String::new() }
+    })
 }
 
 /// Runs the selected files, and fails if an answer differs.

@@ -10,6 +10,7 @@ use std::thread;
 use photondb_simulation::{Mistake, Run, Summary, Violation, run};
 
 const SEEDS: u64 = 200;
+const SAMPLE_SEEDS: u64 = 60;
 const THREADS: usize = 2;
 
 fn number(name: &str) -> Option<u64> {
@@ -49,7 +50,8 @@ fn clusters_survive_all_failures() {
         return;
     }
     let first = number("PHOTONDB_SIMULATION_FIRST_SEED").unwrap_or(1);
-    let count = number("PHOTONDB_SIMULATION_SEEDS").unwrap_or(SEEDS);
+    let count = number("PHOTONDB_SIMULATION_SEEDS")
+        .unwrap_or_else(|| photondb_sample::size(SAMPLE_SEEDS, SEEDS, "seeds"));
     let summaries = run_all(first, count, None).unwrap_or_else(|violation| panic!("{violation}"));
     let sum = |number: fn(&Summary) -> u64| summaries.iter().map(number).sum::<u64>();
     let (writes, reads, terms, copies) =
@@ -60,7 +62,7 @@ fn clusters_survive_all_failures() {
     );
     // Otherwise, the failures would prevent what the checks are about.
     let is_enough = writes > 50 * count && reads > 50 * count && terms > 2 * count && copies > 2 * count;
-    assert!(is_enough && repairs > count / 4 || count < SEEDS);
+    assert!(is_enough && repairs > count / 4 || count < SAMPLE_SEEDS);
 }
 
 #[test]

@@ -5,6 +5,7 @@ use std::env;
 use photondb_simulation::{ShardSummary, run_shards};
 
 const SEEDS: u64 = 200;
+const SAMPLE_SEEDS: u64 = 60;
 
 fn number(name: &str) -> Option<u64> {
     env::var(name).ok().map(|text| text.parse().unwrap_or_else(|_| panic!("{name} is not a number")))
@@ -16,7 +17,8 @@ fn documents_survive_random_administration() {
         Some(seed) => (seed, 1),
         None => (
             number("PHOTONDB_SIMULATION_FIRST_SEED").unwrap_or(1),
-            number("PHOTONDB_SIMULATION_SEEDS").unwrap_or(SEEDS),
+            number("PHOTONDB_SIMULATION_SEEDS")
+                .unwrap_or_else(|| photondb_sample::size(SAMPLE_SEEDS, SEEDS, "seeds")),
         ),
     };
     let run = |seed| run_shards(seed).unwrap_or_else(|error| panic!("{error}"));
@@ -32,7 +34,8 @@ fn documents_survive_random_administration() {
     println!("{changes} changes in feeds, {failed_feeds} feeds that ended with an error");
     // Otherwise, the checks would be about nothing.
     let is_enough = fetched > 500 * count && outdated > 50 * count && removals > count && copies > count;
-    assert!(is_enough && changes > 500 * count && repairs > count / 4 && refused > 0 || count < SEEDS);
+    assert!(is_enough && changes > 500 * count && repairs > count / 4 || count < SAMPLE_SEEDS);
+    assert!(refused > 0 || count < SEEDS, "no repair was refused");
 }
 
 #[test]

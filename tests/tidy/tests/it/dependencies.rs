@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use photondb_tidy::{PIN_CRATES, Packages, dependencies, root};
+use photondb_tidy::{PIN_CRATES, Packages, dependencies, root, sources};
 
 /// Heading of the npm packages in `docs/dependencies.md`.
 const NPM_HEADING: &str = "## In the admin interface";
@@ -109,6 +109,51 @@ fn workspace_dependencies_are_used() {
     let unused: Vec<_> =
         listed.keys().filter(|name| !used.contains(name.as_str()) && !is_ours(name)).collect();
     assert!(unused.is_empty(), "Cargo.toml lists {unused:?}, which no crate uses");
+}
+
+#[test]
+fn crates_use_their_dependencies() {
+    let sources = sources();
+    let mut unused = Vec::new();
+    for (folder, manifest) in manifests() {
+        let prefix = format!("{folder}/");
+        let files =
+            sources.iter().filter(|source| source.path.starts_with(&prefix) && source.has_extension("rs"));
+        let code: Vec<&str> = files
+            .flat_map(|source| source.text.lines())
+            .filter(|line| !line.trim_start().starts_with("//"))
+            .collect();
+        for (name, _) in dependencies(&manifest).into_iter().filter(|(name, _)| !PIN_CRATES.contains(name)) {
+            // The library of this package has another name.
+            let library = if name == "md-5" { "md5".into() } else { name.replace('-', "_") };
+            if !code.iter().any(|line| refers_to(line, &library)) {
+                unused.push(format!("{folder}/Cargo.toml: {name}"));
+            }
+        }
+    }
+    assert!(unused.is_empty(), "remove these unused dependencies:\n{}", unused.join("\n"));
+}
+
+#[test]
+fn references_to_libraries_are_recognized() {
+    for line in
+        ["use bytes::Bytes;", "let empty = (bytes::Bytes::new(), 0);", "pub use bytes;", "use bytes as b;"]
+    {
+        assert!(refers_to(line, "bytes"), "{line}");
+    }
+    for line in ["let bytes = 1;", "use crate::bytes::read;", "raw_bytes::read()", "use bytes_more::Buffer;"]
+    {
+        assert!(!refers_to(line, "bytes"), "{line}");
+    }
+}
+
+/// Whether a line of Rust has a path that begins with `library`.
+fn refers_to(line: &str, library: &str) -> bool {
+    line.match_indices(library).any(|(at, _)| {
+        let (before, after) = (&line[..at], &line[at + library.len()..]);
+        let begins_path = !before.ends_with(|c: char| c.is_alphanumeric() || c == '_' || c == ':');
+        begins_path && (after.starts_with("::") || before.ends_with("use ") && after.starts_with([';', ' ']))
+    })
 }
 
 /// Returns the manifests of all members except those that only pin features.

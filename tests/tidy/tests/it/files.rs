@@ -79,10 +79,10 @@ fn crates_use_the_workspaces_lints() {
 #[test]
 fn gate_runs_the_test_command_of_the_readme() {
     let read = |path: &str| std::fs::read_to_string(root().join(path)).expect("the file can be read");
-    let command = "cargo test --workspace";
+    let command = "cargo test --workspace --no-fail-fast";
     let gate = read(".ci/run");
     assert!(read("README.md").lines().any(|line| line == command), "README.md lacks the line `{command}`");
-    assert!(gate.lines().any(|line| line.trim() == command), ".ci/run lacks the line `{command}`");
+    assert!(gate.lines().any(|line| line.ends_with(command)), ".ci/run lacks the line `{command}`");
 }
 
 fn code() -> Vec<Source> {

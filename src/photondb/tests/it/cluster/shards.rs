@@ -152,6 +152,9 @@ fn feeds_report_old_values_from_other_servers() {
 
 #[test]
 fn ranking_is_refilled_from_other_servers() {
+    if photondb_sample::omits("ranking_is_refilled_from_other_servers") {
+        return;
+    }
     let folder = TempDir::new().expect("a folder");
     let servers = sharded(folder.path(), 3, 1);
     let query = term("r.table('t').orderBy({index: 'id'}).limit(2).changes()('new_val')('id').default(null)");
@@ -195,6 +198,9 @@ fn lost_replicas_are_replaced() {
 
 #[test]
 fn only_replica_is_waited_for_or_erased() {
+    if photondb_sample::omits("only_replica_is_waited_for_or_erased") {
+        return;
+    }
     let folder = TempDir::new().expect("a folder");
     let [ann, bob, mut eve] = sharded(folder.path(), 3, 1);
     let warned = "r.db('rethinkdb').table('current_issues').filter({type: 'single_copy'})('info')('table').coerceTo('array')";
@@ -267,6 +273,9 @@ fn replicas_move_when_servers_leave_and_join() {
 
 #[test]
 fn servers_that_lack_their_shards_have_not_caught_up() {
+    if photondb_sample::omits("servers_that_lack_their_shards_have_not_caught_up") {
+        return;
+    }
     let folder = TempDir::new().expect("a folder");
     let [ann, bob, mut eve] = sharded(folder.path(), 3, 1);
     let has_caught_up = |seconds| tool(&ann, &["wait", "--timeout", seconds]).status.success();
@@ -285,6 +294,9 @@ fn servers_that_lack_their_shards_have_not_caught_up() {
 
 #[test]
 fn backfills_are_jobs() {
+    if photondb_sample::omits("backfills_are_jobs") {
+        return;
+    }
     let folder = TempDir::new().expect("a folder");
     let [ann, bob, _eve] = sharded(folder.path(), 3, 1);
     let jobs = "r.db('rethinkdb').table('jobs').filter({type: 'backfill'})";
@@ -308,6 +320,9 @@ fn photondb(folder: &Path, arguments: &[&str]) {
 
 #[test]
 fn tables_are_dumped_restored_and_migrated() {
+    if photondb_sample::omits("tables_are_dumped_restored_and_migrated") {
+        return;
+    }
     let folder = TempDir::new().expect("a folder");
     let servers = sharded(folder.path(), 3, 1);
     let mut single = Server::new(folder.path(), "single");
@@ -330,6 +345,9 @@ fn tables_are_dumped_restored_and_migrated() {
 
 #[test]
 fn server_that_copies_the_data_keeps_its_shards() {
+    if photondb_sample::omits("server_that_copies_the_data_keeps_its_shards") {
+        return;
+    }
     let folder = TempDir::new().expect("a folder");
     let [mut ann, bob, mut eve] = sharded(folder.path(), 3, 1);
     // After servers have joined, their leader keeps a longer log for a while.
@@ -384,6 +402,9 @@ fn backups_contain_all_shards() {
 
 #[test]
 fn backups_show_all_shards_at_one_moment() {
+    if photondb_sample::omits("backups_show_all_shards_at_one_moment") {
+        return;
+    }
     let folder = TempDir::new().expect("a folder");
     let servers = sharded(folder.path(), 3, 1);
     let (steps, is_over) = (AtomicU32::new(0), AtomicBool::new(false));
@@ -422,6 +443,9 @@ fn backups_show_all_shards_at_one_moment() {
 
 #[test]
 fn repair_keeps_the_shards_of_all_survivors() {
+    if photondb_sample::omits("repair_keeps_the_shards_of_all_survivors") {
+        return;
+    }
     let folder = TempDir::new().expect("a folder");
     let [mut ann, mut bob, mut eve] = cluster(folder.path());
     let mut joe = Server::new(folder.path(), "joe");

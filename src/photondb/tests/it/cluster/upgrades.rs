@@ -131,6 +131,9 @@ fn servers_are_upgraded_in_any_order() {
 /// need not relay each other's clients.
 #[test]
 fn servers_are_upgraded_with_the_leader_last() {
+    if photondb_sample::omits("servers_are_upgraded_with_the_leader_last") {
+        return;
+    }
     let folder = TempDir::new().expect("a folder");
     let mut servers = earlier_cluster(folder.path());
     let leader = leader(&servers);
@@ -150,6 +153,9 @@ fn servers_are_upgraded_with_the_leader_last() {
 
 #[test]
 fn upgraded_servers_can_return_until_the_upgrade_is_finished() {
+    if photondb_sample::omits("upgraded_servers_can_return_until_the_upgrade_is_finished") {
+        return;
+    }
     let folder = TempDir::new().expect("a folder");
     let mut servers = earlier_cluster(folder.path());
     servers.iter_mut().for_each(upgrade);

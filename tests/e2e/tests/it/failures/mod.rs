@@ -26,7 +26,7 @@ use self::clients::{EndClients, PATIENCE, PERFECT, Progress, SERVERS, Servers};
 use self::follower::{Feed, follow, last_document};
 use self::reader::read;
 use self::writer::{Written, table, write};
-use photondb_base::{Random, SeededRandom, SystemRandom};
+use photondb_base::{Random, SeededRandom};
 use photondb_test_support::{Cluster, Link, Network, Server};
 use serde_json::{Value, json};
 
@@ -215,7 +215,7 @@ fn clients_survive_random_administration() {
 /// Does something to a cluster while clients use it, and checks what they have seen.
 fn with_clients(work: impl FnOnce(&mut Trial<'_>)) {
     let _turn = crate::cluster_turn();
-    let seed = number("PHOTONDB_FAILURE_SEED").unwrap_or_else(|| SystemRandom::default().next_u64());
+    let seed = number("PHOTONDB_FAILURE_SEED").unwrap_or_else(photondb_sample::seed);
     println!("PHOTONDB_FAILURE_SEED={seed}");
     let folder = tempfile::tempdir().expect("a folder");
     let network = Arc::new(Network::new(seed));

@@ -8,7 +8,7 @@ mod writer;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use photondb_base::{Random, SeededRandom, SystemRandom};
+use photondb_base::{Random, SeededRandom};
 use photondb_test_support::{Server, ServerOptions};
 
 use self::ledger::Ledger;
@@ -38,8 +38,9 @@ fn soft_writes_survive_kills() {
 }
 
 fn survive(durability: &str) {
-    let seed = number(SEED_VARIABLE).unwrap_or_else(|| SystemRandom::default().next_u64());
-    let rounds = number(ROUNDS_VARIABLE).map_or(ROUNDS, |rounds| rounds as usize);
+    let seed = number(SEED_VARIABLE).unwrap_or_else(photondb_sample::seed);
+    let rounds = number(ROUNDS_VARIABLE)
+        .map_or_else(|| photondb_sample::size(10, ROUNDS, "rounds"), |rounds| rounds as usize);
     println!("{SEED_VARIABLE}={seed}");
     let options = ServerOptions {
         arguments: ["--cache-size", CACHE_MEGABYTES].map(String::from).to_vec(),
