@@ -14,9 +14,9 @@ use quinn::{RecvStream, SendStream};
 use tokio::task::LocalSet;
 use tokio::time::{Instant, sleep};
 
+use crate::host::Evacuation;
 use crate::mesh::Mesh;
 use crate::peer_role::PeerRole;
-use crate::shards::Evacuation;
 
 /// Maximum time until a change of the members takes effect.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -124,7 +124,7 @@ impl peer::Server for Calls {
         out.set_own(status.own);
         out.set_last_term(status.last.term);
         out.set_last_index(status.last.index);
-        out.set_is_backfilling(self.mesh.shard_host().is_none_or(|host| host.is_backfilling()));
+        out.set_is_backfilling(self.mesh.host().is_none_or(|host| host.is_backfilling()));
         let count = status.members.by_number.len() as u32;
         let mut list = out.init_members(count);
         for (position, (number, (member, votes))) in (0..).zip(&status.members.by_number) {
@@ -132,8 +132,7 @@ impl peer::Server for Calls {
             entry.set_number(*number);
             // The entry that registers a new server also makes the others store that it votes. Until then, it could not
             // help to elect a leader after a power failure.
-            let is_registered =
-                || self.mesh.shard_host().is_some_and(|host| host.can_take_replicas(member.id));
+            let is_registered = || self.mesh.host().is_some_and(|host| host.can_take_replicas(member.id));
             entry.set_votes(*votes && (leader != status.own || *number == status.own || is_registered()));
             let follower = status.followers.iter().find(|follower| follower.number == *number);
             entry.set_is_connected(*number == status.own || follower.is_some_and(|f| f.is_connected));
@@ -217,7 +216,7 @@ impl peer::Server for Calls {
             if let Some(leader) = redirection(&replica) {
                 return known(&leader).map(|leader| results.get().set_leader(leader));
             }
-            match self.mesh.shard_host().map(|host| host.evacuate(id)) {
+            match self.mesh.host().map(|host| host.evacuate(id)) {
                 Some(Evacuation::Done) => break,
                 Some(Evacuation::Refused(reason)) => return Err(Error::failed(reason)),
                 Some(Evacuation::Running) | None => sleep(EVACUATION_POLL).await,
@@ -235,8 +234,7 @@ impl peer::Server for Calls {
         if let Some(leader) = redirection(self.replica()?.as_ref()) {
             return known(&leader).map(|leader| results.get().set_leader(leader));
         }
-        let finisher = self.mesh.finisher.read().clone();
-        let finished = finisher.and_then(|finish| finish());
+        let finished = self.mesh.host().and_then(|host| host.finish_upgrade());
         let finished = finished.ok_or_else(|| Error::overloaded("The leader is starting.".to_owned()))?;
         results.get().set_has_changed(finished.map_err(Error::failed)?);
         Ok(())

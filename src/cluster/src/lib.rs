@@ -2,8 +2,7 @@
 //!
 //! Each pair of servers is connected by QUIC with certificates of the cluster's own authority, or of one that
 //! the administrator provides. Streams carry Raft's messages, Cap'n Proto calls (`proto/cluster.capnp`), copies of
-//! the data for new servers, questions about a server, messages about shards, and connections of clients that are
-//! relayed to the leader.
+//! the data for new servers, requests between members, messages about shards, and relayed clients.
 //!
 //! Invariants:
 //!
@@ -19,18 +18,19 @@ mod copy;
 mod credentials;
 mod endpoints;
 mod error;
-mod feeds;
 mod files;
 mod frames;
+mod host;
+mod leader;
 mod mesh;
 mod newcomer;
 mod next_copy;
 mod peer_role;
-mod positions;
 mod proxy;
-mod questions;
+mod read_index;
 mod relay;
 mod repair;
+mod requests;
 mod shards;
 mod stream_limit;
 mod tool;
@@ -39,14 +39,13 @@ mod upgrade;
 pub use certificates::{Authority, Identity};
 pub use credentials::{ClusterCertificate, Credentials};
 pub use error::ClusterError;
-pub use feeds::FeedServer;
 pub use files::MemberFiles;
+pub use host::{Evacuation, Host};
+pub use leader::{Attempt, Leader};
 pub use mesh::{Mesh, MeshOptions};
 pub use newcomer::{Census, Newcomer};
 pub use next_copy::{is_copying, prepare_copy, use_copy};
-pub use questions::Answerer;
-pub use relay::{Describe, LocalPorts, Stream, Target, relay_http};
+pub use relay::{IncomingRelay, RelayKind, RelayStream};
 pub use repair::{RepairPlan, begin_repair, plan_repair, repair_running};
-pub use shards::{Evacuation, ShardHost};
 pub use tool::{MemberStatus, add, copy_data, forget, remove, status};
-pub use upgrade::{Finisher, finish_upgrade, wait_until_caught_up};
+pub use upgrade::{finish_upgrade, wait_until_caught_up};

@@ -18,16 +18,14 @@ use crate::certificates::Authority;
 use crate::credentials::{Credentials, Renewed};
 use crate::endpoints::{Dialer, close, listen, server_config};
 use crate::error::ClusterError;
-use crate::feeds::FeedServer;
+use crate::host::Host;
+use crate::leader::Leader;
 use crate::peer_role::PeerRole;
-use crate::positions::{self, Waiting};
-use crate::proxy::Known;
-use crate::questions::{self, Answerer};
-use crate::relay::{self, Announce, Connect, Describe, Port, Target};
-use crate::shards::{self, ShardHost};
+use crate::proxy::ProxyView;
+use crate::read_index::{self, ReadIndexStream};
+use crate::relay::{self, RelayKind};
 use crate::stream_limit::serve_streams;
-use crate::upgrade::Finisher;
-use crate::{calls, copy, frames};
+use crate::{calls, copy, frames, requests, shards};
 
 /// Maximum number of queued message batches for a server. Further ones are dropped, and Raft repeats
 /// them.
@@ -38,16 +36,14 @@ const MEMBERSHIP_PERIOD: Duration = Duration::from_secs(5);
 
 /// The first byte of a bidirectional stream, which determines its purpose and format. A format that changes
 /// gets another byte, because servers of different versions work together during an upgrade. Streams with an
-/// unknown one are closed.
+/// unknown one are closed. Relayed clients use the bytes of [`RelayKind`].
 pub(crate) mod kind {
     pub(crate) const CALLS: u8 = b'C';
     pub(crate) const COPY: u8 = b'K';
-    pub(crate) const DRIVER: u8 = b'd';
-    pub(crate) const HTTP: u8 = b'h';
     /// Only answered by servers that belong to no cluster.
     pub(crate) const NEWCOMER: u8 = b'N';
-    pub(crate) const POSITION: u8 = b'P';
-    pub(crate) const QUESTION: u8 = b'Q';
+    pub(crate) const READ_INDEX: u8 = b'P';
+    pub(crate) const REQUEST: u8 = b'Q';
     pub(crate) const SHARDS: u8 = b'S';
 }
 
@@ -59,10 +55,6 @@ pub struct MeshOptions {
     pub port: u16,
     /// The certificate.
     pub credentials: Credentials,
-    /// Connects drivers to the server in this process.
-    pub connect: Connect,
-    /// Reports to the local server which HTTP client a relayed connection belongs to.
-    pub announce: Announce,
 }
 
 /// What messages are about. Those about leadership have a connection of their own, so that large changes neither
@@ -84,26 +76,15 @@ pub struct Mesh {
     runtime: Handle,
     queues: Mutex<Queues>,
     replica: RwLock<Weak<Replica>>,
-    /// The servers that a proxy knows.
-    known: RwLock<Known>,
+    /// What a proxy knows of the cluster.
+    pub(crate) proxy_view: RwLock<ProxyView>,
     /// Missing in proxies, and if certificates are provided.
     pub(crate) authority: Option<Authority>,
-    pub(crate) connect: Connect,
-    pub(crate) announce: Announce,
     roles: watch::Sender<Role>,
-    /// Where clients are served.
-    pub(crate) target: watch::Sender<Target>,
-    /// Whether there has been no leader for longer than an election takes.
-    pub(crate) majority_lost: watch::Sender<bool>,
-    /// The part of this server that runs changefeeds and reads.
-    pub(crate) feeds: RwLock<Option<FeedServer>>,
-    pub(crate) waiting: Waiting,
-    /// What answers the questions of other servers.
-    pub(crate) answerer: RwLock<Option<Answerer>>,
-    pub(crate) shard_host: RwLock<Option<Arc<dyn ShardHost>>>,
-    pub(crate) finisher: RwLock<Option<Finisher>>,
-    /// Describes this server to its drivers.
-    pub(crate) describe: RwLock<Option<Describe>>,
+    pub(crate) leader: watch::Sender<Leader>,
+    /// The stream on which the last read index has arrived.
+    pub(crate) read_index_stream: Mutex<Option<ReadIndexStream>>,
+    pub(crate) host: RwLock<Option<Arc<dyn Host>>>,
     behind: Notify,
     failed: Notify,
     removed: Notify,
@@ -117,8 +98,6 @@ impl Mesh {
             sockets,
             port,
             authority: options.credentials.authority().cloned(),
-            connect: options.connect,
-            announce: options.announce,
             ..Self::new(Dialer::new(&options.credentials)?.for_member())
         });
         let config = Renewed::new(&options.credentials, server_config)?;
@@ -137,19 +116,12 @@ impl Mesh {
             runtime: Handle::current(),
             queues: Mutex::default(),
             replica: RwLock::new(Weak::new()),
-            known: RwLock::default(),
+            proxy_view: RwLock::default(),
             authority: None,
-            connect: Arc::new(|_, _, _| None),
-            announce: Arc::new(|_, _| Box::new(())),
             roles: watch::Sender::new(Role::Unknown),
-            target: watch::Sender::new(Target::NoLeader),
-            majority_lost: watch::Sender::new(false),
-            feeds: RwLock::default(),
-            waiting: Waiting::default(),
-            answerer: RwLock::default(),
-            shard_host: RwLock::default(),
-            finisher: RwLock::default(),
-            describe: RwLock::default(),
+            leader: watch::Sender::default(),
+            read_index_stream: Mutex::default(),
+            host: RwLock::default(),
             behind: Notify::new(),
             failed: Notify::new(),
             removed: Notify::new(),
@@ -173,16 +145,6 @@ impl Mesh {
     /// The role of this server, and its changes.
     pub fn roles(&self) -> watch::Receiver<Role> {
         self.roles.subscribe()
-    }
-
-    /// Sets where clients are served.
-    pub fn set_target(&self, target: Target) {
-        self.target.send_if_modified(|old| std::mem::replace(old, target) != target);
-    }
-
-    /// Notes whether the cluster has lost its majority. This server then answers what needs no leader.
-    pub fn set_majority_lost(&self, is_lost: bool) {
-        self.majority_lost.send_if_modified(|old| std::mem::replace(old, is_lost) != is_lost);
     }
 
     /// Waits until this server is so far behind that it must copy all data again.
@@ -221,14 +183,11 @@ impl Mesh {
     }
 
     pub(crate) fn address_of(&self, number: u64) -> Option<String> {
-        let Some(replica) = self.replica() else { return self.known.read().get(&number).cloned() };
+        let Some(replica) = self.replica() else {
+            return self.proxy_view.read().addresses.get(&number).cloned();
+        };
         let members = replica.status().members;
         members.by_number.get(&number).map(|(member, _)| member.address.clone())
-    }
-
-    /// Sets the servers that a proxy knows.
-    pub(crate) fn know(&self, servers: Known) {
-        *self.known.write() = servers;
     }
 
     fn enqueue(&self, to: u64, subject: Subject, messages: Vec<Bytes>) {
@@ -381,11 +340,13 @@ async fn open(
     match first[0] {
         kind::CALLS => calls::serve(mesh, role, output, input),
         kind::COPY => copy::send(&mesh, output, input).await,
-        kind::DRIVER => relay::arrive(&mesh, Port::Driver, output, input).await,
-        kind::HTTP => relay::arrive(&mesh, Port::Http, output, input).await,
-        kind::POSITION => positions::send_position(&mesh, output, input).await,
-        kind::QUESTION => questions::answer(&mesh, output, input).await,
+        kind::READ_INDEX => read_index::serve(&mesh, output, input).await,
+        kind::REQUEST => requests::serve(&mesh, output, input).await,
         kind::SHARDS => shards::answer(&mesh, output, input).await.unwrap_or_default(),
-        _ => {}
+        other => {
+            if let Some(kind) = RelayKind::from_byte(other) {
+                relay::serve(&mesh, kind, role, output, input).await;
+            }
+        }
     }
 }

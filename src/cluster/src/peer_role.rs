@@ -13,6 +13,7 @@ use crate::certificates::PROXY_NAME;
 use crate::credentials::Credentials;
 use crate::error::ClusterError;
 use crate::mesh::kind;
+use crate::relay::RelayKind;
 
 /// Far longer than any certificate of a member or a join token is valid.
 const YEAR: Duration = Duration::from_hours(365 * 24);
@@ -29,7 +30,7 @@ pub(crate) enum PeerRole {
 impl PeerRole {
     /// Whether the peer may open a stream of a kind.
     pub(crate) fn may_open(self, stream_kind: u8) -> bool {
-        self == Self::Member || [kind::CALLS, kind::DRIVER, kind::HTTP].contains(&stream_kind)
+        self == Self::Member || stream_kind == kind::CALLS || RelayKind::from_byte(stream_kind).is_some()
     }
 }
 

@@ -12,8 +12,8 @@ use crate::certificates::{Authority, Identity};
 use crate::credentials::Credentials;
 use crate::endpoints::Dialer;
 use crate::error::ClusterError;
+use crate::leader::Leader;
 use crate::mesh::Mesh;
-use crate::relay::Target;
 use crate::tool::{MemberStatus, members_of, open_calls, runtime};
 
 /// Distinguishes the tokens of proxies, which stay valid, from those of servers that join.
@@ -22,6 +22,8 @@ const TOKEN_PREFIX: &str = "proxy.";
 const POLL: Duration = Duration::from_millis(100);
 /// How long that server may take to answer, or know no leader, until another one is asked.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
+/// How long the last answer holds. That is enough to find another server after one has failed.
+const NEWS_AGE_MAX: Duration = Duration::from_secs(6);
 
 impl Authority {
     /// A token with which proxies can connect as long as the authority is valid. It only allows relaying clients.
@@ -45,32 +47,45 @@ impl Mesh {
         let mesh = Arc::new(Self::new(Dialer::new(credentials)?.for_member()));
         // These connections end soon if a server does not answer.
         let dialer = Dialer::new(credentials)?;
-        let follower = Follower { mesh: Arc::downgrade(&mesh), dialer, addresses };
+        let poller = LeaderPoller { mesh: Arc::downgrade(&mesh), dialer, addresses };
         let runtime = runtime()?;
         // Cap'n Proto objects cannot move between threads.
         let spawned = thread::Builder::new()
             .name("proxy".to_owned())
-            .spawn(move || LocalSet::new().block_on(&runtime, follower.run()));
+            .spawn(move || LocalSet::new().block_on(&runtime, poller.run()));
         spawned.map_err(|source| ClusterError::File { path: "a thread".into(), source })?;
         Ok(mesh)
+    }
+
+    /// A member that this proxy reaches. It is a follower, unless there is none.
+    pub fn contact(&self) -> Option<u64> {
+        self.proxy_view.read().contact
+    }
+
+    /// Whether a member has told this proxy recently that the cluster has a leader.
+    pub fn has_seen_leader(&self) -> bool {
+        self.proxy_view.read().leader_seen_at.is_some_and(|seen_at| seen_at.elapsed() < NEWS_AGE_MAX)
     }
 }
 
 /// Keeps a proxy informed.
-struct Follower {
+struct LeaderPoller {
     mesh: Weak<Mesh>,
     dialer: Dialer,
     /// All known servers. The first one is asked next.
     addresses: Vec<String>,
 }
 
-impl Follower {
+impl LeaderPoller {
     /// Returns when the proxy has ended.
     async fn run(mut self) {
         while self.mesh.strong_count() > 0 {
             let Some(address) = self.addresses.first().cloned() else { return };
-            if let Err(error) = self.follow(&address).await {
+            if let Err(error) = self.poll(&address).await {
                 tracing::debug!(%error, "a server of the cluster does not answer");
+                if let Some(mesh) = self.mesh.upgrade() {
+                    mesh.proxy_view.write().contact = None;
+                }
             }
             // Unless another one was chosen.
             if self.addresses.first() == Some(&address) {
@@ -81,7 +96,7 @@ impl Follower {
     }
 
     /// Asks a server until another one should be asked.
-    async fn follow(&mut self, address: &str) -> Result<(), ClusterError> {
+    async fn poll(&mut self, address: &str) -> Result<(), ClusterError> {
         let (peer, _connection) = open_calls(&self.dialer, address).await?;
         let mut known_at = Instant::now();
         loop {
@@ -89,8 +104,12 @@ impl Follower {
             let members = answer.map_err(|_| ClusterError::unreachable(address, "no answer"))??;
             let Some(mesh) = self.mesh.upgrade() else { return Ok(()) };
             let leader = members.iter().find(|member| member.is_leader);
-            mesh.set_target(leader.map_or(Target::NoLeader, |leader| Target::Member(leader.number)));
-            mesh.know(members.iter().map(|member| (member.number, member.member.address.clone())).collect());
+            let addresses = members.iter().map(|member| (member.number, member.member.address.clone()));
+            let asked = members.iter().find(|member| member.member.address == address);
+            let contact = asked.map(|member| member.number);
+            let leader_seen_at = leader.map(|_| Instant::now());
+            *mesh.proxy_view.write() = ProxyView { addresses: addresses.collect(), contact, leader_seen_at };
+            mesh.set_leader(leader.map_or(Leader::Unknown, |leader| Leader::Peer(leader.number)));
             self.note(&members);
             match leader {
                 Some(leader) => {
@@ -129,8 +148,16 @@ impl Follower {
     }
 }
 
-/// The addresses of servers by their numbers, for a server that has no replica.
-pub(crate) type Known = BTreeMap<u64, String>;
+/// What a server without a replica knows of the cluster.
+#[derive(Default)]
+pub(crate) struct ProxyView {
+    /// The addresses of the members by their numbers.
+    pub(crate) addresses: BTreeMap<u64, String>,
+    /// The member that has answered last.
+    contact: Option<u64>,
+    /// When it has named a leader.
+    leader_seen_at: Option<Instant>,
+}
 
 #[cfg(test)]
 mod tests {

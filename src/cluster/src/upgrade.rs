@@ -1,7 +1,6 @@
 //! The calls that an administrator needs for a rolling upgrade.
 
 use std::path::Path;
-use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use capnp::ErrorKind;
@@ -9,20 +8,8 @@ use photondb_proto::cluster_capnp::peer;
 
 use crate::error::ClusterError;
 use crate::files::MemberFiles;
-use crate::mesh::Mesh;
 use crate::next_copy::is_copying;
 use crate::tool::{LEADER_TIMEOUT, RETRY_PAUSE, call_leader, report};
-
-/// Finishes an upgrade on the leader. Returns whether there was one, or why it cannot be finished; `None` if this server
-/// does not lead yet. Blocks.
-pub type Finisher = Arc<dyn Fn() -> Option<Result<bool, String>> + Send + Sync>;
-
-impl Mesh {
-    /// Sets what finishes an upgrade.
-    pub fn set_finisher(&self, finisher: Option<Finisher>) {
-        *self.finisher.write() = finisher;
-    }
-}
 
 /// Lets a cluster use the formats of the version that all its servers run. Returns whether it has not done that before. Must
 /// not be called within a runtime.

@@ -18,7 +18,7 @@ use tokio::time::timeout;
 use crate::lane::{Driver, Lane};
 use crate::login::{Login, log_in};
 use crate::outgoing::Outgoing;
-use crate::places::{is_feed, is_read_of_tables};
+use crate::routing::{is_feed, is_read_of_tables};
 use crate::servers::{ServerInfo, Servers, read};
 
 /// Maximum time from the connection to the end of the login.
@@ -141,7 +141,7 @@ async fn receive<S: Servers>(
 
 /// Whether a request is a new query for the server that the driver is connected to.
 fn runs_here<S: Servers>(frame: &Frame, leader: &Lane<'_, S>, driver: &Driver<'_, S>) -> bool {
-    if !driver.servers.has_feeds() || leader.has(frame.token) {
+    if leader.has(frame.token) {
         return false;
     }
     if is_feed(&frame.body) {

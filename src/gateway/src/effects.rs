@@ -26,6 +26,11 @@ pub(crate) fn effects(request: &[u8]) -> Effects {
     }
 }
 
+/// Whether a query can run again on another server, after its outcome was lost.
+pub fn can_retry(request: &[u8]) -> bool {
+    effects(request) == Effects::None
+}
+
 pub(crate) fn changes_something(query: &StartQuery) -> bool {
     TERMS.iter().any(|info| info.effect.may_change_something() && query.ast.has(info.term))
 }

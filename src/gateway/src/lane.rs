@@ -20,8 +20,8 @@ use tokio::time::{sleep, timeout};
 use crate::login::{Session, resume};
 use crate::new_queries::NewQueries;
 use crate::outgoing::Outgoing;
-use crate::places::needs_no_leader;
 use crate::queries::Queries;
+use crate::routing::needs_no_leader;
 use crate::servers::{Answers, Servers, send};
 
 /// How long a query waits for a leader.
@@ -132,6 +132,12 @@ impl<'a, S: Servers> Lane<'a, S> {
                 Some(session) => session,
                 None => match self.connect(own).await {
                     Ok(session) => session,
+                    // The connection to the leader may outlast a new password, which has made the ticket invalid.
+                    Err(_) if let Some(leader) = self.leader => {
+                        self.hand_over(leader, |_| true);
+                        self.room.notify_one();
+                        continue;
+                    }
                     Err(reason) => {
                         let error = ReqlError::permission(reason);
                         outgoing.append(|out| self.queries.lock().refuse(|_| error.clone(), out));
@@ -182,15 +188,20 @@ impl<'a, S: Servers> Lane<'a, S> {
         let Some(own) = own.filter(|_| !self.driver.expects_order) else { return pending().await };
         loop {
             self.driver.servers.until_majority_lost().await;
-            let requests = self.queries.lock().take_waiting(needs_no_leader);
-            for request in requests {
-                self.driver.outgoing.append(|out| own.take_over(request, out));
-            }
+            self.hand_over(own, needs_no_leader);
             if !self.queries.lock().has_waiting() {
                 return;
             }
             self.room.notify_one();
             self.changed.notified().await;
+        }
+    }
+
+    /// Moves the waiting requests that meet a condition to another lane.
+    fn hand_over(&self, other: &Self, condition: fn(&[u8]) -> bool) {
+        let requests = self.queries.lock().take_waiting(condition);
+        for request in requests {
+            self.driver.outgoing.append(|out| other.take_over(request, out));
         }
     }
 

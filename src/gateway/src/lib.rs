@@ -1,8 +1,8 @@
 //! The gateway of a cluster: keeps the connections of drivers while another server becomes the leader.
 //!
 //! Changefeeds and queries that only read tables run on the server of the gateway itself, so they do not depend on
-//! the leader. All others are passed on to the leader. The gateway remembers those without an answer. When another
-//! server leads, it repeats the ones that change nothing there, and reports the writes whose outcome is unknown. While
+//! the leader. All others are forwarded to the leader. The gateway remembers those without an answer. When another
+//! server leads, it retries the ones that change nothing there, and reports the writes whose outcome is unknown. While
 //! the cluster has lost its majority, the gateway's own server checks passwords, describes the cluster and repairs it.
 //!
 //! Invariants:
@@ -21,12 +21,14 @@ mod lane;
 mod login;
 mod new_queries;
 mod outgoing;
-mod places;
 mod queries;
 #[cfg(test)]
 mod request_of;
+mod routing;
 mod servers;
 
 pub use connection::{serve, serve_logged_in};
-pub use places::{accepts_old_data, is_feed, is_read_of_tables};
+pub use effects::can_retry;
+pub use queries::{no_leader, outcome_unknown};
+pub use routing::{accepts_old_data, is_feed, is_read_of_tables};
 pub use servers::{Link, ServerInfo, Servers};

@@ -6,7 +6,7 @@ use photondb_wire::Frame;
 use photondb_wire::gateway::RequestKind;
 use tokio::time::error::Elapsed;
 
-use crate::places::{accepts_old_data, needs_no_leader};
+use crate::routing::{accepts_old_data, needs_no_leader};
 
 /// Requests that start queries. They are held back until this server has all changes before them.
 #[derive(Default)]

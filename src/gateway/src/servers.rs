@@ -31,9 +31,6 @@ pub trait Servers: Send + Sync {
     /// Connects to the leader. Waits until there is one that accepts clients.
     fn leader(&self, client: SocketAddr, ticket: &[u8]) -> impl Future<Output = Link> + Send;
 
-    /// Whether changefeeds can run on this server, which follows the leader.
-    fn has_feeds(&self) -> bool;
-
     /// Whether this server also runs reads, because another one leads.
     fn runs_reads(&self) -> bool {
         false

@@ -32,7 +32,7 @@ pub(crate) async fn welcome(State(shared): State<Arc<Shared>>, headers: HeaderMa
     if preferred(&headers, &["text/plain", "text/html"]) == "text/html" {
         return (vary, Redirect::to("/_admin/")).into_response();
     }
-    let state = shared.context.catalog.state();
+    let state = shared.metadata();
     let text = format!(
         "This is PhotonDB, server \"{}\" ({}).\n\n\
          Applications connect to its driver port with any RethinkDB driver, or use HTTP:\n\

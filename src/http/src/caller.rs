@@ -9,7 +9,7 @@ use axum::http::request::Parts;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use photondb_datum::Text;
-use photondb_server::protocol::{ClientSession, Identity, Principal};
+use photondb_server::protocol::{ClientSession, Identity, Password, Principal};
 
 use crate::connection::Peer;
 use crate::endpoint::Shared;
@@ -36,7 +36,7 @@ pub(crate) struct KnownUser(pub Arc<OnceLock<Text>>);
 impl Caller {
     /// Returns a session that runs queries as this user.
     pub(crate) fn session(&self, shared: &Shared) -> ClientSession {
-        shared.session(self.principal())
+        self.peer.session(&shared.server, &self.identity)
     }
 
     pub(crate) fn principal(&self) -> Principal {
@@ -50,11 +50,10 @@ impl Caller {
     /// Authenticates a request by a password or a cookie. While `admin` has no password, requests
     /// without either are accepted as `admin` if they come from an allowed page.
     pub(crate) async fn identify(parts: &Parts, shared: &Shared) -> Result<Self, HttpError> {
-        let peer = parts.extensions.get::<Peer>().cloned();
-        let peer = peer.ok_or_else(|| HttpError::forbidden("The connection has no address."))?;
+        let peer = Peer::of_request(&parts.extensions)?;
         let logins = &shared.context.logins;
         let (options, sessions) = (&shared.endpoint.options, &shared.endpoint.sessions);
-        let client = peer.client.ip();
+        let client = peer.client;
         let caller = |identity, csrf| Self { identity, csrf, peer };
         if let Some(header) = parts.headers.get(AUTHORIZATION) {
             if !options.trusts_all() {
@@ -63,11 +62,13 @@ impl Caller {
             let (user, password) = header.to_str().ok().and_then(basic).ok_or_else(|| {
                 HttpError::unauthorized("Expected credentials of the scheme Basic: user and password.")
             })?;
-            return Ok(caller(logins.log_in(&user, &password, client).await?, None));
+            return Ok(caller(
+                logins.log_in(Password { user: &user, password: &password }, client).await?,
+                None,
+            ));
         }
         check_origin(parts, options)?;
-        let session = sessions.find(&parts.headers).filter(|session| logins.holds(&session.identity));
-        if let Some(session) = session {
+        if let Some(session) = sessions.find(&parts.headers).await {
             let is_harmless = matches!(parts.method, Method::GET | Method::HEAD);
             let token = text(&parts.headers, CSRF_HEADER).unwrap_or_default();
             if !is_harmless && !session.has_csrf(token) {
@@ -75,9 +76,9 @@ impl Caller {
                     "A request with a session cookie needs the session's token in {CSRF_HEADER}; GET /api/session returns it."
                 )));
             }
-            return Ok(caller(session.identity, Some(session.csrf)));
+            return Ok(caller(session.identity, Some(session.cookie.csrf())));
         }
-        let Some(identity) = logins.without_password() else {
+        let Ok(identity) = logins.without_password(client).await else {
             return Err(HttpError::unauthorized(
                 "Log in with POST /api/login, or send user and password with each request (HTTP Basic).",
             ));

@@ -1,32 +1,40 @@
 //! HTTP connections.
 
+use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use axum::Router;
 use axum::body::Body;
-use axum::http::Request;
+use axum::http::{Extensions, Request};
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::server::conn::auto::Builder;
 use hyper_util::service::TowerToHyperService;
-use photondb_server::BoxFuture;
-use photondb_server::protocol::{Accepted, ConnectionPlace, ProtocolListener};
-use photondb_server::tls::TlsProtocol;
-use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::sync::watch;
+use parking_lot::Mutex;
+use photondb_server::Listener;
+use photondb_server::protocol::{
+    Accepted, ClientSession, Connection, ConnectionPermit, Identity, ProtocolListener, ProtocolState,
+};
+use photondb_server::tls::{TlsEndpoint, TlsError, TlsFiles, TlsProtocol};
 use tokio::task::JoinSet;
 use tokio::time::{interval, sleep, timeout};
 use tower::{ServiceExt, service_fn};
 
-use crate::endpoint::{HttpEndpoint, stopped};
+use crate::endpoint::Shared;
+use crate::error::HttpError;
 use crate::limits::{
     GRACE, HEAD_BYTES_MAX, HEAD_TIMEOUT, PING_INTERVAL, PING_TIMEOUT, STREAMS_PER_CONNECTION_MAX,
     SWEEP_INTERVAL,
 };
+use crate::options::HttpOptions;
+use crate::{proxy, router};
+
+/// The name of the listener.
+pub const HTTP: &str = "http";
 
 /// HTTP over TLS. HTTP/2 is preferred.
-pub const HTTPS: TlsProtocol = TlsProtocol {
+const HTTPS: TlsProtocol = TlsProtocol {
     name: "HTTP",
     choices: &[b"h2", b"http/1.1"],
     refusal: "HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain; charset=utf-8\r\nConnection: close\r\n\r\n\
@@ -34,45 +42,63 @@ pub const HTTPS: TlsProtocol = TlsProtocol {
 };
 
 /// The client of a connection.
-#[derive(Clone, Debug)]
-pub struct Peer {
+#[derive(Clone)]
+pub(crate) struct Peer {
     /// The client's address.
     pub client: SocketAddr,
     /// Whether the connection uses TLS.
     pub is_secure: bool,
     /// The permit that counts the connection towards the limit of all endpoints.
-    pub place: Arc<ConnectionPlace>,
+    pub permit: Arc<ConnectionPermit>,
+    /// The session of the last request. In a cluster, it keeps its connection to the leader.
+    session: Arc<Mutex<Option<ClientSession>>>,
 }
 
-/// Serves HTTP on a listener until the server stops. Returns when all its connections have ended.
-pub fn serve(endpoint: Arc<HttpEndpoint>, listener: ProtocolListener) -> BoxFuture<'static, ()> {
-    Box::pin(accept_all(endpoint, listener))
+impl Peer {
+    pub(crate) fn of_request(extensions: &Extensions) -> Result<Self, HttpError> {
+        extensions
+            .get::<Self>()
+            .cloned()
+            .ok_or_else(|| HttpError::forbidden("The connection has no address."))
+    }
+
+    /// The session in which an authenticated user runs queries on this connection.
+    pub(crate) fn session(&self, server: &ProtocolState, identity: &Identity) -> ClientSession {
+        let mut last = self.session.lock();
+        last.take_if(|session| session.identity() != identity);
+        last.get_or_insert_with(|| server.session(identity.clone(), self.client)).clone()
+    }
 }
 
-async fn accept_all(endpoint: Arc<HttpEndpoint>, mut listener: ProtocolListener) {
-    let router = endpoint.router(Arc::clone(listener.context()), listener.stopping());
-    let stopping = listener.stopping();
+/// The listener for HTTP. With a certificate, its clients must use TLS.
+pub fn listener(port: u16, tls: Option<TlsFiles>, options: HttpOptions) -> Result<Listener, TlsError> {
+    let tls = tls.map(|files| TlsEndpoint::open(files, HTTPS)).transpose()?;
+    Ok(Listener::tcp(HTTP, port, |listener| accept_all(listener, options)).with_tls(tls))
+}
+
+/// Serves HTTP until the server stops. Returns when all connections have ended.
+async fn accept_all(mut listener: ProtocolListener, options: HttpOptions) {
+    let shared = Shared::new(options, listener.state().clone());
+    let is_proxy = shared.context.backend.database().is_none();
+    let router = if is_proxy { proxy::router } else { router::router }(Arc::clone(&shared));
     let mut connections = JoinSet::new();
     let mut sweep = interval(SWEEP_INTERVAL);
     loop {
         let accepted = tokio::select! {
             accepted = listener.accept() => accepted,
             _ = sweep.tick() => {
-                endpoint.sweep();
+                shared.sweep();
                 continue;
             }
             Some(_) = connections.join_next() => continue,
         };
-        let Some(Accepted { socket, client, place }) = accepted else { break };
-        let (tls, router, stopping) = (listener.tls(), router.clone(), stopping.clone());
-        let peer = Peer { client, is_secure: tls.is_some(), place: Arc::new(place) };
+        let Some(accepted) = accepted else { break };
+        let (shared, router, client) = (Arc::clone(&shared), router.clone(), accepted.client);
         connections.spawn(async move {
-            match tls {
-                None => serve_connection(router, socket, peer, stopping).await,
-                Some(tls) => match tls.accept(socket, client).await {
-                    Ok(stream) => serve_connection(router, stream, peer, stopping).await,
-                    Err(error) => tracing::debug!(%client, %error, "connection ended"),
-                },
+            match Box::pin(open(&shared, accepted, is_proxy)).await {
+                Ok(Some(connection)) => serve_connection(router, connection, &shared.server).await,
+                Ok(None) => {}
+                Err(error) => tracing::debug!(%client, %error, "connection ended"),
             }
         });
     }
@@ -83,12 +109,19 @@ async fn accept_all(endpoint: Arc<HttpEndpoint>, mut listener: ProtocolListener)
     }
 }
 
-/// Serves HTTP/1.1 or HTTP/2 on any stream, depending on the first bytes of the client.
-pub async fn serve_connection<S>(router: Router, stream: S, peer: Peer, mut stopping: watch::Receiver<bool>)
-where
-    S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
-{
-    let client = peer.client;
+/// Returns the connection after its TLS handshake, unless a proxy has relayed it to its end.
+async fn open(shared: &Shared, accepted: Accepted, is_proxy: bool) -> io::Result<Option<Connection>> {
+    let accepted = if is_proxy { proxy::inspect(shared, accepted).await? } else { Some(accepted) };
+    match accepted {
+        Some(accepted) => accepted.open().await.map(Some),
+        None => Ok(None),
+    }
+}
+
+/// Serves HTTP/1.1 or HTTP/2, depending on the first bytes of the client.
+async fn serve_connection(router: Router, connection: Connection, server: &ProtocolState) {
+    let Connection { stream, client, is_secure, permit } = connection;
+    let peer = Peer { client, is_secure, permit: Arc::new(permit), session: Arc::default() };
     let asked = Arc::new(AtomicBool::new(false));
     let noted = Arc::clone(&asked);
     let service = service_fn(move |request: Request<_>| {
@@ -127,7 +160,7 @@ where
                     return;
                 }
             }
-            () = stopped(&mut stopping), if !is_stopping => {
+            () = server.stopped(), if !is_stopping => {
                 is_stopping = true;
                 connection.as_mut().graceful_shutdown();
             }

@@ -45,11 +45,6 @@ impl Cursors {
         Ok(id)
     }
 
-    /// Whether a cursor is open.
-    pub(crate) fn has(&self, id: &str) -> bool {
-        self.open.lock().contains_key(id)
-    }
-
     /// Number of open cursors.
     pub(crate) fn len(&self) -> usize {
         self.open.lock().len()

@@ -3,24 +3,22 @@
 use std::sync::Arc;
 use std::time::Instant;
 
-use axum::Router;
 use axum::http::StatusCode;
-use photondb_catalog::Principal;
+use photondb_catalog::State;
 use photondb_server::Context;
+use photondb_server::database::OpenDatabase;
 use photondb_server::metrics::Count;
-use photondb_server::protocol::ClientSession;
-use tokio::sync::{Semaphore, watch};
+use photondb_server::protocol::ProtocolState;
+use tokio::sync::Semaphore;
 
 use crate::cursors::Cursors;
-use crate::front::{self, Leader};
 use crate::limits::REQUESTS_MAX;
 use crate::live::LiveFeeds;
 use crate::options::HttpOptions;
-use crate::router::router;
 use crate::sessions::Sessions;
 
 /// The HTTP endpoint of a server, which serves all addresses on which the server listens.
-pub struct HttpEndpoint {
+pub(crate) struct HttpEndpoint {
     pub(crate) options: HttpOptions,
     pub(crate) sessions: Sessions,
     pub(crate) cursors: Cursors,
@@ -29,8 +27,6 @@ pub struct HttpEndpoint {
     pub(crate) answers: Answers,
     /// Held while a query is saved, so that concurrent requests cannot exceed a user's limit.
     pub(crate) saving_query: tokio::sync::Mutex<()>,
-    /// The leader of the cluster, if this is the endpoint of another server.
-    leader: Option<Arc<dyn Leader>>,
 }
 
 /// Number of responses by the first digit of their status.
@@ -50,64 +46,41 @@ impl Answers {
     }
 }
 
-/// The endpoint and the server's context, as the state of all request handlers.
+/// The endpoint and the server, as the state of all request handlers.
 pub(crate) struct Shared {
-    pub endpoint: Arc<HttpEndpoint>,
+    pub endpoint: HttpEndpoint,
+    pub server: ProtocolState,
     pub context: Arc<Context>,
-    pub stopping: watch::Receiver<bool>,
 }
 
 impl Shared {
-    /// A session in which an authenticated user runs queries.
-    pub(crate) fn session(&self, principal: Principal) -> ClientSession {
-        let metrics = Arc::clone(&self.context.metrics.http);
-        ClientSession::new(Arc::clone(&self.context), metrics, principal)
-    }
-}
-
-impl HttpEndpoint {
     /// Returns an endpoint without sessions and cursors.
-    pub fn new(options: HttpOptions) -> Arc<Self> {
-        Self::with_leader(options, None)
-    }
-
-    /// Returns the endpoint of a server in a cluster, which passes on to the leader what it cannot answer itself.
-    pub fn of_follower(options: HttpOptions, leader: Arc<dyn Leader>) -> Arc<Self> {
-        Self::with_leader(options, Some(leader))
-    }
-
-    fn with_leader(options: HttpOptions, leader: Option<Arc<dyn Leader>>) -> Arc<Self> {
-        Arc::new(Self {
+    pub(crate) fn new(options: HttpOptions, server: ProtocolState) -> Arc<Self> {
+        let endpoint = HttpEndpoint {
             options,
-            sessions: Sessions::default(),
+            sessions: Sessions::new(server.clone()),
             cursors: Cursors::default(),
             live: Arc::default(),
             requests: Arc::new(Semaphore::new(REQUESTS_MAX)),
             answers: Answers::default(),
             saving_query: tokio::sync::Mutex::default(),
-            leader,
-        })
+        };
+        Arc::new(Self { endpoint, context: Arc::clone(&server.context), server })
+    }
+
+    /// The database of this server.
+    pub(crate) fn database(&self) -> Arc<OpenDatabase> {
+        self.context.backend.database().expect("a proxy forwards the routes that need a database")
+    }
+
+    /// The databases, tables and users. Authenticating a request has brought them up to date.
+    pub(crate) fn metadata(&self) -> Arc<State> {
+        self.database().catalog.state()
     }
 
     /// Removes idle sessions and cursors.
     pub(crate) fn sweep(&self) {
-        let now = Instant::now();
-        self.sessions.sweep(now);
-        self.cursors.sweep(now);
+        self.endpoint.sessions.sweep();
+        self.endpoint.cursors.sweep(Instant::now());
     }
-
-    pub(crate) fn router(self: &Arc<Self>, context: Arc<Context>, stopping: watch::Receiver<bool>) -> Router {
-        let shared = Arc::new(Shared { endpoint: Arc::clone(self), context, stopping });
-        let own = router(Arc::clone(&shared));
-        match &self.leader {
-            Some(leader) => front::router(own, shared, Arc::clone(leader)),
-            None => own,
-        }
-    }
-}
-
-/// Waits until the server stops.
-pub(crate) async fn stopped(stopping: &mut watch::Receiver<bool>) {
-    // `wait_for` fails if the server was dropped, which counts as a stop too.
-    drop(stopping.wait_for(|stop| *stop).await);
 }

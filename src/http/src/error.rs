@@ -41,6 +41,10 @@ struct Place {
 }
 
 impl HttpError {
+    pub(crate) fn no_leader() -> Self {
+        Self::new(StatusCode::SERVICE_UNAVAILABLE, "NoLeader", LoginError::Unavailable.to_string())
+    }
+
     pub(crate) fn new(status: StatusCode, kind: &'static str, message: impl Into<String>) -> Self {
         let message = shorten(message.into(), MESSAGE_BYTES_MAX);
         Self { status, kind, message, place: None, retry_after_seconds: None, details: None }
@@ -206,6 +210,8 @@ impl From<LoginError> for HttpError {
                     .retry_after(seconds)
             }
             LoginError::Stopping => Self::busy(error.to_string(), 1),
+            LoginError::Unavailable => Self::no_leader(),
+            LoginError::Refused(reason) => Self::forbidden(reason),
         }
     }
 }

@@ -1,28 +1,41 @@
-//! Health checks for monitoring, which need no authentication.
+//! Health checks for monitoring, which need no authentication. They describe the server that is asked.
 
 use std::sync::Arc;
 
+use axum::Router;
 use axum::extract::State;
 use axum::http::StatusCode;
+use axum::routing::get;
 
 use crate::endpoint::Shared;
 
+pub(crate) fn routes() -> Router<Arc<Shared>> {
+    Router::new()
+        .route("/health/live", get(live))
+        .route("/health/ready", get(ready))
+        .route("/health/startup", get(startup))
+        .route("/_health", get(live))
+        .route("/_ready", get(ready))
+}
+
 /// Liveness: responds as long as the process works. Without a response, the process should be
 /// restarted.
-pub(crate) async fn live() -> &'static str {
+async fn live() -> &'static str {
     "live\n"
 }
 
-/// Readiness: whether the server accepts requests.
-pub(crate) async fn ready(State(shared): State<Arc<Shared>>) -> (StatusCode, &'static str) {
-    match *shared.stopping.borrow() {
-        true => (StatusCode::SERVICE_UNAVAILABLE, "stopping\n"),
-        false => (StatusCode::OK, "ready\n"),
+/// Readiness: whether the server can answer reads.
+async fn ready(State(shared): State<Arc<Shared>>) -> (StatusCode, String) {
+    let is_stopping = *shared.server.stopping.borrow();
+    let checked = if is_stopping { Err("stopping") } else { shared.context.backend.check_ready().await };
+    match checked {
+        Ok(()) => (StatusCode::OK, "ready\n".to_owned()),
+        Err(reason) => (StatusCode::SERVICE_UNAVAILABLE, format!("{reason}\n")),
     }
 }
 
-/// Startup: whether the server has started. It listens only after recovery, so any response means
+/// Startup: whether the server has started. It answers only after recovery, so any response means
 /// that it has.
-pub(crate) async fn startup() -> &'static str {
+async fn startup() -> &'static str {
     "started\n"
 }

@@ -13,8 +13,7 @@
 //! * A request whose client disconnects is cancelled.
 //! * Every response contains the request's id, and all errors are JSON objects of the same form.
 //!
-//! Does not know about: how queries are evaluated, the driver protocol, certificates (a connection
-//! is any stream, see [`serve_connection`]).
+//! Does not know about: how queries are evaluated, the driver protocol, which server leads a cluster.
 
 mod access_log;
 mod answer;
@@ -23,11 +22,12 @@ mod body;
 mod bundle;
 mod caller;
 mod connection;
+mod cookies;
 mod cursors;
 mod endpoint;
 mod error;
 mod extract;
-mod front;
+mod forward;
 mod health;
 pub mod limits;
 mod lines;
@@ -38,6 +38,7 @@ mod negotiation;
 mod openapi;
 mod options;
 mod origin;
+mod proxy;
 mod query;
 mod query_request;
 mod resources;
@@ -46,7 +47,5 @@ mod sessions;
 mod stack;
 mod terms;
 
-pub use connection::{HTTPS, Peer, serve, serve_connection};
-pub use endpoint::HttpEndpoint;
-pub use front::Leader;
+pub use connection::{HTTP, listener};
 pub use options::HttpOptions;

@@ -32,9 +32,9 @@ pub const CURSORS_MAX: usize = 10_000;
 /// Time after which an idle cursor is closed.
 pub const CURSOR_IDLE_MAX: Duration = Duration::from_secs(300);
 /// Maximum number of login sessions.
-pub const SESSIONS_MAX: usize = 10_000;
-/// How long a server of a cluster accepts the login session of another one without asking it again.
-pub const SESSION_CONFIRMED_MAX: Duration = Duration::from_secs(60);
+pub const SESSIONS_MAX: usize = photondb_server::records::RecordKind::Login.count_max();
+/// Interval at which a cluster stores that a login session is still in use.
+pub const SESSION_USE_PERIOD: Duration = Duration::from_secs(15 * 60);
 /// Time after which an idle login session ends.
 pub const SESSION_IDLE_MAX: Duration = Duration::from_secs(24 * 3600);
 /// Maximum duration of a login session.

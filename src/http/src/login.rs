@@ -11,16 +11,17 @@ use axum::response::{IntoResponse, Response};
 use photondb_catalog::State as CatalogState;
 use photondb_datum::Datum;
 use photondb_server::permissions_of;
+use photondb_server::protocol::{Logins, Password};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 use crate::body;
 use crate::caller::Caller;
 use crate::connection::Peer;
+use crate::cookies::set_cookies;
 use crate::endpoint::Shared;
 use crate::error::HttpError;
 use crate::origin::{called, check_origin};
-use crate::sessions::set_cookies;
 
 /// The request body of a login.
 #[derive(Deserialize)]
@@ -48,15 +49,13 @@ pub(crate) async fn log_in(
     // Otherwise, a page of another origin could log in its visitor as a user of its choice.
     check_origin(&parts, &shared.endpoint.options)?;
     let Credentials { user, password } = credentials(&parts.headers, body).await?;
-    let peer = parts
-        .extensions
-        .get::<Peer>()
-        .cloned()
-        .ok_or_else(|| HttpError::forbidden("The connection has no address."))?;
-    let identity = shared.context.logins.log_in(&user, &password, peer.client.ip()).await?;
-    let (key, session) = shared.endpoint.sessions.begin(identity)?;
-    let answer = describe(&shared, Some(session.identity.user()), Some(&session.csrf));
-    Ok((set_cookies(&key, port(&parts, peer.is_secure), peer.is_secure), Json(answer)).into_response())
+    let peer = Peer::of_request(&parts.extensions)?;
+    let identity =
+        shared.context.logins.log_in(Password { user: &user, password: &password }, peer.client).await?;
+    let session = shared.endpoint.sessions.begin(identity).await?;
+    let answer = describe(&shared, Some(session.identity.user()), Some(&session.cookie.csrf()));
+    let cookies = set_cookies(Some(&session.cookie), port(&parts, peer.is_secure), peer.is_secure);
+    Ok((cookies, Json(answer)).into_response())
 }
 
 /// Ends the session of the cookie, if any.
@@ -66,12 +65,12 @@ pub(crate) async fn log_out(
 ) -> Result<Response, HttpError> {
     let (parts, _) = request.into_parts();
     check_origin(&parts, &shared.endpoint.options)?;
-    if shared.endpoint.sessions.find(&parts.headers).is_some() {
+    if shared.endpoint.sessions.find(&parts.headers).await.is_some() {
         Caller::identify(&parts, &shared).await?;
-        shared.endpoint.sessions.end(&parts.headers);
+        shared.endpoint.sessions.end(&parts.headers).await;
     }
     let is_secure = parts.extensions.get::<Peer>().is_some_and(|peer| peer.is_secure);
-    let cookies = set_cookies("", port(&parts, is_secure), is_secure);
+    let cookies = set_cookies(None, port(&parts, is_secure), is_secure);
     Ok((cookies, Json(describe(&shared, None, None))).into_response())
 }
 
@@ -87,11 +86,11 @@ async fn credentials(headers: &HeaderMap, body: Body) -> Result<Credentials, Htt
 }
 
 fn describe(shared: &Shared, user: Option<&str>, csrf: Option<&str>) -> Value {
-    let state = shared.context.catalog.state();
+    let state = shared.metadata();
     let server = state.server();
     let mut answer = json!({
         "user": user,
-        "login_required": shared.context.logins.required(),
+        "login_required": Logins::required(&state),
         "server": {
             "name": server.name.as_str(),
             "id": server.id.to_string(),

@@ -33,7 +33,7 @@ pub(crate) async fn ask(
     let bytes = body::read(&headers, body).await?;
     let wanted = headers.clone();
     let is_large = bytes.len() > INLINE_BODY_BYTES_MAX;
-    let budget = shared.context.executor.parse_budget();
+    let budget = shared.context.parse_budget();
     let decode = move || prepare(&headers, bytes, &budget);
     let Prepared { query, source, explain } =
         if is_large { shared.context.workers.run(decode).await?? } else { decode()? };

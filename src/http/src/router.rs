@@ -24,7 +24,7 @@ use crate::error::HttpError;
 use crate::limits::{REQUEST_TIMEOUT, REQUESTS_MAX};
 use crate::options::HttpOptions;
 use crate::origin::check_host;
-use crate::{backups, bundle, health, live, login, metrics, openapi, query, resources, terms};
+use crate::{backups, bundle, forward, health, live, login, metrics, openapi, query, resources, terms};
 
 /// How long browsers cache the CORS settings.
 const CORS_AGE: Duration = Duration::from_secs(3600);
@@ -40,7 +40,7 @@ pub(crate) fn router(shared: Arc<Shared>) -> Router {
         .route("/api/login", post(login::log_in))
         .route("/api/logout", post(login::log_out))
         .merge(resources::routes())
-        .merge(backups::routes())
+        .merge(backups::routes().route_layer(from_fn_with_state(Arc::clone(&shared), forward::to_leader)))
         .layer(from_fn(limit_time))
         .merge(resources::routes_without_timeout())
         .layer(from_fn_with_state(Arc::clone(&shared), limit_number));
@@ -51,11 +51,7 @@ pub(crate) fn router(shared: Arc<Shared>) -> Router {
         .route("/_admin", get(bundle::redirect))
         .route("/_admin/", get(bundle::index))
         .route("/_admin/{*path}", get(bundle::file))
-        .route("/health/live", get(health::live))
-        .route("/health/ready", get(health::ready))
-        .route("/health/startup", get(health::startup))
-        .route("/_health", get(health::live))
-        .route("/_ready", get(health::ready));
+        .merge(health::routes());
     api.merge(open)
         .fallback(unknown)
         .method_not_allowed_fallback(wrong_method)
@@ -71,7 +67,7 @@ pub(crate) fn router(shared: Arc<Shared>) -> Router {
 /// Rejects requests on connections that the server's access limits do not allow.
 async fn check_access(request: Request, next: Next) -> Response {
     let peer = request.extensions().get::<Peer>();
-    let Some(error) = peer.and_then(|peer| peer.place.refusal()).map(HttpError::from) else {
+    let Some(error) = peer.and_then(|peer| peer.permit.refusal()).map(HttpError::from) else {
         return next.run(request).await;
     };
     let mut response = error.into_response();

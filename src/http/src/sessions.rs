@@ -1,184 +1,201 @@
 //! Login sessions of browsers.
+//!
+//! A cluster stores them as [records](photondb_server::records), so that a login and a logout hold on all its servers.
+//! A single server keeps them in memory, and so does a member while it reaches no leader.
 
-use std::collections::{BTreeSet, HashMap};
-use std::time::Instant;
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use axum::http::header::{COOKIE, SET_COOKIE};
-use axum::http::{HeaderMap, HeaderName, HeaderValue};
-use axum::response::AppendHeaders;
-use base64::Engine as _;
-use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use axum::http::HeaderMap;
+use bytes::Bytes;
 use parking_lot::Mutex;
-use photondb_server::protocol::Identity;
+use photondb_server::Context;
+use photondb_server::protocol::{Identity, ProtocolState};
+use photondb_server::records::{RECORDS, RecordChange, RecordKind};
 use subtle::ConstantTimeEq;
-use uuid::Uuid;
+use tokio::time::sleep;
 
+use crate::cookies::Cookie;
 use crate::error::HttpError;
-use crate::limits::{SESSION_AGE_MAX, SESSION_CONFIRMED_MAX, SESSION_IDLE_MAX, SESSIONS_MAX};
+use crate::limits::{SESSION_AGE_MAX, SESSION_IDLE_MAX, SESSION_USE_PERIOD, SESSIONS_MAX};
 
-/// The name of the cookie. Browsers send a host's cookies to all its ports. So that several servers
-/// on one host do not overwrite each other's cookie, there is a second one whose name ends with the
-/// port.
-const COOKIE_NAME: &str = "photondb_session";
-
-/// Maximum number of cookies of a request that are confirmed.
-const CONFIRMED_AT_ONCE_MAX: usize = 8;
+/// Pause before a logout is offered to the leader again.
+const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
 /// The login sessions.
-#[derive(Default)]
 pub(crate) struct Sessions {
-    open: Mutex<HashMap<String, Session>>,
+    server: ProtocolState,
+    /// The sessions that only this server knows, by the keys of their cookies.
+    local: Mutex<HashMap<Bytes, Entry>>,
+    /// The stored sessions that have ended here, until the leader has deleted them.
+    ending: Arc<Mutex<HashSet<Bytes>>>,
 }
 
 /// A login session.
-#[derive(Clone)]
 pub(crate) struct Session {
     pub identity: Identity,
-    /// The token that requests with side effects must contain. A page of another origin can make
-    /// the browser send the cookie, but does not know this token.
-    pub csrf: String,
-    began: Instant,
-    used: Instant,
-    /// When the server that has begun the session last confirmed it.
-    confirmed: Instant,
+    pub cookie: Cookie,
+}
+
+#[derive(Clone)]
+struct Entry {
+    identity: Identity,
+    began_ms: u64,
+    used_ms: u64,
 }
 
 impl Session {
-    /// Whether this is the session's token.
+    /// Whether this is the session's token against forged requests.
     pub(crate) fn has_csrf(&self, token: &str) -> bool {
-        self.csrf.as_bytes().ct_eq(token.as_bytes()).into()
+        self.cookie.csrf().as_bytes().ct_eq(token.as_bytes()).into()
+    }
+}
+
+impl Entry {
+    fn is_over(&self, now_ms: u64) -> bool {
+        age(self.used_ms, now_ms) > SESSION_IDLE_MAX || age(self.began_ms, now_ms) > SESSION_AGE_MAX
     }
 
-    fn is_over(&self, now: Instant) -> bool {
-        now.duration_since(self.used) > SESSION_IDLE_MAX || now.duration_since(self.began) > SESSION_AGE_MAX
+    fn encode(&self) -> Bytes {
+        [&self.used_ms.to_be_bytes()[..], &self.identity.encode()].concat().into()
+    }
+
+    fn decode(cookie: &Cookie, value: &[u8]) -> Option<Self> {
+        let (used_ms, identity) = value.split_first_chunk()?;
+        let identity = Identity::decode(identity)?;
+        Some(Self { identity, began_ms: cookie.began_ms, used_ms: u64::from_be_bytes(*used_ms) })
     }
 }
 
 impl Sessions {
-    /// Starts a session. Returns it with the value of its cookie.
-    pub(crate) fn begin(&self, identity: Identity) -> Result<(String, Session), HttpError> {
-        let now = Instant::now();
-        let session = Session { identity, csrf: secret(), began: now, used: now, confirmed: now };
-        let mut open = self.open.lock();
-        if open.len() >= SESSIONS_MAX {
-            open.retain(|_, session| !session.is_over(now));
-        }
-        if open.len() >= SESSIONS_MAX {
-            return Err(HttpError::busy(format!("Too many users are logged in (over {SESSIONS_MAX})."), 60));
-        }
-        let key = secret();
-        open.insert(key.clone(), session.clone());
-        Ok((key, session))
+    pub(crate) fn new(server: ProtocolState) -> Self {
+        Self { server, local: Mutex::default(), ending: Arc::default() }
     }
 
-    /// Returns the cookies of a request that another server of the cluster has to confirm. Each needs a request of its
-    /// own, because some may belong to unrelated servers on the same host and must not become valid here. Returns none if
-    /// one of the sessions was confirmed recently.
-    pub(crate) fn unconfirmed(&self, headers: &HeaderMap) -> Vec<HeaderValue> {
-        let keys: BTreeSet<&str> = cookies(headers).collect();
-        let open = self.open.lock();
-        let is_recent = |session: &Session| session.confirmed.elapsed() < SESSION_CONFIRMED_MAX;
-        if keys.iter().any(|key| open.get(*key).is_some_and(is_recent)) {
-            return Vec::new();
+    /// Starts a session.
+    pub(crate) async fn begin(&self, identity: Identity) -> Result<Session, HttpError> {
+        let now_ms = now_ms();
+        let cookie = Cookie::new(now_ms);
+        let entry = Entry { identity: identity.clone(), began_ms: now_ms, used_ms: now_ms };
+        if !store(&self.server.context, RecordChange::Insert(cookie.key(), entry.encode())).await {
+            let mut local = self.local.lock();
+            if local.len() >= SESSIONS_MAX {
+                local.retain(|_, entry| !entry.is_over(now_ms));
+            }
+            if local.len() >= SESSIONS_MAX {
+                return Err(HttpError::busy(
+                    format!("Too many users are logged in (over {SESSIONS_MAX})."),
+                    60,
+                ));
+            }
+            local.insert(cookie.key(), entry);
         }
-        let cookie = |key| HeaderValue::from_str(&format!("{COOKIE_NAME}={key}")).ok();
-        keys.into_iter().filter_map(cookie).take(CONFIRMED_AT_ONCE_MAX).collect()
+        Ok(Session { identity, cookie })
     }
 
-    /// Stores the session of a request's only cookie, which another server of the cluster has begun.
-    pub(crate) fn take_over(&self, headers: &HeaderMap, identity: &Identity, csrf: &str) {
-        let now = Instant::now();
-        let mut open = self.open.lock();
-        if open.len() >= SESSIONS_MAX {
-            open.retain(|_, session| !session.is_over(now));
+    /// Returns the session of a request's cookie, unless its user was removed or has a new password.
+    pub(crate) async fn find(&self, headers: &HeaderMap) -> Option<Session> {
+        let cookies = Cookie::all(headers);
+        if cookies.is_empty() {
+            return None;
         }
-        for key in cookies(headers) {
-            let session = Session {
-                identity: identity.clone(),
-                csrf: csrf.to_owned(),
-                began: now,
-                used: now,
-                confirmed: now,
-            };
-            if open.len() < SESSIONS_MAX || open.contains_key(key) {
-                open.insert(key.to_owned(), session);
+        let context = &self.server.context;
+        context.backend.catch_up().await;
+        let now_ms = now_ms();
+        let is_valid = |entry: &Entry| !entry.is_over(now_ms) && context.logins.holds(&entry.identity);
+        for cookie in &cookies {
+            if let Some(entry) = self.local.lock().get_mut(&cookie.key()).filter(|entry| is_valid(entry)) {
+                entry.used_ms = now_ms;
+                return Some(Session { identity: entry.identity.clone(), cookie: cookie.clone() });
             }
         }
+        let (cookie, entry) = self.stored(cookies).await.into_iter().find(|(_, entry)| is_valid(entry))?;
+        if age(entry.used_ms, now_ms) > SESSION_USE_PERIOD {
+            let change =
+                RecordChange::Update(cookie.key(), Entry { used_ms: now_ms, ..entry.clone() }.encode());
+            let context = Arc::clone(context);
+            // If this fails, the next request tries again.
+            tokio::spawn(async move { store(&context, change).await });
+        }
+        Some(Session { identity: entry.identity, cookie })
     }
 
-    /// Number of sessions.
-    pub(crate) fn len(&self) -> usize {
-        self.open.lock().len()
+    /// The sessions that the cluster has stored for some cookies.
+    async fn stored(&self, mut cookies: Vec<Cookie>) -> Vec<(Cookie, Entry)> {
+        let backend = &self.server.context.backend;
+        let Some(database) = backend.cluster().and_then(|_| backend.database()) else { return Vec::new() };
+        cookies.retain(|cookie| !self.ending.lock().contains(&cookie.key()));
+        let read = move || {
+            let snapshot = database.engine.snapshot();
+            let entry = |cookie: Cookie| {
+                let value = snapshot.get(RECORDS, &cookie.key()).ok()??;
+                Entry::decode(&cookie, &value).map(|entry| (cookie, entry))
+            };
+            cookies.into_iter().filter_map(entry).collect()
+        };
+        self.server.context.workers.run(read).await.unwrap_or_default()
     }
 
-    /// Returns the session of a request's cookie.
-    pub(crate) fn find(&self, headers: &HeaderMap) -> Option<Session> {
-        let now = Instant::now();
-        let mut open = self.open.lock();
-        let key = cookies(headers).find(|key| open.contains_key(*key))?;
-        let session = open.get_mut(key).filter(|session| !session.is_over(now))?;
-        session.used = now;
-        Some(session.clone())
-    }
-
-    /// Ends the session of a request's cookie.
-    pub(crate) fn end(&self, headers: &HeaderMap) {
-        let mut open = self.open.lock();
-        for key in cookies(headers) {
-            open.remove(key);
+    /// Ends the sessions of a request's cookies. Without a leader, other servers learn of it when there is one again.
+    pub(crate) async fn end(&self, headers: &HeaderMap) {
+        let cookies = Cookie::all(headers);
+        cookies.iter().for_each(|cookie| drop(self.local.lock().remove(&cookie.key())));
+        for (cookie, _) in self.stored(cookies).await {
+            self.ending.lock().insert(cookie.key());
+            let (deleted, first_attempt) = tokio::sync::oneshot::channel();
+            // The task continues if the client disconnects.
+            tokio::spawn(delete(self.server.clone(), Arc::clone(&self.ending), cookie.key(), deleted));
+            drop(first_attempt.await);
         }
     }
 
-    pub(crate) fn sweep(&self, now: Instant) {
-        self.open.lock().retain(|_, session| !session.is_over(now));
+    /// Number of sessions that this server accepts, including idle ones that have not been removed yet. May block.
+    pub(crate) fn len(&self) -> usize {
+        let backend = &self.server.context.backend;
+        let recent = RecordKind::Login.since(now_ms().saturating_sub(SESSION_AGE_MAX.as_millis() as u64));
+        let database = backend.cluster().and_then(|_| backend.database());
+        let stored = database.and_then(|database| database.engine.snapshot().count(RECORDS, &recent).ok());
+        self.local.lock().len() + stored.unwrap_or_default() as usize
+    }
+
+    pub(crate) fn sweep(&self) {
+        let now_ms = now_ms();
+        self.local.lock().retain(|_, entry| !entry.is_over(now_ms));
     }
 }
 
-/// Returns the headers that set the session's cookies, or delete them if `key` is empty. `port` is
-/// the port that the browser uses, which may belong to a proxy.
-pub(crate) fn set_cookies(key: &str, port: u16, is_secure: bool) -> AppendHeaders<[(HeaderName, String); 2]> {
-    let secure = if is_secure { "; Secure" } else { "" };
-    let age = if key.is_empty() { 0 } else { SESSION_AGE_MAX.as_secs() };
-    let cookie = |name: String| {
-        let cookie = format!("{name}={key}; Path=/; HttpOnly; SameSite=Strict; Max-Age={age}{secure}");
-        (SET_COOKIE, cookie)
-    };
-    AppendHeaders([cookie(COOKIE_NAME.to_owned()), cookie(format!("{COOKIE_NAME}_{port}"))])
-}
-
-/// Returns the values of this server's cookies, and of those of other servers on the same host.
-fn cookies(headers: &HeaderMap) -> impl Iterator<Item = &str> {
-    headers
-        .get_all(COOKIE)
-        .iter()
-        .filter_map(|value| value.to_str().ok())
-        .flat_map(|line| line.split(';'))
-        .filter_map(|pair| pair.trim().strip_prefix(COOKIE_NAME)?.split_once('='))
-        .map(|(_, key)| key)
-}
-
-/// Returns a random string that cannot be guessed.
-fn secret() -> String {
-    let mut bytes = [0; 32];
-    bytes[..16].copy_from_slice(Uuid::new_v4().as_bytes());
-    bytes[16..].copy_from_slice(Uuid::new_v4().as_bytes());
-    URL_SAFE_NO_PAD.encode(bytes)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn each_cookie_is_confirmed_on_its_own() {
-        let cookies = |text: &'static str| {
-            let mut headers = HeaderMap::new();
-            headers.insert(COOKIE, HeaderValue::from_static(text));
-            Sessions::default().unconfirmed(&headers)
-        };
-        let confirmed =
-            cookies("photondb_session=b; theme=dark; photondb_session_8080=a; photondb_session_81=b");
-        assert_eq!(confirmed, ["photondb_session=a", "photondb_session=b"]);
-        assert!(cookies("theme=dark").is_empty());
+/// Returns false if there is no cluster, or its leader has not confirmed the change.
+async fn store(context: &Context, change: RecordChange) -> bool {
+    match context.backend.cluster() {
+        Some(cluster) => cluster.store_records(vec![change]).await,
+        None => false,
     }
+}
+
+/// Retries to delete a stored session until that succeeds. `attempted` is dropped after the first attempt.
+async fn delete(
+    server: ProtocolState,
+    ending: Arc<Mutex<HashSet<Bytes>>>,
+    key: Bytes,
+    attempted: tokio::sync::oneshot::Sender<()>,
+) {
+    let mut attempted = Some(attempted);
+    while !store(&server.context, RecordChange::Delete(key.clone())).await {
+        attempted.take();
+        tokio::select! {
+            () = sleep(RETRY_PAUSE) => {}
+            () = server.stopped() => return,
+        }
+    }
+    server.context.backend.catch_up().await;
+    ending.lock().remove(&key);
+}
+
+fn now_ms() -> u64 {
+    SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis() as u64
+}
+
+fn age(since_ms: u64, now_ms: u64) -> Duration {
+    Duration::from_millis(now_ms.saturating_sub(since_ms))
 }

@@ -12,7 +12,7 @@ impl Database {
     /// backup contains everything, later ones what was written since the previous one. Readers and
     /// writers are not blocked.
     pub fn back_up(&self, backups: impl AsRef<Path>) -> Result<(), BackupError> {
-        let mut source = EngineSource::new(Arc::clone(&self.engine), Arc::clone(&self.clock));
+        let mut source = EngineSource::new(Arc::clone(&self.core.engine), Arc::clone(&self.core.clock));
         take(backups.as_ref(), &mut source, BackupMode::Automatic, &mut |_| true).map(drop)
     }
 }

@@ -1,27 +1,8 @@
 //! Errors of databases.
 
-use photondb_catalog::CatalogError;
 use photondb_reql::ReqlError;
 use photondb_storage::StorageError;
 use thiserror::Error;
-
-/// Why a database cannot be opened.
-#[derive(Debug, Error)]
-pub enum OpenError {
-    /// An error of the files.
-    #[error(transparent)]
-    Storage(#[from] StorageError),
-    /// An error of the stored databases, tables and users.
-    #[error(transparent)]
-    Catalog(#[from] CatalogError),
-}
-
-impl OpenError {
-    /// Whether another process has opened the directory.
-    pub fn is_locked(&self) -> bool {
-        matches!(self, Self::Storage(StorageError::Locked { .. }))
-    }
-}
 
 /// Why a query of an embedded database failed.
 #[derive(Debug, Error)]

@@ -1,8 +1,7 @@
 //! PhotonDB as a library: open a database in a directory or in memory, run queries, and serve
 //! clients.
 //!
-//! This crate creates and connects all components: storage engine, tables, catalog, evaluator,
-//! changefeeds and server.
+//! This crate is the stable interface to the components, and chooses the protocols that a server speaks.
 //!
 //! Invariants: only one process can open a directory at a time. When [`Database::run`] returns, the
 //! writes of the query are as durable as requested.
@@ -23,26 +22,20 @@
 //! ```
 
 mod backup;
-mod cache_size;
-mod closer;
 #[cfg(feature = "cluster")]
 mod cluster;
 mod database;
 mod error;
-mod log_keep;
-mod query_memory;
 mod rows;
 mod server;
 mod table_copier;
 mod term_text;
 
 pub use backup::restore_backup;
-pub use cache_size::{CacheSize, CacheSizeError, memory_bytes};
 #[cfg(feature = "cluster")]
-pub use cluster::{ClusterMember, ClusterOptions, ClusterProxy, Ended, MemberError, OpenPorts, ProxyOptions};
-pub use database::{Database, DatabaseOptions, Place};
-pub use error::{OpenError, RunError};
-pub use log_keep::{LogKeep, LogKeepError};
+pub use cluster::{ClusterMember, ClusterProxy, OpenPorts};
+pub use database::Database;
+pub use error::RunError;
 pub use photondb_backup::BackupError;
 pub use photondb_client::Term;
 #[cfg(feature = "cluster")]
@@ -50,10 +43,15 @@ pub use photondb_cluster::ClusterCertificate;
 pub use photondb_datum::Datum;
 pub use photondb_exec::{Narrowing, Parallelism};
 pub use photondb_http::HttpOptions;
+#[cfg(feature = "cluster")]
+pub use photondb_member::{ClusterOptions, Ended, MemberError, ProxyOptions};
 pub use photondb_reql::ReqlError;
 pub use photondb_server::access::{AccessOptions, Limit, Network};
+pub use photondb_server::database::{
+    CacheSize, CacheSizeError, DatabaseOptions, LogKeep, LogKeepError, MemorySize, MemorySizeError,
+    OpenError, Place, QueryMemory, memory_bytes,
+};
 pub use photondb_server::tls::{TlsError, TlsFiles};
 pub use photondb_server::{LogBook, ServerError};
-pub use query_memory::{MemorySize, MemorySizeError, QueryMemory};
 pub use rows::Rows;
 pub use server::{RpcOptions, Server, ServerOptions};

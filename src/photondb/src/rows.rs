@@ -7,11 +7,11 @@ use photondb_base::Cancel;
 use photondb_datum::Datum;
 use photondb_exec::{Answer, Executor, Failure, Outcome, Principal, Request, ResultStream};
 use photondb_reql::StartQuery;
+use photondb_server::database::Closer;
 use photondb_server::{run_known, run_unknown};
 use photondb_storage::{Acknowledgement, Engine};
 use photondb_table::Budget;
 
-use crate::closer::Closer;
 use crate::error::RunError;
 
 /// The rows of a query as an iterator, which computes them in batches. It ends after the last row

@@ -3,14 +3,12 @@
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 
-use photondb_http::{HTTPS, HttpEndpoint, HttpOptions};
-use photondb_rpc::{RPC, RpcEndpoint};
-use photondb_server::tls::{TlsEndpoint, TlsFiles};
-use photondb_server::{Context, ServerError};
-
-use crate::closer::Closer;
-#[cfg(feature = "cluster")]
-use crate::cluster::RpcPort;
+use photondb_driver::DRIVER;
+use photondb_http::{HTTP, HttpOptions};
+use photondb_server::database::{Closer, DatabaseOwner};
+use photondb_server::protocol::ProtocolListener;
+use photondb_server::tls::TlsFiles;
+use photondb_server::{BoundListener, Context, Listener, ListenerFacts, LocalBackend, ServerError};
 
 /// Options of a server.
 #[derive(Clone, Debug)]
@@ -45,7 +43,8 @@ impl Default for ServerOptions {
 /// A running server. It must be stopped; dropping it closes all connections immediately.
 pub struct Server {
     protocols: photondb_server::Server,
-    http_port: Option<u16>,
+    addresses: Vec<IpAddr>,
+    ports: ListenerFacts,
     /// Keeps the database open.
     _closer: Arc<Closer>,
 }
@@ -65,39 +64,58 @@ impl RpcOptions {
     pub fn new(port: u16, tls: TlsFiles) -> Self {
         Self { port, tls }
     }
+
+    pub(crate) fn listener(&self) -> Result<Listener, ServerError> {
+        Ok(photondb_rpc::listener(self.port, self.tls.clone())?)
+    }
+}
+
+/// Opens the ports for drivers, for HTTP and for further protocols. Single servers, members and proxies have the same.
+pub(crate) fn bind(
+    options: &ServerOptions,
+    further: Vec<Listener>,
+) -> Result<(Vec<BoundListener>, ListenerFacts), ServerError> {
+    let mut listeners = vec![photondb_driver::listener(options.driver_port, options.driver_tls.clone())?];
+    if let Some(port) = options.http_port {
+        listeners.push(photondb_http::listener(port, options.http_tls.clone(), options.http.clone())?);
+    }
+    let bound = listeners.into_iter().chain(further).map(|listener| listener.bind(&options.addresses));
+    let bound = bound.collect::<Result<Vec<_>, _>>()?;
+    let driver_port = port_of(&bound, DRIVER).unwrap_or_default();
+    let facts = ListenerFacts {
+        driver_port,
+        http_port: port_of(&bound, HTTP),
+        addresses: options.addresses.iter().map(|ip| SocketAddr::new(*ip, driver_port)).collect(),
+        ..ListenerFacts::default()
+    };
+    Ok((bound, facts))
+}
+
+/// The port of a protocol, if it is among the listeners.
+pub(crate) fn port_of(listeners: &[BoundListener], name: &str) -> Option<u16> {
+    listeners.iter().find(|listener| listener.name() == name).map(BoundListener::port)
 }
 
 impl Server {
-    /// Starts listening.
-    pub(crate) async fn start(
-        context: Arc<Context>,
-        options: &ServerOptions,
-        http: Arc<HttpEndpoint>,
-        closer: &Arc<Closer>,
-    ) -> Result<Self, ServerError> {
-        let driver_options = photondb_server::ServerOptions {
+    /// Starts serving the database of a single server.
+    pub(crate) fn start(database: &DatabaseOwner, options: &ServerOptions) -> Result<Self, ServerError> {
+        let (listeners, ports) = bind(options, Vec::new())?;
+        let process = Arc::clone(&database.sources.process);
+        process.listeners.write().clone_from(&ports);
+        let backend = Arc::new(LocalBackend(database.components()));
+        let context = Context::new(process, backend, database.engine.statistics().cache_bytes_max);
+        Ok(Self {
+            protocols: photondb_server::Server::start(context, listeners),
             addresses: options.addresses.clone(),
-            driver_port: options.driver_port,
-            tls: options.driver_tls.clone(),
-        };
-        let http_tls = options.http_tls.clone().map(|files| TlsEndpoint::open(files, HTTPS)).transpose()?;
-        let mut protocols = photondb_server::Server::start(context, &driver_options).await?;
-        let mut http_port = None;
-        if let Some(port) = options.http_port {
-            let serve = |listener| photondb_http::serve(Arc::clone(&http), listener);
-            http_port = Some(protocols.open_protocol("http", port, http_tls, serve).await?);
-        }
-        Ok(Self { protocols, http_port, _closer: Arc::clone(closer) })
+            ports,
+            _closer: Arc::clone(database.closer()),
+        })
     }
 
     /// Starts serving Cap'n Proto clients on all addresses. Returns the port. Must be called within
     /// a Tokio runtime.
     pub fn open_rpc(&mut self, options: &RpcOptions) -> Result<u16, ServerError> {
-        let tls = TlsEndpoint::open(options.tls.clone(), RPC)?;
-        let endpoint = RpcEndpoint::open(self.protocols.addresses(), options.port, Arc::clone(&tls))?;
-        let port = endpoint.port();
-        self.protocols.open_service(tls, |state| endpoint.serve(state));
-        Ok(port)
+        self.open(options.listener()?)
     }
 
     /// Starts another protocol on a port of all addresses; 0 selects a free one. Returns the port. The
@@ -110,10 +128,17 @@ impl Server {
         serve: S,
     ) -> Result<u16, ServerError>
     where
-        S: Fn(photondb_server::protocol::ProtocolListener) -> F,
+        S: FnOnce(ProtocolListener) -> F + Send + 'static,
         F: Future<Output = ()> + Send + 'static,
     {
-        self.protocols.open_protocol(name, port, None, serve).await
+        self.open(Listener::tcp(name, port, serve))
+    }
+
+    fn open(&mut self, listener: Listener) -> Result<u16, ServerError> {
+        let listener = listener.bind(&self.addresses)?;
+        let port = listener.port();
+        self.protocols.add(listener);
+        Ok(port)
     }
 
     /// Reloads all certificates, for new connections. If the files of a port are invalid, it keeps
@@ -124,60 +149,22 @@ impl Server {
 
     /// The port for drivers.
     pub fn driver_port(&self) -> u16 {
-        self.protocols.driver_port()
+        self.ports.driver_port
     }
 
     /// The port for HTTP, if it is enabled.
     pub fn http_port(&self) -> Option<u16> {
-        self.http_port
+        self.ports.http_port
     }
 
     /// The addresses of all ports.
     pub fn addresses(&self) -> &[IpAddr] {
-        self.protocols.addresses()
+        &self.addresses
     }
 
     /// The addresses for drivers.
     pub fn driver_addresses(&self) -> Vec<SocketAddr> {
-        self.protocols.driver_addresses()
-    }
-
-    /// Runs changefeeds of tables in another server of this process.
-    #[cfg(feature = "cluster")]
-    pub(crate) fn set_follower(&self, follower: &Self, refresh: &Arc<dyn Fn() + Send + Sync>) {
-        self.protocols.set_follower(&follower.protocols, photondb_gateway::is_feed, refresh);
-    }
-
-    /// Serves Cap'n Proto clients of a cluster.
-    #[cfg(feature = "cluster")]
-    pub(crate) fn serve_rpc(&mut self, port: RpcPort) {
-        let RpcPort { endpoint, tls } = port;
-        self.protocols.open_service(tls, |state| endpoint.serve(state));
-    }
-
-    /// Sets what runs the queries of HTTP clients that need the leader of the cluster.
-    #[cfg(feature = "cluster")]
-    pub(crate) fn set_gateway(&self, gateway: Arc<dyn photondb_server::protocol::Gateway>) {
-        self.protocols.set_gateway(gateway);
-    }
-
-    /// Also accepts the drivers that this process relays without a socket.
-    #[cfg(feature = "cluster")]
-    pub(crate) fn open_inner_port(&mut self) {
-        self.protocols.open_inner_port();
-    }
-
-    /// Lets the gateway of this process continue the sessions of its clients without further checks.
-    #[cfg(feature = "cluster")]
-    pub(crate) fn trust_gateway(&self) {
-        self.protocols.trust_gateway();
-    }
-
-    /// Prepares another server of the cluster to take over: waits until drivers have received the answers
-    /// that they cannot get from it.
-    #[cfg(feature = "cluster")]
-    pub(crate) async fn leave(&self) {
-        self.protocols.leave().await;
+        self.ports.addresses.clone()
     }
 
     /// Closes all listeners and connections, cancels running queries and waits for their end.

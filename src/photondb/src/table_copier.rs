@@ -8,11 +8,11 @@ use photondb_datum::Datum;
 use photondb_exec::{Executor, Principal};
 use photondb_reql::{ReqlError, TermType};
 use photondb_server::backups::{TablePlace, TableRestore, TableRestorer};
+use photondb_server::database::{CacheSize, DatabaseOptions};
 use photondb_storage::Engine;
 use photondb_table::Budget;
 
-use crate::cache_size::CacheSize;
-use crate::database::{Database, DatabaseOptions};
+use crate::database::Database;
 use crate::error::RunError;
 use crate::rows::Rows;
 use crate::term_text;

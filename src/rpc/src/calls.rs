@@ -1,6 +1,5 @@
 //! The calls of an authenticated client: running queries and reading their results.
 
-use std::cell::Cell;
 use std::rc::Rc;
 use std::sync::Arc;
 
@@ -17,30 +16,20 @@ use photondb_server::protocol::{
 };
 use tokio::sync::Mutex;
 
-use crate::cluster::{Conversation, Refused, Relay, Reply};
-
 /// The kind of errors in the text of a query.
 const TEXT_ERROR: &str = "ReqlTextError";
 
-/// Where the queries of a client run.
-pub(crate) enum Runner {
-    /// In this server.
-    Here(ClientSession),
-    /// In a cluster, of which this server is a member. The connection is kept for the next query.
-    Cluster(Relay, Cell<Option<Conversation>>),
-}
-
 /// An authenticated client.
 pub(crate) struct Session {
-    runner: Runner,
+    queries: ClientSession,
     context: Arc<Context>,
     /// Counts the connection for the limit of its user.
     _of_user: ConnectionCount,
 }
 
 impl Session {
-    pub(crate) fn new(runner: Runner, context: Arc<Context>, of_user: ConnectionCount) -> Self {
-        Self { runner, context, _of_user: of_user }
+    pub(crate) fn new(queries: ClientSession, context: Arc<Context>, of_user: ConnectionCount) -> Self {
+        Self { queries, context, _of_user: of_user }
     }
 }
 
@@ -50,61 +39,17 @@ impl session::Server for Session {
         params: session::RunParams,
         mut results: session::RunResults,
     ) -> Result<(), Error> {
-        let query = read_query(params.get()?.get_query()?, &self.context.executor.parse_budget())?;
+        let query = read_query(params.get()?.get_query()?, &self.context.parse_budget())?;
         let answer = results.get().init_answer();
         let query = match query {
             Ok(query) => query,
             Err(refusal) => return refusal.write(answer.init_error()),
         };
-        match &self.runner {
-            Runner::Here(session) => match session.run(query).await {
-                Ok(reply) => write_answer(reply, answer),
-                Err(error) => Refusal::from(error).write(answer.init_error()),
-            },
-            Runner::Cluster(relay, idle) => {
-                let mut conversation = idle.take().unwrap_or_else(|| relay.open());
-                match conversation.run(query.wire()).await {
-                    Ok(reply) if reply.more => write_reply(reply, Some(conversation), answer),
-                    reply => {
-                        idle.set(Some(conversation).filter(Conversation::is_open));
-                        match reply {
-                            Ok(reply) => write_reply(reply, None, answer),
-                            Err(refused) => write_refused(&refused, answer.init_error()),
-                        }
-                    }
-                }
-            }
+        match self.queries.run(query).await {
+            Ok(reply) => write_answer(reply, answer),
+            Err(error) => Refusal::from(error).write(answer.init_error()),
         }
     }
-}
-
-/// Writes the response of a gateway, with a cursor if more rows follow.
-fn write_reply(
-    reply: Reply,
-    rest: Option<Conversation>,
-    mut answer: answer::Builder<'_>,
-) -> Result<(), Error> {
-    let Reply { rows, is_value, profile, .. } = reply;
-    if let Some(profile) = profile {
-        answer.set_profile(&profile);
-    }
-    if let (true, [value]) = (is_value, &rows[..]) {
-        answer.set_value(value);
-        return Ok(());
-    }
-    let mut first = answer.init_rows();
-    if let Some(rest) = rest {
-        first.set_cursor(capnp_rpc::new_client(Cursor(Mutex::new(Source::Cluster(rest)))));
-    }
-    write_rows(&rows, first.init_rows(count(&rows)?));
-    Ok(())
-}
-
-fn write_refused(refused: &Refused, mut out: error::Builder<'_>) -> Result<(), Error> {
-    out.set_kind(refused.kind);
-    out.set_message(&refused.message);
-    out.set_backtrace(&refused.backtrace);
-    Ok(())
 }
 
 /// The remaining rows of a query. Calls are answered in order.
@@ -113,7 +58,6 @@ struct Cursor(Mutex<Source>);
 enum Source {
     Rows(RowCursor),
     Feed(Box<FeedReader>),
-    Cluster(Conversation),
 }
 
 impl cursor::Server for Cursor {
@@ -129,10 +73,6 @@ impl cursor::Server for Cursor {
             Source::Feed(feed) => {
                 feed.next().await.and_then(|batch| Ok((feed_texts(&batch.rows)?, batch.more)))
             }
-            Source::Cluster(conversation) => match conversation.next().await {
-                Ok(Reply { rows, more, .. }) => Ok((rows, more)),
-                Err(refused) => return write_refused(&refused, results.get().init_batch().init_error()),
-            },
         };
         write_batch(read, results.get().init_batch())
     }

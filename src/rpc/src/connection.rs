@@ -12,13 +12,11 @@ use capnp_rpc::rpc_twoparty_capnp::Side;
 use capnp_rpc::twoparty::VatNetwork;
 use photondb_proto::photondb_capnp::server;
 use photondb_server::limits::HANDSHAKE_TIMEOUT;
-use photondb_server::protocol::{ClientSession, ConnectionPlace, Gateway, LoginError};
-use photondb_server::{Context, ticket_of};
+use photondb_server::protocol::{ConnectionPermit, Password, ProtocolState};
 use quinn::VarInt;
 use tokio::time::timeout;
 
-use crate::calls::{Runner, Session};
-use crate::cluster::Relay;
+use crate::calls::Session;
 use crate::threads::Connected;
 
 /// Maximum size of a message from a client, in bytes. The driver protocol has the same limit.
@@ -27,7 +25,7 @@ const WORD_BYTES: usize = 8;
 
 /// Serves a client until it disconnects.
 pub(crate) async fn serve(connected: Connected) {
-    let Connected { connection, client, context, place, gateway } = connected;
+    let Connected { connection, client, server, permit } = connected;
     let Ok(Ok((output, input))) = timeout(HANDSHAKE_TIMEOUT, connection.accept_bi()).await else {
         return connection.close(VarInt::from_u32(1), b"The client has opened no stream.");
     };
@@ -35,7 +33,7 @@ pub(crate) async fn serve(connected: Connected) {
     limits.traversal_limit_in_words(Some(MESSAGE_BYTES_MAX / WORD_BYTES));
     let network = VatNetwork::new(input, output, Side::Server, limits);
     let is_logged_in = Rc::new(Cell::new(false));
-    let logins = Logins { context, client, place, gateway, is_logged_in: Rc::clone(&is_logged_in) };
+    let logins = Logins { server, client, permit, is_logged_in: Rc::clone(&is_logged_in) };
     let bootstrap: server::Client = capnp_rpc::new_client(logins);
     let mut serving = std::pin::pin!(RpcSystem::new(Box::new(network), Some(bootstrap.client)));
     let ended = match timeout(HANDSHAKE_TIMEOUT, &mut serving).await {
@@ -50,12 +48,10 @@ pub(crate) async fn serve(connected: Connected) {
 
 /// The first object of a connection.
 struct Logins {
-    context: Arc<Context>,
+    server: ProtocolState,
     client: SocketAddr,
     /// Counts the connection.
-    place: ConnectionPlace,
-    /// Runs the queries if this server belongs to a cluster.
-    gateway: Option<Arc<dyn Gateway>>,
+    permit: ConnectionPermit,
     is_logged_in: Rc<Cell<bool>>,
 }
 
@@ -67,30 +63,16 @@ impl server::Server for Logins {
     ) -> Result<(), Error> {
         let params = params.get()?;
         let (user, password) = (params.get_user()?.to_str()?, params.get_password()?.to_str()?);
-        if let Some(refusal) = self.place.refusal() {
+        if let Some(refusal) = self.permit.refusal() {
             return Err(Error::failed(refusal.to_string()));
         }
-        if let Some(gateway) = &self.gateway {
-            gateway.catch_up().await;
-        }
-        let access = &self.context.access;
-        access.check_connections(user).map_err(|error| Error::failed(error.to_string()))?;
-        let identity = self.context.logins.log_in(user, password, self.client.ip()).await;
+        let context = &self.server.context;
+        context.access.check_connections(user).map_err(|error| Error::failed(error.to_string()))?;
+        let identity = context.logins.log_in(Password { user, password }, self.client).await;
         let identity = identity.map_err(|error| Error::failed(error.to_string()))?;
         self.is_logged_in.set(true);
-        let runner = match &self.gateway {
-            None => {
-                let (context, metrics) = (Arc::clone(&self.context), Arc::clone(&self.context.metrics.rpc));
-                Runner::Here(ClientSession::new(context, metrics, identity.principal(self.client)))
-            }
-            Some(gateway) => {
-                let ticket = ticket_of(&self.context, &identity);
-                let ticket = ticket.ok_or_else(|| Error::failed(LoginError::Wrong.to_string()))?;
-                let (gateway, client) = (Arc::clone(gateway), self.client);
-                Runner::Cluster(Relay { gateway, client, ticket }, Cell::default())
-            }
-        };
-        let session = Session::new(runner, Arc::clone(&self.context), access.connect_user(user));
+        let queries = self.server.session(identity, self.client);
+        let session = Session::new(queries, Arc::clone(context), context.access.connect_user(user));
         results.get().set_session(capnp_rpc::new_client(session));
         Ok(())
     }

@@ -11,9 +11,8 @@
 //! Does not know about: how queries are evaluated, other protocols, the command line.
 
 mod calls;
-mod cluster;
 mod connection;
 mod endpoint;
 mod threads;
 
-pub use endpoint::{RPC, RpcEndpoint};
+pub use endpoint::{RPC, listener};

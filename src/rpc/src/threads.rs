@@ -2,13 +2,11 @@
 
 use std::io;
 use std::net::SocketAddr;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 
 use photondb_base::limits::THREAD_STACK_BYTES;
-use photondb_server::Context;
-use photondb_server::protocol::{ConnectionPlace, Gateway};
+use photondb_server::protocol::{ConnectionPermit, ProtocolState};
 use tokio::sync::mpsc;
 use tokio::task::{LocalSet, spawn_local};
 
@@ -21,11 +19,9 @@ const THREADS_MAX: usize = 4;
 pub(crate) struct Connected {
     pub(crate) connection: quinn::Connection,
     pub(crate) client: SocketAddr,
-    pub(crate) context: Arc<Context>,
+    pub(crate) server: ProtocolState,
     /// Counts the connection.
-    pub(crate) place: ConnectionPlace,
-    /// Runs the queries if the server belongs to a cluster.
-    pub(crate) gateway: Option<Arc<dyn Gateway>>,
+    pub(crate) permit: ConnectionPermit,
 }
 
 /// Threads that end, with all their connections, when this is dropped.

@@ -21,25 +21,25 @@ const WAIT_MAX: Duration = Duration::from_secs(1);
 
 /// Limits the total size of running long queries.
 #[derive(Debug)]
-pub(crate) struct Admission {
+pub struct Admission {
     room: Arc<Semaphore>,
     kilobytes: u32,
     wait_max: Duration,
 }
 
 /// The permit of a long query, released when dropped.
-pub(crate) type Admitted = Option<OwnedSemaphorePermit>;
+pub type Admitted = Option<OwnedSemaphorePermit>;
 
 impl Admission {
     /// Creates the admission control for a cache size in bytes.
-    pub(crate) fn new(cache_bytes: u64) -> Self {
+    pub fn new(cache_bytes: u64) -> Self {
         let kilobytes = (cache_bytes / 1024 / CACHE_PART).clamp(KILOBYTES_MIN, KILOBYTES_MAX) as u32;
         Self { room: Arc::new(Semaphore::new(kilobytes as usize)), kilobytes, wait_max: WAIT_MAX }
     }
 
     /// Waits until a query of this length may be decoded and run. Short queries never wait. Calls
     /// `before` before it waits.
-    pub(crate) async fn admit(&self, bytes: usize, before: impl AsyncFnOnce()) -> Admitted {
+    pub async fn admit(&self, bytes: usize, before: impl AsyncFnOnce()) -> Admitted {
         if bytes <= INLINE_QUERY_BYTES_MAX {
             return None;
         }

@@ -12,6 +12,7 @@ use std::time::SystemTime;
 use parking_lot::Mutex;
 use photondb_catalog::{Principal, State, StateObserver};
 use photondb_datum::Text;
+use tokio::sync::watch;
 
 use crate::configuration_log::changes;
 
@@ -42,11 +43,19 @@ pub struct AuditEvent {
     pub text: String,
 }
 
+impl AuditEvent {
+    pub(crate) fn is_failed_login(&self) -> bool {
+        self.kind == FAILED_LOGIN
+    }
+}
+
 /// The last events of the audit log.
 #[derive(Debug, Default)]
 pub struct AuditLog {
     is_on: AtomicBool,
     events: Mutex<Events>,
+    /// Number of events since the start.
+    count: watch::Sender<u64>,
 }
 
 #[derive(Debug, Default)]
@@ -71,6 +80,12 @@ impl AuditLog {
         self.events.lock().stored.iter().cloned().collect()
     }
 
+    /// Waits until the event with a number has happened.
+    pub async fn wait_for_event(&self, number: u64) {
+        // The sender lives as long as `self`.
+        drop(self.count.subscribe().wait_for(|count| *count > number).await);
+    }
+
     /// The user and the address under which a change is recorded. `None` if it is not recorded.
     pub(crate) fn attribution<'a>(&self, author: Option<&'a Principal>) -> Option<(&'a Text, IpAddr)> {
         let author = author.filter(|_| self.is_on())?;
@@ -90,15 +105,15 @@ impl AuditLog {
         let mut events = self.events.lock();
         let number = events.next;
         events.next += 1;
-        let is_failed_login = |event: &AuditEvent| event.kind == FAILED_LOGIN;
-        let failed_logins = events.stored.iter().filter(|event| is_failed_login(event)).count();
+        let failed_logins = events.stored.iter().filter(|event| event.is_failed_login()).count();
         if kind == FAILED_LOGIN && failed_logins >= FAILED_LOGINS_MAX {
-            let oldest = events.stored.iter().position(is_failed_login);
+            let oldest = events.stored.iter().position(AuditEvent::is_failed_login);
             oldest.and_then(|oldest| events.stored.remove(oldest));
         } else if events.stored.len() >= EVENTS_MAX {
             events.stored.pop_front();
         }
         events.stored.push_back(AuditEvent { number, at: SystemTime::now(), kind, user, client, text });
+        self.count.send_replace(events.next);
     }
 }
 

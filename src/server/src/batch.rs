@@ -18,7 +18,7 @@ const FIRST_SCALEDOWN_DEFAULT: usize = 4;
 
 /// The limits of a query's batches, from its run options.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(crate) struct BatchLimits {
+pub struct BatchLimits {
     rows_min: usize,
     rows_max: usize,
     bytes_max: usize,
@@ -40,7 +40,7 @@ impl Default for BatchLimits {
 
 impl BatchLimits {
     /// Reads the run options and reduces them to the server's limits.
-    pub(crate) fn of(query: &StartQuery) -> Self {
+    pub fn of(query: &StartQuery) -> Self {
         let default = Self::default();
         let number = |name| query.constant_optarg(name).and_then(Datum::as_number);
         let count = |name, fallback: usize| {
@@ -58,7 +58,7 @@ impl BatchLimits {
     }
 
     /// Returns the limits of the first batch, which is smaller so that it is sent early.
-    pub(crate) fn first(&self) -> Self {
+    pub fn first(&self) -> Self {
         let rows_max = (self.rows_max / self.first_scaledown).max(1);
         Self {
             rows_min: self.rows_min.min(rows_max),
@@ -69,17 +69,17 @@ impl BatchLimits {
     }
 
     /// Maximum size of a batch of a changefeed.
-    pub(crate) fn budget(&self) -> Budget {
+    pub fn budget(&self) -> Budget {
         Budget { rows_max: self.rows_max.min(FEED_BATCH_ROWS_MAX), bytes_max: self.bytes_max }
     }
 
     /// Maximum number of rows in a batch.
-    pub(crate) fn rows_max(&self) -> usize {
+    pub fn rows_max(&self) -> usize {
         self.rows_max
     }
 
     /// Reads one batch. Returns false if it is the last one. Blocks.
-    pub(crate) fn pull(
+    pub fn pull(
         &self,
         stream: &mut dyn ResultStream,
         cancel: &Cancel,

@@ -14,10 +14,7 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Waits until the log has reached the position that a response requires, and until it is certain that what
 /// was read is current.
-pub(crate) async fn wait_for_log(
-    engine: &dyn Engine,
-    acknowledgement: Acknowledgement,
-) -> Result<(), ReqlError> {
+pub async fn wait_for_log(engine: &dyn Engine, acknowledgement: Acknowledgement) -> Result<(), ReqlError> {
     let Acknowledgement { written, durable } = acknowledgement;
     if engine.durable() < durable {
         reached(|done| engine.when_durable(durable, done)).await?;
@@ -34,7 +31,7 @@ pub(crate) async fn wait_for_log(
 }
 
 /// The error of a query whose staged write has failed. It is the same as if the query had waited for the write.
-pub(crate) fn not_applied(error: StorageError) -> ReqlError {
+pub fn not_applied(error: StorageError) -> ReqlError {
     match TableError::from(error) {
         error if error.is_outcome_unknown() => ReqlError::op_indeterminate(error.to_string()),
         error if error.is_unavailable() => ReqlError::op_failed(error.to_string()),
@@ -43,7 +40,7 @@ pub(crate) fn not_applied(error: StorageError) -> ReqlError {
 }
 
 /// Appends a staged write, and waits until it is applied.
-pub(crate) async fn apply(engine: &dyn Engine, write: StagedWrite) -> Result<(), ReqlError> {
+pub async fn apply(engine: &dyn Engine, write: StagedWrite) -> Result<(), ReqlError> {
     let (done, applied) = oneshot::channel();
     // The receiver is gone if the connection was closed.
     write.append(engine, Box::new(move |result| drop(done.send(result))));

@@ -6,11 +6,13 @@ use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime};
 
 use parking_lot::Mutex;
+use photondb_storage::Engine;
 use tokio::sync::watch;
 use tokio::time::{MissedTickBehavior, interval};
 
 use crate::context::Context;
 use crate::metrics::{LATENCY_BOUNDS_US, ProtocolMetrics, QueryKind};
+use crate::process::ProcessState;
 
 /// Time between measurements.
 const PERIOD: Duration = Duration::from_secs(60);
@@ -93,8 +95,9 @@ pub(crate) async fn measure(context: Arc<Context>, mut stopping: watch::Receiver
         let measured = Arc::clone(&context);
         // The statistics of the engine may wait for a write to the log.
         let taken = context.workers.run(move || {
-            let (totals, levels) = read(&measured);
-            measured.activity.history.add(Instant::now(), totals, levels);
+            let Some(database) = measured.backend.database() else { return };
+            let (totals, levels) = read(&measured.process, database.engine.as_ref());
+            measured.process.activity.history.add(Instant::now(), totals, levels);
         });
         if let Err(error) = taken.await {
             tracing::debug!(%error, "no measurement was taken");
@@ -102,9 +105,9 @@ pub(crate) async fn measure(context: Arc<Context>, mut stopping: watch::Receiver
     }
 }
 
-fn read(context: &Context) -> (Totals, Levels) {
-    let engine = context.engine.statistics();
-    let protocols = context.metrics.protocols();
+fn read(process: &ProcessState, engine: &dyn Engine) -> (Totals, Levels) {
+    let engine = engine.statistics();
+    let protocols = process.metrics.protocols();
     let sum = |count: fn(&ProtocolMetrics) -> u64| -> u64 {
         protocols.iter().map(|(_, metrics)| count(metrics)).sum()
     };
@@ -123,9 +126,9 @@ fn read(context: &Context) -> (Totals, Levels) {
         disk_written_bytes: engine.disk_written_bytes,
     };
     let levels = Levels {
-        connections: context.activity.connections() + sum(|metrics| metrics.connections.now()),
+        connections: sum(|metrics| metrics.connections.now()),
         feeds: sum(|metrics| metrics.feeds.now()),
-        query_memory_bytes: context.sources.memory.used_bytes() as u64,
+        query_memory_bytes: process.memory.used_bytes() as u64,
         cache_bytes: engine.cache_bytes,
         disk_bytes: engine.data_bytes + engine.log_bytes,
     };

@@ -127,7 +127,7 @@ fn of_members(members: &[ClusterMember]) -> Vec<Issue> {
 /// `admin` has no password, and the server accepts connections from other machines.
 fn open_admin(sources: &Sources) -> Option<Issue> {
     let is_open = sources.catalog.state().user("admin").is_some_and(|admin| !admin.has_password);
-    let listeners = sources.listeners.read();
+    let listeners = sources.process.listeners.read();
     let mut reachable = listeners.addresses.iter().filter(|address| !address.ip().is_loopback()).peekable();
     reachable.peek().filter(|_| is_open)?;
     Some(Issue {
@@ -161,9 +161,9 @@ fn of_disk(room: DiskSpace) -> Option<Issue> {
 /// The cache and the queries may need more memory than the machine has, so that the system may kill
 /// the process.
 fn of_memory(sources: &Sources) -> Option<Issue> {
-    let machine = sources.process.memory_megabytes?;
+    let machine = sources.process.facts.memory_megabytes?;
     let cache = (sources.cache_bytes() >> 20) as f64;
-    let queries = (sources.memory.limits().total_bytes_max >> 20) as f64;
+    let queries = (sources.process.memory.limits().total_bytes_max >> 20) as f64;
     (cache + queries > machine).then(|| Issue {
         kind: "too_little_memory",
         is_critical: false,

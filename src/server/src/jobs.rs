@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Instant;
 
 use bytes::Bytes;
@@ -37,24 +36,23 @@ pub struct Jobs {
     pub slow: SlowQueries,
 }
 
-/// The number of the next query. A server of a cluster has several databases, whose queries need different numbers.
-static NEXT: AtomicU64 = AtomicU64::new(0);
-
 #[derive(Debug, Default)]
 struct State {
+    /// The number of the next query.
+    next: u64,
     running: BTreeMap<u64, Job>,
 }
 
 /// Removes the query from the list when dropped.
 #[derive(Debug)]
-pub(crate) struct JobGuard {
+pub struct JobGuard {
     jobs: Arc<Jobs>,
     number: u64,
 }
 
 impl Jobs {
     /// Adds a query.
-    pub(crate) fn begin(
+    pub fn begin(
         self: &Arc<Self>,
         principal: Principal,
         query: Bytes,
@@ -62,7 +60,8 @@ impl Jobs {
         memory: Arc<MemoryUse>,
     ) -> JobGuard {
         let mut state = self.state.lock();
-        let number = NEXT.fetch_add(1, Ordering::Relaxed);
+        let number = state.next;
+        state.next += 1;
         let started = Instant::now();
         state.running.insert(number, Job { number, principal, query, started, memory, cancel });
         JobGuard { jobs: Arc::clone(self), number }

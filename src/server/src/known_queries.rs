@@ -19,7 +19,7 @@ use crate::limits::{INLINE_QUERY_BYTES_MAX, KNOWN_QUERIES_MAX, QUERIES_PER_LESSO
 const START: &[u8] = b"[1,";
 
 /// A query whose plan is cached.
-pub(crate) struct KnownQuery {
+pub struct KnownQuery {
     shape: Shape,
     pub(crate) plan: PreparedQuery,
     pub(crate) noreply: bool,

@@ -1,4 +1,7 @@
-//! The server: connections, cursors, protocols and system tables.
+//! What all protocols share: databases, listeners, logins, sessions, limits and system tables.
+//!
+//! A [`Server`] serves a list of [`Listener`]s. Their protocols use the module [`protocol`], whose queries a [`Backend`]
+//! runs: on the [`database`] of a single server, or in a cluster.
 //!
 //! Invariants:
 //!
@@ -7,69 +10,62 @@
 //! * If a query panics, only this query fails.
 //! * Nothing blocks a thread of the async runtime; work that may block runs on [`Workers`].
 //! * The response to a write is sent only when the write has the requested durability.
-//! * When a connection ends, so do its queries, cursors and feeds.
+//! * When a session ends, so do its queries, cursors and feeds.
 //!
-//! The driver protocol is implemented here; other protocols use the module [`protocol`].
-//!
-//! Does not know about: how queries are evaluated, how documents are stored, other protocols, the
-//! command line.
+//! Does not know about: how queries are evaluated, how documents are stored, any protocol of clients, which server leads
+//! a cluster, the command line.
 
 pub mod access;
-mod admission;
+pub mod admission;
 mod audit;
+mod backend;
 pub mod backups;
-mod batch;
+pub mod batch;
 mod box_future;
-mod coalescing;
 mod configuration_log;
 mod context;
+pub mod database;
 mod disclosure;
-mod driver_protocol;
-mod durability;
+pub mod durability;
 mod error;
-mod fence;
-mod gateway;
 mod history;
-mod inner_port;
 pub mod issues;
 mod jobs;
 mod known_queries;
 pub mod limits;
-pub mod listen;
+mod listener;
 mod log_book;
 pub mod metrics;
-mod outbox;
 mod peers;
-mod pipe;
-mod places;
+mod permits;
+mod process;
 pub mod protocol;
 pub mod query_log;
-mod query_runner;
-mod relayed;
+pub mod query_runner;
+pub mod records;
 mod server;
-mod session;
 mod slow_queries;
+mod sockets;
 mod system;
 pub mod tls;
 mod workers;
 
-pub use audit::{AuditEvent, AuditLog, AuditObserver};
+pub use audit::{AuditEvent, AuditLog};
+pub use backend::{Backend, ClusterAccess, HttpRelay, LocalBackend};
 pub use box_future::BoxFuture;
-pub use configuration_log::ConfigurationLog;
-pub use context::{Activity, Context, SERVER_VERSION};
-pub use disclosure::{RecordedQuery, without_secrets};
-pub use driver_protocol::DRIVER_PROTOCOL;
+pub use context::Context;
+pub use disclosure::RecordedQuery;
 pub use error::ServerError;
-pub use gateway::ticket_of;
-pub use inner_port::connect;
-pub use jobs::{Job, Jobs};
+pub use jobs::{Job, JobGuard, Jobs};
 pub use known_queries::{run_known, run_unknown};
+pub use listener::{AllowedNetworks, BoundListener, Listener};
 pub use log_book::{LogBook, LogMessage};
-pub use peers::{BackfillJob, Peers, ReplicaProgress, Replication, ShardState};
+pub use peers::{BackfillJob, Peers, ReplicaProgress, ShardState};
 pub use photondb_storage::Statistics as EngineStatistics;
-pub use pipe::Pipe;
-pub use places::Places;
-pub use relayed::{Relayed, relay_for};
-pub use server::{Server, ServerOptions};
-pub use system::{ListenerFacts, MeasureDisk, ProcessFacts, Sources, SystemCatalog, permissions_of};
+pub use process::{Activity, ListenerFacts, ProcessFacts, ProcessState};
+pub use server::Server;
+pub use system::{MeasureDisk, Sources, SystemCatalog, audit_records, permissions_of};
 pub use workers::{Workers, guarded};
+
+/// The version that drivers receive. They expect a version number of RethinkDB.
+pub const SERVER_VERSION: &str = "2.4.4";

@@ -7,14 +7,6 @@ use photondb_catalog::{ClusterMember, Principal, ServerId, State, Table};
 use photondb_datum::Datum;
 use uuid::Uuid;
 
-/// The state of a cluster, as its leader sees it, or a server that has lost the majority.
-pub struct Replication {
-    /// The Raft term, which every election increases. `None` without a leader.
-    pub term: Option<u64>,
-    /// All members, including the leader.
-    pub servers: Vec<ReplicaProgress>,
-}
-
 /// How well a server follows the leader.
 pub struct ReplicaProgress {
     /// The server.
@@ -61,8 +53,11 @@ pub trait Peers: Send + Sync {
     /// the state of the others. May block.
     fn leader_rows(&self, table: &str, format: IdentifierFormat) -> Option<Vec<Datum>>;
 
+    /// The Raft term of the leader, which every election increases. `None` without a leader.
+    fn term(&self) -> Option<u64>;
+
     /// The state of all servers, if this one leads or has lost the majority.
-    fn replication(&self) -> Option<Replication>;
+    fn replication(&self) -> Vec<ReplicaProgress>;
 
     /// The state of each shard of a table. Empty if all servers have all of its documents.
     fn shards(&self, state: &State, table: &Table) -> Vec<ShardState>;
@@ -91,7 +86,4 @@ pub trait Peers: Send + Sync {
 
     /// Since when this server has been connected to the others.
     fn connected_since(&self) -> SystemTime;
-
-    /// Number of drivers that are connected to this server. Their queries may run on another one.
-    fn clients(&self) -> u64;
 }

@@ -19,6 +19,7 @@ use photondb_storage::{Acknowledgement, StagedWrite};
 use crate::admission::Admitted;
 use crate::batch::BatchLimits;
 use crate::context::Context;
+use crate::database::OpenDatabase;
 use crate::known_queries::{self, KnownQuery};
 use crate::limits::{INLINE_BUDGET, INLINE_QUERY_BYTES_MAX};
 use crate::metrics::{ProtocolMetrics, QueryKind};
@@ -27,15 +28,19 @@ use crate::workers::guarded;
 
 /// Runs the queries of one client.
 #[derive(Clone)]
-pub(crate) struct QueryRunner {
-    pub(crate) context: Arc<Context>,
-    pub(crate) principal: Principal,
+pub struct QueryRunner {
+    /// The state that all connections of the server share.
+    pub context: Arc<Context>,
+    /// The database on which the queries run.
+    pub database: Arc<OpenDatabase>,
+    /// On whose behalf they run.
+    pub principal: Principal,
     /// The counters of the client's protocol.
-    pub(crate) metrics: Arc<ProtocolMetrics>,
+    pub metrics: Arc<ProtocolMetrics>,
 }
 
 /// A query that has been read, and how it runs.
-pub(crate) enum ReadyQuery {
+pub enum ReadyQuery {
     /// A short query with a cached plan, and its values.
     Known(Arc<KnownQuery>, Bindings),
     /// A short query without a cached plan.
@@ -45,10 +50,10 @@ pub(crate) enum ReadyQuery {
 }
 
 /// Where a query begins.
-pub(crate) enum Start {
+pub enum Start {
     /// On the thread of its connection.
     Inline,
-    /// The same, with a write that other servers have to store.
+    /// On the thread of its connection, with a write that other servers have to store.
     Staged,
     /// On a worker, because it may take long.
     OnWorker,
@@ -56,13 +61,13 @@ pub(crate) enum Start {
 
 impl ReadyQuery {
     /// Finds the cached plan of a query in its wire form, before the query is decoded.
-    pub(crate) fn recognize(wire: &[u8]) -> Option<Self> {
+    pub fn recognize(wire: &[u8]) -> Option<Self> {
         known_queries::recognize(wire).map(|(query, bindings)| Self::Known(query, bindings))
     }
 
     /// Decides how a decoded query runs. Caches the plans of short ones.
-    pub(crate) fn new(query: Box<StartQuery>, wire: &[u8], context: &Context) -> Self {
-        if wire.len() > INLINE_QUERY_BYTES_MAX || !context.executor.is_cheap(&query) {
+    pub fn new(query: Box<StartQuery>, wire: &[u8], database: &OpenDatabase) -> Self {
+        if wire.len() > INLINE_QUERY_BYTES_MAX || !database.executor.is_cheap(&query) {
             return Self::Long(query);
         }
         match known_queries::learn(&query, wire) {
@@ -72,9 +77,9 @@ impl ReadyQuery {
     }
 
     /// Where the query begins.
-    pub(crate) fn start(&self, context: &Context) -> Start {
+    pub fn start(&self, database: &OpenDatabase) -> Start {
         match self {
-            Self::Known(known, _) if known.writes && context.engine.is_replicated() => Start::Staged,
+            Self::Known(known, _) if known.writes && database.engine.is_replicated() => Start::Staged,
             Self::Known(..) | Self::Short(_) => Start::Inline,
             Self::Long(_) => Start::OnWorker,
         }
@@ -98,7 +103,7 @@ impl ReadyQuery {
     }
 
     /// Whether the client wants no response.
-    pub(crate) fn noreply(&self) -> bool {
+    pub fn noreply(&self) -> bool {
         match self {
             Self::Known(known, _) => known.noreply,
             Self::Short(query) | Self::Long(query) => query.flag("noreply", false),
@@ -106,7 +111,7 @@ impl ReadyQuery {
     }
 
     /// The sizes of batches.
-    pub(crate) fn limits(&self) -> BatchLimits {
+    pub fn limits(&self) -> BatchLimits {
         match self {
             Self::Known(known, _) => known.limits,
             Self::Short(query) | Self::Long(query) => BatchLimits::of(query),
@@ -116,21 +121,21 @@ impl ReadyQuery {
 
 impl QueryRunner {
     /// Counts a query. Fails if the user or the address has sent too many.
-    pub(crate) fn count(&self) -> Result<(), ReqlError> {
-        self.context.activity.count_query();
+    pub fn count(&self) -> Result<(), ReqlError> {
+        self.context.process.activity.count_query();
         self.context.access.check_query(&self.principal)
     }
 
     /// Runs a short query on this thread. `respond` reads the first rows and creates the response.
     /// Returns `None` if that takes too long. The query has changed nothing then.
-    pub(crate) fn run_short<T>(
+    pub fn run_short<T>(
         &self,
         query: ReadyQuery,
         wire: &[u8],
         cancel: &Cancel,
         respond: impl FnOnce(Answer) -> Result<T, Failure>,
     ) -> Option<Result<T, Failure>> {
-        let executor = &self.context.executor;
+        let executor = &self.database.executor;
         let work = || respond(query.run(executor, self.principal.clone(), cancel.clone(), Arc::default())?);
         let logged = LoggedQuery::begin(wire);
         let result = run_inline(INLINE_BUDGET, || guarded(work).unwrap_or_else(failure)).ok()?;
@@ -142,7 +147,7 @@ impl QueryRunner {
 
     /// [`QueryRunner::run_short`] for a query that may stage a write. The caller must append that write, and hold back
     /// the response until it is applied.
-    pub(crate) fn run_staged<T>(
+    pub fn run_staged<T>(
         &self,
         query: ReadyQuery,
         wire: &[u8],
@@ -155,7 +160,7 @@ impl QueryRunner {
 
     /// Runs a query on a worker, where it is listed as a job. `respond` reads the first rows and
     /// creates the response.
-    pub(crate) async fn run_long<T: Send + 'static>(
+    pub async fn run_long<T: Send + 'static>(
         &self,
         query: ReadyQuery,
         wire: Bytes,
@@ -166,13 +171,13 @@ impl QueryRunner {
         let memory = Arc::<MemoryUse>::default();
         let principal = self.principal.clone();
         let cancel = cancel.clone();
-        let jobs = &self.context.jobs;
+        let jobs = &self.context.process.jobs;
         let job = jobs.begin(principal.clone(), wire.clone(), cancel.clone(), Arc::clone(&memory));
-        let context = Arc::clone(&self.context);
+        let database = Arc::clone(&self.database);
         let work = move || {
             let (_job, _admitted) = (job, admitted);
             let logged = LoggedQuery::begin(&wire);
-            let result = query.run(&context.executor, principal.clone(), cancel, memory).and_then(respond);
+            let result = query.run(&database.executor, principal.clone(), cancel, memory).and_then(respond);
             if let Some(logged) = logged {
                 logged.end(principal.user(), result.as_ref().err());
             }
@@ -182,14 +187,14 @@ impl QueryRunner {
     }
 
     /// Adds a finished query to the metrics.
-    pub(crate) fn record(&self, kind: QueryKind, rows: usize, elapsed: Duration) {
+    pub fn record(&self, kind: QueryKind, rows: usize, elapsed: Duration) {
         self.metrics.record(kind, elapsed);
         self.metrics.rows.add(rows);
     }
 }
 
 /// Decodes a short query again, because it has to run on a worker.
-pub(crate) fn decode_again(wire: &[u8]) -> Result<ReadyQuery, ReqlError> {
+pub fn decode_again(wire: &[u8]) -> Result<ReadyQuery, ReqlError> {
     match decode_query(wire)? {
         Query::Start(query) => Ok(ReadyQuery::Long(query)),
         _ => Err(ReqlError::internal("A short query is not a query of the type START.")),
@@ -198,6 +203,6 @@ pub(crate) fn decode_again(wire: &[u8]) -> Result<ReadyQuery, ReqlError> {
 
 /// The result of a query that panicked or was not started. It has no writes whose durability the response
 /// must wait for.
-pub(crate) fn failure<T>(error: ReqlError) -> Result<T, Failure> {
+pub fn failure<T>(error: ReqlError) -> Result<T, Failure> {
     Err(Failure { error, acknowledgement: Acknowledgement::default() })
 }

@@ -1,33 +1,65 @@
 //! What servers accept from members and from proxies.
 
 use std::net::Ipv4Addr;
+use std::pin::Pin;
 use std::sync::Arc;
 
+use bytes::Bytes;
 use quinn::ConnectionError;
 use tokio::runtime::Runtime;
+use uuid::Uuid;
 
 use super::*;
 use crate::certificates::{AUTHORITY_VALID, Authority, Identity, RENEWAL_AGE};
 use crate::endpoints::Dialer;
 use crate::frames;
+use crate::host::{Evacuation, Host};
 use crate::mesh::{Mesh, MeshOptions};
+use crate::relay::IncomingRelay;
 
 /// The certificate of a proxy, and the one that earlier versions gave to proxies.
 fn proxies(authority: &Authority) -> [Identity; 2] {
     [authority.proxy(), authority.issue(AUTHORITY_VALID)].map(|identity| identity.expect("a certificate"))
 }
 
+/// Echoes the requests of peers, and does nothing else.
+struct Echo;
+
+impl Host for Echo {
+    fn handle_request(&self, request: &[u8]) -> Option<Vec<u8>> {
+        Some(request.to_vec())
+    }
+
+    fn handle_shard_message(&self, _from: Uuid, _message: Bytes) -> Option<Vec<u8>> {
+        None
+    }
+
+    fn can_take_replicas(&self, _server: Uuid) -> bool {
+        false
+    }
+
+    fn is_backfilling(&self) -> bool {
+        false
+    }
+
+    fn evacuate(&self, _server: Uuid) -> Evacuation {
+        Evacuation::Done
+    }
+
+    fn finish_upgrade(&self) -> Option<Result<bool, String>> {
+        None
+    }
+
+    fn serve_relay(&self, _relay: IncomingRelay) -> Pin<Box<dyn Future<Output = ()> + Send + '_>> {
+        Box::pin(async {})
+    }
+}
+
 /// A server that echoes the requests of peers, and its address.
 fn server(credentials: Credentials) -> (Arc<Mesh>, String) {
-    let mesh = Mesh::open(MeshOptions {
-        addresses: vec![Ipv4Addr::LOCALHOST.into()],
-        port: 0,
-        credentials,
-        connect: Arc::new(|_, _, _| None),
-        announce: Arc::new(|_, _| Box::new(())),
-    });
+    let mesh = Mesh::open(MeshOptions { addresses: vec![Ipv4Addr::LOCALHOST.into()], port: 0, credentials });
     let mesh = mesh.expect("it listens");
-    mesh.set_answerer(Some(Arc::new(|request| Some(request.to_vec()))));
+    mesh.set_host(Some(Arc::new(Echo)));
     let address = format!("127.0.0.1:{}", mesh.port());
     (mesh, address)
 }
@@ -58,7 +90,7 @@ fn roles_follow_from_names_and_lifetimes() {
 #[test]
 fn proxies_only_open_streams_for_calls_and_clients() {
     let allowed: Vec<u8> = (0..=u8::MAX).filter(|kind| PeerRole::Proxy.may_open(*kind)).collect();
-    assert_eq!(allowed, [kind::CALLS, kind::DRIVER, kind::HTTP]);
+    assert_eq!(allowed, b"CHLdfhq");
 }
 
 #[test]
@@ -68,7 +100,7 @@ fn requests_and_raft_messages_of_proxies_are_refused() {
         let member = authority.clone().into_credentials().expect("a member");
         let (_mesh, address) = server(member.clone());
         let ask = async |dialer: &Dialer| {
-            let ((mut output, mut input), _) = dialer.stream(&address, kind::QUESTION).await.ok()?;
+            let ((mut output, mut input), _) = dialer.stream(&address, kind::REQUEST).await.ok()?;
             frames::write(&mut output, b"request").await.ok()?;
             frames::read(&mut input).await
         };

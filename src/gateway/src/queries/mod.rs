@@ -12,7 +12,7 @@ use photondb_wire::gateway::{RequestKind, error_code, is_of_feed, response_type}
 use photondb_wire::{Frame, ResponseType, ResponseWriter, Token, write_error, write_frame};
 
 use crate::effects::{Effects, effects, is_noreply};
-use crate::places::is_feed;
+use crate::routing::is_feed;
 use open_query::{OpenQuery, State};
 
 /// Maximum number and size of the requests that have not been sent. Then the client has to wait.
@@ -330,7 +330,7 @@ impl Queries {
                     self.waiting.push(Frame { token, body: request.clone() });
                     self.waiting.extend((1..query.wanted).map(|_| Frame { token, body: CONTINUE }));
                 }
-                Effects::Some => fail(query.wanted, ReqlError::op_indeterminate(OUTCOME_UNKNOWN)),
+                Effects::Some => fail(query.wanted, outcome_unknown()),
                 Effects::Local => fail(query.wanted, ReqlError::op_failed(NOT_REPEATED)),
             },
             State::Ended => {
@@ -387,9 +387,14 @@ fn is_wait(request: &[u8]) -> bool {
 }
 
 /// The error for a request that has waited for a leader in vain.
-fn no_leader(request: &[u8]) -> ReqlError {
+pub fn no_leader(request: &[u8]) -> ReqlError {
     let operation = if effects(request) == Effects::Some { "write" } else { "read" };
     ReqlError::op_failed(format!("Cannot perform {operation}: {NO_QUORUM} {NO_LEADER}"))
+}
+
+/// The error for a write whose answer was lost with the leader.
+pub fn outcome_unknown() -> ReqlError {
+    ReqlError::op_indeterminate(OUTCOME_UNKNOWN)
 }
 
 fn lost_rows(is_feed: bool) -> ReqlError {

@@ -114,10 +114,6 @@ impl Servers for Fake {
         open(&self.leaders, ticket)
     }
 
-    fn has_feeds(&self) -> bool {
-        true
-    }
-
     async fn feeds(&self, _client: SocketAddr, ticket: &[u8]) -> Link {
         open(&self.feeds, ticket)
     }

@@ -91,7 +91,7 @@ impl FromRequestParts<Arc<Shared>> for AdminBackups {
                 "Only the user `admin` may use backups, because they contain all tables, users and permissions.",
             ));
         }
-        let backups = shared.context.sources.backups.clone();
+        let backups = shared.database().sources.backups.clone();
         backups.map(Self).ok_or_else(|| {
             HttpError::not_found("This server has no backups, because its data is only in memory.")
         })

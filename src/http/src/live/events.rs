@@ -21,7 +21,7 @@ use super::ChannelBody;
 use super::feed::{LiveFeed, LiveRows};
 use super::resume::{Claimed, LiveFeeds};
 use crate::caller::Caller;
-use crate::endpoint::{Shared, stopped};
+use crate::endpoint::Shared;
 use crate::error::HttpError;
 use crate::extract::QueryParameters;
 use crate::limits::{HEARTBEAT_INTERVAL, STREAM_PARTS_MAX};
@@ -62,7 +62,7 @@ pub(crate) async fn changes(
     }
     let restart = parameters.restart;
     let Prepared { query, source, .. } =
-        parameters.into_request()?.prepare(&shared.context.executor.parse_budget())?;
+        parameters.into_request()?.prepare(&shared.context.parse_budget())?;
     check_reads_only(&query.query().ast)?;
     let wire = query.wire().clone();
     let live = &shared.endpoint.live;
@@ -140,14 +140,13 @@ struct EventStream {
 impl EventStream {
     async fn run(self, mut feed: LiveFeed, mut claimed: Claimed, restarted: bool) {
         let live = Arc::clone(&self.shared.endpoint.live);
-        let mut stopping = self.shared.stopping.clone();
         let mut heartbeat = interval(HEARTBEAT_INTERVAL);
         let mut part = self.opening(&live, &feed, restarted);
         loop {
             let sent = tokio::select! {
                 sent = feed.hold(self.out.send(Ok(part))) => sent.is_ok(),
                 claimant = claimed.wait() => return hand_over(feed, claimant),
-                () = stopped(&mut stopping) => return live.end(feed.id),
+                () = self.shared.server.stopped() => return live.end(feed.id),
             };
             if !sent {
                 return live.keep(feed, claimed);
@@ -157,7 +156,7 @@ impl EventStream {
                 _ = heartbeat.tick() => None,
                 () = self.out.closed() => return live.keep(feed, claimed),
                 claimant = claimed.wait() => return hand_over(feed, claimant),
-                () = stopped(&mut stopping) => return live.end(feed.id),
+                () = self.shared.server.stopped() => return live.end(feed.id),
             };
             let written = match rows {
                 None if !self.shared.context.logins.holds(&self.caller.identity) => return live.end(feed.id),

@@ -18,7 +18,7 @@ use tokio_tungstenite::tungstenite::error::ProtocolError;
 use super::message::{self, ClientMessage};
 use super::socket_query::{Request, SocketQuery};
 use crate::caller::Caller;
-use crate::endpoint::{Shared, stopped};
+use crate::endpoint::Shared;
 use crate::error::HttpError;
 use crate::limits::{
     BODY_BYTES_MAX, QUERIES_PER_SOCKET_MAX, SOCKET_CLOSE_TIMEOUT, SOCKET_MESSAGES_MAX, SOCKET_PING_INTERVAL,
@@ -115,7 +115,6 @@ impl Connection {
     }
 
     async fn run(&mut self, socket: &mut WebSocket) -> End {
-        let mut stopping = self.shared.stopping.clone();
         let mut ping = interval(SOCKET_PING_INTERVAL);
         let mut last_received = Instant::now();
         loop {
@@ -155,7 +154,7 @@ impl Connection {
                         return End::Lost;
                     }
                 }
-                () = stopped(&mut stopping) => {
+                () = self.shared.server.stopped() => {
                     return End::Ours(close_code::AWAY, "The server is shutting down.");
                 }
             }

@@ -90,7 +90,7 @@ impl SocketQuery {
     async fn answer(&mut self, message: QueryMessage) -> Result<(), Outcome> {
         let began = Instant::now();
         let QueryMessage { request, resume, restart, .. } = message;
-        let budget = self.shared.context.executor.parse_budget();
+        let budget = self.shared.context.parse_budget();
         let decode = move || request.prepare(&budget);
         let decoded = self.shared.context.workers.run(decode).await.map_err(HttpError::from)?;
         let Prepared { query, source, explain } = decoded?;

@@ -1,14 +1,16 @@
-//! Metrics of the servers of a cluster, as its leader sees them.
+//! Metrics of the servers of a cluster, as its leader sees them. Followers ask it.
 
 use photondb_base::IdentifierFormat;
 use photondb_datum::Datum;
-use photondb_server::{Context, ReplicaProgress, Replication};
+use photondb_server::Peers;
+use photondb_server::database::OpenDatabase;
 
 use super::families::Families;
 
 /// Adds the state of each server, and how many queries it has run. There are none outside of a cluster.
-pub(super) fn collect(context: &Context, families: &mut Families) {
-    for (server, queries) in queries(context) {
+pub(super) fn collect(database: &OpenDatabase, families: &mut Families) {
+    let Some(peers) = database.sources.process.peers() else { return };
+    for (server, queries) in queries(database, peers.as_ref()) {
         families.counter(
             "photondb_server_queries_total",
             "Queries that a server of the cluster has run since it started.",
@@ -16,49 +18,66 @@ pub(super) fn collect(context: &Context, families: &mut Families) {
             queries,
         );
     }
-    let peers = context.sources.peers.read().clone();
-    let Some(Replication { term: Some(term), servers }) = peers.and_then(|peers| peers.replication()) else {
-        return;
-    };
+    let Some(term) = peers.term() else { return };
     families.gauge(
         "photondb_cluster_term",
         "The Raft term, which every election increases.",
         &[],
         term as f64,
     );
-    for ReplicaProgress { member, behind, round_trip, .. } in servers {
-        let labels = [("server", member.name.as_str())];
-        let gauges = [
-            (
-                "photondb_server_connected",
-                "Whether the leader of the cluster reaches a server.",
-                member.is_connected,
-            ),
-            ("photondb_server_full", "Whether the disk of a server of the cluster is full.", member.is_full),
-            ("photondb_server_leader", "Whether a server leads the cluster.", member.is_leader),
-        ];
-        for (name, help, value) in gauges {
-            families.gauge(name, help, &labels, f64::from(u8::from(value)));
-        }
-        if let Some(behind) = behind {
-            let help = "Committed changes that a server of the cluster has not stored yet.";
-            families.gauge("photondb_server_lag_changes", help, &labels, behind as f64);
-        }
-        if let Some(time) = round_trip {
-            let help = "Round-trip time between the leader and another server.";
-            families.gauge("photondb_server_round_trip_seconds", help, &labels, time.as_secs_f64());
-        }
+    let rows = match database.sources.is_read_replica {
+        true => peers.leader_rows(REPLICATION, IdentifierFormat::Name),
+        false => database.system_tables.rows_for_follower(REPLICATION, IdentifierFormat::Name),
+    };
+    rows.unwrap_or_default().iter().for_each(|row| member(row, families));
+}
+
+/// The system table that describes the members.
+const REPLICATION: &str = "replication";
+
+/// Adds the metrics for a row of that table.
+fn member(row: &Datum, families: &mut Families) {
+    let (Some(Datum::String(name)), Some(Datum::String(state))) = (row.get("name"), row.get("state")) else {
+        return;
+    };
+    let flag = |is_set: bool| Some(f64::from(u8::from(is_set)));
+    let number = |field: &str| row.get(field)?.as_number();
+    let gauges = [
+        (
+            "photondb_server_connected",
+            "Whether the leader of the cluster reaches a server.",
+            flag(state.as_str() != "unreachable"),
+        ),
+        (
+            "photondb_server_full",
+            "Whether the disk of a server of the cluster is full.",
+            flag(state.as_str() == "full"),
+        ),
+        ("photondb_server_leader", "Whether a server leads the cluster.", flag(state.as_str() == "leader")),
+        (
+            "photondb_server_lag_changes",
+            "Committed changes that a server of the cluster has not stored yet.",
+            number("behind"),
+        ),
+        (
+            "photondb_server_round_trip_seconds",
+            "Round-trip time between the leader and another server.",
+            number("round_trip_sec"),
+        ),
+    ];
+    for (metric, help, value) in gauges {
+        value.into_iter().for_each(|value| families.gauge(metric, help, &[("server", name.as_str())], value));
     }
 }
 
-/// The names of the connected servers, with the numbers of their queries.
-fn queries(context: &Context) -> Vec<(String, f64)> {
-    let Some(peers) = context.sources.peers.read().clone() else { return Vec::new() };
-    let own = (context.catalog.state().server().name.to_string(), context.sources.queries_total() as f64);
+/// The name of this server with the number of its queries. The leader adds those of its followers.
+fn queries(database: &OpenDatabase, peers: &dyn Peers) -> Vec<(String, f64)> {
+    let name = database.catalog.state().server().name.to_string();
+    let own = (name, database.sources.process.activity.queries_total() as f64);
     let of_server = |row: Datum| {
         let queries = row.get("query_engine")?.get("queries_total")?.as_number()?;
         Some((row.get("server")?.as_str()?.to_owned(), queries))
     };
-    let others = peers.rows("stats", IdentifierFormat::Name).into_iter().filter_map(of_server);
-    std::iter::once(own).chain(others).collect()
+    let followers = peers.rows("stats", IdentifierFormat::Name).into_iter().filter_map(of_server);
+    std::iter::once(own).chain(followers).collect()
 }

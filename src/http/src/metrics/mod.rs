@@ -20,14 +20,19 @@ use crate::endpoint::{HttpEndpoint, Shared};
 use crate::error::HttpError;
 use families::Families;
 
-/// Returns all metrics.
+/// Returns all metrics of this server.
 pub(crate) async fn metrics(
     State(shared): State<Arc<Shared>>,
     _caller: Caller,
 ) -> Result<Response, HttpError> {
-    let collector = Arc::clone(&shared);
+    respond(shared).await
+}
+
+/// Returns the metrics to a request that has been authenticated.
+pub(crate) async fn respond(shared: Arc<Shared>) -> Result<Response, HttpError> {
+    let workers = shared.context.workers.clone();
     // Runs on a worker because the numbers of tables are read from their trees.
-    let text = shared.context.workers.run(move || collect(&collector)).await??;
+    let text = workers.run(move || collect(&shared)).await??;
     Ok(([(CONTENT_TYPE, TEXT_FORMAT)], text).into_response())
 }
 
@@ -37,13 +42,15 @@ fn collect(shared: &Shared) -> Result<String, HttpError> {
     protocols(context, &mut families);
     refusals(&context.access, &mut families);
     live(&shared.endpoint, context, &mut families);
-    storage::engine(&context.engine.statistics(), &mut families);
-    storage::log(context, &mut families);
-    storage::tables(context, &mut families);
-    storage::backups(context, &mut families);
-    storage::issues(context, &mut families);
     process::collect(context, &mut families);
-    cluster::collect(context, &mut families);
+    if let Some(database) = context.backend.database() {
+        storage::engine(&database.engine.statistics(), &mut families);
+        storage::log(&database, &mut families);
+        storage::tables(&database, &mut families);
+        storage::backups(&database, &mut families);
+        storage::issues(&database, &mut families);
+        cluster::collect(&database, &mut families);
+    }
     families.encode().map_err(|error| {
         HttpError::new(
             axum::http::StatusCode::INTERNAL_SERVER_ERROR,
@@ -55,7 +62,7 @@ fn collect(shared: &Shared) -> Result<String, HttpError> {
 
 /// Adds the metrics of each protocol.
 fn protocols(context: &Context, families: &mut Families) {
-    for (protocol, counts) in context.metrics.protocols() {
+    for (protocol, counts) in context.process.metrics.protocols() {
         for kind in QueryKind::ALL {
             let latencies = counts.latencies(kind);
             let labels = [("door", protocol), ("kind", kind.name())];
@@ -85,10 +92,7 @@ fn protocols(context: &Context, families: &mut Families) {
             counts.queries.now() as f64,
         );
         families.gauge("photondb_feeds_open", "Open changefeeds.", &labels, counts.feeds.now() as f64);
-        let (now, total) = match protocol {
-            "driver" => (context.activity.connections(), context.activity.connections_total()),
-            _ => (counts.connections.now(), counts.connections.total()),
-        };
+        let (now, total) = (counts.connections.now(), counts.connections.total());
         families.gauge("photondb_connections", "Open connections.", &labels, now as f64);
         // OpenMetrics treats a counter and a gauge whose names differ only by `_total` as one
         // metric. Both names are already used by monitoring, so this one is not declared as a
@@ -135,10 +139,10 @@ fn live(endpoint: &HttpEndpoint, context: &Context, families: &mut Families) {
     gauge(
         "photondb_feed_queue_bytes",
         "Size of changes that are queued for slow readers, in bytes.",
-        context.feeds.queued_bytes(),
+        context.backend.queued_feed_bytes(),
     );
-    let jobs = context.sources.running_queries().len();
+    let jobs = context.process.jobs.list().len();
     gauge("photondb_queries_running", "Queries running on worker threads.", jobs);
     gauge("photondb_workers_idle", "Idle worker threads.", context.workers.idle());
-    gauge("photondb_query_memory_bytes", "Memory of running queries.", context.sources.memory.used_bytes());
+    gauge("photondb_query_memory_bytes", "Memory of running queries.", context.process.memory.used_bytes());
 }

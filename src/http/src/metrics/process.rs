@@ -14,7 +14,7 @@ const USER_TIME_FIELD: usize = 11;
 
 /// Adds CPU time, memory and open files. Values that the system does not provide are left out.
 pub(super) fn collect(context: &Context, families: &mut Families) {
-    let started = context.activity.started_at().duration_since(UNIX_EPOCH).unwrap_or_default();
+    let started = context.process.activity.started_at().duration_since(UNIX_EPOCH).unwrap_or_default();
     let mut gauge = |name, help, value: Option<f64>| {
         if let Some(value) = value {
             families.gauge(name, help, &[], value);

@@ -1,7 +1,8 @@
 //! Metrics of the cache, the log, checkpoints, data files and tables.
 
+use photondb_server::EngineStatistics;
+use photondb_server::database::OpenDatabase;
 use photondb_server::issues;
-use photondb_server::{Context, EngineStatistics};
 
 use super::families::Families;
 use crate::limits::METRICS_TABLES_MAX;
@@ -57,12 +58,16 @@ pub(super) fn engine(statistics: &EngineStatistics, families: &mut Families) {
 }
 
 /// Adds the metrics of the server's own backups.
-pub(super) fn backups(context: &Context, families: &mut Families) {
-    let Some(backups) = &context.sources.backups else { return };
-    let counts = backups.counts();
+pub(super) fn backups(database: &OpenDatabase, families: &mut Families) {
+    // Only the leader of a cluster takes backups.
+    let backups = database.sources.backups.as_ref();
+    if backups.is_none() && !database.sources.is_read_replica {
+        return;
+    }
+    let counts = backups.map(|backups| backups.counts()).unwrap_or_default();
     families.counter("photondb_backups_total", "Completed backups.", &[], counts.taken as f64);
     families.counter("photondb_backups_failed_total", "Failed backups.", &[], counts.failed as f64);
-    let running = f64::from(u8::from(backups.running().is_some()));
+    let running = f64::from(u8::from(backups.is_some_and(|backups| backups.running().is_some())));
     families.gauge("photondb_backup_running", "Whether a backup or verification is running.", &[], running);
     let Some(last) = counts.last else { return };
     let gauges = [
@@ -82,8 +87,8 @@ pub(super) fn backups(context: &Context, families: &mut Families) {
 }
 
 /// Adds the number of issues, and the free disk space.
-pub(super) fn issues(context: &Context, families: &mut Families) {
-    let issues = issues::issues(&context.sources);
+pub(super) fn issues(database: &OpenDatabase, families: &mut Families) {
+    let issues = issues::issues(&database.sources);
     let critical = issues.iter().filter(|issue| issue.is_critical).count();
     for (name, count) in [("true", critical), ("false", issues.len() - critical)] {
         let labels = [("critical", name)];
@@ -94,7 +99,7 @@ pub(super) fn issues(context: &Context, families: &mut Families) {
             count as f64,
         );
     }
-    let room = context.sources.disk_room.as_ref().and_then(|measure| measure());
+    let room = database.sources.disk_room.as_ref().and_then(|measure| measure());
     if let Some(room) = room {
         let (available, total) = (room.available_bytes as f64, room.total_bytes as f64);
         families.gauge(
@@ -108,8 +113,8 @@ pub(super) fn issues(context: &Context, families: &mut Families) {
 }
 
 /// Adds the positions of the log.
-pub(super) fn log(context: &Context, families: &mut Families) {
-    let (applied, durable) = (context.engine.applied().0, context.engine.durable().0);
+pub(super) fn log(database: &OpenDatabase, families: &mut Families) {
+    let (applied, durable) = (database.engine.applied().0, database.engine.durable().0);
     families.gauge("photondb_log_position", "Position of the last record of the log.", &[], applied as f64);
     families.gauge(
         "photondb_log_records_unsynced",
@@ -120,17 +125,17 @@ pub(super) fn log(context: &Context, families: &mut Families) {
 }
 
 /// Adds the sizes and operations of tables, up to a maximum number of tables.
-pub(super) fn tables(context: &Context, families: &mut Families) {
-    let state = context.catalog.state();
+pub(super) fn tables(database: &OpenDatabase, families: &mut Families) {
+    let state = database.catalog.state();
     families.gauge("photondb_databases", "Databases.", &[], state.databases().len() as f64);
     families.gauge("photondb_tables", "Tables.", &[], state.table_count() as f64);
     for table in state.tables().take(METRICS_TABLES_MAX) {
         // The table has just been dropped.
-        let Ok(statistics) = context.sources.table_statistics(table.id) else { continue };
-        let database = state.database_name(table);
-        let labels = [("db", database.as_str()), ("table", table.name.as_str())];
+        let Ok(statistics) = database.sources.table_statistics(table.id) else { continue };
+        let database_name = state.database_name(table);
+        let labels = [("db", database_name.as_str()), ("table", table.name.as_str())];
         families.gauge("photondb_table_documents", "Documents of a table.", &labels, statistics.rows as f64);
-        if let Ok(sizes) = context.sources.shards.sizes(table.id) {
+        if let Ok(sizes) = database.sources.shards.sizes(table.id) {
             let (bytes, entries) = (sizes.document_bytes as f64, sizes.index_entries as f64);
             families.gauge(
                 "photondb_table_document_bytes_estimated",
@@ -158,7 +163,7 @@ pub(super) fn tables(context: &Context, families: &mut Families) {
             statistics.rows_written as f64,
         );
         for index in table.indexes.values() {
-            let Ok(progress) = context.sources.shards.index_progress(table.id, index.id) else { continue };
+            let Ok(progress) = database.sources.shards.index_progress(table.id, index.id) else { continue };
             let labels = [labels[0], ("index", index.name.as_str()), labels[1]];
             let help = "Whether an index can be read. A vector index builds its graphs first.";
             families.gauge("photondb_index_ready", help, &labels, f64::from(u8::from(progress.ready)));

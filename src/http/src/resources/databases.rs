@@ -57,7 +57,7 @@ pub(super) async fn create(
     let term = query.value(name.as_str());
     let root = query.term(TermType::DbCreate, &[term]);
     let created = value(&shared, &caller, query.finish(root)?).await;
-    created.map_err(|error| unless_taken(error, has_database(&shared.context.catalog.state(), &name)))?;
+    created.map_err(|error| unless_taken(error, has_database(&shared.metadata(), &name)))?;
     let location = format!("/api/databases/{name}");
     let body = respond(StatusCode::CREATED, &Datum::object([("name", Datum::string(name))]))?;
     Ok(([(LOCATION, location)], body).into_response())
@@ -77,7 +77,7 @@ pub(super) async fn drop(
     caller: Caller,
     PathParameters(DatabasePath { db }): PathParameters<DatabasePath>,
 ) -> Result<StatusCode, HttpError> {
-    let is_there = has_database(&shared.context.catalog.state(), &db);
+    let is_there = has_database(&shared.metadata(), &db);
     let mut query = QueryBuilder::new();
     let name = query.value(db);
     let root = query.term(TermType::DbDrop, &[name]);
@@ -111,7 +111,7 @@ pub(super) async fn create_table(
     let root = query.term_with(TermType::TableCreate, &[database, name], &options);
     let created = value(&shared, &caller, query.finish(root)?).await;
     created.map_err(|error| {
-        let state = shared.context.catalog.state();
+        let state = shared.metadata();
         match has_database(&state, &db) {
             true => unless_taken(error, has_table(&state, &db, &table.name)),
             false => unless_missing(error, false),
@@ -136,7 +136,7 @@ pub(super) async fn drop_table(
     caller: Caller,
     PathParameters(path): PathParameters<TablePath>,
 ) -> Result<StatusCode, HttpError> {
-    let is_there = has_table(&shared.context.catalog.state(), &path.db, &path.table);
+    let is_there = has_table(&shared.metadata(), &path.db, &path.table);
     let mut query = QueryBuilder::new();
     let (database, name) = (query.database(&path.db), query.value(path.table));
     let root = query.term(TermType::TableDrop, &[database, name]);
@@ -150,13 +150,12 @@ async fn table_names(shared: &Shared, caller: &Caller, db: &str) -> Result<Datum
     let database = query.database(db);
     let root = query.term(TermType::TableList, &[database]);
     let names = value(shared, caller, query.finish(root)?).await;
-    names.map_err(|error| unless_missing(error, has_database(&shared.context.catalog.state(), db)))
+    names.map_err(|error| unless_missing(error, has_database(&shared.metadata(), db)))
 }
 
 /// Returns the names, the primary key, the indexes and the number of documents of a table.
 async fn describe(shared: &Shared, caller: &Caller, path: &TablePath) -> Result<Datum, HttpError> {
-    let missing =
-        |error| unless_missing(error, has_table(&shared.context.catalog.state(), &path.db, &path.table));
+    let missing = |error| unless_missing(error, has_table(&shared.metadata(), &path.db, &path.table));
     let mut query = QueryBuilder::new();
     let table = query.table(&path.db, &path.table);
     let root = query.term(TermType::Info, &[table]);

@@ -65,7 +65,7 @@ pub(super) async fn replace(
     body: Body,
 ) -> Result<Response, HttpError> {
     let given = object(&headers, body).await?;
-    let field = path.table().primary_key(&shared.context.catalog.state());
+    let field = path.table().primary_key(&shared.metadata());
     let document = with_key(given, field, &path, parameters.key_style())?;
     refuse_twin(&shared, &caller, &path, &parameters).await?;
     let mut query = QueryBuilder::new();
@@ -132,7 +132,7 @@ pub(super) async fn insert(
     if insert.is_file(&headers) {
         return Box::pin(import.run(body)).await;
     }
-    let primary_key = path.primary_key(&shared.context.catalog.state());
+    let primary_key = path.primary_key(&shared.metadata());
     let (given, notes) = if body::content_type(&headers) == MESSAGE_PACK {
         if insert.preview {
             return Err(HttpError::bad_request("Only files and JSON have a preview."));
@@ -213,9 +213,8 @@ async fn run(
     root: TermId,
     path: &TablePath,
 ) -> Result<Datum, HttpError> {
-    let missing = |error: ReqlError| {
-        unless_missing(error, has_table(&shared.context.catalog.state(), &path.db, &path.table))
-    };
+    let missing =
+        |error: ReqlError| unless_missing(error, has_table(&shared.metadata(), &path.db, &path.table));
     value(shared, caller, query.finish(root)?).await.map_err(missing)
 }
 
@@ -282,7 +281,7 @@ async fn refuse_twin(
 ) -> Result<(), HttpError> {
     let table = path.table();
     // The write itself reports a missing table or permission.
-    if parameters.json_key.is_some() || !table.is_writable(&shared.context.catalog.state(), caller.user()) {
+    if parameters.json_key.is_some() || !table.is_writable(&shared.metadata(), caller.user()) {
         return Ok(());
     }
     let Some(key) = AmbiguousKey::parse(&path.id, parameters.key_style()) else { return Ok(()) };

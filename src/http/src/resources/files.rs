@@ -59,7 +59,7 @@ impl Import<'_> {
     async fn read(&self, upload: &mut Upload) -> Result<Datum, HttpError> {
         let format = self.parameters.format(self.headers)?;
         let options = self.parameters.read(self.headers)?;
-        let mut destination = Destination::new(&self.path.primary_key(&self.shared.context.catalog.state()));
+        let mut destination = Destination::new(&self.path.primary_key(&self.shared.metadata()));
         // Programs send NDJSON in many small requests, which should not each read the table.
         if format != Some(Format::Ndjson) || self.parameters.asks_for_import() {
             // The table of a preview may not exist yet, and a user may only be allowed to write.

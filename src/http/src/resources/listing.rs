@@ -66,7 +66,7 @@ pub(super) async fn list(
             "`after` can only be used in the order of the primary key and without `skip`.",
         ));
     }
-    let primary_key = path.primary_key(&shared.context.catalog.state());
+    let primary_key = path.primary_key(&shared.metadata());
     let mut query = QueryBuilder::new();
     let mut root = documents(&mut query, &path, &parameters, primary_key.as_str())?;
     if let Some(limit) = limit {
@@ -75,9 +75,8 @@ pub(super) async fn list(
         root = query.term(TermType::Limit, &[root, count]);
     }
     let query = query.finish(root)?;
-    let missing = |error: ReqlError| {
-        unless_missing(error, has_table(&shared.context.catalog.state(), &path.db, &path.table))
-    };
+    let missing =
+        |error: ReqlError| unless_missing(error, has_table(&shared.metadata(), &path.db, &path.table));
     if is_stream {
         let reply = caller.session(&shared).run(query).await.map_err(missing)?;
         check_after(&shared, &caller, &path, &parameters).await?;

@@ -9,11 +9,10 @@ use axum::body::Body;
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
-use photondb_catalog::Principal;
 use photondb_datum::Datum;
 use photondb_datum::key::encode_primary;
 use photondb_reql::{ReqlError, TermId, TermType};
-use photondb_server::protocol::ClientQuery;
+use photondb_server::protocol::{ClientQuery, Identity};
 use serde::Deserialize;
 use uuid::Uuid;
 
@@ -60,7 +59,7 @@ pub(super) struct Owner {
 /// Returns the user's own queries and those that others share, ordered by name.
 pub(super) async fn list(State(shared): State<Arc<Shared>>, caller: Caller) -> Result<Response, HttpError> {
     let (mut visible, mut omitted) = (Vec::new(), 0);
-    if has_table(&shared.context.catalog.state(), DATABASE, TABLE) {
+    if has_table(&shared.metadata(), DATABASE, TABLE) {
         let own = Datum::String(caller.user().clone());
         let mut keys = keys_by_owner(&shared, &caller, ("shared", Datum::Bool(true))).await?;
         keys.remove(&own);
@@ -119,7 +118,7 @@ pub(super) async fn save(
         ("id", key),
         ("name", Datum::string(name)),
         ("owner", Datum::String(caller.user().clone())),
-        ("saved_ms", Datum::Number((shared.context.clock.now_seconds() * 1000.0).round())),
+        ("saved_ms", Datum::Number((shared.database().clock.now_seconds() * 1000.0).round())),
         ("shared", Datum::Bool(is_shared)),
         ("text", Datum::string(text)),
     ]);
@@ -147,7 +146,7 @@ pub(super) async fn remove(
         return Err(HttpError::forbidden("Only the user `admin` may delete the queries of other users."));
     }
     let missing = || HttpError::not_found(format!("`{owner}` has no saved query `{name}`."));
-    if !has_table(&shared.context.catalog.state(), DATABASE, TABLE) {
+    if !has_table(&shared.metadata(), DATABASE, TABLE) {
         return Err(missing());
     }
     let mut query = QueryBuilder::new();
@@ -233,7 +232,7 @@ async fn rows(shared: &Shared, caller: &Caller, query: ClientQuery) -> Result<Ve
 }
 
 async fn create_table(shared: &Shared, caller: &Caller) -> Result<(), HttpError> {
-    let state = || shared.context.catalog.state();
+    let state = || shared.metadata();
     if !has_database(&state(), DATABASE) {
         let mut query = QueryBuilder::new();
         let name = query.value(DATABASE);
@@ -258,6 +257,7 @@ async fn create_table(shared: &Shared, caller: &Caller) -> Result<(), HttpError>
 
 /// Runs a query with all permissions.
 async fn run(shared: &Shared, caller: &Caller, query: ClientQuery) -> Result<Datum, ReqlError> {
-    let admin = Principal::remote(ADMIN, caller.peer.client);
-    value_in(&shared.session(admin), query).await
+    let admin = Identity::current(&shared.metadata(), ADMIN);
+    let admin = admin.ok_or_else(|| ReqlError::internal("The user `admin` does not exist."))?;
+    value_in(&shared.server.session(admin, caller.peer.client), query).await
 }

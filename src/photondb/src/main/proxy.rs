@@ -1,4 +1,4 @@
-//! `photondb proxy`: a server without data, which relays its clients to the leader of a cluster.
+//! `photondb proxy`: a server without data, which forwards the queries of its clients to a cluster.
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -64,7 +64,7 @@ pub struct ProxyArguments {
     #[arg(long, value_name = "PORT", default_value_t = 28015, env = "PHOTONDB_DRIVER_PORT")]
     driver_port: u16,
 
-    /// Port for HTTP; 0 selects a free one. HTTPS clients receive the certificate of the leader
+    /// Port for HTTP; 0 selects a free one. Without a certificate of its own, the proxy relays HTTPS to a server
     #[arg(long, value_name = "PORT", default_value_t = 8080, env = "PHOTONDB_HTTP_PORT")]
     http_port: u16,
 
@@ -112,6 +112,7 @@ fn serve(arguments: &ProxyArguments) -> Result<(), ServeError> {
         driver_port: moved(arguments.driver_port)?,
         http_port: if arguments.no_http_admin { None } else { Some(moved(arguments.http_port)?) },
         driver_tls: arguments.tls.driver_files()?,
+        http_tls: arguments.tls.http_files()?,
         ..ServerOptions::default()
     };
     let mut options = ProxyOptions::default();

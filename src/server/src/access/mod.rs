@@ -20,6 +20,7 @@ use thiserror::Error;
 pub use network::Network;
 pub use options::{AccessOptions, Limit};
 
+use crate::listener::AllowedNetworks;
 use crate::metrics::Count;
 use crate::protocol::client_network;
 use options::{limit_of_address, limit_of_user};
@@ -53,15 +54,6 @@ pub enum AccessError {
         /// The limit.
         max: u32,
     },
-}
-
-/// A port of the server.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum AccessPort {
-    /// The port for drivers.
-    Driver,
-    /// The ports of all other protocols.
-    Http,
 }
 
 /// Checks the limits.
@@ -116,19 +108,22 @@ impl Access {
         }
     }
 
-    /// Checks whether a client may open a connection, and counts it.
-    pub fn connect(
-        self: &Arc<Self>,
-        port: AccessPort,
-        client: IpAddr,
-    ) -> Result<ConnectionCount, AccessError> {
-        let networks = match port {
-            AccessPort::Driver => &self.options.driver_networks,
-            AccessPort::Http => &self.options.http_networks,
-        };
+    /// Checks whether a client belongs to the networks of a listener.
+    pub fn check_network(&self, networks: AllowedNetworks, client: IpAddr) -> Result<(), AccessError> {
+        let networks = networks(&self.options);
         if !networks.is_empty() && !networks.iter().any(|network| network.contains(client)) {
             return Err(self.refused(AccessError::Network(client.to_canonical())));
         }
+        Ok(())
+    }
+
+    /// Checks whether a client may open a connection, and counts it.
+    pub fn connect(
+        self: &Arc<Self>,
+        networks: AllowedNetworks,
+        client: IpAddr,
+    ) -> Result<ConnectionCount, AccessError> {
+        self.check_network(networks, client)?;
         match limit_of_address(&self.options.connections_per_address, client) {
             Some(max) => self.count_connection(Subject::Address(client_network(client)), max),
             None => Ok(ConnectionCount::default()),
@@ -268,6 +263,9 @@ impl Drop for ConnectionCount {
 mod tests {
     use super::*;
 
+    const DRIVER: AllowedNetworks = |options| &options.driver_networks;
+    const HTTP: AllowedNetworks = |options| &options.http_networks;
+
     fn address(text: &str) -> IpAddr {
         text.parse().expect("an address")
     }
@@ -286,9 +284,9 @@ mod tests {
         };
         let access = Arc::new(Access::new(options));
         let may = |port, client| access.connect(port, address(client)).is_ok();
-        assert!(may(AccessPort::Driver, "10.0.0.1") && may(AccessPort::Driver, "::ffff:10.0.0.1"));
-        assert!(!may(AccessPort::Driver, "::1") && may(AccessPort::Http, "::1"));
-        let error = access.connect(AccessPort::Http, address("::ffff:10.0.0.1")).expect_err("not listed");
+        assert!(may(DRIVER, "10.0.0.1") && may(DRIVER, "::ffff:10.0.0.1"));
+        assert!(!may(DRIVER, "::1") && may(HTTP, "::1"));
+        let error = access.connect(HTTP, address("::ffff:10.0.0.1")).expect_err("not listed");
         assert_eq!(error.to_string(), "This server does not accept connections from 10.0.0.1.");
         assert_eq!(access.refused_connections.get(), 2);
     }
@@ -301,7 +299,7 @@ mod tests {
             ..AccessOptions::default()
         };
         let access = Arc::new(Access::new(options));
-        let connect = |client| access.connect(AccessPort::Driver, address(client));
+        let connect = |client| access.connect(DRIVER, address(client));
         let (first, _second) = (connect("2001:db8::1").expect("room"), connect("2001:db8::2").expect("room"));
         let error = connect("2001:db8::3").expect_err("full").to_string();
         assert!(error.contains("the network 2001:db8::/64 may have 2"), "{error}");

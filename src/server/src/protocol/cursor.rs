@@ -4,19 +4,31 @@ use photondb_datum::Datum;
 use photondb_exec::ResultStream;
 use photondb_reql::ReqlError;
 
-use super::session::CancelOnDrop;
+use super::forwarded::ForwardedCursor;
+use super::local_query::CancelOnDrop;
 use crate::batch::BatchLimits;
 use crate::metrics::Counted;
 use crate::query_runner::QueryRunner;
 
 /// The remaining rows of a sequence. Dropping it ends the query.
 pub struct RowCursor {
+    pub(super) source: RowSource,
+    pub(super) _counted: Counted,
+}
+
+/// Where a query runs.
+pub(super) enum RowSource {
+    Local(LocalCursor),
+    Forwarded(ForwardedCursor),
+}
+
+/// The remaining rows of a query of this server.
+pub(super) struct LocalCursor {
     /// `None` while a batch is read, and after the last one.
-    stream: Option<Box<dyn ResultStream>>,
-    limits: BatchLimits,
-    cancel_on_drop: CancelOnDrop,
-    runner: QueryRunner,
-    _counted: Counted,
+    pub(super) stream: Option<Box<dyn ResultStream>>,
+    pub(super) limits: BatchLimits,
+    pub(super) cancel_on_drop: CancelOnDrop,
+    pub(super) runner: QueryRunner,
 }
 
 /// A batch of rows.
@@ -29,18 +41,17 @@ pub struct RowBatch {
 }
 
 impl RowCursor {
-    pub(super) fn new(
-        stream: Box<dyn ResultStream>,
-        limits: BatchLimits,
-        cancel_on_drop: CancelOnDrop,
-        runner: QueryRunner,
-        counted: Counted,
-    ) -> Self {
-        Self { stream: Some(stream), limits, cancel_on_drop, runner, _counted: counted }
-    }
-
-    /// Returns the next rows. After an error, or if the future was dropped, there are no more rows.
+    /// Returns the next rows. After an error there are no more rows, and there may be none after the future was dropped.
     pub async fn next(&mut self) -> Result<RowBatch, ReqlError> {
+        match &mut self.source {
+            RowSource::Local(cursor) => cursor.next().await,
+            RowSource::Forwarded(cursor) => cursor.next().await,
+        }
+    }
+}
+
+impl LocalCursor {
+    async fn next(&mut self) -> Result<RowBatch, ReqlError> {
         let Some(mut stream) = self.stream.take() else {
             return Ok(RowBatch { rows: Vec::new(), more: false });
         };

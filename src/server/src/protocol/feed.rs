@@ -1,46 +1,26 @@
 //! Changefeeds of protocols other than the driver protocol.
 
-use std::future::pending;
-use std::pin::pin;
-use std::sync::Arc;
-
-use photondb_base::limits::BATCH_BYTES_MAX;
-use photondb_plan::feed::{FeedKind, FeedRow, FeedStream};
+use photondb_plan::feed::{FeedKind, FeedRow};
 use photondb_reql::ReqlError;
-use photondb_table::Budget;
-use tokio::sync::Notify;
-use tokio::task::JoinHandle;
-use tokio::time::sleep;
 
-use super::session::CancelOnDrop;
-use crate::limits::FEED_BATCH_ROWS_MAX;
+use super::forwarded::ForwardedCursor;
+use super::local_feed::LocalFeed;
 use crate::metrics::Counted;
-use crate::query_runner::QueryRunner;
-use crate::workers::guarded;
 
 /// A changefeed. Dropping it ends the feed.
 pub struct FeedReader {
-    /// `None` while a worker reads the feed, and after its end.
-    stream: Option<Box<dyn FeedStream>>,
-    /// The worker's current read.
-    reading: Option<JoinHandle<Result<ReadResult, ReqlError>>>,
-    notify: Arc<Notify>,
-    budget: Budget,
-    kind: FeedKind,
-    includes_states: bool,
-    runner: QueryRunner,
-    _counted: Counted,
-    /// An error that occurred after rows, reported by the next read.
-    failed: Option<Box<ReqlError>>,
-    /// The first rows, until they are read.
-    first: Option<FeedBatch>,
-    /// Whether the feed had changes while nothing was read.
-    was_notified: bool,
-    _cancel_on_drop: CancelOnDrop,
+    pub(super) source: FeedSource,
+    pub(super) kind: FeedKind,
+    pub(super) includes_states: bool,
+    pub(super) _counted: Counted,
 }
 
-/// The stream, the rows that were read, and whether more may follow.
-type ReadResult = (Box<dyn FeedStream>, Vec<FeedRow>, Result<bool, ReqlError>);
+/// Where a changefeed runs.
+pub(super) enum FeedSource {
+    Local(LocalFeed),
+    /// On a peer, because this server is a proxy.
+    Forwarded(ForwardedCursor),
+}
 
 /// A batch of rows.
 #[derive(Clone, Debug)]
@@ -52,32 +32,6 @@ pub struct FeedBatch {
 }
 
 impl FeedReader {
-    pub(super) fn new(
-        mut stream: Box<dyn FeedStream>,
-        first: FeedBatch,
-        rows_max: usize,
-        cancel_on_drop: CancelOnDrop,
-        runner: QueryRunner,
-    ) -> Self {
-        let notify = Arc::new(Notify::new());
-        let notifier = Arc::clone(&notify);
-        stream.on_ready(Arc::new(move || notifier.notify_one()));
-        Self {
-            notify,
-            budget: Budget { rows_max: rows_max.min(FEED_BATCH_ROWS_MAX), bytes_max: BATCH_BYTES_MAX },
-            kind: stream.kind(),
-            includes_states: stream.includes_states(),
-            stream: Some(stream),
-            reading: None,
-            _counted: runner.metrics.feeds.enter(),
-            runner,
-            failed: None,
-            first: Some(first).filter(|first| !first.rows.is_empty() || !first.more),
-            was_notified: false,
-            _cancel_on_drop: cancel_on_drop,
-        }
-    }
-
     /// The kind of the feed.
     pub fn kind(&self) -> FeedKind {
         self.kind
@@ -91,95 +45,21 @@ impl FeedReader {
     /// Waits for the next rows. The batch is empty only at the end of the feed, and an error ends
     /// the feed. No rows are lost if the future is dropped.
     pub async fn next(&mut self) -> Result<FeedBatch, ReqlError> {
-        if let Some(first) = self.first.take() {
-            self.runner.metrics.rows.add(first.rows.len());
-            if !first.more {
-                self.stream = None;
+        match &mut self.source {
+            FeedSource::Local(feed) => feed.next().await,
+            FeedSource::Forwarded(cursor) => {
+                let batch = cursor.next().await?;
+                Ok(FeedBatch { rows: batch.rows.into_iter().map(FeedRow::Own).collect(), more: batch.more })
             }
-            return Ok(first);
         }
-        if let Some(error) = self.failed.take() {
-            self.stream = None;
-            return Err(*error);
-        }
-        loop {
-            let Some((stream, rows, more)) = self.read().await? else {
-                return Ok(FeedBatch { rows: Vec::new(), more: false });
-            };
-            let more = match more {
-                Ok(more) => more,
-                Err(error) if rows.is_empty() => return Err(error),
-                // Return the rows before the error.
-                Err(error) => {
-                    self.failed = Some(Box::new(error));
-                    true
-                }
-            };
-            self.stream = more.then_some(stream);
-            if !more || !rows.is_empty() {
-                self.runner.metrics.rows.add(rows.len());
-                return Ok(FeedBatch { rows, more });
-            }
-            self.wait().await;
-        }
-    }
-
-    /// Reads the stream once. `None` after its end.
-    async fn read(&mut self) -> Result<Option<ReadResult>, ReqlError> {
-        if self.reading.is_none() {
-            let Some(mut stream) = self.stream.take() else { return Ok(None) };
-            let (budget, may_block) = (self.budget, stream.may_block());
-            let look = move || {
-                let mut rows = Vec::new();
-                let more = stream.next_batch(&budget, &mut rows);
-                (stream, rows, more)
-            };
-            if !may_block {
-                return guarded(look).map(Some);
-            }
-            let workers = self.runner.context.workers.clone();
-            self.reading = Some(tokio::spawn(async move { workers.run(look).await }));
-        }
-        let Some(reading) = &mut self.reading else { return Ok(None) };
-        let looked = reading.await;
-        self.reading = None;
-        let stopping = |_| ReqlError::op_failed("The server is shutting down.");
-        looked.map_err(stopping)?.map(Some)
     }
 
     /// Waits for `room` and meanwhile evaluates changes, because other feeds may wait for the
     /// result.
     pub async fn hold<T>(&mut self, room: impl Future<Output = T>) -> T {
-        let mut room = pin!(room);
-        loop {
-            tokio::select! {
-                value = &mut room => return value,
-                () = self.notify.notified() => {
-                    if let Some(stream) = &mut self.stream {
-                        stream.prepare();
-                    }
-                    // The notification is consumed, so the next read must not wait for it.
-                    self.was_notified = true;
-                }
-            }
-        }
-    }
-
-    /// Waits until there are changes, or until changes that `squash` holds back can be read.
-    async fn wait(&mut self) {
-        if std::mem::take(&mut self.was_notified) {
-            return;
-        }
-        let due = self.stream.as_ref().and_then(|stream| stream.due_in());
-        let due = async {
-            match due {
-                Some(wait) => sleep(wait).await,
-                None => pending().await,
-            }
-        };
-        tokio::select! {
-            () = self.notify.notified() => {}
-            () = due => {}
+        match &mut self.source {
+            FeedSource::Local(feed) => feed.hold(room).await,
+            FeedSource::Forwarded(_) => room.await,
         }
     }
 }

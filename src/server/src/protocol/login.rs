@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use parking_lot::Mutex;
-use photondb_catalog::{ADMIN, Catalog, Principal};
+use photondb_catalog::{ADMIN, Principal, State};
 use photondb_datum::Text;
 use photondb_wire::ScramCredentials;
 use sha2::{Digest, Sha256};
@@ -21,6 +21,7 @@ use uuid::Uuid;
 
 use super::throttle::Throttle;
 use crate::audit::AuditLog;
+use crate::backend::Backend;
 use crate::workers::Workers;
 
 /// Maximum number of cached passwords. When it is reached, the cache is cleared.
@@ -44,16 +45,56 @@ pub enum LoginError {
     /// The server is stopping and cannot check passwords.
     #[error("The server is shutting down.")]
     Stopping,
+    /// This server is a proxy, and reaches no leader that could check the password.
+    #[error("The cluster has no leader. More than half of its servers must be running and reach each other.")]
+    Unavailable,
+    /// The cluster does not accept the address of a proxy's client.
+    #[error("{0}")]
+    Refused(String),
+}
+
+/// What a client logs in with.
+#[derive(Clone, Copy)]
+pub struct Password<'a> {
+    /// The user's name.
+    pub user: &'a str,
+    /// The password in plain text.
+    pub password: &'a str,
 }
 
 /// An authenticated user, valid until the password changes.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Identity {
     user: Text,
-    stored_key: [u8; 32],
+    /// A hash of the user's stored credentials.
+    fingerprint: [u8; 32],
 }
 
 impl Identity {
+    /// The identity of a user who has just been authenticated. `None` if there is no such user.
+    pub fn current(state: &State, user: &str) -> Option<Self> {
+        let user = state.user(user)?;
+        Some(Self { user: user.name.clone(), fingerprint: user.credentials.fingerprint() })
+    }
+
+    /// Whether the user still exists and has the same password.
+    pub fn is_valid(&self, state: &State) -> bool {
+        state
+            .user(&self.user)
+            .is_some_and(|user| user.credentials.fingerprint().ct_eq(&self.fingerprint).into())
+    }
+
+    /// The form in which servers exchange and store it. It must not reach clients.
+    pub fn encode(&self) -> Vec<u8> {
+        [&self.fingerprint[..], self.user.as_bytes()].concat()
+    }
+
+    /// Reads what [`Identity::encode`] returns. This does not check it.
+    pub fn decode(bytes: &[u8]) -> Option<Self> {
+        let (fingerprint, user) = bytes.split_first_chunk()?;
+        Some(Self { user: std::str::from_utf8(user).ok()?.into(), fingerprint: *fingerprint })
+    }
+
     /// The user's name.
     pub fn user(&self) -> &Text {
         &self.user
@@ -67,7 +108,7 @@ impl Identity {
 
 /// Authenticates users.
 pub struct Logins {
-    catalog: Arc<Catalog>,
+    backend: Arc<dyn Backend>,
     workers: Workers,
     /// The salt of the cached hashes.
     secret: [u8; 16],
@@ -78,58 +119,71 @@ pub struct Logins {
 }
 
 impl Logins {
-    pub(crate) fn new(catalog: Arc<Catalog>, workers: Workers, audit: Arc<AuditLog>) -> Self {
+    pub(crate) fn new(backend: Arc<dyn Backend>, workers: Workers, audit: Arc<AuditLog>) -> Self {
         let secret = Uuid::new_v4().into_bytes();
         let (remembered, throttle) = (Mutex::default(), Throttle::default());
         let turns = Semaphore::new(DERIVATIONS_MAX);
-        Self { catalog, workers, secret, remembered, throttle, turns, audit }
+        Self { backend, workers, secret, remembered, throttle, turns, audit }
+    }
+
+    /// The users that this server knows. A proxy knows none.
+    fn state(&self) -> Option<Arc<State>> {
+        self.backend.database().map(|database| database.catalog.state())
     }
 
     /// Whether clients need a password, which is the case if `admin` has one.
-    pub fn required(&self) -> bool {
-        self.catalog.state().user(ADMIN).is_none_or(|admin| admin.has_password)
+    pub fn required(state: &State) -> bool {
+        state.user(ADMIN).is_none_or(|admin| admin.has_password)
     }
 
     /// Returns `admin` for clients without credentials, if that is allowed.
-    pub fn without_password(&self) -> Option<Identity> {
-        if self.required() { None } else { self.identity(ADMIN) }
+    pub async fn without_password(&self, client: SocketAddr) -> Result<Identity, LoginError> {
+        self.backend.catch_up().await;
+        let Some(state) = self.state() else { return self.backend.log_in_at_peer(None, client).await };
+        Identity::current(&state, ADMIN).filter(|_| !Self::required(&state)).ok_or(LoginError::Wrong)
     }
 
-    /// The identity of a user whom another server of the cluster has authenticated. `None` if there is no such user.
-    pub fn identity(&self, user: &str) -> Option<Identity> {
-        let state = self.catalog.state();
-        let user = state.user(user)?;
-        Some(Identity { user: user.name.clone(), stored_key: user.credentials.stored_key })
-    }
-
-    /// Whether an identity is still valid: the user exists and has the same password.
+    /// Whether an identity is still valid, as far as this server knows: the user exists and has the same password.
     pub fn holds(&self, identity: &Identity) -> bool {
-        let state = self.catalog.state();
-        let known = state.user(&identity.user).map(|user| user.credentials.stored_key);
-        known.is_some_and(|key| bool::from(key.ct_eq(&identity.stored_key)))
+        self.state().is_none_or(|state| identity.is_valid(&state))
     }
 
     /// Checks a password.
-    pub async fn log_in(&self, user: &str, password: &str, client: IpAddr) -> Result<Identity, LoginError> {
-        if user.len() > LOGIN_TEXT_BYTES_MAX || password.len() > LOGIN_TEXT_BYTES_MAX {
+    pub async fn log_in(&self, password: Password<'_>, client: SocketAddr) -> Result<Identity, LoginError> {
+        if password.user.len() > LOGIN_TEXT_BYTES_MAX || password.password.len() > LOGIN_TEXT_BYTES_MAX {
             return Err(LoginError::Wrong);
         }
+        // The user may be new, or have a new password.
+        self.backend.catch_up().await;
+        match self.state() {
+            Some(state) => self.check(&state, password, client.ip()).await,
+            None => self.backend.log_in_at_peer(Some(password), client).await,
+        }
+    }
+
+    async fn check(
+        &self,
+        state: &State,
+        password: Password<'_>,
+        client: IpAddr,
+    ) -> Result<Identity, LoginError> {
+        let Password { user, password } = password;
         // This also applies to cached passwords. Otherwise, someone who guesses passwords would
         // notice the correct one.
         self.check_allowed(client, user)?;
         let print = self.print(user, password);
-        if let Some(identity) = self.recall(user, &print) {
+        if let Some(identity) = self.recall(user, &print).filter(|identity| identity.is_valid(state)) {
             return Ok(identity);
         }
         // Limits the processor time that many clients can use by trying passwords.
         let Ok(_turn) = self.turns.acquire().await else { return Err(LoginError::Stopping) };
         self.check_allowed(client, user)?;
-        let known = self.catalog.state().user(user).map(|user| user.credentials.clone());
+        let known = self.state().and_then(|state| state.user(user).map(|user| user.credentials.clone()));
         let (credentials, exists) = match known {
             Some(credentials) => (credentials, true),
             None => (ScramCredentials::derive("", self.secret, 1), false),
         };
-        let stored_key = credentials.stored_key;
+        let fingerprint = credentials.fingerprint();
         let password = password.to_owned();
         let right = self.workers.run(move || match exists {
             true => credentials.verify(&password),
@@ -144,7 +198,7 @@ impl Logins {
             self.note_failure(client, user);
             return Err(LoginError::Wrong);
         }
-        let identity = Identity { user: user.into(), stored_key };
+        let identity = Identity { user: user.into(), fingerprint };
         let mut remembered = self.remembered.lock();
         if remembered.len() >= REMEMBERED_MAX {
             remembered.clear();
@@ -154,13 +208,13 @@ impl Logins {
     }
 
     /// Returns for how many seconds a client cannot log in as a user; `None` if it can.
-    pub(crate) fn wait(&self, client: IpAddr, user: &str) -> Option<u64> {
+    pub fn wait(&self, client: IpAddr, user: &str) -> Option<u64> {
         let wait = self.throttle.wait(client, user, Instant::now())?;
         Some(wait.as_secs() + 1)
     }
 
     /// Counts and records a failed attempt of a client.
-    pub(crate) fn note_failure(&self, client: IpAddr, user: &str) {
+    pub fn note_failure(&self, client: IpAddr, user: &str) {
         self.audit.note_failed_login(user, client);
         self.throttle.failed(client, user, Instant::now());
     }
@@ -170,12 +224,9 @@ impl Logins {
     }
 
     fn recall(&self, user: &str, print: &[u8; 32]) -> Option<Identity> {
-        let identity = {
-            let remembered = self.remembered.lock();
-            let (known, identity) = remembered.get(user)?;
-            bool::from(known.ct_eq(print)).then(|| identity.clone())?
-        };
-        self.holds(&identity).then_some(identity)
+        let remembered = self.remembered.lock();
+        let (known, identity) = remembered.get(user)?;
+        bool::from(known.ct_eq(print)).then(|| identity.clone())
     }
 
     fn print(&self, user: &str, password: &str) -> [u8; 32] {

@@ -42,7 +42,7 @@ impl SystemTable for JobsTable {
         }
         let servers = Datum::array([self.0.server_label(format)]);
         let prefix = self.0.query_prefix();
-        let queries = self.0.running_queries();
+        let queries = self.0.process.jobs.list();
         let mut rows: Vec<Datum> =
             queries.iter().map(|job| describe_query(job, prefix, servers.clone())).collect();
         let state = self.0.catalog.state();
@@ -69,7 +69,7 @@ impl SystemTable for JobsTable {
                 ]));
             }
         }
-        let peers = self.0.peers.read().clone();
+        let peers = self.0.process.peers();
         let backfills = peers.map(|peers| peers.backfills()).unwrap_or_default();
         rows.extend(backfills.iter().filter_map(|job| describe_backfill(job, &state, format)));
         Ok(rows)
@@ -85,7 +85,7 @@ impl SystemTable for JobsTable {
         let number = id.get(1).as_ref().and_then(Datum::as_str).and_then(|text| Uuid::parse_str(text).ok());
         match (id.get(0).as_ref().and_then(Datum::as_str), number) {
             (Some("query"), Some(number)) => {
-                let peers = self.0.peers.read().clone();
+                let peers = self.0.process.peers();
                 if !self.0.stop_query(number)
                     && let Some(peers) = peers
                 {

@@ -44,7 +44,7 @@ impl LeaderRows {
         };
         let began = Instant::now();
         loop {
-            let peers = sources.peers.read().clone();
+            let peers = sources.process.peers();
             if let Some(rows) = peers.and_then(|peers| peers.leader_rows(table, format)) {
                 *last.lock() = Some(rows.clone());
                 return Ok(rows);

@@ -26,7 +26,7 @@ impl SystemTable for LogsTable {
 
     fn own_rows(&self, format: IdentifierFormat) -> Result<Vec<Datum>, ReqlError> {
         let (server, server_id) = (self.0.server_label(format), self.0.server_id());
-        let rows = self.0.logs.messages().into_iter().map(|message| {
+        let rows = self.0.process.logs.messages().into_iter().map(|message| {
             let timestamp = time(message.at);
             let text =
                 timestamp.as_object().and_then(|time| pseudo::print_iso8601(time).ok()).unwrap_or_default();

@@ -25,65 +25,26 @@ mod users;
 mod watchers;
 
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
-use parking_lot::RwLock;
 use photondb_base::{IdentifierFormat, LogPosition, TableId, inline_budget};
 use photondb_catalog::{Applied, Catalog, CatalogError, ErrorClass, Principal, State, StateObserver, Table};
 use photondb_datum::{Datum, pseudo};
-use photondb_exec::{MemoryPool, SystemTables, SystemWrite, system_table_id};
+use photondb_exec::{SystemTables, SystemWrite, system_table_id};
 use photondb_feed::{RowTable, RowTables, Wake};
 use photondb_reql::{ErrorKind, ReqlError};
 use photondb_storage::{DiskSpace, Engine};
 use photondb_table::{Shards, TableError, TableStatistics};
 use uuid::Uuid;
 
-use crate::access::AccessOptions;
-use crate::audit::AuditLog;
 use crate::backups::Backups;
-use crate::context::Activity;
 use crate::disclosure::disclose;
-use crate::jobs::{Job, Jobs};
-use crate::log_book::LogBook;
-use crate::peers::Peers;
+use crate::process::ProcessState;
+pub use audit_log::audit_records;
 use leader_rows::LeaderRows;
 pub use permissions::permissions_of;
 use watchers::Watchers;
-
-/// Properties of the server's process.
-#[derive(Clone, Debug, Default)]
-pub struct ProcessFacts {
-    /// The command line.
-    pub arguments: Vec<String>,
-    /// The version, in the format that RethinkDB's tools expect.
-    pub version: String,
-    /// The size that the server chooses for its page cache, in bytes.
-    pub automatic_cache_bytes: u64,
-    /// Memory of the machine or the container in megabytes, if known.
-    pub memory_megabytes: Option<f64>,
-    /// The host name.
-    pub host_name: String,
-    /// When the process of a cluster's server started. Its database is opened again when it begins to lead.
-    pub started_at: Option<SystemTime>,
-}
-
-/// The server's addresses, known once it listens.
-#[derive(Clone, Debug, Default)]
-pub struct ListenerFacts {
-    /// The port of the driver protocol.
-    pub driver_port: u16,
-    /// The HTTP port, if HTTP is enabled.
-    pub http_port: Option<u16>,
-    /// The addresses on which the server listens.
-    pub addresses: Vec<SocketAddr>,
-    /// The port for the other servers of a cluster.
-    pub cluster_port: Option<u16>,
-    /// The hosts and ports at which the other servers reach this one.
-    pub cluster_addresses: Vec<(String, u16)>,
-}
 
 /// Returns the free space of the disk, if it can be determined.
 pub type MeasureDisk = Box<dyn Fn() -> Option<DiskSpace> + Send + Sync>;
@@ -96,33 +57,14 @@ pub struct Sources {
     pub shards: Arc<dyn Shards>,
     /// The storage engine.
     pub engine: Arc<dyn Engine>,
-    /// The running queries.
-    pub jobs: Arc<Jobs>,
-    /// The memory of all queries.
-    pub memory: Arc<MemoryPool>,
-    /// Counters of the server's activity.
-    pub activity: Arc<Activity>,
-    /// The last log messages.
-    pub logs: Arc<LogBook>,
-    /// The changes of users, permissions and tables, and the failed logins.
-    pub audit: Arc<AuditLog>,
     /// Returns the free disk space. `None` for a database in memory.
     pub disk_room: Option<MeasureDisk>,
     /// The server's own backups. `None` for a database in memory.
     pub backups: Option<Arc<Backups>>,
-    /// Properties of the process.
-    pub process: ProcessFacts,
-    /// The server's addresses, set once it listens.
-    pub listeners: RwLock<ListenerFacts>,
-    /// Limits of connections and queries, for servers that are started from now on.
-    pub access: RwLock<AccessOptions>,
-    /// The other servers, if there is a cluster.
-    pub peers: RwLock<Option<Arc<dyn Peers>>>,
     /// Whether this database follows the leader of a cluster, whose system tables it shows.
-    pub follows: AtomicBool,
-    /// The other database of this process while it leads a cluster. It follows the changes of this one, and runs
-    /// changefeeds, and the reads that have begun before this server led.
-    pub follower: RwLock<Option<Arc<Sources>>>,
+    pub is_read_replica: bool,
+    /// Jobs, counters, logs and peers.
+    pub process: Arc<ProcessState>,
 }
 
 /// A table of the `rethinkdb` database.
@@ -271,7 +213,7 @@ impl RowTables for SystemCatalog {
 impl Watched {
     /// Whether queries get the rows of another server. If the majority is lost, this one describes what it sees.
     fn asks_leader(&self) -> bool {
-        self.sources.follows.load(Ordering::Relaxed) && !self.sources.catalog.state().is_majority_lost()
+        self.sources.is_read_replica && !self.sources.catalog.state().is_majority_lost()
     }
 
     fn rows_for_query(&self, format: IdentifierFormat) -> Result<Vec<Datum>, ReqlError> {
@@ -279,7 +221,7 @@ impl Watched {
     }
 
     fn rows_for_feed(&self, format: IdentifierFormat) -> Result<Vec<Datum>, ReqlError> {
-        match self.sources.follows.load(Ordering::Relaxed) {
+        match self.sources.is_read_replica {
             true => self.leader.read(&self.sources, self.table.name(), format),
             false => self.table.rows(format),
         }
@@ -308,7 +250,7 @@ impl RowTable for Watched {
 
     fn poll_every(&self) -> Option<Duration> {
         // The callback may be called before the leader returns the changed rows.
-        let misses_writes = self.sources.follows.load(Ordering::Relaxed);
+        let misses_writes = self.sources.is_read_replica;
         (misses_writes || self.table.changes_without_writes()).then_some(POLL_PERIOD)
     }
 }
@@ -354,14 +296,14 @@ impl SystemTables for SystemCatalog {
     }
 
     fn repair_cluster(&self) -> Result<(), ReqlError> {
-        let peers = self.sources.peers.read().clone();
+        let peers = self.sources.process.peers();
         let repaired =
             peers.ok_or_else(|| "it has a single server".to_owned()).and_then(|peers| peers.repair());
         repaired.map_err(|reason| ReqlError::op_failed(format!("The cluster was not repaired: {reason}.")))
     }
 
     fn is_cluster_repaired(&self) -> bool {
-        self.sources.peers.read().as_ref().is_some_and(|peers| peers.is_repaired())
+        self.sources.process.peers().is_some_and(|peers| peers.is_repaired())
     }
 
     fn has_lost_documents(&self, table: &Table) -> bool {
@@ -370,7 +312,7 @@ impl SystemTables for SystemCatalog {
     }
 
     fn erase_lost_documents(&self, table: &Table, author: &Principal) -> Result<(), ReqlError> {
-        let peers = self.sources.peers.read().clone();
+        let peers = self.sources.process.peers();
         let erased = peers.map_or(Ok(()), |peers| peers.erase_lost(table, author));
         erased.map_err(|reason| ReqlError::op_failed(format!("The table was not repaired: {reason}.")))
     }
@@ -395,51 +337,33 @@ impl Sources {
         format: IdentifierFormat,
     ) -> Result<Vec<Datum>, ReqlError> {
         let mut rows = table.own_rows(format)?;
-        rows.extend(self.rows_of_others(table.name(), format));
+        rows.extend(self.rows_of_peers(table.name(), format));
         Ok(rows)
     }
 
     /// The rows in which the other servers of the cluster describe themselves.
-    fn rows_of_others(&self, table: &str, format: IdentifierFormat) -> Vec<Datum> {
-        let peers = self.peers.read().clone();
+    fn rows_of_peers(&self, table: &str, format: IdentifierFormat) -> Vec<Datum> {
+        let peers = self.process.peers();
         // A query that may not wait starts again on another thread, and this result is discarded.
         let peers = peers.filter(|_| inline_budget::before_waiting().is_ok());
         peers.map(|peers| peers.rows(table, format)).unwrap_or_default()
     }
 
-    /// This database, and the other one of this process if there is one.
-    fn with_follower(self: &Arc<Self>) -> impl Iterator<Item = Arc<Self>> {
-        std::iter::once(Arc::clone(self)).chain(self.follower.read().clone())
-    }
-
-    /// The queries that run in this process.
-    pub fn running_queries(self: &Arc<Self>) -> Vec<Job> {
-        self.with_follower().flat_map(|sources| sources.jobs.list()).collect()
-    }
-
     /// Cancels a query of this server.
-    pub fn stop_query(self: &Arc<Self>, id: Uuid) -> bool {
+    pub fn stop_query(&self, id: Uuid) -> bool {
         let (server, number) = id.as_u64_pair();
-        server == self.query_prefix() && self.with_follower().any(|sources| sources.jobs.stop(number))
+        server == self.query_prefix() && self.process.jobs.stop(number)
     }
 
     /// Removes an entry from the slow queries of this server.
-    pub fn forget_slow_query(self: &Arc<Self>, id: Uuid) {
-        self.with_follower().for_each(|sources| sources.jobs.slow.remove(id.as_u64_pair().1));
-    }
-
-    /// Number of queries that this process has run.
-    pub fn queries_total(self: &Arc<Self>) -> u64 {
-        self.with_follower().map(|sources| sources.activity.queries_total()).sum()
+    pub fn forget_slow_query(&self, id: Uuid) {
+        self.process.jobs.slow.remove(id.as_u64_pair().1);
     }
 
     /// The figures of a table, with what this process has read from it. Fails if the table was dropped.
-    pub fn table_statistics(self: &Arc<Self>, table: TableId) -> Result<TableStatistics, TableError> {
+    pub fn table_statistics(&self, table: TableId) -> Result<TableStatistics, TableError> {
         let mut statistics = self.shards.statistics(table)?;
-        let follower = self.follower.read().clone();
-        if let Some(other) = follower.and_then(|follower| follower.shards.statistics(table).ok()) {
-            statistics.rows_read += other.rows_read;
-        }
+        statistics.rows_read = self.process.rows_read(table);
         Ok(statistics)
     }
 
@@ -448,23 +372,20 @@ impl Sources {
         Uuid::from_u128(self.catalog.state().server().id.0).as_u64_pair().0
     }
 
-    /// When the server started.
-    fn started_at(&self) -> SystemTime {
-        self.process.started_at.unwrap_or_else(|| self.activity.started_at())
-    }
-
     /// The size of the page cache in bytes.
     pub(crate) fn cache_bytes(&self) -> u64 {
         match self.engine.statistics().cache_bytes_max {
             // A database in memory has no cache.
-            0 => self.catalog.state().server().cache.bytes.unwrap_or(self.process.automatic_cache_bytes),
+            0 => {
+                self.catalog.state().server().cache.bytes.unwrap_or(self.process.facts.automatic_cache_bytes)
+            }
             bytes => bytes,
         }
     }
 
     /// Changes the size of the page cache. `None` selects the size that the server has chosen.
     pub fn resize_cache(&self, bytes: Option<u64>) {
-        self.engine.set_cache_bytes_max(bytes.unwrap_or(self.process.automatic_cache_bytes));
+        self.engine.set_cache_bytes_max(bytes.unwrap_or(self.process.facts.automatic_cache_bytes));
     }
 
     /// The name of this server.

@@ -22,9 +22,8 @@ impl SystemTable for ReplicationTable {
     }
 
     fn rows(&self, _format: IdentifierFormat) -> Result<Vec<Datum>, ReqlError> {
-        let peers = self.0.peers.read().clone();
-        let replication = peers.and_then(|peers| peers.replication());
-        Ok(replication.into_iter().flat_map(|replication| replication.servers).map(describe).collect())
+        let servers = self.0.process.peers().map(|peers| peers.replication()).unwrap_or_default();
+        Ok(servers.into_iter().map(describe).collect())
     }
 }
 

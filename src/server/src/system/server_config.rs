@@ -24,7 +24,7 @@ impl SystemTable for ServerConfig {
     }
 
     fn changes_without_writes(&self) -> bool {
-        self.0.peers.read().is_some()
+        self.0.process.peers().is_some()
     }
 
     fn returns_updates_as_written(&self) -> bool {

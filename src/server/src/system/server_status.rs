@@ -17,7 +17,7 @@ impl SystemTable for ServerStatus {
     }
 
     fn changes_without_writes(&self) -> bool {
-        self.0.peers.read().is_some()
+        self.0.process.peers().is_some()
     }
 
     fn rows(&self, format: IdentifierFormat) -> Result<Vec<Datum>, ReqlError> {
@@ -46,7 +46,7 @@ impl SystemTable for ServerStatus {
 impl ServerStatus {
     fn network(&self, format: IdentifierFormat) -> Datum {
         let sources = &self.0;
-        let listeners = sources.listeners.read().clone();
+        let listeners = sources.process.listeners.read().clone();
         let port = |port: u16| Datum::from(u32::from(port));
         let addresses = match listeners.cluster_addresses.is_empty() {
             true => listeners.addresses.iter().map(|own| (own.ip().to_string(), own.port())).collect(),
@@ -56,7 +56,7 @@ impl ServerStatus {
             .into_iter()
             .map(|(host, own)| Datum::object([("host", Datum::string(host)), ("port", port(own))]));
         let state = sources.catalog.state();
-        let peers = sources.peers.read().clone();
+        let peers = sources.process.peers();
         let reached: Vec<ServerId> = match state.members() {
             [] => peers.as_ref().map(|peers| peers.reached()).unwrap_or_default(),
             // The leader notices lost connections first.
@@ -70,12 +70,13 @@ impl ServerStatus {
             Datum::String(label) => Some((label, Datum::Bool(true))),
             _ => None,
         });
-        let since = peers.map_or_else(|| sources.started_at(), |peers| peers.connected_since());
+        let since =
+            peers.map_or_else(|| sources.process.activity.started_at(), |peers| peers.connected_since());
         Datum::object([
             ("canonical_addresses", Datum::array(addresses)),
             ("cluster_port", listeners.cluster_port.map_or(Datum::Null, port)),
             ("connected_to", Datum::object(connected)),
-            ("hostname", Datum::string(sources.process.host_name.clone())),
+            ("hostname", Datum::string(sources.process.facts.host_name.clone())),
             ("http_admin_port", listeners.http_port.map_or(Datum::from("<no http admin>"), port)),
             ("reql_port", port(listeners.driver_port)),
             ("time_connected", time(since)),
@@ -83,12 +84,12 @@ impl ServerStatus {
     }
 
     fn process(&self) -> Datum {
-        let process = &self.0.process;
+        let process = &self.0.process.facts;
         Datum::object([
             ("argv", Datum::array(process.arguments.iter().cloned().map(Datum::from))),
             ("cache_size_mb", megabytes(self.0.cache_bytes())),
             ("pid", Datum::from(std::process::id())),
-            ("time_started", time(self.0.started_at())),
+            ("time_started", time(self.0.process.activity.started_at())),
             ("version", Datum::string(process.version.clone())),
         ])
     }

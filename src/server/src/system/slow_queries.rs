@@ -37,7 +37,7 @@ impl SystemTable for SlowQueriesTable {
 
     fn own_rows(&self, format: IdentifierFormat) -> Result<Vec<Datum>, ReqlError> {
         let server = self.0.server_label(format);
-        let queries = self.0.with_follower().flat_map(|sources| sources.jobs.slow.list());
+        let queries = self.0.process.jobs.slow.list().into_iter();
         Ok(queries.map(|query| describe(query, server.clone())).collect())
     }
 
@@ -49,7 +49,7 @@ impl SystemTable for SlowQueriesTable {
         }
         if let Some(id) = write.key.as_str().and_then(|text| Uuid::parse_str(text).ok()) {
             self.0.forget_slow_query(id);
-            let peers = self.0.peers.read().clone();
+            let peers = self.0.process.peers();
             peers.into_iter().for_each(|peers| peers.forget_slow_query(id));
         }
         Ok(())

@@ -61,7 +61,7 @@ impl Stats {
         let mut rates = self.rates.lock();
         let now = Instant::now();
         // The first rate is the average since the start.
-        let uptime = self.sources.activity.uptime_seconds().max(RATE_WINDOW.as_secs_f64());
+        let uptime = self.sources.process.activity.uptime_seconds().max(RATE_WINDOW.as_secs_f64());
         let rate =
             rates.entry(key).or_insert_with(|| Rate { at: now, total, per_second: total as f64 / uptime });
         let elapsed = now.duration_since(rate.at);
@@ -84,14 +84,11 @@ impl Stats {
 
     /// Returns the numbers for all clients.
     fn client_fields(&self) -> Vec<(&'static str, Datum)> {
-        let activity = &self.sources.activity;
-        let queries = self.per_second(RateKey::Queries, self.sources.queries_total());
-        // In a cluster, the connections of all drivers lead to the server that runs the queries.
-        let peers = self.sources.peers.read().clone();
-        let connections = peers.map_or_else(|| activity.connections(), |peers| peers.clients());
+        let queries = self.per_second(RateKey::Queries, self.sources.process.activity.queries_total());
+        let connections = self.sources.process.metrics.driver.connections.now();
         vec![
             ("client_connections", number(connections)),
-            ("clients_active", number(self.sources.running_queries().len() as u64)),
+            ("clients_active", number(self.sources.process.jobs.list().len() as u64)),
             ("queries_per_sec", Datum::Number(queries)),
         ]
     }
@@ -100,8 +97,8 @@ impl Stats {
     fn server_row(&self, traffic: Traffic, format: IdentifierFormat) -> Datum {
         let mut fields = self.client_fields();
         fields.extend(traffic.rates());
-        fields.push(("queries_total", number(self.sources.queries_total())));
-        fields.push(("query_memory_bytes", number(self.sources.memory.used_bytes() as u64)));
+        fields.push(("queries_total", number(self.sources.process.activity.queries_total())));
+        fields.push(("query_memory_bytes", number(self.sources.process.memory.used_bytes() as u64)));
         fields.extend(traffic.totals());
         Datum::object([
             ("id", Datum::array([Datum::from("server"), self.sources.server_id()])),
@@ -200,7 +197,7 @@ impl SystemTable for Stats {
         let (tables, sum) = self.tables(&state);
         let mut rows = vec![self.server_row(sum, format)];
         let (servers, others): (Vec<Datum>, Vec<Datum>) =
-            self.sources.rows_of_others(self.name(), format).into_iter().partition(is_server);
+            self.sources.rows_of_peers(self.name(), format).into_iter().partition(is_server);
         rows.extend(servers);
         rows.insert(0, cluster_row(&rows));
         let mut elsewhere = Traffic::by_table(&others);

@@ -22,7 +22,7 @@ impl SystemTable for StatsHistory {
 
     fn rows(&self, format: IdentifierFormat) -> Result<Vec<Datum>, ReqlError> {
         let (server, id) = (self.0.server_label(format), self.0.server_id());
-        let measurements = self.0.activity.history.measurements();
+        let measurements = self.0.process.activity.history.measurements();
         Ok(measurements.into_iter().map(|measurement| describe(&measurement, &server, &id)).collect())
     }
 }

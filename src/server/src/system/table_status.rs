@@ -26,7 +26,7 @@ impl SystemTable for TableStatus {
     }
 
     fn changes_without_writes(&self) -> bool {
-        self.0.peers.read().is_some()
+        self.0.process.peers().is_some()
     }
 
     fn rows(&self, format: IdentifierFormat) -> Result<Vec<Datum>, ReqlError> {
@@ -70,7 +70,7 @@ struct Shard {
 
 impl Availability {
     pub(super) fn of(sources: &Sources, state: &State, table: &Table) -> Self {
-        let peers = sources.peers.read().clone();
+        let peers = sources.process.peers();
         let mut stored = peers.map(|peers| peers.shards(state, table)).unwrap_or_default().into_iter();
         let is_divided = stored.len() > 1 && state.members().len() > 1;
         let shard = |config: &ShardConfig| Shard::of(state, config, &stored.next().unwrap_or_default());

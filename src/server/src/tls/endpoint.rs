@@ -8,15 +8,16 @@ use std::time::{Duration, Instant};
 
 use arc_swap::ArcSwap;
 use parking_lot::Mutex;
+use photondb_tls::{TlsError, TlsFiles};
 use rustls::ServerConfig;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
 
 use crate::limits::HANDSHAKE_TIMEOUT;
-use photondb_tls::{TlsError, TlsFiles};
+use crate::protocol::Stream;
 
 /// The first byte of a TLS handshake.
 const HANDSHAKE_RECORD: u8 = 22;
@@ -75,6 +76,11 @@ impl TlsEndpoint {
         self.config.load_full()
     }
 
+    /// Whether clients need a certificate.
+    pub(crate) fn verifies_clients(&self) -> bool {
+        self.files.client_authorities.is_some()
+    }
+
     /// The error if a protocol does not support the certificate.
     pub fn unusable(&self, reason: impl Display) -> TlsError {
         TlsError::Unusable { path: self.files.certificate.clone(), reason: reason.to_string() }
@@ -87,22 +93,39 @@ impl TlsEndpoint {
 
     /// Executes the handshake. A client without TLS receives an error message and is logged.
     pub async fn accept(&self, socket: TcpStream, client: SocketAddr) -> io::Result<TlsStream<TcpStream>> {
-        timeout(HANDSHAKE_TIMEOUT, self.shake_hands(socket, client)).await?
+        let handshake = async {
+            let is_tls = begins_with_tls(&socket).await?;
+            self.shake_hands(socket, is_tls, client).await
+        };
+        timeout(HANDSHAKE_TIMEOUT, handshake).await?
     }
 
-    async fn shake_hands(&self, socket: TcpStream, client: SocketAddr) -> io::Result<TlsStream<TcpStream>> {
-        let mut first = [0];
-        match socket.peek(&mut first).await? {
-            // The client has disconnected, as port scanners do.
-            0 => return Err(io::ErrorKind::UnexpectedEof.into()),
-            _ if first == [HANDSHAKE_RECORD] => {}
-            _ => {
-                self.warn(client);
-                drop(timeout(CLOSE_TIMEOUT, self.refuse(socket)).await);
-                return Err(io::Error::new(io::ErrorKind::InvalidData, "the client does not speak TLS"));
-            }
+    /// Like [`TlsEndpoint::accept`], for a client that a peer relays.
+    pub(crate) async fn accept_relayed<S: Stream>(
+        &self,
+        stream: S,
+        client: SocketAddr,
+    ) -> io::Result<impl Stream + use<S>> {
+        let mut stream = BufReader::new(stream);
+        let handshake = async {
+            let first = *stream.fill_buf().await?.first().ok_or(io::ErrorKind::UnexpectedEof)?;
+            self.shake_hands(stream, first == HANDSHAKE_RECORD, client).await
+        };
+        timeout(HANDSHAKE_TIMEOUT, handshake).await?
+    }
+
+    async fn shake_hands<S: Stream>(
+        &self,
+        stream: S,
+        is_tls: bool,
+        client: SocketAddr,
+    ) -> io::Result<TlsStream<S>> {
+        if !is_tls {
+            self.warn(client);
+            drop(timeout(CLOSE_TIMEOUT, self.refuse(stream)).await);
+            return Err(io::Error::new(io::ErrorKind::InvalidData, "the client does not speak TLS"));
         }
-        TlsAcceptor::from(self.config.load_full()).accept(socket).await
+        TlsAcceptor::from(self.config.load_full()).accept(stream).await
     }
 
     /// Logs a client without TLS. The messages are limited, because health checks and scanners come
@@ -119,10 +142,20 @@ impl TlsEndpoint {
         }
     }
 
-    async fn refuse(&self, mut socket: TcpStream) -> io::Result<()> {
+    async fn refuse(&self, mut socket: impl Stream) -> io::Result<()> {
         socket.write_all(self.protocol.refusal.as_bytes()).await?;
         socket.shutdown().await?;
         tokio::io::copy(&mut socket.take(CLOSE_BYTES_MAX), &mut tokio::io::sink()).await?;
         Ok(())
+    }
+}
+
+/// Waits for the first byte of a client, and returns whether it begins a TLS handshake. The byte is not consumed.
+pub async fn begins_with_tls(socket: &TcpStream) -> io::Result<bool> {
+    let mut first = [0];
+    match socket.peek(&mut first).await? {
+        // The client has disconnected, as port scanners do.
+        0 => Err(io::ErrorKind::UnexpectedEof.into()),
+        _ => Ok(first == [HANDSHAKE_RECORD]),
     }
 }

@@ -5,8 +5,6 @@
 //! old one.
 
 mod endpoint;
-mod socket;
 
-pub use endpoint::{TlsEndpoint, TlsProtocol};
+pub use endpoint::{TlsEndpoint, TlsProtocol, begins_with_tls};
 pub use photondb_tls::{TlsError, TlsFiles};
-pub(crate) use socket::DriverSocket;

@@ -4,8 +4,10 @@ use std::fs;
 use std::time::Duration;
 
 use photondb::{ClusterMember, ClusterOptions, DatabaseOptions, Ended, ServerOptions};
-use photondb_cluster::{Authority, Credentials, Identity, MemberFiles, Mesh, finish_upgrade, remove, status};
-use photondb_gateway::Servers;
+use photondb_cluster::{
+    Attempt, Authority, Credentials, Identity, Leader, MemberFiles, Mesh, RelayKind, finish_upgrade, remove,
+    status,
+};
 use photondb_reql::TermType;
 use tokio::io::AsyncReadExt;
 use tokio::runtime::Runtime;
@@ -64,12 +66,16 @@ fn members_warn_if_their_secret_is_a_path() {
 }
 
 /// What a server answers first to a proxy that continues a session with a ticket.
-fn answer_to_ticket(proxy: &Credentials, address: String, ticket: &[u8]) -> String {
+fn answer_to_ticket(proxy: &Credentials, address: String, kind: RelayKind, ticket: &[u8]) -> String {
     Runtime::new().expect("a runtime").block_on(async {
         let mesh = Mesh::proxy(proxy, vec![address]).expect("a proxy");
-        let mut link = mesh.leader(([127, 0, 0, 1], 1).into(), ticket).await;
+        let attempt = |leader| -> Attempt<'_, _> {
+            let Leader::Peer(peer) = leader else { unreachable!("a proxy does not lead") };
+            Box::pin(mesh.open_relay(peer, kind, ([127, 0, 0, 1], 1).into(), ticket))
+        };
+        let (mut stream, _) = mesh.with_leader(attempt).await;
         let mut answer = Vec::new();
-        link.input.read_to_end(&mut answer).await.expect("an answer");
+        stream.read_to_end(&mut answer).await.expect("an answer");
         String::from_utf8_lossy(&answer).into_owned()
     })
 }
@@ -100,8 +106,10 @@ fn tokens_of_proxies_do_not_give_the_rights_of_a_server() {
 
         // The version of the protocol, a made-up fingerprint, and a user.
         let ticket = [&[10][..], &[0; 32], b"admin"].concat();
-        let answer = answer_to_ticket(&files.credentials, first.address(), &ticket);
-        assert!(answer.contains("Connect again"), "{answer}");
+        for kind in [RelayKind::Driver, RelayKind::Queries, RelayKind::Feeds] {
+            let answer = answer_to_ticket(&files.credentials, first.address(), kind, &ticket);
+            assert!(answer.contains("was removed or has a new password"), "{answer}");
+        }
     }
 }
 

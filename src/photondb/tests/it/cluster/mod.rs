@@ -2,9 +2,10 @@
 
 mod admission;
 mod certificates;
+mod https;
 mod pods;
 #[path = "../../../../../tests/support/src/port.rs"]
-mod port;
+pub mod port;
 mod repair;
 mod shards;
 mod upgrades;
@@ -375,7 +376,7 @@ fn ask_http(port: u16, query: &str) -> String {
     post(port, "/api/query", "Content-Type: text/plain", query)
 }
 
-/// Logs in at the leader through another server. Returns the headers of further requests.
+/// Logs in. Returns the headers of further requests.
 fn log_in(port: u16, user: &str, password: &str) -> String {
     let body = format!(r#"{{"user":"{user}","password":"{password}"}}"#);
     let response = post(port, "/api/login", "Content-Type: application/json", &body);

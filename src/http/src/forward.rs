@@ -1,0 +1,114 @@
+//! Requests that another server of the cluster answers: all but a few at a proxy, and those for backups at a follower.
+
+use std::sync::Arc;
+
+use axum::body::Body;
+use axum::extract::{Request, State};
+use axum::http::header::{CONNECTION, HOST, TE, TRANSFER_ENCODING, UPGRADE};
+use axum::http::uri::PathAndQuery;
+use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode, Version};
+use axum::middleware::Next;
+use axum::response::{IntoResponse, Response};
+use hyper::client::conn::http1::handshake;
+use hyper::upgrade::{self, OnUpgrade};
+use hyper_util::rt::TokioIo;
+use photondb_server::HttpRelay;
+use photondb_server::protocol::Stream;
+use tokio::io::copy_bidirectional;
+
+use crate::connection::Peer;
+use crate::endpoint::Shared;
+use crate::error::HttpError;
+
+/// Headers that describe a connection, and not a message.
+const HOP_BY_HOP: [HeaderName; 6] = [
+    CONNECTION,
+    HeaderName::from_static("keep-alive"),
+    HeaderName::from_static("proxy-connection"),
+    TE,
+    TRANSFER_ENCODING,
+    UPGRADE,
+];
+/// Marks the requests that a member has forwarded, so that they cannot circle while the members disagree on the leader.
+const FORWARDED: HeaderName = HeaderName::from_static("x-photondb-forwarded");
+const LEADER_LOST: &str =
+    "The leader of the cluster has not answered. The request may or may not have taken effect.";
+
+/// Middleware for the routes that only the leader of a cluster answers.
+pub(crate) async fn to_leader(
+    State(shared): State<Arc<Shared>>,
+    mut request: Request,
+    next: Next,
+) -> Response {
+    let is_follower = || shared.database().sources.is_read_replica;
+    if !is_follower() {
+        return next.run(request).await;
+    }
+    let is_first_hop = request.headers_mut().insert(FORWARDED, HeaderValue::from_static("1")).is_none();
+    let peer = request.extensions().get::<Peer>().cloned().filter(|_| is_first_hop);
+    let Some(peer) = peer else { return HttpError::no_leader().into_response() };
+    match connect(&shared, &peer, false).await {
+        Ok(stream) => send(stream, request, peer).await.into_response(),
+        // This server has been elected meanwhile.
+        Err(_) if !is_follower() => next.run(request).await,
+        Err(error) => error.into_response(),
+    }
+}
+
+/// Connects a client to the leader, or to a follower if the connection should survive elections.
+pub(crate) async fn connect(
+    shared: &Shared,
+    peer: &Peer,
+    is_long_lived: bool,
+) -> Result<Box<dyn Stream>, HttpError> {
+    let cluster = shared.context.backend.cluster().ok_or_else(HttpError::no_leader)?;
+    let relay = HttpRelay { client: peer.client, is_decrypted: peer.is_secure, is_long_lived };
+    cluster.connect_http(relay).await.ok_or_else(HttpError::no_leader)
+}
+
+/// Sends a request on a new connection, and returns the response. After an upgrade to WebSocket, the bytes are relayed.
+pub(crate) async fn send(
+    stream: Box<dyn Stream>,
+    mut request: Request,
+    peer: Peer,
+) -> Result<Response, HttpError> {
+    let lost = |error: hyper::Error| {
+        tracing::debug!(client = %peer.client, %error, "a forwarded request failed");
+        HttpError::new(StatusCode::BAD_GATEWAY, "LeaderLost", LEADER_LOST)
+    };
+    let (mut server, connection) = handshake(TokioIo::new(stream)).await.map_err(lost)?;
+    tokio::spawn(connection.with_upgrades());
+    let client_upgrade = request.extensions_mut().remove::<OnUpgrade>();
+    if client_upgrade.is_none() {
+        remove_hop_by_hop(request.headers_mut());
+    }
+    to_http_1_1(&mut request);
+    let mut response = server.send_request(request).await.map_err(lost)?;
+    match client_upgrade.filter(|_| response.status() == StatusCode::SWITCHING_PROTOCOLS) {
+        Some(client) => drop(tokio::spawn(relay_upgraded(client, upgrade::on(&mut response), peer))),
+        None => remove_hop_by_hop(response.headers_mut()),
+    }
+    Ok(response.map(Body::new))
+}
+
+/// `peer` counts the connection while it is open.
+async fn relay_upgraded(client: OnUpgrade, server: OnUpgrade, peer: Peer) {
+    let Ok((client, server)) = tokio::try_join!(client, server) else { return };
+    if let Err(error) = copy_bidirectional(&mut TokioIo::new(client), &mut TokioIo::new(server)).await {
+        tracing::debug!(client = %peer.client, %error, "connection ended");
+    }
+}
+
+fn to_http_1_1(request: &mut Request) {
+    let authority =
+        request.uri().authority().and_then(|authority| HeaderValue::from_str(authority.as_str()).ok());
+    // HTTP/1.0 needs no host.
+    request.headers_mut().entry(HOST).or_insert(authority.unwrap_or(HeaderValue::from_static("")));
+    let path = request.uri().path_and_query().cloned();
+    *request.uri_mut() = path.unwrap_or_else(|| PathAndQuery::from_static("/")).into();
+    *request.version_mut() = Version::HTTP_11;
+}
+
+fn remove_hop_by_hop(headers: &mut HeaderMap) {
+    HOP_BY_HOP.iter().for_each(|name| drop(headers.remove(name)));
+}

@@ -1,0 +1,49 @@
+//! The servers of a cluster: members, which have the data, and proxies, which have none.
+//!
+//! Each is one [`Server`](photondb_server::Server) with its own listeners, and a backend that knows the leader. A member
+//! has a read replica, on which changefeeds and reads survive elections, and a writable database for each term in which
+//! it leads.
+//!
+//! Invariants:
+//!
+//! * Listeners, logins, jobs and counters belong to the process, and outlive every term.
+//! * A query runs on the read replica only after it has applied the log up to the leader's read index, unless it accepts
+//!   old data.
+//! * A proxy learns no credentials except the tickets of its own clients.
+//!
+//! Does not know about: the protocols of its listeners, apart from the frames of drivers; the command line.
+
+mod backend;
+mod disk;
+mod error;
+mod followed_engine;
+mod joining;
+mod leading;
+mod lifecycle;
+mod links;
+mod member;
+mod metadata;
+mod minority;
+mod options;
+mod peer_host;
+mod peer_login;
+mod peer_monitor;
+mod peer_request;
+mod placement;
+mod proxy;
+mod read_barrier;
+mod read_replica;
+mod registration;
+mod shard_network;
+mod upgrade;
+
+use photondb_storage::TreeId;
+
+pub use error::{Ended, MemberError};
+pub use lifecycle::Serving;
+pub use member::Member;
+pub use options::{ClusterOptions, ProxyOptions};
+pub use proxy::Proxy;
+
+/// The tree with the databases, tables and users.
+const METADATA: TreeId = TreeId(0);

@@ -1,0 +1,143 @@
+//! The requests that members send each other, in the format of documents. They ignore requests that they
+//! do not understand.
+
+use bytes::Bytes;
+use photondb_base::{IdentifierFormat, TableId};
+use photondb_catalog::ServerId;
+use photondb_datum::{Datum, packed};
+use photondb_server::records::RecordChange;
+use uuid::Uuid;
+
+/// A request to a peer.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum PeerRequest {
+    /// The settings with which it has started.
+    Settings {
+        /// The server that asks.
+        from: ServerId,
+    },
+    /// The rows of a system table in which it describes itself.
+    Rows {
+        /// The name of the table.
+        table: String,
+        /// Whether rows contain names or ids.
+        format: IdentifierFormat,
+    },
+    /// The rows of a system table, if it leads.
+    LeaderRows {
+        /// The name of the table.
+        table: String,
+        /// Whether rows contain names or ids.
+        format: IdentifierFormat,
+    },
+    /// Asks it to cancel a query.
+    StopQuery(Uuid),
+    /// Asks it to remove an entry from its slow queries.
+    ForgetSlowQuery(Uuid),
+    /// Asks it to store records on all members. The answer is [`STORED`] or [`NOT_STORED`], or empty if it does not lead.
+    StoreRecords(Vec<RecordChange>),
+}
+
+pub(crate) const STORED: &[u8] = &[1];
+pub(crate) const NOT_STORED: &[u8] = &[0];
+
+const KIND: &str = "kind";
+const SETTINGS: &str = "settings";
+const ROWS: &str = "rows";
+const LEADER_ROWS: &str = "leader_rows";
+const STOP_QUERY: &str = "stop_query";
+const FORGET_SLOW_QUERY: &str = "forget_slow_query";
+const STORE_RECORDS: &str = "store_records";
+
+impl PeerRequest {
+    pub(crate) fn encode(&self) -> Vec<u8> {
+        let request = match self {
+            Self::Settings { from } => {
+                Datum::object([(KIND, Datum::from(SETTINGS)), ("from", Datum::string(from.to_string()))])
+            }
+            Self::Rows { table, format } => about_rows(ROWS, table, *format),
+            Self::LeaderRows { table, format } => about_rows(LEADER_ROWS, table, *format),
+            Self::StopQuery(id) => about_query(STOP_QUERY, id),
+            Self::ForgetSlowQuery(id) => about_query(FORGET_SLOW_QUERY, id),
+            Self::StoreRecords(changes) => Datum::object([
+                (KIND, Datum::from(STORE_RECORDS)),
+                ("changes", Datum::Binary(RecordChange::encode(changes))),
+            ]),
+        };
+        packed::encode(&request).to_vec()
+    }
+
+    pub(crate) fn decode(bytes: &[u8]) -> Option<Self> {
+        let request = packed::decode(Bytes::copy_from_slice(bytes)).ok()?;
+        let text = |name: &str| request.get(name)?.as_str().map(str::to_owned);
+        match text(KIND)?.as_str() {
+            SETTINGS => Some(Self::Settings { from: ServerId(TableId::parse(&text("from")?)?.0) }),
+            kind @ (ROWS | LEADER_ROWS) => {
+                let has_names = request.get("has_names")? == Datum::Bool(true);
+                let format = if has_names { IdentifierFormat::Name } else { IdentifierFormat::Uuid };
+                let table = text("table")?;
+                let is_own = kind == ROWS;
+                Some(if is_own { Self::Rows { table, format } } else { Self::LeaderRows { table, format } })
+            }
+            STOP_QUERY => Some(Self::StopQuery(text("id")?.parse().ok()?)),
+            FORGET_SLOW_QUERY => Some(Self::ForgetSlowQuery(text("id")?.parse().ok()?)),
+            STORE_RECORDS => match request.get("changes")? {
+                Datum::Binary(changes) => RecordChange::decode(changes).map(Self::StoreRecords),
+                _ => None,
+            },
+            _ => None,
+        }
+    }
+
+    /// The answer to [`PeerRequest::Rows`] and [`PeerRequest::LeaderRows`].
+    pub(crate) fn encode_rows(rows: Vec<Datum>) -> Vec<u8> {
+        packed::encode(&Datum::array(rows)).to_vec()
+    }
+
+    /// Reads what [`PeerRequest::encode_rows`] returns.
+    pub(crate) fn decode_rows(answer: Bytes) -> Vec<Datum> {
+        match packed::decode(answer) {
+            Ok(Datum::Array(rows)) => rows.to_vec(),
+            _ => Vec::new(),
+        }
+    }
+}
+
+fn about_rows(kind: &'static str, table: &str, format: IdentifierFormat) -> Datum {
+    Datum::object([
+        (KIND, Datum::from(kind)),
+        ("has_names", Datum::Bool(format == IdentifierFormat::Name)),
+        ("table", Datum::string(table)),
+    ])
+}
+
+fn about_query(kind: &'static str, id: &Uuid) -> Datum {
+    Datum::object([(KIND, Datum::from(kind)), ("id", Datum::string(id.to_string()))])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn requests_are_read_as_written() {
+        for request in [
+            PeerRequest::Settings { from: ServerId(7) },
+            PeerRequest::Rows { table: "jobs".to_owned(), format: IdentifierFormat::Uuid },
+            PeerRequest::Rows { table: "logs".to_owned(), format: IdentifierFormat::Name },
+            PeerRequest::LeaderRows { table: "jobs".to_owned(), format: IdentifierFormat::Name },
+            PeerRequest::StopQuery(Uuid::from_u128(9)),
+            PeerRequest::ForgetSlowQuery(Uuid::from_u128(10)),
+            PeerRequest::StoreRecords(vec![RecordChange::Delete("key".into())]),
+        ] {
+            assert_eq!(PeerRequest::decode(&request.encode()), Some(request));
+        }
+        let unknown = Datum::object([(KIND, Datum::from("weather"))]);
+        for bytes in [&packed::encode(&unknown)[..], b"", b"\xff\xff"] {
+            assert_eq!(PeerRequest::decode(bytes), None);
+        }
+        let rows = vec![Datum::from(1), Datum::object([("a", Datum::Null)])];
+        assert_eq!(PeerRequest::decode_rows(PeerRequest::encode_rows(rows.clone()).into()), rows);
+        assert_eq!(PeerRequest::decode_rows(Bytes::new()), []);
+    }
+}

@@ -1,0 +1,111 @@
+//! The database that runs the changefeeds and reads of a member's clients. It only applies the changes of the leader, so
+//! they continue when another server is elected.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use photondb_catalog::Server;
+use photondb_replica::{Replica, ReplicatedEngine};
+use photondb_server::ProcessState;
+use photondb_server::database::{DatabaseOptions, DatabaseOwner, DatabaseRole, OpenError, local_tables};
+use photondb_storage::{Batch, Engine, LogPosition, StorageError};
+use photondb_table::LocalShards;
+use tokio::sync::Notify;
+use tokio::task::spawn_blocking;
+
+use crate::METADATA;
+use crate::metadata::Metadata;
+
+/// No server leads in this term, so an engine for it cannot write.
+const NO_TERM: u64 = 0;
+
+/// A read-only database that follows the leader.
+pub(crate) struct ReadReplica {
+    pub(crate) database: DatabaseOwner,
+    tables: Arc<LocalShards>,
+    metadata: Metadata,
+    /// Whether a client has used it. Until then, changed metadata is only loaded on demand.
+    is_used: AtomicBool,
+    /// Notified when the metadata has changed while the database is used.
+    changed: Notify,
+    /// Notified when changes have been applied.
+    pub(crate) applied: Notify,
+}
+
+impl ReadReplica {
+    /// Opens the database. It must receive all changes from now on. Blocks.
+    pub(crate) fn open(
+        replica: Arc<Replica>,
+        options: &DatabaseOptions,
+        process: Arc<ProcessState>,
+        settings: Server,
+    ) -> Result<Arc<Self>, OpenError> {
+        let engine = Arc::new(ReplicatedEngine::new(replica, NO_TERM));
+        let role = DatabaseRole::ReadReplica(settings);
+        let open_tables =
+            |engine, evaluator, clock| Arc::new(local_tables(engine, evaluator, clock).following());
+        let (database, tables) = DatabaseOwner::assemble(engine, options, process, role, open_tables)?;
+        let opened = Arc::new(Self {
+            database,
+            tables,
+            metadata: Metadata::default(),
+            is_used: AtomicBool::new(false),
+            changed: Notify::new(),
+            applied: Notify::new(),
+        });
+        let weak = Arc::downgrade(&opened);
+        opened
+            .tables
+            .check_metadata(Arc::new(move || weak.upgrade().is_none_or(|replica| replica.load_metadata())));
+        Ok(opened)
+    }
+
+    /// Keeps the tables and users current from now on, so that the feeds of dropped tables and removed users end.
+    pub(crate) fn note_use(&self) {
+        if !self.is_used.load(Ordering::Relaxed) {
+            self.is_used.store(true, Ordering::Relaxed);
+            self.changed.notify_one();
+        }
+    }
+
+    /// Loads the metadata whenever it has changed. Never returns.
+    pub(crate) async fn follow(self: Arc<Self>) {
+        loop {
+            self.changed.notified().await;
+            self.refresh().await;
+        }
+    }
+
+    /// Makes the database use the tables and users of the last changes that this server has applied.
+    pub(crate) async fn refresh(self: &Arc<Self>) {
+        if !self.metadata.is_known() {
+            let replica = Arc::clone(self);
+            // Panics are logged, and the next call tries again.
+            drop(spawn_blocking(move || replica.load_metadata()).await);
+        }
+    }
+
+    /// Loads the metadata if it has changed. Returns whether that was unnecessary, or has failed. Blocks.
+    pub(crate) fn load_metadata(&self) -> bool {
+        self.metadata.load(|| {
+            let catalog = &self.database.catalog;
+            let state = catalog.reload()?.unwrap_or_else(|| catalog.state());
+            self.tables.refresh(|table| state.table_by_id(table).map(|table| table.layout()))?;
+            self.database.system_tables.wake_feeds();
+            Ok(())
+        })
+    }
+
+    /// Applies a batch of the leader to the engine, and sends its changes to the feeds.
+    pub(crate) fn apply(&self, engine: &dyn Engine, batch: Batch) -> Result<LogPosition, StorageError> {
+        let applied = match batch.changes(METADATA) {
+            true => self.metadata.change(|| self.tables.apply(engine, batch)),
+            false => self.tables.apply(engine, batch),
+        };
+        self.applied.notify_waiters();
+        if !self.metadata.is_known() && self.is_used.load(Ordering::Relaxed) {
+            self.changed.notify_one();
+        }
+        applied
+    }
+}

@@ -1,0 +1,104 @@
+//! The interface between protocols and the data: a database of this process, a cluster, or a proxy for one.
+
+use std::future::ready;
+use std::io;
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use photondb_reql::ReqlError;
+
+use crate::box_future::BoxFuture;
+use crate::database::OpenDatabase;
+use crate::protocol::{ClientQuery, ClientSession, Identity, LoginError, Password, QueryReply, Stream};
+use crate::records::RecordChange;
+
+/// Runs the queries of all protocols. Only backends know which server leads a cluster.
+///
+/// The provided methods are those of a single server.
+pub trait Backend: Send + Sync {
+    /// Runs a query for a session, with [`ClientSession::run_on`] or [`ClientSession::forward`].
+    fn run<'a>(
+        &'a self,
+        session: &'a ClientSession,
+        query: ClientQuery,
+    ) -> BoxFuture<'a, Result<QueryReply, ReqlError>>;
+
+    /// The database in which this server looks up users and tables, and whose figures it reports. It changes with
+    /// elections. A proxy has none.
+    fn database(&self) -> Option<Arc<OpenDatabase>>;
+
+    /// Size of the changes that are queued for slow readers of changefeeds, in bytes.
+    fn queued_feed_bytes(&self) -> usize {
+        self.database().map_or(0, |database| database.feeds.queued_bytes())
+    }
+
+    /// Waits until its database has the latest changes, such as new users. Gives up soon if there is no leader.
+    fn catch_up(&self) -> BoxFuture<'_, ()> {
+        Box::pin(ready(()))
+    }
+
+    /// Checks whether this server can answer reads now. The error is the reason in a few words.
+    fn check_ready(&self) -> BoxFuture<'_, Result<(), &'static str>> {
+        Box::pin(ready(Ok(())))
+    }
+
+    /// Has a peer check a password, because this server has no database. Without a password, asks for anonymous access.
+    fn log_in_at_peer<'a>(
+        &'a self,
+        _password: Option<Password<'a>>,
+        _client: SocketAddr,
+    ) -> BoxFuture<'a, Result<Identity, LoginError>> {
+        Box::pin(ready(Err(LoginError::Unavailable)))
+    }
+
+    /// The way to the other servers, if there is a cluster.
+    fn cluster(&self) -> Option<&dyn ClusterAccess> {
+        None
+    }
+}
+
+/// What protocols need from a cluster apart from queries.
+pub trait ClusterAccess: Send + Sync {
+    /// Serves the connection of a driver, whose frames pass the gateway without being converted.
+    fn serve_driver(&self, stream: Box<dyn Stream>, client: SocketAddr) -> BoxFuture<'_, io::Result<()>>;
+
+    /// Connects a client to the HTTP endpoint of another server. `None` if none accepts it for too long.
+    fn connect_http(&self, relay: HttpRelay) -> BoxFuture<'_, Option<Box<dyn Stream>>>;
+
+    /// Whether other servers accept HTTPS requests that this one has decrypted. They do not from a proxy if their clients
+    /// need certificates.
+    fn may_decrypt_http(&self, _client: SocketAddr) -> BoxFuture<'_, bool> {
+        Box::pin(ready(true))
+    }
+
+    /// Stores records on all servers. Returns false if that has not been confirmed, for example for lack of a leader.
+    fn store_records(&self, changes: Vec<RecordChange>) -> BoxFuture<'_, bool>;
+}
+
+/// An HTTP connection that another server answers.
+#[derive(Clone, Copy, Debug)]
+pub struct HttpRelay {
+    /// The client's address.
+    pub client: SocketAddr,
+    /// Whether the client uses TLS, and this server has decrypted its requests.
+    pub is_decrypted: bool,
+    /// Whether the connection should survive an election. Otherwise it leads to the leader.
+    pub is_long_lived: bool,
+}
+
+/// The backend of a single server.
+pub struct LocalBackend(pub Arc<OpenDatabase>);
+
+impl Backend for LocalBackend {
+    fn run<'a>(
+        &'a self,
+        session: &'a ClientSession,
+        query: ClientQuery,
+    ) -> BoxFuture<'a, Result<QueryReply, ReqlError>> {
+        Box::pin(session.run_on(Arc::clone(&self.0), query))
+    }
+
+    fn database(&self) -> Option<Arc<OpenDatabase>> {
+        Some(Arc::clone(&self.0))
+    }
+}

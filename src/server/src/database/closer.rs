@@ -1,0 +1,36 @@
+//! Ends the threads of a database, and releases its directory.
+
+use std::sync::Arc;
+
+use photondb_storage::Engine;
+use photondb_table::Tables;
+
+use crate::backups::Backups;
+
+/// Shuts a database down when it is dropped. The database, its servers and its unfinished results share it, so this
+/// happens on the thread that drops the last of them. Otherwise a background thread could be the last owner of the
+/// engine, and keep the directory locked for an unknown time.
+pub struct Closer {
+    pub(crate) engine: Arc<dyn Engine>,
+    pub(crate) tables: Arc<dyn Tables>,
+    pub(crate) backups: Option<Arc<Backups>>,
+}
+
+impl Closer {
+    /// Ends backups, changefeeds, index builds, expiry and rollups, and waits for their threads.
+    pub(crate) fn stop_background_work(&self) {
+        if let Some(backups) = &self.backups {
+            backups.shut_down();
+        }
+        self.tables.shut_down();
+    }
+}
+
+impl Drop for Closer {
+    fn drop(&mut self) {
+        self.stop_background_work();
+        if let Err(error) = self.engine.shut_down() {
+            tracing::warn!(%error, "the log could not be closed");
+        }
+    }
+}

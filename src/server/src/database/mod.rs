@@ -1,0 +1,255 @@
+//! An open database: the storage engine, tables, catalog, evaluator and changefeeds, connected to each other.
+
+mod cache_size;
+mod closer;
+mod log_keep;
+mod options;
+mod query_memory;
+
+use std::io;
+use std::ops::Deref;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use photondb_base::{Clock, Random, SystemClock, SystemRandom};
+use photondb_catalog::{Catalog, CatalogError, CatalogOptions, Server as CatalogServer};
+use photondb_exec::{Executor, NoSpill, Services, SpillFile, SpillSpace, StoredFunctions};
+use photondb_feed::Feeds;
+use photondb_fetch::HttpFetcher;
+use photondb_script::QuickJs;
+use photondb_storage::{DiskSpace, Engine, StorageError};
+use photondb_table::{Evaluator, LocalShards, LocalShardsOptions, Shards, Tables};
+use thiserror::Error;
+
+pub use cache_size::{CacheSize, CacheSizeError, memory_bytes};
+pub use closer::Closer;
+pub use log_keep::{LogKeep, LogKeepError};
+pub use options::{DatabaseOptions, Place, open_engine};
+pub use query_memory::{MemorySize, MemorySizeError, QueryMemory};
+
+use crate::audit::AuditObserver;
+use crate::backups::Backups;
+use crate::configuration_log::ConfigurationLog;
+use crate::process::ProcessState;
+use crate::system::{MeasureDisk, Sources, SystemCatalog};
+use query_memory::feed_bytes_max;
+
+/// The folder in the data directory with the server's own backups.
+const BACKUPS: &str = "backups";
+
+/// Why a database cannot be opened.
+#[derive(Debug, Error)]
+pub enum OpenError {
+    /// An error of the files.
+    #[error(transparent)]
+    Storage(#[from] StorageError),
+    /// An error of the stored databases, tables and users.
+    #[error(transparent)]
+    Catalog(#[from] CatalogError),
+}
+
+impl OpenError {
+    /// Whether another process has opened the directory.
+    pub fn is_locked(&self) -> bool {
+        matches!(self, Self::Storage(StorageError::Locked { .. }))
+    }
+}
+
+/// The components of an open database. It has no listeners or counters of its own.
+pub struct OpenDatabase {
+    /// Runs queries.
+    pub executor: Arc<Executor>,
+    /// Databases, tables and users.
+    pub catalog: Arc<Catalog>,
+    /// The storage engine with its log.
+    pub engine: Arc<dyn Engine>,
+    /// All changefeeds.
+    pub feeds: Arc<Feeds>,
+    /// The data of the system tables.
+    pub sources: Arc<Sources>,
+    /// The system tables.
+    pub system_tables: Arc<SystemCatalog>,
+    /// The HTTP client for `r.http`.
+    pub fetcher: Arc<HttpFetcher>,
+    /// The clock.
+    pub clock: Arc<dyn Clock>,
+}
+
+/// Keeps a database open. It is shut down when the last clone is dropped, even if tasks still refer to its components.
+#[derive(Clone)]
+pub struct DatabaseOwner {
+    database: Arc<OpenDatabase>,
+    closer: Arc<Closer>,
+}
+
+/// What a database is opened for. Members pass the settings with which they have started.
+pub enum DatabaseRole {
+    /// The only database of a single server.
+    Single,
+    /// The writable database of a member, for one term as the leader.
+    Leader(CatalogServer),
+    /// The database of a member that only applies the leader's changes.
+    ReadReplica(CatalogServer),
+}
+
+/// Opens tables that store their documents in the database's own engine.
+pub fn local_tables(
+    engine: Arc<dyn Engine>,
+    evaluator: Arc<dyn Evaluator>,
+    clock: Arc<dyn Clock>,
+) -> LocalShards {
+    LocalShards::new(engine, evaluator, clock, LocalShardsOptions::default())
+}
+
+impl DatabaseOwner {
+    /// Connects all components of the database whose trees an engine contains. Also returns the tables.
+    pub fn assemble<T: Shards + Tables + 'static>(
+        engine: Arc<dyn Engine>,
+        options: &DatabaseOptions,
+        process: Arc<ProcessState>,
+        role: DatabaseRole,
+        open_tables: impl FnOnce(Arc<dyn Engine>, Arc<dyn Evaluator>, Arc<dyn Clock>) -> Arc<T>,
+    ) -> Result<(Self, Arc<T>), OpenError> {
+        let clock: Arc<dyn Clock> = Arc::new(SystemClock::default());
+        let evaluator = Arc::new(StoredFunctions::new(Arc::clone(&clock)));
+        let tables = open_tables(Arc::clone(&engine), evaluator, Arc::clone(&clock));
+        let parts = Parts { engine, shards: tables.clone(), tables: tables.clone(), clock, process };
+        Ok((Self::connect(parts, options, role)?, tables))
+    }
+
+    fn connect(parts: Parts, options: &DatabaseOptions, role: DatabaseRole) -> Result<Self, OpenError> {
+        let Parts { engine, shards, tables, clock, process } = parts;
+        let random: Arc<dyn Random> = Arc::new(SystemRandom::default());
+        let is_single = matches!(role, DatabaseRole::Single);
+        let is_read_replica = matches!(role, DatabaseRole::ReadReplica(_));
+        let backups = if is_read_replica { None } else { backups(options, &engine) };
+        let closer = Arc::new(Closer {
+            engine: Arc::clone(&engine),
+            tables: Arc::clone(&tables),
+            backups: backups.clone(),
+        });
+        let catalog =
+            Catalog::open(Arc::clone(&engine), tables, Arc::clone(&random), catalog_options(options, role))?;
+        catalog.observe(Arc::new(ConfigurationLog(Arc::clone(&process.audit))));
+        catalog.observe(Arc::new(AuditObserver(Arc::clone(&process.audit))));
+        process.add_tables(&shards);
+        let sources = Arc::new(Sources {
+            catalog: Arc::clone(&catalog),
+            shards: Arc::clone(&shards),
+            engine: Arc::clone(&engine),
+            disk_room: measure_disk(&options.place),
+            backups,
+            is_read_replica,
+            process: Arc::clone(&process),
+        });
+        if is_single {
+            sources.resize_cache(catalog.state().server().cache.bytes);
+        }
+        let system_tables = Arc::new(SystemCatalog::new(Arc::clone(&sources)));
+        let feeds =
+            Feeds::new(Arc::clone(&shards), Arc::clone(&clock)).with_row_tables(system_tables.clone());
+        let feeds = Arc::new(feeds.with_bytes_max(feed_bytes_max()));
+        let fetcher = Arc::new(HttpFetcher::new(Arc::clone(&random)));
+        let services = Services {
+            catalog: Arc::clone(&catalog),
+            shards,
+            feeds: feeds.clone(),
+            system_tables: system_tables.clone(),
+            scripts: Arc::new(QuickJs),
+            fetcher: fetcher.clone(),
+            clock: Arc::clone(&clock),
+            random,
+            memory: Arc::clone(&process.memory),
+            spill: spill_space(&options.place),
+        };
+        let executor = Executor::new(Arc::new(services)).with_parallelism(options.parallelism);
+        let executor = Arc::new(executor.with_narrowing(options.narrowing));
+        let database =
+            OpenDatabase { executor, catalog, engine, feeds, sources, system_tables, fetcher, clock };
+        Ok(Self { database: Arc::new(database), closer })
+    }
+
+    /// The components, for tasks that must not keep the database open.
+    pub fn components(&self) -> Arc<OpenDatabase> {
+        Arc::clone(&self.database)
+    }
+
+    /// What keeps the database open.
+    pub fn closer(&self) -> &Arc<Closer> {
+        &self.closer
+    }
+
+    /// Ends changefeeds and background work, writes all changes to the data file, and releases the directory.
+    pub fn close(self) -> Result<(), StorageError> {
+        self.closer.stop_background_work();
+        // Without the directory, the next start takes a little longer.
+        if let Err(error) = self.catalog.list_tables() {
+            tracing::warn!(%error, "could not write the table directory");
+        }
+        let written = self.engine.checkpoint();
+        written.and(self.engine.shut_down())
+    }
+}
+
+impl Deref for DatabaseOwner {
+    type Target = OpenDatabase;
+
+    fn deref(&self) -> &OpenDatabase {
+        &self.database
+    }
+}
+
+/// The components that exist before the catalog.
+struct Parts {
+    engine: Arc<dyn Engine>,
+    shards: Arc<dyn Shards>,
+    tables: Arc<dyn Tables>,
+    clock: Arc<dyn Clock>,
+    process: Arc<ProcessState>,
+}
+
+fn catalog_options(options: &DatabaseOptions, role: DatabaseRole) -> CatalogOptions {
+    let member = match role {
+        DatabaseRole::Single => None,
+        DatabaseRole::Leader(member) | DatabaseRole::ReadReplica(member) => Some(member),
+    };
+    CatalogOptions {
+        // The name of a member is among its settings, which can be changed later.
+        server_name: options.server_name.as_deref().filter(|_| member.is_none()).map(Into::into),
+        server_tags: options.server_tags.iter().map(|tag| tag.as_str().into()).collect(),
+        cache_bytes: options.cache_size.given_bytes(),
+        initial_password: options.initial_password.clone(),
+        member,
+    }
+}
+
+/// The server's own backups. A database in memory has none.
+fn backups(options: &DatabaseOptions, engine: &Arc<dyn Engine>) -> Option<Arc<Backups>> {
+    let Place::Directory(directory) = &options.place else { return None };
+    let directory = options.backup_directory.clone().unwrap_or_else(|| directory.join(BACKUPS));
+    Some(Backups::new(directory, Arc::clone(engine), Arc::new(SystemClock::default())))
+}
+
+fn measure_disk(place: &Place) -> Option<MeasureDisk> {
+    let Place::Directory(directory) = place else { return None };
+    let directory = directory.clone();
+    Some(Box::new(move || DiskSpace::measure(&directory)))
+}
+
+/// Creates temporary files for queries in the data directory.
+struct TemporaryFiles {
+    directory: PathBuf,
+}
+
+impl SpillSpace for TemporaryFiles {
+    fn file(&self) -> io::Result<Box<dyn SpillFile>> {
+        Ok(Box::new(tempfile::tempfile_in(&self.directory)?))
+    }
+}
+
+fn spill_space(place: &Place) -> Arc<dyn SpillSpace> {
+    match place {
+        Place::Memory => Arc::new(NoSpill),
+        Place::Directory(directory) => Arc::new(TemporaryFiles { directory: directory.clone() }),
+    }
+}

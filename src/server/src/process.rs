@@ -1,0 +1,176 @@
+//! The state that all databases and servers of a process share. In a cluster, it outlives elections.
+
+use std::net::SocketAddr;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Weak};
+use std::time::{Instant, SystemTime};
+
+use parking_lot::{Mutex, RwLock};
+use photondb_base::TableId;
+use photondb_exec::MemoryPool;
+use photondb_table::Shards;
+
+use crate::SERVER_VERSION;
+use crate::access::AccessOptions;
+use crate::audit::AuditLog;
+use crate::database::{CacheSize, DatabaseOptions, memory_bytes};
+use crate::disclosure::without_secrets;
+use crate::history::History;
+use crate::jobs::Jobs;
+use crate::log_book::LogBook;
+use crate::metrics::Metrics;
+use crate::peers::Peers;
+
+/// The jobs, counters, logs and settings of a server. A member of a cluster has one, whichever databases it opens.
+pub struct ProcessState {
+    /// The running queries, and the slow ones that have ended.
+    pub jobs: Arc<Jobs>,
+    /// The memory of all queries.
+    pub memory: Arc<MemoryPool>,
+    /// Counters for status tables.
+    pub activity: Activity,
+    /// Counters for metrics.
+    pub metrics: Metrics,
+    /// The last log messages.
+    pub logs: Arc<LogBook>,
+    /// The changes of users, permissions and tables, and the failed logins.
+    pub audit: Arc<AuditLog>,
+    /// Properties of the process.
+    pub facts: ProcessFacts,
+    /// The server's addresses, set once it listens.
+    pub listeners: RwLock<ListenerFacts>,
+    /// Limits of connections and queries, for servers that are started from now on.
+    pub access: RwLock<AccessOptions>,
+    peers: RwLock<Option<Arc<dyn Peers>>>,
+    /// The tables of each open database.
+    tables: Mutex<Vec<Weak<dyn Shards>>>,
+}
+
+/// Properties of the server's process.
+#[derive(Clone, Debug)]
+pub struct ProcessFacts {
+    /// The command line.
+    pub arguments: Vec<String>,
+    /// The version, in the format that RethinkDB's tools expect.
+    pub version: String,
+    /// The size that the server chooses for its page cache, in bytes.
+    pub automatic_cache_bytes: u64,
+    /// Memory of the machine or the container in megabytes, if known.
+    pub memory_megabytes: Option<f64>,
+    /// The host name.
+    pub host_name: String,
+}
+
+/// The server's addresses, known once it listens.
+#[derive(Clone, Debug, Default)]
+pub struct ListenerFacts {
+    /// The port of the driver protocol.
+    pub driver_port: u16,
+    /// The HTTP port, if HTTP is enabled.
+    pub http_port: Option<u16>,
+    /// The addresses on which the server listens.
+    pub addresses: Vec<SocketAddr>,
+    /// The port for the other servers of a cluster.
+    pub cluster_port: Option<u16>,
+    /// The hosts and ports at which the other servers reach this one.
+    pub cluster_addresses: Vec<(String, u16)>,
+}
+
+impl ProcessState {
+    /// Creates the state of a server that has just started.
+    pub fn new(options: &DatabaseOptions) -> Arc<Self> {
+        Arc::new(Self {
+            jobs: Arc::default(),
+            memory: Arc::new(MemoryPool::new(options.query_memory.limits())),
+            activity: Activity::default(),
+            metrics: Metrics::default(),
+            logs: Arc::clone(&options.logs),
+            audit: Arc::default(),
+            facts: ProcessFacts::read(),
+            listeners: RwLock::default(),
+            access: RwLock::default(),
+            peers: RwLock::default(),
+            tables: Mutex::default(),
+        })
+    }
+
+    /// The other servers, if there is a cluster.
+    pub fn peers(&self) -> Option<Arc<dyn Peers>> {
+        self.peers.read().clone()
+    }
+
+    /// Sets the other servers. They may refer to this state, so they have to be removed in the end.
+    pub fn set_peers(&self, peers: Option<Arc<dyn Peers>>) {
+        *self.peers.write() = peers;
+    }
+
+    /// Includes the tables of a database in [`ProcessState::rows_read`] while they are open.
+    pub(crate) fn add_tables(&self, tables: &Arc<dyn Shards>) {
+        let mut all = self.tables.lock();
+        all.retain(|tables| tables.strong_count() > 0);
+        all.push(Arc::downgrade(tables));
+    }
+
+    /// Number of rows that all open databases have read from a table.
+    pub(crate) fn rows_read(&self, table: TableId) -> u64 {
+        let all: Vec<Arc<dyn Shards>> = self.tables.lock().iter().filter_map(Weak::upgrade).collect();
+        all.iter().filter_map(|tables| tables.statistics(table).ok()).map(|table| table.rows_read).sum()
+    }
+}
+
+impl ProcessFacts {
+    fn read() -> Self {
+        let host_name = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
+        Self {
+            arguments: without_secrets(std::env::args()),
+            version: format!("rethinkdb {SERVER_VERSION} (PhotonDB {})", env!("CARGO_PKG_VERSION")),
+            automatic_cache_bytes: CacheSize::Automatic.bytes(),
+            memory_megabytes: memory_bytes().map(|bytes| (bytes / (1024 * 1024)) as f64),
+            host_name: host_name.trim().to_owned(),
+        }
+    }
+}
+
+/// Counters of the server's activity.
+#[derive(Debug)]
+pub struct Activity {
+    started: Instant,
+    started_at: SystemTime,
+    queries_total: AtomicU64,
+    /// Measurements of the last day.
+    pub history: History,
+}
+
+impl Default for Activity {
+    fn default() -> Self {
+        Self {
+            started: Instant::now(),
+            started_at: SystemTime::now(),
+            queries_total: AtomicU64::new(0),
+            history: History::default(),
+        }
+    }
+}
+
+impl Activity {
+    /// When the server started.
+    pub fn started_at(&self) -> SystemTime {
+        self.started_at
+    }
+
+    /// Seconds since the server started.
+    pub fn uptime_seconds(&self) -> f64 {
+        self.started.elapsed().as_secs_f64()
+    }
+
+    /// Number of queries that this server has run since the start.
+    pub fn queries_total(&self) -> u64 {
+        self.queries_total.load(Ordering::Relaxed)
+    }
+
+    /// Counts a query.
+    #[inline]
+    pub fn count_query(&self) {
+        self.queries_total.fetch_add(1, Ordering::Relaxed);
+    }
+}

@@ -1,0 +1,198 @@
+//! Queries that another server runs. They pass the gateway as frames, like those of drivers, and share its retries.
+
+use std::io;
+use std::sync::Arc;
+
+use bytes::{Bytes, BytesMut};
+use photondb_datum::Datum;
+use photondb_datum::json::{ParseLimits, parse};
+use photondb_plan::feed::FeedKind;
+use photondb_reql::{Backtrace, ErrorKind, Frame, ReqlError};
+use photondb_wire::{ResponseNote, ResponseType, Token, take_frame, write_frame};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+
+use super::cursor::RowBatch;
+use super::listener::Stream;
+use crate::metrics::ProtocolMetrics;
+
+/// The request for the next rows of a query.
+const CONTINUE: &[u8] = b"[2]";
+const LOST: &str = "The server is shutting down. The query may or may not have taken effect.";
+
+/// A connection to the gateway, with one query at a time. Dropping it cancels that query.
+pub(super) struct GatewayConnection {
+    stream: Box<dyn Stream>,
+    /// The part of the last request that has not been sent.
+    unsent: BytesMut,
+    received: BytesMut,
+    token: u64,
+    /// Whether the response to the last request is missing.
+    is_in_flight: bool,
+}
+
+/// A successful response.
+pub(super) struct Response {
+    pub(super) rows: Vec<Datum>,
+    /// Whether there is a single value instead of rows.
+    pub(super) is_value: bool,
+    pub(super) more: bool,
+    /// The kind of the changefeed, if the query is one.
+    pub(super) feed: Option<FeedKind>,
+    pub(super) includes_states: bool,
+    pub(super) profile: Option<Datum>,
+}
+
+impl GatewayConnection {
+    pub(super) fn new(stream: Box<dyn Stream>) -> Self {
+        Self { stream, unsent: BytesMut::new(), received: BytesMut::new(), token: 0, is_in_flight: false }
+    }
+
+    /// Whether the last request has been answered.
+    pub(super) fn is_idle(&self) -> bool {
+        !self.is_in_flight
+    }
+
+    /// Starts a query in its wire form. The one before must have ended.
+    pub(super) async fn start(&mut self, query: &[u8]) -> Result<Response, ReqlError> {
+        self.token += 1;
+        self.request(query).await
+    }
+
+    async fn request(&mut self, request: &[u8]) -> Result<Response, ReqlError> {
+        match self.exchange(request).await {
+            Ok(body) => Response::parse(&body),
+            Err(error) => {
+                tracing::debug!(%error, "the gateway has closed a connection");
+                Err(ReqlError::op_indeterminate(LOST))
+            }
+        }
+    }
+
+    /// Sends a request and waits for the response. If the future is dropped, the next call continues instead.
+    async fn exchange(&mut self, request: &[u8]) -> io::Result<Bytes> {
+        if !std::mem::replace(&mut self.is_in_flight, true) {
+            let mut frame = Vec::new();
+            write_frame(Token(self.token), request, &mut frame);
+            self.unsent = Bytes::from(frame).into();
+        }
+        self.stream.write_all_buf(&mut self.unsent).await?;
+        self.stream.flush().await?;
+        // Idle connections keep no memory.
+        self.unsent = BytesMut::new();
+        loop {
+            let frame = take_frame(&mut self.received, u32::MAX as usize);
+            if let Some(frame) = frame.map_err(|_| io::ErrorKind::InvalidData)? {
+                self.received = BytesMut::from(&self.received[..]);
+                self.is_in_flight = false;
+                return Ok(frame.body);
+            }
+            if self.stream.read_buf(&mut self.received).await? == 0 {
+                return Err(io::ErrorKind::UnexpectedEof.into());
+            }
+        }
+    }
+}
+
+/// The remaining rows or changes of a forwarded query.
+pub(super) struct ForwardedCursor {
+    /// `None` after the end.
+    connection: Option<GatewayConnection>,
+    /// Rows that have arrived and have not been returned.
+    rows: Vec<Datum>,
+    metrics: Arc<ProtocolMetrics>,
+}
+
+impl ForwardedCursor {
+    pub(super) fn new(
+        connection: Option<GatewayConnection>,
+        rows: Vec<Datum>,
+        metrics: Arc<ProtocolMetrics>,
+    ) -> Self {
+        Self { connection, rows, metrics }
+    }
+
+    /// Waits for the next rows, or the end. No rows are lost if the future is dropped.
+    pub(super) async fn next(&mut self) -> Result<RowBatch, ReqlError> {
+        while self.rows.is_empty()
+            && let Some(connection) = &mut self.connection
+        {
+            let response = connection.request(CONTINUE).await;
+            if !response.as_ref().is_ok_and(|response| response.more) {
+                self.connection = None;
+            }
+            self.rows = response?.rows;
+        }
+        self.metrics.rows.add(self.rows.len());
+        Ok(RowBatch { rows: std::mem::take(&mut self.rows), more: self.connection.is_some() })
+    }
+}
+
+impl Response {
+    fn parse(body: &[u8]) -> Result<Self, ReqlError> {
+        let malformed = || ReqlError::internal("The gateway has sent a malformed response.");
+        let limits = ParseLimits { array_size_max: usize::MAX, ..ParseLimits::default() };
+        let response = parse(body, limits).map_err(|_| malformed())?;
+        let number = |name: &str| response.get(name)?.as_number();
+        let list = |name: &str| match response.get(name) {
+            Some(Datum::Array(items)) => items.to_vec(),
+            _ => Vec::new(),
+        };
+        let number_of_kind = number("t").ok_or_else(malformed)? as u8;
+        let kind = ResponseType::from_number(number_of_kind).ok_or_else(malformed)?;
+        let rows = list("r");
+        if kind.is_error() {
+            let message = rows.first().and_then(Datum::as_str).unwrap_or_default();
+            let kind = ErrorKind::from_wire(number_of_kind, number("e").map(|code| code as u32));
+            let backtrace: Backtrace = list("b").into_iter().filter_map(backtrace_frame).collect();
+            return Err(ReqlError::new(kind.unwrap_or(ErrorKind::Internal), message).at(backtrace));
+        }
+        let note = |note: &Datum| ResponseNote::from_number(note.as_number()? as u8);
+        let notes: Vec<ResponseNote> = list("n").iter().filter_map(note).collect();
+        Ok(Self {
+            rows,
+            is_value: kind == ResponseType::SuccessAtom,
+            more: kind == ResponseType::SuccessPartial,
+            feed: notes.iter().copied().find_map(feed_kind),
+            includes_states: notes.contains(&ResponseNote::IncludesStates),
+            profile: response.get("p"),
+        })
+    }
+}
+
+fn backtrace_frame(step: Datum) -> Option<Frame> {
+    match step {
+        Datum::String(name) => Some(Frame::Optarg(name)),
+        other => other.as_number().map(|position| Frame::Position(position as u32)),
+    }
+}
+
+fn feed_kind(note: ResponseNote) -> Option<FeedKind> {
+    match note {
+        ResponseNote::SequenceFeed => Some(FeedKind::Sequence),
+        ResponseNote::AtomFeed => Some(FeedKind::Atom),
+        ResponseNote::OrderByLimitFeed => Some(FeedKind::OrderByLimit),
+        ResponseNote::UnionedFeed => Some(FeedKind::Unioned),
+        ResponseNote::IncludesStates => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use photondb_datum::Text;
+
+    use super::*;
+
+    #[test]
+    fn responses_are_read() {
+        let rows = Response::parse(br#"{"t":3,"r":[{"a":1},2],"n":[],"p":[]}"#).expect("rows");
+        assert_eq!(rows.rows, [Datum::object([("a", Datum::from(1))]), Datum::from(2)]);
+        assert_eq!((rows.is_value, rows.more, rows.feed), (false, true, None));
+        assert_eq!(rows.profile, Some(Datum::array([])));
+        let feed = Response::parse(br#"{"t":3,"r":[],"n":[2,5]}"#).expect("a feed");
+        assert_eq!((feed.feed, feed.includes_states), (Some(FeedKind::Atom), true));
+        let error = Response::parse(br#"{"t":18,"e":3100000,"r":["No \"x\"."],"b":[0,"index"]}"#);
+        let position = vec![Frame::Position(0), Frame::Optarg(Text::from("index"))];
+        assert_eq!(error.err(), Some(ReqlError::non_existence("No \"x\".").at(position)));
+        assert_eq!(Response::parse(b"{}").err().map(|error| error.kind), Some(ErrorKind::Internal));
+    }
+}

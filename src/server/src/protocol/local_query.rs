@@ -1,0 +1,129 @@
+//! Runs a query of a [`ClientSession`](super::ClientSession) on a database of this process.
+
+use photondb_base::Cancel;
+use photondb_datum::Datum;
+use photondb_exec::{Answer, Failure, Outcome, ResultStream};
+use photondb_plan::feed::FeedStream;
+use photondb_reql::ReqlError;
+use photondb_storage::Acknowledgement;
+
+use super::cursor::{LocalCursor, RowCursor, RowSource};
+use super::feed::{FeedBatch, FeedReader, FeedSource};
+use super::local_feed::LocalFeed;
+use super::query::ClientQuery;
+use super::session::{QueryAnswer, QueryReply};
+use crate::batch::BatchLimits;
+use crate::durability::{apply, wait_for_log};
+use crate::query_runner::{QueryRunner, ReadyQuery, Start, decode_again, failure};
+
+/// Cancels a query when its client disconnects.
+pub(super) struct CancelOnDrop(pub(super) Cancel);
+
+impl Drop for CancelOnDrop {
+    fn drop(&mut self) {
+        self.0.cancel();
+    }
+}
+
+/// A query that has run until its first rows.
+struct StartedQuery {
+    result: FirstResult,
+    profile: Option<Datum>,
+    /// Position that the log must reach before the result is returned.
+    acknowledgement: Acknowledgement,
+}
+
+enum FirstResult {
+    Atom(Datum),
+    Rows(Vec<Datum>, Option<Box<dyn ResultStream>>),
+    Feed(Box<dyn FeedStream>, FeedBatch),
+}
+
+pub(super) async fn run(runner: QueryRunner, query: ClientQuery) -> Result<QueryReply, ReqlError> {
+    runner.count()?;
+    let counted = runner.metrics.queries.enter();
+    let limits = BatchLimits::of(query.query());
+    let cancel = Cancel::default();
+    let cancel_on_drop = CancelOnDrop(cancel.clone());
+    let (started, acknowledgement) = match start(&runner, query, limits, &cancel).await {
+        Ok(StartedQuery { result, profile, acknowledgement }) => (Ok((result, profile)), acknowledgement),
+        Err(Failure { error, acknowledgement }) => (Err(error), acknowledgement),
+    };
+    let logged = wait_for_log(runner.database.engine.as_ref(), acknowledgement).await;
+    let (result, profile) = logged.and(started)?;
+    let answer = match result {
+        FirstResult::Atom(value) => QueryAnswer::Atom(value),
+        FirstResult::Rows(rows, None) => QueryAnswer::Rows(rows, None),
+        FirstResult::Rows(rows, stream) => {
+            let source = RowSource::Local(LocalCursor { stream, limits, cancel_on_drop, runner });
+            QueryAnswer::Rows(rows, Some(RowCursor { source, _counted: counted }))
+        }
+        FirstResult::Feed(stream, first) => QueryAnswer::Feed(FeedReader {
+            kind: stream.kind(),
+            includes_states: stream.includes_states(),
+            _counted: runner.metrics.feeds.enter(),
+            source: FeedSource::Local(LocalFeed::new(
+                stream,
+                first,
+                limits.rows_max(),
+                cancel_on_drop,
+                runner,
+            )),
+        }),
+    };
+    Ok(QueryReply { answer, profile })
+}
+
+async fn start(
+    runner: &QueryRunner,
+    query: ClientQuery,
+    limits: BatchLimits,
+    cancel: &Cancel,
+) -> Result<StartedQuery, Failure> {
+    let ClientQuery { query, wire } = query;
+    let database = &runner.database;
+    let ready = ReadyQuery::recognize(&wire).unwrap_or_else(|| ReadyQuery::new(query, &wire, database));
+    let respond = |answer| read_first(answer, limits, cancel);
+    let query = match ready.start(database) {
+        Start::Inline => match runner.run_short(ready, &wire, cancel, respond) {
+            Some(started) => return started,
+            None => decode_again(&wire).or_else(failure)?,
+        },
+        Start::Staged => match runner.run_staged(ready, &wire, cancel, respond) {
+            Some((started, write)) => {
+                if let Some(write) = write {
+                    apply(database.engine.as_ref(), write).await.or_else(failure)?;
+                }
+                return started;
+            }
+            None => decode_again(&wire).or_else(failure)?,
+        },
+        Start::OnWorker => ready,
+    };
+    let admitted = runner.context.admission.admit(wire.len(), async || ()).await;
+    let token = cancel.clone();
+    let respond = move |answer| read_first(answer, limits, &token);
+    runner.run_long(query, wire, cancel, admitted, respond).await
+}
+
+/// Reads the first rows of a result. Blocks unless the query is short.
+fn read_first(answer: Answer, limits: BatchLimits, cancel: &Cancel) -> Result<StartedQuery, Failure> {
+    let Answer { outcome, acknowledgement, profile } = answer;
+    let result = match outcome {
+        Outcome::Atom(value) => Ok(FirstResult::Atom(value)),
+        Outcome::Feed(mut stream) => {
+            let mut rows = Vec::new();
+            let more = stream.first_batch(&limits.first().budget(), &mut rows);
+            more.map(|more| FirstResult::Feed(stream, FeedBatch { rows, more }))
+        }
+        Outcome::Stream(mut stream) => {
+            let mut rows = Vec::new();
+            let more = limits.first().pull(stream.as_mut(), cancel, &mut rows);
+            more.map(|more| FirstResult::Rows(rows, more.then_some(stream)))
+        }
+    };
+    match result {
+        Ok(result) => Ok(StartedQuery { result, profile, acknowledgement }),
+        Err(error) => Err(Failure { error, acknowledgement }),
+    }
+}
