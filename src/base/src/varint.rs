@@ -38,6 +38,18 @@ pub fn write_with(mut number: u64, mut put: impl FnMut(u8)) {
 /// Reads the number at the beginning of `bytes`. Returns it with its length in bytes.
 #[inline]
 pub fn read(bytes: &[u8]) -> Result<(u64, usize), VarintError> {
+    // Most numbers are lengths of keys and documents.
+    match *bytes {
+        [low, ..] if is_last_byte(low) => Ok((low.into(), 1)),
+        [low, high, ..] if is_last_byte(high) => {
+            Ok((u64::from(low & !CONTINUATION) | u64::from(high) << 7, 2))
+        }
+        _ => read_long(bytes),
+    }
+}
+
+#[inline(never)]
+fn read_long(bytes: &[u8]) -> Result<(u64, usize), VarintError> {
     let mut number = 0;
     for position in 0..BYTES_MAX {
         let byte = *bytes.get(position).ok_or(VarintError::Truncated)?;

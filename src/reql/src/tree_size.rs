@@ -45,6 +45,12 @@ impl<'a> SizeCheck<'a> {
         self.aside += nodes;
     }
 
+    /// Whether a tree with this many nodes needs no further check.
+    #[inline]
+    pub(crate) const fn is_granted(&self, nodes: usize) -> bool {
+        nodes + self.aside <= self.granted
+    }
+
     /// Whether a tree with this many nodes is larger than was expected.
     #[inline]
     pub(crate) const fn is_past_estimate(&self, nodes: usize) -> bool {
@@ -54,7 +60,7 @@ impl<'a> SizeCheck<'a> {
     /// Fails if the tree is too large, or will be. `measure` estimates its final number of nodes.
     #[inline]
     pub(crate) fn check(&mut self, ast: &mut Ast, measure: impl FnOnce() -> usize) -> Result<(), ReqlError> {
-        if ast.len() + self.aside <= self.granted {
+        if self.is_granted(ast.len()) {
             return Ok(());
         }
         let estimate = *self.estimate.get_or_insert_with(measure);

@@ -35,7 +35,8 @@ impl TermDecoder<'_> {
     fn usual_value(&mut self, levels: usize, tries: usize) -> Option<TermId> {
         let levels = levels.checked_sub(1)?;
         // Unlike the general decoder, this one can exceed the estimate with the parts of a literal.
-        if self.size.is_past_estimate(self.ast.len()) || self.check_size().is_err() {
+        let nodes = self.ast.len();
+        if !self.size.is_granted(nodes) && (self.size.is_past_estimate(nodes) || self.check_size().is_err()) {
             return None;
         }
         match self.lexer.kind().ok()? {
@@ -112,7 +113,7 @@ impl TermDecoder<'_> {
             let name = self.usual_name(term)?;
             fields.push((name, self.usual_value(levels, tries)?));
         }
-        first_duplicate(&fields).is_none().then_some(fields)
+        (fields.len() < 2 || first_duplicate(&fields).is_none()).then_some(fields)
     }
 
     /// Reads the name of a field and the colon after it. Names of options are static and need no

@@ -302,6 +302,7 @@ impl<'a> OperationRefs<'a> {
         Self { encoded, at: 0, broken: false }
     }
 
+    #[inline(always)]
     fn varint(&mut self) -> Option<u64> {
         let (number, length) = varint::read(self.encoded.get(self.at..)?).ok()?;
         self.at += length;
