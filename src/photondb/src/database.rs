@@ -26,7 +26,7 @@ use crate::term_text;
 const CLUSTER: &str = "cluster";
 
 /// The type of a query that runs a term, in the wire form.
-const START_QUERY_TYPE: u8 = 1;
+pub(crate) const START_QUERY_TYPE: u8 = 1;
 
 /// An open database.
 pub struct Database {

@@ -28,6 +28,7 @@ mod database;
 mod error;
 mod rows;
 mod server;
+mod session;
 mod table_copier;
 mod term_text;
 
@@ -55,3 +56,4 @@ pub use photondb_server::tls::{TlsError, TlsFiles};
 pub use photondb_server::{LogBook, ServerError};
 pub use rows::Rows;
 pub use server::{RpcOptions, Server, ServerOptions};
+pub use session::{Cursor, Session};

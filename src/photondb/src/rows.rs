@@ -39,7 +39,7 @@ impl Rows {
         budget: Budget,
     ) -> Result<Self, RunError> {
         let request = Request { query, principal, cancel: Cancel::default(), memory: Arc::default() };
-        Self::of(executor.run(request), engine, budget)
+        Self::from_answer(executor.run(request), engine, budget)
     }
 
     /// Runs a query as `admin`, if its plan is cached. `text` is its wire form.
@@ -49,7 +49,8 @@ impl Rows {
         text: &[u8],
         budget: Budget,
     ) -> Option<Result<Self, RunError>> {
-        run_known(executor, text, Principal::embedded_admin()).map(|answer| Self::of(answer, engine, budget))
+        run_known(executor, text, Principal::embedded_admin())
+            .map(|answer| Self::from_answer(answer, engine, budget))
     }
 
     /// Runs a query as `admin`, and caches its plan if that is worthwhile.
@@ -60,10 +61,10 @@ impl Rows {
         text: &[u8],
         budget: Budget,
     ) -> Result<Self, RunError> {
-        Self::of(run_unknown(executor, query, text, Principal::embedded_admin()), engine, budget)
+        Self::from_answer(run_unknown(executor, query, text, Principal::embedded_admin()), engine, budget)
     }
 
-    fn of(
+    pub(crate) fn from_answer(
         answer: Result<Answer, Failure>,
         engine: &Arc<dyn Engine>,
         budget: Budget,

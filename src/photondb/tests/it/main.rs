@@ -18,6 +18,7 @@ mod permissions;
 mod protocol;
 mod query;
 mod rollups;
+mod session;
 mod shell_files;
 mod support;
 mod system_tables;
