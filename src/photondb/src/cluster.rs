@@ -3,8 +3,8 @@
 use std::path::Path;
 use std::pin::pin;
 
-use photondb_cluster::MemberFiles;
 use photondb_member::{ClusterOptions, Ended, Member, MemberError, Proxy, ProxyOptions, Serving};
+use photondb_mesh::MemberFiles;
 use photondb_rpc::RPC;
 use photondb_server::database::{DatabaseOptions, DatabaseOwner};
 use photondb_server::{BoundListener, Listener, ListenerFacts};

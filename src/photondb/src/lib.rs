@@ -39,13 +39,13 @@ pub use database::Database;
 pub use error::RunError;
 pub use photondb_backup::BackupError;
 pub use photondb_client::Term;
-#[cfg(feature = "cluster")]
-pub use photondb_cluster::ClusterCertificate;
 pub use photondb_datum::Datum;
 pub use photondb_exec::{Narrowing, Parallelism};
 pub use photondb_http::HttpOptions;
 #[cfg(feature = "cluster")]
 pub use photondb_member::{ClusterOptions, Ended, MemberError, ProxyOptions};
+#[cfg(feature = "cluster")]
+pub use photondb_mesh::ClusterCertificate;
 pub use photondb_reql::ReqlError;
 pub use photondb_server::access::{AccessOptions, Limit, Network};
 pub use photondb_server::database::{

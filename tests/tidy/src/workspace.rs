@@ -57,7 +57,7 @@ pub fn sources() -> Vec<Source> {
     found
 }
 
-/// Returns the manifests of all members with their folders (such as `src/base`). Folders with their
+/// Returns the manifests of all members with their folders (such as `src/common/base`). Folders with their
 /// own workspace are excluded.
 pub fn manifests() -> Vec<(String, toml::Table)> {
     let is_manifest = |source: &Source| source.path.ends_with("/Cargo.toml");

@@ -14,8 +14,8 @@ use photondb_files::FileError;
 use photondb_reql::ReqlError;
 use thiserror::Error;
 
-use crate::import::flags;
 use crate::printable::printable;
+use crate::transfer::import::flags;
 
 /// Part of the help of every command that uses a database.
 pub const EXIT_CODES: &str = "\

@@ -4,7 +4,7 @@ use photondb_client::Term;
 
 use crate::command_error::CommandError;
 use crate::session::Session;
-use crate::table_choice::DATABASE_DEFAULT;
+use crate::transfer::table_choice::DATABASE_DEFAULT;
 
 /// A suggested name may differ in one of this many characters.
 const CHARACTERS_PER_MISTAKE: usize = 3;

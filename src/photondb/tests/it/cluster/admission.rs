@@ -4,7 +4,7 @@ use std::fs;
 use std::time::Duration;
 
 use photondb::{ClusterMember, ClusterOptions, DatabaseOptions, Ended, ServerOptions};
-use photondb_cluster::{
+use photondb_mesh::{
     Attempt, Authority, Credentials, Identity, Leader, MemberFiles, Mesh, RelayKind, finish_upgrade, remove,
     status,
 };

@@ -1,0 +1,119 @@
+//! The writable database of a member, for one term as the leader.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use photondb_catalog::Server;
+use photondb_driver::DriverHost;
+use photondb_mesh::Mesh;
+use photondb_replica::{Replica, ReplicatedEngine, Role, Status};
+use photondb_server::ProcessState;
+use photondb_server::database::{DatabaseOptions, DatabaseOwner, DatabaseRole, OpenError, local_tables};
+use photondb_server::records::{self, RecordChange};
+use tokio::task::spawn_blocking;
+use tokio::time::{interval, timeout};
+
+use crate::registration::{members, register};
+
+/// How long a server that stops waits until clients have the answers that only it can give.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
+/// How long it waits for another server to take over.
+const HANDOVER_TIMEOUT: Duration = Duration::from_secs(2);
+/// Interval at which it checks whether other servers are still there.
+const CHECK_PERIOD: Duration = Duration::from_millis(20);
+
+/// The database of a server while it leads.
+pub(crate) struct Leading {
+    pub(crate) term: u64,
+    pub(crate) database: DatabaseOwner,
+    /// Runs the frames of gateways on the database.
+    pub(crate) drivers: DriverHost,
+    /// Held while records are stored.
+    records: Mutex<()>,
+}
+
+impl Leading {
+    pub(crate) fn new(term: u64, database: DatabaseOwner, drivers: DriverHost) -> Self {
+        Self { term, database, drivers, records: Mutex::default() }
+    }
+
+    /// Stores records on all members. Returns whether that has succeeded. Blocks.
+    pub(crate) fn store_records(&self, changes: &[RecordChange]) -> bool {
+        let _alone = self.records.lock();
+        let stored = records::store(self.database.engine.as_ref(), changes);
+        stored.inspect_err(|error| tracing::debug!(%error, "records cannot be stored")).is_ok()
+    }
+}
+
+/// Opens the database for a term in which this server leads. Blocks.
+pub(crate) fn open_term(
+    replica: Arc<Replica>,
+    term: u64,
+    options: &DatabaseOptions,
+    process: Arc<ProcessState>,
+    settings: Server,
+) -> Result<DatabaseOwner, OpenError> {
+    let status = replica.status();
+    let engine = Arc::new(ReplicatedEngine::new(replica, term));
+    let role = DatabaseRole::Leader(settings.clone());
+    let open_tables = |engine, evaluator, clock| Arc::new(local_tables(engine, evaluator, clock));
+    let (database, _) = DatabaseOwner::assemble(engine, options, process, role, open_tables)?;
+    register(&database.catalog, &settings);
+    database.catalog.set_members(members(&status, &database.catalog.state(), |_| false));
+    Ok(database)
+}
+
+/// Closes the database of a server that has lost the leadership, and cancels its queries. Its writes already fail.
+pub(crate) fn step_down(leading: Arc<Leading>) {
+    tracing::info!(term = leading.term, "this server no longer leads the cluster");
+    tokio::spawn(async move {
+        leading.drivers.stop().await;
+        // This only ends its threads: it can no longer write.
+        spawn_blocking(move || drop(leading.database.clone().close()));
+    });
+}
+
+/// Ends the leadership of a server that stops, so that the clients of its peers notice nothing.
+pub(crate) async fn hand_over(replica: &Replica, mesh: &Mesh, leading: &Leading) {
+    let voters = replica.status().members.by_number.into_values().filter(|(_, votes)| *votes).count();
+    let outvoted = || until_outvoted(replica, mesh);
+    tokio::select! {
+        left = timeout(ANSWER_TIMEOUT, leading.drivers.leave()), if voters > 1 => if left.is_err() {
+            tracing::warn!("some queries take too long to wait for them");
+        },
+        () = outvoted(), if voters > 1 => {}
+        // No other server can take over.
+        else => {}
+    }
+    leading.drivers.stop().await;
+    if voters == 1 {
+        return;
+    }
+    replica.resign();
+    // The next leader may need the vote of this server.
+    let mut roles = mesh.roles();
+    let has_successor = |role: &Role| matches!(role, Role::Follower { .. });
+    tokio::select! {
+        _ = timeout(HANDOVER_TIMEOUT, roles.wait_for(has_successor)) => {}
+        () = outvoted() => {}
+    }
+}
+
+/// Waits until so many other servers are gone that nothing can be written and none of them can lead.
+async fn until_outvoted(replica: &Replica, mesh: &Mesh) {
+    let mut checks = interval(CHECK_PERIOD);
+    loop {
+        checks.tick().await;
+        let Status { own, members, followers, .. } = replica.status();
+        let voters = members.by_number.into_iter().filter(|(_, (_, votes))| *votes);
+        let voters: Vec<u64> = voters.map(|(number, _)| number).collect();
+        let is_silent = |number: u64| followers.iter().any(|f| f.number == number && !f.is_connected);
+        // A server that stops closes its connections, which is known before it has been silent for long.
+        let is_there =
+            |number: u64| number == own || (mesh.is_open(number) != Some(false) && !is_silent(number));
+        if voters.iter().filter(|number| is_there(**number)).count() <= voters.len() / 2 {
+            return;
+        }
+    }
+}

@@ -1,0 +1,342 @@
+//! A member while it serves: it follows the role that Raft gives it, until something ends it.
+
+use std::net::IpAddr;
+use std::path::PathBuf;
+use std::pin::{Pin, pin};
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use photondb_catalog::Server as ServerSettings;
+use photondb_driver::DriverHost;
+use photondb_mesh::{Leader, MemberFiles, Mesh, MeshOptions};
+use photondb_replica::{Replica, ReplicaError, ReplicaOptions, Role};
+use photondb_server::database::{DatabaseOptions, DatabaseOwner, OpenError};
+use photondb_server::{
+    BoundListener, ClusterAccess, Context, ListenerFacts, ProcessState, Server, audit_records,
+};
+use photondb_sharding::{ShardedEngine, Sharding, ShardingThreads};
+use photondb_storage::Engine;
+use tokio::sync::Notify;
+use tokio::task::{JoinSet, spawn_blocking};
+use tokio::time::{interval, sleep, timeout};
+
+use crate::METADATA;
+use crate::backend::MemberBackend;
+use crate::disk::{DataCopy, OpenStorage, full, write_checkpoint};
+use crate::error::{Ended, MemberError};
+use crate::followed_engine::FollowedEngine;
+use crate::leading::{Leading, hand_over, open_term, step_down};
+use crate::member::{Member, log_bytes_max};
+use crate::minority::{Minority, gather_for_repair};
+use crate::peer_host::PeerHost;
+use crate::peer_monitor::PeerMonitor;
+use crate::placement::Placement;
+use crate::read_replica::ReadReplica;
+use crate::registration::{reachable_at, settings};
+use crate::shard_network::open_sharding;
+use crate::upgrade::check_level;
+
+/// Interval at which the disk and the files of the member are checked.
+const UPKEEP_PERIOD: Duration = Duration::from_secs(1);
+/// How long a server that stops waits for the requests of its clients, before and after it has stopped its replica.
+const REQUESTS_TIMEOUT: Duration = Duration::from_secs(1);
+/// Pause before audit events are offered to the leader again.
+const AUDIT_RETRY_PAUSE: Duration = Duration::from_secs(1);
+
+const FAILED: &str = "the data or the replication log can no longer be written, see the log. The other servers continue without this one until it starts again";
+
+/// What a member needs in order to serve clients.
+pub struct Serving<'a> {
+    /// The addresses of all ports.
+    pub addresses: &'a [IpAddr],
+    /// The ports for clients.
+    pub listeners: Vec<BoundListener>,
+    /// Those of them that the system tables show.
+    pub facts: ListenerFacts,
+    /// Called for each database before it is used.
+    pub configure: &'a (dyn Fn(&DatabaseOwner) + Send + Sync),
+    /// Called once, when all ports are open.
+    pub ready: &'a mut (dyn FnMut() + Send),
+    /// Notified when the certificates should be reloaded.
+    pub reload: &'a Notify,
+    /// Ends when the server should stop.
+    pub stop: Pin<&'a mut (dyn Future<Output = ()> + Send)>,
+}
+
+/// A member whose replica runs.
+pub(crate) struct RunningMember<'a> {
+    directory: PathBuf,
+    options: DatabaseOptions,
+    settings: ServerSettings,
+    process: Arc<ProcessState>,
+    mesh: Arc<Mesh>,
+    replica: Arc<Replica>,
+    engine: Arc<FollowedEngine>,
+    sharding: Arc<Sharding>,
+    backend: Arc<MemberBackend>,
+    host: Arc<PeerHost>,
+    serving: Serving<'a>,
+    /// Created when the first database has been configured, which sets the limits for clients.
+    context: Option<Arc<Context>>,
+    /// Started when the read replica is open.
+    server: Option<Server>,
+    copy: DataCopy,
+    /// The addresses of the peers, as they are stored in the member's files.
+    stored_peers: Vec<String>,
+    tasks: JoinSet<()>,
+    _sharding_threads: ShardingThreads,
+}
+
+impl<'a> RunningMember<'a> {
+    /// Connects to the peers and starts the replica.
+    pub(crate) fn start(
+        member: Member,
+        storage: &mut OpenStorage,
+        serving: Serving<'a>,
+    ) -> Result<Self, MemberError> {
+        let Member { files, directory, port, engine, log, options, auto_rebalance, started_ms, .. } = member;
+        let addresses = serving.addresses.to_vec();
+        let mesh = Mesh::open(MeshOptions { addresses, port, credentials: files.credentials })?;
+        let sharding = open_sharding(engine, &mesh)?;
+        let engine = Arc::new(FollowedEngine::new(Arc::new(ShardedEngine(Arc::clone(&sharding)))));
+        let replica = Arc::new(Replica::start(ReplicaOptions {
+            number: files.number,
+            engine: Arc::clone(&engine) as _,
+            log,
+            links: Arc::clone(&mesh) as _,
+            log_bytes_max: log_bytes_max(),
+        })?);
+        mesh.attach(&replica);
+        storage.attach(&replica);
+        let settings = settings(&replica, &options, started_ms)?;
+        let sharding_threads = ShardingThreads::start(&sharding).map_err(ReplicaError::Thread)?;
+
+        let process = ProcessState::new(&options);
+        *process.listeners.write() = ListenerFacts {
+            cluster_port: Some(port),
+            cluster_addresses: reachable_at(&files.address, serving.addresses, port),
+            ..serving.facts.clone()
+        };
+        let minority = Minority::new(directory.clone(), &replica, &sharding);
+        let placement = Placement::new(&sharding, auto_rebalance);
+        let peers = PeerMonitor::new(settings.clone(), &mesh, &replica, minority, placement);
+        let mut tasks = JoinSet::new();
+        tasks.spawn(Arc::clone(&peers).run());
+        process.set_peers(Some(Arc::clone(&peers) as _));
+        let backend = MemberBackend::new(Arc::clone(&mesh), peers);
+        let host = Arc::new(PeerHost { backend: Arc::clone(&backend), context: OnceLock::new() });
+        mesh.set_host(Some(Arc::clone(&host) as _));
+        (serving.ready)();
+        Ok(Self {
+            copy: DataCopy::new(directory.clone()),
+            directory,
+            options,
+            settings,
+            process,
+            mesh,
+            replica,
+            engine,
+            sharding,
+            backend,
+            host,
+            serving,
+            context: None,
+            server: None,
+            stored_peers: files.others,
+            tasks,
+            _sharding_threads: sharding_threads,
+        })
+    }
+
+    /// Serves until the server has to end, and then lets its peers take over.
+    pub(crate) async fn run(mut self) -> Result<Ended, MemberError> {
+        let mut ended = self.serve().await?;
+        if ended == Ended::Repair {
+            tokio::select! {
+                gathered = gather_for_repair(self.directory.clone(), Arc::clone(&self.sharding)) => gathered?,
+                // The next start continues.
+                () = &mut self.serving.stop => ended = Ended::Stopped,
+            }
+        }
+        self.shut_down().await;
+        if ended == Ended::Stopped {
+            write_checkpoint(Arc::clone(&self.engine) as _).await;
+        }
+        Ok(ended)
+    }
+
+    async fn serve(&mut self) -> Result<Ended, MemberError> {
+        let mesh = Arc::clone(&self.mesh);
+        let mut roles = mesh.roles();
+        let mut removed = pin!(mesh.until_removed());
+        let mut upkeep = interval(UPKEEP_PERIOD);
+        loop {
+            let role = *roles.borrow_and_update();
+            self.assume(role).await;
+            if self.server.is_none()
+                && let Err(error) = self.start_server().await
+            {
+                tracing::error!(%error, "this server cannot open its data, and serves no clients");
+            }
+            if let Some(ended) = self.keep_up()? {
+                return Ok(ended);
+            }
+            tokio::select! {
+                _ = upkeep.tick() => {}
+                _ = roles.changed() => {}
+                () = self.serving.reload.notified() => self.server.iter().for_each(Server::reload_certificates),
+                () = &mut self.serving.stop => return Ok(Ended::Stopped),
+                () = mesh.until_failed() => return Err(MemberError::Cluster(FAILED.to_owned())),
+                () = &mut removed => {
+                    MemberFiles::set_removed(&self.directory)?;
+                    return Err(MemberError::removed());
+                }
+                is_complete = self.copy.next_event(&mesh) => if is_complete {
+                    return Ok(Ended::Behind);
+                },
+            }
+        }
+    }
+
+    /// Opens or closes the writable database, if the role has changed.
+    async fn assume(&mut self, role: Role) {
+        let leader = match role {
+            Role::Leader { term } if self.backend.leading().is_some_and(|leading| leading.term == term) => {
+                return;
+            }
+            Role::Follower { leader } => Leader::Peer(leader),
+            Role::Leader { .. } | Role::Unknown => Leader::Unknown,
+        };
+        self.backend.follow(leader).into_iter().for_each(step_down);
+        if let Role::Leader { term } = role
+            && let Err(error) = self.lead(term).await
+        {
+            tracing::error!(%error, "this server cannot lead, and lets another one do it");
+            self.replica.resign();
+        }
+    }
+
+    async fn lead(&mut self, term: u64) -> Result<(), MemberError> {
+        let database =
+            self.open(move |replica, options, process, own| open_term(replica, term, options, process, own));
+        let database = database.await?;
+        let drivers = DriverHost::new(self.configure(&database), database.components());
+        self.backend.begin_term(Leading::new(term, database, drivers));
+        tracing::info!(term, "this server leads the cluster");
+        Ok(())
+    }
+
+    /// Opens the read replica and begins to serve clients. Does nothing until the first leader has created the database.
+    async fn start_server(&mut self) -> Result<(), MemberError> {
+        if !self.engine.snapshot().trees()?.iter().any(|(tree, _)| *tree == METADATA) {
+            return Ok(());
+        }
+        let read_replica = self.open(ReadReplica::open).await?;
+        let context = self.configure(&read_replica.database);
+        self.engine.set_read_replica(Some(Arc::clone(&read_replica)));
+        self.backend.peers.minority.describe_in(&read_replica.database.catalog);
+        let drivers = DriverHost::new(Arc::clone(&context), read_replica.database.components());
+        *self.backend.replica_host.write() = Some(drivers);
+        self.backend.read_replica.get_or_init(|| Arc::clone(&read_replica));
+        self.tasks.spawn(replicate_audit_log(Arc::clone(&self.backend), read_replica.database.clone()));
+        self.tasks.spawn(read_replica.follow());
+        self.server = Some(Server::start(Arc::clone(&context), std::mem::take(&mut self.serving.listeners)));
+        self.host.context.get_or_init(|| context);
+        Ok(())
+    }
+
+    /// Opens a database on a thread that may block.
+    fn open<T, F>(&self, open: F) -> impl Future<Output = Result<T, MemberError>> + use<T, F>
+    where
+        T: Send + 'static,
+        F: FnOnce(Arc<Replica>, &DatabaseOptions, Arc<ProcessState>, ServerSettings) -> Result<T, OpenError>,
+        F: Send + 'static,
+    {
+        let (replica, process) = (Arc::clone(&self.replica), Arc::clone(&self.process));
+        let (options, settings) = (self.options.clone(), self.settings.clone());
+        let opening = spawn_blocking(move || open(replica, &options, process, settings));
+        async move { Ok(opening.await.map_err(|error| MemberError::Cluster(error.to_string()))??) }
+    }
+
+    /// Applies the program's settings to a new database. Returns the context of the server.
+    fn configure(&mut self, database: &DatabaseOwner) -> Arc<Context> {
+        (self.serving.configure)(database);
+        let cache_bytes = database.engine.statistics().cache_bytes_max;
+        let create = || Context::new(Arc::clone(&self.process), Arc::clone(&self.backend) as _, cache_bytes);
+        Arc::clone(self.context.get_or_insert_with(create))
+    }
+
+    /// Checks the disk and the files of the member. Returns why the server has to start again, if it does.
+    fn keep_up(&mut self) -> Result<Option<Ended>, MemberError> {
+        // An upgrade may have been finished while this server was down.
+        check_level(self.engine.as_ref())?;
+        self.replica.set_full(full(&self.directory));
+        let peers = Arc::clone(&self.backend.peers);
+        // A query may be repairing this server, which changes the same files.
+        let Some(mut is_copying) = peers.minority.try_hold() else { return Ok(None) };
+        self.store_peers();
+        if matches!(MemberFiles::requested_repair(&self.directory), Ok(Some(_))) {
+            return Ok(Some(Ended::Repair));
+        }
+        // After a repair, this server has the newest data.
+        let ended = self.copy.begin_if_requested(&self.sharding, !peers.minority.is_repaired())?;
+        *is_copying = self.copy.is_running();
+        Ok(ended)
+    }
+
+    /// Stores the addresses from which data can be copied, if they have changed.
+    fn store_peers(&mut self) {
+        let status = self.replica.status();
+        let peers = status.members.by_number.iter().filter(|(number, _)| **number != status.own);
+        let addresses: Vec<String> = peers.map(|(_, (member, _))| member.address.clone()).collect();
+        if addresses != self.stored_peers {
+            if let Err(error) = MemberFiles::note_others(&self.directory, &addresses) {
+                tracing::warn!(%error, "the addresses of other servers cannot be stored");
+            }
+            self.stored_peers = addresses;
+        }
+    }
+
+    async fn shut_down(&mut self) {
+        // New queries wait for the next leader.
+        if let Some(leading) = self.backend.follow(Leader::Unknown) {
+            hand_over(&self.replica, &self.mesh, &leading).await;
+        }
+        if let Role::Follower { leader } = *self.mesh.roles().borrow() {
+            self.mesh.set_leader(Leader::Peer(leader));
+        }
+        if let Some(server) = self.server.take() {
+            let mut stopping = pin!(server.stop());
+            if timeout(REQUESTS_TIMEOUT, &mut stopping).await.is_err() {
+                // The remaining queries may wait for servers that do not return.
+                self.replica.stop();
+                drop(timeout(REQUESTS_TIMEOUT, stopping).await);
+            }
+        }
+        self.mesh.close().await;
+    }
+}
+
+impl Drop for RunningMember<'_> {
+    /// Removes the references between the parts, which form cycles.
+    fn drop(&mut self) {
+        self.mesh.set_host(None);
+        self.backend.follow(Leader::Unknown);
+        *self.backend.replica_host.write() = None;
+        self.engine.set_read_replica(None);
+        self.process.set_peers(None);
+    }
+}
+
+/// Stores the audit events of this server on all members, so that they outlive it. Never returns.
+async fn replicate_audit_log(backend: Arc<MemberBackend>, database: DatabaseOwner) {
+    let mut next = 0;
+    loop {
+        database.sources.process.audit.wait_for_event(next).await;
+        let (changes, end) = audit_records(&database.sources, next);
+        match backend.store_records(changes).await {
+            true => next = end,
+            false => sleep(AUDIT_RETRY_PAUSE).await,
+        }
+    }
+}

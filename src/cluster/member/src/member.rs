@@ -1,0 +1,142 @@
+//! The data directory of a member: founding or joining a cluster, copies, and repairs before the start.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use photondb_base::{Clock, SystemClock};
+use photondb_mesh::{MemberFiles, begin_repair, copy_data, use_copy};
+use photondb_replica::upgrade_log;
+use photondb_server::BoxFuture;
+use photondb_server::database::{DatabaseOptions, Place, memory_bytes, open_engine};
+use photondb_storage::stub::STUB_RANGES;
+use photondb_storage::{
+    DiskEngine, Engine, KeyRange, OpenOptions, RealDisk, ReservePolicy, create_directory,
+};
+
+use crate::disk::{OpenStorage, accept_copy};
+use crate::error::{Ended, MemberError};
+use crate::joining::{found_cluster, join};
+use crate::lifecycle::{RunningMember, Serving};
+use crate::options::{ClusterOptions, shared_credentials};
+use crate::upgrade::check_level;
+
+/// Memory for the replication log, in addition to the cache of the database.
+const LOG_CACHE_BYTES: u64 = 16 * 1024 * 1024;
+/// The replication log, which is in memory, gets at most this part of it, but at least this many bytes.
+const LOG_MEMORY_PARTS: usize = 8;
+const LOG_BYTES_MIN: usize = 64 * 1024 * 1024;
+
+/// A member of a cluster whose directory is open.
+pub struct Member {
+    pub(crate) files: MemberFiles,
+    pub(crate) directory: PathBuf,
+    /// The port for peers.
+    pub(crate) port: u16,
+    pub(crate) engine: Arc<dyn Engine>,
+    pub(crate) log: Arc<dyn Engine>,
+    pub(crate) options: DatabaseOptions,
+    pub(crate) auto_rebalance: bool,
+    /// When the process has started, in milliseconds since 1970.
+    pub(crate) started_ms: u64,
+    is_new: bool,
+}
+
+impl Member {
+    /// Whether this start has founded a cluster without earlier data.
+    pub fn is_new(&self) -> bool {
+        self.is_new
+    }
+
+    /// Opens a member. Founds or joins a cluster if the directory belongs to none, and copies the data if
+    /// it is missing. Must not be called within a runtime.
+    pub fn open(database: &DatabaseOptions, options: &ClusterOptions) -> Result<Self, MemberError> {
+        let Place::Directory(directory) = &database.place else {
+            return Err(MemberError::Cluster("a server of a cluster needs a data directory".to_owned()));
+        };
+        make_folder(directory)?;
+        let had_files = directory.join("data").exists() || MemberFiles::folder(directory).exists();
+        let mut files = match MemberFiles::read(directory)? {
+            Some(files) => files,
+            None if options.join.is_empty() => found_cluster(directory, database, options)?,
+            None => join(directory, database, options)?,
+        };
+        if let Some(provided) = shared_credentials(options.certificate.as_ref(), None)?
+            && provided != files.credentials
+        {
+            files.credentials = provided;
+            files.write(directory)?;
+        }
+        let check_removed = || match MemberFiles::is_removed(directory) {
+            true => Err(MemberError::removed()),
+            false => Ok(()),
+        };
+        if MemberFiles::requested_repair(directory)?.is_none() {
+            check_removed()?;
+        }
+        if MemberFiles::needs_copy(directory) {
+            copy_data(directory, &files)?;
+            MemberFiles::set_needs_copy(directory, false)?;
+        }
+        use_copy(directory, |copy| accept_copy(copy, directory))?;
+        let (engine, log) = (open_engine(database, ReservePolicy::Report)?, open_log(directory)?);
+        check_level(engine.as_ref())?;
+        let has_stubs = engine.snapshot().count(STUB_RANGES, &KeyRange::all())? > 0;
+        if has_stubs && files.must_gather(directory)? {
+            tracing::info!(
+                "before the repair, this server looks for other survivors and copies their shards"
+            );
+        } else if let Some(repair) = begin_repair(directory, &files)? {
+            repair.run(&engine, log.as_ref())?;
+            files.finish_repair(directory, repair)?;
+            tracing::warn!("the cluster was repaired: this server is its only member");
+        }
+        check_removed()?;
+        // Keep the port that the other servers know.
+        let port = files.address.rsplit(':').next().and_then(|port| port.parse().ok());
+        Ok(Self {
+            is_new: !had_files && files.others.is_empty(),
+            files,
+            directory: directory.clone(),
+            port: port.unwrap_or(options.port),
+            engine,
+            log,
+            options: database.clone(),
+            auto_rebalance: options.auto_rebalance,
+            started_ms: (SystemClock::default().now_seconds() * 1000.0) as u64,
+        })
+    }
+
+    /// Serves clients until the server has to end. When this returns, the directory can be opened again.
+    pub fn serve(self, serving: Serving<'_>) -> BoxFuture<'_, Result<Ended, MemberError>> {
+        Box::pin(async move {
+            let mut storage = OpenStorage::new(&self.engine, &self.log);
+            let ended = async { RunningMember::start(self, &mut storage, serving)?.run().await }.await;
+            storage.close().await;
+            ended
+        })
+    }
+}
+
+pub(crate) fn make_folder(folder: &Path) -> Result<(), MemberError> {
+    create_directory(folder)
+        .map_err(|error| MemberError::Cluster(format!("cannot create {}: {error}", folder.display())))
+}
+
+/// The memory for the replication log, while another server copies the data.
+pub(crate) fn log_bytes_max() -> usize {
+    let memory = memory_bytes().map_or(usize::MAX, |bytes| usize::try_from(bytes).unwrap_or(usize::MAX));
+    (memory / LOG_MEMORY_PARTS).max(LOG_BYTES_MIN)
+}
+
+pub(crate) fn open_log(directory: &Path) -> Result<Arc<dyn Engine>, MemberError> {
+    let folder = MemberFiles::folder(directory).join("log");
+    make_folder(&folder)?;
+    let options = OpenOptions {
+        cache_bytes_max: LOG_CACHE_BYTES,
+        reserve: ReservePolicy::Report,
+        ..OpenOptions::new(Arc::new(RealDisk::open(&folder)?))
+    };
+    let log = DiskEngine::open(options)?;
+    upgrade_log(&log)?;
+    Ok(Arc::new(log))
+}

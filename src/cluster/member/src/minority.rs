@@ -1,0 +1,159 @@
+//! A server whose cluster has lost its majority. It describes the cluster as it sees it, and an administrator can make
+//! it the only member with the query `reconfigure({emergencyRepair})`.
+
+use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use parking_lot::{Mutex, MutexGuard};
+use photondb_catalog::{Catalog, ClusterMember, ServerId};
+use photondb_mesh::{MemberFiles, repair_running};
+use photondb_replica::{Replica, Role, Status};
+use photondb_sharding::Sharding;
+use tokio::sync::watch;
+use tokio::task::spawn_blocking;
+use tokio::time::sleep;
+
+use crate::error::MemberError;
+
+/// Without a leader for so long, the majority counts as lost. Elections take much less.
+const ELECTION_TIME_MAX: Duration = Duration::from_secs(5);
+/// Other survivors have sent a report within this time after the start of this server.
+const DISCOVERY_TIME: Duration = Duration::from_secs(3);
+
+/// What a server does without a majority.
+pub(crate) struct Minority {
+    directory: PathBuf,
+    replica: Arc<Replica>,
+    sharding: Arc<Sharding>,
+    /// The catalog of the database that runs this server's changefeeds and reads.
+    catalog: OnceLock<Arc<Catalog>>,
+    /// Since when there has been no leader.
+    since: Mutex<Option<Instant>>,
+    /// Whether all data is being copied from another server. Locked while the files of the member are in use.
+    is_copying: Mutex<bool>,
+    is_repaired: AtomicBool,
+    /// Whether there has been no leader for longer than an election takes.
+    is_lost: watch::Sender<bool>,
+}
+
+impl Minority {
+    pub(crate) fn new(directory: PathBuf, replica: &Arc<Replica>, sharding: &Arc<Sharding>) -> Self {
+        Self {
+            directory,
+            replica: Arc::clone(replica),
+            sharding: Arc::clone(sharding),
+            catalog: OnceLock::new(),
+            since: Mutex::default(),
+            is_copying: Mutex::default(),
+            is_repaired: AtomicBool::new(false),
+            is_lost: watch::Sender::new(false),
+        }
+    }
+
+    /// Sets the catalog that describes the cluster while it has no leader.
+    pub(crate) fn describe_in(&self, catalog: &Arc<Catalog>) {
+        self.catalog.get_or_init(|| Arc::clone(catalog));
+    }
+
+    /// Finds out whether the majority is lost. `reached` are the other servers that this one has reached lately.
+    pub(crate) fn check(&self, reached: &[ServerId]) {
+        let Some(catalog) = self.catalog.get() else { return };
+        let mut since = self.since.lock();
+        let status = self.replica.status();
+        *since = has_no_leader(&status).then(|| since.unwrap_or_else(Instant::now));
+        let is_lost = since.is_some_and(|since| since.elapsed() >= ELECTION_TIME_MAX);
+        let state = catalog.state();
+        let members = status.members.by_number.iter().filter(|_| is_lost).map(|(number, (member, votes))| {
+            let id = ServerId(member.id.as_u128());
+            let name = state.server_by_id(id).map_or_else(|| member.name.as_str().into(), |s| s.name.clone());
+            let is_connected = *number == status.own || reached.contains(&id);
+            let is_ready = is_connected && *votes;
+            ClusterMember { id, name, is_leader: false, is_ready, is_connected, is_full: false }
+        });
+        catalog.set_members(members.collect());
+        self.is_lost.send_if_modified(|old| std::mem::replace(old, is_lost) != is_lost);
+    }
+
+    /// Whether there has been no leader for longer than an election takes. This server then answers what needs none.
+    pub(crate) fn is_majority_lost(&self) -> bool {
+        *self.is_lost.borrow()
+    }
+
+    /// Waits until the majority is lost.
+    pub(crate) async fn until_majority_lost(&self) {
+        // The sender lives as long as `self`.
+        drop(self.is_lost.subscribe().wait_for(|is_lost| *is_lost).await);
+    }
+
+    /// The members as this server sees them, if the majority is lost.
+    pub(crate) fn members(&self) -> Option<Vec<ClusterMember>> {
+        let state = self.catalog.get()?.state();
+        state.is_majority_lost().then(|| state.members().to_vec())
+    }
+
+    /// Holds back repairs until the result is dropped. It says whether all data is being copied from another server.
+    /// `None` during a repair.
+    pub(crate) fn try_hold(&self) -> Option<MutexGuard<'_, bool>> {
+        self.is_copying.try_lock()
+    }
+
+    /// Makes this server the only member, unless there is a leader again. Blocks for some seconds. The error says why
+    /// that is refused or has failed.
+    pub(crate) fn repair(&self) -> Result<(), String> {
+        let is_copying = self.is_copying.lock();
+        if has_no_leader(&self.replica.status()) {
+            if *is_copying {
+                // The copy could replace the repaired data. A restart ends it.
+                return Err("this server is copying the data. Use `photondb cluster repair`".to_owned());
+            }
+            // Calls of other servers need a thread without a runtime.
+            let repairing = || {
+                gather(&self.sharding)?;
+                repair_running(&self.directory, &self.replica).map_err(|error| error.to_string())
+            };
+            let repaired = thread::scope(|scope| scope.spawn(repairing).join());
+            self.sharding.resume_eviction();
+            repaired.map_err(|_| "see the server's log".to_owned())??;
+            self.is_repaired.store(true, Ordering::Release);
+            tracing::warn!("the cluster was repaired: this server is its only member");
+        }
+        self.check(&[]);
+        Ok(())
+    }
+
+    /// Whether this server is the only member since [`Minority::repair`].
+    pub(crate) fn is_repaired(&self) -> bool {
+        self.is_repaired.load(Ordering::Acquire) && self.replica.status().members.by_number.len() == 1
+    }
+}
+
+/// Copies the shards of other survivors, because they stop after the repair.
+fn gather(sharding: &Sharding) -> Result<(), String> {
+    sharding.gather_documents().map_err(|error| {
+        format!("the shards of the other survivors could not be copied: {error}. To repair without these shards, stop their servers")
+    })
+}
+
+/// The same for a repair that the next start carries out. Withdraws the request if that fails.
+pub(crate) async fn gather_for_repair(
+    directory: PathBuf,
+    sharding: Arc<Sharding>,
+) -> Result<(), MemberError> {
+    if sharding.is_used() {
+        sleep(DISCOVERY_TIME).await;
+    }
+    match spawn_blocking(move || gather(&sharding)).await.unwrap_or_else(|error| Err(error.to_string())) {
+        Ok(()) => Ok(MemberFiles::set_gathered(&directory)?),
+        Err(reason) => {
+            tracing::error!("the repair was cancelled, because {reason}");
+            Ok(MemberFiles::forget_repair(&directory)?)
+        }
+    }
+}
+
+fn has_no_leader(status: &Status) -> bool {
+    status.role == Role::Unknown && !status.is_elected
+}

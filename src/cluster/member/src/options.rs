@@ -1,0 +1,84 @@
+//! How members and proxies find and trust their cluster.
+
+use std::time::Duration;
+
+use photondb_mesh::{Authority, ClusterCertificate, Credentials};
+
+use crate::error::MemberError;
+
+/// How long a new server tries to reach others, unless the options determine it.
+pub(crate) const REACH_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// Options of a server in a cluster.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct ClusterOptions {
+    /// The UDP port for the other servers.
+    pub port: u16,
+    /// The host name or address at which the other servers reach this one.
+    pub host: String,
+    /// Host and port of servers of the cluster to join. If there are none, a server with a new directory
+    /// founds a cluster. Servers that already belong to a cluster ignore them.
+    pub join: Vec<String>,
+    /// The token of a member, with which this server may join.
+    pub token: Option<String>,
+    /// A text that all servers of the cluster know. It replaces tokens.
+    pub secret: Option<String>,
+    /// Certificate files, instead of the cluster's own authority. They replace tokens and the secret.
+    pub certificate: Option<ClusterCertificate>,
+    /// How long to try to reach the servers to join.
+    pub join_timeout: Duration,
+    /// Whether this server, while it leads, keeps the shards of each table at similar sizes, and their replicas evenly on
+    /// all servers with the same tags.
+    pub auto_rebalance: bool,
+}
+
+impl ClusterOptions {
+    /// Options for a port and a host, to found a cluster.
+    pub fn new(port: u16, host: impl Into<String>) -> Self {
+        let (join, host, join_timeout) = (Vec::new(), host.into(), REACH_TIMEOUT);
+        Self {
+            port,
+            host,
+            join,
+            token: None,
+            secret: None,
+            certificate: None,
+            join_timeout,
+            auto_rebalance: false,
+        }
+    }
+
+    /// The certificate with which a new server can reach others without a token, if the options provide one.
+    pub fn shared_credentials(&self) -> Result<Option<Credentials>, MemberError> {
+        shared_credentials(self.certificate.as_ref(), self.secret.as_deref())
+    }
+}
+
+/// The credentials that follow from certificate files or the secret of a cluster, after checking them.
+pub(crate) fn shared_credentials(
+    certificate: Option<&ClusterCertificate>,
+    secret: Option<&str>,
+) -> Result<Option<Credentials>, MemberError> {
+    let credentials = match (certificate, secret) {
+        (Some(files), _) => Credentials::Provided(files.clone()),
+        (None, Some(secret)) => Authority::of_secret(secret)?.into_credentials()?,
+        (None, None) => return Ok(None),
+    };
+    credentials.check()?;
+    Ok(Some(credentials))
+}
+
+/// How a proxy reaches its cluster.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct ProxyOptions {
+    /// Host and port of servers of the cluster.
+    pub join: Vec<String>,
+    /// The token of a member for proxies.
+    pub token: Option<String>,
+    /// A text that all servers of the cluster know. It replaces tokens.
+    pub secret: Option<String>,
+    /// Certificate files. They replace tokens and the secret.
+    pub certificate: Option<ClusterCertificate>,
+}

@@ -1,0 +1,159 @@
+//! Handles what peers send to a member: requests, messages about shards, and relayed clients.
+
+use std::io;
+use std::net::SocketAddr;
+use std::sync::{Arc, OnceLock};
+
+use bytes::Bytes;
+use photondb_driver::Origin;
+use photondb_mesh::{Evacuation, Host, IncomingRelay, RelayKind};
+use photondb_server::protocol::{Identity, LoginError, Password, RelayedClient, Ticket};
+use photondb_server::{BoxFuture, Context};
+use photondb_wire::gateway::Notice;
+use tokio::io::{AsyncWriteExt, copy_bidirectional};
+use uuid::Uuid;
+
+use crate::backend::MemberBackend;
+use crate::peer_login;
+use crate::peer_request::{NOT_STORED, PeerRequest, STORED};
+
+/// The name of the listener that serves relayed HTTP clients.
+const HTTP: &str = "http";
+
+/// A member, as its peers see it.
+pub(crate) struct PeerHost {
+    pub(crate) backend: Arc<MemberBackend>,
+    /// Set when the member serves clients.
+    pub(crate) context: OnceLock<Arc<Context>>,
+}
+
+impl Host for PeerHost {
+    fn handle_request(&self, request: &[u8]) -> Option<Vec<u8>> {
+        let (peers, replica) = (&self.backend.peers, self.backend.read_replica.get()?);
+        Some(match PeerRequest::decode(request)? {
+            PeerRequest::Settings { from } => peers.greet(from),
+            PeerRequest::Rows { table, format } => {
+                replica.load_metadata();
+                PeerRequest::encode_rows(replica.database.system_tables.own_rows(&table, format))
+            }
+            PeerRequest::LeaderRows { table, format } => {
+                PeerRequest::encode_rows(peers.rows_as_leader(&table, format)?)
+            }
+            PeerRequest::StopQuery(id) => {
+                replica.database.sources.stop_query(id);
+                Vec::new()
+            }
+            PeerRequest::ForgetSlowQuery(id) => {
+                replica.database.sources.forget_slow_query(id);
+                Vec::new()
+            }
+            PeerRequest::StoreRecords(changes) => match self.backend.leading() {
+                Some(leading) if leading.store_records(&changes) => STORED.to_vec(),
+                Some(_) => NOT_STORED.to_vec(),
+                None => Vec::new(),
+            },
+        })
+    }
+
+    fn handle_shard_message(&self, from: Uuid, message: Bytes) -> Option<Vec<u8>> {
+        self.backend.peers.placement.sharding.answer(from.as_u128(), message)
+    }
+
+    fn can_take_replicas(&self, server: Uuid) -> bool {
+        self.backend.peers.is_registered(server)
+    }
+
+    fn is_backfilling(&self) -> bool {
+        !self.backend.peers.placement.sharding.is_complete().unwrap_or_default()
+    }
+
+    fn evacuate(&self, server: Uuid) -> Evacuation {
+        self.backend.peers.evacuate(server)
+    }
+
+    fn finish_upgrade(&self) -> Option<Result<bool, String>> {
+        self.backend.peers.finish_upgrade()
+    }
+
+    fn serve_relay(&self, relay: IncomingRelay) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            let client = relay.client;
+            if let Err(error) = self.serve(relay).await {
+                tracing::debug!(%client, %error, "a relayed connection ended");
+            }
+        })
+    }
+}
+
+impl PeerHost {
+    async fn serve(&self, relay: IncomingRelay) -> io::Result<()> {
+        let Some(context) = self.context.get() else { return relay.decline().await };
+        match relay.kind {
+            RelayKind::Driver => self.serve_as_leader(relay, Origin::Driver).await,
+            RelayKind::Queries => self.serve_as_leader(relay, Origin::OtherProtocol).await,
+            RelayKind::Feeds => self.serve_feeds(context, relay).await,
+            RelayKind::Login => serve_login(context, relay).await,
+            RelayKind::Http | RelayKind::DecryptedHttp => serve_http(context, relay).await,
+        }
+    }
+
+    async fn serve_as_leader(&self, relay: IncomingRelay, origin: Origin) -> io::Result<()> {
+        let Some(leading) = self.backend.leading() else { return relay.decline().await };
+        let mut pipe = leading.drivers.connect(relay.client, relay.credentials.clone(), origin);
+        // The connection must not keep the database of the term open.
+        drop(leading);
+        copy_bidirectional(&mut pipe, &mut relay.accept().await?).await.map(drop)
+    }
+
+    /// Serves a proxy's client through the gateway of this server, whose read replica outlives elections.
+    async fn serve_feeds(&self, context: &Context, relay: IncomingRelay) -> io::Result<()> {
+        let (client, ticket) = (relay.client, relay.credentials.clone());
+        let mut stream = relay.accept().await?;
+        context.backend.catch_up().await;
+        // The read replica trusts the tickets of its own gateway, so this one is checked here.
+        let is_valid = Ticket::decode(&ticket).is_some_and(|ticket| context.logins.holds(&ticket.identity));
+        let notice = match is_valid {
+            true => Notice::LoggedIn(ticket.clone()),
+            false => Notice::Refused("The user was removed or has a new password.".into()),
+        };
+        let mut frame = Vec::new();
+        notice.write(&mut frame);
+        stream.write_all(&frame).await?;
+        if is_valid {
+            self.backend.serve_frames(stream, client, ticket, Origin::Driver).await;
+        }
+        Ok(())
+    }
+}
+
+async fn serve_login(context: &Context, relay: IncomingRelay) -> io::Result<()> {
+    let (client, request) = (relay.client, relay.credentials.clone());
+    let password = peer_login::decode_request(&request).ok_or(io::ErrorKind::InvalidData)?;
+    let mut stream = relay.accept().await?;
+    stream.write_all(&peer_login::encode_answer(&log_in(context, password, client).await)).await
+}
+
+async fn log_in(
+    context: &Context,
+    password: Option<Password<'_>>,
+    client: SocketAddr,
+) -> Result<Identity, LoginError> {
+    // A proxy has no settings for access.
+    let allowed = context.access.check_network(|options| &options.http_networks, client.ip());
+    allowed.map_err(|error| LoginError::Refused(error.to_string()))?;
+    match password {
+        Some(password) => context.logins.log_in(password, client).await,
+        None => context.logins.without_password(client).await,
+    }
+}
+
+async fn serve_http(context: &Context, relay: IncomingRelay) -> io::Result<()> {
+    let Some(queue) = context.relay_queue(HTTP) else { return relay.decline().await };
+    let (client, is_decrypted) = (relay.client, relay.kind == RelayKind::DecryptedHttp);
+    if is_decrypted && relay.is_from_proxy && queue.verifies_clients {
+        return Err(io::ErrorKind::PermissionDenied.into());
+    }
+    let stream = Box::new(relay.accept().await?);
+    let queued = queue.clients.send(RelayedClient { stream, client, is_decrypted }).await;
+    queued.map_err(|_| io::ErrorKind::ConnectionAborted.into())
+}

@@ -1,0 +1,268 @@
+//! `photondb backup`: full and incremental backups of a server into a directory.
+
+mod remote;
+mod report;
+
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+use std::sync::Arc;
+
+use clap::{Args, Subcommand};
+use photondb::OpenError;
+use photondb_backup::{
+    BackupFile, BackupKind, BackupMode, BackupProgress, BackupSet, BackupSource, EngineSource, Taken, take,
+    time_text,
+};
+use photondb_base::{Clock, SystemClock};
+use photondb_datum::Datum;
+use photondb_storage::{DiskEngine, OpenOptions, RealDisk, StorageError};
+
+use self::remote::RemoteSource;
+pub use self::report::described_stretches;
+use crate::command_error::{self, CommandError};
+use crate::output::{counted, number};
+use crate::progress::Progress;
+use crate::transfer::tool_arguments::ToolArguments;
+
+pub const EXAMPLES: &str = "\
+Examples:
+  photondb backup --into /backups
+      Back up the whole server on localhost while it is running. Repeating the command adds only
+      what was written since the last backup.
+  photondb backup --into /backups --full --keep 3
+      Make another full backup, and remove backups older than the newest three full ones.
+  photondb backup list /backups
+  photondb backup verify /backups
+      Read every byte, and report damaged files and what can be restored without them.
+  photondb restore /backups --data-dir photondb_data --to 2026-01-31T12:00:00Z
+      Create a data directory as of any time between the first backup and the last.
+
+A backup contains everything: tables with their indexes, and users with their permissions and
+passwords. Only the user `admin` may take one. Protect the directory like the data itself. It is on
+this machine; the data is sent over the driver port.";
+
+/// Number of bytes in a megabyte, as used for disks.
+const MEGABYTE: f64 = 1e6;
+/// Number of milliseconds in a day.
+const DAY_MS: u64 = 24 * 3600 * 1000;
+/// Number of steps of a progress bar that shows a percentage.
+const BAR_PARTS: u64 = 1000;
+
+/// Arguments of `photondb backup`.
+#[derive(Debug, Args)]
+#[command(subcommand_negates_reqs = true)]
+pub struct BackupArguments {
+    #[command(subcommand)]
+    verb: Option<BackupVerb>,
+
+    /// Directory of the backups, created if it does not exist
+    #[arg(long, value_name = "DIR", required = true)]
+    into: Option<PathBuf>,
+
+    /// Take a full backup even if an incremental one is possible
+    #[arg(long)]
+    full: bool,
+
+    /// Take a full backup if the newest one is this many days old
+    #[arg(long, value_name = "DAYS", conflicts_with_all = ["full", "incremental_only"])]
+    full_after: Option<u16>,
+
+    /// Fail instead of taking a full backup if no incremental one is possible
+    #[arg(long, conflicts_with = "full")]
+    incremental_only: bool,
+
+    /// Keep this many of the newest full backups with their increments, and delete older backups at
+    /// the end
+    #[arg(long, value_name = "NUM", value_parser = clap::value_parser!(u16).range(1..))]
+    keep: Option<u16>,
+
+    #[command(flatten)]
+    tool: ToolArguments,
+}
+
+#[derive(Debug, Subcommand)]
+enum BackupVerb {
+    /// Print the backups of a directory, and the range that can be restored
+    List {
+        /// The directory or tar file with the backups
+        directory: PathBuf,
+    },
+    /// Read every byte of the backups of a directory
+    Verify {
+        /// The directory or tar file with the backups
+        directory: PathBuf,
+    },
+}
+
+/// Runs the command.
+pub fn run(arguments: &BackupArguments) -> ExitCode {
+    command_error::run(|| match &arguments.verb {
+        Some(BackupVerb::List { directory }) => report::list(directory, arguments.tool.output),
+        Some(BackupVerb::Verify { directory }) => {
+            report::verify(directory, arguments.tool.quiet, arguments.tool.output)
+        }
+        None => back_up(arguments),
+    })
+}
+
+fn back_up(arguments: &BackupArguments) -> Result<(), CommandError> {
+    let missing = || CommandError::Usage("set the destination of the backup with --into DIR".to_owned());
+    let directory = arguments.into.as_deref().ok_or_else(missing)?;
+    let progress = Progress::start(BAR_PARTS, arguments.tool.quiet);
+    let taken = match &arguments.tool.session.data_dir {
+        Some(data) => take_of_directory(arguments, directory, data, &progress)?,
+        None => {
+            let mut source = RemoteSource::new(arguments.tool.session.connect()?);
+            let taken = take_into(arguments, directory, &mut source, &progress);
+            taken.map_err(|error| source.failure().unwrap_or(error))?
+        }
+    };
+    let (_, elapsed) = progress.finish();
+    let removed = match arguments.keep {
+        Some(bases) => BackupSet::open(directory)?.retain(usize::from(bases))?,
+        None => Vec::new(),
+    };
+    if arguments.tool.quiet {
+        return Ok(());
+    }
+    print_result(arguments, directory, &taken, &removed, elapsed.as_secs_f64())
+}
+
+/// Backs up a data directory that no server has opened.
+fn take_of_directory(
+    arguments: &BackupArguments,
+    directory: &Path,
+    data: &Path,
+    progress: &Progress,
+) -> Result<Taken, CommandError> {
+    let fail = |source: StorageError| CommandError::Open {
+        directory: data.to_owned(),
+        source: OpenError::Storage(source),
+    };
+    let disk = Arc::new(RealDisk::open_existing(data).map_err(fail)?);
+    // Keep the whole log, because the server's own limit is unknown here.
+    let options = OpenOptions { log_keep_bytes: u64::MAX, ..OpenOptions::new(disk) };
+    let engine = Arc::new(DiskEngine::open(options).map_err(fail)?);
+    let mut source = EngineSource::new(engine, Arc::new(SystemClock::default()));
+    take_into(arguments, directory, &mut source, progress)
+}
+
+/// Whether the full backup that would be continued is at least this many days old.
+fn is_full_due(set: &BackupSet, days: u16) -> bool {
+    let newest = set.stretches().last().map(|stretch| stretch.times_ms().0);
+    newest.is_some_and(|newest| {
+        let now_ms = (SystemClock::default().now_seconds() * 1000.0) as u64;
+        now_ms.saturating_sub(newest) >= u64::from(days) * DAY_MS
+    })
+}
+
+fn take_into(
+    arguments: &BackupArguments,
+    directory: &Path,
+    source: &mut dyn BackupSource,
+    progress: &Progress,
+) -> Result<Taken, CommandError> {
+    let is_due = match arguments.full_after {
+        Some(days) if directory.exists() => is_full_due(&BackupSet::open(directory)?, days),
+        _ => false,
+    };
+    let mode = match (arguments.full || is_due, arguments.incremental_only) {
+        (true, _) => BackupMode::Full,
+        (false, true) => BackupMode::IncrementalOnly,
+        (false, false) => BackupMode::Automatic,
+    };
+    let mut items = 0;
+    let on_progress = &mut |now: BackupProgress| {
+        progress.advance(now.items - items, 0);
+        items = now.items;
+        progress.set_share(now.items as f64 / now.items_total.max(1) as f64);
+        progress.set_message(megabytes(now.bytes));
+        true
+    };
+    Ok(take(directory, source, mode, on_progress)?)
+}
+
+fn print_result(
+    arguments: &BackupArguments,
+    directory: &Path,
+    taken: &Taken,
+    removed: &[BackupFile],
+    seconds: f64,
+) -> Result<(), CommandError> {
+    if let Some(reason) = &taken.discontinued {
+        eprintln!("photondb: an increment is not possible, so this is a full backup: {reason}");
+    }
+    let mut sentence = match &taken.file {
+        Some(file) => described(file, directory, seconds),
+        None => "Nothing was written since the last backup.".to_owned(),
+    };
+    if !removed.is_empty() {
+        let bytes = removed.iter().map(|file| file.bytes).sum();
+        let count = counted(removed.len() as u64, "file");
+        sentence.push_str(&format!("\nRemoved {count} of old backups, {}.", megabytes(bytes)));
+    }
+    let file = |fact: fn(&BackupFile) -> Datum| taken.file.as_ref().map_or(Datum::Null, fact);
+    arguments.tool.output.report(
+        &sentence,
+        &[
+            ("file", file(|file| Datum::string(file.name()))),
+            ("kind", file(|file| Datum::from(file.header.kind.name()))),
+            ("position", file(|file| number(file.header.end.position.0))),
+            ("time", file(|file| Datum::string(time_text(file.header.time_ms)))),
+            ("items", file(|file| number(file.totals.items))),
+            ("bytes", file(|file| number(file.bytes))),
+            ("discontinued", taken.discontinued.clone().map_or(Datum::Null, Datum::string)),
+            ("files_removed", number(removed.len() as u64)),
+            ("seconds", Datum::Number(seconds)),
+        ],
+    )
+}
+
+fn described(file: &BackupFile, directory: &Path, seconds: f64) -> String {
+    let (header, totals) = (&file.header, &file.totals);
+    let what = match header.kind {
+        BackupKind::Base => format!(
+            "Backed up everything as of {} (position {}): {} in {}",
+            time_text(header.time_ms),
+            header.end.position,
+            counted(totals.items, "entry"),
+            counted(totals.trees, "tree"),
+        ),
+        BackupKind::Increment => format!(
+            "Backed up all changes up to {} (positions {} to {}): {}",
+            time_text(header.time_ms),
+            header.start.position.0 + 1,
+            header.end.position,
+            counted(totals.items, "record"),
+        ),
+    };
+    let rate = megabytes((totals.content_bytes as f64 / seconds.max(1e-3)) as u64);
+    let path = directory.join(file.name());
+    format!(
+        "{what}\n{}: {} for {}, in {seconds:.1} s ({rate}/s)",
+        path.display(),
+        megabytes(file.bytes),
+        megabytes(totals.content_bytes)
+    )
+}
+
+/// Formats a size with its unit.
+pub fn megabytes(bytes: u64) -> String {
+    match bytes as f64 / MEGABYTE {
+        megabytes if megabytes >= 1000.0 => format!("{:.2} GB", megabytes / 1000.0),
+        megabytes if megabytes >= 0.1 => format!("{megabytes:.1} MB"),
+        _ => format!("{bytes} bytes"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn sizes_are_printed_with_units() {
+        assert_eq!(megabytes(99), "99 bytes");
+        assert_eq!(megabytes(1_250_000), "1.2 MB");
+        assert_eq!(megabytes(2_000_000_000), "2.00 GB");
+    }
+}

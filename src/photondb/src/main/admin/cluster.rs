@@ -1,0 +1,315 @@
+//! `photondb cluster`: the servers of a cluster.
+
+use std::num::NonZeroU16;
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+use std::time::{Duration, Instant};
+
+use clap::{Args, Subcommand};
+use photondb_datum::Datum;
+use photondb_mesh::{
+    ClusterError, MemberFiles, MemberStatus, RepairPlan, finish_upgrade, is_copying, plan_repair, remove,
+    status, wait_until_caught_up,
+};
+
+use crate::command_error::{self, CommandError};
+use crate::confirm::Confirmation;
+use crate::output::{OutputArguments, OutputFormat, number, write_all};
+use crate::serve::entry::pod_name;
+
+const NO_FAILOVER: &str =
+    "A cluster of two servers stops if either of them fails. `photondb cluster token` invites a third one.\n";
+
+pub const EXAMPLES: &str = "\
+Examples:
+  photondb cluster token > token
+      Invite a server. The token is valid for an hour. Keep it secret, because it gives access to all data.
+  photondb serve -d data --bind all --canonical-address db2 --join db1:29015 --join-token-file token
+      Join on the machine db2.
+  photondb cluster status
+      List the servers, which of them leads, and how far the others are behind.
+  photondb cluster remove db2
+      Remove a server for good, such as one that was lost.
+  photondb cluster leave
+      Remove the server of this data directory, before you stop it for good.
+  photondb cluster repair
+      Continue with this server alone, after half of the servers or more were lost for good.
+
+These commands use the data directory of a running member.";
+
+/// How long a command waits for a change of the members.
+const CHANGE_TIMEOUT: Duration = Duration::from_secs(60);
+/// Pause between two attempts.
+const RETRY_PAUSE: Duration = Duration::from_secs(1);
+/// How long a token is valid.
+const TOKEN_VALID: Duration = Duration::from_secs(3600);
+
+/// Arguments of `photondb cluster`.
+#[derive(Debug, Args)]
+pub struct ClusterArguments {
+    #[command(subcommand)]
+    verb: ClusterVerb,
+    /// The data directory of a member
+    #[arg(
+        short,
+        long,
+        value_name = "DIR",
+        default_value = "photondb_data",
+        env = "PHOTONDB_DIRECTORY",
+        global = true
+    )]
+    directory: PathBuf,
+    #[command(flatten)]
+    output: OutputArguments,
+}
+
+#[derive(Debug, Subcommand)]
+enum ClusterVerb {
+    /// Print a token with which a server can join, valid for an hour
+    Token {
+        /// Print a token for `photondb proxy` instead, which stays valid and only allows relaying clients
+        #[arg(long)]
+        proxy: bool,
+    },
+    /// List the servers and their state
+    Status,
+    /// Fail if the server of the data directory has old data, and is copying that of the leader. Asks no other server
+    Ready,
+    /// Wait until the server of the data directory runs and has caught up, so that another one can be stopped
+    Wait {
+        /// Fail after this time
+        #[arg(long, value_name = "SECONDS", default_value_t = 600)]
+        timeout: u64,
+    },
+    /// Use the features of the version that all servers run. They cannot return to the earlier one afterwards
+    ///
+    /// This also happens by itself when all servers have run the new version for ten minutes.
+    FinishUpgrade,
+    /// Remove a server, after its replicas of sharded tables have moved to the others
+    Remove {
+        /// Its name
+        name: String,
+        /// The server is lost: refuse to remove it if it is running
+        #[arg(long)]
+        dead: bool,
+        #[command(flatten)]
+        confirmation: Confirmation,
+    },
+    /// Remove the server of the data directory, which must be running. If it starts with `--join` later,
+    /// it deletes its data and copies that of the cluster
+    Leave {
+        /// Stay unless this StatefulSet of Kubernetes was scaled down and no longer includes this pod
+        #[arg(long, value_name = "NAME")]
+        if_scaled_down: Option<String>,
+        #[command(flatten)]
+        confirmation: Confirmation,
+    },
+    /// Continue with this server alone, after half of the servers or more were lost for good
+    ///
+    /// All other servers are removed, and writes that had not reached this one are lost. Make sure that the lost
+    /// servers are switched off: if they still run in another part of the network, there would be two clusters.
+    Repair {
+        /// The new address of this server, if its data was moved to another machine
+        #[arg(long, value_name = "HOST:PORT", value_parser = parse_address)]
+        address: Option<String>,
+        #[command(flatten)]
+        confirmation: Confirmation,
+    },
+}
+
+/// Runs the command.
+pub fn run(arguments: &ClusterArguments) -> ExitCode {
+    command_error::run(|| {
+        let files = member(&arguments.directory)?;
+        match &arguments.verb {
+            ClusterVerb::Token { proxy } => {
+                let Some(authority) = files.credentials.authority() else {
+                    let text = "this cluster has no tokens: servers and proxies join with --cluster-tls-cert, --cluster-tls-key and --cluster-tls-ca";
+                    return Err(CommandError::Refused(text.to_owned()));
+                };
+                let token = match proxy {
+                    true => authority.proxy_token(),
+                    false => authority.issue(TOKEN_VALID).map(|identity| identity.text()),
+                };
+                write_all(&format!("{}\n", token.map_err(refused)?))
+            }
+            ClusterVerb::Status => print_status(&files, arguments.output),
+            ClusterVerb::Ready if is_copying(&arguments.directory) => {
+                Err(CommandError::Refused("this server is copying the data of the leader".to_owned()))
+            }
+            ClusterVerb::Ready => arguments.output.report("ready", &[("ready", true.into())]),
+            ClusterVerb::Wait { timeout } => {
+                wait_until_caught_up(&arguments.directory, &files, Duration::from_secs(*timeout))
+                    .map_err(refused)?;
+                arguments.output.report("This server has caught up", &[("ready", true.into())])
+            }
+            ClusterVerb::FinishUpgrade => {
+                let has_changed = finish_upgrade(&files).map_err(refused)?;
+                let sentence =
+                    if has_changed { "Finished the upgrade" } else { "There is no upgrade to finish" };
+                arguments.output.report(sentence, &[("upgraded", has_changed.into())])
+            }
+            ClusterVerb::Remove { name, dead, confirmation } => {
+                if *dead {
+                    check_dead(&files, name)?;
+                }
+                confirmation.ask(&format!("remove the server `{name}` from the cluster"))?;
+                remove(&files.credentials, &files.addresses(), name).map_err(refused)?;
+                let sentence = format!("Removed the server {name}. It must not be started again");
+                arguments.output.report(&sentence, &[("removed", name.as_str().into())])
+            }
+            ClusterVerb::Repair { address, confirmation } => {
+                repair(arguments, &files, address.as_ref(), *confirmation)
+            }
+            ClusterVerb::Leave { if_scaled_down, confirmation } => {
+                leave(arguments, &files, if_scaled_down.as_deref(), *confirmation)
+            }
+        }
+    })
+}
+
+/// Refuses to remove a server as lost that the leader reaches.
+fn check_dead(files: &MemberFiles, name: &str) -> Result<(), CommandError> {
+    if members(files)?.iter().any(|member| member.member.name == name && member.is_connected) {
+        return Err(CommandError::Refused(format!(
+            "`{name}` is running. To remove it anyway, leave out --dead"
+        )));
+    }
+    Ok(())
+}
+
+fn repair(
+    arguments: &ClusterArguments,
+    files: &MemberFiles,
+    address: Option<&String>,
+    confirmation: Confirmation,
+) -> Result<(), CommandError> {
+    let (directory, output) = (&arguments.directory, arguments.output);
+    if MemberFiles::requested_repair(directory).map_err(refused)?.is_some() {
+        return Err(CommandError::Refused(
+            "a repair was already requested. Start the server to finish it".to_owned(),
+        ));
+    }
+    confirmation.ask("remove all other servers from the cluster, and lose the writes that only they have")?;
+    let RepairPlan { mut repair, is_running } = plan_repair(directory, files).map_err(refused)?;
+    repair.address = address.cloned().unwrap_or(repair.address);
+    MemberFiles::request_repair(directory, &repair).map_err(refused)?;
+    if !is_running {
+        let sentence =
+            "Requested the repair. Start the server, which then continues as the only one of its cluster";
+        return output.report(sentence, &[("repaired", false.into())]);
+    }
+    let leads = |member: &MemberStatus| member.is_leader && member.number == repair.new_number;
+    let end = Instant::now() + CHANGE_TIMEOUT;
+    while !status(&files.credentials, &repair.address).is_ok_and(|members| members.iter().any(leads)) {
+        if Instant::now() >= end {
+            return Err(CommandError::Refused(
+                "the server has not finished the repair yet; see its log".to_owned(),
+            ));
+        }
+        std::thread::sleep(RETRY_PAUSE);
+    }
+    let sentence = "Repaired the cluster. This server has the only copy of the data until others join";
+    output.report(sentence, &[("repaired", true.into())])
+}
+
+fn parse_address(text: &str) -> Result<String, &'static str> {
+    let is_host = |host: &str| !host.is_empty() && host.chars().all(|letter| letter.is_ascii_graphic());
+    let is_valid =
+        text.rsplit_once(':').is_some_and(|(host, port)| is_host(host) && port.parse::<NonZeroU16>().is_ok());
+    is_valid.then(|| text.to_owned()).ok_or("expected a host and a port, such as db1:29015")
+}
+
+fn leave(
+    arguments: &ClusterArguments,
+    files: &MemberFiles,
+    stateful_set: Option<&str>,
+    confirmation: Confirmation,
+) -> Result<(), CommandError> {
+    let output = arguments.output;
+    if let Some(stateful_set) = stateful_set {
+        let pod = pod_name()
+            .map_err(|error| CommandError::Refused(format!("the name of this pod is unknown: {error}")))?;
+        let keeps = photondb_discovery::keeps(stateful_set, &pod);
+        if keeps.map_err(|error| CommandError::Refused(error.to_string()))? {
+            let sentence = format!("{pod} stays in the cluster");
+            return output.report(&sentence, &[("left", false.into())]);
+        }
+    }
+    let members = status(&files.credentials, &files.address).map_err(refused)?;
+    let own = members.iter().find(|member| member.number == files.number);
+    let Some(name) = own.map(|own| own.member.name.as_str()) else {
+        return Err(CommandError::Refused("this server does not belong to its cluster any more".to_owned()));
+    };
+    if members.len() == 1 {
+        return Err(CommandError::Refused(format!("`{name}` is the only server, which has the only data")));
+    }
+    confirmation.ask(&format!("remove the server `{name}` from the cluster"))?;
+    let end = Instant::now() + CHANGE_TIMEOUT;
+    while let Err(error) = remove(&files.credentials, &files.addresses(), name) {
+        // The answer may have been lost.
+        if is_removed(files) {
+            break;
+        }
+        // Other servers may be leaving too.
+        if Instant::now() >= end {
+            return Err(refused(error));
+        }
+        std::thread::sleep(RETRY_PAUSE);
+    }
+    MemberFiles::set_left(&arguments.directory).map_err(refused)?;
+    let sentence = format!("The server {name} has left the cluster. Stop it now");
+    output.report(&sentence, &[("left", true.into())])
+}
+
+/// Whether another server reports that this one does not belong to the cluster.
+fn is_removed(files: &MemberFiles) -> bool {
+    let mut reports = files.others.iter().filter_map(|other| status(&files.credentials, other).ok());
+    reports.any(|members| members.iter().all(|member| member.number != files.number))
+}
+
+fn member(directory: &Path) -> Result<MemberFiles, CommandError> {
+    MemberFiles::read(directory).map_err(refused)?.ok_or_else(|| {
+        CommandError::Refused(format!(
+            "{} is not the data directory of a cluster's server. `photondb serve --cluster-port 29015` makes it one, and -d selects another directory",
+            directory.display()
+        ))
+    })
+}
+
+fn refused(error: ClusterError) -> CommandError {
+    CommandError::Refused(error.to_string())
+}
+
+/// The servers as the leader sees them, if there is one: only it knows their state.
+fn members(files: &MemberFiles) -> Result<Vec<MemberStatus>, CommandError> {
+    let members = status(&files.credentials, &files.address).map_err(refused)?;
+    let leader = members.iter().find(|member| member.is_leader);
+    Ok(leader.and_then(|leader| status(&files.credentials, &leader.member.address).ok()).unwrap_or(members))
+}
+
+fn print_status(files: &MemberFiles, output: OutputArguments) -> Result<(), CommandError> {
+    let members = members(files)?;
+    let has_leader = members.iter().any(|member| member.is_leader);
+    let state = |member: &MemberStatus| match member {
+        _ if !has_leader => "no leader",
+        MemberStatus { is_leader: true, .. } => "leader",
+        MemberStatus { is_connected: false, .. } => "unreachable",
+        MemberStatus { votes: false, .. } => "copying",
+        _ => "ready",
+    };
+    let row = |member: &MemberStatus| {
+        Datum::object([
+            ("name", Datum::string(member.member.name.clone())),
+            ("state", state(member).into()),
+            ("behind", number(member.behind)),
+            ("address", Datum::string(member.member.address.clone())),
+            ("id", Datum::string(member.member.id.to_string())),
+        ])
+    };
+    output.list(&["name", "state", "behind", "address", "id"], members.iter().map(row))?;
+    if members.len() == 2 && output.format() == OutputFormat::Table {
+        write_all(NO_FAILOVER)?;
+    }
+    Ok(())
+}

@@ -1,0 +1,215 @@
+//! `photondb db` and `photondb table`: list, create and drop databases and tables.
+
+use std::process::ExitCode;
+
+use clap::{Args, Subcommand};
+use photondb_client::Term;
+use photondb_datum::Datum;
+use photondb_reql::{ErrorKind, TermType};
+
+use crate::command_error::{self, CommandError};
+use crate::confirm::Confirmation;
+use crate::output::{OutputArguments, OutputFormat, counted, write_all};
+use crate::session::{Session, SessionArguments};
+use crate::suggestion::with_suggestion;
+use crate::transfer::table_choice::{DatabaseOption, TableArgument, TableName};
+
+pub const DATABASE_EXAMPLES: &str = "\
+Examples:
+  photondb db list
+  photondb db create shop
+  photondb db drop shop --yes
+      Drop a database with all tables, without a confirmation.";
+
+pub const TABLE_EXAMPLES: &str = "\
+Examples:
+  photondb table create shop.people --primary-key mail
+  photondb table create --db shop orders
+  photondb table list --db shop -o ndjson
+  photondb table info shop.people
+  photondb table drop shop.people
+      Drop a table after a confirmation. --yes skips it.";
+
+/// The database with the system tables.
+const SYSTEM_DATABASE: &str = "rethinkdb";
+
+/// Arguments of `photondb db`.
+#[derive(Debug, Args)]
+pub struct DatabaseArguments {
+    #[command(subcommand)]
+    verb: DatabaseVerb,
+    #[command(flatten)]
+    output: OutputArguments,
+    #[command(flatten)]
+    session: SessionArguments,
+}
+
+#[derive(Debug, Subcommand)]
+enum DatabaseVerb {
+    /// Print the names of all databases
+    List,
+    /// Create a database
+    Create {
+        /// Its name
+        name: String,
+    },
+    /// Permanently delete a database with all its tables
+    Drop {
+        /// Its name
+        name: String,
+        #[command(flatten)]
+        confirmation: Confirmation,
+    },
+}
+
+/// Arguments of `photondb table`.
+#[derive(Debug, Args)]
+pub struct TableArguments {
+    #[command(subcommand)]
+    verb: TableVerb,
+    #[command(flatten)]
+    db: DatabaseOption,
+    #[command(flatten)]
+    output: OutputArguments,
+    #[command(flatten)]
+    session: SessionArguments,
+}
+
+#[derive(Debug, Subcommand)]
+enum TableVerb {
+    /// Print the names of the tables of a database
+    List {
+        /// The database; that of --db by default, or else `test`
+        database: Option<String>,
+    },
+    /// Create a table
+    Create {
+        /// Its name; its database is that of --db, or else `test`
+        #[arg(value_name = "[DB.]TABLE")]
+        table: TableArgument,
+        /// The field that identifies a document
+        #[arg(long, value_name = "FIELD", default_value = "id")]
+        primary_key: String,
+    },
+    /// Permanently delete a table with all its documents
+    Drop {
+        /// Its name; its database is that of --db, or else `test`
+        #[arg(value_name = "[DB.]TABLE")]
+        table: TableArgument,
+        #[command(flatten)]
+        confirmation: Confirmation,
+    },
+    /// Print the number of documents, the primary key and the indexes of a table
+    Info {
+        /// Its name; its database is that of --db, or else `test`
+        #[arg(value_name = "[DB.]TABLE")]
+        table: TableArgument,
+    },
+}
+
+/// Runs `photondb db`.
+pub fn run_database(arguments: &DatabaseArguments) -> ExitCode {
+    command_error::run(|| {
+        let mut session = arguments.session.open()?;
+        let outcome = work_on_databases(&mut session, &arguments.verb, arguments.output);
+        outcome.map_err(|error| with_suggestion(&mut session, error))
+    })
+}
+
+fn work_on_databases(
+    session: &mut Session,
+    verb: &DatabaseVerb,
+    output: OutputArguments,
+) -> Result<(), CommandError> {
+    match verb {
+        DatabaseVerb::List => output.names("name", session.databases()?),
+        DatabaseVerb::Create { name } => {
+            session.run(&Term::call(TermType::DbCreate, &[name.as_str().into()], &[]))?;
+            output.report(&format!("Created database {name}"), &[("created", name.as_str().into())])
+        }
+        DatabaseVerb::Drop { name, confirmation } => {
+            let tables = session.names(&Term::db(name).table_list())?.len();
+            confirmation.ask(&format!("drop database {name} with {}", counted(tables as u64, "table")))?;
+            session.run(&Term::call(TermType::DbDrop, &[name.as_str().into()], &[]))?;
+            output.report(&format!("Dropped database {name}"), &[("dropped", name.as_str().into())])
+        }
+    }
+}
+
+/// Runs `photondb table`.
+pub fn run_table(arguments: &TableArguments) -> ExitCode {
+    command_error::run(|| {
+        let mut session = arguments.session.open()?;
+        let outcome = work_on_tables(&mut session, arguments);
+        outcome.map_err(|error| with_suggestion(&mut session, error))
+    })
+}
+
+fn work_on_tables(session: &mut Session, arguments: &TableArguments) -> Result<(), CommandError> {
+    let TableArguments { verb, db, output, .. } = arguments;
+    match verb {
+        TableVerb::List { database } => {
+            let database = db.database(database.as_deref())?;
+            let names = session.names(&Term::db(database).table_list())?;
+            match names.is_empty() && output.format() == OutputFormat::Table {
+                true => write_all(&no_tables(session, database)?),
+                false => output.names("name", names),
+            }
+        }
+        TableVerb::Create { table, primary_key } => {
+            let table = db.table(table)?;
+            let create = Term::db(&table.database).table_create(table.table.as_str());
+            session.run(&create.option("primary_key", primary_key.as_str()))?;
+            output.report(&format!("Created table {table}"), &[("created", table.to_string().into())])
+        }
+        TableVerb::Drop { table, confirmation } => {
+            let table = db.table(table)?;
+            let contents = match session.run(&table.term().count()) {
+                Ok(count) => counted(count.as_number().unwrap_or_default() as u64, "document"),
+                // Dropping needs no permission to read.
+                Err(error) if error.query().is_some_and(|error| error.kind == ErrorKind::Permission) => {
+                    "all its documents".to_owned()
+                }
+                Err(error) => return Err(error),
+            };
+            confirmation.ask(&format!("drop table {table} with {contents}"))?;
+            session.run(&Term::db(&table.database).table_drop(table.table.as_str()))?;
+            output.report(&format!("Dropped table {table}"), &[("dropped", table.to_string().into())])
+        }
+        TableVerb::Info { table } => print_info(session, &db.table(table)?, *output),
+    }
+}
+
+/// The text for a database without tables. It names the other databases, because `test` may only have
+/// been searched by default.
+fn no_tables(session: &mut Session, database: &str) -> Result<String, CommandError> {
+    let is_other = |name: &String| name != database && name != SYSTEM_DATABASE;
+    let others: Vec<String> = session.databases()?.into_iter().filter(is_other).collect();
+    let hint = match others.first() {
+        Some(first) => format!(" Others: {}; see `photondb table list {first}`.", others.join(", ")),
+        None => String::new(),
+    };
+    Ok(format!("Database {database} has no tables.{hint}\n"))
+}
+
+fn print_info(session: &mut Session, name: &TableName, output: OutputArguments) -> Result<(), CommandError> {
+    let table = name.term();
+    let info = session.run(&table.info())?;
+    let documents = session.run(&table.count())?;
+    let indexes = session.run(&table.index_status())?;
+    let indexes = indexes.as_array().into_iter().flatten().map(|index| {
+        let mut text = index.get("index").map(|name| crate::output::plain_text(&name)).unwrap_or_default();
+        if index.get("ready") != Some(Datum::Bool(true)) {
+            text.push_str(" (being built)");
+        }
+        Datum::string(text)
+    });
+    let mut fields = vec![
+        ("table", name.to_string().into()),
+        ("documents", documents),
+        ("primary_key", info.get("primary_key").unwrap_or(Datum::Null)),
+        ("indexes", Datum::array(indexes)),
+    ];
+    fields.extend(info.get("ttl").map(|time_to_live| ("ttl", time_to_live)));
+    output.record(fields)
+}

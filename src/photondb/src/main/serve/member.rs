@@ -1,0 +1,191 @@
+//! `photondb serve` for a server of a cluster.
+
+use std::io;
+use std::net::IpAddr;
+use std::os::unix::process::CommandExt;
+use std::path::Path;
+use std::process::Command;
+use std::sync::Arc;
+
+use photondb::{
+    ClusterMember, ClusterOptions, Database, DatabaseOptions, Ended, MemberError, OpenPorts, RpcOptions,
+    ServerOptions,
+};
+use photondb_base::limits::THREAD_STACK_BYTES;
+use photondb_mesh::{Authority, MemberFiles};
+use tokio::signal::unix::{SignalKind, signal};
+use tokio::sync::Notify;
+
+use crate::command_line::ServeArguments;
+use crate::secret::{self, CLUSTER_SECRET, JOIN_TOKEN, SecretError};
+use crate::serve::certificate_files::CertificateFiles;
+use crate::serve::entry;
+use crate::serve::service_manager::{self, READY};
+use crate::serve::stop_signal::StopSignal;
+use crate::serve::{Notices, ServeError, moved, print_password};
+
+/// The port for other servers, as in RethinkDB.
+pub const CLUSTER_PORT: u16 = 29015;
+
+/// The options for the cluster, if the server belongs or will belong to one.
+pub fn options(
+    arguments: &ServeArguments,
+    server: &ServerOptions,
+) -> Result<Option<ClusterOptions>, ServeError> {
+    let has_left = MemberFiles::has_left(&arguments.directory);
+    if has_left && arguments.join.is_empty() {
+        return Err(ServeError::Left);
+    }
+    let is_member = !has_left && ClusterMember::exists(&arguments.directory);
+    if !is_member && arguments.cluster_port.is_none() && arguments.join.is_empty() {
+        return Ok(None);
+    }
+    let port = moved(arguments.cluster_port.unwrap_or(CLUSTER_PORT), arguments.port_offset)?;
+    let reachable = |ip: &&IpAddr| !ip.is_loopback() && !ip.is_unspecified();
+    let host = match (&arguments.canonical_address, server.addresses.iter().find(reachable)) {
+        (Some(host), _) => host.clone(),
+        (None, Some(IpAddr::V6(ip))) => format!("[{ip}]"),
+        (None, Some(ip)) => ip.to_string(),
+        // Other machines would try to reach themselves.
+        (None, None) if !is_member && !is_local(arguments, server) => return Err(ServeError::ClusterAddress),
+        (None, None) => "127.0.0.1".to_owned(),
+    };
+    let mut options = ClusterOptions::new(port, host);
+    options.auto_rebalance = arguments.auto_rebalance;
+    let token =
+        secret::read(JOIN_TOKEN, arguments.join_token.as_deref(), arguments.join_token_file.as_deref());
+    options.token = match token {
+        // A token is used once, so its file may no longer exist.
+        Err(_) if is_member => None,
+        token => token?,
+    };
+    options.secret = cluster_secret(arguments, is_member)?;
+    options.certificate = arguments.tls.cluster_files(options.token.is_some() || options.secret.is_some())?;
+    if has_left {
+        photondb_mesh::forget(&arguments.directory)
+            .map_err(|error| MemberError::Cluster(error.to_string()))?;
+    }
+    Ok(Some(options))
+}
+
+/// Whether all servers of the cluster are on this machine, according to the options.
+fn is_local(arguments: &ServeArguments, server: &ServerOptions) -> bool {
+    let is_here = |address: &String| {
+        let host = address.rsplit_once(':').map_or(address.as_str(), |(host, _)| host);
+        host == "localhost" || host.trim_matches(['[', ']']).parse().is_ok_and(|ip: IpAddr| ip.is_loopback())
+    };
+    server.addresses.iter().all(IpAddr::is_loopback) && arguments.join.iter().all(is_here)
+}
+
+/// Reads the secret of the cluster. A member has its certificate already, so it also starts if `--cluster-secret` names a
+/// missing file.
+fn cluster_secret(arguments: &ServeArguments, is_member: bool) -> Result<Option<String>, SecretError> {
+    let text = arguments.cluster_secret.as_deref();
+    if is_member && text.is_some_and(|text| is_founded_with_path(&arguments.directory, text)) {
+        tracing::warn!(
+            "the secret of this cluster is the path in --cluster-secret, not the content of a file. Anyone who guesses it can read all data: switch to --cluster-tls-cert, or restore a backup into a new cluster"
+        );
+    }
+    match secret::read(CLUSTER_SECRET, text, arguments.cluster_secret_file.as_deref()) {
+        Err(error @ SecretError::PathAsText { .. }) if is_member => {
+            tracing::warn!(%error, "this server continues with its stored certificate");
+            Ok(None)
+        }
+        secret => secret,
+    }
+}
+
+/// Whether the authority of a member was derived from a path. Earlier versions did that if the file was missing.
+fn is_founded_with_path(directory: &Path, text: &str) -> bool {
+    let (Ok(Some(files)), Ok(derived)) = (MemberFiles::read(directory), Authority::of_secret(text)) else {
+        return false;
+    };
+    secret::looks_like_path(text) && files.credentials.authority() == Some(&derived)
+}
+
+/// Serves until a signal stops the server.
+pub fn serve(
+    arguments: &ServeArguments,
+    database: &DatabaseOptions,
+    server: &ServerOptions,
+    rpc: Option<RpcOptions>,
+    cluster: &ClusterOptions,
+    notices: &Notices,
+) -> Result<(), ServeError> {
+    let member = entry::open(arguments, database, server, cluster)?.with_rpc(rpc);
+    print_password(arguments, database.initial_password.as_deref(), member.is_new());
+    let runtime = tokio::runtime::Builder::new_multi_thread()
+        .thread_stack_size(THREAD_STACK_BYTES)
+        .enable_all()
+        .build()?;
+    let configure = |database: &Database| {
+        database.set_http_term_public_only(arguments.http_term_public_only);
+        database.set_access(arguments.access.options());
+        if arguments.access.audit_log {
+            database.turn_on_audit_log();
+        }
+    };
+    let ready = |ports: OpenPorts| announce(notices, ports, "Server ready, as a member of a cluster");
+    let stop = StopSignal::listen()?;
+    let ended = runtime.block_on(async {
+        let reload = reload_after_signals(server)?;
+        member.serve(server, configure, ready, &reload, stop.received()).await.map_err(ServeError::from)
+    });
+    // Also after an error: long work, such as a copy of the data, must not keep the process alive.
+    runtime.shutdown_background();
+    match ended? {
+        Ended::Stopped => Ok(()),
+        _ if stop.has_arrived() => Ok(()),
+        // Replace the whole process, because only that closes all files.
+        Ended::Behind | Ended::Repair => Err(restart().into()),
+    }
+}
+
+/// Prints the ports of a server in RethinkDB's format, which scripts parse, and notifies the service manager that the
+/// server is ready.
+pub fn announce(notices: &Notices, ports: OpenPorts, state: &str) {
+    let print = || {
+        notices.print(&format!("Listening for client driver connections on port {}", ports.driver))?;
+        notices.print(&match ports.http {
+            Some(port) => format!("Listening for administrative HTTP connections on port {port}"),
+            None => "Administrative HTTP connections are disabled".to_owned(),
+        })?;
+        if let Some(port) = ports.rpc {
+            notices.print(&format!("Listening for Cap'n Proto connections on UDP port {port}"))?;
+        }
+        notices.print(state)
+    };
+    if let Err(error) = print() {
+        tracing::warn!(%error, "cannot write to the standard output");
+    }
+    service_manager::notify(READY);
+}
+
+/// Notifies when the certificates should be loaded again: after SIGHUP, or when their files are replaced. Must be called
+/// within a runtime.
+pub fn reload_after_signals(server: &ServerOptions) -> io::Result<Arc<Notify>> {
+    let mut hangup = signal(SignalKind::hangup())?;
+    let mut certificates = CertificateFiles::of(server);
+    let reload = Arc::new(Notify::new());
+    let reloading = Arc::clone(&reload);
+    tokio::spawn(async move {
+        loop {
+            tokio::select! {
+                Some(()) = hangup.recv() => {}
+                () = certificates.replaced() => {}
+            }
+            reloading.notify_one();
+        }
+    });
+    Ok(reload)
+}
+
+/// Restarts the program in this process. Returns only if that fails.
+fn restart() -> io::Error {
+    let mut words = std::env::args_os();
+    match (std::env::current_exe(), words.next()) {
+        (Ok(program), Some(name)) => Command::new(program).arg0(name).args(words).exec(),
+        (Err(error), _) => error,
+        (Ok(_), None) => io::ErrorKind::NotFound.into(),
+    }
+}

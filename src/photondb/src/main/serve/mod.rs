@@ -1,0 +1,402 @@
+//! `photondb serve`: starts a server from the command line, and stops it after a signal.
+
+pub mod access_arguments;
+pub mod certificate_files;
+pub mod dev_mode;
+pub mod entry;
+pub mod freed_memory;
+pub mod join_addresses;
+pub mod logging;
+pub mod member;
+pub mod proxy;
+pub mod service_manager;
+pub mod stop_signal;
+pub mod tls_arguments;
+
+use std::io::{self, Write};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, TcpListener};
+use std::path::Path;
+use std::process::ExitCode;
+use std::sync::Arc;
+
+use photondb::{
+    Database, DatabaseOptions, HttpOptions, LogBook, MemberError, OpenError, QueryMemory, RpcOptions, Server,
+    ServerError, ServerOptions,
+};
+use photondb_base::limits::THREAD_STACK_BYTES;
+use photondb_catalog::{CatalogError, NameKind, check_name};
+use photondb_discovery::DiscoveryError;
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use thiserror::Error;
+use tokio::signal::unix::{Signal, SignalKind, signal};
+
+use crate::command_error::{self, CommandError};
+use crate::command_line::{Bind, ServeArguments};
+use crate::password;
+use crate::printable::printable;
+use crate::secret::SecretError;
+use crate::serve::access_arguments::allows_this_machine;
+use crate::serve::certificate_files::CertificateFiles;
+use crate::serve::service_manager::{READY, STOPPING};
+use crate::serve::tls_arguments::{ClusterTlsError, IncompleteTls};
+use crate::version;
+
+/// The value of `--initial-password` that generates a password.
+const GENERATED: &str = "auto";
+
+/// Why the server cannot run.
+#[derive(Debug, Error)]
+pub enum ServeError {
+    #[error("`--log-level {level}` is invalid: {source}")]
+    LogLevel { level: String, source: tracing_subscriber::filter::ParseError },
+    #[error("cannot open {directory}: {source}")]
+    Open { directory: String, source: OpenError },
+    #[error(transparent)]
+    Server(#[from] ServerError),
+    #[error("cannot start: {0}")]
+    System(#[from] io::Error),
+    #[error("port {port} plus offset {offset} is not a valid port")]
+    Port { port: u16, offset: u16 },
+    #[error("--rpc-port needs a certificate and its key: --tls-cert and --tls-key")]
+    RpcWithoutTls,
+    #[error(
+        "the other servers need an address of this one: set --canonical-address to its host name, or --bind to an address that they reach"
+    )]
+    ClusterAddress,
+    #[error(
+        "--found-if-alone needs --cluster-secret or --cluster-tls-cert, with which new servers of the same cluster recognise each other"
+    )]
+    FoundingWithoutSecret,
+    #[error(transparent)]
+    Tls(#[from] IncompleteTls),
+    #[error(transparent)]
+    ClusterTls(#[from] ClusterTlsError),
+    #[error(transparent)]
+    Member(#[from] MemberError),
+    #[error(transparent)]
+    Discovery(#[from] DiscoveryError),
+    #[error(
+        "the server of this directory has left its cluster. Start it with --join to delete its data and copy that of the cluster, or choose another directory"
+    )]
+    Left,
+    #[error(transparent)]
+    Secret(#[from] SecretError),
+    #[error(transparent)]
+    Name(#[from] CatalogError),
+    #[error("the password of a new directory: {0}")]
+    Password(#[source] Box<CommandError>),
+    #[error("the final checkpoint failed: {0}; all acknowledged writes are safe in the log")]
+    Close(#[from] photondb_storage::StorageError),
+}
+
+/// Serves until a signal stops the server.
+pub fn run(arguments: &ServeArguments) -> ExitCode {
+    match dev_mode::check(arguments) {
+        Ok(()) => report(serve(arguments)),
+        Err(error) => command_error::print(&error),
+    }
+}
+
+/// Prints why a server has ended, unless it was asked to.
+pub fn report(ended: Result<(), ServeError>) -> ExitCode {
+    match ended {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(error) => {
+            eprintln!("photondb: {}", printable(&error.to_string()));
+            if let Some(hint) = hint(&error) {
+                eprintln!("hint: {hint}");
+            }
+            ExitCode::FAILURE
+        }
+    }
+}
+
+fn hint(error: &ServeError) -> Option<&'static str> {
+    match error {
+        ServeError::Open { source, .. } if source.is_locked() => Some(
+            "the directory is in use: stop the other server, or choose another directory with --directory",
+        ),
+        ServeError::Server(ServerError::Listen { source, .. })
+            if source.kind() == io::ErrorKind::AddrInUse =>
+        {
+            Some("the port is in use: change all ports with --port-offset, or use port 0 for any free one")
+        }
+        _ => None,
+    }
+}
+
+fn serve(arguments: &ServeArguments) -> Result<(), ServeError> {
+    let logs = Arc::new(LogBook::default());
+    logging::start(&arguments.log_level, arguments.log_format, Arc::clone(&logs))
+        .map_err(|source| ServeError::LogLevel { level: arguments.log_level.clone(), source })?;
+    if arguments.dev_mode {
+        photondb_server::query_log::turn_on();
+    }
+    let server_options = server_options(arguments)?;
+    let rpc = rpc_options(arguments, &server_options)?;
+    check_before_the_disk_is_touched(arguments, &server_options)?;
+    let notices = Notices::new(Arc::clone(&logs));
+    notices.print(&version::text())?;
+    allow_many_files();
+    let password = initial_password(arguments)?;
+    let options = DatabaseOptions {
+        cache_size: arguments.cache_size,
+        query_memory: QueryMemory {
+            query_max: arguments.query_memory_max,
+            total_max: arguments.total_query_memory_max,
+        },
+        log_keep: arguments.log_keep,
+        server_name: arguments.server_name.clone(),
+        server_tags: arguments.server_tag.clone(),
+        backup_directory: arguments.backup_dir.clone(),
+        initial_password: password.clone(),
+        logs,
+        ..DatabaseOptions::directory(&arguments.directory)
+    };
+    let directory = arguments.directory.display().to_string();
+    warn_of_other_data(&arguments.directory);
+    let cluster = member::options(arguments, &server_options)?;
+    freed_memory::watch(arguments.cache_size.bytes(), cluster.is_some())?;
+    if let Some(cluster) = cluster {
+        return member::serve(arguments, &options, &server_options, rpc, &cluster, &notices);
+    }
+    // An empty directory is treated like one that does not exist.
+    if std::fs::read_dir(&arguments.directory).is_ok_and(|mut entries| entries.next().is_some()) {
+        notices.print(&format!("Loading data from directory {directory}"))?;
+    }
+    let database = Database::open(&options)
+        .map_err(|source| ServeError::Open { directory: directory.clone(), source })?;
+    database.set_http_term_public_only(arguments.http_term_public_only);
+    let access = arguments.access.options();
+    if !allows_this_machine(&access.driver_networks) {
+        tracing::warn!(
+            "programs on this machine cannot connect as drivers, because 127.0.0.1 is not in --allow-from"
+        );
+    }
+    database.set_access(access);
+    if arguments.access.audit_log {
+        database.turn_on_audit_log();
+    }
+    if database.is_new() {
+        notices.print(&format!("Initialized a new data directory in {directory}"))?;
+    }
+    print_password(arguments, password.as_deref(), database.is_new());
+    let runtime = tokio::runtime::Builder::new_multi_thread()
+        .thread_stack_size(THREAD_STACK_BYTES)
+        .enable_all()
+        .build()?;
+    runtime.block_on(run_server(&database, &server_options, rpc.as_ref(), &notices))?;
+    runtime.shutdown_background();
+    database.close()?;
+    Ok(())
+}
+
+async fn run_server(
+    database: &Database,
+    options: &ServerOptions,
+    rpc: Option<&RpcOptions>,
+    notices: &Notices,
+) -> Result<(), ServeError> {
+    // Install the handlers before announcing that the server is ready, because a signal may arrive
+    // immediately afterwards.
+    let mut signals = Signals::listen()?;
+    let mut hangup = signal(SignalKind::hangup())?;
+    let mut certificates = CertificateFiles::of(options);
+    let mut server = database.serve(options).await?;
+    if let Some(rpc) = rpc {
+        let port = server.open_rpc(rpc)?;
+        notices.print(&format!("Listening for Cap'n Proto connections on UDP port {port}"))?;
+    }
+    announce(database, &server, options.http_tls.is_some(), notices)?;
+    service_manager::notify(READY);
+    for issue in database.issues() {
+        tracing::warn!("{}", issue.description);
+    }
+    let signal = loop {
+        tokio::select! {
+            signal = signals.next() => break signal,
+            Some(()) = hangup.recv() => server.reload_certificates(),
+            () = certificates.replaced() => server.reload_certificates(),
+        }
+    };
+    tracing::info!(signal, "stopping");
+    service_manager::notify(STOPPING);
+    tokio::select! {
+        clean = server.stop() => {
+            if !clean {
+                tracing::warn!("some queries did not stop in time");
+            }
+        }
+        _ = signals.next() => tracing::warn!("stopping at once"),
+    }
+    Ok(())
+}
+
+/// Raises the limit of open files, because each connection needs one.
+pub fn allow_many_files() {
+    let limit = getrlimit(Resource::Nofile);
+    let raised = Rlimit { current: limit.maximum, maximum: limit.maximum };
+    if let Err(error) = setrlimit(Resource::Nofile, raised) {
+        tracing::warn!(%error, files = limit.current, "the limit of open files could not be raised");
+    }
+}
+
+/// Prints the addresses of the server in RethinkDB's format, which scripts parse.
+fn announce(database: &Database, server: &Server, uses_tls: bool, notices: &Notices) -> io::Result<()> {
+    let port = server.driver_port();
+    notices.print(&format!("Listening for client driver connections on port {port}"))?;
+    notices.print(&match server.http_port() {
+        Some(port) => format!("Listening for administrative HTTP connections on port {port}"),
+        None => "Administrative HTTP connections are disabled".to_owned(),
+    })?;
+    let addresses: Vec<String> = server.addresses().iter().map(ToString::to_string).collect();
+    notices.print(&format!("Listening on addresses: {}", addresses.join(", ")))?;
+    if let Some(port) = server.http_port() {
+        let scheme = if uses_tls { "https" } else { "http" };
+        notices.print(&format!("Admin interface: {scheme}://localhost:{port}/"))?;
+    }
+    let state = database.state();
+    notices.print(&format!("Server ready, \"{}\" {}", state.server().name, state.server().id))
+}
+
+/// Messages for the standard output and the table `logs`.
+pub struct Notices(Arc<LogBook>);
+
+impl Notices {
+    pub fn new(logs: Arc<LogBook>) -> Self {
+        Self(logs)
+    }
+
+    pub fn print(&self, line: &str) -> io::Result<()> {
+        self.0.push("info", line.to_owned());
+        let mut out = io::stdout().lock();
+        writeln!(out, "{line}")?;
+        out.flush()
+    }
+}
+
+/// Checks the options before the data directory is created or changed.
+fn check_before_the_disk_is_touched(
+    arguments: &ServeArguments,
+    options: &ServerOptions,
+) -> Result<(), ServeError> {
+    if let Some(name) = &arguments.server_name {
+        check_name(NameKind::Server, name)?;
+    }
+    arguments.server_tag.iter().try_for_each(|tag| check_name(NameKind::ServerTag, tag))?;
+    for files in [&options.driver_tls, &options.http_tls].into_iter().flatten() {
+        files.check().map_err(ServerError::from)?;
+    }
+    Ok(())
+}
+
+/// Warns if the directory contains RethinkDB's files, whose tables this server cannot read.
+fn warn_of_other_data(directory: &Path) {
+    let has = |name: &str| directory.join(name).exists();
+    if has("metadata") && has("log_file") && !has("data") {
+        tracing::warn!(
+            directory = %directory.display(),
+            "this directory contains data of RethinkDB, which PhotonDB cannot read. A new database is created next to it. To copy the tables of a running RethinkDB, use `photondb migrate`"
+        );
+    }
+}
+
+fn initial_password(arguments: &ServeArguments) -> Result<Option<String>, ServeError> {
+    if let Some(file) = &arguments.initial_password_file {
+        // Later starts need no password, so the file may no longer exist.
+        let is_new = !arguments.directory.join("data").exists();
+        return is_new
+            .then(|| password::initial(file))
+            .transpose()
+            .map_err(|error| ServeError::Password(Box::new(error)));
+    }
+    Ok(arguments.initial_password.as_deref().map(|given| match given {
+        GENERATED => uuid::Uuid::new_v4().to_string(),
+        password => password.to_owned(),
+    }))
+}
+
+/// Prints a generated password, or warns that a password was ignored.
+pub fn print_password(arguments: &ServeArguments, password: Option<&str>, is_new: bool) {
+    match (arguments.initial_password.as_deref(), password) {
+        // Only printed, not logged, because others may be able to read the log.
+        (Some(GENERATED), Some(password)) if is_new => println!("Password of user \"admin\": {password}"),
+        (Some(given), _) if given != GENERATED && !is_new => {
+            tracing::info!("--initial-password only applies to new directories; the password is unchanged");
+        }
+        _ => {}
+    }
+}
+
+/// Adds the offset to a port. Port 0 selects a free one.
+pub fn moved(port: u16, offset: u16) -> Result<u16, ServeError> {
+    match port {
+        0 => Ok(0),
+        port => port.checked_add(offset).ok_or(ServeError::Port { port, offset }),
+    }
+}
+
+fn rpc_options(arguments: &ServeArguments, server: &ServerOptions) -> Result<Option<RpcOptions>, ServeError> {
+    let Some(port) = arguments.rpc_port else { return Ok(None) };
+    let tls = server.driver_tls.clone().ok_or(ServeError::RpcWithoutTls)?;
+    Ok(Some(RpcOptions::new(moved(port, arguments.port_offset)?, tls)))
+}
+
+fn server_options(arguments: &ServeArguments) -> Result<ServerOptions, ServeError> {
+    let moved = |port| moved(port, arguments.port_offset);
+    Ok(ServerOptions {
+        addresses: addresses(&arguments.bind, !arguments.no_default_bind || arguments.bind.is_empty()),
+        driver_port: moved(arguments.driver_port)?,
+        http_port: if arguments.no_http_admin { None } else { Some(moved(arguments.http_port)?) },
+        http: HttpOptions {
+            host_names: arguments.http_host_name.clone(),
+            cors_origins: dev_mode::origins(arguments),
+        },
+        driver_tls: arguments.tls.driver_files()?,
+        http_tls: arguments.tls.http_files()?,
+    })
+}
+
+/// Returns the addresses to listen on.
+pub fn addresses(bind: &[Bind], adds_loopback: bool) -> Vec<IpAddr> {
+    let has_v6 = |ip: Ipv6Addr| TcpListener::bind((ip, 0)).is_ok();
+    if bind.contains(&Bind::All) {
+        // An IPv6 socket can accept IPv4 connections too.
+        return vec![if has_v6(Ipv6Addr::UNSPECIFIED) {
+            IpAddr::V6(Ipv6Addr::UNSPECIFIED)
+        } else {
+            IpAddr::V4(Ipv4Addr::UNSPECIFIED)
+        }];
+    }
+    let mut addresses = Vec::from_iter(adds_loopback.then_some(IpAddr::V4(Ipv4Addr::LOCALHOST)));
+    if adds_loopback && has_v6(Ipv6Addr::LOCALHOST) {
+        addresses.push(IpAddr::V6(Ipv6Addr::LOCALHOST));
+    }
+    for bind in bind {
+        if let Bind::Address(ip) = bind
+            && !addresses.contains(ip)
+        {
+            addresses.push(*ip);
+        }
+    }
+    addresses
+}
+
+/// The signals that stop a server.
+pub struct Signals {
+    interrupt: Signal,
+    terminate: Signal,
+}
+
+impl Signals {
+    pub fn listen() -> io::Result<Self> {
+        Ok(Self { interrupt: signal(SignalKind::interrupt())?, terminate: signal(SignalKind::terminate())? })
+    }
+
+    pub async fn next(&mut self) -> &'static str {
+        tokio::select! {
+            _ = self.interrupt.recv() => "SIGINT",
+            _ = self.terminate.recv() => "SIGTERM",
+        }
+    }
+}

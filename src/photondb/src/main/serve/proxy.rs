@@ -1,0 +1,139 @@
+//! `photondb proxy`: a server without data, which forwards the queries of its clients to a cluster.
+
+use std::path::PathBuf;
+use std::process::ExitCode;
+use std::sync::Arc;
+
+use clap::Args;
+use clap::builder::FalseyValueParser;
+use photondb::{ClusterProxy, LogBook, OpenPorts, ProxyOptions, ServerOptions};
+
+use crate::command_line::{Bind, LogFormat};
+use crate::secret::{self, CLUSTER_SECRET, JOIN_TOKEN};
+use crate::serve::join_addresses;
+use crate::serve::logging;
+use crate::serve::member;
+use crate::serve::stop_signal::StopSignal;
+use crate::serve::tls_arguments::TlsArguments;
+use crate::serve::{Notices, ServeError, addresses, allow_many_files, moved, report};
+use crate::version;
+
+pub const EXAMPLES: &str = "\
+Examples:
+  photondb cluster token --proxy > proxy-token
+      On a server of the cluster: print a token for proxies. Their clients have to log in.
+  photondb proxy --join db1:29015,db2:29015 --join-token-file proxy-token
+      Serve drivers on localhost:28015, for example beside an application. The proxy follows the leader.";
+
+/// Arguments of `photondb proxy`.
+#[derive(Debug, Args)]
+pub struct ProxyArguments {
+    /// A server of the cluster; may be repeated. `kubernetes:SERVICE` stands for all pods of a service. The proxy
+    /// learns about the other servers by itself
+    #[arg(
+        short = 'j',
+        long,
+        value_name = "HOST:PORT",
+        value_delimiter = ',',
+        required = true,
+        env = "PHOTONDB_JOIN"
+    )]
+    join: Vec<String>,
+
+    /// The token of `photondb cluster token --proxy`. The name of an existing file stands for its content
+    #[arg(long, value_name = "TOKEN", env = "PHOTONDB_JOIN_TOKEN", hide_env_values = true)]
+    join_token: Option<String>,
+
+    /// File with that token
+    #[arg(long, value_name = "FILE", env = "PHOTONDB_JOIN_TOKEN_FILE")]
+    join_token_file: Option<PathBuf>,
+
+    /// The secret of the cluster, instead of a token. Unlike a token, it gives access to all data. The name of an
+    /// existing file stands for its content, and other paths are refused
+    #[arg(long, value_name = "SECRET", env = "PHOTONDB_CLUSTER_SECRET", hide_env_values = true)]
+    cluster_secret: Option<String>,
+
+    /// File with that secret
+    #[arg(long, value_name = "FILE", env = "PHOTONDB_CLUSTER_SECRET_FILE")]
+    cluster_secret_file: Option<PathBuf>,
+
+    /// Listen on this address in addition to the loopback addresses, or on `all`; may be repeated
+    #[arg(long, value_name = "ADDRESS", value_delimiter = ',', env = "PHOTONDB_BIND")]
+    bind: Vec<Bind>,
+
+    /// Port for drivers; 0 selects a free one
+    #[arg(long, value_name = "PORT", default_value_t = 28015, env = "PHOTONDB_DRIVER_PORT")]
+    driver_port: u16,
+
+    /// Port for HTTP; 0 selects a free one. Without a certificate of its own, the proxy relays HTTPS to a server
+    #[arg(long, value_name = "PORT", default_value_t = 8080, env = "PHOTONDB_HTTP_PORT")]
+    http_port: u16,
+
+    /// Do not serve HTTP
+    #[arg(long, env = "PHOTONDB_NO_HTTP_ADMIN", value_parser = FalseyValueParser::new())]
+    no_http_admin: bool,
+
+    /// Number to add to every port except 0
+    #[arg(short = 'o', long, value_name = "OFFSET", default_value_t = 0, env = "PHOTONDB_PORT_OFFSET")]
+    port_offset: u16,
+
+    /// Has no effect. RethinkDB's scripts use it, and this server never looks for updates
+    #[arg(long, env = "PHOTONDB_NO_UPDATE_CHECK", value_parser = FalseyValueParser::new())]
+    _no_update_check: bool,
+
+    /// Minimum level of messages on stderr: error, warn, info, debug, trace, or a filter such as
+    /// `info,photondb_mesh=debug`
+    #[arg(long, value_name = "LEVEL", default_value = "info", env = "PHOTONDB_LOG_LEVEL")]
+    log_level: String,
+
+    /// Format of messages
+    #[arg(long, value_name = "FORMAT", default_value = "text", env = "PHOTONDB_LOG_FORMAT")]
+    log_format: LogFormat,
+
+    // This must be the last one, because all further arguments would appear under its heading.
+    #[command(flatten)]
+    tls: TlsArguments,
+}
+
+/// Serves until a signal stops the proxy.
+pub fn run(arguments: &ProxyArguments) -> ExitCode {
+    report(serve(arguments))
+}
+
+fn serve(arguments: &ProxyArguments) -> Result<(), ServeError> {
+    let logs = Arc::new(LogBook::default());
+    logging::start(&arguments.log_level, arguments.log_format, Arc::clone(&logs))
+        .map_err(|source| ServeError::LogLevel { level: arguments.log_level.clone(), source })?;
+    let notices = Notices::new(logs);
+    notices.print(&version::text())?;
+    allow_many_files();
+    let moved = |port| moved(port, arguments.port_offset);
+    let server = ServerOptions {
+        addresses: addresses(&arguments.bind, true),
+        driver_port: moved(arguments.driver_port)?,
+        http_port: if arguments.no_http_admin { None } else { Some(moved(arguments.http_port)?) },
+        driver_tls: arguments.tls.driver_files()?,
+        http_tls: arguments.tls.http_files()?,
+        ..ServerOptions::default()
+    };
+    let mut options = ProxyOptions::default();
+    options.join = join_addresses::servers(&arguments.join)?;
+    options.token =
+        secret::read(JOIN_TOKEN, arguments.join_token.as_deref(), arguments.join_token_file.as_deref())?;
+    options.secret = secret::read(
+        CLUSTER_SECRET,
+        arguments.cluster_secret.as_deref(),
+        arguments.cluster_secret_file.as_deref(),
+    )?;
+    options.certificate = arguments.tls.cluster_files(options.token.is_some() || options.secret.is_some())?;
+    let proxy = ClusterProxy::open(&options)?;
+    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
+    let ready = |ports: OpenPorts| member::announce(&notices, ports, "Proxy ready");
+    let stop = StopSignal::listen()?;
+    let ended = runtime.block_on(async {
+        let reload = member::reload_after_signals(&server)?;
+        proxy.serve(&server, ready, &reload, stop.received()).await.map_err(ServeError::from)
+    });
+    runtime.shutdown_background();
+    ended
+}

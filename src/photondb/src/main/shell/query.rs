@@ -1,0 +1,219 @@
+//! `photondb query`: runs a query in ReQL's text form and prints its result.
+
+use std::io;
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+
+use clap::Args;
+use photondb_client::Term;
+use photondb_datum::Datum;
+use photondb_files::read_text_of;
+use photondb_reql::text::{Definitions, TextQuery};
+
+use crate::command_error::{self, CommandError};
+use crate::output::{OutputArguments, OutputFormat, RowWriter};
+use crate::session::{Rows, Session, SessionArguments};
+use crate::suggestion::suggest;
+use crate::transfer::import::source;
+
+pub const EXAMPLES: &str = "\
+Examples:
+  photondb query 'r.tableCreate(\"people\")'
+  photondb query 'r.table(\"people\").filter(row => row(\"age\").gt(21)).limit(10)'
+  photondb query 'r.table(\"people\").changes()' -o ndjson
+      Print changes as they happen, one per line, until interrupted.
+  photondb query -f query.txt -d shop
+      Run a query from a file, with the default database `shop`. `-` is the standard input.
+  photondb query --explain 'r.table(\"people\").filter({age: 33})'
+      Print how the query would read its tables, without running it.
+  photondb query --data-dir photondb_data 'r.table(\"people\").count()'
+      Run a query on a directory that no server uses.
+
+Queries are written as in JavaScript, with methods instead of operators. On a terminal, the first rows
+are shown as a table, and --all shows all of them. Otherwise, all rows are written. In JSON, times,
+binary data and geometries are objects with a field $reql_type$, as drivers receive them.
+
+Queries that are separated by `;` run one after the other, until one fails.";
+
+/// Lines of the terminal that are reserved for the borders of the table and the next prompt.
+const PAGE_MARGIN_LINES: usize = 8;
+const PAGE_ROWS_MIN: usize = 10;
+/// Means the standard input.
+const FROM_INPUT: &str = "-";
+
+/// Arguments of `photondb query`.
+#[derive(Debug, Args)]
+pub struct QueryArguments {
+    /// The query; `-` reads it from the standard input
+    #[arg(required_unless_present = "file")]
+    query: Option<String>,
+
+    /// File with the query; `-` is the standard input
+    #[arg(short, long, value_name = "FILE", conflicts_with = "query")]
+    file: Option<PathBuf>,
+
+    /// Default database of tables
+    #[arg(short, long, visible_alias = "db", value_name = "NAME", default_value = "test")]
+    database: String,
+
+    /// Show all rows on a terminal, not only the first ones
+    #[arg(short, long)]
+    all: bool,
+
+    /// Print the plan of the query instead of running it
+    #[arg(long)]
+    explain: bool,
+
+    #[command(flatten)]
+    output: OutputArguments,
+
+    #[command(flatten)]
+    session: SessionArguments,
+}
+
+/// Runs the command.
+pub fn run(arguments: &QueryArguments) -> ExitCode {
+    command_error::run(|| {
+        let text = match (&arguments.file, &arguments.query) {
+            (Some(file), _) => read(file)?,
+            (None, Some(text)) if text != FROM_INPUT => text.clone(),
+            _ => read(Path::new(FROM_INPUT))?,
+        };
+        let queries = TextQuery::parse_all(&text, &mut Definitions::default());
+        let queries = queries.map_err(|error| CommandError::Query(error.render(&text)))?;
+        if queries.is_empty() {
+            return Err(CommandError::Query("the text contains no query".to_owned()));
+        }
+        let mut session = arguments.session.open()?;
+        queries.iter().try_for_each(|query| {
+            answer(&mut session, query, arguments)
+                .map_err(|error| explained(&mut session, error, query, &text))
+        })
+    })
+}
+
+/// Reads a query from a file or the standard input, in any common encoding.
+fn read(path: &Path) -> Result<String, CommandError> {
+    Ok(read_text_of(&path.display().to_string(), source(path)?)?)
+}
+
+/// Returns the wire form of a parsed query.
+pub fn wire_form(query: &TextQuery, options: &[(&str, Term)]) -> Vec<u8> {
+    Term::from(&query.ast).start_with(options)
+}
+
+/// Converts the error of a query to one that shows its position in the text.
+pub fn at_its_place(error: CommandError, query: &TextQuery, text: &str) -> CommandError {
+    match error.query() {
+        Some(inner) => CommandError::Query(query.locate(inner).render(text)),
+        None => error,
+    }
+}
+
+/// Like [`at_its_place`], with a suggestion if a name does not exist.
+pub fn explained(session: &mut Session, error: CommandError, query: &TextQuery, text: &str) -> CommandError {
+    let suggestion = error.query().and_then(|error| suggest(session, &error.message));
+    match (at_its_place(error, query, text), suggestion) {
+        (CommandError::Query(text), Some(suggestion)) => {
+            CommandError::Query(format!("{}\n{suggestion}", text.trim_end()))
+        }
+        (error, _) => error,
+    }
+}
+
+fn answer(session: &mut Session, query: &TextQuery, arguments: &QueryArguments) -> Result<(), CommandError> {
+    let page = Page::of_terminal().filter(|_| !arguments.all);
+    let mut options = vec![("db", Term::db(&arguments.database))];
+    if arguments.explain {
+        options.push(("explain", true.into()));
+    }
+    let rows = session.rows(&wire_form(query, &options))?;
+    if write_rows(rows, arguments.output, page, &|| true)? {
+        eprintln!("… more; --all shows all rows");
+    }
+    Ok(())
+}
+
+/// Number of rows that are shown at once.
+#[derive(Clone, Copy, Debug)]
+pub struct Page {
+    rows: usize,
+}
+
+impl Page {
+    /// Returns the number of rows that fit on the terminal. `None` if the output does not go to
+    /// one.
+    pub fn of_terminal() -> Option<Self> {
+        let lines = usize::from(rustix::termios::tcgetwinsize(io::stdout()).ok()?.ws_row);
+        Some(Self { rows: lines.saturating_sub(PAGE_MARGIN_LINES).max(PAGE_ROWS_MIN) })
+    }
+}
+
+/// Prints the rows of a result while `should_continue` returns true, and those of a changefeed as they
+/// arrive. A table is limited to one page. Returns whether there are more rows.
+pub fn write_rows(
+    mut rows: Rows<'_>,
+    output: OutputArguments,
+    page: Option<Page>,
+    should_continue: &dyn Fn() -> bool,
+) -> Result<bool, CommandError> {
+    let out = io::stdout().lock();
+    let is_feed = rows.is_feed();
+    let format = match (output.format(), rows.is_sequence()) {
+        // Single values are not in an array, and the columns of changes are unknown.
+        (OutputFormat::Json, false) => OutputFormat::Ndjson,
+        (OutputFormat::Table, _) if is_feed => OutputFormat::Ndjson,
+        (OutputFormat::Table, false) => return write_value(rows, page),
+        (OutputFormat::Ndjson | OutputFormat::Csv, false) => {
+            let mut writer = RowWriter::new(out, output.format());
+            for row in rows {
+                match row? {
+                    Datum::Array(items) => items.iter().try_for_each(|item| writer.push(item))?,
+                    row => writer.push(row)?,
+                }
+            }
+            return writer.finish().map(|()| false);
+        }
+        (format, true) => format,
+    };
+    let page = page.filter(|_| format == OutputFormat::Table);
+    let mut room = page.map_or(usize::MAX, |page| page.rows);
+    let mut writer = RowWriter::new(out, format).with_lines_max(page.map(|page| page.rows));
+    loop {
+        // Print all received rows before waiting for the next batch.
+        for row in rows.buffered() {
+            if room == 0 {
+                return writer.finish().map(|()| true);
+            }
+            writer.push(row)?;
+            room -= 1;
+        }
+        if is_feed || format == OutputFormat::Ndjson {
+            writer.flush()?;
+        }
+        if !rows.fetch_while(should_continue)? {
+            return writer.finish().map(|()| false);
+        }
+    }
+}
+
+/// Prints a single value for people: an array of objects as a table, everything else as indented
+/// JSON.
+fn write_value(rows: Rows<'_>, page: Option<Page>) -> Result<bool, CommandError> {
+    let mut has_more = false;
+    for row in rows {
+        match row? {
+            Datum::Array(items) if !items.is_empty() && items.iter().all(|item| item.is_plain_object()) => {
+                let lines_max = page.map(|page| page.rows);
+                let room = lines_max.unwrap_or(usize::MAX);
+                has_more = items.len() > room;
+                let mut writer =
+                    RowWriter::new(io::stdout().lock(), OutputFormat::Table).with_lines_max(lines_max);
+                items.iter().take(room).try_for_each(|item| writer.push(item))?;
+                writer.finish()?;
+            }
+            row => crate::output::write_pretty(&row)?,
+        }
+    }
+    Ok(has_more)
+}

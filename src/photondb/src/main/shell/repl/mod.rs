@@ -1,0 +1,228 @@
+//! `photondb repl`: runs queries interactively.
+
+mod catalog;
+mod command;
+mod completer;
+mod history;
+mod input;
+mod interrupt;
+mod prompt;
+mod script;
+mod secrets;
+mod statements;
+
+use std::path::PathBuf;
+use std::process::ExitCode;
+use std::sync::Arc;
+use std::time::Instant;
+
+use clap::Args;
+use parking_lot::Mutex;
+use photondb_client::Term;
+use photondb_reql::text::{Definitions, TextQuery};
+
+use crate::command_error::{self, CommandError};
+use crate::output::{OutputArguments, write_all, write_pretty};
+use crate::printable::printable;
+use crate::session::{Session, SessionArguments};
+use crate::shell::query::{Page, explained, wire_form, write_rows};
+use crate::suggestion::nearest;
+use catalog::SchemaNames;
+use command::{COMMANDS, Command, Mode, continues_query};
+use input::Input;
+use interrupt::Interrupt;
+
+pub const EXAMPLES: &str = "\
+Examples:
+  photondb repl
+  photondb repl -c db.example:28015 -d shop
+  photondb repl --data-dir photondb_data
+  photondb repl < queries.txt
+      Run all queries of a file and print their results.
+
+A query continues on the next line while a bracket is open, after a dot, and with Alt-Enter. In a pasted
+block or a file, a line that begins with a method continues it, too. `const t = r.table('people')` names
+a part of a query. Tab completes terms, databases, tables, fields and indexes. Ctrl-C stops a query or a
+changefeed; `exit` or Ctrl-D ends the session. `.help` lists the commands.
+
+Inputs that may contain a password, and those with syntax errors, are not written to the history file.";
+
+/// The text at the start of a session.
+const GREETING: &str = "\
+Queries are written as in JavaScript: r.table('people').limit(10)
+Tab completes names, .help lists the commands, exit ends the session.";
+
+/// Arguments of `photondb repl`.
+#[derive(Debug, Args)]
+pub struct ReplArguments {
+    /// Default database of tables
+    #[arg(short, long, visible_alias = "db", value_name = "NAME", default_value = "test")]
+    database: String,
+
+    /// File for the history of inputs; in $XDG_STATE_HOME or ~/.local/state by default
+    #[arg(long, value_name = "FILE", env = "PHOTONDB_HISTORY_FILE")]
+    history_file: Option<PathBuf>,
+
+    #[command(flatten)]
+    output: OutputArguments,
+
+    #[command(flatten)]
+    session: SessionArguments,
+}
+
+/// Runs the command.
+pub fn run(arguments: &ReplArguments) -> ExitCode {
+    command_error::run(|| {
+        let pool = arguments.session.pool()?;
+        let names = SchemaNames::new(pool.open()?, &arguments.database);
+        let mut shell = Shell {
+            session: pool.open()?,
+            database: arguments.database.clone(),
+            output: arguments.output,
+            definitions: Definitions::default(),
+            interrupt: Interrupt::listen(arguments.session.data_dir.is_none())?,
+            names: Arc::new(Mutex::new(names)),
+        };
+        let history = arguments.history_file.clone().or_else(history::default_path);
+        let mut input = Input::open(history, Arc::clone(&shell.names))?;
+        if input.is_watched() {
+            eprintln!("{}\n{GREETING}", crate::version::text());
+        }
+        loop {
+            // Reset before reading: Ctrl-C after the input is complete should stop its query.
+            shell.interrupt.forget();
+            let is_harmless =
+                |all: &[String]| secrets::are_harmless(all, &shell.database, &shell.definitions);
+            let Some(statements) = input.read(&shell.database, is_harmless)? else { return Ok(()) };
+            match shell.execute(&statements) {
+                Ok(true) => {}
+                Ok(false) => return Ok(()),
+                // Errors end the session, unless a user can correct them.
+                Err(error) if input.is_watched() && !error.is_fatal() => {
+                    eprintln!("{}", printable(&error.to_string()));
+                }
+                Err(error) => return Err(error),
+            }
+        }
+    })
+}
+
+/// The state of an interactive session.
+struct Shell {
+    session: Session,
+    database: String,
+    output: OutputArguments,
+    definitions: Definitions,
+    interrupt: Interrupt,
+    names: Arc<Mutex<SchemaNames>>,
+}
+
+impl Shell {
+    /// Executes the statements of an input, up to an error or Ctrl-C. Returns false if the session
+    /// should end.
+    fn execute(&mut self, statements: &[String]) -> Result<bool, CommandError> {
+        for statement in statements {
+            match Command::parse(statement) {
+                Command::Quit => return Ok(false),
+                Command::Help => write_all(&help())?,
+                Command::Use(name) => self.use_database(name)?,
+                Command::Tables => {
+                    let tables = self.session.names(&Term::db(&self.database).table_list())?;
+                    self.output.names("name", tables)?;
+                }
+                Command::Output(format) => {
+                    self.output = self.output.with_format(format).map_err(CommandError::Usage)?;
+                }
+                Command::Run(text, mode) => self.queries(text, mode)?,
+                Command::Unknown(verb) => return Err(unknown(statement, verb)),
+            }
+            if self.interrupt.is_interrupted() {
+                break;
+            }
+        }
+        Ok(true)
+    }
+
+    fn use_database(&mut self, name: &str) -> Result<(), CommandError> {
+        let databases = self.session.databases()?;
+        if !databases.iter().any(|database| database == name) {
+            let near = nearest(name, databases.iter().map(String::as_str));
+            let advice = near.map(|name| format!("; did you mean `{name}`?")).unwrap_or_default();
+            return Err(CommandError::Refused(format!("there is no database `{name}`{advice}")));
+        }
+        self.database = name.to_owned();
+        self.names.lock().use_database(name);
+        Ok(())
+    }
+
+    fn queries(&mut self, text: &str, mode: Mode) -> Result<(), CommandError> {
+        let queries = TextQuery::parse_all(text, &mut self.definitions);
+        for query in queries.map_err(|error| CommandError::Query(error.render(text)))? {
+            self.query(&query, text, mode)?;
+            if self.interrupt.is_interrupted() {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    fn query(&mut self, query: &TextQuery, text: &str, mode: Mode) -> Result<(), CommandError> {
+        let (option, page) = match mode {
+            Mode::FirstPage => (None, Page::of_terminal()),
+            Mode::All => (None, None),
+            Mode::Explain => (Some("explain"), None),
+            Mode::Profile => (Some("profile"), Page::of_terminal()),
+        };
+        let mut all = vec![("db", Term::db(&self.database))];
+        all.extend(option.map(|name| (name, true.into())));
+        let started = Instant::now();
+        let outcome = self.show(&wire_form(query, &all), page);
+        self.session.wait_without_end()?;
+        let continues = outcome.map_err(|error| explained(&mut self.session, error, query, text))?;
+        if continues {
+            eprintln!("{:.3} s", started.elapsed().as_secs_f64());
+        } else {
+            eprintln!("interrupted");
+        }
+        Ok(())
+    }
+
+    /// Runs a query and prints its result. Returns false if it was interrupted.
+    fn show(&mut self, wire: &[u8], page: Option<Page>) -> Result<bool, CommandError> {
+        let interrupt = &self.interrupt;
+        let continues = || !interrupt.is_interrupted();
+        let ticket = self.session.send(wire)?;
+        let Some(rows) = self.session.receive_while(ticket, &continues)? else { return Ok(false) };
+        let profile = rows.profile().cloned();
+        if write_rows(rows, self.output, page, &continues)? {
+            eprintln!("… more; `.all QUERY` shows all rows");
+        }
+        if let Some(profile) = profile {
+            write_pretty(&profile)?;
+        }
+        Ok(continues())
+    }
+}
+
+/// The error for a statement that begins with a dot and is not a command.
+fn unknown(statement: &str, verb: &str) -> CommandError {
+    if continues_query(statement) {
+        let message = "this line continues a query, but there is none before it; to type a query on several lines, end them with the dot or with Alt-Enter";
+        return CommandError::Usage(message.to_owned());
+    }
+    let verbs = COMMANDS.iter().filter_map(|(command, _)| command.trim_start_matches('.').split(' ').next());
+    let advice = match nearest(verb, verbs) {
+        Some(verb) => format!("did you mean .{verb}?"),
+        None => ".help lists the commands".to_owned(),
+    };
+    CommandError::Usage(format!("there is no command .{verb}; {advice}"))
+}
+
+fn help() -> String {
+    let lines = COMMANDS.iter().map(|(command, does)| format!("  {command:16} {does}\n"));
+    format!(
+        "Anything else is a query, written as in JavaScript:\n  r.table('people').filter(row => \
+         row('age').gt(21)).limit(10)\n  r.table('people').changes()\n\n{}",
+        lines.collect::<String>()
+    )
+}

@@ -1,0 +1,105 @@
+//! The files of an export: `DIR/DATABASE/TABLE.json` and `TABLE.info`.
+
+use std::path::{Path, PathBuf};
+
+use photondb_archive::TableDescription;
+use photondb_files::{ExportedCells, Format};
+
+use super::{Input, Origin};
+use crate::command_error::CommandError;
+use crate::transfer::exported_cells;
+use crate::transfer::table_choice::{TableChoice, TableName, is_chosen, unmatched};
+use crate::transfer::target::Target;
+
+/// Returns the selected files of a folder, sorted by name. Hidden files are those of operating
+/// systems, such as the `._people.csv` in archives of macOS.
+pub fn sources(directory: &Path, choices: &[TableChoice]) -> Result<Vec<Input>, CommandError> {
+    let mut sources = Vec::new();
+    for folder in entries(directory)?.into_iter().filter(|path| path.is_dir()) {
+        for path in entries(&folder)? {
+            let Some((table, format)) = stem_and_format(&path) else { continue };
+            if table.starts_with('.') {
+                continue;
+            }
+            let Some(database) = folder.file_name().and_then(|name| name.to_str()) else { continue };
+            let table = TableName { database: database.to_owned(), table: table.to_owned() };
+            let (description, origin) = description(&description_path(&path))?;
+            let target = Target::described(table, description);
+            sources.push(Input { path, format, target, origin });
+        }
+    }
+    let names: Vec<(&str, &str)> =
+        sources.iter().map(|source| (&*source.target.name.database, &*source.target.name.table)).collect();
+    if let Some(choice) = unmatched(choices, &names) {
+        let text = format!("{} contains no table that matches `--import {choice}`", directory.display());
+        return Err(CommandError::Refused(text));
+    }
+    if let Some(pair) = sources.windows(2).find(|pair| pair[0].target.name == pair[1].target.name) {
+        let [first, second] = [0, 1].map(|position| pair[position].path.display().to_string());
+        return Err(CommandError::Refused(format!("{first} and {second} belong to the same table")));
+    }
+    sources.retain(|source| is_chosen(choices, &source.target.name.database, &source.target.name.table));
+    if sources.is_empty() {
+        return Err(CommandError::Refused(format!(
+            "{} contains no DATABASE/TABLE.json, .ndjson or .csv",
+            directory.display()
+        )));
+    }
+    Ok(sources)
+}
+
+fn entries(folder: &Path) -> Result<Vec<PathBuf>, CommandError> {
+    let read = || -> std::io::Result<Vec<PathBuf>> {
+        let mut paths: Vec<PathBuf> = Vec::new();
+        for entry in std::fs::read_dir(folder)? {
+            paths.push(entry?.path());
+        }
+        paths.sort();
+        Ok(paths)
+    };
+    read().map_err(CommandError::file("read", folder))
+}
+
+/// Returns the format given by the extension of a file name.
+pub fn format_of(path: &Path) -> Option<Format> {
+    stem_and_format(path).map(|(_, format)| format)
+}
+
+fn stem_and_format(path: &Path) -> Option<(&str, Format)> {
+    Format::split_name(path.file_name()?.to_str()?)
+}
+
+/// Returns `TABLE.info` for `TABLE.csv` or `TABLE.csv.gz`.
+fn description_path(path: &Path) -> PathBuf {
+    match stem_and_format(path) {
+        Some((stem, _)) => path.with_file_name(format!("{stem}.info")),
+        None => path.with_extension("info"),
+    }
+}
+
+/// Reads the description of a table and the program that wrote it. `None` and `Unknown` if the file
+/// does not exist.
+fn description(path: &Path) -> Result<(Option<TableDescription>, Origin), CommandError> {
+    if !path.exists() {
+        return Ok((None, Origin::Unknown));
+    }
+    let text = photondb_files::read_text(path)?;
+    let description = TableDescription::parse(&path.display().to_string(), text.as_bytes())?;
+    Ok((Some(description), Origin::Export(exported_cells::read(text.as_bytes()))))
+}
+
+/// Returns the description next to a single file, and the program that wrote both. A file of that
+/// name with other content is ignored, because it may belong to another program.
+pub fn description_next_to(path: &Path) -> (Option<TableDescription>, Origin) {
+    description(&description_path(path)).unwrap_or((None, Origin::Unknown))
+}
+
+impl Origin {
+    /// Returns the format of the cells, if this program wrote the file.
+    pub fn cells(&self) -> Option<&ExportedCells> {
+        match self {
+            Self::Export(cells) => cells.as_ref(),
+            Self::Unknown => None,
+        }
+    }
+}

@@ -1,0 +1,14 @@
+//! The commands that move documents into and out of a server.
+
+pub mod dump;
+pub mod export;
+pub mod exported_cells;
+pub mod import;
+pub mod loader;
+pub mod migrate;
+pub mod nameless_file;
+pub mod restore;
+pub mod table_choice;
+pub mod table_reader;
+pub mod target;
+pub mod tool_arguments;
