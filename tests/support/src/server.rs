@@ -21,6 +21,8 @@ const TLS_ONLY: &str = "TLS only";
 pub(crate) const SECRET: &str = "a secret for the servers of a test only";
 /// If this environment variable is set, tests reach their servers through a proxy.
 const THROUGH_PROXY: &str = "PHOTONDB_THROUGH_PROXY";
+/// If this variable is set, each server founds a cluster of two, and clients connect to its follower.
+const THROUGH_FOLLOWER: &str = "PHOTONDB_THROUGH_FOLLOWER";
 /// Another process may use a free port before the server does. Then the server is started with
 /// another port.
 const START_ATTEMPTS_MAX: u32 = 3;
@@ -56,12 +58,23 @@ impl Server {
 
     /// Like [`Server::start`], with options.
     pub fn start_with(directory: &Path, options: &ServerOptions) -> Result<Self, SupportError> {
-        if std::env::var_os(THROUGH_PROXY).is_none() {
+        let through_follower = std::env::var_os(THROUGH_FOLLOWER).is_some();
+        if !through_follower && std::env::var_os(THROUGH_PROXY).is_none() {
             return Self::start_noted(directory, options, |_| {});
         }
         let (mut server, address) = Self::found_cluster(directory, options)?;
-        server.proxy = Some(Box::new(Self::start_proxy(&[address], options.http)?));
+        server.proxy = Some(Box::new(match through_follower {
+            true => Self::start_follower(&directory.with_extension("follower"), &address, options)?,
+            false => Self::start_proxy(&[address], options.http)?,
+        }));
         Ok(server)
+    }
+
+    fn start_follower(directory: &Path, leader: &str, options: &ServerOptions) -> Result<Self, SupportError> {
+        let mut arguments = options.arguments.clone();
+        arguments.extend(["--join".to_owned(), leader.to_owned()]);
+        Self::found_cluster(directory, &ServerOptions { arguments, ..options.clone() })
+            .map(|(server, _)| server)
     }
 
     /// Starts a server that founds a cluster, and also returns its address for other servers.

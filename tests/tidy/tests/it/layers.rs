@@ -76,6 +76,23 @@ fn dependencies_point_to_lower_layers() {
 }
 
 #[test]
+fn protocols_know_nothing_of_clusters() {
+    let manifests = manifests();
+    let in_group = |group: &str| -> Vec<&str> {
+        let members = manifests.iter().filter(|(folder, _)| folder.starts_with(group));
+        members.filter_map(|(_, manifest)| manifest["package"]["name"].as_str()).collect()
+    };
+    let (protocols, cluster) = (in_group("src/protocols/"), in_group("src/cluster/"));
+    assert!(!protocols.is_empty() && !cluster.is_empty());
+    let packages = Packages::load();
+    for protocol in protocols {
+        let needed = packages.needed_by(protocol);
+        let forbidden: Vec<_> = cluster.iter().filter(|name| needed.contains(**name)).collect();
+        assert!(forbidden.is_empty(), "{protocol} brings in {forbidden:?}");
+    }
+}
+
+#[test]
 fn core_has_no_runtime_and_no_network() {
     let packages = Packages::load();
     for noun in SYNCHRONOUS {
