@@ -27,7 +27,9 @@ test.beforeAll(async ({ request }) => {
   await query(request, 'r.db("test").table("people").indexList().contains("city").branch(null, r.db("test").table("people").indexCreate("city"))');
 });
 
-for (const colorScheme of ["light", "dark"] as const) {
+const THEMES = (process.env["PHOTONDB_THEMES"] ?? "light,dark").split(",") as ("light" | "dark")[];
+
+for (const colorScheme of THEMES) {
   test.describe(colorScheme, () => {
     test.use({ colorScheme });
 

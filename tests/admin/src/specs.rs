@@ -1,5 +1,6 @@
 //! The browser tests, run by Playwright.
 
+use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
@@ -50,7 +51,7 @@ impl Specs {
         &self,
         spec: &str,
         url: &str,
-        variables: &[(&str, &Path)],
+        variables: &[(&str, &OsStr)],
         timeout: Duration,
     ) -> Result<ScriptOutput, SupportError> {
         let mut command = Command::new(self.packages.folder().join("node_modules/.bin/playwright"));

@@ -2,7 +2,7 @@
 //!
 //! The sample opens every page, and does the everyday jobs. The other files only run with `PHOTONDB_LONG=1`.
 
-use std::path::Path;
+use std::ffi::OsStr;
 use std::process::Command;
 use std::time::Duration;
 
@@ -14,7 +14,8 @@ const SAMPLE: [&str; 4] = ["backups.spec.ts", "everyday.spec.ts", "keyboard.spec
 
 #[test]
 fn pages() {
-    run("pages.spec.ts");
+    let themes = if photondb_sample::omits("the dark theme") { "light" } else { "light,dark" };
+    run_with("pages.spec.ts", &[("PHOTONDB_THEMES", themes.as_ref())]);
 }
 
 #[test]
@@ -30,7 +31,7 @@ fn tables() {
 /// Sends every sample file through the command line, HTTP and the import dialog.
 #[test]
 fn imports() {
-    run_with("import.spec.ts", &[("PHOTONDB_BIN", server_binary())]);
+    run_with("import.spec.ts", &[("PHOTONDB_BIN", server_binary().as_ref())]);
 }
 
 #[test]
@@ -88,7 +89,7 @@ fn users() {
 fn backups() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let fetched = folder.path().join("fetched.tar");
-    run_with("backups.spec.ts", &[("PHOTONDB_DOWNLOAD", &fetched)]);
+    run_with("backups.spec.ts", &[("PHOTONDB_DOWNLOAD", fetched.as_ref())]);
     let unpacked = Command::new("tar").arg("xf").arg(&fetched).current_dir(folder.path()).status();
     assert!(unpacked.expect("`tar` can be started").success(), "it is a tar file");
     let mut entries = std::fs::read_dir(folder.path()).expect("it can be listed").flatten();
@@ -118,7 +119,7 @@ fn run(spec: &str) {
 }
 
 /// Like [`run`], with environment variables for the test file.
-fn run_with(spec: &str, variables: &[(&str, &Path)]) {
+fn run_with(spec: &str, variables: &[(&str, &OsStr)]) {
     if !SAMPLE.contains(&spec) && photondb_sample::omits(spec) {
         return;
     }
