@@ -18,9 +18,6 @@ pub use expected_failures::{ExpectedFailures, ListError};
 pub use mocha::{MochaError, run_mocha};
 pub use tap::run_tap;
 
-/// The variable that selects the complete test suites, if it is `full`.
-const SUITES_VARIABLE: &str = "PHOTONDB_CLIENT_SUITES";
-
 /// The results of a test suite.
 #[derive(Debug, Clone, Default)]
 pub struct Report {
@@ -36,12 +33,6 @@ impl Report {
         let total = self.passed + self.failed.len();
         if total == 0 { 0.0 } else { self.passed as f64 * 100.0 / total as f64 }
     }
-}
-
-/// Whether the caller leaves out `part`, which only runs with the complete test suites.
-#[track_caller]
-pub fn omits(part: &str) -> bool {
-    !std::env::var(SUITES_VARIABLE).is_ok_and(|value| value == "full") && photondb_sample::omits(part)
 }
 
 /// Returns the path of a file of this crate.

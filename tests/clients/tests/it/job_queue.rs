@@ -4,8 +4,10 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use photondb_clients::{ExpectedFailures, Report, file, omits, redirect_default_port, run_tap};
+use photondb_clients::{ExpectedFailures, Report, file, redirect_default_port, run_tap};
 use photondb_test_support::{JavascriptClient, Server};
+
+use crate::omits;
 
 const PACKAGES: [&str; 3] = ["rethinkdb-job-queue@3.1.7", "tap@11.1.1", "proxyquire@1.8.0"];
 const FOLDER: &str = "rethinkdb-job-queue-3.1.7-tap-11.1.1";

@@ -5,3 +5,12 @@ mod python;
 mod rethinkdbdash;
 mod search_guide;
 mod typescript;
+
+/// The variable that selects the complete test suites, if it is `full`.
+const SUITES_VARIABLE: &str = "PHOTONDB_CLIENT_SUITES";
+
+/// Whether the caller leaves out `part`, which only runs with the complete test suites.
+#[track_caller]
+fn omits(part: &str) -> bool {
+    !std::env::var(SUITES_VARIABLE).is_ok_and(|value| value == "full") && photondb_sample::omits(part)
+}

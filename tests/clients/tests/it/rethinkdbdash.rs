@@ -3,8 +3,10 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use photondb_clients::{ExpectedFailures, file, omits, redirect_default_port, run_mocha};
+use photondb_clients::{ExpectedFailures, file, redirect_default_port, run_mocha};
 use photondb_test_support::{JavascriptClient, Script, Server};
+
+use crate::omits;
 
 const PACKAGES: [&str; 3] = ["rethinkdbdash@2.3.31", "mocha@10.8.2", "dev-null@0.1.1"];
 const FOLDER: &str = "rethinkdbdash-2.3.31-mocha-10.8.2";

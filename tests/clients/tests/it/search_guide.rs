@@ -3,8 +3,10 @@
 use std::process::Command;
 use std::time::Duration;
 
-use photondb_clients::{file, omits};
+use photondb_clients::file;
 use photondb_test_support::{JavascriptClient, PythonClient, Script, Server, target_root, workspace_root};
+
+use crate::omits;
 use serde_json::Value;
 
 const QUERIES_TIMEOUT: Duration = Duration::from_secs(120);
