@@ -131,7 +131,7 @@ impl Cursor {
         self.source.is_none()
     }
 
-    /// Like `next`, but waits for changes at most so long. [`Cursor::has_ended`] tells why there is no row.
+    /// Like `next`, with a timeout for changes. [`Cursor::has_ended`] distinguishes the timeout from the end.
     pub fn next_within(&mut self, timeout: Duration) -> Option<Result<Datum, RunError>> {
         self.next_until(Instant::now().checked_add(timeout))
     }

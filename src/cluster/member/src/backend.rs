@@ -237,7 +237,7 @@ impl Backend for MemberBackend {
 
     fn database(&self) -> Option<Arc<OpenDatabase>> {
         let writable = self.leading().map(|leading| leading.database.components());
-        writable.or_else(|| self.replica_database().ok())
+        writable.or_else(|| Some(self.read_replica.get()?.database.components()))
     }
 
     fn queued_feed_bytes(&self) -> usize {

@@ -62,7 +62,7 @@ impl Mesh {
         self.proxy_view.read().contact
     }
 
-    /// Whether a member has told this proxy recently that the cluster has a leader.
+    /// Whether a member has recently reported a leader to this proxy.
     pub fn has_seen_leader(&self) -> bool {
         self.proxy_view.read().leader_seen_at.is_some_and(|seen_at| seen_at.elapsed() < NEWS_AGE_MAX)
     }

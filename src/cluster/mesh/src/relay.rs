@@ -47,7 +47,7 @@ impl RelayKind {
 /// Both directions of a relayed stream.
 pub type RelayStream = Join<RecvStream, SendStream>;
 
-/// A client that a peer wants to relay to this server. Dropping it tells the peer that its kind is not supported.
+/// A client that a peer wants to relay to this server. If it is dropped, the peer takes its kind as unsupported.
 pub struct IncomingRelay {
     /// What the stream carries.
     pub kind: RelayKind,
@@ -61,13 +61,13 @@ pub struct IncomingRelay {
 }
 
 impl IncomingRelay {
-    /// Tells the peer that this server serves the client.
+    /// Confirms that this server serves the client.
     pub async fn accept(mut self) -> io::Result<RelayStream> {
         self.stream.write_u8(ACCEPTED).await?;
         Ok(self.stream)
     }
 
-    /// Tells the peer to try again, or elsewhere.
+    /// Declines the client. The peer retries, here or elsewhere.
     pub async fn decline(mut self) -> io::Result<()> {
         self.stream.write_u8(DECLINED).await
     }
