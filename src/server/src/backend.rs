@@ -62,7 +62,7 @@ pub trait ClusterAccess: Send + Sync {
     /// Serves the connection of a driver, whose frames pass the gateway without being converted.
     fn serve_driver(&self, stream: Box<dyn Stream>, client: SocketAddr) -> BoxFuture<'_, io::Result<()>>;
 
-    /// Connects a client to the HTTP endpoint of another server. `None` if none accepts it for too long.
+    /// Connects a client to the HTTP endpoint of the leader, or at a proxy to that of a follower. `None` if none accepts it for too long.
     fn connect_http(&self, relay: HttpRelay) -> BoxFuture<'_, Option<Box<dyn Stream>>>;
 
     /// Whether other servers accept HTTPS requests that this one has decrypted. They do not from a proxy if their clients
@@ -82,8 +82,6 @@ pub struct HttpRelay {
     pub client: SocketAddr,
     /// Whether the client uses TLS, and this server has decrypted its requests.
     pub is_decrypted: bool,
-    /// Whether the connection should survive an election. Otherwise it leads to the leader.
-    pub is_long_lived: bool,
 }
 
 /// The backend of a single server.

@@ -30,5 +30,5 @@ mod servers;
 pub use connection::{serve, serve_logged_in};
 pub use effects::can_retry;
 pub use queries::{no_leader, outcome_unknown};
-pub use routing::{accepts_old_data, is_feed, is_read_of_tables};
+pub use routing::{accepts_old_data, is_feed, is_read_of_tables, needs_no_leader};
 pub use servers::{Link, ServerInfo, Servers};

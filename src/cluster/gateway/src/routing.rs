@@ -58,7 +58,7 @@ pub fn accepts_old_data(request: &[u8]) -> bool {
 
 /// Whether a server can answer a query by itself while the cluster has lost its majority: it reads no documents of
 /// stored tables, and changes nothing except by an emergency repair.
-pub(crate) fn needs_no_leader(request: &[u8]) -> bool {
+pub fn needs_no_leader(request: &[u8]) -> bool {
     let Ok(Query::Start(query)) = decode_query(request) else { return false };
     let ast = &query.ast;
     let is_system = |db: TermId| {

@@ -10,8 +10,8 @@ use bytes::Bytes;
 use parking_lot::RwLock;
 use photondb_driver::{DriverHost, HostGuard, Origin};
 use photondb_gateway::{
-    Link, ServerInfo, Servers, accepts_old_data, can_retry, is_feed, is_read_of_tables, no_leader,
-    outcome_unknown, serve_logged_in,
+    Link, ServerInfo, Servers, accepts_old_data, can_retry, is_feed, is_read_of_tables, needs_no_leader,
+    no_leader, outcome_unknown, serve_logged_in,
 };
 use photondb_mesh::{Attempt, Leader, Mesh};
 use photondb_reql::{ErrorKind, ReqlError};
@@ -116,6 +116,10 @@ impl MemberBackend {
 
     async fn route(&self, session: &ClientSession, query: ClientQuery) -> Result<QueryReply, ReqlError> {
         let wire = query.wire().clone();
+        let has_no_quorum = self.peers.minority.is_majority_lost() && self.mesh.leader() == Leader::Unknown;
+        if has_no_quorum && !accepts_old_data(&wire) && !needs_no_leader(&wire) {
+            return Err(no_leader(&wire));
+        }
         if is_feed(&wire) {
             return self.run_on_replica(session, query).await;
         }

@@ -95,10 +95,10 @@ async fn open_first_known(
     Err(io::ErrorKind::Unsupported.into())
 }
 
-/// Connects a client to the HTTP endpoint of a peer. `None` if there is no leader for too long, or if this server leads.
+/// Connects a client to the HTTP endpoint of the leader. A proxy prefers a follower. `None` if there is no leader for too long, or if this server leads.
 pub(crate) async fn to_http_endpoint(mesh: &Mesh, relay: HttpRelay) -> Option<Box<dyn Stream>> {
     let kind = if relay.is_decrypted { RelayKind::DecryptedHttp } else { RelayKind::Http };
-    if let Some(follower) = mesh.contact().filter(|_| relay.is_long_lived)
+    if let Some(follower) = mesh.contact()
         && let Ok(stream) = mesh.open_relay(follower, kind, relay.client, &[]).await
     {
         return Some(Box::new(stream));

@@ -148,7 +148,9 @@ async fn log_in(
 }
 
 async fn serve_http(context: &Context, relay: IncomingRelay) -> io::Result<()> {
-    let Some(queue) = context.relay_queue(HTTP) else { return relay.decline().await };
+    let Some(queue) = context.relay_queue(HTTP).filter(|queue| !queue.clients.is_closed()) else {
+        return relay.decline().await;
+    };
     let (client, is_decrypted) = (relay.client, relay.kind == RelayKind::DecryptedHttp);
     if is_decrypted && relay.is_from_proxy && queue.verifies_clients {
         return Err(io::ErrorKind::PermissionDenied.into());

@@ -41,6 +41,25 @@ struct Place {
 }
 
 impl HttpError {
+    /// The error for a query that has failed because of the cluster, which a client may retry. ReQL has no kinds for these.
+    pub(crate) fn outage(error: &ReqlError) -> Option<Self> {
+        match error.kind {
+            ErrorKind::OpFailed if error.message.contains("The cluster has no leader") => {
+                Some(Self::no_leader())
+            }
+            ErrorKind::OpIndeterminate if error.message.contains("no longer leads the cluster") => {
+                Some(Self::leader_lost())
+            }
+            _ => None,
+        }
+    }
+
+    pub(crate) fn leader_lost() -> Self {
+        let message =
+            "A server of the cluster has not answered. The request may or may not have taken effect.";
+        Self::new(StatusCode::BAD_GATEWAY, "LeaderLost", message)
+    }
+
     pub(crate) fn no_leader() -> Self {
         Self::new(StatusCode::SERVICE_UNAVAILABLE, "NoLeader", LoginError::Unavailable.to_string())
     }
@@ -186,7 +205,7 @@ impl IntoResponse for HttpError {
 
 impl From<ReqlError> for HttpError {
     fn from(error: ReqlError) -> Self {
-        Self::reql(error, None, false)
+        Self::outage(&error).unwrap_or_else(|| Self::reql(error, None, false))
     }
 }
 

@@ -31,8 +31,6 @@ const HOP_BY_HOP: [HeaderName; 6] = [
 ];
 /// Marks the requests that a member has forwarded, so that they cannot circle while the members disagree on the leader.
 const FORWARDED: HeaderName = HeaderName::from_static("x-photondb-forwarded");
-const LEADER_LOST: &str =
-    "The leader of the cluster has not answered. The request may or may not have taken effect.";
 
 /// Middleware for the routes that only the leader of a cluster answers.
 pub(crate) async fn to_leader(
@@ -47,7 +45,7 @@ pub(crate) async fn to_leader(
     let is_first_hop = request.headers_mut().insert(FORWARDED, HeaderValue::from_static("1")).is_none();
     let peer = request.extensions().get::<Peer>().cloned().filter(|_| is_first_hop);
     let Some(peer) = peer else { return HttpError::no_leader().into_response() };
-    match connect(&shared, &peer, false).await {
+    match connect(&shared, &peer).await {
         Ok(stream) => send(stream, request, peer).await.into_response(),
         // This server has been elected meanwhile.
         Err(_) if !is_follower() => next.run(request).await,
@@ -55,14 +53,10 @@ pub(crate) async fn to_leader(
     }
 }
 
-/// Connects a client to the leader, or to a follower if the connection should survive elections.
-pub(crate) async fn connect(
-    shared: &Shared,
-    peer: &Peer,
-    is_long_lived: bool,
-) -> Result<Box<dyn Stream>, HttpError> {
+/// Connects a client to the server that answers for this one.
+pub(crate) async fn connect(shared: &Shared, peer: &Peer) -> Result<Box<dyn Stream>, HttpError> {
     let cluster = shared.context.backend.cluster().ok_or_else(HttpError::no_leader)?;
-    let relay = HttpRelay { client: peer.client, is_decrypted: peer.is_secure, is_long_lived };
+    let relay = HttpRelay { client: peer.client, is_decrypted: peer.is_secure };
     cluster.connect_http(relay).await.ok_or_else(HttpError::no_leader)
 }
 
@@ -74,7 +68,7 @@ pub(crate) async fn send(
 ) -> Result<Response, HttpError> {
     let lost = |error: hyper::Error| {
         tracing::debug!(client = %peer.client, %error, "a forwarded request failed");
-        HttpError::new(StatusCode::BAD_GATEWAY, "LeaderLost", LEADER_LOST)
+        HttpError::leader_lost()
     };
     let (mut server, connection) = handshake(TokioIo::new(stream)).await.map_err(lost)?;
     tokio::spawn(connection.with_upgrades());

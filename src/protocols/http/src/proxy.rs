@@ -1,5 +1,5 @@
 //! HTTP at a proxy. It answers for its own health and metrics. The other routes need the users, the tables and the
-//! settings of the cluster, which a proxy does not have, so it forwards them to a member.
+//! settings of the cluster, which a proxy does not have, so it forwards them to a follower, where they survive elections.
 
 use std::io;
 use std::sync::Arc;
@@ -62,7 +62,7 @@ pub(crate) async fn inspect(shared: &Shared, mut accepted: Accepted) -> io::Resu
     if accepted.tls.is_some() && cluster.may_decrypt_http(accepted.client).await {
         return Ok(Some(accepted));
     }
-    let relay = HttpRelay { client: accepted.client, is_decrypted: false, is_long_lived: true };
+    let relay = HttpRelay { client: accepted.client, is_decrypted: false };
     let mut member = cluster.connect_http(relay).await.ok_or(io::ErrorKind::NotConnected)?;
     copy_bidirectional(socket, &mut member).await.map(|_| None)
 }
@@ -72,8 +72,7 @@ async fn forward_to_member(
     request: Request,
 ) -> Result<Response, HttpError> {
     let peer = Peer::of_request(request.extensions())?;
-    let is_live_query = matches!(request.uri().path(), "/api/ws" | "/api/changes");
-    forward::send(forward::connect(&shared, &peer, is_live_query).await?, request, peer).await
+    forward::send(forward::connect(&shared, &peer).await?, request, peer).await
 }
 
 /// Returns the metrics of this proxy, if a member accepts the credentials of the request.
@@ -86,8 +85,7 @@ async fn own_metrics(State(shared): State<Arc<Shared>>, request: Request) -> Res
     check.headers_mut().remove(ACCEPT_ENCODING);
     check.headers_mut().remove(CONTENT_LENGTH);
     let peer = Peer::of_request(check.extensions())?;
-    // A follower also answers while there is no leader.
-    let response = forward::send(forward::connect(&shared, &peer, true).await?, check, peer).await?;
+    let response = forward::send(forward::connect(&shared, &peer).await?, check, peer).await?;
     if !response.status().is_success() {
         return Ok(response);
     }

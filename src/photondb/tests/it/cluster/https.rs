@@ -227,6 +227,13 @@ fn health_checks_and_metrics_describe_the_server_that_is_asked() {
     servers[0].kill();
     for client in &clients[1..] {
         client.until("GET /health/ready", TEXT, "", "503 Service Unavailable");
+        client.until("GET /api/tables/t/documents/1", TEXT, "", r#""NoLeader""#);
+        client.until(
+            "POST /api/databases",
+            "Content-Type: application/json",
+            r#"{"name":"d"}"#,
+            r#""NoLeader""#,
+        );
         assert!(client.request("GET /health/live", TEXT, "").contains("200 OK"));
     }
 }
@@ -252,4 +259,23 @@ fn a_proxy_does_not_spare_clients_their_certificates() {
     assert!(response.is_err(), "{response:?}");
     let plain = super::try_request(stranger.port, "POST /api/query", TEXT, "r.expr(7)");
     assert!(plain.contains("This port speaks TLS only"), "{plain}");
+}
+
+#[test]
+fn http_clients_of_a_proxy_do_not_notice_that_the_leader_stops() {
+    let folder = TempDir::new().expect("a folder");
+    let (mut servers, _) = start_cluster(folder.path(), &["ann", "bob", "eve"], &[]);
+    servers[0].run(&term("r.tableCreate('scores')"));
+    let (proxy, of_proxy) = start_proxy(folder.path(), "proxy", &servers[0], true);
+    let client = Https::new(&proxy, &[&of_proxy], None);
+    client.until("GET /health/ready", TEXT, "", "200 OK");
+    let leader = leader(&servers);
+    std::thread::scope(|scope| {
+        let stopping = scope.spawn(|| servers[leader].stop());
+        let mut later = 0..10;
+        while !stopping.is_finished() || later.next().is_some() {
+            let response = client.request("POST /api/query", TEXT, "r.table('scores').insert({})");
+            assert!(response.contains(r#""inserted":1"#), "{response}");
+        }
+    });
 }

@@ -39,7 +39,9 @@ pub(super) async fn value_in(session: &ClientSession, query: ClientQuery) -> Res
 /// not exist.
 pub(super) fn unless_missing(error: ReqlError, is_there: bool) -> HttpError {
     match error.kind {
-        ErrorKind::OpFailed if !is_there => HttpError::not_found(error.message),
+        ErrorKind::OpFailed if !is_there && HttpError::outage(&error).is_none() => {
+            HttpError::not_found(error.message)
+        }
         _ => error.into(),
     }
 }
@@ -47,7 +49,7 @@ pub(super) fn unless_missing(error: ReqlError, is_there: bool) -> HttpError {
 /// Converts the error of a query that creates something; the status is 409 if that exists already.
 pub(super) fn unless_taken(error: ReqlError, is_there: bool) -> HttpError {
     match error.kind {
-        ErrorKind::OpFailed if is_there => conflict(error.message),
+        ErrorKind::OpFailed if is_there && HttpError::outage(&error).is_none() => conflict(error.message),
         _ => error.into(),
     }
 }
