@@ -79,13 +79,14 @@ fn remove_level(server: &mut Server) {
 }
 
 /// Three servers of the earlier version.
-fn earlier_cluster(folder: &Path) -> [Server; 3] {
+fn earlier_cluster(folder: &Path, needs_lower_level: bool) -> [Server; 3] {
     let mut servers = ["ann", "bob", "eve"].map(|name| Server::new(folder, name));
     servers.iter_mut().for_each(|server| server.program = earlier_program());
     let [first, others @ ..] = &mut servers;
     first.start(&[]);
     first.run(&term("r.tableCreate('scores')"));
-    if env::var_os(EARLIER_PROGRAM).is_none() {
+    // The earlier program may have the same level as this one, which leaves no upgrade to finish.
+    if needs_lower_level || env::var_os(EARLIER_PROGRAM).is_none() {
         remove_level(first);
     }
     first.run(&term("r.tableCreate('ticks')"));
@@ -117,7 +118,7 @@ fn assert_documents(servers: &[Server], count: u32) {
 #[test]
 fn servers_are_upgraded_in_any_order() {
     let folder = TempDir::new().expect("a folder");
-    let (mut servers, mut written) = (earlier_cluster(folder.path()), 0);
+    let (mut servers, mut written) = (earlier_cluster(folder.path(), false), 0);
     for number in 0..3 {
         let writers = [1, 2].map(|step| Writer::start(&servers[(number + step) % 3]));
         writers.iter().for_each(Writer::wait_for_progress);
@@ -135,7 +136,7 @@ fn servers_are_upgraded_with_the_leader_last() {
         return;
     }
     let folder = TempDir::new().expect("a folder");
-    let mut servers = earlier_cluster(folder.path());
+    let mut servers = earlier_cluster(folder.path(), false);
     let leader = leader(&servers);
     servers.swap(leader, 2);
     let [first, second, leader] = &mut servers;
@@ -157,7 +158,7 @@ fn upgraded_servers_can_return_until_the_upgrade_is_finished() {
         return;
     }
     let folder = TempDir::new().expect("a folder");
-    let mut servers = earlier_cluster(folder.path());
+    let mut servers = earlier_cluster(folder.path(), true);
     servers.iter_mut().for_each(upgrade);
     let [ann, bob, eve] = &mut servers;
     let text = "long enough to be evicted ".repeat(4);
