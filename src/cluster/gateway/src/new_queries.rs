@@ -86,10 +86,15 @@ mod tests {
 
         // A query that arrives while the server catches up needs another position of the leader.
         new.hold_back(vec![frame(4, READ)], false);
-        let begun =
-            timeout(Duration::ZERO, new.ready(|| Box::pin(timeout(Duration::from_millis(1), pending()))));
+        let (give_up, given_up) = tokio::sync::oneshot::channel::<()>();
+        let catching_up = async {
+            drop(given_up.await);
+            timeout(Duration::ZERO, pending()).await
+        };
+        let begun = timeout(Duration::ZERO, new.ready(|| Box::pin(catching_up)));
         assert!(begun.await.is_err());
         new.hold_back(vec![frame(5, READ)], false);
+        drop(give_up);
         let (late, caught_up) = new.ready(|| unreachable!("it has begun")).await;
         assert_eq!((tokens(&late), caught_up.is_err(), new.is_empty()), (vec![4], true, false));
     }
