@@ -210,9 +210,9 @@ fn survivor_serves_the_admin_interface() {
     assert!(request(port, "GET /api/session", &ida, "").contains(r#""user":"ida""#));
     let issues = post(port, "/api/query", &ida, "r.db('rethinkdb').table('current_issues')('type')");
     assert!(issues.contains("unreachable_server"), "{issues}");
-    for path in ["/health/ready", "/api/saved-queries"] {
+    for (path, reason) in [("/health/ready", "no quorum"), ("/api/tables/scores/documents/1", "NoLeader")] {
         let refused = try_request(port, &format!("GET {path}"), &ida, "");
-        assert!(refused.starts_with("HTTP/1.1 503") && refused.contains("NoLeader"), "{refused}");
+        assert!(refused.starts_with("HTTP/1.1 503") && refused.contains(reason), "{refused}");
     }
 }
 
