@@ -150,7 +150,12 @@ fn files() {
 
 #[test]
 fn searching() {
-    assert!(read(&page("search.md")) >= 5);
+    assert!(read(&page("search.md")) >= 4);
+}
+
+#[test]
+fn vectors() {
+    assert!(read(&page("vectors.md")) >= 4);
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! Runs the examples of `docs/guide/search.md` with four drivers, and compares the results with the page.
+//! Runs the examples of `docs/guide/search.md` and `vectors.md` with four drivers, and compares the results with the pages.
 
 use std::process::Command;
 use std::time::Duration;
@@ -71,7 +71,7 @@ fn node_with_driver(name: &str, version: &str) -> Command {
     node
 }
 
-/// Runs a script that must print the results of all queries on the page.
+/// Runs a script that must print the results of all queries on the pages.
 fn check_queries(mut script: Command) {
     let printed = run_with_server(QUERIES_TIMEOUT, |port| {
         script.env("PHOTONDB_PORT", port);
@@ -108,12 +108,14 @@ fn run_with_server(timeout: Duration, command: impl FnOnce(&str) -> Command) -> 
 
 /// Returns the first code block in `language` that contains `text`.
 fn block(language: &str, text: &str) -> String {
-    blocks(language).into_iter().find(|code| code.contains(text)).expect("the page has the example")
+    blocks(language).into_iter().find(|code| code.contains(text)).expect("a page has the example")
 }
 
-/// Returns the page's code blocks in `language`.
+/// Returns the code blocks in `language` of both pages.
 fn blocks(language: &str) -> Vec<String> {
-    let page = std::fs::read_to_string(workspace_root().join("docs/guide/search.md")).expect("the page");
+    let read =
+        |name| std::fs::read_to_string(workspace_root().join("docs/guide").join(name)).expect("a page");
+    let pages = ["search.md", "vectors.md"].map(read).concat();
     let opening = format!("{language}\n");
-    page.split("```").filter_map(|part| part.strip_prefix(&opening)).map(str::to_owned).collect()
+    pages.split("```").filter_map(|part| part.strip_prefix(&opening)).map(str::to_owned).collect()
 }
