@@ -1,5 +1,7 @@
 //! `photondb cluster`: the servers of a cluster.
 
+mod wait;
+
 use std::num::NonZeroU16;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -8,8 +10,7 @@ use std::time::{Duration, Instant};
 use clap::{Args, Subcommand};
 use photondb_datum::Datum;
 use photondb_mesh::{
-    ClusterError, MemberFiles, MemberStatus, RepairPlan, finish_upgrade, is_copying, plan_repair, remove,
-    status, wait_until_caught_up,
+    ClusterError, MemberFiles, MemberStatus, RepairPlan, finish_upgrade, plan_repair, remove, status,
 };
 
 use crate::command_error::{self, CommandError};
@@ -120,36 +121,20 @@ enum ClusterVerb {
 /// Runs the command.
 pub fn run(arguments: &ClusterArguments) -> ExitCode {
     command_error::run(|| {
-        let files = member(&arguments.directory)?;
+        let files = || member(&arguments.directory);
         match &arguments.verb {
-            ClusterVerb::Token { proxy } => {
-                let Some(authority) = files.credentials.authority() else {
-                    let text = "this cluster has no tokens: servers and proxies join with --cluster-tls-cert, --cluster-tls-key and --cluster-tls-ca";
-                    return Err(CommandError::Refused(text.to_owned()));
-                };
-                let token = match proxy {
-                    true => authority.proxy_token(),
-                    false => authority.issue(TOKEN_VALID).map(|identity| identity.text()),
-                };
-                write_all(&format!("{}\n", token.map_err(refused)?))
-            }
-            ClusterVerb::Status => print_status(&files, arguments.output),
-            ClusterVerb::Ready if is_copying(&arguments.directory) => {
-                Err(CommandError::Refused("this server is copying the data of the leader".to_owned()))
-            }
-            ClusterVerb::Ready => arguments.output.report("ready", &[("ready", true.into())]),
-            ClusterVerb::Wait { timeout } => {
-                wait_until_caught_up(&arguments.directory, &files, Duration::from_secs(*timeout))
-                    .map_err(refused)?;
-                arguments.output.report("This server has caught up", &[("ready", true.into())])
-            }
+            ClusterVerb::Token { proxy } => print_token(&files()?, *proxy),
+            ClusterVerb::Status => print_status(&files()?, arguments.output),
+            ClusterVerb::Ready => wait::ready(arguments),
+            ClusterVerb::Wait { timeout } => wait::wait(arguments, Duration::from_secs(*timeout)),
             ClusterVerb::FinishUpgrade => {
-                let has_changed = finish_upgrade(&files).map_err(refused)?;
+                let has_changed = finish_upgrade(&files()?).map_err(refused)?;
                 let sentence =
                     if has_changed { "Finished the upgrade" } else { "There is no upgrade to finish" };
                 arguments.output.report(sentence, &[("upgraded", has_changed.into())])
             }
             ClusterVerb::Remove { name, dead, confirmation } => {
+                let files = files()?;
                 if *dead {
                     check_dead(&files, name)?;
                 }
@@ -159,13 +144,25 @@ pub fn run(arguments: &ClusterArguments) -> ExitCode {
                 arguments.output.report(&sentence, &[("removed", name.as_str().into())])
             }
             ClusterVerb::Repair { address, confirmation } => {
-                repair(arguments, &files, address.as_ref(), *confirmation)
+                repair(arguments, &files()?, address.as_ref(), *confirmation)
             }
             ClusterVerb::Leave { if_scaled_down, confirmation } => {
-                leave(arguments, &files, if_scaled_down.as_deref(), *confirmation)
+                leave(arguments, &files()?, if_scaled_down.as_deref(), *confirmation)
             }
         }
     })
+}
+
+fn print_token(files: &MemberFiles, is_for_proxy: bool) -> Result<(), CommandError> {
+    let Some(authority) = files.credentials.authority() else {
+        let text = "this cluster has no tokens: servers and proxies join with --cluster-tls-cert, --cluster-tls-key and --cluster-tls-ca";
+        return Err(CommandError::Refused(text.to_owned()));
+    };
+    let token = match is_for_proxy {
+        true => authority.proxy_token(),
+        false => authority.issue(TOKEN_VALID).map(|identity| identity.text()),
+    };
+    write_all(&format!("{}\n", token.map_err(refused)?))
 }
 
 /// Refuses to remove a server as lost that the leader reaches.
