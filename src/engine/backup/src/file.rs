@@ -37,15 +37,15 @@ impl BackupFile {
     pub(crate) fn open(listed: &ListedFile) -> Result<Self, BackupError> {
         let ListedFile { path, name: FileName { number, timestamp_ms }, location } = listed;
         let name = name_of(path);
-        let open_at = |offset| location.open_at(offset).map_err(BackupError::io("open", path));
-        let bytes = open_at(0)?.limit();
+        let bytes = location.length().map_err(BackupError::io("open", path))?;
         if bytes < (HEADER_BYTES + TOTALS_BLOCK_BYTES) as u64 {
             return Err(BackupError::damaged(&name, 0, "the file is truncated"));
         }
         let (header, seed) = read_header(listed)?;
         let mut last = [0; TOTALS_BLOCK_BYTES];
         let at = bytes - TOTALS_BLOCK_BYTES as u64;
-        open_at(at)?.read_exact(&mut last).map_err(BackupError::io("read", path))?;
+        let read = location.open(at..bytes).and_then(|mut file| file.read_exact(&mut last));
+        read.map_err(BackupError::io("read", path))?;
         let cut = || BackupError::damaged(&name, at, "the end of the file is missing");
         let totals = last_totals(seed, &last).ok_or_else(cut)?;
         Ok(Self {
@@ -70,7 +70,7 @@ impl BackupFile {
 
     /// Opens the file to read its content.
     pub fn read(&self) -> Result<BackupReader<impl Read + use<>>, BackupError> {
-        let file = self.location.open_at(0).map_err(BackupError::io("open", &self.path))?;
+        let file = self.location.open(0..self.bytes).map_err(BackupError::io("open", &self.path))?;
         BackupReader::open(&self.name(), std::io::BufReader::with_capacity(1 << 20, file))
     }
 }
@@ -78,7 +78,7 @@ impl BackupFile {
 /// Reads the header of a file. Also returns the initial value for the checksums of the blocks.
 pub(crate) fn read_header(listed: &ListedFile) -> Result<(FileHeader, u32), BackupError> {
     let mut head = [0; HEADER_BYTES];
-    let read = listed.location.open_at(0).and_then(|mut file| file.read_exact(&mut head));
+    let read = listed.location.open(0..HEADER_BYTES as u64).and_then(|mut file| file.read_exact(&mut head));
     read.map_err(BackupError::io("read", &listed.path))?;
     FileHeader::decode(&name_of(&listed.path), &head)
 }

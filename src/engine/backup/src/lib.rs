@@ -1,8 +1,8 @@
 //! Physical backups: a consistent copy of all trees, and the log after it.
 //!
 //! * [`BackupStream`] creates a backup of a running engine, as the pieces of one file.
-//! * [`BackupSet`] is a directory or a tar file with backup files. It lists them, checks them, and finds the
-//!   files that are needed for a restore.
+//! * [`BackupSet`] is a directory, a tar file or a [`RemoteDirectory`] with backup files. It lists them, checks them, and
+//!   finds the files that are needed for a restore.
 //! * [`take`] adds the next backup from a [`BackupSource`] to a set.
 //! * [`restore`] creates a data directory from a set. It can restore the latest state, or any log
 //!   position or time that the set covers.
@@ -28,6 +28,7 @@ mod history;
 mod location;
 mod name;
 mod reader;
+mod remote;
 mod restore;
 mod set;
 mod stream;
@@ -40,6 +41,7 @@ pub use header::{BackupKind, FileHeader, Totals};
 pub use history::{History, Stretch};
 pub use photondb_storage::LogMark;
 pub use reader::{BackupItem, BackupReader};
+pub use remote::RemoteDirectory;
 pub use restore::{RestoreProgress, Restored, restore, restore_directory};
 pub use set::{BackupSet, Moment, RestorePlan, Unreadable};
 pub use stream::BackupStream;

@@ -1,12 +1,15 @@
-//! Where the files of a set are: in a directory, or in a tar file, which is read in place.
+//! Where the files of a set are: in a directory, or in a tar file or a remote directory, which are read in place.
 
 use std::fs::{self, File};
-use std::io::{self, Read, Seek, SeekFrom, Take};
+use std::io::{self, Read, Seek, SeekFrom};
+use std::ops::Range;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use crate::error::BackupError;
 use crate::file::name_of;
 use crate::name::FileName;
+use crate::remote::{RemoteDirectory, RemoteFile, RemoteReader};
 
 /// Block size of tar files in bytes. An empty block follows the last member.
 const TAR_BLOCK_BYTES: u64 = 512;
@@ -16,6 +19,7 @@ const TAR_BLOCK_BYTES: u64 = 512;
 pub(crate) enum Location {
     File(PathBuf),
     Member { archive: PathBuf, offset: u64, bytes: u64 },
+    Remote(RemoteFile),
 }
 
 /// A backup file that has not been read yet.
@@ -35,17 +39,41 @@ pub(crate) struct Listing {
 }
 
 impl Location {
-    /// Opens the bytes from an offset on. The limit of the result is their number.
-    pub(crate) fn open_at(&self, start: u64) -> io::Result<Take<File>> {
-        let (path, offset, bytes_max) = match self {
-            Self::File(path) => (path, 0, u64::MAX),
-            Self::Member { archive, offset, bytes } => (archive, *offset, *bytes),
+    /// The number of bytes that are there.
+    pub(crate) fn length(&self) -> io::Result<u64> {
+        match self {
+            Self::File(path) => Ok(fs::metadata(path)?.len()),
+            Self::Member { archive, offset, bytes } => {
+                Ok(fs::metadata(archive)?.len().saturating_sub(*offset).min(*bytes))
+            }
+            Self::Remote(file) => file.directory.length(&file.name),
+        }
+    }
+
+    /// Opens a range of the bytes.
+    pub(crate) fn open(&self, range: Range<u64>) -> io::Result<Box<dyn Read + Send + Sync>> {
+        let (path, offset) = match self {
+            Self::File(path) => (path, 0),
+            Self::Member { archive, offset, .. } => (archive, *offset),
+            Self::Remote(file) => return Ok(Box::new(RemoteReader::new(file.clone(), range))),
         };
         let mut file = File::open(path)?;
-        let bytes = file.metadata()?.len().saturating_sub(offset).min(bytes_max);
-        file.seek(SeekFrom::Start(offset + start))?;
-        Ok(file.take(bytes.saturating_sub(start)))
+        file.seek(SeekFrom::Start(offset + range.start))?;
+        Ok(Box::new(file.take(range.end.saturating_sub(range.start))))
     }
+}
+
+/// Lists a directory on another machine.
+pub(crate) fn list_remote(directory: &Arc<dyn RemoteDirectory>) -> Result<Vec<ListedFile>, BackupError> {
+    let path = Path::new(directory.address());
+    let listed = |name: String| {
+        Some(ListedFile {
+            path: path.join(&name),
+            name: FileName::parse(&name)?,
+            location: Location::Remote(RemoteFile { directory: Arc::clone(directory), name }),
+        })
+    };
+    Ok(directory.names().map_err(BackupError::io("list", path))?.into_iter().filter_map(listed).collect())
 }
 
 /// Lists a directory, which need not exist, or a tar file.

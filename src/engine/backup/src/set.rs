@@ -3,6 +3,8 @@
 use std::collections::HashSet;
 use std::fs::{self, File, TryLockError};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::{panic, thread};
 
 use photondb_storage::{FileLock, LogMark, create_directory};
 
@@ -10,16 +12,19 @@ use crate::error::BackupError;
 use crate::file::{BackupFile, PendingFile, read_header, sync_directory};
 use crate::header::{BackupKind, Totals};
 use crate::history::{History, Increments, Stretch, bases, histories, stretches};
-use crate::location::{list, names};
+use crate::location::{ListedFile, list, list_remote, names};
 use crate::name::is_partial;
+use crate::remote::RemoteDirectory;
 use crate::time_text::time_text;
 
 /// Locked while the set is changed.
 const LOCK: &str = "lock";
 /// The highest possible number of a file.
 const NUMBER_MAX: u32 = 999_999;
+/// Number of remote files whose headers are requested at the same time.
+const REMOTE_READERS: usize = 8;
 
-/// The backup files of a directory or a tar file.
+/// The backup files of a directory, a tar file or a remote directory.
 #[derive(Debug)]
 pub struct BackupSet {
     directory: PathBuf,
@@ -67,25 +72,60 @@ impl BackupSet {
         let directory = directory.into();
         let listing = list(&directory)?;
         let mut set = Self { files: Vec::new(), unreadable: Vec::new(), directory };
-        for listed in listing.files {
-            match BackupFile::open(&listed) {
-                Ok(file) => set.files.push(file),
-                Err(error) => {
-                    let from_header = || read_header(&listed).ok().map(|(header, _)| header.time_ms);
-                    let timestamp_ms = listed.name.timestamp_ms.or_else(from_header);
-                    let number = listed.name.number;
-                    set.unreadable.push(Unreadable { path: listed.path, number, timestamp_ms, error });
-                }
-            }
+        for listed in &listing.files {
+            set.add(listed, BackupFile::open(listed));
         }
         if let Some(error) = listing.damage {
             // The missing files may be the newest.
             let path = set.directory.clone();
             set.unreadable.push(Unreadable { path, number: NUMBER_MAX, timestamp_ms: Some(u64::MAX), error });
         }
-        set.files.sort_by(|one, other| (one.order(), &one.path).cmp(&(other.order(), &other.path)));
-        set.unreadable.sort_by_key(|file| (file.timestamp_ms, file.number));
-        Ok(set)
+        Ok(set.sorted())
+    }
+
+    /// Opens the set in a directory on another machine. Only the first and the last bytes of each file are read.
+    pub fn open_remote(directory: &Arc<dyn RemoteDirectory>) -> Result<Self, BackupError> {
+        let listing = list_remote(directory)?;
+        let open_all = |files: &[ListedFile]| -> Result<Vec<_>, BackupError> {
+            let open = |listed| match BackupFile::open(listed) {
+                // A failed transfer says nothing about the file, which may be the one to restore.
+                Err(error @ BackupError::Io { .. }) => Err(error),
+                opened => Ok(opened),
+            };
+            files.iter().map(open).collect()
+        };
+        let parts = listing.chunks(listing.len().div_ceil(REMOTE_READERS).max(1));
+        let opened = thread::scope(|scope| {
+            let readers: Vec<_> = parts.map(|part| scope.spawn(|| open_all(part))).collect();
+            let results = readers.into_iter().map(|reader| reader.join());
+            results
+                .map(|result| result.unwrap_or_else(|cause| panic::resume_unwind(cause)))
+                .collect::<Result<Vec<_>, _>>()
+        })?;
+        let mut set =
+            Self { files: Vec::new(), unreadable: Vec::new(), directory: directory.address().into() };
+        for (listed, opened) in listing.iter().zip(opened.into_iter().flatten()) {
+            set.add(listed, opened);
+        }
+        Ok(set.sorted())
+    }
+
+    fn add(&mut self, listed: &ListedFile, opened: Result<BackupFile, BackupError>) {
+        match opened {
+            Ok(file) => self.files.push(file),
+            Err(error) => {
+                let from_header = || read_header(listed).ok().map(|(header, _)| header.time_ms);
+                let timestamp_ms = listed.name.timestamp_ms.or_else(from_header);
+                let number = listed.name.number;
+                self.unreadable.push(Unreadable { path: listed.path.clone(), number, timestamp_ms, error });
+            }
+        }
+    }
+
+    fn sorted(mut self) -> Self {
+        self.files.sort_by(|one, other| (one.order(), &one.path).cmp(&(other.order(), &other.path)));
+        self.unreadable.sort_by_key(|file| (file.timestamp_ms, file.number));
+        self
     }
 
     /// Whether a directory or a tar file contains backups.

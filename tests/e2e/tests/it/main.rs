@@ -22,6 +22,7 @@ mod process;
 mod proxy;
 mod readme;
 mod reql;
+mod restore_url;
 mod rollups;
 mod search;
 mod stopping;

@@ -107,7 +107,8 @@ impl SessionArguments {
         }
     }
 
-    fn password(&self) -> Result<String, CommandError> {
+    /// Reads the password from its file or from the terminal.
+    pub fn password(&self) -> Result<String, CommandError> {
         match &self.password_file {
             Some(path) => crate::password::from_file(path),
             None if self.password => crate::password::ask(&format!("Password of user \"{}\": ", self.user)),

@@ -29,6 +29,8 @@ Examples:
       time. Without --to or --to-position, the latest state is restored.
   photondb restore photondb-2026-01-31T12-00-00Z.tar --data-dir photondb_data
       The same from a download of the page Backups.
+  photondb restore http://files.example/backups --data-dir photondb_data
+      The same from a directory of a web server. Only the necessary files are downloaded.
 
 Missing databases and tables are created. If a table already exists, nothing is restored, unless
 --force is set. Archives can be created by `photondb dump` or RethinkDB's tools.";
@@ -36,7 +38,7 @@ Missing databases and tables are created. If a table already exists, nothing is 
 /// Arguments of `photondb restore`.
 #[derive(Debug, Args)]
 pub struct RestoreArguments {
-    /// The archive of a dump, or a directory or tar file with backups
+    /// The archive of a dump, or a directory, a tar file or a URL with backups
     file: PathBuf,
 
     #[command(flatten)]
@@ -85,7 +87,7 @@ pub fn run(arguments: &RestoreArguments) -> ExitCode {
         true => restore_backup::restore(
             &arguments.file,
             &arguments.backup,
-            arguments.tool.session.data_dir.as_deref(),
+            &arguments.tool.session,
             arguments.tool.quiet,
             arguments.tool.output,
         ),

@@ -1,18 +1,24 @@
 //! `photondb restore` with backups: creates a new data directory.
 
+mod web_directory;
+mod web_tls;
+
 use std::path::Path;
+use std::sync::Arc;
 
 use clap::Args;
 use photondb_backup::{
-    BackupSet, History, Moment, RestorePlan, RestoreProgress, restore_directory, time_text,
+    BackupSet, History, Moment, RemoteDirectory, RestorePlan, RestoreProgress, restore_directory, time_text,
 };
 use photondb_datum::Datum;
 use photondb_datum::pseudo::{epoch_time, parse_iso8601};
 
+use self::web_directory::{WebDirectory, url};
 use crate::admin::backup::{described_stretches, megabytes};
 use crate::command_error::CommandError;
 use crate::output::{OutputArguments, counted, number};
 use crate::progress::Progress;
+use crate::session::SessionArguments;
 
 /// The point in time to restore.
 #[derive(Debug, Args)]
@@ -38,18 +44,19 @@ fn time_ms(text: &str) -> Result<u64, String> {
 
 /// Whether the arguments refer to backups rather than an archive.
 pub fn applies(path: &Path, arguments: &RestoreBackupArguments) -> bool {
-    path.is_dir() || BackupSet::is_set(path) || arguments.to.is_some() || arguments.to_position.is_some()
+    let has_moment = arguments.to.is_some() || arguments.to_position.is_some();
+    has_moment || url(path).is_some() || path.is_dir() || BackupSet::is_set(path)
 }
 
 /// Restores a data directory and prints the result.
 pub fn restore(
     directory: &Path,
     arguments: &RestoreBackupArguments,
-    data: Option<&Path>,
+    session: &SessionArguments,
     is_quiet: bool,
     output: OutputArguments,
 ) -> Result<(), CommandError> {
-    let Some(data) = data else {
+    let Some(data) = session.data_dir.as_deref() else {
         let text = "backups are restored into a new data directory: set it with --data-dir DIR; exports and extracted dumps are imported with `photondb import -d`";
         return Err(CommandError::Usage(text.to_owned()));
     };
@@ -58,7 +65,13 @@ pub fn restore(
         (None, Some(position)) => Moment::Position(position),
         (None, None) => Moment::Latest,
     };
-    let set = BackupSet::open(directory)?;
+    let set = match url(directory) {
+        Some(url) => {
+            let remote: Arc<dyn RemoteDirectory> = Arc::new(WebDirectory::new(url, session)?);
+            BackupSet::open_remote(&remote)?
+        }
+        None => BackupSet::open(directory)?,
+    };
     let plan = set.plan(moment)?;
     let bytes = plan.files.iter().map(|file| file.bytes).sum();
     let progress = Progress::start(bytes, is_quiet);
