@@ -54,6 +54,14 @@ mod tests {
 
     use super::*;
 
+    /// The exception for `protobuf` in deny.toml relies on this.
+    #[test]
+    fn nested_groups_are_rejected_without_recursion() {
+        // The start of a group in the unknown field 99.
+        let nested = [0x9b, 0x06].repeat(1_000_000);
+        assert!(raft::eraftpb::Message::parse_from_bytes(&nested).is_err());
+    }
+
     #[test]
     fn logs_of_earlier_versions_are_converted() {
         let engine = MemoryEngine::new();
