@@ -1,4 +1,5 @@
-# Three servers of PhotonDB without Helm. First create their secrets:
+# Three servers of PhotonDB without Helm. No image is published: build one as docs/guide/kubernetes.md describes,
+# push it to your registry, and put its name after `image:` below. Then create the secrets and the servers:
 #
 #   kubectl create secret generic photondb-admin --from-literal=username=admin \
 #     --from-literal=password="$(openssl rand -hex 12)"
@@ -141,9 +142,9 @@ metadata:
 spec:
   serviceName: photondb-servers
   replicas: 3
-  # A server that cannot start must not keep the others from starting. Updates still replace one at a time.
+  # A server only becomes ready when a majority runs, so all must start together. Updates still replace one at a time.
   podManagementPolicy: Parallel
-  # A server that has been replaced can catch up before the next one stops.
+  # Clients can reconnect to a replaced server before the next one stops.
   minReadySeconds: 10
   selector:
     matchLabels:
@@ -212,7 +213,7 @@ spec:
             tcpSocket: {port: driver}
             periodSeconds: 5
             failureThreshold: 17280
-          # While a server copies data that it has missed, no other one should be replaced.
+          # No other server is replaced until a leader has reached this one, and it has caught up.
           readinessProbe:
             exec:
               command: [photondb, cluster, ready]

@@ -6,9 +6,13 @@ autoRebalance: true
 terminationGracePeriodSeconds: 600
 
 image:
-  repository: photondb
+  # Where you have pushed the image, such as registry.example/photondb. No image is published, so an installation needs this.
+  # It may end with a tag or a digest.
+  repository: ""
   # The version of the chart by default.
   tag: ""
+  # Pins the image, such as sha256:0123…
+  digest: ""
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 
@@ -33,8 +37,13 @@ tls:
     kind: Issuer
   # The chart creates a certificate that is valid for ten years. Clients have to trust it explicitly.
   selfSigned: false
+  # Further host names and IP addresses for the certificate of cert-manager or of the chart, such as that of a load balancer.
+  hosts: []
+  # Whether the certificate also names the service and localhost. Public issuers refuse such names.
+  internalHosts: true
 
 persistence:
+  # Changing it later takes several steps: see "Enlarging the disks" in docs/guide/kubernetes.md.
   size: 10Gi
   # If empty, the default storage class of Kubernetes.
   storageClass: ""
@@ -46,6 +55,8 @@ backup:
   fullAfterDays: 7
   # Number of full backups that are kept, with those that follow them.
   keep: 4
+  # A backup fails after this time, so that one that is stuck does not keep the later ones from starting.
+  timeoutSeconds: 21600
   # The volume claim for the backups. By default, the chart creates one, which `helm uninstall` keeps.
   existingClaim: ""
   size: 20Gi
@@ -55,6 +66,7 @@ backup:
 
 restore:
   # A new release begins with the backups in this volume claim, or in this bucket (or BUCKET/FOLDER).
+  # A cluster that already exists ignores them.
   existingClaim: ""
   bucket: ""
   # The moment to restore, such as 2026-01-31T12:00:00Z. By default, the latest one.
@@ -67,7 +79,7 @@ s3:
   region: ""
   # A secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Without it, the rights of the node apply.
   existingSecret: ""
-  # Copies the files.
+  # Uploads backups, and serves them for a restore, also from a volume claim. It needs rclone and sh.
   image: docker.io/rclone/rclone:1.73
 
 service:

@@ -1,3 +1,5 @@
+{{- /* `helm upgrade --reuse-values` also reuses the defaults of the earlier chart, so newer values can be missing. */}}
+
 {{- define "photondb.name" -}}
 {{- if contains "photondb" .Release.Name }}{{ .Release.Name | trunc 40 | trimSuffix "-" }}{{ else }}{{ printf "%s-photondb" (.Release.Name | trunc 30 | trimSuffix "-") }}{{ end }}
 {{- end }}
@@ -13,9 +15,26 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{- end }}
 
 {{- define "photondb.version" -}}
-app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
+app.kubernetes.io/version: {{ include "photondb.labelValue" .Chart.AppVersion }}
 app.kubernetes.io/managed-by: {{ .Release.Service }}
-helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version }}
+helm.sh/chart: {{ include "photondb.labelValue" (printf "%s-%s" .Chart.Name .Chart.Version) }}
+{{- end }}
+
+{{- define "photondb.labelValue" -}}
+{{ . | replace "+" "_" | trunc 63 | trimAll "-_." | quote }}
+{{- end }}
+
+{{- /* Not empty if `lookup` works. It finds nothing in `helm template` and in Argo CD, not even an empty list. */}}
+{{- define "photondb.seesCluster" -}}
+{{ if lookup "v1" "Service" .Release.Namespace "" }}true{{ end }}
+{{- end }}
+
+{{- /* For a secret with random values. Each rendering without `lookup` has other ones, which Kubernetes then refuses. */}}
+{{- define "photondb.generatedSecret" -}}
+{{- if or (not (include "photondb.seesCluster" .root)) .old.immutable -}}
+# Rendered without access to the cluster, this secret differs each time. Set {{ .setting }} instead.
+immutable: true
+{{- end }}
 {{- end }}
 
 {{- /* Selects the pods of this release that are clients. Services select the servers only. */}}
@@ -30,7 +49,16 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{- end }}
 
 {{- define "photondb.image" -}}
-{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}
+{{- $image := .Values.image }}
+{{- if and (not $image.repository) .Release.IsInstall (include "photondb.seesCluster" .) }}
+{{- fail "No image of PhotonDB is published. Build one, push it to your registry, and set image.repository." }}
+{{- end }}
+{{- $parts := $image.repository | default "photondb" | splitList "@" }}
+{{- $name := regexReplaceAll ":[^/]*$" (first $parts) "" }}
+{{- $tag := $image.tag | default (first $parts | trimPrefix $name | trimPrefix ":") }}
+{{- $digest := $image.digest | default (rest $parts | join "") }}
+{{- if not $digest }}{{ $tag = $tag | default (.Chart.AppVersion | replace "+" "_") }}{{ end }}
+{{- $name }}{{ with $tag }}:{{ . }}{{ end }}{{ with $digest }}@{{ . }}{{ end }}
 {{- end }}
 
 {{- define "photondb.passwordSecret" -}}
@@ -52,11 +80,32 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{- if $chosen }}{{ $tls.existingSecret | default (printf "%s-tls" (include "photondb.name" .)) }}{{ end }}
 {{- end }}
 
-{{- /* The names under which clients reach the servers. */}}
-{{- define "photondb.hostNames" -}}
+{{- /* The host names and the IP addresses of the certificate. */}}
+{{- define "photondb.hosts" -}}
 {{- $name := include "photondb.name" . }}
 {{- $service := printf "%s.%s" $name .Release.Namespace }}
-{{- list $name $service (printf "%s.svc" $service) (printf "%s.svc.cluster.local" $service) "localhost" | toJson }}
+{{- $names := list }}
+{{- $addresses := list }}
+{{- if dig "internalHosts" true .Values.tls }}
+{{- $names = list $name $service (printf "%s.svc" $service) (printf "%s.svc.cluster.local" $service) "localhost" }}
+{{- else if not .Values.tls.hosts }}
+{{- fail "Without tls.internalHosts, the certificate needs tls.hosts." }}
+{{- end }}
+{{- range .Values.tls.hosts }}
+{{- if regexMatch "^[0-9.]+$|:" . }}{{ $addresses = append $addresses . }}{{ else }}{{ $names = append $names . }}{{ end }}
+{{- end }}
+{{- dict "names" $names "addresses" $addresses | toJson }}
+{{- end }}
+
+{{- /* The number of bytes in a quantity such as 10Gi. */}}
+{{- define "photondb.bytes" -}}
+{{- $number := regexFind "^[0-9.]+" . }}
+{{- $unit := trimPrefix $number . }}
+{{- $bytes := ternary (divf $number 1000) (float64 $number) (eq $unit "m") }}
+{{- range until (int (get (dict "k" 1 "K" 1 "M" 2 "G" 3 "T" 4 "P" 5 "E" 6) (trimSuffix "i" $unit))) }}
+{{- $bytes = mulf $bytes (ternary 1024 1000 (hasSuffix "i" $unit)) }}
+{{- end }}
+{{- printf "%.0f" $bytes }}
 {{- end }}
 
 {{- /* Where backups are stored. */}}
@@ -95,32 +144,39 @@ tolerations: {{- toYaml . | nindent 2 }}
 {{- end }}
 {{- end }}
 
-{{- /* A container that copies files from one place to another. One of them is a bucket. */}}
-{{- define "photondb.copy" -}}
-{{- $s3 := .root.Values.s3 -}}
-- name: copy
-  image: {{ $s3.image }}
-  imagePullPolicy: {{ .root.Values.image.pullPolicy }}
-  args: [copy, {{ .from | quote }}, {{ .to | quote }}, --stats-one-line, --stats=1m, --verbose]
-  env:
-    # There is no configuration file.
-    - {name: RCLONE_CONFIG, value: /notfound}
-    - {name: RCLONE_S3_PROVIDER, value: {{ ternary "Other" "AWS" (ne $s3.endpoint "") }}}
-    - {name: RCLONE_S3_ENV_AUTH, value: "true"}
-    # So no right to create buckets is needed.
-    - {name: RCLONE_S3_NO_CHECK_BUCKET, value: "true"}
-    {{- with $s3.endpoint }}
-    - {name: RCLONE_S3_ENDPOINT, value: {{ . | quote }}}
-    {{- end }}
-    {{- with $s3.region }}
-    - {name: RCLONE_S3_REGION, value: {{ . | quote }}}
-    {{- end }}
-    {{- with $s3.existingSecret }}
-    {{- range list "AWS_ACCESS_KEY_ID" "AWS_SECRET_ACCESS_KEY" }}
-    - {name: {{ . }}, valueFrom: {secretKeyRef: {name: {{ $s3.existingSecret }}, key: {{ . }}}}}
-    {{- end }}
-    {{- end }}
-  securityContext: {{- include "photondb.containerSecurity" .root | nindent 4 }}
-  volumeMounts:
-    - {name: backups, mountPath: /backups}
+{{- /* The image and the settings of a container that runs rclone. */}}
+{{- define "photondb.rclone" -}}
+{{- $s3 := .Values.s3 -}}
+image: {{ $s3.image }}
+imagePullPolicy: {{ .Values.image.pullPolicy }}
+env:
+  # There is no configuration file.
+  - {name: RCLONE_CONFIG, value: /notfound}
+  - {name: RCLONE_S3_PROVIDER, value: {{ ternary "Other" "AWS" (ne $s3.endpoint "") }}}
+  - {name: RCLONE_S3_ENV_AUTH, value: "true"}
+  # So no right to create buckets is needed.
+  - {name: RCLONE_S3_NO_CHECK_BUCKET, value: "true"}
+  {{- with $s3.endpoint }}
+  - {name: RCLONE_S3_ENDPOINT, value: {{ . | quote }}}
+  {{- end }}
+  {{- with $s3.region }}
+  - {name: RCLONE_S3_REGION, value: {{ . | quote }}}
+  {{- end }}
+  {{- with $s3.existingSecret }}
+  {{- range list "AWS_ACCESS_KEY_ID" "AWS_SECRET_ACCESS_KEY" }}
+  - {name: {{ . }}, valueFrom: {secretKeyRef: {name: {{ $s3.existingSecret }}, key: {{ . }}}}}
+  {{- end }}
+  {{- end }}
+securityContext: {{- include "photondb.containerSecurity" . | nindent 2 }}
+{{- end }}
+
+{{- /* Not empty if the release begins with backups. */}}
+{{- define "photondb.restores" -}}
+{{ if or .Values.restore.existingClaim .Values.restore.bucket }}true{{ end }}
+{{- end }}
+
+{{- /* Selects the pod that serves the backups for a restore. */}}
+{{- define "photondb.restoreSelector" -}}
+{{ include "photondb.clientSelector" . }}
+app.kubernetes.io/component: restore
 {{- end }}

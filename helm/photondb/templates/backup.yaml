@@ -31,6 +31,8 @@ spec:
   jobTemplate:
     spec:
       backoffLimit: 2
+      # A pod that cannot start never fails, and no further job begins while it exists.
+      activeDeadlineSeconds: {{ .Values.backup.timeoutSeconds | default 21600 | int }}
       template:
         metadata:
           labels: {{- include "photondb.clientLabels" . | nindent 12 }}
@@ -65,7 +67,11 @@ spec:
                 {{- end }}
           {{- with .Values.backup.bucket }}
           containers:
-            {{- include "photondb.copy" (dict "root" $ "from" "/backups" "to" (printf ":s3:%s" .)) | nindent 12 }}
+            - name: copy
+              args: [copy, /backups, {{ printf ":s3:%s" . | quote }}, --stats-one-line, --stats=1m, --verbose]
+              {{- include "photondb.rclone" $ | nindent 14 }}
+              volumeMounts:
+                - {name: backups, mountPath: /backups}
           {{- end }}
           volumes:
             - name: backups

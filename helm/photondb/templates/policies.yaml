@@ -31,6 +31,11 @@ spec:
         # Tests and backups.
         - podSelector:
             matchLabels: {{- include "photondb.clientSelector" . | nindent 14 }}
+        {{- if include "photondb.restores" . }}
+        # The first server checks whether the cluster exists before it restores anything.
+        - podSelector:
+            matchLabels: {{- include "photondb.selector" . | nindent 14 }}
+        {{- end }}
         {{- with .Values.networkPolicy.clientLabels }}
         - podSelector:
             matchLabels: {{- toYaml . | nindent 14 }}

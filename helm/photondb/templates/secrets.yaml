@@ -9,6 +9,9 @@ metadata:
   labels: {{- include "photondb.labels" . | nindent 4 }}
   annotations:
     helm.sh/resource-policy: keep
+{{- with include "photondb.generatedSecret" (dict "root" . "old" $old "setting" "auth.existingSecret") }}
+{{ . }}
+{{- end }}
 data:
   username: {{ "admin" | b64enc }}
   password: {{ if $old }}{{ index $old.data "password" }}{{ else }}{{ randAlphaNum 24 | b64enc }}{{ end }}
@@ -24,6 +27,9 @@ metadata:
   labels: {{- include "photondb.labels" . | nindent 4 }}
   annotations:
     helm.sh/resource-policy: keep
+{{- with include "photondb.generatedSecret" (dict "root" . "old" $old "setting" "cluster.existingSecret") }}
+{{ . }}
+{{- end }}
 data:
   secret: {{ if $old }}{{ index $old.data "secret" }}{{ else }}{{ randAlphaNum 48 | b64enc }}{{ end }}
 {{- end }}

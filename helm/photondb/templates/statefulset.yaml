@@ -1,5 +1,12 @@
 {{- $name := include "photondb.name" . }}
 {{- $tlsSecret := include "photondb.tlsSecret" . }}
+{{- $restores := include "photondb.restores" . }}
+{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
+{{- $size := (first .spec.volumeClaimTemplates).spec.resources.requests.storage }}
+{{- if ne (include "photondb.bytes" $size) (include "photondb.bytes" $.Values.persistence.size) }}
+{{- fail (printf "Kubernetes cannot change persistence.size of a StatefulSet, which is %s. Enlarge each claim data-%s-N, run `kubectl delete statefulset -n %s %s --cascade=orphan`, which keeps the pods, and upgrade again. See \"Enlarging the disks\" in docs/guide/kubernetes.md." $size $name $.Release.Namespace $name) }}
+{{- end }}
+{{- end }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -8,9 +15,9 @@ metadata:
 spec:
   serviceName: {{ $name }}-servers
   replicas: {{ .Values.replicas }}
-  # A server that cannot start must not keep the others from starting. Updates still replace one at a time.
+  # A server only becomes ready when a majority runs, so all must start together. Updates still replace one at a time.
   podManagementPolicy: Parallel
-  # A server that has been replaced can catch up before the next one stops.
+  # Clients can reconnect to a replaced server before the next one stops.
   minReadySeconds: 10
   selector:
     matchLabels: {{- include "photondb.selector" . | nindent 6 }}
@@ -37,14 +44,57 @@ spec:
           labelSelector:
             matchLabels: {{- include "photondb.selector" $ | nindent 14 }}
         {{- end }}
+      {{- if $restores }}
+      initContainers:
+        # Fills the empty volume of the first server, unless the cluster exists. The other servers copy its data.
+        - name: restore
+          image: {{ include "photondb.image" . }}
+          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          command: ["bash", "-c"]
+          args:
+            # The image has no programs besides bash and photondb.
+            - |
+              case $POD_NAME in *-0) ;; *) exit 0;; esac
+              if [[ -e /data/photondb/data || -e /data/photondb/cluster ]]; then
+                echo "Nothing is restored, because this server has data."; exit 0
+              fi
+              trap 'exit 1' TERM
+              accepts() { (: <>"/dev/tcp/$1/$2") 2>/dev/null; }
+              echo "Waiting for the job that serves the backups, or for an existing cluster."
+              until accepts {{ $name }} 28015; do
+                if accepts {{ $name }}-restore 8080; then
+                  exec photondb restore http{{ if $tlsSecret }}s{{ end }}://{{ $name }}-restore:8080 --data-dir=/data/photondb ${RESTORE_TO:+"--to=$RESTORE_TO"} \
+                    --password-file=/secrets/admin/password {{- if $tlsSecret }} --tls-cert=/secrets/tls/tls.crt{{ end }}
+                fi
+                read -rt 2 <> <(:)
+              done
+              echo "Nothing is restored, because the cluster exists. This server copies its data."
+          env:
+            - name: POD_NAME
+              valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            # Kubernetes does not update a pod that is not ready, but each attempt reads this again.
+            - name: RESTORE_TO
+              valueFrom: {configMapKeyRef: {name: {{ $name }}-restore, key: to}}
+          resources: {{- toYaml .Values.resources | nindent 12 }}
+          securityContext: {{- include "photondb.containerSecurity" . | nindent 12 }}
+          volumeMounts:
+            - {name: data, mountPath: /data}
+            - {name: admin, mountPath: /secrets/admin, readOnly: true}
+            {{- if $tlsSecret }}
+            - {name: tls, mountPath: /secrets/tls, readOnly: true}
+            {{- end }}
+      {{- end }}
       containers:
         - name: photondb
           image: {{ include "photondb.image" . }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           # Only the first server may found a cluster, and only if no other one exists.
+          {{- if $restores }}
+          # It never founds an empty one instead of the restored one.
+          {{- end }}
           command: ["bash", "-c"]
           args:
-            - case $POD_NAME in *-0) export PHOTONDB_FOUND_IF_ALONE=true;; esac; exec photondb serve
+            - case $POD_NAME in *-0) {{ if $restores }}[[ -e /data/photondb/data ]] && {{ end }}export PHOTONDB_FOUND_IF_ALONE=true;; esac; exec photondb serve
           env:
             - {name: PHOTONDB_DIRECTORY, value: /data/photondb}
             - {name: PHOTONDB_BIND, value: all}
@@ -76,7 +126,7 @@ spec:
             tcpSocket: {port: driver}
             periodSeconds: 5
             failureThreshold: 17280
-          # While a server copies data that it has missed, no other one should be replaced.
+          # No other server is replaced until a leader has reached this one, and it has caught up.
           readinessProbe:
             exec:
               command: [photondb, cluster, ready]

@@ -1,5 +1,9 @@
 //! Checks the Helm chart and the manifest for Kubernetes with Helm and the schemas of Kubernetes.
 
+mod control_plane;
+mod releases;
+mod restore;
+
 use std::collections::BTreeSet;
 use std::fs;
 use std::ops::RangeInclusive;
@@ -70,10 +74,29 @@ fn unpack_helm() -> PathBuf {
     program
 }
 
-fn render(helm: &Path, settings: &[&str]) -> Output {
+fn chart() -> PathBuf {
+    project().join("helm/photondb")
+}
+
+/// Runs Helm without access to any cluster.
+fn offline(command: &[&str], chart: &Path, settings: &[&str]) -> Output {
+    let home = tempfile::tempdir().expect("a folder");
     let settings = settings.iter().flat_map(|setting| ["--set", setting]);
-    let chart = project().join("helm/photondb");
-    Command::new(helm).args(["template", "photondb"]).arg(chart).args(settings).output().expect("Helm runs")
+    control_plane::isolated(helm(), home.path())
+        .args(command)
+        .arg(chart)
+        .args(settings)
+        .output()
+        .expect("Helm runs")
+}
+
+fn render(settings: &[&str]) -> Output {
+    offline(&["template", "photondb"], &chart(), settings)
+}
+
+fn error(output: Output) -> String {
+    assert!(!output.status.success(), "{}", String::from_utf8_lossy(&output.stdout));
+    String::from_utf8_lossy(&output.stderr).into_owned()
 }
 
 fn text(output: Output) -> String {
@@ -83,15 +106,19 @@ fn text(output: Output) -> String {
 
 #[test]
 fn chart_fits_kubernetes() {
-    let helm = helm();
-    let lint = Command::new(helm).args(["lint", "--strict"]).arg(project().join("helm/photondb")).output();
-    text(lint.expect("Helm runs"));
+    text(offline(&["lint", "--strict"], &chart(), &[]));
     let validator =
         PythonClient::fetch_packages("kubernetes-validate-1.37.0", &[VALIDATOR]).expect("a package");
     let folder = tempfile::tempdir().expect("a folder");
     // Most settings change only a few of the objects, and checking each takes a while.
-    let manifests: Vec<String> = SETTINGS.iter().map(|settings| text(render(helm, settings))).collect();
+    let manifests: Vec<String> = SETTINGS.iter().map(|settings| text(render(settings))).collect();
     let objects: BTreeSet<&str> = manifests.iter().flat_map(|manifest| manifest.split("\n---\n")).collect();
+    // Argo CD runs hooks at every sync, and deletes their objects.
+    assert!(
+        objects
+            .iter()
+            .all(|object| !object.contains("helm.sh/hook:") || object.contains("helm.sh/hook: test\n"))
+    );
     let file = folder.path().join("objects.yaml");
     fs::write(&file, objects.into_iter().collect::<Vec<_>>().join("\n---\n")).expect("written");
     let is_sample = photondb_sample::omits("all versions of Kubernetes but the oldest and the newest");
@@ -113,17 +140,51 @@ fn chart_fits_kubernetes() {
         ("restore.bucket=backups,restore.existingClaim=old", "restore.existingClaim and restore.bucket"),
         ("tls.certManager.kind=Secret", "/tls/certManager/kind"),
         ("tls.selfSigned=true,tls.existingSecret=tls", "tls.existingSecret and tls.selfSigned"),
+        ("tls.selfSigned=true,tls.internalHosts=false", "needs tls.hosts"),
     ] {
-        let output = render(helm, &[wrong]);
-        let error = String::from_utf8_lossy(&output.stderr).into_owned();
-        assert!(!output.status.success() && error.contains(named), "{wrong}: {error}");
+        let error = error(render(&[wrong]));
+        assert!(error.contains(named), "{wrong}: {error}");
     }
+}
+
+#[test]
+fn images_have_tags_or_digests() {
+    let digest = format!("sha256:{}", "0".repeat(64));
+    for (setting, image) in [
+        ("repository=host:5000/db", "host:5000/db:0.1.0"),
+        ("repository=host:5000/db:v7", "host:5000/db:v7"),
+        ("repository=db:7,image.tag=v8", "db:v8"),
+        ("repository=db@DIGEST", "db@DIGEST"),
+        ("repository=db,image.tag=v8,image.digest=DIGEST", "db:v8@DIGEST"),
+    ] {
+        let manifest = text(render(&[&format!("image.{setting}").replace("DIGEST", &digest)]));
+        assert!(manifest.contains(&format!("image: {image}\n").replace("DIGEST", &digest)), "{setting}");
+    }
+}
+
+#[test]
+fn versions_with_build_metadata_are_valid_labels_and_tags() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let destination = format!("--destination={}", folder.path().display());
+    text(offline(&["package", "--version=1.0.0+a", "--app-version=2.0.0+b", &destination], &chart(), &[]));
+    let manifest = text(offline(&["template", "db"], &folder.path().join("photondb-1.0.0+a.tgz"), &[]));
+    assert!(manifest.contains("photondb-1.0.0_a") && manifest.contains("image: photondb:2.0.0_b"));
+    assert!(!manifest.contains("0+"));
+}
+
+#[test]
+fn certificates_can_name_only_outside_hosts() {
+    let settings =
+        ["tls.certManager.issuer=public", "tls.hosts={db.example,192.0.2.1}", "tls.internalHosts=false"];
+    assert!(
+        text(render(&settings)).contains("dnsNames:\n    - db.example\n  ipAddresses:\n    - 192.0.2.1\n")
+    );
 }
 
 #[test]
 fn manifest_is_what_the_chart_creates() {
     let settings = ["auth.existingSecret=photondb-admin", "cluster.existingSecret=photondb-cluster"];
-    let rendered = text(render(helm(), &settings));
+    let rendered = text(render(&settings));
     let is_of_helm = |line: &&str| {
         ["# Source", "helm.sh/chart", "managed-by: Helm"].iter().any(|mark| line.contains(mark))
     };
