@@ -13,6 +13,8 @@
 //!
 //! For the metric `cosine`, the vector is first divided by its length.
 
+use std::borrow::Cow;
+
 use crate::input::{VectorError, check_components};
 use crate::limits::FLOAT_DIMENSIONS_MAX;
 use crate::metric::{Metric, unit};
@@ -26,6 +28,16 @@ const HEAD_BYTES: usize = 12;
 pub struct Coder {
     dimensions: usize,
     metric: Metric,
+}
+
+/// The floats in front of the signed bytes. Codes that consist of floats have only a square.
+#[derive(Clone, Copy)]
+pub(crate) struct Shape {
+    /// The difference between neighboring values of a component.
+    pub(crate) step: f64,
+    /// The square of the length without the mean.
+    pub(crate) square: f64,
+    pub(crate) mean: f64,
 }
 
 impl Coder {
@@ -48,7 +60,11 @@ impl Coder {
         }
     }
 
-    fn uses_floats(self) -> bool {
+    pub(crate) fn dimensions(self) -> usize {
+        self.dimensions
+    }
+
+    pub(crate) fn uses_floats(self) -> bool {
         self.dimensions <= FLOAT_DIMENSIONS_MAX
     }
 
@@ -63,27 +79,53 @@ impl Coder {
 
     /// Encodes a vector, unless the index cannot contain it.
     pub fn encode(self, vector: &[f64]) -> Result<Vec<u8>, VectorError> {
+        Ok(self.encode_prepared(&self.prepare(vector)?))
+    }
+
+    /// The vector that the codes stand for.
+    pub(crate) fn prepare(self, vector: &[f64]) -> Result<Cow<'_, [f64]>, VectorError> {
         if vector.len() != self.dimensions {
             return Err(VectorError::Dimensions { expected: self.dimensions, found: vector.len() });
         }
-        let normalized;
-        let vector = match self.metric {
-            Metric::Cosine => {
-                if let Some(value) = vector.iter().find(|value| !value.is_finite()) {
-                    return Err(VectorError::Component(*value));
-                }
-                normalized = unit(vector).ok_or(VectorError::Zero)?;
-                &normalized
-            }
-            Metric::L2 | Metric::Dot => {
-                check_components(vector)?;
-                vector
-            }
-        };
-        if self.uses_floats() {
-            return Ok(vector.iter().flat_map(|value| (*value as f32).to_le_bytes()).collect());
+        match self.metric {
+            Metric::Cosine => match vector.iter().find(|value| !value.is_finite()) {
+                Some(value) => Err(VectorError::Component(*value)),
+                None => unit(vector).map(Cow::Owned).ok_or(VectorError::Zero),
+            },
+            Metric::L2 | Metric::Dot => check_components(vector).map(|()| Cow::Borrowed(vector)),
         }
-        Ok(self.to_bytes(vector))
+    }
+
+    pub(crate) fn encode_prepared(self, vector: &[f64]) -> Vec<u8> {
+        if self.uses_floats() {
+            return vector.iter().flat_map(|value| (*value as f32).to_le_bytes()).collect();
+        }
+        self.to_bytes(vector)
+    }
+
+    /// The vector that codes describe, which is near the encoded one.
+    pub(crate) fn decode(self, codes: &[u8]) -> Vec<f64> {
+        if self.uses_floats() {
+            return codes
+                .as_chunks::<4>()
+                .0
+                .iter()
+                .map(|bytes| f64::from(f32::from_le_bytes(*bytes)))
+                .collect();
+        }
+        let Shape { step, mean, .. } = self.shape(codes);
+        let bytes = codes.iter().skip(HEAD_BYTES).take(self.dimensions);
+        bytes.map(|byte| step * f64::from(*byte as i8) + mean).collect()
+    }
+
+    /// The size and the precision of an encoded vector.
+    #[inline]
+    pub(crate) fn shape(self, codes: &[u8]) -> Shape {
+        let [step, square, mean] = match codes.first_chunk() {
+            Some(bytes) if !self.uses_floats() => head(bytes),
+            _ => [0.0, dot_floats(codes, codes), 0.0],
+        };
+        Shape { step: step.into(), square: square.into(), mean: mean.into() }
     }
 
     fn to_bytes(self, vector: &[f64]) -> Vec<u8> {
@@ -105,12 +147,13 @@ impl Coder {
     }
 
     /// Estimates the distance of two vectors from their codes. Estimates can only be compared with each
-    /// other; for the metric `l2` they are squares.
+    /// other. For `l2` and `cosine`, they are squares of the length of the difference: rounded vectors do not have
+    /// the length 1, so their dot product would favor the longer ones.
     pub fn estimate(self, a: &[u8], b: &[u8]) -> f32 {
         if self.uses_floats() {
             return match self.metric {
-                Metric::Cosine | Metric::Dot => -dot_floats(a, b),
-                Metric::L2 => squared_distance_floats(a, b),
+                Metric::Dot => -dot_floats(a, b),
+                Metric::Cosine | Metric::L2 => squared_distance_floats(a, b),
             };
         }
         let (Some((a_head, a)), Some((b_head, b))) =
@@ -122,7 +165,8 @@ impl Coder {
         let [b_scale, b_square, b_mean] = head(b_head);
         let dot = a_scale * b_scale * dot_bytes(a, b) as f32;
         match self.metric {
-            Metric::Cosine | Metric::Dot => -dot,
+            Metric::Dot => -dot,
+            Metric::Cosine => a_square + b_square - 2.0 * dot,
             Metric::L2 => {
                 let shift = a_mean - b_mean;
                 a_square + b_square - 2.0 * dot + self.dimensions as f32 * shift * shift
@@ -182,7 +226,7 @@ mod tests {
                 let (estimate, distance) =
                     (f64::from(coder.estimate(&codes.0, &codes.1)), metric.distance(&a, &b));
                 let (expected, size) = match metric {
-                    Metric::Cosine => (distance - 1.0, 1.0),
+                    Metric::Cosine => (2.0 * distance, 2.0),
                     Metric::Dot => (distance, dimensions as f64 / 12.0),
                     Metric::L2 => (distance * distance, dimensions as f64 / 6.0),
                 };

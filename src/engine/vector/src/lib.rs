@@ -1,6 +1,7 @@
 //! Vector indexes: documents are found by the distance of their vectors from that of a query.
 //!
-//! Distances are first estimated from compact codes. While an index is small, a search compares its query
+//! Distances are first estimated from compact codes, and then computed exactly until the bounds of the estimates
+//! exclude all other vectors. While an index is small, a search compares its query
 //! with the codes of all vectors. In a large index, it follows the links of graphs to the nearest vectors. A
 //! graph is built once from many vectors and then only read. It consists of blocks, which a search fetches
 //! one by one, so the page cache bounds the memory that an index needs.
@@ -17,6 +18,7 @@
 
 #![deny(missing_docs)]
 
+mod bounds;
 mod codes;
 mod graph;
 mod index;
@@ -27,7 +29,8 @@ mod simd;
 
 pub use codes::{Coder, stamp};
 pub use graph::{
-    Blocks, BuildCancelled, DamagedGraph, Found, GraphBlocks, GraphBuilder, GraphReader, Members, Section,
+    Blocks, BuildCancelled, DamagedGraph, Efforts, Found, GraphBlocks, GraphBuilder, GraphReader, Members,
+    Section,
 };
 pub use index::{UpkeepLimits, VectorMethod};
 pub use input::{VectorError, read_vector};

@@ -17,17 +17,20 @@ pub const ENTRIES_MAX: usize = 256;
 pub const BUILD_EFFORT: usize = 80;
 /// Number of links that a node has at least, if there are enough nodes near it.
 pub const LINKS_MIN: usize = 24;
-/// Number of nearest nodes that a search keeps while it follows the links of a graph, unless the query sets
-/// another `effort`.
+/// The default `effort` of a query: the number of nearest nodes that a search keeps while it follows the links of a
+/// graph. It is multiplied for graphs that were measured to need more.
 pub const SEARCH_EFFORT: usize = 150;
 /// Maximum `effort` of a query.
 pub const EFFORT_MAX: usize = 100_000;
-/// A search computes exact distances for one and a half times the requested number of results, and for this
-/// many more.
-pub const RERANKED_MIN: usize = 20;
-/// If a search has to consider at least one in this many nodes of a graph, it compares the query with all
-/// of them.
-pub const SCAN_FRACTION: usize = 5;
+/// The fraction of the ten nearest nodes that trial searches must find with the effort that is stored with a graph.
+pub const TRIAL_RECALL: f64 = 0.965;
+/// Number of trial searches of each kind.
+pub const TRIAL_QUERIES: usize = 150;
+/// A search considers a quarter more vectors than the requested number of results, and this many more.
+pub const SPARE_CANDIDATES: usize = 20;
+/// If a search has to keep more than one in this many nodes of a graph, comparing the query with all of them is faster
+/// than following links.
+pub const SCAN_FRACTION: usize = 20;
 /// If a filter accepts at most this many documents, the exact distances of all of them are computed.
 pub const CANDIDATES_EXACT_MIN: usize = 500;
 /// Maximum number of vectors in a graph.

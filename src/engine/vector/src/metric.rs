@@ -1,5 +1,10 @@
 //! Exact distances.
 
+/// Smaller cosine distances would lose most of their digits in the subtraction from 1.
+const COSINE_DISTANCE_MIN: f64 = 1e-6;
+/// A smaller sum of squares may have lost terms that are too small for a float.
+const SQUARE_MIN: f64 = 1e-280;
+
 /// How the distance of two vectors is measured.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub enum Metric {
@@ -40,20 +45,36 @@ impl Metric {
     pub fn distance(self, a: &[f64], b: &[f64]) -> f64 {
         match self {
             Self::Cosine => {
-                let squares = sum(a, a, |a, b| a * b) * sum(b, b, |a, b| a * b);
-                if squares.is_normal() {
-                    // Rounding can make the cosine slightly larger than 1.
-                    return (1.0 - sum(a, b, |a, b| a * b) / squares.sqrt()).max(0.0);
+                let (a_square, b_square) = (sum(a, a, |a, b| a * b), sum(b, b, |a, b| a * b));
+                let squares = a_square * b_square;
+                if squares.is_normal() && a_square.min(b_square) >= SQUARE_MIN {
+                    let distance = 1.0 - sum(a, b, |a, b| a * b) / squares.sqrt();
+                    if distance > COSINE_DISTANCE_MIN {
+                        return distance;
+                    }
                 }
                 match (unit(a), unit(b)) {
-                    (Some(a), Some(b)) => (1.0 - sum(&a, &b, |a, b| a * b)).max(0.0),
+                    (Some(a), Some(b)) => sum(&a, &b, |a, b| (a - b) * (a - b)) / 2.0,
                     _ => f64::NAN,
                 }
             }
-            Self::L2 => sum(a, b, |a, b| (a - b) * (a - b)).sqrt(),
+            Self::L2 => match sum(a, b, |a, b| (a - b) * (a - b)) {
+                square if square < SQUARE_MIN => {
+                    length(&a.iter().zip(b).map(|(a, b)| a - b).collect::<Vec<_>>())
+                }
+                square => square.sqrt(),
+            },
             // Adding zero turns -0 into 0.
             Self::Dot => 0.0 - sum(a, b, |a, b| a * b),
         }
+    }
+}
+
+/// The length of a vector, also if the squares of its components are too small for a float.
+pub(crate) fn length(vector: &[f64]) -> f64 {
+    match sum(vector, vector, |a, b| a * b) {
+        square if square < SQUARE_MIN => unit(vector).map_or(0.0, |unit| sum(vector, &unit, |a, b| a * b)),
+        square => square.sqrt(),
     }
 }
 
@@ -101,6 +122,12 @@ mod tests {
         let long: Vec<f64> = (0..21).map(f64::from).collect();
         assert_eq!(Metric::Dot.distance(&long, &long), -2870.0);
         assert!(Metric::Cosine.distance(&a, &[0.0; 3]).is_nan());
+    }
+
+    #[test]
+    fn very_small_differences_are_measured() {
+        assert!((Metric::L2.distance(&[3e-200, 0.0], &[0.0, 4e-200]) / 5e-200 - 1.0).abs() < 1e-15);
+        assert!((Metric::Cosine.distance(&[1.0, 0.0], &[1.0, 1e-10]) / 5e-21 - 1.0).abs() < 1e-15);
     }
 
     #[test]

@@ -9,18 +9,21 @@ use serde::{Serialize, Serializer};
 use thiserror::Error;
 
 use super::links::Links;
+use super::trial::{Efforts, Measurement};
 use super::{LIST_SHIFT, Section, VERSION, node_of, sortable, vector_shift};
 use crate::codes::Coder;
 use crate::limits::{BLOCK_BYTES, BUILD_EFFORT, ENTRIES_MAX};
 
 /// Memory that a node needs during a build besides its codes: its links twice, and the copies that
 /// `instant_distance` makes of the upper layers and of points.
-const NODE_BYTES: usize = 720;
+const NODE_BYTES: usize = 736;
 /// Number of distances after which a build checks whether it is still needed.
 const DISTANCES_PER_CHECK: u32 = 1 << 16;
 /// The priority of the thread that builds: 0 is normal, 19 the lowest.
 #[cfg(target_os = "linux")]
 const BUILD_NICENESS: i32 = 10;
+/// Number of the last bits of a distance that break ties.
+const RANDOM_BITS: u32 = 6;
 /// The seed of the random numbers, so that the same vectors result in the same graph.
 const SEED: u64 = 0x5eed;
 
@@ -53,12 +56,14 @@ pub struct GraphBlocks {
     /// The points in the order in which they are stored.
     order: Vec<u32>,
     entries: Vec<u32>,
+    efforts: Efforts,
 }
 
 /// A point of the graph.
 #[derive(Clone, Copy)]
 struct Node<'a> {
     codes: &'a [u8],
+    stamp: u64,
     build: &'a Build<'a>,
 }
 
@@ -79,7 +84,10 @@ impl Point for Node<'_> {
             // Only a panic can end a build of `instant_distance`. `run` catches it.
             resume_unwind(Box::new(BuildCancelled));
         }
-        build.coder.estimate(self.codes, other.codes)
+        // A link is only left out if another one is strictly nearer. Among equal estimates, each node would keep the
+        // most links, which takes many times as long. So the last bits are random.
+        let random = (self.stamp.wrapping_mul(other.stamp) >> (u64::BITS - RANDOM_BITS)) as u32;
+        f32::from_bits(build.coder.estimate(self.codes, other.codes).to_bits() ^ random)
     }
 }
 
@@ -159,11 +167,24 @@ impl GraphBuilder {
         if !should_continue() {
             return Err(BuildCancelled);
         }
-        Ok(GraphBlocks { builder: self, links, bridges, inputs, order, entries })
+        let graph = GraphBlocks {
+            builder: self,
+            links,
+            bridges,
+            inputs,
+            order,
+            entries,
+            efforts: Efforts::default(),
+        };
+        Ok(GraphBlocks {
+            efforts: Measurement::new(&graph, graph.builder.coder, should_continue).run()?,
+            ..graph
+        })
     }
 
     fn to_nodes<'a>(&'a self, build: &'a Build<'a>) -> Vec<Node<'a>> {
-        self.codes.chunks_exact(self.coder.code_bytes().max(1)).map(|codes| Node { codes, build }).collect()
+        let codes = self.codes.chunks_exact(self.coder.code_bytes().max(1));
+        codes.zip(&self.stamps).map(|(codes, stamp)| Node { codes, stamp: *stamp, build }).collect()
     }
 }
 
@@ -254,6 +275,24 @@ impl GraphBlocks {
         self.builder.is_empty()
     }
 
+    /// The efforts with which searches find nearly all of the nearest nodes, as measured with trial queries.
+    pub fn efforts(&self) -> Efforts {
+        self.efforts
+    }
+
+    pub(super) fn points(&self) -> u32 {
+        self.order.len() as u32
+    }
+
+    pub(super) fn entries(&self) -> &[u32] {
+        &self.entries
+    }
+
+    /// The points that a point links to.
+    pub(super) fn targets(&self, point: u32) -> impl Iterator<Item = u32> {
+        self.links.get(point).iter().chain(self.bridges.get(&point).into_iter().flatten()).copied()
+    }
+
     /// The keys of all vectors, with their stamps.
     pub fn members(&self) -> impl Iterator<Item = (u64, &[u8])> {
         (0..self.len()).map(|member| {
@@ -286,10 +325,11 @@ impl GraphBlocks {
             put(Section::Links, number as u32, self.links_of(points, &places))?;
         }
         self.write_members(&places, &mut put)?;
+        put(Section::Efforts, 0, self.efforts.encode())?;
         put(Section::Head, 0, self.head(&places))
     }
 
-    fn codes(&self, point: u32) -> &[u8] {
+    pub(super) fn codes(&self, point: u32) -> &[u8] {
         let length = self.builder.coder.code_bytes();
         &self.builder.codes[self.inputs[point as usize] as usize * length..][..length]
     }
@@ -297,9 +337,7 @@ impl GraphBlocks {
     fn links_of(&self, points: &[u32], places: &[u32]) -> Vec<u8> {
         let (mut ends, mut targets) = (vec![0u32], Vec::new());
         for point in points {
-            let bridges = self.bridges.get(point).map_or(&[][..], Vec::as_slice);
-            targets
-                .extend(self.links.get(*point).iter().chain(bridges).map(|target| places[*target as usize]));
+            targets.extend(self.targets(*point).map(|target| places[target as usize]));
             ends.push(targets.len() as u32);
         }
         ends.resize((1 << LIST_SHIFT) + 1, targets.len() as u32);

@@ -9,18 +9,22 @@
 //! | vectors | as many as fit, a power of two | their codes |
 //! | links | 512 | 513 offsets in the list of links (4 bytes each), then the links (4 each) |
 //! | members | 512 | 513 offsets from the end of the offsets (4 bytes each), then for each node: its stamp (8), and for each vector the length of its key (2) and the key |
+//! | efforts | all | the effort for usual queries (4 bytes) and for remote ones (4), and the float that divides them (4). A graph without them is built again |
 
 mod build;
 mod links;
 mod read;
+mod trial;
+mod walk;
 
 use bytes::Bytes;
 use thiserror::Error;
 
 pub use self::build::{BuildCancelled, GraphBlocks, GraphBuilder};
 pub use self::read::{Found, GraphReader, Members};
+pub use self::trial::Efforts;
 use crate::codes::Coder;
-use crate::limits::BLOCK_BYTES;
+use crate::limits::{BLOCK_BYTES, SCAN_FRACTION, SEARCH_EFFORT};
 
 /// The version of the format.
 const VERSION: u8 = 1;
@@ -38,6 +42,8 @@ pub enum Section {
     Links = 2,
     /// The keys of vectors.
     Members = 3,
+    /// The result of [`GraphBlocks::efforts`], in one block.
+    Efforts = 4,
 }
 
 /// Fetches the blocks of a graph.
@@ -51,6 +57,11 @@ pub trait Blocks {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[error("a graph of a vector index has another format or is damaged")]
 pub struct DamagedGraph;
+
+/// The highest effort with which a search follows the links of a graph. Beyond it, it reads all nodes.
+pub(crate) fn walk_effort_max(nodes: usize) -> usize {
+    (nodes / SCAN_FRACTION).max(SEARCH_EFFORT)
+}
 
 /// Number of vectors in a block, as a power of two.
 fn vector_shift(coder: Coder) -> u32 {

@@ -1,17 +1,12 @@
 //! Searching graphs.
 
-use std::cmp::Reverse;
-use std::collections::BinaryHeap;
-
 use bytes::{Buf, Bytes};
 
+use super::walk::{Nodes, walk};
 use super::{
-    Blocks, DamagedGraph, LIST_SHIFT, Section, VERSION, estimate_of, node_of, sortable, vector_shift,
+    Blocks, DamagedGraph, Efforts, LIST_SHIFT, Section, VERSION, estimate_of, node_of, vector_shift,
 };
 use crate::codes::Coder;
-
-/// Number of entry points at which a search starts.
-const STARTS: usize = 4;
 
 /// A node that a search has found.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -150,102 +145,53 @@ impl<'a> GraphReader<'a> {
         Ok(Members { stamp, keys })
     }
 
+    /// The one of the graph's efforts that applies to a query, given its codes.
+    pub fn effort_for(&self, efforts: Efforts, query: &[u8]) -> usize {
+        efforts.of(self, self.coder, query)
+    }
+
     /// Follows the links to the nodes nearest to a query, given its codes. Returns `effort` nodes, or all
     /// if there are fewer, the nearest first. The first of them are very probably the nearest of all; a
     /// higher effort makes that more probable.
     pub fn walk(&mut self, query: &[u8], effort: usize) -> Result<Vec<Found>, DamagedGraph> {
-        let mut visited = vec![0u64; self.nodes.div_ceil(64) as usize];
-        let mut visit = |node: u32| {
-            let (word, bit) = ((node / 64) as usize, 1 << (node % 64));
-            visited.get_mut(word).is_some_and(|word| std::mem::replace(word, *word | bit) & bit == 0)
-        };
-        let mut found = BinaryHeap::with_capacity(effort.min(self.nodes as usize) + 1);
-        let mut open = BinaryHeap::new();
-        let mut fresh = Vec::new();
-        for start in self.starts(query) {
-            if visit(node_of(start)) {
-                found.push(start);
-                open.push(Reverse(start));
-            }
-        }
-        while let Some(Reverse(next)) = open.pop() {
-            if found.len() >= effort && found.peek().is_some_and(|furthest| next > *furthest) {
-                break;
-            }
-            let links = self.links.list(self.blocks, node_of(next), 4)?;
-            fresh.clear();
-            fresh.extend(
-                links
-                    .as_chunks::<4>()
-                    .0
-                    .iter()
-                    .map(|target| u32::from_le_bytes(*target))
-                    .filter(|target| visit(*target)),
-            );
-            // Touch all codes first, so that the processor loads them in parallel instead of waiting for
-            // one after the other.
-            let mut touched = 0;
-            for target in &fresh {
-                touched ^= self.codes(*target)?.first().copied().unwrap_or_default();
-            }
-            std::hint::black_box(touched);
-            for target in fresh.iter().copied() {
-                let coder = self.coder;
-                let candidate = sortable(coder.estimate(query, self.codes(target)?), target);
-                if found.len() < effort {
-                    found.push(candidate);
-                    open.push(Reverse(candidate));
-                } else if let Some(mut furthest) = found.peek_mut()
-                    && candidate < *furthest
-                {
-                    *furthest = candidate;
-                    open.push(Reverse(candidate));
-                }
-            }
-        }
-        let mut found = to_found(found);
-        found.truncate(effort);
-        Ok(found)
+        let found = walk(self, self.coder, query, effort)?.into_iter();
+        Ok(found.map(|number| Found { node: node_of(number), estimate: estimate_of(number) }).collect())
     }
 
-    /// The nearest entry points.
-    fn starts(&self, query: &[u8]) -> Vec<u64> {
-        let codes = self.entry_codes.chunks_exact(self.coder.code_bytes().max(1));
-        let entries = self.entries.as_chunks::<4>().0.iter().zip(codes);
-        let start = |(node, codes): (&[u8; 4], &[u8])| {
-            sortable(self.coder.estimate(query, codes), u32::from_le_bytes(*node))
-        };
-        let mut starts: Vec<u64> = entries.map(start).collect();
-        if starts.len() > STARTS {
-            starts.select_nth_unstable(STARTS);
-            starts.truncate(STARTS);
-        }
-        starts
-    }
-
-    /// Compares a query with all nodes, and returns the `count` nearest ones, the nearest first.
-    pub fn scan(&mut self, query: &[u8], count: usize) -> Result<Vec<Found>, DamagedGraph> {
-        let mut found = BinaryHeap::with_capacity(count.min(self.nodes as usize) + 1);
+    /// Passes all nodes with their codes to `visit`, and keeps only one block at a time.
+    pub fn scan(&mut self, mut visit: impl FnMut(u32, &[u8])) -> Result<(), DamagedGraph> {
         for node in 0..self.nodes {
             let is_first_of_block = node.trailing_zeros() >= self.vector_shift;
             if let Some(previous) = (node >> self.vector_shift).checked_sub(1).filter(|_| is_first_of_block) {
                 self.vectors.blocks[previous as usize] = None;
             }
-            let coder = self.coder;
-            let candidate = sortable(coder.estimate(query, self.codes(node)?), node);
-            if found.len() < count {
-                found.push(candidate);
-            } else if let Some(mut furthest) = found.peek_mut()
-                && candidate < *furthest
-            {
-                *furthest = candidate;
-            }
+            visit(node, self.codes(node)?);
         }
-        Ok(to_found(found))
+        Ok(())
     }
 }
 
-fn to_found(found: BinaryHeap<u64>) -> Vec<Found> {
-    let found = found.into_sorted_vec().into_iter();
-    found.map(|number| Found { node: node_of(number), estimate: estimate_of(number) }).collect()
+impl Nodes for GraphReader<'_> {
+    type Error = DamagedGraph;
+
+    fn count(&self) -> u32 {
+        self.nodes
+    }
+
+    fn entries(&self) -> impl Iterator<Item = (u32, &[u8])> {
+        let nodes = self.entries.as_chunks::<4>().0.iter().map(|node| u32::from_le_bytes(*node));
+        nodes.zip(self.entry_codes.chunks_exact(self.coder.code_bytes().max(1)))
+    }
+
+    #[inline]
+    fn codes(&mut self, node: u32) -> Result<&[u8], DamagedGraph> {
+        GraphReader::codes(self, node)
+    }
+
+    #[inline]
+    fn links(&mut self, node: u32, visit: impl FnMut(u32)) -> Result<(), DamagedGraph> {
+        let links = self.links.list(self.blocks, node, 4)?;
+        links.as_chunks::<4>().0.iter().map(|target| u32::from_le_bytes(*target)).for_each(visit);
+        Ok(())
+    }
 }

@@ -9,6 +9,7 @@ use photondb_table::{
 use super::search::{Query, nearest};
 use super::upkeep::{self, UpkeepLimits};
 use super::{keys, search};
+use crate::bounds::EncodedQuery;
 use crate::codes::{Coder, stamp};
 use crate::input::{VectorError, read_vector};
 use crate::limits::{DIMENSIONS_MAX, EFFORT_MAX, SEARCH_EFFORT};
@@ -71,12 +72,12 @@ impl VectorMethod {
         };
         let refused = |error: VectorError| search::refused(error.to_string());
         let vector = read_vector(&vector).map_err(refused)?;
-        let codes = self.coder.encode(&vector).map_err(refused)?;
+        let encoded = EncodedQuery::new(self.coder, &vector).map_err(refused)?;
         let effort = match effort {
             None => SEARCH_EFFORT,
             Some(effort) => whole_number(&effort, EFFORT, EFFORT_MAX).map_err(search::refused)?,
         };
-        Ok(Query { vector, codes, effort })
+        Ok(Query { vector, encoded, effort })
     }
 }
 

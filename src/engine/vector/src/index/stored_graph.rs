@@ -7,7 +7,7 @@ use photondb_table::{IndexReader, RowError, TableError};
 
 use super::keys;
 use crate::codes::Coder;
-use crate::graph::{Blocks, DamagedGraph, GraphReader, Section};
+use crate::graph::{Blocks, DamagedGraph, Efforts, GraphReader, Section};
 
 /// Fetches the blocks of a graph from its index, through the page cache.
 pub(super) struct StoredGraph<'a> {
@@ -32,6 +32,12 @@ impl<'a> StoredGraph<'a> {
 
     pub(super) fn open(&self, coder: Coder) -> Result<GraphReader<'_>, TableError> {
         GraphReader::open(coder, self.head.clone(), self).map_err(|error| self.failure(error))
+    }
+
+    /// The efforts that the graph needs, if they were measured.
+    pub(super) fn efforts(&self) -> Result<Option<Efforts>, TableError> {
+        let block = self.index.get(&keys::block(self.number, Section::Efforts, 0), &[])?;
+        Ok(block.and_then(|block| Efforts::decode(&block)))
     }
 
     /// The reason why a search has failed.

@@ -34,7 +34,8 @@ impl Default for UpkeepLimits {
     }
 }
 
-/// Whether there are many vectors outside of graphs, or many in graphs that are out of date.
+/// Whether there are many vectors outside of graphs, many in graphs that are out of date, or a graph whose efforts are
+/// unknown.
 pub(super) fn is_needed(
     coder: Coder,
     limits: UpkeepLimits,
@@ -46,6 +47,9 @@ pub(super) fn is_needed(
     }
     let mut total = 0;
     for graph in StoredGraph::all(index)? {
+        if graph.efforts()?.is_none() {
+            return Ok(true);
+        }
         total += u64::from(graph.open(coder)?.vectors());
     }
     let live = index.count(&keys::documents())?.saturating_sub(recent);
@@ -63,6 +67,7 @@ struct OldGraph {
     total: u64,
     /// Number of vectors that documents still have.
     live: u64,
+    is_measured: bool,
 }
 
 /// Builds one graph from vectors outside of graphs, and from graphs that are small or out of date. Returns
@@ -85,7 +90,7 @@ pub(super) fn run(coder: Coder, limits: UpkeepLimits, index: &IndexUpkeep<'_>) -
             // Small graphs are only merged into one of at least twice their size, so vectors move rarely.
             let is_small = old.live <= size;
             let fits = size + old.live <= vectors_max as u64 || size == 0;
-            if fits && (is_small || is_out_of_date(old.total, old.live)) {
+            if fits && (is_small || !old.is_measured || is_out_of_date(old.total, old.live)) {
                 add_graph(coder, reader, old.number, &mut builder)?;
                 replaced.push(old.number);
             }
@@ -137,6 +142,7 @@ fn old_graphs(
             number: stored.number,
             total: u64::from(stored.open(coder)?.vectors()),
             live,
+            is_measured: stored.efforts()?.is_some(),
         });
         if !index.should_continue() {
             break;

@@ -3,9 +3,10 @@
 use std::collections::{HashMap, HashSet};
 
 use bytes::Bytes;
-use photondb_vector::limits::SEARCH_EFFORT;
+use photondb_vector::limits::{EFFORT_MAX, SEARCH_EFFORT};
 use photondb_vector::{
-    Blocks, BuildCancelled, Coder, DamagedGraph, GraphBuilder, GraphReader, Metric, Section, stamp,
+    Blocks, BuildCancelled, Coder, DamagedGraph, GraphBlocks, GraphBuilder, GraphReader, Metric, Section,
+    stamp,
 };
 
 struct Memory(HashMap<(Section, u32), Bytes>);
@@ -40,13 +41,12 @@ impl Random {
 }
 
 fn build(coder: Coder, vectors: &[Vec<f64>]) -> Memory {
-    let mut builder = GraphBuilder::new(coder);
-    for (key, vector) in vectors.iter().enumerate() {
-        let codes = coder.encode(vector).unwrap();
-        builder.add(stamp(&codes), &codes, &(key as u32).to_be_bytes());
-    }
-    let graph = builder.build(&|| true).unwrap();
+    let graph = builder_of(coder, vectors).build(&|| true).unwrap();
     assert_eq!(graph.members().count(), vectors.len());
+    blocks_of(&graph)
+}
+
+fn blocks_of(graph: &GraphBlocks) -> Memory {
     let mut blocks = HashMap::new();
     graph
         .write(|section, number, block| {
@@ -113,6 +113,33 @@ fn graphs_find_the_nearest_in_clusters() {
     }
 }
 
+fn builder_of(coder: Coder, vectors: &[Vec<f64>]) -> GraphBuilder {
+    let mut builder = GraphBuilder::new(coder);
+    for (key, vector) in vectors.iter().enumerate() {
+        let codes = coder.encode(vector).unwrap();
+        builder.add(stamp(&codes), &codes, &(key as u32).to_be_bytes());
+    }
+    builder
+}
+
+#[test]
+fn only_queries_that_links_would_mislead_get_a_higher_effort() {
+    let mut random = Random(23);
+    // Of different lengths, on one side of the origin.
+    let mut shifted = || {
+        let length = random.number().exp();
+        random.vector(16).iter().map(|value| (3.0 + value) * length).collect::<Vec<_>>()
+    };
+    let vectors: Vec<_> = (0..3000).map(|_| shifted()).collect();
+    let (usual, opposite) = (shifted(), shifted().iter().map(|value| -value).collect::<Vec<_>>());
+    let coder = Coder::new(16, Metric::Dot);
+    let built = builder_of(coder, &vectors).build(&|| true).unwrap();
+    let blocks = blocks_of(&built);
+    let graph = GraphReader::open(coder, blocks.head(), &blocks).unwrap();
+    let effort = |query: &[f64]| graph.effort_for(built.efforts(), &coder.encode(query).unwrap());
+    assert_eq!((effort(&usual), effort(&opposite)), (SEARCH_EFFORT, EFFORT_MAX));
+}
+
 #[test]
 fn every_vector_can_be_found() {
     let mut random = Random(13);
@@ -128,14 +155,13 @@ fn every_vector_can_be_found() {
     let mut graph = GraphReader::open(coder, blocks.head(), &blocks).unwrap();
     let all = graph.nodes() as usize;
     assert!(all <= 2101, "equal vectors are one node, but there are {all}");
-    for found in [graph.walk(&query, all).unwrap(), graph.scan(&query, all).unwrap()] {
-        assert!(found.is_sorted_by(|a, b| a.estimate <= b.estimate));
-        let nodes: Vec<u32> = found.iter().map(|found| found.node).collect();
-        let mut keys = keys(&mut graph, &nodes);
-        assert_eq!(keys[0], 12_050);
-        keys.sort_unstable();
-        assert!(keys.into_iter().eq(0..vectors.len()));
-    }
+    let found = graph.walk(&query, all).unwrap();
+    assert!(found.is_sorted_by(|a, b| a.estimate <= b.estimate));
+    let nodes: Vec<u32> = found.iter().map(|found| found.node).collect();
+    let mut keys = keys(&mut graph, &nodes);
+    assert_eq!(keys[0], 12_050);
+    keys.sort_unstable();
+    assert!(keys.into_iter().eq(0..vectors.len()));
     assert_eq!(graph.walk(&query, 7).unwrap().len(), 7);
 }
 

@@ -1,6 +1,7 @@
 //! The integration tests of `photondb-exec`.
 
 mod accumulators;
+mod awkward_vectors;
 mod classes;
 mod control;
 mod endless;

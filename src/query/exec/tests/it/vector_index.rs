@@ -151,6 +151,30 @@ fn wrong_searches_and_options_are_explained() {
 }
 
 #[test]
+fn conditions_of_an_index_belong_inside_of_its_object() {
+    let (_, executor) = with_functions(functions());
+    let inside = "d => ({vector: r.branch(d('public'), d('v'), null), dimensions: 1})";
+    let outside = "d => r.branch(d('public'), {vector: d('v'), dimensions: 1}, null)";
+    texts(
+        &executor,
+        &[
+            ("r.tableCreate('t')('tables_created')", "1"),
+            (
+                "r.table('t').insert([{id: 1, v: [1], public: true}, {id: 2, v: [1], public: false}])('inserted')",
+                "2",
+            ),
+            (&format!("r.table('t').indexCreate('inside', {inside})('created')"), "1"),
+            (&format!("r.table('t').indexCreate('outside', {outside})('created')"), "1"),
+            (
+                "r.table('t').indexWait('inside', 'outside').map(status => status('kind').default(null))",
+                r#"["vector",null]"#,
+            ),
+            ("r.table('t').getNearest([1], {index: 'inside'})('doc')('id')", "[1]"),
+        ],
+    );
+}
+
+#[test]
 fn equal_vectors_are_all_found() {
     let (engine, executor) = with_functions(functions());
     texts(
