@@ -58,6 +58,9 @@ def vector_examples():
     show(r.distance([255, 200, 0], [255, 215, 0], unit="l2"))
     query = {"vector": [255, 200, 0], "where": lambda color: color["id"] != "gold", "effort": 200}
     show(colors.get_nearest(query, index="look", max_results=2)["doc"]["id"])
+    show(colors.get_nearest([255, 200, 0], index="look", max_dist=50)["doc"]["id"])
+    query = {"vector": [255, 200, 0], "group": lambda color: color["rgb"][0]}
+    show(colors.get_nearest(query, index="look")["doc"]["id"])
     show(colors.index_create("names", lambda color: {"text": color["id"]})["created"])
     show(colors.index_wait("names")["ready"])
     query = {"text": "blue", "vector": [0, 0, 130]}

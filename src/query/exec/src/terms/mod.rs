@@ -23,6 +23,7 @@ pub(crate) mod nearest;
 pub(crate) mod object;
 pub(crate) mod order;
 pub(crate) mod random;
+mod ranking;
 pub(crate) mod script;
 pub(crate) mod search;
 mod series;

@@ -3,7 +3,6 @@
 
 use std::sync::Arc;
 
-use hashbrown::HashMap;
 use photondb_base::{IndexId, IndexKind};
 use photondb_datum::{Datum, Object, ObjectBuilder, Text};
 use photondb_plan::Operation;
@@ -19,12 +18,12 @@ use crate::environment::Environment;
 use crate::error::{EvalError, Result};
 use crate::evaluate::{self, Invocation};
 use crate::explain::unknown_value;
-use crate::function::Function;
-use crate::memory::{Purpose, Reservation};
+use crate::function::{Function, Shortcut};
 use crate::sequence::{
     FilterDefault, INNER_BUDGET, IndexRef, RowRef, Sequence, Source, Stage, TableRead, TableSource, keeps,
 };
 use crate::tables::{Read, TableHandle};
+use crate::terms::ranking::{ADDED_RANKS, DISTANCE, DOCUMENT, Ranking, combined};
 use crate::terms::{geometry, table};
 use crate::value::{Kind, Value, wrong_type};
 
@@ -34,19 +33,13 @@ const RESULTS_MAX: i64 = 100;
 const INDEXES_MAX: usize = 8;
 /// The field of a query with the condition that documents must fulfil.
 const WHERE: &str = "where";
+/// The field of a query with the function that returns the group of a document.
+const GROUP: &str = "group";
 /// The programs of a search in their byte form.
 const DESCRIBED_ROWS: u8 = 0;
 const CONDITION: u8 = 1;
-/// The field of a match with its distance.
-const DISTANCE: &str = "dist";
-/// The field of a match with its score.
-const SCORE: &str = "score";
-
-/// A match contributes the reciprocal of its rank and this number to the combined score. The larger
-/// the number, the more does a document gain from being found by several indexes.
-const RANK_OFFSET: f64 = 60.0;
-/// Number of matches of each index, for each combined result.
-const MATCHES_PER_RESULT: usize = 4;
+/// A search for groups asks for this many matches for each result, and for this many times more until it has enough.
+const MATCHES_PER_GROUP: usize = 4;
 
 /// Reads the option `max_results`. Returns at most one more than the array limit, so that too many
 /// results are noticed.
@@ -138,11 +131,18 @@ struct SearchedIndex {
     method: Arc<dyn IndexMethod>,
 }
 
+/// The fields of a query object that can contain functions.
+#[derive(Default)]
+struct QueryFunctions {
+    condition: Option<Arc<Function>>,
+    group: Option<Arc<Function>>,
+}
+
 struct Search {
     read: TableRead,
     indexes: Vec<SearchedIndex>,
     query: Datum,
-    condition: Option<Arc<Function>>,
+    functions: QueryFunctions,
     results_max: usize,
     distance_max: Option<f64>,
 }
@@ -157,14 +157,14 @@ impl Search {
         }
         let indexes =
             names.iter().map(|name| searched_index(call, &read, name)).collect::<Result<Vec<_>>>()?;
-        let (query, condition) = query_and_condition(call)?;
+        let (query, functions) = query_and_functions(call)?;
         check_fields(&indexes, &query).map_err(|error| error.at(call.site))?;
         let results_max = results_max(call)?;
         let distance_max = call.option("max_dist")?.map(Value::into_number).transpose()?;
         if distance_max.is_some() && !indexes.iter().any(|index| index.method.has_distances()) {
             return Err(EvalError::logic("`max_dist` can only be used with an index that has distances."));
         }
-        Ok(Self { read, indexes, query, condition, results_max, distance_max })
+        Ok(Self { read, indexes, query, functions, results_max, distance_max })
     }
 
     fn run(self, call: &Invocation<'_>) -> Result<Value> {
@@ -178,22 +178,19 @@ impl Search {
             return call.answer(Datum::array([unknown_value()]));
         }
         let candidates = self.candidates(call)?;
-        let mut memory = Reservation::new(Purpose::Rows);
+        let is_read_again = self.indexes.len() > 1 || self.functions.group.is_some();
+        let snapshot = is_read_again.then(|| table.snapshot()).transpose()?;
+        let rank = |index, query, depth| {
+            let op = self.operation(env, index, query, candidates.clone());
+            self.ranking(env, &table, op, snapshot.as_ref(), depth)
+        };
         let rows = match self.indexes.as_slice() {
-            [index] => {
-                let op = self.operation(env, index, self.query.clone(), self.results_max, candidates);
-                self.matches(env, &table, op, None, &mut memory)?
-            }
+            [index] => rank(index, self.query.clone(), 0)?.into_results(),
             indexes => {
-                let snapshot = table.snapshot()?;
-                let matches_max = self.results_max.saturating_mul(MATCHES_PER_RESULT);
-                let mut lists = Vec::with_capacity(indexes.len());
-                for index in indexes {
-                    let query = part_of_query(&self.query, index.method.query_fields());
-                    let op = self.operation(env, index, query, matches_max, candidates.clone());
-                    lists.push(self.matches(env, &table, op, Some(snapshot.clone()), &mut memory)?);
-                }
-                combined(lists, &self.read.table.primary_key, self.results_max)
+                let rankings = indexes.iter().map(|index| {
+                    rank(index, part_of_query(&self.query, index.method.query_fields()), ADDED_RANKS)
+                });
+                combined(rankings.collect::<Result<_>>()?, &self.read.table.primary_key, self.results_max)
             }
         };
         call.answer(env.array(rows)?)
@@ -201,7 +198,7 @@ impl Search {
 
     /// The documents that can fulfil the condition, if another index finds few enough.
     fn candidates(&self, call: &Invocation<'_>) -> Result<Option<Arc<[bytes::Bytes]>>> {
-        let Some(predicate) = &self.condition else { return Ok(None) };
+        let Some(predicate) = &self.functions.condition else { return Ok(None) };
         let filter = Stage::Filter { predicate: Arc::clone(predicate), default: FilterDefault::Skip };
         let mut sequence = Sequence::table(self.read.clone(), call.site).with(filter);
         sequence.plan(call.env, None)?;
@@ -219,24 +216,44 @@ impl Search {
         env: &Arc<Environment>,
         index: &SearchedIndex,
         query: Datum,
-        matches_max: usize,
         candidates: Option<Arc<[bytes::Bytes]>>,
     ) -> NearestOp {
-        let filter = self.condition.as_ref().map(|predicate| -> Arc<dyn Program> {
+        let filter = self.functions.condition.as_ref().map(|predicate| -> Arc<dyn Program> {
             Arc::new(Condition { env: Arc::clone(env), predicate: Arc::clone(predicate) })
         });
-        NearestOp { index: index.id, query, matches_max, filter, candidates }
+        NearestOp { index: index.id, query, matches_max: self.results_max, filter, candidates }
     }
 
-    /// The matches in one index, the best first: the document and what the index reports about it.
-    fn matches(
+    /// The matches in one index that can be results, including the first `depth`.
+    fn ranking(
+        &self,
+        env: &Arc<Environment>,
+        table: &TableHandle<'_, Read>,
+        mut op: NearestOp,
+        snapshot: Option<&ReadSnapshot>,
+        depth: usize,
+    ) -> Result<Ranking<'_>> {
+        let group = self.functions.group.as_deref();
+        loop {
+            let factor = if group.is_some() { MATCHES_PER_GROUP } else { 1 };
+            op.matches_max = op.matches_max.saturating_mul(factor).max(depth);
+            let mut ranking = Ranking::new(group, self.results_max, depth);
+            self.read_matches(env, table, op.clone(), snapshot.cloned(), &mut ranking)?;
+            if ranking.is_complete() || ranking.offered() < op.matches_max {
+                return Ok(ranking);
+            }
+        }
+    }
+
+    /// Offers the matches of an index to a ranking, the best first, as long as it needs any.
+    fn read_matches(
         &self,
         env: &Arc<Environment>,
         table: &TableHandle<'_, Read>,
         op: NearestOp,
         snapshot: Option<ReadSnapshot>,
-        memory: &mut Reservation,
-    ) -> Result<Vec<Datum>> {
+        ranking: &mut Ranking<'_>,
+    ) -> Result<()> {
         let op = ReadOp {
             table: self.read.table.id,
             source: ReadSource::Nearest(op),
@@ -247,22 +264,22 @@ impl Search {
             index_values: true,
         };
         let mut stream = env.task("Perform search on shard.", || table.read(op))?;
-        let (mut rows, mut batch) = (Vec::new(), Vec::new());
+        let is_too_far = |row: &Datum| {
+            self.distance_max
+                .is_some_and(|max| matches!(row.get(DISTANCE), Some(Datum::Number(found)) if found > max))
+        };
+        let mut batch = Vec::new();
         loop {
             env.check_cancelled()?;
             let more = stream.next_batch(INNER_BUDGET, &mut batch)?;
             for row in batch.drain(..) {
-                if let Some(distance_max) = self.distance_max
-                    && let Some(Datum::Number(distance)) = row.get(DISTANCE)
-                    && distance > distance_max
-                {
-                    return Ok(rows);
+                if ranking.is_complete() || is_too_far(&row) {
+                    return Ok(());
                 }
-                memory.grow(&env.memory, size_of::<Datum>() + row.memory_bytes())?;
-                rows.push(row);
+                ranking.offer(env, row)?;
             }
             if !more {
-                return Ok(rows);
+                return Ok(());
             }
         }
     }
@@ -278,42 +295,57 @@ fn searched_index(call: &Invocation<'_>, read: &TableRead, name: &Text) -> Resul
     Ok(SearchedIndex { name: name.clone(), id: found.id, kind, method })
 }
 
-/// The query for the indexes, and the condition in its field `where`. The field can contain a function,
-/// which no value can. So it is read from the object literal.
-fn query_and_condition(call: &Invocation<'_>) -> Result<(Datum, Option<Arc<Function>>)> {
-    let condition = |value: Value| {
+impl QueryFunctions {
+    const FIELDS: [&'static str; 2] = [WHERE, GROUP];
+
+    /// Takes the value of one of the [`FIELDS`](Self::FIELDS).
+    fn set(&mut self, env: &Arc<Environment>, name: &str, value: Value) -> Result<()> {
         let site = value.site;
-        match value.kind {
-            Kind::Function(_) | Kind::Datum(Datum::Object(_)) => Function::predicate(call.env, value, site),
-            _ => Err(EvalError::logic("`where` must be a function or an object, as in `filter`.").at(site)),
+        let refused = |message| Err(EvalError::logic(message).at(site));
+        match (name, &value.kind) {
+            (WHERE, Kind::Function(_) | Kind::Datum(Datum::Object(_))) => {
+                self.condition = Some(Function::predicate(env, value, site)?);
+            }
+            (WHERE, _) => return refused("`where` must be a function or an object, as in `filter`."),
+            (_, Kind::Function(_) | Kind::Datum(Datum::String(_))) => {
+                self.group = Some(Function::from_value(value, Shortcut::Field)?);
+            }
+            _ => return refused("`group` must be a function or the name of a field."),
         }
-    };
+        Ok(())
+    }
+}
+
+/// The query for the indexes, and its fields that can contain functions, which no value can. So they are read from the
+/// object literal.
+fn query_and_functions(call: &Invocation<'_>) -> Result<(Datum, QueryFunctions)> {
+    let mut functions = QueryFunctions::default();
     let expression = call.expression(1)?;
     if let Operation::Call(literal) = &expression.operation
         && literal.term == TermType::MakeObj
     {
-        let (mut query, mut found) = (ObjectBuilder::new(), None);
+        let mut query = ObjectBuilder::new();
         for (name, value) in &literal.options {
-            if name.as_str() == WHERE {
-                found = Some(condition(evaluate::value(call.env, value, call.frame)?)?);
+            if QueryFunctions::FIELDS.contains(&name.as_str()) {
+                functions.set(call.env, name, evaluate::value(call.env, value, call.frame)?)?;
             } else {
                 query.insert(name.clone(), evaluate::datum(call.env, value, call.frame)?);
             }
         }
-        return Ok((Datum::Object(query.build()), found));
+        return Ok((Datum::Object(query.build()), functions));
     }
     let value = call.value(1)?;
     let site = value.site;
-    match value.into_datum()? {
-        Datum::Object(query) => match query.get(WHERE) {
-            None => Ok((Datum::Object(query), None)),
-            Some(pattern) => {
-                let query = Datum::Object(query.without(WHERE));
-                Ok((query, Some(condition(Value::datum(pattern, site))?)))
-            }
-        },
-        other => Ok((other, None)),
+    let mut query = value.into_datum()?;
+    for name in QueryFunctions::FIELDS {
+        if let Datum::Object(fields) = &mut query
+            && let Some(value) = fields.get(name)
+        {
+            functions.set(call.env, name, Value::datum(value, site))?;
+            *fields = std::mem::take(fields).without(name);
+        }
     }
+    Ok((query, functions))
 }
 
 /// Checks that each field of a query object is read by one of the indexes, and that each index has the
@@ -339,7 +371,7 @@ fn check_fields(indexes: &[SearchedIndex], query: &Datum) -> Result<()> {
         indexes.iter().flat_map(|index| index.method.query_fields()).copied().collect();
     for (name, _) in query.iter() {
         if !known.contains(&name.as_str()) {
-            known.push(WHERE);
+            known.extend(QueryFunctions::FIELDS);
             known.sort_unstable();
             known.dedup();
             let known = known.join("`, `");
@@ -359,37 +391,6 @@ fn check_fields(indexes: &[SearchedIndex], query: &Datum) -> Result<()> {
 fn part_of_query(query: &Datum, fields: &[&str]) -> Datum {
     let fields = fields.iter().filter_map(|name| Some((*name, query.get(name)?)));
     Datum::object(fields)
-}
-
-/// Combines matches by reciprocal rank fusion, which compares only ranks: the scores of different
-/// indexes have no common scale.
-fn combined(lists: Vec<Vec<Datum>>, primary_key: &Text, results_max: usize) -> Vec<Datum> {
-    let mut results: HashMap<Datum, (f64, Object)> = HashMap::new();
-    for list in lists {
-        for (position, row) in list.into_iter().enumerate() {
-            let Datum::Object(row) = row else { continue };
-            let key = row.get("doc").and_then(|document| document.get(primary_key)).unwrap_or(Datum::Null);
-            let gain = 1.0 / (RANK_OFFSET + 1.0 + position as f64);
-            let row = row.without(SCORE).without(DISTANCE);
-            let result = results.entry(key).or_insert_with(|| (0.0, row.clone()));
-            result.0 += gain;
-            for (name, value) in row.iter() {
-                if result.1.get(&name).is_none() {
-                    result.1 = result.1.clone().with(name, value);
-                }
-            }
-        }
-    }
-    let mut results: Vec<_> = results.into_iter().collect();
-    let order = |(left_key, left): &(Datum, (f64, Object)), (right_key, right): &(Datum, (f64, Object))| {
-        right.0.total_cmp(&left.0).then_with(|| left_key.cmp(right_key))
-    };
-    results.sort_by(order);
-    results.truncate(results_max);
-    let row = |(_, (score, row)): (Datum, (f64, Object))| {
-        Datum::Object(row.with(Text::from(SCORE), Datum::Number(score)))
-    };
-    results.into_iter().map(row).collect()
 }
 
 /// Adds the document to what an index reports about it.
@@ -420,7 +421,7 @@ impl RowMachine for DescribingMachine {
             Some(Datum::Object(description)) => description.clone(),
             _ => Object::default(),
         };
-        out.push(Datum::Object(description.with(Text::from("doc"), row.to_datum())));
+        out.push(Datum::Object(description.with(Text::from(DOCUMENT), row.to_datum())));
         Ok(Flow::Continue)
     }
 

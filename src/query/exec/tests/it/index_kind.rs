@@ -177,7 +177,7 @@ fn index_kinds_can_be_registered() {
             ),
             (
                 "r.table('t').getNearest({words: 'be', effort: 3}, {index: 'i'})",
-                "Unknown field `effort` in the search.  It can have `where`, `words`. @ []",
+                "Unknown field `effort` in the search.  It can have `group`, `where`, `words`. @ []",
             ),
             (
                 "r.table('t').getNearest({where: {id: 1}}, {index: 'i'})",

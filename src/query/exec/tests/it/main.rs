@@ -22,6 +22,7 @@ mod predicates;
 mod prepared;
 mod row_functions;
 mod scalar_terms;
+mod search_results;
 mod series;
 mod short_ways;
 mod sorting;
