@@ -1,4 +1,4 @@
-//! Searches find the nearest vectors although their codes can hardly tell them apart, or links lead elsewhere.
+//! Searches find the nearest vectors although their codes hardly distinguish them, or links lead elsewhere.
 
 use std::sync::Arc;
 
