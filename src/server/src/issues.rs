@@ -197,18 +197,28 @@ fn of_backups(last: &Finished) -> Option<Issue> {
     Some(Issue { kind, is_critical: false, description, info })
 }
 
-/// Index builds that have failed.
+/// Builds and conversions of indexes that have failed.
 fn failed_indexes(sources: &Sources) -> Vec<Issue> {
     let state = sources.catalog.state();
     let unready = state.unsettled_tables().flat_map(|table| {
         let indexes = table.indexes.values().filter(|index| !index.ready);
         indexes.map(move |index| (table, index))
     });
-    let failed = unready.filter_map(|(table, index)| {
-        let error = sources.shards.index_progress(table.id, index.id).ok()?.error?;
-        let database = state.database_name(table);
+    let unconverted = sources.shards.failed_conversions().into_iter().filter_map(|(table, index)| {
+        let table = state.table_by_id(table)?;
+        Some((table, table.indexes.values().find(|known| known.id == index && known.ready)?))
+    });
+    let failed = unready.chain(unconverted).filter_map(|(table, index)| {
+        let progress = sources.shards.index_progress(table.id, index.id).ok()?;
+        let (database, error) = (state.database_name(table), progress.error?);
+        let (problem, remedy) = match progress.ready {
+            true => {
+                ("is outdated", "It can still be used. Run `photondb index-rebuild`, or restart the server")
+            }
+            false => ("cannot be built", "Drop it, or create it again"),
+        };
         let description = format!(
-            "The index `{}` of table `{database}.{}` cannot be built: {}. Drop it, or create it again.",
+            "The index `{}` of table `{database}.{}` {problem}: {}. {remedy}.",
             index.name,
             table.name,
             error.trim_end_matches('.')

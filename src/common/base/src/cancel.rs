@@ -1,11 +1,17 @@
 //! Cancellation: a flag that long work checks between batches.
 
+use std::cell::RefCell;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering};
 
 const RUNNING: u8 = 0;
 const CANCELLED: u8 = 1;
 const TERMINATED: u8 = 2;
+
+thread_local! {
+    /// The flag of the work that this thread is doing.
+    static CURRENT: RefCell<Option<Cancel>> = const { RefCell::new(None) };
+}
 
 /// A flag shared by the work and the code that may end it early.
 #[derive(Clone, Debug, Default)]
@@ -32,11 +38,46 @@ impl Cancel {
     pub fn is_terminated(&self) -> bool {
         self.0.load(Ordering::Acquire) == TERMINATED
     }
+
+    /// Does some work with this as the current flag of the thread, for long loops in code that is not given one.
+    pub fn scope<T>(&self, work: impl FnOnce() -> T) -> T {
+        /// Restores the previous flag, also after a panic.
+        struct Restore(Option<Cancel>);
+        impl Drop for Restore {
+            fn drop(&mut self) {
+                CURRENT.set(self.0.take());
+            }
+        }
+        let _restore = Restore(CURRENT.replace(Some(self.clone())));
+        work()
+    }
+
+    /// The flag of the innermost [`Cancel::scope`].
+    pub fn current() -> Option<Self> {
+        CURRENT.with_borrow(Clone::clone)
+    }
+
+    /// Whether the work of the innermost [`Cancel::scope`] should stop.
+    #[inline]
+    pub fn is_current_cancelled() -> bool {
+        CURRENT.with_borrow(|current| current.as_ref().is_some_and(Self::is_cancelled))
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_innermost_scope_counts() {
+        let cancelled = Cancel::default();
+        cancelled.cancel();
+        cancelled.scope(|| {
+            assert!(!Cancel::default().scope(Cancel::is_current_cancelled));
+            assert!(Cancel::is_current_cancelled());
+        });
+        assert!(!Cancel::is_current_cancelled() && Cancel::current().is_none());
+    }
 
     #[test]
     fn a_termination_is_visible_after_a_cancellation() {

@@ -125,6 +125,7 @@ impl Catalog {
             observers: RwLock::new(Vec::new()),
         });
         let weak = Arc::downgrade(&catalog);
+        catalog.tables.set_upgrading(catalog.state().keeps_previous_indexes());
         catalog.tables.observe_indexes(Arc::new(ReadyRecorder(weak.clone())));
         catalog.tables.find_rollup_targets(Arc::new(rollup_targets::Targets(weak.clone())));
         if let Some(name) = options.server_name
@@ -232,6 +233,7 @@ impl Catalog {
         let layouts: Vec<(TableId, Option<TableLayout>)> = changed
             .into_iter()
             .filter_map(|(old, new)| Some((old.or(new)?.id, new.map(|table| table.layout()))))
+            .chain(old.tables_to_convert(&state).map(|table| (table.id, Some(table.layout()))))
             .collect();
         batch.set_purpose(if losing.is_empty() { Purpose::Maintaining } else { Purpose::Freeing });
         // A write that runs now must not store anything in a tree after it was dropped.
@@ -241,6 +243,7 @@ impl Catalog {
         // The stored state is valid, even if serving the tables fails.
         let followed = self.tables.follow(layouts, pause);
         self.state.store(new.clone());
+        self.tables.set_upgrading(new.keeps_previous_indexes());
         for observer in self.observers.read().iter() {
             observer.changed(&old, &new, author);
         }

@@ -3,6 +3,9 @@
 //! Each program has a level, and so has the cluster. A feature is only used when the cluster has its level. Until that is
 //! raised, servers can return to the earlier version.
 
+use std::sync::Arc;
+
+use photondb_base::IndexKind;
 use photondb_storage::{Batch, Engine, Snapshot};
 
 use crate::catalog::{Applied, Catalog};
@@ -10,12 +13,15 @@ use crate::codec::put_header;
 use crate::command::{Command, Edit};
 use crate::error::CatalogError;
 use crate::load::header;
+use crate::model::Table;
 use crate::state::{ClusterMember, State};
 
 /// The level of this version.
-pub const LEVEL: u64 = LEVEL_SHARD_MAPS;
+pub const LEVEL: u64 = LEVEL_INDEX_CONVERSIONS;
 /// The level since which servers follow shard maps.
 pub(crate) const LEVEL_SHARD_MAPS: u64 = 1;
+/// The level since which servers know version 2 of text indexes, and their conversion.
+const LEVEL_INDEX_CONVERSIONS: u64 = 2;
 
 impl Catalog {
     /// Raises the level of the cluster to that of this version, if all servers run it. Returns whether it was lower.
@@ -28,6 +34,19 @@ impl State {
     /// Whether the cluster has the level of this version.
     pub fn is_upgraded(&self) -> bool {
         self.level >= LEVEL
+    }
+
+    /// Whether indexes must keep the entries that servers of the earlier version can use.
+    pub(crate) fn keeps_previous_indexes(&self) -> bool {
+        self.is_member && self.level < LEVEL_INDEX_CONVERSIONS
+    }
+
+    /// The tables whose indexes may need a conversion, if `newer` ends an upgrade. The leader opens them at once, because it
+    /// would never use those that only followers search.
+    pub(crate) fn tables_to_convert<'a>(&self, newer: &'a Self) -> impl Iterator<Item = &'a Arc<Table>> {
+        let has_ended = self.keeps_previous_indexes() && !newer.keeps_previous_indexes();
+        let tables = has_ended.then(|| newer.tables()).into_iter().flatten();
+        tables.filter(|table| table.indexes.values().any(|index| matches!(index.kind, IndexKind::Named(_))))
     }
 
     /// Fails unless all servers are known to run this version or a newer one.

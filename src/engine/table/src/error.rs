@@ -3,7 +3,7 @@
 use std::error::Error;
 use std::fmt;
 
-use photondb_base::{IndexId, TableId};
+use photondb_base::{Cancel, IndexId, TableId};
 use photondb_datum::DatumError;
 use photondb_storage::StorageError;
 use thiserror::Error as ThisError;
@@ -48,6 +48,9 @@ pub enum TableError {
         /// The limit.
         max: usize,
     },
+    /// The query was cancelled during a long search.
+    #[error("the search was cancelled")]
+    Cancelled,
     /// A snapshot that was made by other shards.
     #[error("the snapshot does not belong to these shards")]
     ForeignSnapshot,
@@ -60,6 +63,12 @@ pub enum TableError {
 }
 
 impl TableError {
+    /// Fails if the query that this thread works for has been cancelled.
+    #[inline]
+    pub fn check_cancelled() -> Result<(), Self> {
+        if Cancel::is_current_cancelled() { Err(Self::Cancelled) } else { Ok(()) }
+    }
+
     /// Whether the operation may have taken effect although it failed.
     pub fn is_outcome_unknown(&self) -> bool {
         matches!(self, Self::Storage(StorageError::LeadershipLost))
@@ -86,6 +95,7 @@ impl TableError {
             | Self::Key(_)
             | Self::Program(_)
             | Self::Limit { .. }
+            | Self::Cancelled
             | Self::ForeignSnapshot => false,
         }
     }

@@ -98,8 +98,19 @@ pub trait IndexMethod: Send + Sync {
         Ok(None)
     }
 
-    /// Whether this version of the method can use the entries in an index that was built completely. If
-    /// not, the index is built again. Called when its table is first used.
+    /// Whether builds sort all entries before they store them, which is much faster for a large index whose
+    /// documents have many scattered entries. The keys of a document must differ, and none may begin with a zero.
+    fn is_built_in_order(&self) -> bool {
+        false
+    }
+
+    /// The previous version of the method, if this one can also search its entries.
+    fn previous(&self) -> Option<&PreviousVersion> {
+        None
+    }
+
+    /// Whether an index that was built completely has the entries of this version of the method. If not, it is
+    /// converted from the [previous](Self::previous) one, or built again. Called when its table is first used.
     fn is_current(&self, _index: &IndexReader<'_>) -> Result<bool, TableError> {
         Ok(true)
     }
@@ -108,6 +119,19 @@ pub trait IndexMethod: Send + Sync {
     fn check(&self, entry: &IndexEntry, stored: Option<&[u8]>) -> bool {
         stored == Some(&entry.payload)
     }
+}
+
+/// The previous version of a method. An index of it remains usable while it is converted: it has the entries of both
+/// versions until those that [`IndexMethod::build`] returns make it current.
+pub struct PreviousVersion {
+    /// Writes and recognizes the old entries.
+    pub method: Arc<dyn IndexMethod>,
+    /// The keys of the old entries of documents.
+    pub keys: Vec<KeyRange>,
+    /// The keys of the new entries of documents, none of which is among `keys`.
+    pub new_keys: Vec<KeyRange>,
+    /// Whether servers of that version accept the options of the index.
+    pub knows_options: bool,
 }
 
 /// What an index contains: the value that its function returns for a document, in the form that its

@@ -45,7 +45,7 @@ pub use function::{
 };
 pub use index_method::{
     DocumentFilter, DocumentValues, IndexDefinition, IndexEntries, IndexEntry, IndexMatch, IndexMethod,
-    IndexReader, IndexValue, StoredEntry,
+    IndexReader, IndexValue, PreviousVersion, StoredEntry,
 };
 pub use layout::{ExpiryLayout, IndexLayout, TableLayout, TableLayouts};
 pub use local::{

@@ -23,6 +23,9 @@ pub const REMOTE_RESULT_BYTES: usize = 1024 * 1024;
 pub const INDEX_BUILD_ROWS_MAX: usize = 256;
 /// Size of documents in bytes after which an index build begins another storage batch.
 pub const INDEX_BUILD_BYTES_MAX: usize = 2 * 1024 * 1024;
+/// Maximum number of documents that writes can change while an index is built in the order of its entries. After
+/// that, it is built document by document.
+pub const INDEX_BUILD_CHANGED_ROWS_MAX: usize = 1_000_000;
 /// Maximum number of indexes that are built at the same time.
 pub const INDEX_BUILD_THREADS_MAX: usize = 2;
 /// Number of written documents after which the indexes of a table are checked for upkeep.
@@ -43,7 +46,7 @@ pub const INDEX_KEY_BYTES_MAX: usize = photondb_base::limits::SECONDARY_KEY_BYTE
 pub const INDEX_MATCHES_AT_ONCE_MIN: usize = 64;
 /// Number of matches that later searches for the same query return.
 pub const INDEX_MATCHES_AT_ONCE_MAX: usize = 16_384;
-/// Maximum number of index entries of a document.
+/// Maximum number of entries of a document in an ordered or geospatial index. Other kinds have limits of their own.
 pub const INDEX_ENTRIES_PER_ROW_MAX: usize = 100_000;
 /// Maximum number of primary keys that are collected from an index to avoid reading all documents.
 pub const NARROWED_KEYS_MAX: u64 = 100_000;

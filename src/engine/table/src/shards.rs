@@ -86,6 +86,11 @@ pub trait Shards: Send + Sync {
     /// The progress of building an index.
     fn index_progress(&self, table: TableId, index: IndexId) -> Result<IndexProgress, TableError>;
 
+    /// The indexes that still have entries of an earlier version, because their conversion has failed.
+    fn failed_conversions(&self) -> Vec<(TableId, IndexId)> {
+        Vec::new()
+    }
+
     /// Number of documents that an index omits because their value is wrong for it, such as a vector of
     /// another length. `None` if this kind of index does not count them.
     fn index_skipped(&self, _table: TableId, _index: IndexId) -> Result<Option<u64>, TableError> {
@@ -132,6 +137,10 @@ pub trait Tables: Send + Sync {
 
     /// Sets the observer of index builds. Called once, before tables are opened.
     fn observe_indexes(&self, observer: Arc<dyn IndexObserver>);
+
+    /// Sets whether the cluster is being upgraded. Meanwhile, indexes have the entries of the
+    /// [previous version](IndexMethod::previous) of their methods. Called before tables are opened, and when it changes.
+    fn set_upgrading(&self, _is_upgrading: bool) {}
 
     /// Ends subscriptions and index builds. Called before the process ends.
     fn shut_down(&self) {}
@@ -186,11 +195,10 @@ pub struct IndexProgress {
     pub rows_processed: u64,
     /// Number of documents to process during a build.
     pub rows_total: u64,
-    /// Whether the stored function was created by a version with another behaviour. Always `false`.
+    /// Whether searches use the entries of an earlier version, because they have not been converted yet.
     pub outdated: bool,
-    /// Why the index cannot be used: its function cannot be loaded, or it is unique and several
-    /// documents have the same value. For the index of a rollup, also why its target is not updated. It quotes
-    /// no documents.
+    /// Why the index cannot be used: its function cannot be loaded, or its build has failed. If it is ready, why its
+    /// conversion has failed, or why the target of its rollup is not updated. It quotes no documents.
     pub error: Option<String>,
     /// The error with the values and keys that have caused it. Only for users who may read the table.
     pub error_with_values: Option<String>,

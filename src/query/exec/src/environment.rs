@@ -120,6 +120,15 @@ impl Surroundings {
     }
 }
 
+/// The error of a query that has been cancelled.
+#[cold]
+pub(crate) fn cancelled(cancel: &Cancel) -> EvalError {
+    match cancel.is_terminated() {
+        true => EvalError::new(ErrorKind::OpIndeterminate, TERMINATED_MESSAGE),
+        false => EvalError::new(ErrorKind::OpFailed, "Query terminated by the client."),
+    }
+}
+
 impl Environment {
     pub(crate) fn new(
         services: Arc<QueryServices>,
@@ -322,13 +331,7 @@ impl Environment {
 
     /// Fails if the query was stopped, or its client has disconnected.
     pub(crate) fn check_cancelled(&self) -> Result<()> {
-        if self.cancel.is_terminated() {
-            return Err(EvalError::new(ErrorKind::OpIndeterminate, TERMINATED_MESSAGE));
-        }
-        if self.cancel.is_cancelled() {
-            return Err(EvalError::new(ErrorKind::OpFailed, "Query terminated by the client."));
-        }
-        Ok(())
+        if self.cancel.is_cancelled() { Err(cancelled(&self.cancel)) } else { Ok(()) }
     }
 
     /// The log positions that must be reached before the response is sent.

@@ -3,11 +3,14 @@
 use std::fmt;
 use std::sync::OnceLock;
 
+use photondb_base::Cancel;
 use photondb_base::inline_budget::OverBudget;
 use photondb_catalog::{CatalogError, ErrorClass};
 use photondb_datum::{Datum, DatumError, DatumErrorKind, Text};
 use photondb_reql::{Ast, Backtrace, ErrorKind, ReqlError, TermId};
 use photondb_table::{ProgramError, RemoteErrorKind, TableError};
+
+use crate::environment::cancelled;
 
 /// The result of an evaluation.
 pub(crate) type Result<T> = std::result::Result<T, EvalError>;
@@ -217,6 +220,7 @@ impl From<TableError> for EvalError {
             },
             TableError::Key(error) => error.into(),
             TableError::IndexQuery(error) => Self::logic(error.message),
+            TableError::Cancelled => cancelled(&Cancel::current().unwrap_or_default()),
             TableError::Limit { .. } => Self::resource(error.to_string()),
             TableError::Remote(error) => {
                 let kind = match error.kind {

@@ -260,10 +260,10 @@ fn check_batch_option(name: &str, value: &Datum) -> Result<()> {
 
 /// Executes a plan.
 pub(crate) fn answer(env: &Arc<Environment>, plan: &Plan) -> std::result::Result<Answer, Failure> {
-    let opened = match env.profiler() {
+    let opened = env.cancel.scope(|| match env.profiler() {
         None => open(env, plan),
         Some(profiler) => profiler.task("Evaluating the query.", || open(env, plan)),
-    };
+    });
     let acknowledgement = env.acknowledgement();
     let outcome = opened.map_err(|error| Failure { error: error.into_reql(&plan.ast), acknowledgement })?;
     let profile = env.profiler().map(|profiler| profiler.describe());
@@ -343,7 +343,7 @@ impl ResultStream for QueryStream {
         }
         let mut read = |stream: &mut dyn RowStream| {
             self.env.check_cancelled()?;
-            stream.next_batch(budget, out).map_err(|error| error.at(self.site))
+            self.env.cancel.scope(|| stream.next_batch(budget, out)).map_err(|error| error.at(self.site))
         };
         read(self.stream.as_mut()).map_err(|error| error.into_reql(&self.env.ast))
     }

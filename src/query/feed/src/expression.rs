@@ -59,6 +59,9 @@ impl Expression {
         index_values: Option<&[Datum]>,
     ) -> Result<Side, ReqlError> {
         let Some(document) = document else { return Ok(Side::default()) };
+        if let Some(index) = self.transform.as_ref().and_then(|transform| transform.searched_index()) {
+            self.context.shards.index_method(self.table, index).map_err(|error| failed(&error))?;
+        }
         let hits = match &self.interest {
             // Once: the channel only receives changes of relevant keys.
             Interest::All | Interest::Point(_) | Interest::Range(_) => 1,

@@ -157,6 +157,11 @@ pub enum Squash {
 pub trait FeedTransform: Send + Sync {
     /// Converts a document. Returns `None` if it is filtered out.
     fn apply(&self, document: &Datum) -> Result<Option<Datum>, ReqlError>;
+
+    /// The index whose search selects the documents. The feed ends when it is dropped.
+    fn searched_index(&self) -> Option<IndexId> {
+        None
+    }
 }
 
 /// The filters and mappings after `changes()`.

@@ -5,10 +5,14 @@
 //! takes their latches, reads the current documents and stores their entries. Storing an entry that
 //! a write has already stored changes nothing.
 
+mod conversion;
+mod cover;
+mod sorted;
 mod upkeep;
 
 use std::collections::VecDeque;
 use std::ops::Bound;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::JoinHandle;
@@ -18,19 +22,17 @@ use bytes::Bytes;
 use parking_lot::{Mutex, RwLock};
 use photondb_base::limits::THREAD_STACK_BYTES;
 use photondb_base::{IndexId, TableId, TreeId};
-use photondb_datum::{Datum, packed};
-use photondb_storage::stub::Fetcher;
-use photondb_storage::{Batch, Direction, Engine, KeyRange, Purpose, Snapshot, StorageError};
+use photondb_storage::{Batch, Direction, Engine, KeyRange, Purpose, StorageError};
 
+pub(crate) use self::sorted::ChangedKeys;
 use self::upkeep::UpkeepQueue;
 pub use self::upkeep::{IndexChange, IndexUpkeep};
-use super::effect::{Scratch, entries_for};
 use super::entry::Entry;
-use super::table::{OpenIndex, OpenTable};
-use super::unique::{Duplicate, Latched, ValueLatches, duplicate};
-use crate::error::TableError;
-use crate::index_method::IndexReader;
-use crate::limits::{INDEX_BUILD_BYTES_MAX, INDEX_BUILD_ROWS_MAX, INDEX_BUILD_THREADS_MAX};
+use super::outdated::Versions;
+use super::table::{BuildFailure, OpenIndex, OpenTable};
+use crate::error::{RowError, TableError};
+use crate::index_method::{IndexMethod, IndexReader};
+use crate::limits::{INDEX_BUILD_ROWS_MAX, INDEX_BUILD_THREADS_MAX};
 use crate::shards::IndexObserver;
 
 /// Pause before a build continues when the disk is full.
@@ -38,6 +40,8 @@ const INDEX_BUILD_RETRY: Duration = Duration::from_secs(1);
 /// Batches that are built before the call that adds an index returns: the documents of a small
 /// table, documents added meanwhile, and an empty batch that ends the build.
 const AT_ONCE_BATCHES_MAX: usize = 3;
+/// Number of entries that are removed in one batch.
+const CLEARED_KEYS_MAX: usize = 8192;
 
 /// Builds indexes on a few threads. They end when there is nothing to do.
 pub(crate) struct Builder {
@@ -46,6 +50,7 @@ pub(crate) struct Builder {
     queue: Mutex<Queue>,
     upkeep: Mutex<UpkeepQueue>,
     stopped: AtomicBool,
+    is_upgrading: AtomicBool,
 }
 
 #[derive(Default)]
@@ -61,14 +66,15 @@ enum Built {
     Whole,
     /// The maximum number of batches was reached.
     Part,
-    /// The build is no longer needed: the index or the table was removed, or the index cannot be
-    /// built.
-    Unwanted,
+    /// The index cannot be built.
+    Failed,
 }
 
 enum Job {
     /// Build an index. Its tree only contains entries of writes since it was added.
     Build { table: Arc<OpenTable>, index: Arc<OpenIndex> },
+    /// Convert an index of an earlier version.
+    Convert { table: Arc<OpenTable>, index: Arc<OpenIndex> },
     /// Report that an index is ready. Done on this thread, because the caller that added the index
     /// may hold a lock that the observer needs.
     Ready { table: TableId, index: IndexId },
@@ -84,6 +90,7 @@ impl Builder {
             queue: Mutex::default(),
             upkeep: Mutex::default(),
             stopped: AtomicBool::new(false),
+            is_upgrading: AtomicBool::new(false),
         })
     }
 
@@ -91,8 +98,16 @@ impl Builder {
         *self.observer.write() = Some(observer);
     }
 
+    pub(crate) fn engine(&self) -> &dyn Engine {
+        self.engine.as_ref()
+    }
+
+    /// Builds an index in the background, or converts it if it is ready.
     pub(crate) fn build(self: &Arc<Self>, table: Arc<OpenTable>, index: Arc<OpenIndex>) {
-        self.enqueue(Job::Build { table, index });
+        match index.ready.load(Ordering::Acquire) {
+            true => self.convert_soon(&table, &index),
+            false => self.enqueue(Job::Build { table, index }),
+        }
     }
 
     /// Builds the index immediately if the table has few documents, so that it can be used as soon
@@ -100,12 +115,13 @@ impl Builder {
     pub(crate) fn build_soon(self: &Arc<Self>, table: Arc<OpenTable>, index: Arc<OpenIndex>) {
         let rows = self.engine.snapshot().count(table.state().layout.tree, &KeyRange::all());
         if rows.is_ok_and(|rows| rows <= INDEX_BUILD_ROWS_MAX as u64) {
-            match self.build_now(&table, &index, AT_ONCE_BATCHES_MAX) {
+            let build = Build { builder: self, table: &table, index: &index };
+            match guarded(|| build.run(AT_ONCE_BATCHES_MAX)) {
                 Ok(Built::Whole) => {
-                    mark_ready(&table, &index);
+                    self.mark_ready(&table, &index);
                     return self.enqueue(Job::Ready { table: table.id, index: index.id });
                 }
-                Ok(Built::Unwanted) => return,
+                Ok(Built::Failed) => return,
                 // The background build tries again and logs errors.
                 Ok(Built::Part) | Err(_) => {}
             }
@@ -168,6 +184,7 @@ impl Builder {
             };
             match &job {
                 Job::Build { table, index } => self.build_and_report(table, index),
+                Job::Convert { table, index } => Build { builder: self, table, index }.convert_and_report(),
                 Job::Ready { .. } | Job::Stale { .. } => self.report(&job),
             }
         }
@@ -177,7 +194,7 @@ impl Builder {
     fn report(&self, job: &Job) {
         let Some(observer) = self.observer() else { return };
         match job {
-            Job::Build { .. } => {}
+            Job::Build { .. } | Job::Convert { .. } => {}
             Job::Ready { table, index } => observer.index_ready(*table, *index),
             Job::Stale { table, index } => observer.index_stale(*table, *index),
         }
@@ -188,253 +205,221 @@ impl Builder {
     }
 
     fn build_and_report(self: &Arc<Self>, table: &Arc<OpenTable>, index: &Arc<OpenIndex>) {
+        let build = Build { builder: self, table, index };
         loop {
-            match self.build_now(table, index, usize::MAX) {
+            let failure = match guarded(|| build.run(usize::MAX)) {
+                Ok(Built::Whole) if self.needs_upkeep(table, index).unwrap_or(false) => {
+                    return self.keep_up(table.clone(), index.clone());
+                }
                 Ok(Built::Whole) => {
-                    if self.needs_upkeep(table, index).unwrap_or(false) {
-                        return self.keep_up(table.clone(), index.clone());
-                    }
-                    mark_ready(table, index);
+                    self.mark_ready(table, index);
                     return self.report(&Job::Ready { table: table.id, index: index.id });
                 }
-                Ok(Built::Unwanted | Built::Part) => return,
-                Err(error) => {
-                    let name = index.name.read().clone();
-                    tracing::error!(table = %table.id, index = %index.id, %name, %error, "an index build failed");
-                    if !error.is_unavailable() {
-                        return;
-                    }
-                    // The disk is probably full. Start again later: storing entries twice does no
-                    // harm.
-                    std::thread::sleep(INDEX_BUILD_RETRY);
-                }
+                Err(failure) if self.is_wanted(table, index) => failure,
+                Ok(Built::Failed | Built::Part) | Err(_) => return,
+            };
+            let name = index.name.read().clone();
+            tracing::error!(table = %table.id, index = %index.id, %name, error = %failure, "an index build failed");
+            if !matches!(&failure, Failure::Error(error) if error.is_unavailable()) {
+                index.changed.stop();
+                let error = RowError::new(format!("Its build failed: {failure}."));
+                // If the tree cannot be emptied now, that happens at the next start.
+                return drop(build.give_up(BuildFailure { error, with_values: None }));
             }
+            // The disk is probably full. Start again later: storing entries twice does no harm.
+            std::thread::sleep(INDEX_BUILD_RETRY);
         }
-    }
-
-    /// Builds from the start, up to `batches` batches.
-    fn build_now(
-        &self,
-        table: &OpenTable,
-        index: &OpenIndex,
-        batches_max: usize,
-    ) -> Result<Built, TableError> {
-        if index.error().is_some() {
-            return Ok(Built::Unwanted);
-        }
-        index.rows_processed.store(0, Ordering::Relaxed);
-        let mut after = Bound::Unbounded;
-        for _ in 0..batches_max {
-            if !self.is_wanted(table, index) {
-                return Ok(Built::Unwanted);
-            }
-            let keys = self.next_keys(table, index, &after)?;
-            let Some(last) = keys.last().cloned() else { return self.complete(table, index) };
-            let shared = table.gate.enter();
-            // Check again while holding the gate: nothing may be stored in a tree that was dropped
-            // with its index.
-            if !self.is_wanted(table, index) {
-                return Ok(Built::Unwanted);
-            }
-            let covered = self.cover(table, index, &keys);
-            drop(shared);
-            match covered {
-                Ok(None) => {}
-                Ok(Some(duplicate)) => {
-                    self.give_up(table, index, &duplicate)?;
-                    return Ok(Built::Unwanted);
-                }
-                // A build in the background continues here when the shard is back.
-                Err(TableError::Storage(StorageError::Unreachable)) if batches_max == usize::MAX => {
-                    std::thread::sleep(INDEX_BUILD_RETRY);
-                    continue;
-                }
-                Err(error) => return Err(error),
-            }
-            index.rows_processed.fetch_add(keys.len() as u64, Ordering::Relaxed);
-            after = Bound::Excluded(last);
-        }
-        Ok(Built::Part)
-    }
-
-    /// Stores the entries that belong to the index itself.
-    fn complete(&self, table: &OpenTable, index: &OpenIndex) -> Result<Built, TableError> {
-        let Ok(definition) = index.definition() else { return Ok(Built::Unwanted) };
-        let snapshot = self.engine.snapshot();
-        let entries = {
-            let (documents, function) = (table.state().layout.tree, definition.function.as_ref());
-            definition.method.build(&IndexReader::new(&snapshot, index.tree, documents, function))?
-        };
-        drop(snapshot);
-        let mut batch = Batch::new();
-        for entry in entries.into_iter().filter_map(Entry::of_index) {
-            entry.put(&mut batch, index.tree);
-        }
-        if batch.is_empty() {
-            return Ok(Built::Whole);
-        }
-        let _shared = table.gate.enter();
-        if !self.is_wanted(table, index) {
-            return Ok(Built::Unwanted);
-        }
-        self.engine.commit(batch)?;
-        Ok(Built::Whole)
     }
 
     fn is_wanted(&self, table: &OpenTable, index: &OpenIndex) -> bool {
         !self.stopped.load(Ordering::Acquire) && table.check_open().is_ok() && index.check_present().is_ok()
     }
 
-    /// The next few primary keys.
-    fn next_keys(
-        &self,
-        table: &OpenTable,
-        index: &OpenIndex,
-        after: &Bound<Bytes>,
-    ) -> Result<Vec<Bytes>, TableError> {
-        let tree = table.state().layout.tree;
-        let snapshot = self.engine.snapshot();
-        index.rows_total.store(snapshot.count(tree, &KeyRange::all())?, Ordering::Relaxed);
-        let range = KeyRange::new(after.clone(), Bound::Unbounded);
-        let mut cursor = snapshot.range(tree, range, Direction::Forward);
-        let mut keys = Vec::with_capacity(INDEX_BUILD_ROWS_MAX);
-        while keys.len() < INDEX_BUILD_ROWS_MAX
-            && let Some(key) = cursor.next_key()?
+    fn mark_ready(self: &Arc<Self>, table: &Arc<OpenTable>, index: &Arc<OpenIndex>) {
+        index.ready.store(true, Ordering::SeqCst);
+        if index.expiry {
+            table.due.fetch_min(0, Ordering::AcqRel);
+        }
+        // An upgrade may have ended during the build.
+        self.convert_soon(table, index);
+    }
+}
+
+/// Why a build has ended early.
+#[derive(Debug, thiserror::Error)]
+enum Failure {
+    #[error(transparent)]
+    Error(TableError),
+    /// Its message is only logged, because it may quote a document.
+    #[error("an internal error occurred, which the log describes")]
+    Panic,
+}
+
+/// Runs a build so that a panic only ends that build.
+fn guarded<T>(work: impl FnOnce() -> Result<T, TableError>) -> Result<T, Failure> {
+    catch_unwind(AssertUnwindSafe(work)).map_err(|_| Failure::Panic)?.map_err(Failure::Error)
+}
+
+/// The build of one index. Its functions fail when it is no longer needed.
+#[derive(Clone, Copy)]
+struct Build<'a> {
+    builder: &'a Builder,
+    table: &'a OpenTable,
+    index: &'a OpenIndex,
+}
+
+impl Build<'_> {
+    /// Builds from the start, up to `batches_max` batches.
+    fn run(&self, batches_max: usize) -> Result<Built, TableError> {
+        if self.index.error().is_some() {
+            return Ok(Built::Failed);
+        }
+        let method =
+            match self.index.previous().filter(|_| self.index.conversion.written() == Versions::Previous) {
+                Some(previous) => previous.method.as_ref(),
+                None => self.index.usable_definition()?.method.as_ref(),
+            };
+        let built = self.fill(method, batches_max)?;
+        if let Built::Whole = built {
+            self.complete(method)?;
+        }
+        Ok(built)
+    }
+
+    /// Stores the entries of the documents, up to `batches_max` batches.
+    fn fill(&self, method: &dyn IndexMethod, batches_max: usize) -> Result<Built, TableError> {
+        let is_in_background = batches_max == usize::MAX;
+        if is_in_background
+            && method.is_built_in_order()
+            && let Built::Whole = self.fill_in_order(method)?
         {
-            keys.push(key);
+            return Ok(Built::Whole);
         }
-        Ok(keys)
+        self.index.rows_processed.store(0, Ordering::Relaxed);
+        let mut after = Bound::Unbounded;
+        for _ in 0..batches_max {
+            let keys = self.next_keys(&after)?;
+            let Some(last) = keys.last().cloned() else { return Ok(Built::Whole) };
+            let found =
+                if is_in_background { self.patiently(|| self.cover(&keys)) } else { self.cover(&keys) };
+            if let Some(duplicate) = found? {
+                let (table, index, failure) = (self.table.id, self.index.id, duplicate.failure(self.index));
+                tracing::warn!(%table, %index, detail = failure.with_values, "an index cannot be unique");
+                self.give_up(failure)?;
+                return Ok(Built::Failed);
+            }
+            self.index.rows_processed.fetch_add(keys.len() as u64, Ordering::Relaxed);
+            after = Bound::Excluded(last);
+        }
+        Ok(Built::Part)
     }
 
-    /// Stores the entries of some documents in their current state. For a unique index, stops at
-    /// the first value that another document has.
-    fn cover(
-        &self,
-        table: &OpenTable,
-        index: &OpenIndex,
-        keys: &[Bytes],
-    ) -> Result<Option<Duplicate>, TableError> {
-        let _latches = table.latches.lock(keys.iter());
-        table.gate.in_flight.wait_for(keys.iter());
-        let values = index.unique.then(|| ValueLatches::new(table.value_latches()));
-        let mut cover = Cover {
-            engine: self.engine.as_ref(),
-            tree: table.state().layout.tree,
-            index,
-            snapshot: None,
-            batch: Batch::new(),
-            scratch: Scratch::default(),
-            values,
-        };
-        let mut fetcher = Fetcher::default();
-        let operations_max = self.engine.headroom().operations_max;
-        for (position, key) in keys.iter().enumerate() {
-            let snapshot = cover.snapshot();
-            let Some(stored) = snapshot.get(cover.tree, key)? else { continue };
-            let upcoming = |_| Ok(keys[position..].to_vec());
-            let bytes = fetcher.resolve(snapshot.as_ref(), cover.tree, key, stored, &upcoming)?;
-            drop(snapshot);
-            if let Some(duplicate) = cover.add(key, &packed::decode(bytes)?)? {
-                return Ok(Some(duplicate));
-            }
-            if cover.batch.bytes() >= INDEX_BUILD_BYTES_MAX || cover.batch.len() >= operations_max {
-                cover.commit()?;
-            }
+    /// Stores the entries that belong to the index itself.
+    fn complete(&self, method: &dyn IndexMethod) -> Result<(), TableError> {
+        let (tree, function) = (self.index.tree, self.index.usable_definition()?.function.as_ref());
+        let snapshot = self.builder.engine.snapshot();
+        let entries =
+            method.build(&IndexReader::new(&snapshot, tree, self.table.state().layout.tree, function))?;
+        drop(snapshot);
+        let mut batch = Batch::new();
+        for entry in entries.into_iter().filter_map(Entry::of_index) {
+            entry.put(&mut batch, tree);
         }
-        cover.commit()?;
-        Ok(None)
+        self.commit(batch)
     }
 
-    /// Marks a unique index with duplicates as unusable. Writes ignore it, and its tree is emptied.
-    fn give_up(&self, table: &OpenTable, index: &OpenIndex, duplicate: &Duplicate) -> Result<(), TableError> {
-        let failure = duplicate.failure(index);
-        tracing::warn!(table = %table.id, index = %index.id, detail = failure.with_values, "an index cannot be unique");
-        table.change(|_| {
-            index.check_present()?;
-            index.fail(failure);
+    fn check_wanted(&self) -> Result<(), TableError> {
+        let is_wanted = self.builder.is_wanted(self.table, self.index);
+        if is_wanted { Ok(()) } else { Err(TableError::NoIndex(self.index.id)) }
+    }
+
+    /// Stores changes that no write conflicts with.
+    fn commit(&self, batch: Batch) -> Result<(), TableError> {
+        if !batch.is_empty() {
+            let _shared = self.table.gate.enter();
+            // Checked while holding the gate: nothing may be stored in a tree that was dropped with its index.
+            self.check_wanted()?;
+            self.builder.engine.commit(batch)?;
+        }
+        Ok(())
+    }
+
+    /// Does some work while no write is running.
+    fn alone<T>(&self, work: impl FnOnce() -> T) -> Result<T, TableError> {
+        let _alone = self.table.gate.enter_alone();
+        self.check_wanted()?;
+        Ok(work())
+    }
+
+    /// Repeats some work until the shards that it needs can be reached.
+    fn patiently<T>(&self, mut work: impl FnMut() -> Result<T, TableError>) -> Result<T, TableError> {
+        loop {
+            match work() {
+                Err(TableError::Storage(StorageError::Unreachable)) => std::thread::sleep(INDEX_BUILD_RETRY),
+                result => return result,
+            }
+            self.check_wanted()?;
+        }
+    }
+
+    /// Removes the entries in some ranges of keys, which writes must not use.
+    fn clear(&self, ranges: &[KeyRange]) -> Result<(), TableError> {
+        let (engine, tree) = (&self.builder.engine, self.index.tree);
+        for range in ranges {
+            loop {
+                let keys = first_keys(
+                    engine.as_ref(),
+                    tree,
+                    range.clone(),
+                    CLEARED_KEYS_MAX.min(engine.headroom().operations_max),
+                )?;
+                if keys.is_empty() {
+                    break;
+                }
+                let mut batch = Batch::new();
+                keys.iter().for_each(|key| batch.delete(tree, key));
+                batch.set_purpose(Purpose::Freeing);
+                self.commit(batch)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// The next few primary keys.
+    fn next_keys(&self, after: &Bound<Bytes>) -> Result<Vec<Bytes>, TableError> {
+        self.check_wanted()?;
+        let (engine, tree) = (self.builder.engine(), self.table.state().layout.tree);
+        self.index.rows_total.store(engine.snapshot().count(tree, &KeyRange::all())?, Ordering::Relaxed);
+        first_keys(engine, tree, KeyRange::new(after.clone(), Bound::Unbounded), INDEX_BUILD_ROWS_MAX)
+    }
+
+    /// Marks the index as unusable. Writes ignore it, and its tree is emptied.
+    fn give_up(&self, failure: BuildFailure) -> Result<(), TableError> {
+        self.table.change(|_| {
+            self.index.check_present()?;
+            self.index.fail(failure);
             let mut batch = Batch::new();
-            batch.drop_tree(index.tree);
+            batch.drop_tree(self.index.tree);
             batch.set_purpose(Purpose::Freeing);
-            self.engine.commit(batch)?;
+            self.builder.engine.commit(batch)?;
             Ok(())
         })
     }
 }
 
-fn mark_ready(table: &OpenTable, index: &OpenIndex) {
-    index.ready.store(true, Ordering::Release);
-    if index.expiry {
-        table.due.fetch_min(0, Ordering::AcqRel);
-    }
-}
-
-/// A batch of documents that is added to an index.
-struct Cover<'a> {
-    engine: &'a dyn Engine,
-    /// The tree of the documents.
+/// The first keys of a range, at least one if there is any.
+fn first_keys(
+    engine: &dyn Engine,
     tree: TreeId,
-    index: &'a OpenIndex,
-    /// Dropped before a commit, which would otherwise have to copy the pages of the snapshot.
-    snapshot: Option<Arc<dyn Snapshot>>,
-    batch: Batch,
-    scratch: Scratch,
-    /// Only present for unique indexes.
-    values: Option<ValueLatches<'a>>,
-}
-
-impl Cover<'_> {
-    fn snapshot(&mut self) -> Arc<dyn Snapshot> {
-        self.snapshot.get_or_insert_with(|| self.engine.snapshot()).clone()
+    range: KeyRange,
+    count: usize,
+) -> Result<Vec<Bytes>, TableError> {
+    let mut cursor = engine.snapshot().range(tree, range, Direction::Forward);
+    let mut keys = Vec::new();
+    while keys.len() < count.max(1)
+        && let Some(key) = cursor.next_key()?
+    {
+        keys.push(key);
     }
-
-    /// Adds the entries of a document, unless another document has one of its unique values.
-    fn add(&mut self, key: &Bytes, document: &Datum) -> Result<Option<Duplicate>, TableError> {
-        entries_for(self.index, key, document, &mut self.scratch);
-        if let Some(duplicate) = self.duplicate(key, document)? {
-            return Ok(Some(duplicate));
-        }
-        for entry in self.scratch.entries() {
-            entry.put(&mut self.batch, self.index.tree);
-        }
-        if let Some(values) = &mut self.values {
-            values.note(&self.scratch.claims);
-        }
-        Ok(None)
-    }
-
-    fn duplicate(&mut self, key: &Bytes, document: &Datum) -> Result<Option<Duplicate>, TableError> {
-        let Some(values) = &mut self.values else { return Ok(None) };
-        let latched = values.take(&self.scratch.claims);
-        if latched == Latched::Busy {
-            self.commit()?;
-            if let Some(values) = &mut self.values {
-                values.wait(&self.scratch.claims);
-            }
-        }
-        if latched != Latched::Before {
-            self.snapshot = None;
-        }
-        let snapshot = self.snapshot();
-        for entry in self.scratch.entries() {
-            if let Some(found) = duplicate(&snapshot, self.tree, self.index, entry, key, document)? {
-                return Ok(Some(found));
-            }
-        }
-        Ok(None)
-    }
-
-    fn commit(&mut self) -> Result<(), TableError> {
-        self.snapshot = None;
-        if !self.batch.is_empty() {
-            self.batch.sort();
-            if self.index.expiry {
-                self.batch.set_purpose(Purpose::Maintaining);
-            }
-            self.engine.commit(std::mem::take(&mut self.batch))?;
-        }
-        if let Some(values) = &mut self.values {
-            values.committed();
-        }
-        Ok(())
-    }
+    Ok(keys)
 }

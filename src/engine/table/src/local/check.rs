@@ -12,7 +12,7 @@ use photondb_storage::{Direction, KeyRange, Snapshot, StorageError};
 use super::effect::{Scratch, entries_for};
 use super::entry::FoundEntry;
 use super::keys;
-use super::outdated::is_current;
+use super::outdated::{Versions, is_current, is_mixed, is_previous};
 use super::table::{OpenIndex, TableState};
 use super::unique::{duplicate, shown_key};
 use crate::error::{RowError, TableError};
@@ -113,8 +113,13 @@ pub fn check_table(
     progress: &mut dyn FnMut(u64),
 ) -> Result<TableReport, TableError> {
     let state = TableState::new(TableLayout { write_hook: None, ..layout }, evaluator);
-    let mut check =
-        Check { snapshot, state: &state, scratch: Scratch::default(), report: TableReport::default() };
+    let mut check = Check {
+        snapshot,
+        state: &state,
+        scratch: Scratch::default(),
+        report: TableReport::default(),
+        has_stubs: false,
+    };
     check.run(progress)?;
     Ok(check.report)
 }
@@ -124,6 +129,8 @@ struct Check<'a> {
     state: &'a TableState,
     scratch: Scratch,
     report: TableReport,
+    /// Whether other servers have some of the documents.
+    has_stubs: bool,
 }
 
 /// An index, and the number of its entries that were found by documents.
@@ -142,10 +149,19 @@ impl Check<'_> {
             } else if let Some(error) = index.error() {
                 let index = index.name.read().clone();
                 self.problem(TableProblem::Function { index, error: error.clone() });
-            } else if !is_current(self.snapshot, index, state.layout.tree)? {
-                self.report.indexes_unfinished += 1;
             } else {
-                indexes.push(CheckedIndex { index, found: 0 });
+                let (snapshot, documents) = (self.snapshot, state.layout.tree);
+                let is_previous = is_previous(snapshot, index, documents)?;
+                if is_previous {
+                    index.conversion.set_written(Versions::Previous);
+                }
+                if (is_previous || is_current(snapshot, index, documents)?)
+                    && !is_mixed(snapshot, index, documents)?
+                {
+                    indexes.push(CheckedIndex { index, found: 0 });
+                } else {
+                    self.report.indexes_unfinished += 1;
+                }
             }
         }
         self.documents(&mut indexes, progress)?;
@@ -153,7 +169,7 @@ impl Check<'_> {
             let entries = self.snapshot.count(checked.index.tree, &KeyRange::all())?;
             self.report.entries += entries;
             // The keys of entries are unique, so if all were found, none is left over.
-            if entries != checked.found {
+            if entries != checked.found && entries != checked.found + self.unchecked_entries(checked.index)? {
                 self.stray_entries(checked.index)?;
             }
         }
@@ -173,6 +189,7 @@ impl Check<'_> {
             }
             if is_stub(&bytes) {
                 // Other servers have the document, and can check it.
+                self.has_stubs = true;
                 continue;
             }
             let Ok(document) = packed::decode(bytes) else {
@@ -217,6 +234,20 @@ impl Check<'_> {
         }
         problems.into_iter().for_each(|problem| self.problem(problem));
         Ok(found)
+    }
+
+    /// Number of entries that belong to the index itself, or to documents on other servers.
+    fn unchecked_entries(&self, index: &OpenIndex) -> Result<u64, StorageError> {
+        let mut cursor = self.snapshot.range(index.tree, KeyRange::all(), Direction::Forward);
+        let mut count = 0;
+        while let Some((key, value)) = cursor.next()? {
+            let Some(entry) = FoundEntry::parse(key, &value) else { continue };
+            let document = || self.snapshot.get(self.state.layout.tree, &entry.primary());
+            count += u64::from(
+                entry.is_of_index() || (self.has_stubs && document()?.as_deref().is_some_and(is_stub)),
+            );
+        }
+        Ok(count)
     }
 
     /// Searches for entries that belong to no document.

@@ -114,6 +114,9 @@ impl Effect {
             None => batch.delete(state.layout.tree, &self.key),
         }
         for (index, sets) in state.indexes.iter().zip(&scratch.sets) {
+            if index.changed.is_tracked() && self.old.is_some() && sets.old != sets.new {
+                index.changed.add(&self.key);
+            }
             // A new entry with the same key replaces the old one.
             let replaces = |old: &Entry, new: &Entry| old.key.cmp(&new.key);
             difference_by(&sets.old, &sets.new, replaces, |entry| {

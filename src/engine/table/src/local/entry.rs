@@ -11,11 +11,12 @@
 //! | | any | the payload; empty for ordered and geospatial indexes |
 
 use bytes::Bytes;
-use photondb_base::TreeId;
+use photondb_base::{IndexKind, TreeId};
 use photondb_datum::{Datum, key};
 use photondb_storage::Batch;
 
 use super::keys;
+use super::outdated::Versions;
 use super::table::OpenIndex;
 use crate::index_method::{IndexEntry, IndexValue};
 use crate::limits::{INDEX_ENTRIES_PER_ROW_MAX, INDEX_KEY_BYTES_MAX};
@@ -33,7 +34,7 @@ pub(crate) struct Entry {
 
 impl Entry {
     /// The entry of a document for an index value. `None` if the value cannot be a key.
-    fn new(value: IndexValue, primary: &[u8]) -> Option<Self> {
+    pub(crate) fn new(value: IndexValue, primary: &[u8]) -> Option<Self> {
         let ((mut key, truncated), payload) = match value {
             IndexValue::Datum(datum) => {
                 (key::encode_secondary_before(&datum, primary.len()).ok()?, Bytes::new())
@@ -67,6 +68,11 @@ impl Entry {
         self.head[4] != 0
     }
 
+    /// The two parts of the value that is stored.
+    pub(crate) fn value(&self) -> [&[u8]; 2] {
+        [&self.head, &self.payload]
+    }
+
     /// Adds the entry to a batch.
     pub(crate) fn put(&self, batch: &mut Batch, tree: TreeId) {
         batch.put_joined(tree, &self.key, &self.head, &self.payload);
@@ -96,8 +102,19 @@ pub(crate) fn entries_of(
     }
     let Ok(definition) = index.definition() else { return };
     values.clear();
-    definition.values(document, values);
-    values.truncate(INDEX_ENTRIES_PER_ROW_MAX);
+    let Some(value) = definition.function.value(document) else { return };
+    let written = index.conversion.written();
+    if written != Versions::Current
+        && let Some(previous) = definition.method.previous()
+    {
+        previous.method.entries(value.clone(), values);
+    }
+    if written != Versions::Previous {
+        definition.method.entries(value, values);
+    }
+    if !matches!(index.kind, IndexKind::Named(_)) {
+        values.truncate(INDEX_ENTRIES_PER_ROW_MAX);
+    }
     for value in values.drain(..) {
         // Documents whose value cannot be a key are not indexed, as in RethinkDB.
         out.extend(Entry::new(value, primary));

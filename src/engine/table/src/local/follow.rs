@@ -7,7 +7,7 @@ use photondb_base::{TableId, TreeId};
 use photondb_storage::{Batch, KeyRange};
 
 use super::LocalShards;
-use super::outdated::clear_outdated;
+use super::outdated::{prepare_build, prepare_indexes};
 use super::table::{OpenIndex, OpenTable, TableState};
 use super::watch::Watch;
 use crate::change::CloseReason;
@@ -61,6 +61,14 @@ impl Tables for LocalShards {
         self.builder.observe(observer);
     }
 
+    fn set_upgrading(&self, is_upgrading: bool) {
+        if self.builder.set_upgrading(is_upgrading) {
+            for table in self.tables.opened() {
+                table.state().indexes.iter().for_each(|index| self.builder.convert_soon(&table, index));
+            }
+        }
+    }
+
     fn shut_down(&self) {
         Self::shut_down(self);
     }
@@ -86,7 +94,7 @@ impl LocalShards {
             Err(error) => return Err(error),
         }
         let table = Arc::new(OpenTable::new(layout, &self.evaluator));
-        clear_outdated(self.engine(), &table)?;
+        prepare_indexes(&self.builder, &table)?;
         self.tables.insert(table.clone());
         let indexes = table.state().indexes.clone();
         Ok((table, indexes))
@@ -118,6 +126,9 @@ impl LocalShards {
                 }
                 self.clear((!index.ready).then_some(index.tree).into_iter())?;
                 let index = Arc::new(OpenIndex::new(index, &self.evaluator));
+                if !index.ready.load(Ordering::Acquire) {
+                    prepare_build(&self.builder, &index);
+                }
                 state.indexes.push(index.clone());
                 added.push(index);
             }
@@ -144,8 +155,9 @@ impl LocalShards {
             Watch::add(&self.roller, table);
         }
         for index in indexes {
-            if !index.ready.load(Ordering::Acquire) {
-                self.builder.build_soon(table.clone(), index);
+            match index.ready.load(Ordering::Acquire) {
+                true => self.builder.convert_soon(table, &index),
+                false => self.builder.build_soon(table.clone(), index),
             }
         }
     }

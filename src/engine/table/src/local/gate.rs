@@ -56,6 +56,18 @@ impl Gate {
         alone
     }
 
+    /// Like [`Gate::close`], in order to write. Waits while writes are held back.
+    pub(crate) fn enter_alone(&self) -> RwLockWriteGuard<'_, ()> {
+        loop {
+            let alone = self.close();
+            if !self.is_paused() {
+                return alone;
+            }
+            drop(alone);
+            self.wait_until_resumed();
+        }
+    }
+
     /// Waits until no write is running, and holds back further ones until [`Gate::resume`].
     pub(crate) fn pause(&self) {
         self.is_paused.store(true, Ordering::Release);

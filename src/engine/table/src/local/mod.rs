@@ -54,7 +54,7 @@ pub(crate) use self::documents::{Documents, first};
 pub(crate) use self::entry::{FoundEntry, payload_of};
 use self::expiry::Expirer;
 pub(crate) use self::index_walk::malformed;
-use self::outdated::is_current;
+use self::outdated::{Versions, is_current, is_previous};
 use self::position::Sweeper;
 pub use self::remote_scan::answer_scan;
 use self::rollup::Roller;
@@ -63,7 +63,7 @@ use self::scan::Scan;
 use self::served::Served;
 use self::snapshots::{of_read_snapshot, to_read_snapshot};
 use self::stream::{LocalStream, StreamContext};
-use self::table::{OpenTable, TableState};
+use self::table::{OpenIndex, OpenTable, TableState};
 use self::value_range::ValueRange;
 use self::watch::{Watch, Watcher};
 use crate::change::{CloseReason, Subscriber, Subscription};
@@ -152,7 +152,7 @@ impl LocalShards {
     }
 
     fn table(&self, id: TableId) -> Result<Arc<OpenTable>, TableError> {
-        let writer = self.following.is_none().then(|| self.engine());
+        let writer = self.following.is_none().then_some(self.builder.as_ref());
         let (table, outdated) = self.tables.table(id, &self.evaluator, writer)?;
         outdated.into_iter().for_each(|index| self.builder.build(table.clone(), index));
         Ok(table)
@@ -328,7 +328,16 @@ impl Shards for LocalShards {
     }
 
     fn check_index(&self, kind: &IndexKind, function: &[u8]) -> Result<(), RowError> {
-        if kind.is_ordered() { Ok(()) } else { self.evaluator.index_definition(kind, function).map(|_| ()) }
+        if kind.is_ordered() {
+            return Ok(());
+        }
+        let method = self.evaluator.index_definition(kind, function)?.method;
+        if self.builder.is_upgrading() && method.previous().is_some_and(|previous| !previous.knows_options) {
+            return Err(RowError::new(
+                "An index with these options can only be created when the upgrade of the cluster is finished.",
+            ));
+        }
+        Ok(())
     }
 
     fn index_method(&self, table: TableId, index: IndexId) -> Result<Arc<dyn IndexMethod>, TableError> {
@@ -353,18 +362,33 @@ impl Shards for LocalShards {
     fn index_progress(&self, table: TableId, index: IndexId) -> Result<IndexProgress, TableError> {
         let state = self.table(table)?.state();
         let index = state.index(index)?;
-        // Another server does not announce that it builds an outdated index again.
-        let is_usable = self.following.is_none()
-            || !matches!(index.kind, IndexKind::Named(_))
-            || is_current(&self.context.snapshot(), index, state.layout.tree)?;
+        let (is_usable, outdated) = if self.following.is_some() && matches!(index.kind, IndexKind::Named(_)) {
+            // Another server does not announce that it converts an index, or builds it again.
+            let (snapshot, documents) = (self.context.snapshot(), state.layout.tree);
+            let is_current = is_current(&snapshot, index, documents)?;
+            let is_previous = !is_current && is_previous(&snapshot, index, documents)?;
+            (is_current || is_previous, is_previous)
+        } else {
+            (true, index.conversion.written() != Versions::Current)
+        };
+        let error = index.error().map(|error| error.message.clone());
         Ok(IndexProgress {
             ready: index.ready.load(Ordering::Acquire) && is_usable,
             rows_processed: index.rows_processed.load(Ordering::Relaxed),
             rows_total: index.rows_total.load(Ordering::Relaxed),
-            outdated: false,
-            error: index.error().map(|error| error.message.clone()).or_else(|| index.rollup_problem()),
+            outdated,
+            error: error.or_else(|| index.rollup_problem()).or_else(|| index.conversion.error.lock().clone()),
             error_with_values: index.failure().and_then(|failure| failure.with_values.clone()),
         })
+    }
+
+    fn failed_conversions(&self) -> Vec<(TableId, IndexId)> {
+        let mut failed = Vec::new();
+        for table in self.tables.opened() {
+            let has_failed = |index: &&Arc<OpenIndex>| index.conversion.error.lock().is_some();
+            failed.extend(table.state().indexes.iter().filter(has_failed).map(|index| (table.id, index.id)));
+        }
+        failed
     }
 
     fn index_skipped(&self, table: TableId, index: IndexId) -> Result<Option<u64>, TableError> {

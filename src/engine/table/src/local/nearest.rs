@@ -47,6 +47,8 @@ impl Nearest {
             let definition = self.index.usable_definition()?;
             let value = || definition.function.value(&document);
             row.index_value = Some(definition.method.describe(&self.op.query, found.score, &value));
+            // The description may have ended early.
+            TableError::check_cancelled()?;
             return Ok(Some(row));
         }
         Ok(None)

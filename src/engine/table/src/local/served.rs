@@ -4,10 +4,10 @@ use std::sync::{Arc, OnceLock};
 
 use parking_lot::RwLock;
 use photondb_base::TableId;
-use photondb_storage::Engine;
 use rustc_hash::{FxHashMap, FxHashSet};
 
-use super::outdated::clear_outdated;
+use super::build::Builder;
+use super::outdated::prepare_indexes;
 use super::table::{OpenIndex, OpenTable};
 use crate::error::TableError;
 use crate::function::Evaluator;
@@ -42,12 +42,12 @@ impl Served {
     }
 
     /// Returns a table. Opens it if this is its first use, and then also returns the indexes that must
-    /// be built again. Without a `writer`, another server does that.
+    /// be converted or built again. Without a `writer`, another server does that.
     pub(crate) fn table(
         &self,
         id: TableId,
         evaluator: &Arc<dyn Evaluator>,
-        writer: Option<&dyn Engine>,
+        writer: Option<&Builder>,
     ) -> Result<(Arc<OpenTable>, Vec<Arc<OpenIndex>>), TableError> {
         if let Some(table) = self.tables.read().open.get(&id) {
             return Ok((table.clone(), Vec::new()));
@@ -63,7 +63,7 @@ impl Served {
         }
         let layout = layouts.layout(id).filter(|_| !tables.closed.contains(&id));
         let table = Arc::new(OpenTable::new(layout.ok_or(TableError::NoTable(id))?, evaluator));
-        let outdated = writer.map_or(Ok(Vec::new()), |engine| clear_outdated(engine, &table))?;
+        let outdated = writer.map_or(Ok(Vec::new()), |builder| prepare_indexes(builder, &table))?;
         tables.open.insert(id, table.clone());
         Ok((table, outdated))
     }

@@ -8,17 +8,19 @@ use parking_lot::RwLock;
 use photondb_base::{IndexId, IndexKind, TableId, TreeId};
 use photondb_datum::{Datum, FieldLookup, Text};
 
+use super::build::ChangedKeys;
 use super::expiry::{Expiry, ExpiryRule};
 use super::gate::Gate;
 use super::keys;
 use super::latch::Latches;
 use super::listeners::Listeners;
 use super::ordered::Ordered;
+use super::outdated::Conversion;
 use super::rollup::RollupIndex;
 use super::size_estimate::SizeEstimate;
 use crate::error::{RowError, TableError};
 use crate::function::{Evaluator, WriteHook};
-use crate::index_method::{IndexDefinition, IndexValue};
+use crate::index_method::{IndexDefinition, IndexValue, PreviousVersion};
 use crate::layout::{ExpiryLayout, IndexLayout, TableLayout};
 use crate::rollup::RollupRule;
 
@@ -89,6 +91,8 @@ pub(crate) struct OpenIndex {
     /// Why the index cannot be built. Set while no write is running. From then on, writes ignore
     /// the index until the table is opened again.
     failure: OnceLock<BuildFailure>,
+    pub(crate) conversion: Conversion,
+    pub(crate) changed: ChangedKeys,
     pub(crate) rows_processed: AtomicU64,
     pub(crate) rows_total: AtomicU64,
 }
@@ -270,6 +274,8 @@ impl OpenIndex {
             removed: AtomicBool::new(false),
             in_upkeep_queue: AtomicBool::new(false),
             failure: OnceLock::new(),
+            conversion: Conversion::default(),
+            changed: ChangedKeys::default(),
             rows_processed: AtomicU64::new(0),
             rows_total: AtomicU64::new(0),
         }
@@ -287,6 +293,11 @@ impl OpenIndex {
         };
         let definition = IndexDefinition { function: rule.clone(), method: rule };
         Self { expiry: true, definition: OnceLock::from(Ok(definition)), ..Self::new(index, evaluator) }
+    }
+
+    /// The previous version of the method, if indexes of it can be used.
+    pub(crate) fn previous(&self) -> Option<&PreviousVersion> {
+        matches!(self.kind, IndexKind::Named(_)).then(|| self.definition().ok()?.method.previous())?
     }
 
     pub(crate) fn failure(&self) -> Option<&BuildFailure> {

@@ -211,7 +211,7 @@ impl Planner {
                     searched = Some(matching.index);
                     stages.insert(0, Stage::Apply(Arc::new(matching)));
                 }
-                let shape = self.transform(stages)?;
+                let shape = self.transform(stages, searched)?;
                 let scope = read.feed_scope()?;
                 self.refuse_offsets(if is_empty(&read.source) { "empty" } else { "range" })?;
                 self.add(&read.table, scope, Transforms { shape, searched, ..Transforms::default() })
@@ -251,8 +251,8 @@ impl Planner {
             }
             _ => return Err(eager().at(site)),
         };
-        let shape = self.transform(inner.stages)?;
-        let filter_after_limit = self.transform(filters)?;
+        let shape = self.transform(inner.stages, None)?;
+        let filter_after_limit = self.transform(filters, None)?;
         let limit = usize::try_from(limit).unwrap_or(usize::MAX);
         let limit_max = self.env.options.array_size_max;
         if limit > limit_max {
@@ -288,7 +288,11 @@ impl Planner {
     }
 
     /// Converts stages to a transformation of documents, if possible.
-    fn transform(&self, stages: Vec<Stage>) -> Result<Option<Arc<dyn FeedTransform>>> {
+    fn transform(
+        &self,
+        stages: Vec<Stage>,
+        searched: Option<IndexId>,
+    ) -> Result<Option<Arc<dyn FeedTransform>>> {
         if stages.is_empty() {
             return Ok(None);
         }
@@ -308,7 +312,7 @@ impl Planner {
                 Stage::Group(_) => return Err(EvalError::logic("Cannot call `changes` after `group`.")),
             }
         }
-        Ok(Some(Arc::new(StageTransform { env: Arc::clone(&self.env), stages: stages.into() })))
+        Ok(Some(Arc::new(StageTransform { env: Arc::clone(&self.env), stages: stages.into(), searched })))
     }
 }
 
@@ -376,6 +380,8 @@ impl RowTransform for Matching {
 struct StageTransform {
     env: Arc<Environment>,
     stages: Box<[Stage]>,
+    /// The index that the first stage searches.
+    searched: Option<IndexId>,
 }
 
 impl StageTransform {
@@ -409,5 +415,9 @@ impl StageTransform {
 impl FeedTransform for StageTransform {
     fn apply(&self, document: &Datum) -> std::result::Result<Option<Datum>, ReqlError> {
         self.run(document).map_err(|error| error.into_reql(&self.env.ast))
+    }
+
+    fn searched_index(&self) -> Option<IndexId> {
+        self.searched
     }
 }

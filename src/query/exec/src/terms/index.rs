@@ -193,7 +193,7 @@ pub(crate) fn index_wait(call: &Invocation<'_>) -> Result<Value> {
         let mut ready = true;
         for index in &indexes {
             let progress = call.env.query()?.index_progress(&read.table, index.id)?;
-            if let Some(error) = progress.error {
+            if let Some(error) = progress.error.filter(|_| !progress.ready) {
                 return Err(unusable(&index.name, &read.table, &error));
             }
             // In a cluster, the other servers can also use an index when that is recorded.

@@ -226,7 +226,7 @@ fn find_index(call: &Invocation<'_>, table: &TableRef, name: &Text) -> Result<Fo
     let config = state.table_by_id(table.id).ok_or_else(missing)?;
     let index = config.indexes.get(name.as_str()).ok_or_else(missing)?;
     let progress = call.env.query()?.index_progress(table, index.id)?;
-    if let Some(error) = &progress.error {
+    if let Some(error) = progress.error.as_ref().filter(|_| !progress.ready) {
         return Err(super::index::unusable(name, table, error));
     }
     if !progress.ready {

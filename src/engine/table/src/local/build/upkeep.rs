@@ -9,7 +9,7 @@ use photondb_base::limits::THREAD_STACK_BYTES;
 use photondb_base::{IndexKind, TreeId};
 use photondb_storage::{Batch, MemoryLoan};
 
-use super::{Builder, Job, mark_ready};
+use super::{Builder, Job};
 use crate::error::TableError;
 use crate::index_method::{IndexEntry, IndexReader};
 use crate::limits::INDEX_UPKEEP_ROWS;
@@ -150,7 +150,7 @@ impl Builder {
         }
     }
 
-    fn run_upkeep(&self) {
+    fn run_upkeep(self: &Arc<Self>) {
         loop {
             let (table, index) = {
                 let mut queue = self.upkeep.lock();
@@ -171,7 +171,7 @@ impl Builder {
             }
             // The index can be searched without it, too.
             if !index.ready.load(Ordering::Acquire) && self.is_wanted(&table, &index) {
-                mark_ready(&table, &index);
+                self.mark_ready(&table, &index);
                 self.report(&Job::Ready { table: table.id, index: index.id });
             }
         }

@@ -154,7 +154,7 @@ impl Roller {
         let target = targets.target(source, rollup, last)?;
         let (target, outdated) = self
             .tables
-            .table(target, &self.evaluator, Some(self.engine.as_ref()))
+            .table(target, &self.evaluator, Some(self.builder.as_ref()))
             .map_err(|error| RowError::new(error.to_string()))?;
         outdated.into_iter().for_each(|index| self.builder.build(target.clone(), index));
         Ok(target)
