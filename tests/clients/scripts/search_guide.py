@@ -41,8 +41,24 @@ def text_examples():
     show(films.get_all("deadly creature -marines", index="words")["title"])
     show(films.get_all('"in space"', index="words").count())
     show(films.get_all("par* amelie", index="words")["title"])
+    decades = films.get_all("a", index="words").group(lambda film: (film["year"] / 10).floor() * 10).count()
+    show(decades.ungroup().map(lambda decade: [decade["group"], decade["reduction"]]))
     show(films.get_nearest("paris waitress", index="words", max_results=10)["doc"]["title"])
     query = {"text": "creatures in space", "highlight": True, "where": lambda film: film["year"] < 1980}
+    show(films.get_nearest(query, index="words")["highlights"])
+
+
+def option_examples():
+    show(films.get_nearest({"text": "waitrses", "typos": True}, index="words")["doc"]["title"])
+    show(films.get_nearest({"text": "deadly mari", "prefix": True}, index="words")["doc"]["title"])
+    synonyms = [["monster", "creature"], ["city of light", "paris"]]
+    options = {"language": "english", "weights": [1, 5], "synonyms": synonyms}
+    show(films.index_create("tuned", lambda film: {"text": [film["title"], film["plot"]], **options})["created"])
+    show(films.index_wait("tuned")["ready"])
+    show(films.get_all("monsters", index="tuned").count())
+    show(films.get_nearest("city of light", index="tuned")["doc"]["title"])
+    show(films.get_nearest({"text": "paris", "weights": [5, 1]}, index="tuned")["doc"]["title"])
+    query = {"text": "waitress", "highlight": {"length": 3, "tags": ["**", "**"], "escape": False}}
     show(films.get_nearest(query, index="words")["highlights"])
 
 
@@ -97,6 +113,7 @@ def vectors():
 
 
 text_examples()
+option_examples()
 vector_examples()
 changes()
 vectors()

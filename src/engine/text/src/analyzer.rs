@@ -1,208 +1,211 @@
-//! Dividing texts into words, in the form in which they are compared.
+//! The terms under which words are stored and searched.
 
-use std::ops::Range;
-
-use rust_stemmers::Stemmer;
-use unicode_normalization::UnicodeNormalization;
-use unicode_normalization::char::is_combining_mark;
-use unicode_segmentation::UnicodeSegmentation;
-
+use crate::characters::Class;
+use crate::first_analyzer::FirstAnalyzer;
+use crate::folding::{plain, plain_emoji, without_case, without_iota_subscript};
 use crate::language::Language;
+use crate::layout::Version;
 use crate::limits::WORD_BYTES_MAX;
+use crate::tokens::{Token, Tokens};
 
-/// The version of the words that [`Analyzer`] returns. It is stored in each index.
-pub const ANALYZER_VERSION: u8 = 1;
+/// Longer words have no endings that matter, and are not stemmed.
+const STEMMED_BYTES_MAX: usize = 2 * WORD_BYTES_MAX;
 
-/// Zero-width characters that occur inside of words, where they only affect how letters are joined.
-const JOINERS: [char; 2] = ['\u{200c}', '\u{200d}'];
-
-/// Divides texts into words. Words are compared without case and accents and, if the text has a
-/// language, without their endings.
+/// The terms of a word. Two words match if they have a stem in common.
 ///
-/// Letters and digits belong to words, everything else separates them. Scripts without spaces are
-/// divided according to Unicode: Chinese and Japanese characters are words of their own.
-pub struct Analyzer {
-    stemmer: Option<(Language, Stemmer)>,
-    /// The current word.
-    word: String,
-    /// Prepares the current word.
-    scratch: String,
+/// Stemmers recognize endings by their accents, which people often omit. So a word can have two stems: that of
+/// its plain form, which all its spellings share, and that of the word as it is written.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Terms {
+    /// The whole word in plain lower-case letters. Prefixes are compared with it.
+    pub(crate) form: String,
+    /// The stem of the form. Empty if it equals the form.
+    stem: String,
+    /// The stem of the word as it is written. Empty if it equals the other one.
+    written_stem: String,
+}
+
+impl Terms {
+    /// The stem that all spellings share.
+    pub(crate) fn stem(&self) -> &str {
+        if self.stem.is_empty() { &self.form } else { &self.stem }
+    }
+
+    /// The different stems.
+    pub(crate) fn stems(&self) -> impl Iterator<Item = &str> {
+        [self.stem(), &self.written_stem].into_iter().filter(|stem| !stem.is_empty())
+    }
+
+    /// The form, unless it is also a stem.
+    pub(crate) fn separate_form(&self) -> Option<&str> {
+        (!self.stem.is_empty() && self.written_stem != self.form).then_some(&self.form)
+    }
+
+    /// All different terms.
+    pub(crate) fn all(&self) -> impl Iterator<Item = &str> {
+        self.stems().chain(self.separate_form())
+    }
+
+    fn clear(&mut self) {
+        self.form.clear();
+        self.stem.clear();
+        self.written_stem.clear();
+    }
+
+    /// Cuts off long terms, and removes repetitions.
+    fn finish(&mut self) {
+        for term in [&mut self.form, &mut self.stem, &mut self.written_stem] {
+            term.truncate(term.floor_char_boundary(WORD_BYTES_MAX));
+        }
+        if self.stem == self.form {
+            self.stem.clear();
+        }
+        if self.written_stem == self.stem() {
+            self.written_stem.clear();
+        }
+    }
+}
+
+/// Divides texts into words, and finds their terms.
+pub(crate) struct Analyzer {
+    language: Option<Language>,
+    /// Replaces all rules for an index of version 1.
+    first: Option<FirstAnalyzer>,
+    terms: Terms,
 }
 
 impl Analyzer {
     /// An analyzer for texts in a language. Without one, words keep their endings.
-    pub fn new(language: Option<Language>) -> Self {
-        let stemmer = language.map(|language| (language, Stemmer::create(language.algorithm())));
-        Self { stemmer, word: String::new(), scratch: String::new() }
+    pub(crate) fn new(language: Option<Language>, version: Version) -> Self {
+        let first = (version == Version::First).then(|| FirstAnalyzer::new(language));
+        Self { language, first, terms: Terms::default() }
     }
 
-    /// Calls `visit` for each word with its comparable form and its byte range in the text.
-    pub fn each_word(&mut self, text: &str, visit: &mut dyn FnMut(&str, Range<usize>)) {
-        let bytes = text.as_bytes();
-        let mut start = 0;
-        while start < bytes.len() {
-            if is_separator(bytes[start]) {
-                start += 1;
-                continue;
-            }
-            let length = bytes[start..].iter().position(|byte| is_separator(*byte));
-            let end = length.map_or(bytes.len(), |length| start + length);
-            // Both ends are next to ASCII characters, so they are boundaries of characters.
-            let run = &text[start..end];
-            if run.is_ascii() {
-                visit(self.comparable(run), start..end);
-            } else {
-                self.each_unicode_word(run, start, visit);
-            }
-            start = end;
-        }
+    pub(crate) fn language(&self) -> Option<Language> {
+        self.language
     }
 
-    fn each_unicode_word(&mut self, run: &str, offset: usize, visit: &mut dyn FnMut(&str, Range<usize>)) {
-        for (start, word) in run.unicode_word_indices() {
-            // Unicode's rules keep some punctuation within words, such as typographic apostrophes.
-            let mut rest = start;
-            for part in word.split(|character| !is_part_of_word(character)) {
-                if part.contains(char::is_alphanumeric) {
-                    let at = offset + rest;
-                    visit(self.comparable(part), at..at + part.len());
-                }
-                let separator = run[rest + part.len()..].chars().next();
-                rest += part.len() + separator.map_or(0, char::len_utf8);
-            }
-        }
+    /// The words of a short text.
+    pub(crate) fn tokens(&mut self, text: &str) -> Vec<Token> {
+        let Some(first) = &mut self.first else { return Tokens::new(text).collect() };
+        let mut tokens = Vec::new();
+        first.each_word(text, &mut |_, place| {
+            let class = text[place.clone()].chars().next().map_or(Class::Letter, Class::of);
+            tokens.push(Token { place, class });
+        });
+        tokens
     }
 
-    /// The form of a word in which it is compared and stored.
-    pub fn comparable(&mut self, word: &str) -> &str {
-        self.normalize(word);
-        if let Some((language, stemmer)) = &self.stemmer {
-            if !word.is_ascii() && language.is_without_accents() {
-                fold(&self.word, &mut self.scratch);
-                std::mem::swap(&mut self.word, &mut self.scratch);
-            }
-            let stem = stemmer.stem(&self.word);
-            // Keep a word that consists only of endings.
-            if !stem.is_empty() && *stem != *self.word {
-                self.scratch.clear();
-                self.scratch.push_str(&stem);
-                drop(stem);
-                std::mem::swap(&mut self.word, &mut self.scratch);
-            }
-        }
-        self.finish()
-    }
-
-    /// The comparable form without stemming, for the beginning of a word.
-    pub fn comparable_prefix(&mut self, prefix: &str) -> &str {
-        self.normalize(prefix);
-        self.finish()
-    }
-
-    /// Converts to lower case, and different encodings of the same letters to one.
-    fn normalize(&mut self, word: &str) {
-        self.word.clear();
-        if word.is_ascii() {
-            self.word.push_str(word);
-            self.word.make_ascii_lowercase();
+    /// The terms of a word in a text.
+    pub(crate) fn terms(&mut self, text: &str, token: &Token) -> &Terms {
+        let word = &text[token.place.clone()];
+        self.terms.clear();
+        if let Some(first) = &mut self.first {
+            self.terms.form.push_str(first.comparable_prefix(word));
+            self.terms.stem.push_str(first.comparable(word));
+        } else if word.is_ascii() && !(self.is_turkish() && word.contains('I')) {
+            self.terms.form.push_str(&word[..word.len().min(STEMMED_BYTES_MAX + 1)]);
+            self.terms.form.make_ascii_lowercase();
+            self.add_stems(None);
+        } else if token.class == Class::Emoji {
+            self.terms.form = plain_emoji(word);
         } else {
-            let letters = word.chars().filter(|character| !JOINERS.contains(character));
-            self.word.extend(letters.flat_map(char::to_lowercase).nfkc());
+            let written = without_case(word, self.is_turkish());
+            self.terms.form = plain(&written);
+            if self.terms.form.is_empty() {
+                // It only looks like a letter, such as a mark in a presentation form.
+                self.terms.form = written;
+            } else if !token.is_unspaced() {
+                self.add_stems(Some(&written));
+                if let Some(word) = without_iota_subscript(word) {
+                    let form = plain(&without_case(&word, false));
+                    self.terms.written_stem =
+                        self.language.map_or(form.clone(), |language| plain(&language.stem(&form)));
+                }
+            }
         }
+        self.terms.finish();
+        &self.terms
     }
 
-    /// Removes accents and cuts off long words.
-    fn finish(&mut self) -> &str {
-        if !self.word.is_ascii() {
-            fold(&self.word, &mut self.scratch);
-            std::mem::swap(&mut self.word, &mut self.scratch);
-        }
-        let end = self.word.floor_char_boundary(WORD_BYTES_MAX);
-        &self.word[..end]
+    fn is_turkish(&self) -> bool {
+        self.language.is_some_and(Language::is_turkish)
     }
-}
 
-fn is_separator(byte: u8) -> bool {
-    byte.is_ascii() && !byte.is_ascii_alphanumeric()
-}
-
-fn is_part_of_word(character: char) -> bool {
-    character.is_alphanumeric() || is_combining_mark(character) || JOINERS.contains(&character)
-}
-
-/// Removes the accents of Latin and Greek letters. In other scripts, marks distinguish letters: only
-/// the Cyrillic `ё` is usually written without them.
-fn fold(word: &str, out: &mut String) {
-    out.clear();
-    let mut is_accented = false;
-    let letters = word.nfd().filter(|character| {
-        if !is_combining_mark(*character) {
-            is_accented = matches!(character, '\0'..='\u{24f}' | '\u{370}'..='\u{3ff}' | 'е');
+    /// `written` is the word in lower case, if that may differ from its form.
+    fn add_stems(&mut self, written: Option<&str>) {
+        let Terms { form, stem, written_stem } = &mut self.terms;
+        let Some(language) = self.language.filter(|_| form.len() <= STEMMED_BYTES_MAX) else { return };
+        let push_stem = |word: &str, out: &mut String| match language.stem(word) {
+            stem if stem.is_ascii() => out.push_str(&stem),
+            stem => out.push_str(&plain(&stem)),
+        };
+        let (restored, written) = (language.with_accented_ending(form), written.unwrap_or(form));
+        push_stem(&restored, stem);
+        if language.needs_accents() && written != restored {
+            push_stem(written, written_stem);
         }
-        let is_accent = matches!(character, '\u{300}'..='\u{36f}');
-        !(is_accented && is_accent)
-    });
-    out.extend(letters.map(|character| if character == 'ς' { 'σ' } else { character }).nfc());
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn words(language: Option<&str>, text: &str) -> Vec<String> {
-        let language = language.map(|name| Language::named(name).expect("a language"));
-        let mut words = Vec::new();
-        Analyzer::new(language).each_word(text, &mut |word, place| {
-            assert!(text.get(place).is_some_and(|found| !found.is_empty()), "{text}");
-            words.push(word.to_owned());
-        });
-        words
+    fn forms(text: &str) -> Vec<String> {
+        let mut analyzer = Analyzer::new(None, Version::Second);
+        Tokens::new(text).map(|token| analyzer.terms(text, &token).form.clone()).collect()
     }
 
     #[test]
-    fn words_are_compared_without_case_accents_and_punctuation() {
-        let cases: [(&str, &[&str]); 12] = [
-            ("Hello, WORLD!", &["hello", "world"]),
-            ("don't snake_case e-mail a.b:c", &["don", "t", "snake", "case", "e", "mail", "a", "b", "c"]),
-            ("It’s 3.14 %", &["it", "s", "3", "14"]),
-            ("Crème brûlée, cre\u{300}me", &["creme", "brulee", "creme"]),
-            ("ﬁn Ｆｕｌｌ", &["fin", "full"]),
-            ("ΣΊΣΥΦΟΣ σίσυφος", &["σισυφοσ", "σισυφοσ"]),
-            ("Ёлка йод", &["елка", "йод"]),
-            ("東京タワー", &["東", "京", "タワー"]),
-            ("हिन्दी", &["हिन्दी"]),
-            ("می‌خواهم", &["میخواهم"]),
-            ("", &[]),
-            (" … — ", &[]),
+    fn texts_are_divided_into_plain_words() {
+        let cases = [
+            ("Hello, WORLD!", "hello world"),
+            ("don't snake_case e-mail a.b:c It’s 3.14 %", "don t snake case e mail a b c it s 3 14"),
+            ("Crème brûlée, cre\u{300}me", "creme brulee creme"),
+            ("ﬁn Ｆｕｌｌ 𝐇𝐞𝐥𝐥𝐨 Straße STRAẞE", "fin full hello strasse strasse"),
+            (
+                "Łódź Đà Ærø Œuvre Þór Ħal Gəncə Ŋ paraŀlel Hawaiʻi",
+                "lodz da aero oeuvre thor hal gence n parallel hawaii",
+            ),
+            ("Iıİi", "iiii"),
+            ("ΣΊΣΥΦΟΣ σίσυφος", "σισυφοσ σισυφοσ"),
+            ("Ёлка йод ї ѓ моло\u{301}ко", "елка йод ї ѓ молоко"),
+            ("שָׁלוֹם مَدْرَسَة إسلام جـمـيـل کتابی ۱۲", "שלום مدرسه اسلام جميل كتابي 12"),
+            ("हिन्दी ज़रा", "हिन्दी ज\u{93c}रा"),
+            ("car\u{ad}pet a\u{2060}b\u{200e} c\u{200b}d می\u{200c}خواهم", "carpet ab c d ميخواهم"),
+            ("東京タワー ｶﾞｽ ⼀", "東 京 タ ワ ー ガ ス 一"),
+            ("Linux를 \u{1107}\u{116e}\u{1109}\u{1161}\u{11ab} ที่นี่", "linux 를 부 산 ที่ นี่"),
+            ("C C++ c# F♯ C++17 Ｃ＋＋を a#b count++ 1#", "c c++ c# f# c++ 17 c++ を a b count 1"),
+            ("I❤️🍕 👍🏽 👩\u{200d}🚀 🇩🇪🇫🇷 Acme™", "i ❤ 🍕 👍 👩🚀 🇩🇪 🇫🇷 acme"),
+            (" … — \u{301}", ""),
         ];
         for (text, expected) in cases {
-            assert_eq!(words(None, text), expected, "{text}");
+            assert_eq!(forms(text).join(" "), expected, "{text}");
         }
     }
 
     #[test]
-    fn endings_are_removed_if_the_language_is_known() {
-        let cases = [
-            ("english", "databases Database resumé resume", vec!["databas", "databas", "resum", "resum"]),
-            ("german", "Häuser Haus", vec!["haus", "haus"]),
-            ("french", "mangée manger", vec!["mang", "mang"]),
-            ("russian", "книги книга", vec!["книг", "книг"]),
-        ];
-        for (language, text, expected) in cases {
-            assert_eq!(words(Some(language), text), expected, "{text}");
-        }
-        for language in Language::all() {
-            // Words must not become empty, also if they consist of an ending.
-            assert_eq!(words(Some(language.name), "s ing en a е").len(), 5, "{}", language.name);
+    fn every_character_has_valid_terms_in_any_case() {
+        let characters = ('\0'..'\u{3400}').chain('\u{a000}'..'\u{ac10}').chain('\u{f900}'..'\u{20000}');
+        for character in characters.filter(|character| Class::of(*character) != Class::Separator) {
+            let found = forms(&character.to_string());
+            assert!(
+                found.iter().all(|form| !form.is_empty() && !form.contains(['\0', '\x01'])),
+                "{character:?}"
+            );
+            let upper: String = character.to_uppercase().collect();
+            // The tables of the libraries can be older than those of Rust.
+            if !found.is_empty() && !upper.starts_with(character) && !forms(&upper).is_empty() {
+                assert_eq!(forms(&upper), found, "{character:?}");
+            }
         }
     }
 
     #[test]
     fn long_words_are_cut_off() {
-        let long = "ä".repeat(1000);
-        assert_eq!(words(None, &long), ["a".repeat(WORD_BYTES_MAX)]);
-        assert_eq!(words(None, &"京".repeat(3)).len(), 3);
-        let letters = "й".repeat(1000);
-        assert_eq!(words(None, &letters), ["й".repeat(WORD_BYTES_MAX / 2)]);
+        assert_eq!(forms(&"ä".repeat(1000)), ["a".repeat(WORD_BYTES_MAX)]);
+        assert_eq!(forms(&"A".repeat(1000)), ["a".repeat(WORD_BYTES_MAX)]);
+        assert_eq!(forms(&"й".repeat(1000)), ["й".repeat(WORD_BYTES_MAX / 2)]);
     }
 }

@@ -1,8 +1,18 @@
-//! The words of a document.
+//! The entries of a document.
 
+use std::ops::Range;
+
+use bytes::BytesMut;
 use photondb_datum::Datum;
+use photondb_table::{IndexEntry, IndexValue};
 
-use crate::analyzer::Analyzer;
+use crate::analyzer::{Analyzer, Terms};
+use crate::first_analyzer::FirstAnalyzer;
+use crate::language::Language;
+use crate::layout::{FORM_END, SKIPPED_KEY, STEM_END, Version};
+use crate::limits::{DOCUMENT_TERMS_MAX, FIRST_ENTRIES_MAX};
+use crate::tokens::Tokens;
+use crate::{payload, statistics};
 
 /// Calls `visit` for each text of an indexed value: a string, or an array of strings and further arrays.
 /// Everything else is ignored.
@@ -14,24 +24,89 @@ pub(crate) fn each_text(value: &Datum, visit: &mut dyn FnMut(&str)) {
     }
 }
 
-fn head(word: &str) -> u64 {
-    match word.as_bytes().first_chunk() {
-        Some(chunk) => u64::from_be_bytes(*chunk),
-        None => word.bytes().enumerate().fold(0, |head, (at, byte)| head | u64::from(byte) << (56 - 8 * at)),
+/// Calls `visit` for each field of an indexed value with its number. The fields of an array are its elements.
+pub(crate) fn each_field(value: &Datum, visit: &mut dyn FnMut(usize, &Datum)) {
+    match value {
+        Datum::Array(fields) => fields.iter().enumerate().for_each(|(number, field)| visit(number, &field)),
+        other => visit(0, other),
     }
 }
 
-/// The words of a document with their positions.
+/// Calls `visit` for each word of an indexed value with its position. The positions of different texts are not
+/// consecutive, so that no phrase continues in the next text.
+pub(crate) fn each_word(value: &Datum, analyzer: &mut Analyzer, visit: &mut dyn FnMut(&Terms, u32)) {
+    let mut position = 0u32;
+    each_field(value, &mut |number, field| {
+        position = position.max(payload::field_start(number));
+        each_text(field, &mut |text| {
+            for token in Tokens::new(text) {
+                position = position.saturating_add(1);
+                visit(analyzer.terms(text, &token), position);
+            }
+            position = position.saturating_add(1);
+        });
+    });
+}
+
+/// Appends the entries of an indexed value.
+pub(crate) fn entries(
+    value: &Datum,
+    language: Option<Language>,
+    version: Version,
+    out: &mut Vec<IndexValue>,
+) {
+    let mut terms = DocumentTerms::default();
+    match version {
+        Version::First => {
+            let (mut analyzer, mut position) = (FirstAnalyzer::new(language), 0);
+            each_text(value, &mut |text| {
+                analyzer.each_word(text, &mut |word, _| {
+                    terms.add(word, STEM_END, position);
+                    terms.length += 1;
+                    position += 1;
+                });
+                position += 1;
+            });
+        }
+        Version::Second => each_word(value, &mut Analyzer::new(language, version), &mut |word, position| {
+            word.stems().for_each(|stem| terms.add(stem, STEM_END, position));
+            word.separate_form().into_iter().for_each(|form| terms.add(form, FORM_END, position));
+            terms.length += 1;
+        }),
+    }
+    if terms.length == 0 {
+        return;
+    }
+    terms.sort();
+    if version == Version::Second && terms.has_more_than(DOCUMENT_TERMS_MAX) {
+        return out.push(IndexValue::Raw(IndexEntry::new(SKIPPED_KEY, Vec::new())));
+    }
+    let start = out.len();
+    terms.write(version, out);
+    if version == Version::First {
+        out.truncate(start + FIRST_ENTRIES_MAX);
+    }
+}
+
+fn head(term: &[u8]) -> u64 {
+    match term.first_chunk() {
+        Some(chunk) => u64::from_be_bytes(*chunk),
+        None => term.iter().enumerate().fold(0, |head, (at, byte)| head | u64::from(*byte) << (56 - 8 * at)),
+    }
+}
+
+/// The terms of a document with their positions.
 #[derive(Default)]
-pub(crate) struct DocumentWords {
-    /// All words, one after the other.
-    text: String,
-    /// The words with their positions in the document. Sorted by words and then by positions.
-    words: Vec<Occurrence>,
+struct DocumentTerms {
+    /// All terms with their ends, one after the other.
+    text: Vec<u8>,
+    occurrences: Vec<Occurrence>,
+    /// Number of words, including repetitions.
+    length: u32,
 }
 
 struct Occurrence {
-    /// The first eight bytes of the word as a number, in which most words differ.
+    /// The first eight bytes of the term as a number, in which most terms differ.
     head: u64,
     start: u32,
     length: u32,
@@ -39,55 +114,86 @@ struct Occurrence {
 }
 
 impl Occurrence {
-    fn word<'a>(&self, text: &'a str) -> &'a str {
+    fn term<'a>(&self, text: &'a [u8]) -> &'a [u8] {
         text.get(self.start as usize..(self.start + self.length) as usize).unwrap_or_default()
     }
 }
 
-impl DocumentWords {
-    /// The words of an indexed value.
-    pub(crate) fn of(value: &Datum, analyzer: &mut Analyzer) -> Self {
-        let (mut text, mut words) = (String::new(), Vec::new());
-        let mut position = 0;
-        each_text(value, &mut |part| {
-            analyzer.each_word(part, &mut |word, _| {
-                let (start, length) = (text.len() as u32, word.len() as u32);
-                words.push(Occurrence { head: head(word), start, length, position });
-                text.push_str(word);
-                position += 1;
-            });
-            // A phrase must not continue in the next text.
-            position += 1;
-        });
-        words.sort_unstable_by(|left: &Occurrence, right| {
-            let words = || left.word(&text).cmp(right.word(&text));
-            left.head.cmp(&right.head).then_with(words).then(left.position.cmp(&right.position))
-        });
-        Self { text, words }
+impl DocumentTerms {
+    fn add(&mut self, term: &str, end: char, position: u32) {
+        let start = self.text.len();
+        self.text.extend_from_slice(term.as_bytes());
+        self.text.push(end as u8);
+        let (head, length) = (head(&self.text[start..]), term.len() as u32 + 1);
+        self.occurrences.push(Occurrence { head, start: start as u32, length, position });
     }
 
-    /// Number of words, including repetitions.
-    pub(crate) fn length(&self) -> u32 {
-        self.words.len() as u32
+    /// Sorts the occurrences by terms and then by positions.
+    fn sort(&mut self) {
+        self.occurrences.sort_unstable_by(|left, right| {
+            let terms = || left.term(&self.text).cmp(right.term(&self.text));
+            left.head.cmp(&right.head).then_with(terms).then(left.position.cmp(&right.position))
+        });
     }
 
-    /// Calls `visit` for each different word in ascending order, with its positions.
-    pub(crate) fn each_word(&self, visit: &mut dyn FnMut(&str, &mut dyn Iterator<Item = u32>)) {
-        let same = |left: &Occurrence, right: &Occurrence| {
-            left.head == right.head && left.word(&self.text) == right.word(&self.text)
-        };
-        for occurrences in self.words.chunk_by(same) {
-            if let Some(first) = occurrences.first() {
-                visit(first.word(&self.text), &mut occurrences.iter().map(|occurrence| occurrence.position));
-            }
+    /// The occurrences of each different term. They must be sorted.
+    fn groups(&self) -> impl Iterator<Item = &[Occurrence]> {
+        self.occurrences.chunk_by(|left, right| {
+            left.head == right.head && left.term(&self.text) == right.term(&self.text)
+        })
+    }
+
+    fn has_more_than(&self, terms: usize) -> bool {
+        self.occurrences.len() > terms && self.groups().count() > terms
+    }
+
+    fn write(&self, version: Version, out: &mut Vec<IndexValue>) {
+        // All entries share one buffer.
+        let mut buffer = BytesMut::new();
+        statistics::write_keys(version, self.length, &mut buffer);
+        let counts_end = buffer.len();
+        let mut places: Vec<(Range<usize>, usize)> = Vec::new();
+        for group in self.groups() {
+            let start = buffer.len();
+            buffer.extend_from_slice(version.term_mark());
+            buffer.extend_from_slice(group[0].term(&self.text));
+            let key = start..buffer.len();
+            payload::write(self.length, group.iter().map(|occurrence| occurrence.position), &mut buffer);
+            places.push((key, buffer.len()));
         }
+        let buffer = buffer.freeze();
+        let raw = |key: Range<usize>, payload: Range<usize>| {
+            IndexValue::Raw(IndexEntry::new(buffer.slice(key), buffer.slice(payload)))
+        };
+        let counts = (0..counts_end).step_by(statistics::KEY_BYTES);
+        out.extend(counts.map(|start| raw(start..start + statistics::KEY_BYTES, 0..0)));
+        out.extend(places.into_iter().map(|(key, end)| raw(key.clone(), key.end..end)));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn stored(version: Version) -> Vec<(Vec<u8>, Vec<u8>)> {
+        let (value, mut out) =
+            (Datum::array([Datum::string("Ships ship"), Datum::string("ship")]), Vec::new());
+        entries(&value, Language::named("english"), version, &mut out);
+        let bytes = |value| match value {
+            IndexValue::Raw(entry) => (entry.key.to_vec(), entry.payload.to_vec()),
+            IndexValue::Datum(datum) => panic!("{datum:?}"),
+        };
+        out.into_iter().map(bytes).collect()
     }
 
-    /// The positions of the words that fulfil a condition, in ascending order.
-    pub(crate) fn positions(&self, is_wanted: impl Fn(&str) -> bool) -> Vec<u32> {
-        let wanted = self.words.iter().filter(|occurrence| is_wanted(occurrence.word(&self.text)));
-        let mut positions: Vec<u32> = wanted.map(|occurrence| occurrence.position).collect();
-        positions.sort_unstable();
-        positions
+    #[test]
+    fn entries_have_the_documented_format() {
+        assert_eq!(stored(Version::First), [(vec![1, 0, 3], vec![]), (b"ship\0".to_vec(), vec![3, 0, 1, 2])]);
+        let second = [
+            (vec![0xf9, 0, 3], vec![]),
+            (b"\xfaship\0".to_vec(), vec![3, 1, 1, 0, 1]),
+            (b"\xfaships\x01".to_vec(), vec![3, 1]),
+        ];
+        assert_eq!(stored(Version::Second), second);
     }
 }

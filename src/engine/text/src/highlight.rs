@@ -1,145 +1,176 @@
 //! Excerpts of texts in which the words of a query are marked.
+//!
+//! A text is read twice, word by word: to choose the excerpt, and to write it. So the memory does not depend on the
+//! length of the text.
 
+use std::collections::VecDeque;
 use std::ops::Range;
 
+use photondb_base::Cancel;
 use photondb_datum::Datum;
 
 use crate::analyzer::Analyzer;
-use crate::document::each_text;
-use crate::limits::EXCERPT_WORDS;
-use crate::query::{Phrase, Query};
+use crate::document::{each_field, each_text};
+use crate::finder::{Finder, Hit};
+use crate::limits::{EXCERPT_WORDS, QUERY_WORDS_MAX};
+use crate::query::Query;
+use crate::tokens::Tokens;
 
 /// Stands for omitted text.
 const OMISSION: &str = "…";
-/// Number of words before the first marked one in an excerpt.
-const CONTEXT_WORDS: usize = 5;
-const MARK_START: &str = "<mark>";
-const MARK_END: &str = "</mark>";
+/// One in this many words of an excerpt precedes the first marked one, to show its context.
+const CONTEXT_SHARE: u32 = 6;
+
+/// How excerpts look.
+pub(crate) struct Style {
+    /// Maximum number of words.
+    pub(crate) words: u32,
+    /// What is written before and after marked words.
+    pub(crate) tags: [String; 2],
+    /// Whether the text is escaped for HTML.
+    pub(crate) is_escaped: bool,
+}
+
+impl Default for Style {
+    fn default() -> Self {
+        Self { words: EXCERPT_WORDS as u32, tags: ["<mark>".into(), "</mark>".into()], is_escaped: true }
+    }
+}
 
 /// Marks the words of a query in texts.
 pub(crate) struct Highlighter<'a> {
-    query: &'a Query,
+    finder: Finder<'a>,
+    clauses: usize,
     analyzer: Analyzer,
+    style: &'a Style,
+    /// The position of the last word that the finder has read. Each pass over a text begins after a gap.
+    position: u32,
 }
 
-/// A phrase of the query that was found in a text.
-#[derive(Clone, Copy, PartialEq)]
-struct FoundPhrase {
-    /// The number of the phrase in the query.
-    number: usize,
-    /// The number of its first word in the text.
-    start: usize,
-}
-
-/// A word of a text.
-struct TextWord {
-    word: String,
-    place: Range<usize>,
-    phrase: Option<FoundPhrase>,
-}
-
-/// An excerpt, and the number of different phrases in it.
-type Excerpt = (usize, String);
+/// The numbers of different clauses and of hits in an excerpt.
+type Rating = (usize, usize);
 
 impl<'a> Highlighter<'a> {
-    pub(crate) fn new(query: &'a Query, analyzer: Analyzer) -> Self {
-        Self { query, analyzer }
+    pub(crate) fn new(query: &'a Query, analyzer: Analyzer, style: &'a Style) -> Self {
+        Self { finder: Finder::new(query), clauses: query.wanted.len(), analyzer, style, position: 0 }
     }
 
-    /// An array with an excerpt of each text in an indexed value, as HTML. Null stands for a text without
-    /// words of the query.
+    /// An array with an excerpt of each field of an indexed value. Null stands for a field without words of the
+    /// query.
     pub(crate) fn excerpts(&mut self, value: &Datum) -> Datum {
-        match value {
-            Datum::Array(items) => Datum::array(items.iter().map(|item| self.best_excerpt(&item))),
-            text => Datum::array([self.best_excerpt(text)]),
-        }
+        let mut excerpts = Vec::new();
+        each_field(value, &mut |_, field| excerpts.push(self.best_excerpt(field)));
+        Datum::array(excerpts)
     }
 
-    /// The excerpt with the most phrases from a text or an array of texts.
-    fn best_excerpt(&mut self, value: &Datum) -> Datum {
-        let mut best: Option<Excerpt> = None;
-        each_text(value, &mut |text| {
-            if let Some(excerpt) = self.excerpt(text)
-                && best.as_ref().is_none_or(|best| excerpt.0 > best.0)
+    /// The excerpt with the most clauses from a text or an array of texts.
+    fn best_excerpt(&mut self, field: &Datum) -> Datum {
+        let mut best: Option<(usize, String)> = None;
+        each_text(field, &mut |text| {
+            if let Some(((clauses, _), words)) = self.best_words(text)
+                && best.as_ref().is_none_or(|(most, _)| clauses > *most)
             {
-                best = Some(excerpt);
+                best = Some((clauses, self.excerpt(text, words)));
             }
         });
         best.map_or(Datum::Null, |(_, text)| Datum::string(text))
     }
 
-    fn excerpt(&mut self, text: &str) -> Option<Excerpt> {
-        let mut words = Vec::new();
-        self.analyzer.each_word(text, &mut |word, place| {
-            words.push(TextWord { word: word.to_owned(), place, phrase: None });
+    /// Calls `visit` for the hits in some words of a text, with the numbers of the words in the text as positions.
+    /// Returns the number after that of the last word.
+    fn find(&mut self, text: &str, words: Range<u32>, visit: &mut dyn FnMut(Hit)) -> u32 {
+        let (offset, mut end) = (self.position + 2, words.start);
+        for (number, token) in words.clone().zip(Tokens::new(text).skip(words.start as usize)) {
+            // The result is not needed then.
+            if Cancel::is_current_cancelled() {
+                break;
+            }
+            (self.position, end) = (offset + (number - words.start), number + 1);
+            let in_text = |position: u32| position - offset + words.start;
+            self.finder.read(self.analyzer.terms(text, &token), self.position, &mut |hit| {
+                visit(Hit { first: in_text(hit.first), last: in_text(hit.last), ..hit });
+            });
+        }
+        end
+    }
+
+    /// The numbers of the words of the best excerpt. `None` if nothing is marked.
+    fn best_words(&mut self, text: &str) -> Option<(Rating, Range<u32>)> {
+        let length = self.style.words;
+        let start_for = |hit: &Hit| hit.first.saturating_sub(length / CONTEXT_SHARE);
+        // The last hits that fit into an excerpt, and how many of them each clause has.
+        let (mut window, mut counts, mut clauses) = (VecDeque::new(), vec![0u32; self.clauses], 0);
+        let mut best: Option<(Rating, u32)> = None;
+        let total = self.find(text, 0..u32::MAX, &mut |hit| {
+            while let Some(old) = window.pop_front_if(|old: &mut Hit| hit.last >= start_for(old) + length) {
+                counts[old.clause] -= 1;
+                clauses -= usize::from(counts[old.clause] == 0);
+            }
+            // A word can match a clause in several ways.
+            if window
+                .iter()
+                .rev()
+                .take_while(|known| known.last == hit.last)
+                .any(|known| known.clause == hit.clause)
+            {
+                return;
+            }
+            clauses += usize::from(counts[hit.clause] == 0);
+            counts[hit.clause] += 1;
+            window.push_back(hit);
+            if best.is_none_or(|(rating, _)| (clauses, window.len()) > rating) {
+                best = Some(((clauses, window.len()), start_for(&window[0])));
+            }
         });
-        for (number, phrase) in self.query.wanted.iter().enumerate() {
-            mark(phrase, number, &mut words);
+        let (rating, start) = best?;
+        let start = start.min(total.saturating_sub(length));
+        Some((rating, start..total.min(start + length)))
+    }
+
+    /// The bytes to mark among some words with these places. Hits that overlap or touch are marked together.
+    fn marks(&mut self, text: &str, words: &Range<u32>, places: &[Range<usize>]) -> Vec<Range<usize>> {
+        // A phrase can reach into the excerpt, or out of it.
+        let margin = QUERY_WORDS_MAX as u32;
+        let mut marks: Vec<Range<usize>> = Vec::new();
+        self.find(text, words.start.saturating_sub(margin)..words.end + margin, &mut |hit| {
+            if hit.last < words.start || hit.first >= words.end {
+                return;
+            }
+            let place =
+                |number: u32| &places[(number.clamp(words.start, words.end - 1) - words.start) as usize];
+            let mut mark = place(hit.first).start..place(hit.last).end;
+            while let Some(earlier) = marks.pop_if(|earlier| earlier.end >= mark.start) {
+                mark.start = mark.start.min(earlier.start);
+            }
+            marks.push(mark);
+        });
+        marks
+    }
+
+    fn excerpt(&mut self, text: &str, words: Range<u32>) -> String {
+        let mut tokens = Tokens::new(text).skip(words.start as usize);
+        let places: Vec<_> = tokens.by_ref().take(words.len()).map(|token| token.place).collect();
+        let (Some(first), Some(last)) = (places.first(), places.last()) else { return String::new() };
+        // Punctuation before the first word of the text and after its last one belongs to the excerpt.
+        let mut written = if words.start == 0 { 0 } else { first.start };
+        let end = if tokens.next().is_none() { text.len() } else { last.end };
+        let Style { tags: [before, after], is_escaped, .. } = self.style;
+        let write =
+            |part: &str, out: &mut String| if *is_escaped { escape(part, out) } else { out.push_str(part) };
+        let mut out = String::from(if written > 0 { OMISSION } else { "" });
+        for mark in self.marks(text, &words, &places) {
+            write(&text[written..mark.start], &mut out);
+            out.push_str(before);
+            write(&text[mark.clone()], &mut out);
+            out.push_str(after);
+            written = mark.end;
         }
-        let (count, range) = best_range(&words)?;
-        let shown = words.get(range.clone())?;
-        // Punctuation before the first word and after the last one belongs to the excerpt.
-        let start = if range.start == 0 { 0 } else { shown.first()?.place.start };
-        let end = if range.end == words.len() { text.len() } else { shown.last()?.place.end };
-        let mut out = String::new();
-        if start > 0 {
-            out.push_str(OMISSION);
-        }
-        write_marked(text, start..end, shown, &mut out);
+        write(&text[written..end], &mut out);
         if end < text.len() {
             out.push_str(OMISSION);
         }
-        Some((count, out))
+        out
     }
-}
-
-/// Marks the words at which a phrase occurs.
-fn mark(phrase: &Phrase, number: usize, words: &mut [TextWord]) {
-    let length = phrase.0.len();
-    for start in 0..(words.len() + 1).saturating_sub(length) {
-        let Some(found) = words.get_mut(start..start + length) else { return };
-        if found.iter().zip(&phrase.0).all(|(found, wanted)| wanted.matches(&found.word)) {
-            let phrase = FoundPhrase { number, start };
-            found.iter_mut().for_each(|word| word.phrase = word.phrase.or(Some(phrase)));
-        }
-    }
-}
-
-/// The range of words with the most different phrases, and then the most marked words, with the number of
-/// phrases. `None` if no word is marked.
-fn best_range(words: &[TextWord]) -> Option<(usize, Range<usize>)> {
-    let mut best: Option<((usize, usize), Range<usize>)> = None;
-    for first in (0..words.len()).filter(|number| words[*number].phrase.is_some()) {
-        // Some words before the first marked one show its context.
-        let start = first.saturating_sub(CONTEXT_WORDS).min(words.len().saturating_sub(EXCERPT_WORDS));
-        let range = start..words.len().min(start + EXCERPT_WORDS);
-        let mut phrases: Vec<usize> =
-            words[range.clone()].iter().filter_map(|word| Some(word.phrase?.number)).collect();
-        let count = phrases.len();
-        phrases.sort_unstable();
-        phrases.dedup();
-        let rating = (phrases.len(), count);
-        if best.as_ref().is_none_or(|(known, _)| rating > *known) {
-            best = Some((rating, range));
-        }
-    }
-    best.map(|((phrases, _), range)| (phrases, range))
-}
-
-/// Writes a part of a text as HTML. Marked words that follow each other in a phrase are marked together.
-fn write_marked(text: &str, part: Range<usize>, words: &[TextWord], out: &mut String) {
-    let mut position = part.start;
-    for run in words.chunk_by(|left, right| left.phrase.is_some() && left.phrase == right.phrase) {
-        let (Some(first), Some(last)) = (run.first(), run.last()) else { continue };
-        if first.phrase.is_some() {
-            escape(&text[position..first.place.start], out);
-            out.push_str(MARK_START);
-            escape(&text[first.place.start..last.place.end], out);
-            out.push_str(MARK_END);
-            position = last.place.end;
-        }
-    }
-    escape(&text[position..part.end], out);
 }
 
 fn escape(text: &str, out: &mut String) {
@@ -155,16 +186,16 @@ fn escape(text: &str, out: &mut String) {
 
 #[cfg(test)]
 mod tests {
-    use photondb_base::{Random, SeededRandom};
-
     use super::*;
-    use crate::document::DocumentWords;
     use crate::language::Language;
+    use crate::layout::Version;
+    use crate::query::Rules;
 
     fn excerpts(query: &str, value: Datum) -> Vec<Option<String>> {
-        let mut analyzer = Analyzer::new(Language::named("english"));
-        let query = Query::parse(query, &mut analyzer).expect("a query");
-        let excerpts = Highlighter::new(&query, analyzer).excerpts(&value);
+        let mut analyzer = Analyzer::new(Language::named("english"), Version::Second);
+        let rules = Rules { is_ranked: true, ..Rules::default() };
+        let query = Query::parse(&Datum::string(query), &mut analyzer, rules).expect("a query");
+        let excerpts = Highlighter::new(&query, analyzer, &Style::default()).excerpts(&value);
         let texts = excerpts.as_array().expect("an array").iter();
         texts.map(|text| text.as_str().map(str::to_owned)).collect()
     }
@@ -185,87 +216,12 @@ mod tests {
             ("\"object store\"", "A store of objects", None),
             ("dat*", "The data <b>& date", Some("The <mark>data</mark> &lt;b&gt;&amp; <mark>date</mark>")),
             ("rust -java", "rust, rust", Some("<mark>rust</mark>, <mark>rust</mark>")),
+            ("configura*", "A configuration", Some("A <mark>configuration</mark>")),
+            ("图书馆", "市图书馆九点", Some("市<mark>图书馆</mark>九点")),
             ("brulee", "Crème brûlée!", Some("Crème <mark>brûlée</mark>!")),
         ];
         for (query, text, expected) in cases {
             assert_eq!(excerpt(query, text).as_deref(), expected, "{query}");
-        }
-    }
-
-    /// Letters and marks of many scripts, endings of words, punctuation, and parts of queries.
-    const PIECES: [&str; 48] = [
-        "a",
-        "e",
-        "i",
-        "s",
-        "ing",
-        "tion",
-        "é",
-        "e\u{301}",
-        "ß",
-        "İ",
-        "ı",
-        "ﬁ",
-        "Å",
-        "ø",
-        "й",
-        "ё",
-        "ами",
-        "ость",
-        "Σ",
-        "ς",
-        "ά",
-        "ع",
-        "ال",
-        "ة",
-        "\u{64b}",
-        "ש",
-        "ก",
-        "ำ",
-        "த",
-        "ன்",
-        "हि",
-        "न्दी",
-        "京",
-        "タ",
-        "が",
-        "한",
-        "\u{200d}",
-        "👩\u{200d}🚀",
-        "²",
-        "’",
-        "'",
-        "-",
-        "\"",
-        "*",
-        " ",
-        ".",
-        "\u{301}",
-        "1",
-    ];
-
-    #[test]
-    fn any_text_can_be_searched_in_any_language() {
-        let random = SeededRandom::new(5);
-        let text = |pieces_max: u64| {
-            let count = random.next_u64() % pieces_max;
-            let pieces = (0..count).map(|_| PIECES[(random.next_u64() % PIECES.len() as u64) as usize]);
-            pieces.collect::<String>()
-        };
-        let languages: Vec<_> =
-            Language::all().iter().map(|language| Some(*language)).chain([None]).collect();
-        for _ in 0..500 {
-            let (wanted, searched) = (text(8), text(30));
-            for language in &languages {
-                let mut analyzer = Analyzer::new(*language);
-                let words = DocumentWords::of(&Datum::string(&searched), &mut analyzer);
-                let Ok(query) = Query::parse(&wanted, &mut analyzer) else { continue };
-                let excerpt = Highlighter::new(&query, analyzer).excerpts(&Datum::string(&searched));
-                let is_marked = excerpt != Datum::array([Datum::Null]);
-                if crate::matching::matches(&Query { excluded: Vec::new(), ..query }, &words) {
-                    assert!(is_marked, "{wanted:?} in {searched:?}, {language:?}");
-                }
-            }
         }
     }
 

@@ -1,13 +1,14 @@
 //! Full-text indexes: documents are found by the words of their texts, and ranked by BM25.
 //!
-//! An index has one entry for each different word of a document, with the positions of the word. A search
-//! merges the entries of its words in the order of documents.
+//! The analyzer turns each word into terms: its stem, and its form in plain letters. An index has one entry for each
+//! different term of a document, with its positions. A search merges the entries of its terms in the order of
+//! documents.
 //!
 //! Invariants:
-//! * Entries depend only on the text and the options of the index. They are stored in the batch of their
+//! * Entries depend only on the text and the language of the index. They are stored in the batch of their
 //!   document, so a search finds every write that precedes it.
-//! * Texts and queries are divided into words by the same [`Analyzer`]. If it changes, its
-//!   [version](ANALYZER_VERSION) must change, too: then indexes are built again.
+//! * Texts and queries are divided into words by the same analyzer. If its results change, the entries need a new
+//!   version (`layout.rs`), and the previous analyzer serves existing indexes until they are converted.
 //! * A search holds only the best matches in memory, however many documents contain a word.
 //!
 //! Does not know about: the evaluator, and how entries are stored.
@@ -15,21 +16,31 @@
 #![deny(missing_docs)]
 
 mod analyzer;
+mod characters;
 mod document;
+mod finder;
+mod first_analyzer;
+mod folding;
 mod highlight;
 mod language;
+mod layout;
 mod limits;
 mod matching;
 mod method;
+mod options;
 mod payload;
 mod phrase;
+mod phrase_state;
 mod postings;
-mod prefix;
 mod query;
 mod ranking;
+mod scoring;
 mod statistics;
+mod synonyms;
+mod syntax;
+mod tokens;
+mod typos;
+mod union;
 
-pub use analyzer::{ANALYZER_VERSION, Analyzer};
 pub use language::Language;
-pub use limits::{PREFIX_WORDS_MAX, QUERY_WORDS_MAX, WORD_BYTES_MAX};
 pub use method::TextMethod;

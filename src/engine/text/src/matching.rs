@@ -1,39 +1,37 @@
 //! Finding all documents that contain every word of a query.
 
 use bytes::Bytes;
-use photondb_table::{IndexReader, TableError};
+use photondb_datum::Datum;
+use photondb_table::TableError;
 
-use crate::document::DocumentWords;
-use crate::phrase;
-use crate::postings::{Postings, document_count, just_after};
-use crate::query::{Phrase, Query};
-use crate::ranking::is_in_any;
+use crate::analyzer::Analyzer;
+use crate::document::each_word;
+use crate::finder::Finder;
+use crate::postings::{Source, just_after};
+use crate::query::Query;
 
 /// Returns the first matching documents after another one, in ascending order.
 pub(crate) fn search(
-    index: &IndexReader<'_>,
+    source: &Source<'_>,
     query: &Query,
     after: Option<&[u8]>,
     matches_max: usize,
 ) -> Result<Vec<Bytes>, TableError> {
     let mut counted = Vec::with_capacity(query.wanted.len());
-    for phrase in &query.wanted {
-        let mut rarest = u64::MAX;
-        for word in &phrase.0 {
-            rarest = rarest.min(document_count(index, word)?);
-        }
+    for clause in &query.wanted {
+        let count =
+            clause.phrases.iter().map(|phrase| source.phrase_count(phrase)).sum::<Result<u64, _>>()?;
         // Without an entry of each word, no document matches.
-        if rarest == 0 {
+        if count == 0 {
             return Ok(Vec::new());
         }
-        counted.push((rarest, phrase));
+        counted.push((count, clause));
     }
     // The rarest word decides which documents are examined.
     counted.sort_by_key(|(count, _)| *count);
-    let wanted = counted.iter().map(|(_, phrase)| Postings::of_phrase(index, phrase));
+    let wanted = counted.iter().map(|(_, clause)| source.phrases(&clause.phrases));
     let mut wanted = wanted.collect::<Result<Vec<_>, _>>()?;
-    let excluded = query.excluded.iter().map(|phrase| Postings::of_phrase(index, phrase));
-    let mut excluded = excluded.collect::<Result<Vec<_>, _>>()?;
+    let mut excluded = source.phrases(&query.excluded)?;
 
     let Some((rarest, others)) = wanted.split_first_mut() else { return Ok(Vec::new()) };
     if let Some(after) = after {
@@ -43,6 +41,7 @@ pub(crate) fn search(
     'documents: while found.len() < matches_max
         && let Some(document) = rarest.document().cloned()
     {
+        TableError::check_cancelled()?;
         for other in &mut *others {
             if !other.contains(&document)? {
                 let Some(next) = other.document() else { break 'documents };
@@ -50,7 +49,7 @@ pub(crate) fn search(
                 continue 'documents;
             }
         }
-        if !is_in_any(&mut excluded, &document)? {
+        if !excluded.contains(&document)? {
             found.push(document);
         }
         rarest.advance()?;
@@ -58,11 +57,14 @@ pub(crate) fn search(
     Ok(found)
 }
 
-/// Whether a document matches a query, given its words.
-pub(crate) fn matches(query: &Query, words: &DocumentWords) -> bool {
-    let contains = |phrase: &Phrase| {
-        let positions = phrase.0.iter().map(|wanted| words.positions(|word| wanted.matches(word)));
-        phrase::is_in(&positions.collect::<Vec<_>>())
-    };
-    !query.wanted.is_empty() && query.wanted.iter().all(contains) && !query.excluded.iter().any(contains)
+/// Whether an indexed value matches a query.
+pub(crate) fn matches(query: &Query, value: &Datum, analyzer: &mut Analyzer) -> bool {
+    let mut finder = Finder::new(query);
+    // The exclusions are one more clause.
+    finder.add(query.wanted.len(), &query.excluded);
+    let mut is_found = vec![false; query.wanted.len() + 1];
+    each_word(value, analyzer, &mut |word, position| {
+        finder.read(word, position, &mut |hit| is_found[hit.clause] = true);
+    });
+    is_found.pop() == Some(false) && !is_found.is_empty() && !is_found.contains(&false)
 }

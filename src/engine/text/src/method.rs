@@ -1,111 +1,123 @@
 //! The method of text indexes.
 
-use std::ops::Range;
+use std::sync::Arc;
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
+use parking_lot::Mutex;
 use photondb_datum::Datum;
 use photondb_table::{
-    DocumentFilter, IndexEntry, IndexMatch, IndexMethod, IndexReader, IndexValue, KeyRange, RowError,
-    TableError,
+    DocumentFilter, IndexEntry, IndexMatch, IndexMethod, IndexReader, IndexValue, KeyRange, PreviousVersion,
+    RowError, TableError,
 };
 
-use crate::analyzer::{ANALYZER_VERSION, Analyzer};
-use crate::document::DocumentWords;
+use crate::analyzer::Analyzer;
 use crate::highlight::Highlighter;
 use crate::language::Language;
-use crate::payload::{self, WORD_END};
-use crate::query::{Query, refused};
+use crate::layout::{SKIPPED_KEY, Version};
+use crate::options::{self, INDEX_OPTIONS, LANGUAGE, SEARCH_FIELDS, SYNONYMS, SearchOptions, WEIGHTS};
+use crate::payload::{Decoder, Weights};
+use crate::postings::Source;
+use crate::query::{Query, Rules};
 use crate::statistics::StatisticsCache;
-use crate::{matching, ranking, statistics};
+use crate::synonyms::Synonyms;
+use crate::{document, matching, ranking};
 
-/// The key of the entry with the version of the analyzer. No word begins with this byte.
-const VERSION_KEY: &[u8] = &[2];
-
-/// The field of an index function with the texts, and of a query object with the query.
-const TEXT: &str = "text";
-/// The option of an index with the language of the texts.
-const LANGUAGE: &str = "language";
-/// The field of a query object that asks for excerpts, and the field of a match that contains them.
-const HIGHLIGHT: &str = "highlight";
+/// The field of a match that contains its excerpts.
 const HIGHLIGHTS: &str = "highlights";
 
 /// An index that finds documents by the words of their texts.
 pub struct TextMethod {
     language: Option<Language>,
+    weights: Weights,
+    synonyms: Synonyms,
     statistics: StatisticsCache,
+    previous: PreviousVersion,
+    /// The last search whose matches were highlighted, so that it is not parsed for each of them.
+    highlighted: Mutex<Option<(Datum, Arc<Query>)>>,
 }
 
 impl TextMethod {
-    /// An index with these options. The only one is `language`.
+    /// An index with these options: `language`, `synonyms` and `weights`.
     pub fn new(options: &Datum) -> Result<Self, RowError> {
-        let Datum::Object(options) = options else { return Ok(Self::of(None)) };
-        if let Some(unknown) = options.keys().find(|name| name.as_str() != LANGUAGE) {
-            let message = format!("A text index has no option `{unknown}`.  It can have `{LANGUAGE}`.");
-            return Err(RowError::new(message));
+        options::check_names(options, "A text index", &INDEX_OPTIONS)?;
+        let language = options.get(LANGUAGE).as_ref().map(options::language).transpose()?;
+        let weights = options.get(WEIGHTS).as_ref().map(options::weights).transpose()?;
+        let parse = |synonyms| Synonyms::parse(&synonyms, &mut Analyzer::new(language, Version::Second));
+        let synonyms = options.get(SYNONYMS).map(parse).transpose()?;
+        let previous = PreviousVersion {
+            method: Arc::new(FirstVersion(language)),
+            keys: Version::First.ranges(),
+            new_keys: Version::Second.ranges(),
+            knows_options: weights.is_none() && synonyms.is_none(),
+        };
+        Ok(Self {
+            language,
+            weights: weights.unwrap_or_default(),
+            synonyms: synonyms.unwrap_or_default(),
+            statistics: StatisticsCache::default(),
+            previous,
+            highlighted: Mutex::default(),
+        })
+    }
+
+    fn analyzer(&self, version: Version) -> Analyzer {
+        Analyzer::new(self.language, version)
+    }
+
+    /// Parses a query of `getAll`.
+    fn exact_query(&self, query: &Datum, version: Version) -> Result<Query, TableError> {
+        Query::parse(
+            query,
+            &mut self.analyzer(version),
+            Rules { synonyms: Some(&self.synonyms), ..Rules::default() },
+        )
+    }
+
+    /// Parses a query of `getNearest`.
+    fn ranked_query(&self, search: &SearchOptions, version: Version) -> Result<Query, TableError> {
+        let mut analyzer = self.analyzer(version);
+        let own = search.synonyms.as_ref().map(|synonyms| Synonyms::parse(synonyms, &mut analyzer));
+        let own = own.transpose().map_err(TableError::IndexQuery)?;
+        let synonyms = own.as_ref().or(Some(&self.synonyms));
+        let rules = Rules { is_ranked: true, typos: search.typos, prefix: search.prefix, synonyms };
+        Query::parse(&search.text, &mut analyzer, rules)
+    }
+
+    /// The query to highlight. `None` if it is wrong, which the search has reported.
+    fn highlighted_query(&self, search: &Datum) -> Option<Arc<Query>> {
+        let last = self.highlighted.lock().clone();
+        if let Some((_, query)) = last.filter(|(last, _)| last == search) {
+            return Some(query);
         }
-        let Some(name) = options.get(LANGUAGE) else { return Ok(Self::of(None)) };
-        let language = name.as_str().and_then(Language::named);
-        let language = language.ok_or_else(|| {
-            let known: Vec<&str> = Language::all().iter().map(|language| language.name).collect();
-            let name = name.print_truncated();
-            RowError::new(format!("Unknown language {name}.  Known ones are {}.", known.join(", ")))
-        })?;
-        Ok(Self::of(Some(language)))
-    }
-
-    fn of(language: Option<Language>) -> Self {
-        Self { language, statistics: StatisticsCache::default() }
-    }
-
-    fn analyzer(&self) -> Analyzer {
-        Analyzer::new(self.language)
-    }
-}
-
-/// The query in a string, or in an object with options.
-fn text_of(query: &Datum) -> Datum {
-    match query {
-        Datum::Object(query) => query.get(TEXT).unwrap_or(Datum::Null),
-        other => other.clone(),
+        let query = Arc::new(self.ranked_query(&SearchOptions::parse(search).ok()?, Version::Second).ok()?);
+        *self.highlighted.lock() = Some((search.clone(), Arc::clone(&query)));
+        Some(query)
     }
 }
 
 impl IndexMethod for TextMethod {
     fn entries(&self, value: Datum, out: &mut Vec<IndexValue>) {
-        let words = DocumentWords::of(&value, &mut self.analyzer());
-        let length = words.length();
-        if length == 0 {
-            return;
-        }
-        // All entries share one buffer.
-        let mut buffer = BytesMut::new();
-        statistics::write_keys(length, &mut buffer);
-        let counts_end = buffer.len();
-        let mut places: Vec<(Range<usize>, usize)> = Vec::new();
-        words.each_word(&mut |word, positions| {
-            let start = buffer.len();
-            buffer.extend_from_slice(word.as_bytes());
-            buffer.extend_from_slice(&[WORD_END]);
-            let key = start..buffer.len();
-            payload::write(length, positions, &mut buffer);
-            places.push((key, buffer.len()));
-        });
-        let buffer = buffer.freeze();
-        let raw = |key: Range<usize>, payload: Range<usize>| {
-            IndexValue::Raw(IndexEntry::new(buffer.slice(key), buffer.slice(payload)))
-        };
-        let counts = (0..counts_end).step_by(statistics::KEY_BYTES);
-        out.extend(counts.map(|start| raw(start..start + statistics::KEY_BYTES, 0..0)));
-        out.extend(places.into_iter().map(|(key, end)| raw(key.clone(), key.end..end)));
+        document::entries(&value, self.language, Version::Second, out);
     }
 
     fn build(&self, _index: &IndexReader<'_>) -> Result<Vec<IndexEntry>, TableError> {
-        Ok(vec![IndexEntry::new(VERSION_KEY, vec![ANALYZER_VERSION])])
+        Ok(vec![Version::Second.entry()])
+    }
+
+    fn is_built_in_order(&self) -> bool {
+        true
     }
 
     fn is_current(&self, index: &IndexReader<'_>) -> Result<bool, TableError> {
-        let version = index.entries(KeyRange::prefix(VERSION_KEY)).next().transpose()?;
-        Ok(version.is_some_and(|version| *version.entry.payload == [ANALYZER_VERSION]))
+        Ok(Version::stored(index)? == Some(Version::Second))
+    }
+
+    fn previous(&self) -> Option<&PreviousVersion> {
+        Some(&self.previous)
+    }
+
+    fn skipped(&self, index: &IndexReader<'_>) -> Result<Option<u64>, TableError> {
+        index.count(&KeyRange::prefix(SKIPPED_KEY)).map(Some)
     }
 
     fn search(
@@ -115,13 +127,14 @@ impl IndexMethod for TextMethod {
         after: Option<&[u8]>,
         matches_max: usize,
     ) -> Result<Vec<Bytes>, TableError> {
-        matching::search(index, &Query::of(query, &mut self.analyzer())?, after, matches_max)
+        let version = Version::stored(index)?.unwrap_or(Version::Second);
+        let source = Source::new(index, Decoder { version, weights: self.weights });
+        matching::search(&source, &self.exact_query(query, version)?, after, matches_max)
     }
 
     fn matches(&self, query: &Datum, value: &Datum) -> Result<bool, TableError> {
-        let mut analyzer = self.analyzer();
-        let query = Query::of(query, &mut analyzer)?;
-        Ok(matching::matches(&query, &DocumentWords::of(value, &mut analyzer)))
+        let query = self.exact_query(query, Version::Second)?;
+        Ok(matching::matches(&query, value, &mut self.analyzer(Version::Second)))
     }
 
     fn nearest(
@@ -131,31 +144,42 @@ impl IndexMethod for TextMethod {
         matches_max: usize,
         filter: Option<&mut DocumentFilter<'_>>,
     ) -> Result<Vec<IndexMatch>, TableError> {
-        match query.get(HIGHLIGHT) {
-            None | Some(Datum::Bool(_)) => {}
-            Some(other) => {
-                return Err(refused(format!("`{HIGHLIGHT}` must be a BOOL, not {}.", other.type_name())));
-            }
-        }
-        let query = Query::of(&text_of(query), &mut self.analyzer())?;
-        ranking::nearest(index, self.statistics.get(index)?, &query, matches_max, filter)
+        let search = SearchOptions::parse(query).map_err(TableError::IndexQuery)?;
+        let statistics = self.statistics.get(index)?;
+        let query = self.ranked_query(&search, statistics.version)?;
+        let decoder =
+            Decoder { version: statistics.version, weights: search.weights.unwrap_or(self.weights) };
+        ranking::nearest(&Source::new(index, decoder), statistics, &query, matches_max, filter)
     }
 
     fn query_fields(&self) -> &'static [&'static str] {
-        &[TEXT, HIGHLIGHT]
+        &SEARCH_FIELDS
     }
 
     fn describe(&self, query: &Datum, score: f64, value: &dyn Fn() -> Option<Datum>) -> Datum {
         let score = ("score", Datum::Number(score));
-        if query.get(HIGHLIGHT) != Some(Datum::Bool(true)) {
-            return Datum::object([score]);
-        }
-        let mut analyzer = self.analyzer();
-        let highlights = match Query::of(&text_of(query), &mut analyzer) {
-            Ok(query) => Highlighter::new(&query, analyzer).excerpts(&value().unwrap_or(Datum::Null)),
-            // The search has reported the error.
-            Err(_) => Datum::Null,
-        };
+        let Ok(Some(style)) = options::highlight(query) else { return Datum::object([score]) };
+        let highlights = self.highlighted_query(query).map_or(Datum::Null, |query| {
+            let mut highlighter = Highlighter::new(&query, self.analyzer(Version::Second), &style);
+            highlighter.excerpts(&value().unwrap_or(Datum::Null))
+        });
         Datum::object([(HIGHLIGHTS, highlights), score])
+    }
+}
+
+/// Writes the entries of version 1 for texts in a language. [`TextMethod`] searches them.
+struct FirstVersion(Option<Language>);
+
+impl IndexMethod for FirstVersion {
+    fn entries(&self, value: Datum, out: &mut Vec<IndexValue>) {
+        document::entries(&value, self.0, Version::First, out);
+    }
+
+    fn build(&self, _index: &IndexReader<'_>) -> Result<Vec<IndexEntry>, TableError> {
+        Ok(vec![Version::First.entry()])
+    }
+
+    fn is_current(&self, index: &IndexReader<'_>) -> Result<bool, TableError> {
+        Ok(Version::stored(index)? == Some(Version::First))
     }
 }

@@ -1,21 +1,25 @@
-//! The format of the entries of words.
+//! The payloads of the entries of terms.
 //!
-//! The key of an entry is the word and a zero. Its payload consists of varints: the
-//! number of words in the document, and the distance of each occurrence of the word from the previous
-//! one, the first from position 0.
+//! A payload consists of varints: the number of words in the document, and the distance of each occurrence of the
+//! term from the previous one. In version 2, a distance of 0 begins the next field, whose words are numbered from 1
+//! again. Version 1 has a single field, whose words are numbered from 0.
 
 use bytes::{BufMut, BytesMut};
 use photondb_base::varint;
 
-/// Ends the word in a key. No word contains it.
-pub(crate) const WORD_END: u8 = 0;
+use crate::layout::Version;
+use crate::limits::FIELDS_MAX;
 
-/// The key of a word.
-pub(crate) fn key_of(word: &str) -> Vec<u8> {
-    let mut key = Vec::with_capacity(word.len() + 1);
-    key.extend_from_slice(word.as_bytes());
-    key.push(WORD_END);
-    key
+/// A position has the number of its field above this many bits, and the number of its word in them.
+const WORD_BITS: u32 = u32::BITS - FIELDS_MAX.ilog2();
+
+/// The position before the first word of a field.
+pub(crate) fn field_start(field: usize) -> u32 {
+    (field.min(FIELDS_MAX - 1) as u32) << WORD_BITS
+}
+
+fn field_of(position: u32) -> usize {
+    (position >> WORD_BITS) as usize
 }
 
 fn write_number(number: u32, out: &mut BytesMut) {
@@ -28,40 +32,79 @@ fn read_number(bytes: &[u8]) -> Option<(u32, &[u8])> {
     Some((number.try_into().ok()?, bytes.get(length..)?))
 }
 
-/// Appends the payload of a word.
-pub(crate) fn write(document_length: u32, positions: &mut dyn Iterator<Item = u32>, out: &mut BytesMut) {
+/// Appends the payload of a term. The positions must ascend.
+pub(crate) fn write(document_length: u32, positions: impl Iterator<Item = u32>, out: &mut BytesMut) {
     write_number(document_length, out);
     let mut previous = 0;
     for position in positions {
+        while field_of(previous) < field_of(position) {
+            out.put_u8(0);
+            previous = field_start(field_of(previous) + 1);
+        }
         write_number(position - previous, out);
         previous = position;
     }
 }
 
+/// How much an occurrence counts in each field.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) struct Weights(pub(crate) [f32; FIELDS_MAX]);
+
+impl Default for Weights {
+    fn default() -> Self {
+        Self([1.0; FIELDS_MAX])
+    }
+}
+
 /// How often a word occurs in a document.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(crate) struct Frequency {
-    /// Number of occurrences.
-    pub(crate) count: u32,
+    /// Number of occurrences, each multiplied by the weight of its field.
+    pub(crate) count: f32,
     /// Number of words in the document.
     pub(crate) document_length: u32,
 }
 
-/// Reads a payload without its positions.
-pub(crate) fn frequency(payload: &[u8]) -> Frequency {
-    let Some((document_length, positions)) = read_number(payload) else { return Frequency::default() };
-    let count = positions.iter().filter(|byte| varint::is_last_byte(**byte)).count() as u32;
-    Frequency { count, document_length }
+/// Reads the payloads of an index.
+#[derive(Clone, Copy)]
+pub(crate) struct Decoder {
+    pub(crate) version: Version,
+    pub(crate) weights: Weights,
 }
 
-/// Appends the positions in a payload, in ascending order.
-pub(crate) fn positions(payload: &[u8], out: &mut Vec<u32>) {
-    let Some((_, mut rest)) = read_number(payload) else { return };
-    let mut position = 0u32;
-    while let Some((distance, after)) = read_number(rest) {
-        position = position.saturating_add(distance);
-        out.push(position);
-        rest = after;
+impl Decoder {
+    /// The weight of an occurrence.
+    pub(crate) fn weight(&self, position: u32) -> f32 {
+        self.weights.0[field_of(position)]
+    }
+
+    /// Reads a payload without its positions.
+    pub(crate) fn frequency(&self, payload: &[u8]) -> Frequency {
+        let Some((document_length, distances)) = read_number(payload) else { return Frequency::default() };
+        let (mut count, mut field) = (0.0, 0);
+        for byte in distances {
+            if *byte == 0 && self.version == Version::Second {
+                field = (field + 1).min(FIELDS_MAX - 1);
+            } else if varint::is_last_byte(*byte) {
+                count += self.weights.0[field];
+            }
+        }
+        Frequency { count, document_length }
+    }
+
+    /// Calls `visit` for the positions in a payload, in ascending order.
+    pub(crate) fn positions(&self, payload: &[u8], visit: &mut dyn FnMut(u32)) {
+        let Some((_, mut rest)) = read_number(payload) else { return };
+        let mut position = 0u32;
+        while let Some((distance, after)) = read_number(rest) {
+            if distance == 0 && self.version == Version::Second {
+                position = field_start(field_of(position) + 1);
+            } else {
+                position = position.saturating_add(distance);
+                visit(position);
+            }
+            rest = after;
+        }
     }
 }
 
@@ -71,17 +114,25 @@ mod tests {
 
     #[test]
     fn payloads_round_trip() {
-        for expected in [vec![0], vec![1, 2, 130, 20_000, u32::MAX], vec![127], vec![128]] {
-            let mut payload = BytesMut::new();
-            write(300, &mut expected.iter().copied(), &mut payload);
-            let count = expected.len() as u32;
-            assert_eq!(frequency(&payload), Frequency { count, document_length: 300 });
+        let mut weights = Weights::default();
+        weights.0[2] = 10.0;
+        let cases = [
+            (Version::First, vec![0, 1, 130], 3.0),
+            (Version::Second, vec![1, 2, 130, 20_000], 4.0),
+            (Version::Second, vec![field_start(2) + 128], 10.0),
+            (Version::Second, vec![127, field_start(2) + 1, field_start(2) + 2, u32::MAX], 22.0),
+        ];
+        for (version, expected, count) in cases {
+            let (decoder, mut payload) = (Decoder { version, weights }, BytesMut::new());
+            write(300, expected.iter().copied(), &mut payload);
+            assert_eq!(decoder.frequency(&payload), Frequency { count, document_length: 300 });
             let mut found = Vec::new();
-            positions(&payload, &mut found);
+            decoder.positions(&payload, &mut |position| found.push(position));
             assert_eq!(found, expected);
+            // Damaged payloads are no problem for the reader.
+            assert_eq!(decoder.frequency(&[]), Frequency::default());
+            assert!(decoder.frequency(&[0; 40]).count <= 40.0);
+            decoder.positions(&[0xff; 20], &mut |_| {});
         }
-        assert_eq!(frequency(&[]), Frequency::default());
-        // Damaged payloads are no problem for the reader.
-        positions(&[0xff; 20], &mut Vec::new());
     }
 }

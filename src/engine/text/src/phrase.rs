@@ -1,33 +1,53 @@
 //! Phrases: documents that contain some words one after the other.
 
 use bytes::Bytes;
-use photondb_table::{IndexReader, TableError};
+use photondb_table::TableError;
 
-use crate::payload::Frequency;
-use crate::postings::{Postings, document_count};
+use crate::payload::{Decoder, Frequency};
+use crate::phrase_state::{PhraseState, Places};
+use crate::postings::{Postings, Source};
 use crate::query::Word;
+
+/// Number of occurrences for which memory is kept from one document to the next.
+const OCCURRENCES_KEPT: usize = 1024;
 
 /// The documents that contain a phrase.
 pub(crate) struct PhrasePostings {
-    /// The words with their positions in the phrase. The rarest first, because it decides which
+    /// The different words with their places in the phrase. The rarest first, because it decides which
     /// documents are examined.
-    words: Vec<(u32, Postings)>,
-    /// Where the phrase begins in the current document. Empty at the end.
-    starts: Vec<u32>,
-    positions: Vec<u32>,
+    words: Vec<(Places, Postings)>,
+    /// Number of words, including repetitions.
+    length: usize,
+    decoder: Decoder,
+    /// The weighted number of phrases in the current document.
+    count: f32,
+    /// Positions in a document, each with the number of a word.
+    occurrences: Vec<(u32, u8)>,
 }
 
 impl PhrasePostings {
-    pub(crate) fn new(index: &IndexReader<'_>, words: &[Word]) -> Result<Self, TableError> {
-        let mut counted = Vec::with_capacity(words.len());
-        for (position, word) in words.iter().enumerate() {
-            counted.push((document_count(index, word)?, position as u32, Postings::of_word(index, word)?));
+    pub(crate) fn new(source: &Source<'_>, phrase: &[Word]) -> Result<Self, TableError> {
+        let mut counted = Vec::with_capacity(phrase.len());
+        for (first, word) in phrase.iter().enumerate() {
+            if !phrase[..first].contains(word) {
+                let mut places = Places::default();
+                (first..phrase.len())
+                    .filter(|place| phrase[*place] == *word)
+                    .for_each(|place| places.insert(place));
+                counted.push((source.word_count(word)?, places, source.word(word)?));
+            }
         }
         counted.sort_by_key(|(count, ..)| *count);
-        let words = counted.into_iter().map(|(_, position, postings)| (position, postings)).collect();
-        let mut phrase = Self { words, starts: Vec::new(), positions: Vec::new() };
-        phrase.find()?;
-        Ok(phrase)
+        let words = counted.into_iter().map(|(_, places, postings)| (places, postings)).collect();
+        let mut postings = Self {
+            words,
+            length: phrase.len(),
+            decoder: source.decoder,
+            count: 0.0,
+            occurrences: Vec::new(),
+        };
+        postings.find()?;
+        Ok(postings)
     }
 
     pub(crate) fn document(&self) -> Option<&Bytes> {
@@ -53,17 +73,13 @@ impl PhrasePostings {
 
     pub(crate) fn frequency(&self) -> Frequency {
         let document_length = self.words.first().map_or(0, |(_, word)| word.frequency().document_length);
-        Frequency { count: self.starts.len() as u32, document_length }
-    }
-
-    /// The positions at which the phrase begins in the current document.
-    pub(crate) fn starts(&self) -> &[u32] {
-        &self.starts
+        Frequency { count: self.count, document_length }
     }
 
     /// Moves from the current document of the rarest word to the first one with the phrase.
     fn find(&mut self) -> Result<(), TableError> {
         while let Some(document) = self.document().cloned() {
+            TableError::check_cancelled()?;
             match self.later_document(&document)? {
                 Some(Some(later)) => {
                     if let Some((_, rarest)) = self.words.first_mut() {
@@ -72,7 +88,7 @@ impl PhrasePostings {
                 }
                 // A word occurs in no further document.
                 Some(None) => break,
-                None if self.find_starts()? => return Ok(()),
+                None if self.count_phrases()? => return Ok(()),
                 None => {
                     if let Some((_, rarest)) = self.words.first_mut() {
                         rarest.advance()?;
@@ -81,7 +97,6 @@ impl PhrasePostings {
             }
         }
         self.words.clear();
-        self.starts.clear();
         Ok(())
     }
 
@@ -95,35 +110,27 @@ impl PhrasePostings {
         Ok(None)
     }
 
-    /// Finds the phrase in the current document of all words.
-    fn find_starts(&mut self) -> Result<bool, TableError> {
-        let Self { words, starts, positions } = self;
-        starts.clear();
-        for (number, (offset, word)) in words.iter_mut().enumerate() {
-            positions.clear();
-            word.positions(positions)?;
-            let begins = positions.iter().filter_map(|position| position.checked_sub(*offset));
-            if number == 0 {
-                starts.extend(begins);
-            } else {
-                let mut begins = begins.peekable();
-                starts.retain(|start| {
-                    while begins.next_if(|begin| begin < start).is_some() {}
-                    begins.peek() == Some(start)
-                });
+    /// Counts the phrases in the current document of all words. Returns whether there are any.
+    fn count_phrases(&mut self) -> Result<bool, TableError> {
+        let Self { words, occurrences, .. } = self;
+        for (number, (_, word)) in (0..=u8::MAX).zip(words.iter_mut()) {
+            word.positions(&mut |position| occurrences.push((position, number)))?;
+            TableError::check_cancelled()?;
+        }
+        // This sort merges the ascending runs.
+        occurrences.sort_by_key(|(position, _)| *position);
+        let mut state = PhraseState::new(self.length);
+        self.count = 0.0;
+        for word in occurrences.chunk_by(|left, right| left.0 == right.0) {
+            TableError::check_cancelled()?;
+            let (position, mut fits) = (word[0].0, Places::default());
+            word.iter().for_each(|(_, number)| fits.extend(&words[usize::from(*number)].0));
+            if state.read(position, &fits) {
+                self.count += self.decoder.weight(position);
             }
         }
-        Ok(!starts.is_empty())
+        occurrences.clear();
+        occurrences.shrink_to(OCCURRENCES_KEPT);
+        Ok(self.count > 0.0)
     }
-}
-
-/// Whether a list of positions for each word of a phrase contains the phrase.
-pub(crate) fn is_in(words: &[Vec<u32>]) -> bool {
-    let Some((first, others)) = words.split_first() else { return false };
-    first.iter().any(|start| {
-        let follows = |(number, positions): (usize, &Vec<u32>)| {
-            positions.binary_search(&(start + 1 + number as u32)).is_ok()
-        };
-        others.iter().enumerate().all(follows)
-    })
 }

@@ -1,66 +1,135 @@
-//! The documents that contain a word, a phrase or a word with some prefix, in ascending order.
+//! The documents that contain a word, a prefix, a phrase or one of several, in ascending order.
+
+use std::cell::Cell;
 
 use bytes::Bytes;
 use photondb_table::{IndexEntries, IndexReader, KeyRange, TableError};
 
-use crate::payload::{self, Frequency, key_of};
+use crate::layout::Version;
+use crate::payload::{Decoder, Frequency};
 use crate::phrase::PhrasePostings;
-use crate::prefix::PrefixPostings;
 use crate::query::{Phrase, Word};
+use crate::union::{TermSet, UnionPostings};
 
 /// Number of documents that a search skips one by one before it looks up a later one in the tree.
 const STEPS_MAX: usize = 4;
 
-/// An iterator over the documents that contain a word, a prefix or a phrase, in ascending order.
-pub(crate) enum Postings {
-    Word(Box<WordPostings>),
-    Prefix(Box<PrefixPostings>),
-    Phrase(Box<PhrasePostings>),
+/// An index that is searched.
+pub(crate) struct Source<'a> {
+    pub(crate) index: &'a IndexReader<'a>,
+    pub(crate) decoder: Decoder,
+    /// The numbers of sets of terms that the search has opened, and of their terms. They limit its memory.
+    pub(crate) opened: Cell<(usize, usize)>,
 }
 
-impl Postings {
-    /// The documents that contain a phrase, at its first document.
-    pub(crate) fn of_phrase(index: &IndexReader<'_>, phrase: &Phrase) -> Result<Self, TableError> {
-        match phrase.0.as_slice() {
-            [word] => Self::of_word(index, word),
-            words => Ok(Self::Phrase(Box::new(PhrasePostings::new(index, words)?))),
+impl<'a> Source<'a> {
+    pub(crate) fn new(index: &'a IndexReader<'a>, decoder: Decoder) -> Self {
+        Self { index, decoder, opened: Cell::default() }
+    }
+
+    pub(crate) fn version(&self) -> Version {
+        self.decoder.version
+    }
+
+    /// Number of documents that contain a word. That of its most frequent stem if it has two. For a prefix,
+    /// documents count once for each of its terms.
+    pub(crate) fn word_count(&self, word: &Word) -> Result<u64, TableError> {
+        if let Some(terms) = self.prefix_terms(word) {
+            return terms.count(self);
+        }
+        let count = |stem: &String| self.index.count(&KeyRange::prefix(self.version().stem_key(stem)));
+        word.stems.iter().try_fold(0, |most, stem| Ok(count(stem)?.max(most)))
+    }
+
+    /// The number of documents with the rarest word of a phrase.
+    pub(crate) fn phrase_count(&self, phrase: &Phrase) -> Result<u64, TableError> {
+        phrase.0.iter().try_fold(u64::MAX, |rarest, word| Ok(self.word_count(word)?.min(rarest)))
+    }
+
+    /// The terms that a word stands for, if it is a prefix.
+    fn prefix_terms(&self, word: &Word) -> Option<TermSet> {
+        let prefix = word.prefix.as_ref()?;
+        let others = word.stems.iter().filter(|stem| !stem.starts_with(prefix));
+        let keys = others.map(|stem| self.version().stem_key(stem)).collect();
+        Some(TermSet { keys, prefixes: vec![prefix.clone()] })
+    }
+
+    /// The documents that contain a word.
+    pub(crate) fn word(&self, word: &Word) -> Result<Postings, TableError> {
+        match self.prefix_terms(word) {
+            Some(terms) => self.terms(&terms),
+            None => Postings::any(word.stems.iter().map(|stem| self.term(self.version().stem_key(stem)))),
         }
     }
 
-    /// The documents that contain a word, at its first document.
-    pub(crate) fn of_word(index: &IndexReader<'_>, word: &Word) -> Result<Self, TableError> {
-        Ok(match word {
-            Word::Whole(word) => Self::Word(Box::new(WordPostings::new(index, word)?)),
-            Word::Prefix { start, whole } => {
-                Self::Prefix(Box::new(PrefixPostings::new(index, start, whole)?))
-            }
-        })
+    /// The documents that contain any of some phrases.
+    pub(crate) fn phrases(&self, phrases: &[Phrase]) -> Result<Postings, TableError> {
+        Postings::any(phrases.iter().map(|phrase| match phrase.0.as_slice() {
+            [word] => self.word(word),
+            words => Ok(Postings::Phrase(Box::new(PhrasePostings::new(self, words)?))),
+        }))
+    }
+
+    /// The documents that contain any of some terms.
+    pub(crate) fn terms(&self, terms: &TermSet) -> Result<Postings, TableError> {
+        match (terms.keys.as_slice(), terms.prefixes.as_slice()) {
+            ([key], []) => self.term(key.clone()),
+            _ => Ok(Postings::Union(Box::new(UnionPostings::new(self, terms)?))),
+        }
+    }
+
+    fn term(&self, key: Vec<u8>) -> Result<Postings, TableError> {
+        let mut entries = self.index.entries(KeyRange::prefix(key.clone()));
+        let current = entries.next_document()?;
+        Ok(Postings::Term(Box::new(TermPostings { key, decoder: self.decoder, entries, current })))
+    }
+}
+
+/// An iterator over documents in ascending order. It begins at its first document.
+pub(crate) enum Postings {
+    Term(Box<TermPostings>),
+    Union(Box<UnionPostings>),
+    Phrase(Box<PhrasePostings>),
+    /// The documents of a few alternatives.
+    Any(Vec<Postings>),
+}
+
+impl Postings {
+    fn any(alternatives: impl Iterator<Item = Result<Self, TableError>>) -> Result<Self, TableError> {
+        let mut alternatives = alternatives.collect::<Result<Vec<_>, _>>()?;
+        alternatives.retain(|postings| postings.document().is_some());
+        Ok(if alternatives.len() == 1 { alternatives.remove(0) } else { Self::Any(alternatives) })
     }
 
     /// The encoded primary key of the current document. `None` at the end.
     pub(crate) fn document(&self) -> Option<&Bytes> {
         match self {
-            Self::Word(word) => word.current.as_ref().map(|(document, _)| document),
-            Self::Prefix(prefix) => prefix.document(),
+            Self::Term(term) => term.current.as_ref().map(|(document, _)| document),
+            Self::Union(union) => union.document(),
             Self::Phrase(phrase) => phrase.document(),
+            Self::Any(alternatives) => alternatives.iter().filter_map(Self::document).min(),
         }
     }
 
     /// Moves to the next document.
     pub(crate) fn advance(&mut self) -> Result<(), TableError> {
         match self {
-            Self::Word(word) => word.advance(),
-            Self::Prefix(prefix) => prefix.advance(),
+            Self::Term(term) => term.advance(),
+            Self::Union(union) => union.advance(),
             Self::Phrase(phrase) => phrase.advance(),
+            Self::Any(alternatives) => current(alternatives).try_for_each(Self::advance),
         }
     }
 
     /// Moves to a document, or to the next one if it is not contained. Never moves back.
     pub(crate) fn seek(&mut self, document: &[u8]) -> Result<(), TableError> {
         match self {
-            Self::Word(word) => word.seek(document),
-            Self::Prefix(prefix) => prefix.seek(document),
+            Self::Term(term) => term.seek(document),
+            Self::Union(union) => union.seek(document),
             Self::Phrase(phrase) => phrase.seek(document),
+            Self::Any(alternatives) => {
+                alternatives.iter_mut().try_for_each(|postings| postings.seek(document))
+            }
         }
     }
 
@@ -70,33 +139,47 @@ impl Postings {
         Ok(self.document().is_some_and(|found| **found == *document))
     }
 
-    /// How often the current document contains the word or phrase.
+    /// How often the current document contains the word or phrase, or the most frequent alternative.
     pub(crate) fn frequency(&self) -> Frequency {
         match self {
-            Self::Word(word) => {
-                word.current.as_ref().map_or(Frequency::default(), |(_, payload)| payload::frequency(payload))
-            }
-            Self::Prefix(prefix) => prefix.frequency(),
+            Self::Term(term) => term
+                .current
+                .as_ref()
+                .map_or(Frequency::default(), |(_, payload)| term.decoder.frequency(payload)),
+            Self::Union(union) => union.frequency(),
             Self::Phrase(phrase) => phrase.frequency(),
+            Self::Any(alternatives) => {
+                let document = self.document();
+                let found = alternatives.iter().filter(|postings| postings.document() == document);
+                found
+                    .map(Self::frequency)
+                    .max_by(|left, right| left.count.total_cmp(&right.count))
+                    .unwrap_or_default()
+            }
         }
     }
 
-    /// Appends the positions of the word in the current document, in ascending order.
-    pub(crate) fn positions(&mut self, out: &mut Vec<u32>) -> Result<(), TableError> {
+    /// Calls `visit` for the positions of a word in the current document, in any order and perhaps repeatedly.
+    /// Phrases have none.
+    pub(crate) fn positions(&mut self, visit: &mut dyn FnMut(u32)) -> Result<(), TableError> {
         match self {
-            Self::Word(word) => {
-                if let Some((_, payload)) = &word.current {
-                    payload::positions(payload, out);
-                }
+            Self::Term(term) => {
+                term.current.iter().for_each(|(_, payload)| term.decoder.positions(payload, visit));
                 Ok(())
             }
-            Self::Prefix(prefix) => prefix.positions(out),
-            Self::Phrase(phrase) => {
-                out.extend_from_slice(phrase.starts());
-                Ok(())
+            Self::Union(union) => union.positions(visit),
+            Self::Phrase(_) => Ok(()),
+            Self::Any(alternatives) => {
+                current(alternatives).try_for_each(|postings| postings.positions(visit))
             }
         }
     }
+}
+
+/// The alternatives that are at the first document of them all.
+fn current(alternatives: &mut [Postings]) -> impl Iterator<Item = &mut Postings> {
+    let first = alternatives.iter().filter_map(Postings::document).min().cloned();
+    alternatives.iter_mut().filter(move |postings| first.is_some() && postings.document() == first.as_ref())
 }
 
 /// The smallest key after that of a document.
@@ -104,36 +187,16 @@ pub(crate) fn just_after(document: &[u8]) -> Vec<u8> {
     [document, &[0]].concat()
 }
 
-/// Number of documents that contain a word. For a prefix, documents count once for each of its words.
-pub(crate) fn document_count(index: &IndexReader<'_>, word: &Word) -> Result<u64, TableError> {
-    match word {
-        Word::Whole(word) => index.count(&KeyRange::prefix(key_of(word))),
-        Word::Prefix { start, whole } => {
-            let mut count = index.count(&KeyRange::prefix(start.clone()))?;
-            if !whole.starts_with(start.as_str()) {
-                count += index.count(&KeyRange::prefix(key_of(whole)))?;
-            }
-            Ok(count)
-        }
-    }
-}
-
-/// The documents that contain a single word.
-pub(crate) struct WordPostings {
+/// The documents that contain a single term.
+pub(crate) struct TermPostings {
     key: Vec<u8>,
+    decoder: Decoder,
     entries: IndexEntries,
     /// The current document, and the payload of its entry.
     current: Option<(Bytes, Bytes)>,
 }
 
-impl WordPostings {
-    fn new(index: &IndexReader<'_>, word: &str) -> Result<Self, TableError> {
-        let key = key_of(word);
-        let mut entries = index.entries(KeyRange::prefix(key.clone()));
-        let current = entries.next_document()?;
-        Ok(Self { key, entries, current })
-    }
-
+impl TermPostings {
     fn advance(&mut self) -> Result<(), TableError> {
         self.current = self.entries.next_document()?;
         Ok(())

@@ -1,124 +1,144 @@
 //! Finding the documents that match a query best, by BM25.
+//!
+//! The result is that of scoring all documents, but most of those that only contain common words are never read: the
+//! highest score that they can have is compared with the best matches so far (the algorithm MaxScore).
 
 use std::cmp::Ordering;
 use std::collections::BinaryHeap;
 
 use bytes::Bytes;
-use photondb_table::{DocumentFilter, IndexMatch, IndexReader, TableError};
+use photondb_table::{DocumentFilter, IndexMatch, TableError};
 
-use crate::payload::Frequency;
-use crate::postings::{Postings, document_count};
-use crate::query::{Phrase, Query};
+use crate::postings::{Postings, Source};
+use crate::query::Query;
+use crate::scoring::{Scorer, scorers};
 use crate::statistics::Statistics;
 
-/// BM25's parameter k1: with a lower one, further occurrences of a word count less.
-const K1: f64 = 1.2;
-/// BM25's parameter b: with a higher one, long documents are rated lower.
-const B: f64 = 0.75;
-/// A word is common if it is in more than one of this many documents.
-const COMMON_FROM: u64 = 5;
-
-/// The importance of a word (inverse document frequency), which decreases with the number of documents
-/// that contain it. Always positive.
-fn importance(documents: u64, documents_with_word: u64) -> f64 {
-    let (all, with) = (documents as f64, documents_with_word.min(documents) as f64);
-    ((all - with + 0.5) / (with + 0.5)).ln_1p()
-}
-
-/// A word or phrase of the query, and the documents that contain it.
-struct Scored {
-    postings: Postings,
-    importance: f64,
-    is_common: bool,
-}
-
-impl Scored {
-    fn new(index: &IndexReader<'_>, statistics: &Statistics, phrase: &Phrase) -> Result<Self, TableError> {
-        let (mut total, mut rarest) = (0.0, u64::MAX);
-        for word in &phrase.0 {
-            let count = document_count(index, word)?;
-            total += importance(statistics.documents, count);
-            rarest = rarest.min(count);
-        }
-        let is_common = rarest > statistics.documents / COMMON_FROM;
-        Ok(Self { postings: Postings::of_phrase(index, phrase)?, importance: total, is_common })
-    }
-
-    /// The contribution to the score of the current document.
-    fn score(&self, mean_length: f64) -> f64 {
-        let Frequency { count, document_length } = self.postings.frequency();
-        let count = f64::from(count);
-        let relative_length = f64::from(document_length) / mean_length;
-        self.importance * count * (K1 + 1.0) / (count + K1 * (1.0 - B + B * relative_length))
-    }
-
-    /// The highest contribution to the score of any document.
-    fn score_max(&self) -> f64 {
-        self.importance * (K1 + 1.0)
-    }
-}
+/// An upper bound is raised by this factor, because the order of additions affects their rounding.
+const ROUNDING: f64 = 1.0 + 1e-12;
 
 /// Returns the best matches, the best first. A document matches if it contains any of the words.
 pub(crate) fn nearest(
-    index: &IndexReader<'_>,
+    source: &Source<'_>,
     statistics: Statistics,
     query: &Query,
     matches_max: usize,
     mut filter: Option<&mut DocumentFilter<'_>>,
 ) -> Result<Vec<IndexMatch>, TableError> {
-    let mean_length = statistics.mean_length();
-    let scored = query.wanted.iter().map(|phrase| Scored::new(index, &statistics, phrase));
-    let scored = scored.collect::<Result<Vec<_>, _>>()?;
-    let mut excluded = query
-        .excluded
-        .iter()
-        .map(|phrase| Postings::of_phrase(index, phrase))
-        .collect::<Result<Vec<_>, _>>()?;
-    // Reading all documents with a common word takes long, and the word hardly distinguishes them. So
-    // common words only add to the scores of documents that another word has found.
-    let has_rare = scored.iter().any(|word| !word.is_common && word.postings.document().is_some());
-    let (mut common, mut finding): (Vec<_>, Vec<_>) =
-        scored.into_iter().partition(|word| has_rare && word.is_common);
-    let common_max: f64 = common.iter().map(Scored::score_max).sum();
-
+    let scorers = scorers(source, &statistics, query)?;
     let mut best = Best::new(matches_max);
-    while let Some(document) = finding.iter().filter_map(|word| word.postings.document()).min().cloned() {
-        let mut score = 0.0;
-        for word in &mut finding {
-            if word.postings.document() == Some(&document) {
-                score += word.score(mean_length);
-                word.postings.advance()?;
-            }
-        }
-        if !best.accepts(score + common_max) {
-            continue;
-        }
-        for word in &mut common {
-            if word.postings.contains(&document)? {
-                score += word.score(mean_length);
-            }
-        }
-        if !best.accepts(score) || is_in_any(&mut excluded, &document)? {
-            continue;
-        }
-        if let Some(filter) = &mut filter
-            && !filter.accepts(&document)?
-        {
-            continue;
-        }
-        best.add(score, &document);
+    // The documents with rare words come first, because they usually make the others unnecessary.
+    let (rare, common): (Vec<&Scorer<'_>>, Vec<_>) = scorers.iter().partition(|scorer| scorer.is_rare);
+    if !rare.is_empty() {
+        let excluded = source.phrases(&query.excluded)?;
+        let pass = Pass::new(source, scorers.iter(), |scorer| scorer.is_rare, excluded)?;
+        pass.run(&mut best, filter.as_deref_mut())?;
+    }
+    if !common.is_empty() && best.may_accept(common.iter().map(|scorer| scorer.score_max()).sum()) {
+        let mut excluded =
+            rare.iter().map(|scorer| scorer.postings(source)).collect::<Result<Vec<_>, _>>()?;
+        excluded.push(source.phrases(&query.excluded)?);
+        Pass::new(source, common.into_iter(), |_| true, Postings::Any(excluded))?.run(&mut best, filter)?;
     }
     Ok(best.into_matches())
 }
 
-/// Whether any of the postings contain a document. Must be called for documents in ascending order.
-pub(crate) fn is_in_any(excluded: &mut [Postings], document: &[u8]) -> Result<bool, TableError> {
-    for postings in excluded {
-        if postings.contains(document)? {
-            return Ok(true);
+/// The documents of a scorer.
+struct List<'a> {
+    scorer: &'a Scorer<'a>,
+    postings: Postings,
+    /// Its score for the document that is examined.
+    score: f64,
+}
+
+/// A pass over the documents of some lists, in ascending order.
+struct Pass<'a> {
+    /// In the order of the query.
+    lists: Vec<List<'a>>,
+    /// The numbers of the lists whose documents are examined, the one with the lowest scores last.
+    finding: Vec<usize>,
+    /// The numbers of the lists that only add to the scores of these documents.
+    adding: Vec<usize>,
+    /// The most that they can add.
+    added_max: f64,
+    excluded: Postings,
+}
+
+impl<'a> Pass<'a> {
+    fn new(
+        source: &Source<'_>,
+        scorers: impl Iterator<Item = &'a Scorer<'a>>,
+        is_finding: impl Fn(&Scorer<'_>) -> bool,
+        excluded: Postings,
+    ) -> Result<Self, TableError> {
+        let lists = scorers.map(|scorer| Ok(List { scorer, postings: scorer.postings(source)?, score: 0.0 }));
+        let lists = lists.collect::<Result<Vec<_>, TableError>>()?;
+        let score_max = |number: &usize| lists[*number].scorer.score_max();
+        let (mut finding, adding): (Vec<_>, Vec<_>) =
+            (0..lists.len()).partition(|number| is_finding(lists[*number].scorer));
+        finding.sort_by(|left, right| score_max(right).total_cmp(&score_max(left)));
+        let added_max = adding.iter().map(score_max).sum();
+        Ok(Self { lists, finding, adding, added_max, excluded })
+    }
+
+    fn run(mut self, best: &mut Best, mut filter: Option<&mut DocumentFilter<'_>>) -> Result<(), TableError> {
+        self.narrow(best);
+        while let Some(document) = self.next_document() {
+            TableError::check_cancelled()?;
+            let Some(score) = self.score(&document, best)? else { continue };
+            if !best.accepts(score, &document) || self.excluded.contains(&document)? {
+                continue;
+            }
+            if let Some(filter) = &mut filter
+                && !filter.accepts(&document)?
+            {
+                continue;
+            }
+            best.add(score, &document);
+            self.narrow(best);
+        }
+        Ok(())
+    }
+
+    fn next_document(&self) -> Option<Bytes> {
+        self.finding.iter().filter_map(|number| self.lists[*number].postings.document()).min().cloned()
+    }
+
+    /// Stops examining the documents of lists that are not enough for a place among the best.
+    fn narrow(&mut self, best: &Best) {
+        let score_max = |number: usize| self.lists[number].scorer.score_max();
+        while let Some(number) =
+            self.finding.pop_if(|number| !best.may_accept(self.added_max + score_max(*number)))
+        {
+            self.added_max += score_max(number);
+            self.adding.push(number);
         }
     }
-    Ok(false)
+
+    /// Moves past a document, and returns its score unless that is certainly too low.
+    fn score(&mut self, document: &Bytes, best: &Best) -> Result<Option<f64>, TableError> {
+        let mut score_max = self.added_max;
+        for number in &self.finding {
+            let list = &mut self.lists[*number];
+            list.score = 0.0;
+            if list.postings.document() == Some(document) {
+                list.score = list.scorer.score(list.postings.frequency());
+                score_max += list.score;
+                list.postings.advance()?;
+            }
+        }
+        if !best.may_accept(score_max) {
+            return Ok(None);
+        }
+        for number in &self.adding {
+            let list = &mut self.lists[*number];
+            let is_found = list.postings.contains(document)?;
+            list.score = if is_found { list.scorer.score(list.postings.frequency()) } else { 0.0 };
+        }
+        // Each clause counts once. The fixed order makes the sum independent of the number of results.
+        let clauses = self.lists.chunk_by(|left, right| left.scorer.clause == right.scorer.clause);
+        Ok(Some(clauses.map(|lists| lists.iter().map(|list| list.score).fold(0.0, f64::max)).sum()))
+    }
 }
 
 /// The best matches so far.
@@ -154,10 +174,20 @@ impl Best {
         Self { matches: BinaryHeap::new(), matches_max }
     }
 
-    /// Whether a match would be among the best. Documents are examined in ascending order, so with an
-    /// equal score it is not.
-    fn accepts(&self, score: f64) -> bool {
-        self.matches.len() < self.matches_max || self.matches.peek().is_some_and(|worst| score > worst.score)
+    /// The worst match, if a new one has to replace it.
+    fn threshold(&self) -> Option<&Match> {
+        self.matches.peek().filter(|_| self.matches.len() >= self.matches_max)
+    }
+
+    /// Whether a match with at most this score can be among the best.
+    fn may_accept(&self, score_max: f64) -> bool {
+        self.matches_max > 0 && self.threshold().is_none_or(|worst| score_max * ROUNDING >= worst.score)
+    }
+
+    /// Whether a match would be among the best.
+    fn accepts(&self, score: f64, document: &Bytes) -> bool {
+        self.threshold()
+            .is_none_or(|worst| score > worst.score || (score == worst.score && *document < worst.document))
     }
 
     fn add(&mut self, score: f64, document: &Bytes) {

@@ -11,8 +11,8 @@ use parking_lot::Mutex;
 use photondb_base::{LogPosition, TreeId};
 use photondb_table::{IndexReader, KeyRange, TableError};
 
-/// The first byte of the keys. No word begins with it.
-const MARK: u8 = 1;
+use crate::layout::Version;
+
 /// Size of a digit. Smaller digits would need more entries per document, larger ones more counts per search.
 const DIGIT_BITS: u32 = 2;
 const DIGITS: u8 = 1 << DIGIT_BITS;
@@ -20,13 +20,13 @@ const DIGITS: u8 = 1 << DIGIT_BITS;
 pub(crate) const KEY_BYTES: usize = 3;
 
 /// Appends the keys of a document. All have the same length.
-pub(crate) fn write_keys(document_length: u32, out: &mut BytesMut) {
+pub(crate) fn write_keys(version: Version, document_length: u32, out: &mut BytesMut) {
     let (mut rest, mut place) = (document_length, 0);
     while place == 0 || rest > 0 {
         let digit = (rest % u32::from(DIGITS)) as u8;
         // Each document has an entry for the first digit, which counts the documents.
         if place == 0 || digit > 0 {
-            out.put_slice(&[MARK, place, digit]);
+            out.put_slice(&[version.statistics_mark(), place, digit]);
         }
         rest >>= DIGIT_BITS;
         place += 1;
@@ -36,6 +36,8 @@ pub(crate) fn write_keys(document_length: u32, out: &mut BytesMut) {
 /// Figures about all documents of an index.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct Statistics {
+    /// The version of the entries that searches read.
+    pub(crate) version: Version,
     /// Number of documents with words.
     pub(crate) documents: u64,
     /// Number of words in all documents.
@@ -44,15 +46,17 @@ pub(crate) struct Statistics {
 
 impl Statistics {
     fn read(index: &IndexReader<'_>) -> Result<Self, TableError> {
+        let version = Version::stored(index)?.unwrap_or(Version::Second);
+        let mark = version.statistics_mark();
         // Each count is the difference of two positions in the tree, which neighbouring digits share.
         let before = |key: &[u8]| {
             index.count(&KeyRange::new(Bound::Unbounded, Bound::Excluded(Bytes::copy_from_slice(key))))
         };
-        let (first, end) = (before(&[MARK])?, before(&[MARK + 1])?);
-        let (mut statistics, mut start) = (Self { documents: 0, words: 0 }, before(&[MARK, 0, 1])?);
+        let (first, end) = (before(&[mark])?, before(&[mark + 1])?);
+        let (mut statistics, mut start) = (Self { version, documents: 0, words: 0 }, before(&[mark, 0, 1])?);
         for place in 0..u32::BITS.div_ceil(DIGIT_BITS) as u8 {
             for digit in 1..DIGITS {
-                let next = if start == end { end } else { before(&[MARK, place, digit + 1])? };
+                let next = if start == end { end } else { before(&[mark, place, digit + 1])? };
                 statistics.words += ((next - start) * u64::from(digit)) << (DIGIT_BITS * u32::from(place));
                 start = next;
             }

@@ -104,4 +104,10 @@ fn changefeeds_report_matching_documents() {
         changes,
         [json!({"old_val": null, "new_val": document}), json!({"old_val": document, "new_val": null})]
     );
+
+    writer.ask("r.table('texts').indexDrop('words')").expect("dropped");
+    writer.ask("r.table('texts').insert({title: 'Rust'})").expect("inserted");
+    connection.send_continue(feed).expect("sent");
+    let end = connection.receive(feed, TIMEOUT).expect("an answer");
+    assert_eq!(end.rows, [json!("Changefeed aborted (index unavailable).")]);
 }

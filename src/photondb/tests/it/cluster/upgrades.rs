@@ -187,3 +187,45 @@ fn upgraded_servers_can_return_until_the_upgrade_is_finished() {
         (ann.run(&copies) == Datum::array([1, 1, 1].map(Datum::from))).then_some(())
     });
 }
+
+#[test]
+fn text_indexes_are_converted_when_the_upgrade_is_finished() {
+    if photondb_sample::omits("text_indexes_are_converted_when_the_upgrade_is_finished") {
+        return;
+    }
+    let folder = TempDir::new().expect("a folder");
+    let mut servers = earlier_cluster(folder.path(), true);
+    let insert = "r.table('scores').insert(r.range(300).map(_ => ({town: 'Łódź'})))";
+    let count_in = |table: &str, server: &Server, word: &str| {
+        server.run(&term(&format!("r.table('{table}').getAll('{word}', {{index: 'towns'}}).count()")))
+    };
+    let count = |server: &Server, word: &str| count_in("scores", server, word);
+    servers[0].run(&term("r.tableCreate('archive')"));
+    servers[0].run(&term("r.table('archive').insert({town: 'Łódź'})"));
+    for table in ["scores", "archive"] {
+        servers[0]
+            .run(&term(&format!("r.table('{table}').indexCreate('towns', row => ({{text: row('town')}}))")));
+        servers[0].run(&term(&format!("r.table('{table}').indexWait()")));
+    }
+    for (number, documents) in [300, 600, 900].into_iter().enumerate() {
+        upgrade(&mut servers[number]);
+        servers[number].run(&term(insert));
+        for server in &servers {
+            assert_eq!([count(server, "łodz"), count(server, "lodz")], [documents, 0].map(Datum::from));
+        }
+    }
+    let outdated = term("r.table('scores').indexStatus('towns').nth(0)('outdated')");
+    assert_eq!(servers[0].run(&outdated), Datum::Bool(true));
+
+    wait("the end of the upgrade", || tool(&servers[0], &["finish-upgrade"]).status.success().then_some(()));
+    for server in &servers {
+        wait("the conversion", || {
+            assert_eq!(count(server, "łodz"), Datum::from(900));
+            (count(server, "lodz") == Datum::from(900)).then_some(())
+        });
+        wait("the status", || (server.run(&outdated) == Datum::Bool(false)).then_some(()));
+    }
+    // No query has used this table at the leader.
+    let follower = &servers[(leader(&servers) + 1) % servers.len()];
+    wait("the other conversion", || (count_in("archive", follower, "lodz") == Datum::from(1)).then_some(()));
+}

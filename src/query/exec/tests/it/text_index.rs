@@ -67,6 +67,33 @@ fn texts_are_searched_by_their_words() {
 }
 
 #[test]
+fn rare_words_in_rejected_documents_hide_nothing() {
+    let (_, executor) = with_functions(functions());
+    texts(
+        &executor,
+        &[
+            ("r.tableCreate('t')('tables_created')", "1"),
+            ("r.table('t').insert(r.range(6).map(id => ({id: id, a: 'red shoes'})))('inserted')", "6"),
+            ("r.table('t').insert({id: 9, a: 'leather belt'})('inserted')", "1"),
+            ("r.table('t').indexCreate('i', d => ({text: d('a')}))", r#"{"created":1}"#),
+            (
+                "r.table('t').indexWait('i').pluck('outdated', 'skipped')",
+                r#"[{"outdated":false,"skipped":0}]"#,
+            ),
+            ("r.table('t').getNearest('leather shoes', {index: 'i', maxResults: 3})('doc')('id')", "[9,0,1]"),
+            (
+                "r.table('t').getNearest('leather shoes -belt', {index: 'i', maxResults: 2})('doc')('id')",
+                "[0,1]",
+            ),
+            (
+                "r.table('t').getNearest({text: 'leather shoes', where: d => d('id').lt(2)}, {index: 'i'})('doc')('id')",
+                "[0,1]",
+            ),
+        ],
+    );
+}
+
+#[test]
 fn wrong_searches_and_options_are_explained() {
     let (_, executor) = with_functions(functions());
     texts(
@@ -85,7 +112,7 @@ fn wrong_searches_and_options_are_explained() {
             ),
             (
                 "r.table('t').getNearest({text: 'a', highlight: 1}, {index: 'i'})",
-                "`highlight` must be a BOOL, not NUMBER. @ []",
+                "`highlight` must be a BOOL or an OBJECT, not NUMBER. @ []",
             ),
             (
                 "r.table('t').getNearest(r.point(1, 2), {index: 'i'})",
@@ -111,7 +138,7 @@ fn wrong_searches_and_options_are_explained() {
             ),
             (
                 "r.table('t').indexCreate('j', d => ({text: d('a'), stemming: true}))",
-                "A text index has no option `stemming`.  It can have `language`. @ []",
+                "A text index has no option `stemming`.  It can have `language`, `synonyms`, `weights`. @ []",
             ),
             (
                 "r.table('t').indexCreate('j', d => ({text: d('a')}), {multi: true})",
@@ -228,16 +255,9 @@ impl Reference {
             };
             clause.iter().map(one).sum::<f64>()
         };
-        let is_common = |clause: &Clause| {
-            let rarest = clause.iter().map(|part| self.entries(part)).min();
-            rarest.unwrap_or_default() > documents.len() / 5
-        };
-        let found = |clause: &Clause| documents.iter().any(|(_, words)| Self::count(words, clause) > 0);
-        let has_rare = wanted.iter().any(|clause| !is_common(clause) && found(clause));
         let mut scores = Vec::new();
         for (id, words) in &documents {
-            let finds = |clause: &&Clause| !(has_rare && is_common(clause)) && Self::count(words, clause) > 0;
-            if !wanted.iter().any(|clause| finds(&clause))
+            if !wanted.iter().any(|clause| Self::count(words, clause) > 0)
                 || excluded.iter().any(|clause| Self::count(words, clause) > 0)
             {
                 continue;

@@ -1,17 +1,18 @@
-//! Prefixes: documents that contain a word which begins with some letters.
+//! Documents that contain any of many terms, such as those with a prefix.
 //!
-//! A prefix can stand for many words. Their documents are merged, with a few entries of each word read
-//! ahead, so that neither the number of words nor that of documents decides how much memory is needed.
+//! The documents of the terms are merged, with a few entries of each term read ahead, so that neither the number of
+//! terms nor that of documents decides how much memory is needed.
 
 use std::cmp::Reverse;
 use std::collections::{BinaryHeap, VecDeque};
 
 use bytes::Bytes;
-use photondb_table::{IndexEntries, IndexReader, KeyRange, TableError};
+use photondb_table::{IndexEntries, KeyRange, TableError};
 
-use crate::limits::{PREFIX_ENTRIES_MAX, PREFIX_WORDS_MAX};
-use crate::payload::{self, Frequency, WORD_END, key_of};
-use crate::postings::just_after;
+use crate::layout::{after_term, is_form};
+use crate::limits::{PREFIX_ENTRIES_MAX, PREFIX_WORDS_MAX, QUERY_TERMS_MAX};
+use crate::payload::{Decoder, Frequency};
+use crate::postings::{Source, just_after};
 use crate::query::refused;
 
 /// Number of entries that are read ahead for a word at least.
@@ -19,8 +20,30 @@ const AHEAD_MIN: usize = 4;
 /// Number of entries that are read ahead for a word at most.
 const AHEAD_MAX: usize = 1024;
 
-/// The documents that contain a word with some prefix.
-pub(crate) struct PrefixPostings {
+/// A set of terms.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct TermSet {
+    /// The keys of single terms.
+    pub(crate) keys: Vec<Vec<u8>>,
+    /// Each stands for all terms that begin with it. None of them is among `keys` or has another prefix.
+    pub(crate) prefixes: Vec<String>,
+}
+
+impl TermSet {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.keys.is_empty() && self.prefixes.is_empty()
+    }
+
+    /// Number of entries. A document counts once for each of its terms.
+    pub(crate) fn count(&self, source: &Source<'_>) -> Result<u64, TableError> {
+        let prefixes = self.prefixes.iter().map(|prefix| source.version().prefix_key(prefix));
+        self.keys.iter().cloned().chain(prefixes).map(|key| source.index.count(&KeyRange::prefix(key))).sum()
+    }
+}
+
+/// The documents that contain any term of a set.
+pub(crate) struct UnionPostings {
+    decoder: Decoder,
     entries: IndexEntries,
     words: Vec<WordAhead>,
     /// The next document of each word that is not in `current`, with the number of the word.
@@ -38,40 +61,53 @@ struct WordAhead {
     is_complete: bool,
 }
 
-impl PrefixPostings {
-    pub(crate) fn new(index: &IndexReader<'_>, start: &str, whole: &str) -> Result<Self, TableError> {
+impl UnionPostings {
+    pub(crate) fn new(source: &Source<'_>, terms: &TermSet) -> Result<Self, TableError> {
         let mut postings = Self {
-            entries: index.entries(KeyRange::all()),
+            decoder: source.decoder,
+            entries: source.index.entries(KeyRange::all()),
             words: Vec::new(),
             next: BinaryHeap::new(),
             current: Vec::new(),
             ahead_max: AHEAD_MIN,
         };
-        if !whole.starts_with(start) {
-            postings.add(Bytes::from(key_of(whole)))?;
+        for key in &terms.keys {
+            postings.add(Bytes::copy_from_slice(key))?;
         }
-        let mut after = Bytes::copy_from_slice(start.as_bytes());
-        while let Some(key) = postings.entries.key_from(&after)? {
-            if !key.starts_with(start.as_bytes()) {
-                break;
-            }
-            if postings.words.len() == PREFIX_WORDS_MAX {
+        let (sets, known) = source.opened.get();
+        for prefix in &terms.prefixes {
+            postings.add_prefix(prefix, QUERY_TERMS_MAX.saturating_sub(known))?;
+        }
+        source.opened.set((sets + 1, known + postings.words.len()));
+        postings.ahead_max =
+            (PREFIX_ENTRIES_MAX / (sets + 1) / postings.words.len().max(1)).clamp(AHEAD_MIN, AHEAD_MAX);
+        postings.collect();
+        Ok(postings)
+    }
+
+    /// Fails if the set would have more than `terms_max` terms.
+    fn add_prefix(&mut self, prefix: &str, terms_max: usize) -> Result<(), TableError> {
+        let start = self.decoder.version.prefix_key(prefix);
+        let mut after = start.clone();
+        let (mut stems, mut forms) = (0, 0);
+        while let Some(key) = self.entries.key_from(&after)?.filter(|key| key.starts_with(&start)) {
+            TableError::check_cancelled()?;
+            *(if is_form(&key) { &mut forms } else { &mut stems }) += 1;
+            if stems.max(forms) > PREFIX_WORDS_MAX {
                 let message = format!(
-                    "`{start}*` stands for more than {PREFIX_WORDS_MAX} words.  Add letters to find fewer."
+                    "`{prefix}*` stands for more than {PREFIX_WORDS_MAX} words.  Add letters to find fewer."
                 );
                 return Err(refused(message));
             }
-            // The next word is after all entries of this one.
-            let mut end = key.to_vec();
-            if let Some(last) = end.last_mut() {
-                *last = WORD_END + 1;
+            if self.words.len() >= terms_max {
+                return Err(refused(
+                    "The prefixes of the search stand for too many words.  Add letters to find fewer.",
+                ));
             }
-            after = end.into();
-            postings.add(Bytes::copy_from_slice(&key))?;
+            after = after_term(&key);
+            self.add(Bytes::copy_from_slice(&key))?;
         }
-        postings.ahead_max = (PREFIX_ENTRIES_MAX / postings.words.len().max(1)).clamp(AHEAD_MIN, AHEAD_MAX);
-        postings.collect();
-        Ok(postings)
+        Ok(())
     }
 
     fn add(&mut self, key: Bytes) -> Result<(), TableError> {
@@ -121,24 +157,26 @@ impl PrefixPostings {
     }
 
     pub(crate) fn frequency(&self) -> Frequency {
-        let words = self.current.iter().filter_map(|number| self.words.get(*number)?.documents.front());
-        words.fold(Frequency::default(), |sum, (_, word)| Frequency {
-            count: sum.count + word.count,
-            document_length: word.document_length,
-        })
+        // A word can be found by its stem and by its form.
+        let (mut stems, mut forms, mut document_length) = (0.0, 0.0, 0);
+        for word in self.current.iter().filter_map(|number| self.words.get(*number)) {
+            let Some((_, frequency)) = word.documents.front() else { continue };
+            *(if is_form(&word.key) { &mut forms } else { &mut stems }) += frequency.count;
+            document_length = frequency.document_length;
+        }
+        Frequency { count: f32::max(stems, forms), document_length }
     }
 
-    /// Appends the positions of all words in the current document, in ascending order.
-    pub(crate) fn positions(&mut self, out: &mut Vec<u32>) -> Result<(), TableError> {
+    /// Calls `visit` for the positions of each term in the current document.
+    pub(crate) fn positions(&mut self, visit: &mut dyn FnMut(u32)) -> Result<(), TableError> {
         let Some(document) = self.document().cloned() else { return Ok(()) };
         for number in &self.current {
             let Some(word) = self.words.get(*number) else { continue };
             self.entries.seek(&word.key, &document);
             if let Some((_, payload)) = self.entries.next_document()? {
-                payload::positions(&payload, out);
+                self.decoder.positions(&payload, visit);
             }
         }
-        out.sort_unstable();
         Ok(())
     }
 
@@ -153,7 +191,7 @@ impl PrefixPostings {
                     break;
                 };
                 // Copied, because it would keep a whole page in memory.
-                word.documents.push_back((Bytes::copy_from_slice(&next), payload::frequency(&payload)));
+                word.documents.push_back((Bytes::copy_from_slice(&next), self.decoder.frequency(&payload)));
             }
         }
         if let Some((next, _)) = word.documents.front() {

@@ -1,0 +1,7 @@
+//! The integration tests of `photondb-text`.
+
+mod builds;
+mod dictionaries;
+mod ranking;
+mod spellings;
+mod support;
