@@ -23,3 +23,8 @@ pub use photondb_side::PhotonDb;
 pub use query::Query;
 pub use reference::Reference;
 pub use sqlite_side::{Sqlite, SqliteReport};
+
+/// The note after a figure that has a goal.
+pub fn verdict(is_met: bool) -> &'static str {
+    if is_met { "" } else { "  misses the goal" }
+}

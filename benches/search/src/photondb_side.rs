@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use photondb::{Database, DatabaseOptions};
+use photondb::{CacheSize, Database, DatabaseOptions};
 use photondb_datum::{Datum, json};
 
 use crate::error::SearchError;
@@ -15,13 +15,27 @@ const INDEX: &str = r#"[69,[[2,[1]],{"text":[170,[[10,[1]],"text"]]}]]"#;
 pub struct PhotonDb(Database);
 
 impl PhotonDb {
-    /// Creates the table in an empty folder.
+    /// Creates the table with its index in an empty folder.
     pub fn create(folder: &Path) -> Result<Self, SearchError> {
-        let database = Database::open(&DatabaseOptions::directory(folder))?;
+        let database = Self::without_index(folder, None)?;
+        database.build_index()?;
+        Ok(database)
+    }
+
+    /// Creates only the table. The cache has its default size unless one is given.
+    pub fn without_index(folder: &Path, cache_bytes: Option<u64>) -> Result<Self, SearchError> {
+        let defaults = DatabaseOptions::directory(folder);
+        let cache_size = cache_bytes.map_or(defaults.cache_size, CacheSize::Bytes);
+        let database = Database::open(&DatabaseOptions { cache_size, ..defaults })?;
         database.run(r#"[60,["texts"]]"#)?;
-        database.run(&format!(r#"[75,[{TABLE},"text",{INDEX}]]"#))?;
-        database.run(&format!("[140,[{TABLE}]]"))?;
         Ok(Self(database))
+    }
+
+    /// Creates the index. Returns when it is ready.
+    pub fn build_index(&self) -> Result<(), SearchError> {
+        self.0.run(&format!(r#"[75,[{TABLE},"text",{INDEX}]]"#))?;
+        self.0.run(&format!("[140,[{TABLE}]]"))?;
+        Ok(())
     }
 
     /// Inserts texts with consecutive numbers as keys, from `first` on. Returns when they are durable.
@@ -44,7 +58,16 @@ impl PhotonDb {
 
     /// The keys of the texts that match a query best, with their scores.
     pub fn best(&self, query: &str, count: usize) -> Result<Vec<(u64, f64)>, SearchError> {
-        let query = text_of(&Datum::string(query));
+        self.nearest(&Datum::string(query), count)
+    }
+
+    /// Like [`PhotonDb::best`], for a query that may have typos.
+    pub fn best_with_typos(&self, query: &str, count: usize) -> Result<Vec<(u64, f64)>, SearchError> {
+        self.nearest(&Datum::object([("text", Datum::string(query)), ("typos", Datum::Bool(true))]), count)
+    }
+
+    fn nearest(&self, query: &Datum, count: usize) -> Result<Vec<(u64, f64)>, SearchError> {
+        let query = text_of(query);
         let options = format!(r#"{{"index":"text","max_results":{count}}}"#);
         let rows = self.0.run(&format!("[168,[{TABLE},{query}],{options}]"))?;
         let rows = rows.first().and_then(Datum::as_array).map(|rows| rows.to_vec()).unwrap_or_default();

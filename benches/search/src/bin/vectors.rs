@@ -8,10 +8,12 @@ use photondb_search::vectors::{
     Measured, Postgres, SearchedDatabase, SearchedGraph, WordVectors, exact, measure_server, rate_at,
     write_times,
 };
-use photondb_search::{SearchError, exit_code};
+use photondb_search::{SearchError, exit_code, verdict};
 
 /// The recall at which speeds are compared.
 const RECALL: f64 = 0.95;
+/// The goal for the speed of searches, relative to hnswlib.
+const SPEED_MIN: f64 = 0.9;
 /// The effort of searches in the graph.
 const EFFORTS: [usize; 8] = [32, 48, 64, 100, 150, 220, 320, 450];
 /// The dimensions of the vectors that are written one by one, as small language models return them.
@@ -82,9 +84,10 @@ fn run(arguments: &Arguments) -> Result<(), SearchError> {
     println!("{:<40}{theirs:>12.1}{ours:>12.1}{:>8.2}", "seconds to build a graph", theirs / ours);
     if let (Some(theirs), Some(ours)) = (rate_at(&peer.searches, RECALL), rate_at(&searches, RECALL)) {
         println!(
-            "{:<40}{theirs:>12.0}{ours:>12.0}{:>8.2}",
+            "{:<40}{theirs:>12.0}{ours:>12.0}{:>8.2}{}",
             format!("searches/s, recall {RECALL}"),
-            ours / theirs
+            ours / theirs,
+            verdict(ours / theirs >= SPEED_MIN)
         );
     }
     println!();
