@@ -1,6 +1,7 @@
 //! Moving averages.
 
 use crate::point::Point;
+use crate::time::{self, elapsed};
 
 /// For each point, the mean of all values in the time span that ends with it. The point that lies
 /// exactly `seconds` before it is no longer included. Points must be sorted.
@@ -16,14 +17,25 @@ pub fn moving_average(points: &[Point], seconds: f64) -> Vec<Point> {
             window.push(point.value);
             end += 1;
         }
-        // The span can be too short to change the time. It still includes the points of that time.
-        while first < start && points[first].time <= time - seconds {
+        while first < start && is_outside(points[first].time, time, seconds) {
             first += 1;
         }
         let mean = window.sum_from(points, first, end) / (end - first) as f64;
         averages.extend(points[start..end].iter().map(|_| Point::new(time, mean)));
     }
     averages
+}
+
+/// Whether a time lies at least `seconds` before `end`.
+fn is_outside(time: f64, end: f64, seconds: f64) -> bool {
+    let age = end - time;
+    if (age - seconds).abs() > time::TOLERANCE * time.abs().max(end.abs()) {
+        return age > seconds;
+    }
+    match (time::nanoseconds(time), time::nanoseconds(end), time::whole_nanoseconds(seconds)) {
+        (Some((time, true)), Some((end, true)), Some(span)) => end - time >= span,
+        _ => age >= seconds,
+    }
 }
 
 /// The sum of the values in a moving window. It never subtracts a value that leaves the window, which
@@ -66,7 +78,7 @@ pub fn exponential_average(points: &[Point], half_life: f64) -> Vec<Point> {
     let mut last = None;
     for run in points.chunk_by(|a, b| a.time == b.time) {
         let time = run[0].time;
-        let decay = last.map_or(0.0, |last: f64| (-(time - last) / half_life).exp2());
+        let decay = last.map_or(0.0, |last: f64| (-elapsed(last, time) / half_life).exp2());
         last = Some(time);
         sum = run.iter().fold(sum * decay, |sum, point| sum + point.value);
         weight = weight * decay + run.len() as f64;

@@ -1,5 +1,7 @@
 //! Correlation.
 
+use crate::time::milliseconds;
+
 /// Pearson's correlation coefficient of pairs, from -1 to 1. `None` for fewer than two pairs, and if
 /// all numbers of one side are the same.
 pub fn correlation(pairs: &[(f64, f64)]) -> Option<f64> {
@@ -22,6 +24,8 @@ pub fn correlation(pairs: &[(f64, f64)]) -> Option<f64> {
 /// Converts the numbers of one side to their distances from the mean. Their unit is half of the range,
 /// so that squares can neither become too large for a number nor vanish.
 struct Deviations {
+    /// Whether all numbers are whole thousandths, like times. They are counted then, which is exact.
+    has_thousandths: bool,
     min: f64,
     unit: f64,
     /// The mean of the distances from `min`.
@@ -31,15 +35,16 @@ struct Deviations {
 impl Deviations {
     /// `None` if all numbers are the same, or too close to each other for a unit.
     fn new(pairs: &[(f64, f64)], side: impl Fn(&(f64, f64)) -> f64) -> Option<Self> {
+        let has_thousandths = pairs.iter().all(|pair| milliseconds(side(pair)).is_some());
         let (min, max) = pairs
             .iter()
-            .map(&side)
+            .map(|pair| scaled(side(pair), has_thousandths))
             .fold((f64::INFINITY, f64::NEG_INFINITY), |(min, max), n| (min.min(n), max.max(n)));
         let unit = max / 2.0 - min / 2.0;
         if unit == 0.0 {
             return None;
         }
-        let mut deviations = Self { min, unit, mean: 0.0 };
+        let mut deviations = Self { has_thousandths, min, unit, mean: 0.0 };
         deviations.mean =
             pairs.iter().map(|pair| deviations.of(side(pair))).sum::<f64>() / pairs.len() as f64;
         Some(deviations)
@@ -47,6 +52,10 @@ impl Deviations {
 
     fn of(&self, number: f64) -> f64 {
         // Half of each, because the difference could be too large for a number.
-        (number / 2.0 - self.min / 2.0) / self.unit - self.mean
+        (scaled(number, self.has_thousandths) / 2.0 - self.min / 2.0) / self.unit - self.mean
     }
+}
+
+fn scaled(number: f64, has_thousandths: bool) -> f64 {
+    if has_thousandths { (number * 1000.0).round() } else { number }
 }

@@ -1,7 +1,12 @@
-//! Converting a series to one with equal steps.
+//! Converting a series to one with a value for each window.
+
+use thiserror::Error;
 
 use crate::percentile::interpolate;
 use crate::point::Point;
+use crate::step::step_of;
+use crate::time::INTEGERS_MAX;
+use crate::windows::Windows;
 
 /// How the values within a step become one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -46,96 +51,103 @@ pub struct Bucket {
     pub value: Option<f64>,
 }
 
-/// Up to this number, every integer can be represented.
-const INTEGERS_MAX: f64 = 9_007_199_254_740_992.0;
-
-/// The number of the step that contains a time, for steps of `seconds` that begin at time 0.
-///
-/// Many numbers of seconds, such as 0.1, cannot be represented exactly. So the start of a step belongs to
-/// it even if the division is a few units of the last digit too low.
-pub fn step_of(time: f64, seconds: f64) -> f64 {
-    let quotient = time / seconds;
-    let nearest = quotient.round();
-    if (quotient - nearest).abs() <= 4.0 * f64::EPSILON * quotient.abs() { nearest } else { quotient.floor() }
+/// Why a series cannot be divided into steps.
+#[derive(Clone, Copy, Debug, PartialEq, Error)]
+pub enum StepsError {
+    /// Neighboring steps would begin at the same number.
+    #[error("Steps of {0} seconds are too short for these times.")]
+    TooShort(f64),
+    /// The calendar does not reach a time.
+    #[error(
+        "The calendar has no window for the time {0}: it covers the years -9999 to 9999, in seconds since 1970."
+    )]
+    OutsideCalendar(f64),
 }
 
-/// The time at which a step begins. If the steps are whole milliseconds, it is the number that is closest to
-/// the exact time.
-pub fn start_of_step(number: f64, seconds: f64) -> f64 {
-    let milliseconds = (seconds * 1000.0).round();
-    let is_whole = (seconds * 1000.0 - milliseconds).abs() <= 2.0 * f64::EPSILON * milliseconds;
-    let start = number * milliseconds;
-    if is_whole && start.abs() <= INTEGERS_MAX { start / 1000.0 } else { number * seconds }
-}
-
-/// The steps of equal length that a series covers. Each begins at a multiple of its length.
+/// The windows that a series covers.
 #[derive(Clone, Copy, Debug)]
-pub struct Steps {
-    seconds: f64,
-    /// The number of the first step, counted from time 0.
+pub struct Steps<'a> {
+    points: &'a [Point],
+    windows: &'a Windows,
+    /// The number of the first window.
     first: f64,
     count: f64,
 }
 
-impl Steps {
-    /// The steps of sorted points. `None` without points.
-    pub fn of(points: &[Point], seconds: f64) -> Option<Self> {
-        let number = |point: &Point| step_of(point.time, seconds);
-        let (first, last) = (number(points.first()?), number(points.last()?));
-        Some(Self { seconds, first, count: last - first + 1.0 })
+impl<'a> Steps<'a> {
+    /// The steps of sorted points.
+    pub fn new(points: &'a [Point], windows: &'a Windows) -> Result<Self, StepsError> {
+        let Some((first, last)) = points.first().zip(points.last()) else {
+            return Ok(Self { points, windows, first: 0.0, count: 0.0 });
+        };
+        let number =
+            |point: &Point| windows.number(point.time).ok_or(StepsError::OutsideCalendar(point.time));
+        let (first, last) = (number(first)?, number(last)?);
+        match windows {
+            Windows::Fixed(seconds) if first.abs().max((last + 1.0).abs()) >= INTEGERS_MAX => {
+                Err(StepsError::TooShort(*seconds))
+            }
+            _ => Ok(Self { points, windows, first, count: last - first + 1.0 }),
+        }
     }
 
-    /// The number of steps. It can be very high, because it includes gaps.
+    /// The maximum number of steps. It can be very high, because it includes gaps.
     pub fn count(&self) -> f64 {
         self.count
     }
 
-    /// Whether the steps are so short that neighbouring times would be the same number.
-    pub fn are_too_short(&self) -> bool {
-        /// Up to this number, every integer can be represented.
-        const INTEGER_MAX: f64 = 9_007_199_254_740_992.0;
-        self.first.abs().max((self.first + self.count).abs()) >= INTEGER_MAX
-    }
-
-    /// The values of all steps, given the sorted points.
-    pub fn resample(&self, points: &[Point], method: BucketMethod, gaps: Gaps) -> Vec<Bucket> {
+    /// The values of all steps. A day that a time zone has skipped is no step.
+    pub fn resample(&self, method: BucketMethod, gaps: Gaps) -> Vec<Bucket> {
         let mut buckets: Vec<Bucket> = Vec::with_capacity(self.count as usize);
-        for run in points.chunk_by(|a, b| self.position(a) == self.position(b)) {
-            let next = Bucket { time: self.time(self.position(&run[0])), value: Some(method.apply(run)) };
-            self.fill(&mut buckets, self.position(&run[0]), next.value, gaps);
-            buckets.push(next);
+        let mut rest = self.points;
+        let mut gap_start = 0;
+        let mut next_start = self.windows.start(self.first);
+        for position in 0..self.count as usize {
+            let number = self.first + position as f64;
+            let end = self.windows.start(number + 1.0);
+            let Some((time, end)) = std::mem::replace(&mut next_start, end).zip(end) else { break };
+            let is_inside = |point: &&Point| match self.windows {
+                Windows::Fixed(seconds) => step_of(point.time, *seconds) <= number,
+                Windows::Calendar(_) => point.time < end,
+            };
+            let (inside, later) = rest.split_at(rest.iter().take_while(is_inside).count());
+            rest = later;
+            if !inside.is_empty() {
+                let value = method.apply(inside);
+                gaps.fill(&mut buckets, gap_start, value);
+                buckets.push(Bucket { time, value: Some(value) });
+                gap_start = buckets.len();
+            } else if time < end {
+                buckets.push(Bucket { time, value: None });
+            }
         }
         buckets
     }
+}
 
-    /// Adds the steps of a gap, up to the position of the next value.
-    fn fill(&self, buckets: &mut Vec<Bucket>, end: usize, next: Option<f64>, gaps: Gaps) {
-        let start = buckets.len();
-        let before = buckets.last().and_then(|bucket| bucket.value);
-        for position in start..end {
-            let value = match gaps {
-                Gaps::Empty => None,
-                Gaps::Previous => before,
-                Gaps::Constant(value) => Some(value),
-                Gaps::Linear => before.zip(next).map(|(before, next)| {
-                    let part = (position + 1 - start) as f64 / (end + 1 - start) as f64;
-                    interpolate(before, next, part)
-                }),
+impl Gaps {
+    /// Sets the values of the steps from `start` on. `next` is the value that follows them.
+    fn fill(self, buckets: &mut [Bucket], start: usize, next: f64) {
+        let (known, gap) = buckets.split_at_mut(start);
+        let before = known.last().and_then(|bucket| bucket.value);
+        let parts = (gap.len() + 1) as f64;
+        for (position, bucket) in gap.iter_mut().enumerate() {
+            bucket.value = match self {
+                Self::Empty => None,
+                Self::Previous => before,
+                Self::Constant(value) => Some(value),
+                Self::Linear => before.map(|before| interpolate(before, next, (position + 1) as f64 / parts)),
             };
-            buckets.push(Bucket { time: self.time(position), value });
         }
-    }
-
-    fn position(&self, point: &Point) -> usize {
-        (step_of(point.time, self.seconds) - self.first) as usize
-    }
-
-    fn time(&self, position: usize) -> f64 {
-        start_of_step(self.first + position as f64, self.seconds)
     }
 }
 
 impl BucketMethod {
+    /// The result for no points: their number and their sum are 0, and nothing else is defined.
+    pub fn gaps(self) -> Gaps {
+        if matches!(self, Self::Count | Self::Sum) { Gaps::Constant(0.0) } else { Gaps::Empty }
+    }
+
     /// The value for some points, of which there is at least one.
     fn apply(self, points: &[Point]) -> f64 {
         let values = points.iter().map(|point| point.value);

@@ -6,6 +6,7 @@ use thiserror::Error;
 
 use crate::fourier::{Complex, transform, work_values};
 use crate::point::Point;
+use crate::time::{elapsed, per_second};
 
 /// A wave: `amplitude · cos(2π · frequency · time + phase)`, with the time since the first point.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -35,10 +36,10 @@ pub fn spectrum(points: &[Point]) -> Result<Vec<Wave>, UnevenTimes> {
     let [first, .., last] = points else {
         return Ok(points.iter().map(|point| wave(0.0, Complex { re: point.value, im: 0.0 })).collect());
     };
-    let step = (last.time - first.time) / (count - 1) as f64;
+    let step = elapsed(first.time, last.time) / (count - 1) as f64;
     let is_even = |(position, point): (usize, &Point)| {
-        let expected = first.time + position as f64 * step;
-        (point.time - expected).abs() <= (step / 100.0).max(0.001).min(step / 4.0)
+        let error = elapsed(first.time, point.time) - position as f64 * step;
+        error.abs() <= (step / 100.0).max(0.001).min(step / 4.0)
     };
     if step <= 0.0 || !points.iter().enumerate().all(is_even) {
         return Err(UnevenTimes);
@@ -53,7 +54,7 @@ pub fn spectrum(points: &[Point]) -> Result<Vec<Wave>, UnevenTimes> {
         let occurs_once = k == 0 || 2 * k == count;
         let factor = if occurs_once { 1.0 } else { 2.0 };
         let value = Complex { re: value.re * factor, im: if occurs_once { 0.0 } else { value.im * factor } };
-        wave(k as f64 / (count as f64 * step), value)
+        wave(per_second(k as f64 * (count - 1) as f64, first.time, last.time) / count as f64, value)
     });
     Ok(waves.collect())
 }

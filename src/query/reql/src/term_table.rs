@@ -131,7 +131,7 @@ terms! {
     Series {
         Percentile = 1001, "PERCENTILE", "percentile", between(2, 3), [], ALWAYS, Read, EachRow, "sequence.percentile(percentage, field?) -> number", "The number below which a percentage of all numbers lies.";
         Correlation = 1002, "CORRELATION", "correlation", exactly(3), [], ALWAYS, Read, EachRow, "sequence.correlation(field, field) -> number", "How closely two fields follow a straight line, from -1 to 1.";
-        Resample = 1003, "RESAMPLE", "resample", exactly(4), ["fill", "method"], ALWAYS, Read, EachRow, "sequence.resample(time, field, seconds) -> array", "One value for each step of so many seconds.";
+        Resample = 1003, "RESAMPLE", "resample", exactly(4), ["fill", "method", "timezone", "unit"], ALWAYS, Read, EachRow, "sequence.resample(time, field, length) -> array", "One value for each step of so many seconds, or days, weeks or months.";
         MovingAverage = 1004, "MOVING_AVERAGE", "movingAverage", exactly(4), ["method"], SINGLE_SERVER, Read, EachRow, "sequence.movingAverage(time, field, seconds) -> array", "For each value, the mean of all values in the given number of seconds up to it.";
         Rate = 1005, "RATE", "rate", exactly(3), [], ALWAYS, Read, EachRow, "sequence.rate(time, field) -> array", "The increase of a counter per second, from each time to the next one.";
         Fft = 1006, "FFT", "fft", exactly(3), [], SINGLE_SERVER, Read, EachRow, "sequence.fft(time, field) -> array", "The waves that a series consists of, by the fast Fourier transform.";

@@ -1,8 +1,8 @@
 //! Empty series, single points, equal times, constant and extreme values.
 
 use photondb_series::{
-    BucketMethod, Gaps, Point, Steps, UnevenTimes, correlation, exponential_average, moving_average,
-    percentiles, rate, sort, spectrum, start_of_step, step_of,
+    BucketMethod, Gaps, Point, Steps, StepsError, UnevenTimes, Windows, correlation, exponential_average,
+    moving_average, percentiles, rate, sort, spectrum, start_of_step, step_of,
 };
 
 fn points<const N: usize>(pairs: [(f64, f64); N]) -> Vec<Point> {
@@ -14,7 +14,7 @@ fn nothing_and_a_single_point() {
     assert_eq!(percentiles(&mut [], &[50.0]), None);
     assert_eq!(percentiles(&mut [7.0], &[0.0, 50.0, 100.0]), Some(vec![7.0; 3]));
     assert_eq!((correlation(&[]), correlation(&[(1.0, 2.0)])), (None, None));
-    assert!(Steps::of(&[], 1.0).is_none());
+    assert_eq!(Steps::new(&[], &Windows::Fixed(1.0)).unwrap().resample(BucketMethod::Sum, Gaps::Empty), []);
     assert_eq!(spectrum(&[]), Ok(Vec::new()));
     let one = points([(5.0, -3.0)]);
     assert_eq!((moving_average(&one, 10.0), exponential_average(&one, 10.0)), (one.clone(), one.clone()));
@@ -80,7 +80,7 @@ fn steps_that_are_no_exact_numbers() {
         }
     }
     let series: Vec<Point> = (0..30).map(|i| Point::new(f64::from(i) / 10.0, f64::from(i))).collect();
-    let found = Steps::of(&series, 0.1).unwrap().resample(&series, BucketMethod::Sum, Gaps::Empty);
+    let found = Steps::new(&series, &Windows::Fixed(0.1)).unwrap().resample(BucketMethod::Sum, Gaps::Empty);
     let found: Vec<Point> =
         found.iter().map(|bucket| Point::new(bucket.time, bucket.value.unwrap())).collect();
     assert_eq!(found, series);
@@ -104,13 +104,13 @@ fn correlations_of_extreme_numbers() {
 #[test]
 fn steps_before_the_origin_and_too_short_ones() {
     let series = points([(-7.5, 1.0), (-5.0, 2.0), (3.0, 4.0)]);
-    let steps = Steps::of(&series, 5.0).unwrap();
-    let found = steps.resample(&series, BucketMethod::Sum, Gaps::Linear);
+    let found = Steps::new(&series, &Windows::Fixed(5.0)).unwrap().resample(BucketMethod::Sum, Gaps::Linear);
     let found: Vec<(f64, Option<f64>)> = found.iter().map(|bucket| (bucket.time, bucket.value)).collect();
     assert_eq!(found, [(-10.0, Some(1.0)), (-5.0, Some(2.0)), (0.0, Some(4.0))]);
-    assert!(!steps.are_too_short());
-    assert!(Steps::of(&points([(1.7e9, 1.0)]), 1e-9).unwrap().are_too_short());
-    assert_eq!(Steps::of(&points([(0.0, 1.0), (1e12, 1.0)]), 1.0).unwrap().count(), 1e12 + 1.0);
+    let count =
+        |series: &[Point], seconds| Steps::new(series, &Windows::Fixed(seconds)).map(|steps| steps.count());
+    assert_eq!(count(&points([(1.7e9, 1.0)]), 1e-9), Err(StepsError::TooShort(1e-9)));
+    assert_eq!(count(&points([(0.0, 1.0), (1e12, 1.0)]), 1.0), Ok(1e12 + 1.0));
 }
 
 #[test]

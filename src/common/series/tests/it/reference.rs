@@ -2,8 +2,8 @@
 //! function that calculated the expected values.
 
 use photondb_series::{
-    BucketMethod, Gaps, Point, Steps, Wave, correlation, exponential_average, moving_average, percentiles,
-    spectrum,
+    BucketMethod, Gaps, Point, Steps, Wave, Windows, correlation, exponential_average, moving_average,
+    percentiles, spectrum,
 };
 
 const VALUES: [f64; 10] = [3.5, -1.25, 8.0, 8.0, 0.1, 12.75, 5.0, -7.5, 2.25, 9.0];
@@ -69,8 +69,9 @@ fn exponential_averages_forget_with_time() {
 }
 
 fn resampled(method: BucketMethod, gaps: Gaps) -> Vec<Option<f64>> {
-    let steps = Steps::of(&points(), 20.0).unwrap();
-    let buckets = steps.resample(&points(), method, gaps);
+    let points = points();
+    let steps = Steps::new(&points, &Windows::Fixed(20.0)).unwrap();
+    let buckets = steps.resample(method, gaps);
     assert_eq!(buckets.len() as f64, steps.count());
     assert!(buckets.iter().enumerate().all(|(i, bucket)| bucket.time == 20.0 * i as f64));
     buckets.into_iter().map(|bucket| bucket.value).collect()

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use photondb_datum::{Datum, pseudo};
-use photondb_series::{BucketMethod, Gaps, Point, Steps};
+use photondb_series::{BucketMethod, Gaps, Point, Steps, Windows};
 
 use crate::environment::Environment;
 use crate::error::{EvalError, Result};
@@ -38,15 +38,19 @@ pub(crate) fn correlation(call: &Invocation<'_>) -> Result<Value> {
 
 pub(crate) fn resample(call: &Invocation<'_>) -> Result<Value> {
     let sequence = call.sequence(0)?;
-    let seconds = seconds(call)?;
+    let length = call.value(3)?.into_number()?;
+    let (unit, zone) = (call.option_text("unit")?, call.option_text("timezone")?);
+    let windows = Windows::new(length, unit.as_deref(), zone.as_deref())
+        .map_err(|error| EvalError::logic(error.to_string()))?;
     let method = choice(call, "method", &BUCKET_METHODS)?.unwrap_or_default();
     let gaps = match call.option_datum("fill")? {
-        None | Some(Datum::Null) => Gaps::Empty,
+        None => method.gaps(),
+        Some(Datum::Null) => Gaps::Empty,
         Some(Datum::Number(value)) => Gaps::Constant(value),
         Some(_) => choice(call, "fill", &[("previous", Gaps::Previous), ("linear", Gaps::Linear)])?
             .unwrap_or_default(),
     };
-    run(call, sequence, 1, Calculation::Resample { seconds, method, gaps })
+    run(call, sequence, 1, Calculation::Resample { windows, method, gaps })
 }
 
 pub(crate) fn moving_average(call: &Invocation<'_>) -> Result<Value> {
@@ -130,7 +134,7 @@ enum Calculation {
     Percentile(f64),
     Percentiles(Vec<f64>),
     Correlation,
-    Resample { seconds: f64, method: BucketMethod, gaps: Gaps },
+    Resample { windows: Windows, method: BucketMethod, gaps: Gaps },
     MovingAverage { seconds: f64 },
     ExponentialAverage { half_life: f64 },
     Rate,
@@ -180,9 +184,9 @@ impl SeriesStatistic {
                 return Ok(Outcome::Value(Datum::Array(percentiles(&mut numbers, percentages)?.into())));
             }
             Calculation::Correlation => return correlation_of(&numbers).map(Outcome::Value),
-            Calculation::Resample { seconds, method, gaps } => {
+            Calculation::Resample { windows, method, gaps } => {
                 let points = sorted_points(numbers);
-                return self.resampled(&points, *seconds, (*method, *gaps), has_times, memory);
+                return self.resampled(&points, windows, (*method, *gaps), has_times, memory);
             }
             Calculation::Spectrum => {
                 memory.grow(&self.env.memory, photondb_series::spectrum_bytes(numbers.list.len() / 2))?;
@@ -206,33 +210,31 @@ impl SeriesStatistic {
     fn resampled(
         &self,
         points: &[Point],
-        seconds: f64,
+        windows: &Windows,
         (method, gaps): (BucketMethod, Gaps),
         has_times: bool,
         mut memory: Reservation,
     ) -> Result<Outcome> {
-        let Some(steps) = Steps::of(points, seconds) else {
-            return Ok(Outcome::Value(Datum::Array(Vec::new().into())));
-        };
-        if steps.are_too_short() {
-            return Err(EvalError::logic(format!(
-                "Steps of {seconds} seconds are too short for these times."
-            )));
-        }
+        let steps = Steps::new(points, windows).map_err(|error| EvalError::logic(error.to_string()))?;
         // A conversion to an integer ends at the highest one.
         let count = steps.count() as usize;
         if self.env.options.has_array_limit {
             self.env.check_array_size(count)?;
         }
         memory.grow(&self.env.memory, count.saturating_mul(size_of::<photondb_series::Bucket>()))?;
-        let buckets = steps.resample(points, method, gaps);
+        let buckets = steps.resample(method, gaps);
         buckets
             .iter()
             .filter_map(|bucket| bucket.value)
             .try_for_each(|value| Datum::number(value).map(drop))?;
+        let windows = windows.clone();
         let row = move |bucket: photondb_series::Bucket| {
             let value = bucket.value.map_or(Datum::Null, Datum::Number);
-            Datum::object([("time", moment(bucket.time, has_times)), ("value", value)])
+            let time = match windows.offset_at(bucket.time).filter(|_| has_times) {
+                Some(offset) => pseudo::time(bucket.time, &offset),
+                None => moment(bucket.time, has_times),
+            };
+            Datum::object([("time", time), ("value", value)])
         };
         Ok(SeriesRows::outcome(buckets, row, memory))
     }

@@ -82,6 +82,12 @@ fn series_are_sorted_by_time() {
                 "[3,3,4]",
             ),
             (&format!("{of_a}.resample('ts', 't', 60, {{fill: 0, method: 'count'}})('value')"), "[2,0,1]"),
+            (&format!("{of_a}.resample('ts', 't', 60, {{method: 'count'}})('value')"), "[2,0,1]"),
+            (&format!("{of_a}.resample('ts', 't', 60, {{method: 'sum'}})('value')"), "[4,0,4]"),
+            (
+                &format!("{of_a}.resample('ts', 't', 60, {{method: 'sum', fill: null}})('value')"),
+                "[4,null,4]",
+            ),
             // Results are series themselves.
             (
                 &format!(
@@ -101,6 +107,38 @@ fn series_are_sorted_by_time() {
             ),
             ("r.expr([]).resample('a', 'b', 1)", "[]"),
             ("r.expr([]).fft('a', 'b')", "[]"),
+        ],
+    );
+}
+
+#[test]
+fn steps_follow_the_calendar() {
+    let hours = "r.range(49).map(n => ({at: r.time(2025, 10, 26, '+02:00').add(n.mul(3600)), t: n}))";
+    let resample = |rest: &str| format!("{hours}.resample('at', 't', {rest}");
+    texts(
+        &filled(),
+        &[
+            (
+                &resample(
+                    "1, {unit: 'day', timezone: 'Europe/Berlin', method: 'count'}).map(d => [d('time').toISO8601(), d('value')])",
+                ),
+                r#"[["2025-10-26T00:00:00+02:00",25],["2025-10-27T00:00:00+01:00",24]]"#,
+            ),
+            (&resample("1, {unit: 'quarter'})(0)('time').toISO8601()"), r#""2025-10-01T00:00:00+00:00""#),
+            (
+                "r.expr([{x: 0, y: 1}]).resample('x', 'y', 1, {unit: 'week'})",
+                r#"[{"time":-259200,"value":1}]"#,
+            ),
+            ("r.expr([]).resample('x', 'y', 1, {unit: 'year'})", "[]"),
+            (
+                "r.expr([]).resample('x', 'y', 1, {unit: 'day', timezone: 'Berlin'})",
+                "Unknown `timezone` `Berlin`: it must be a name of the IANA database, such as `Europe/Berlin` or `UTC`. @ []",
+            ),
+            (
+                "r.expr([{x: 1.7e12, y: 1}]).resample('x', 'y', 1, {unit: 'day'})",
+                "The calendar has no window for the time 1700000000000: it covers the years -9999 to 9999, in seconds \
+                 since 1970. @ []",
+            ),
         ],
     );
 }
