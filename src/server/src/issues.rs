@@ -2,9 +2,10 @@
 //!
 //! In a cluster, the leader reports them. If the majority is lost, each server does.
 
-use photondb_catalog::ClusterMember;
+use photondb_catalog::{ClusterMember, Rollup, Table};
 use photondb_datum::Datum;
 use photondb_storage::{DiskSpace, Health, StorageError};
+use photondb_table::ReadOp;
 
 use crate::backups::{Finished, Outcome};
 use crate::system::Sources;
@@ -38,6 +39,7 @@ pub fn issues(sources: &Sources) -> Vec<Issue> {
     issues.extend(of_memory(sources));
     issues.extend(failed_indexes(sources));
     issues.extend(stopped_rollups(sources));
+    issues.extend(empty_rollups(sources));
     issues.extend(sources.backups.as_ref().and_then(|backups| of_backups(&backups.last()?)));
     issues.sort_by_key(|issue| !issue.is_critical);
     issues
@@ -256,6 +258,48 @@ fn stopped_rollups(sources: &Sources) -> Vec<Issue> {
         Some(Issue { kind: "stopped_rollup", is_critical: false, description, info })
     });
     stopped.collect()
+}
+
+/// Rollups that leave out all documents.
+fn empty_rollups(sources: &Sources) -> Vec<Issue> {
+    let state = sources.catalog.state();
+    let rows = |table| sources.shards.count(&ReadOp::all(table)).ok();
+    let mut issues = Vec::new();
+    for table in state.unsettled_tables() {
+        for rollup in &table.rollups {
+            let Some(skipped) = skipped_documents(sources, table, rollup).filter(|count| *count > 0) else {
+                continue;
+            };
+            // A target whose results expire can be empty for that reason.
+            let target =
+                rollup.target.and_then(|id| state.table_by_id(id)).filter(|target| target.expiry.is_none());
+            if target.and_then(|target| rows(target.id)) != Some(0)
+                || rows(table.id).is_none_or(|rows| rows > skipped)
+            {
+                continue;
+            }
+            let (database, into) = (state.database_name(table), &rollup.rule.into);
+            let description = format!(
+                "The rollup of table `{database}.{}` into `{into}` leaves out all documents. Each needs a ReQL time in the \
+                 field that `time` names, and a value in each field of `by`. Correct the rule or the documents.",
+                table.name
+            );
+            let info = vec![
+                ("db", Datum::String(database)),
+                ("into", Datum::String(into.clone())),
+                ("skipped", Datum::Number(skipped as f64)),
+                ("table", Datum::String(table.name.clone())),
+            ];
+            issues.push(Issue { kind: "empty_rollup", is_critical: false, description, info });
+        }
+    }
+    issues
+}
+
+/// The number of documents that a rollup has left out. `None` until it has read all of them.
+pub(crate) fn skipped_documents(sources: &Sources, table: &Table, rollup: &Rollup) -> Option<u64> {
+    sources.shards.index_progress(table.id, rollup.id).ok().filter(|progress| progress.ready)?;
+    sources.shards.index_skipped(table.id, rollup.id).ok()?
 }
 
 #[cfg(test)]

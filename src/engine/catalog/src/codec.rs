@@ -13,7 +13,7 @@ use photondb_base::{DatabaseId, IndexFlags, IndexId, IndexKind, LogPosition, Tab
 use photondb_datum::{Datum, DatumRef, Text, packed};
 use photondb_scram::ScramCredentials;
 use photondb_storage::{Batch, Snapshot};
-use photondb_table::{Durability, RollupRule};
+use photondb_table::{Durability, RollupSetup};
 
 use crate::error::CatalogError;
 use crate::expiry::{Expiry, TimeToLive};
@@ -32,13 +32,15 @@ pub(crate) const METADATA_TREE: TreeId = TreeId(0);
 
 /// The newest version that this server reads and writes. A data directory keeps the lowest version
 /// that can represent its contents, so that earlier servers can open it, too.
-const FORMAT_VERSION: u64 = FORMAT_VERSION_SHARD_MAPS;
+const FORMAT_VERSION: u64 = FORMAT_VERSION_ROLLUP_SETUPS;
 /// The version of a new data directory.
 pub(crate) const FORMAT_VERSION_FIRST: u64 = 1;
 /// The version since which indexes can have named kinds, and tables can have rollups.
 pub(crate) const FORMAT_VERSION_NAMED_KINDS: u64 = 2;
 /// The version since which tables can have shard maps, and stubs instead of documents.
 pub(crate) const FORMAT_VERSION_SHARD_MAPS: u64 = 3;
+/// The version since which the rules of rollups are stored with their setups.
+pub(crate) const FORMAT_VERSION_ROLLUP_SETUPS: u64 = 4;
 pub(crate) const HEADER: u8 = 0;
 pub(crate) const DATABASE: u8 = 1;
 pub(crate) const TABLE: u8 = 2;
@@ -180,7 +182,7 @@ fn rollup_record(rollup: &Rollup) -> Datum {
     let fields = [
         ("id", uuid(rollup.id.0)),
         ("tree", whole(rollup.tree.0)),
-        ("rule", rollup.rule.describe()),
+        ("rule", rollup.setup.encode(&rollup.rule)),
         ("ready", Datum::Bool(rollup.ready)),
     ];
     Datum::object(fields.into_iter().chain(rollup.target.map(|target| ("target", uuid(target.0)))))
@@ -332,14 +334,13 @@ fn read_expiry(fields: &Fields<'_>) -> Result<Expiry> {
 }
 
 fn read_rollup(fields: &Fields<'_>) -> Result<Rollup> {
-    let rule = RollupRule::parse_all(&Datum::array([fields.field("rule")?.to_datum()]));
+    let (rule, setup) =
+        RollupSetup::decode(&fields.field("rule")?.to_datum()).ok_or(CatalogError::Damaged("a rollup"))?;
     Ok(Rollup {
         id: IndexId(fields.uuid("id")?),
         ready: fields.bool("ready")?,
-        rule: rule
-            .ok()
-            .and_then(|rules| rules.into_iter().next())
-            .ok_or(CatalogError::Damaged("a rollup"))?,
+        rule,
+        setup,
         // Missing until the target exists, and in records of earlier versions.
         target: fields.find("target").map(|_| fields.uuid("target").map(TableId)).transpose()?,
         tree: TreeId(fields.whole("tree")?),

@@ -125,6 +125,9 @@ pub enum CatalogError {
     /// An index that should be both unique and geospatial.
     #[error("A geospatial index can't be unique.")]
     UniqueGeo,
+    /// A rollup that does not fit other rollups, or the cluster.
+    #[error(transparent)]
+    Rollup(#[from] photondb_table::RollupError),
     /// A rollup into the table that it aggregates.
     #[error("A rollup of the table `{0}` can't be written to the same table.")]
     RollupIntoItself(String),

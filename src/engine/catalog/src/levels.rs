@@ -22,6 +22,8 @@ pub const LEVEL: u64 = LEVEL_INDEX_CONVERSIONS;
 pub(crate) const LEVEL_SHARD_MAPS: u64 = 1;
 /// The level since which servers know version 2 of text indexes, and their conversion.
 const LEVEL_INDEX_CONVERSIONS: u64 = 2;
+/// The level since which servers know version 2 of rollups.
+pub(crate) const LEVEL_ROLLUP_SETUPS: u64 = 2;
 
 impl Catalog {
     /// Raises the level of the cluster to that of this version, if all servers run it. Returns whether it was lower.

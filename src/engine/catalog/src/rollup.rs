@@ -2,16 +2,23 @@
 
 use photondb_base::{IndexId, TableId, TreeId};
 use photondb_datum::{Datum, Text, packed};
-use photondb_table::{IndexLayout, RollupRule};
+use photondb_table::{IndexLayout, RollupError, RollupRule, RollupSetup};
 
+use crate::codec::{FORMAT_VERSION_NAMED_KINDS, FORMAT_VERSION_ROLLUP_SETUPS};
 use crate::command::Edit;
+use crate::error::CatalogError;
+use crate::levels::LEVEL_ROLLUP_SETUPS;
 use crate::model::Table;
+use crate::rollup_targets::{check_target, named, writer_of};
+use crate::state::State;
 
 /// A table that contains aggregates of another one.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Rollup {
     /// What it aggregates.
     pub rule: RollupRule,
+    /// How it applies the rule.
+    pub setup: RollupSetup,
     /// Identifies its hidden index.
     pub id: IndexId,
     /// The tree of the hidden index.
@@ -30,7 +37,7 @@ impl Rollup {
             name: Text::from(format!("rollup into {}", self.rule.into)),
             tree: self.tree,
             kind: RollupRule::index_kind(),
-            function: packed::encode(&self.rule.describe()),
+            function: packed::encode(&self.setup.encode(&self.rule)),
             ready: self.ready,
         }
     }
@@ -46,17 +53,51 @@ pub(crate) fn describe(rollups: &[Rollup]) -> Datum {
 
 /// Sets the rollups of a table. Those whose rule does not change keep their index. `ids` are unused and as
 /// many as rules.
-pub(crate) fn set(edit: &mut Edit, table: &mut Table, rules: Vec<RollupRule>, ids: &[IndexId]) {
+pub(crate) fn set(
+    edit: &mut Edit,
+    table: &mut Table,
+    rules: Vec<RollupRule>,
+    ids: &[IndexId],
+) -> Result<(), CatalogError> {
     let mut former = std::mem::take(&mut table.rollups);
     for (rule, id) in rules.into_iter().zip(ids) {
         let known = former.iter().position(|rollup| rollup.rule == rule);
-        table.rollups.push(match known {
+        let rollup = match known {
             Some(position) => former.remove(position),
-            None => Rollup { rule, id: *id, tree: edit.new_tree(), ready: false, target: None },
+            None => {
+                let setup = new_setup(&edit.state, table, &rule)?;
+                Rollup { rule, setup, id: *id, tree: edit.new_tree(), ready: false, target: None }
+            }
+        };
+        let is_first = rollup.setup.is_first_version();
+        edit.state.require_format(if is_first {
+            FORMAT_VERSION_NAMED_KINDS
+        } else {
+            FORMAT_VERSION_ROLLUP_SETUPS
         });
+        table.rollups.push(rollup);
     }
     former.iter().for_each(|rollup| edit.batch.drop_tree(rollup.tree));
-    if !table.rollups.is_empty() {
-        edit.state.require_format(crate::codec::FORMAT_VERSION_NAMED_KINDS);
+    Ok(())
+}
+
+/// The setup of a new rollup of a table. It must fit the rollup that writes the table, and those of its own target.
+fn new_setup(state: &State, table: &Table, rule: &RollupRule) -> Result<RollupSetup, CatalogError> {
+    check_target(state, table, &rule.into)?;
+    let mut setup =
+        RollupSetup::new(rule, state.source_rollup(table).map(|source| (&source.rule, &source.setup)))?;
+    if state.is_member && state.level < LEVEL_ROLLUP_SETUPS {
+        setup = setup.in_first_version(rule).ok_or(RollupError::NotUpgraded)?;
+    }
+    for next in named(state, table.database, &rule.into)?.iter().flat_map(|target| &target.rollups) {
+        next.setup.check_source(&next.rule, (rule, &setup))?;
+    }
+    Ok(setup)
+}
+
+impl State {
+    /// The rollup that writes to a table.
+    pub fn source_rollup(&self, table: &Table) -> Option<&Rollup> {
+        writer_of(self, table.database, Some(table.id), &table.name).map(|(_, rollup)| rollup)
     }
 }

@@ -129,19 +129,11 @@ pub(crate) fn bind(state: &State, old: Option<&Table>, table: &mut Table) -> Res
     let mut rollups = table.rollups.clone();
     for rollup in &mut rollups {
         let into = &rollup.rule.into;
-        if *into == table.name {
-            return Err(CatalogError::RollupIntoItself(table.name.to_string()));
-        }
-        if !is_moved && old.is_some_and(|old| old.rollups.iter().any(|known| known.id == rollup.id)) {
+        let is_known = old.is_some_and(|old| old.rollups.iter().any(|known| known.id == rollup.id));
+        if is_known && !is_moved && *into != table.name {
             continue;
         }
-        state.check_rollup_name(table.database, Some(table.id), into)?;
-        if is_upstream(state, table, into) {
-            return Err(CatalogError::RollupCycle {
-                name: into.to_string(),
-                source_table: table.name.to_string(),
-            });
-        }
+        check_target(state, table, into)?;
         let target = named(state, table.database, into)?.filter(|target| target.id != table.id);
         rollup.target = target.map(|target| target.id);
     }
@@ -149,8 +141,23 @@ pub(crate) fn bind(state: &State, old: Option<&Table>, table: &mut Table) -> Res
     Ok(())
 }
 
+/// Fails if a rollup of a table cannot be written to a name.
+pub(crate) fn check_target(state: &State, table: &Table, into: &str) -> Result<(), CatalogError> {
+    if into == table.name.as_str() {
+        return Err(CatalogError::RollupIntoItself(table.name.to_string()));
+    }
+    state.check_rollup_name(table.database, Some(table.id), into)?;
+    if is_upstream(state, table, into) {
+        return Err(CatalogError::RollupCycle {
+            name: into.to_owned(),
+            source_table: table.name.to_string(),
+        });
+    }
+    Ok(())
+}
+
 /// The rollup that is written to a name in a database, unless it is one of the table `except`.
-fn writer_of<'a>(
+pub(crate) fn writer_of<'a>(
     state: &'a State,
     database: DatabaseId,
     except: Option<TableId>,
@@ -172,7 +179,7 @@ fn is_upstream(state: &State, table: &Table, name: &str) -> bool {
     chain.take(state.table_count()).any(|source| source.name == *name)
 }
 
-fn named<'a>(
+pub(crate) fn named<'a>(
     state: &'a State,
     database: DatabaseId,
     name: &str,

@@ -230,7 +230,7 @@ pub(crate) fn create(
         rollups: Vec::new(),
         data: options.data,
     };
-    rollup::set(edit, &mut table, options.rollups, rollups);
+    rollup::set(edit, &mut table, options.rollups, rollups)?;
     rollup_targets::bind(&edit.state, None, &mut table)?;
     shard_maps::update(edit, &table, Starts::Kept)?;
     store(edit, table);
@@ -269,7 +269,7 @@ pub(crate) fn configure(
         table.expiry = ttl.map(|ttl| Expiry { ttl, id: expiry, tree: edit.new_tree(), ready: false });
     }
     if let Some(rules) = changes.rollups {
-        rollup::set(edit, &mut table, rules, rollups);
+        rollup::set(edit, &mut table, rules, rollups)?;
     }
     if let Some(shards) = changes.shards {
         check_shards(&shards)?;

@@ -285,6 +285,11 @@ impl<'a> IndexReader<'a> {
         (self.tree, self.snapshot.position())
     }
 
+    /// Number of documents in the table. Reads none of them.
+    pub(crate) fn document_count(&self) -> Result<u64, TableError> {
+        Ok(self.snapshot.count(self.documents, &KeyRange::all())?)
+    }
+
     /// Number of entries in a range of keys. Reads none of them.
     pub fn count(&self, keys: &KeyRange) -> Result<u64, TableError> {
         Ok(self.snapshot.count(self.tree, keys)?)

@@ -32,6 +32,7 @@ pub mod limits;
 mod local;
 mod read;
 mod rollup;
+mod rollup_setup;
 mod shard_map;
 mod shards;
 mod write;
@@ -58,6 +59,7 @@ pub use read::{
     ShardStream, SnapshotToken, Source,
 };
 pub use rollup::{RollupError, RollupRule};
+pub use rollup_setup::RollupSetup;
 pub use shard_map::{SHARD_MAPS, Shard, ShardMap};
 pub use shards::{
     IndexObserver, IndexProgress, KeyVisitor, RollupTargets, Shards, TableSizes, TableStatistics, Tables,

@@ -1,10 +1,11 @@
-//! The rule of a rollup: a table with aggregates of another one for equal time spans, its windows.
+//! The rule of a rollup: a table with aggregates of another one for spans of time, its windows.
 
 use photondb_base::IndexKind;
 use photondb_datum::{Datum, Text, packed};
+use photondb_series::{WindowError, Windows};
 use thiserror::Error;
 
-use crate::error::RowError;
+use crate::rollup_setup::RollupSetup;
 
 /// The kind of the hidden index that each rollup has.
 const INDEX_KIND: &str = "rollup";
@@ -15,6 +16,9 @@ const FIELDS_MAX: usize = 64;
 /// The name of the field with the number of documents in a window.
 pub(crate) const COUNT_FIELD: &str = "count";
 
+/// The names of the aggregates that a result has for each field.
+pub(crate) const AGGREGATES: [&str; 6] = ["count", "sum", "min", "max", "first", "last"];
+
 /// Which documents a rollup aggregates, and how.
 #[derive(Clone, Debug, PartialEq)]
 pub struct RollupRule {
@@ -22,8 +26,14 @@ pub struct RollupRule {
     pub into: Text,
     /// The field with the time of a document.
     pub time: Text,
-    /// The length of a window in seconds.
+    /// The length of a window in seconds, or in `unit`.
     pub every: f64,
+    /// The unit of the calendar, if the windows follow it.
+    pub unit: Option<Text>,
+    /// The time zone of the calendar. UTC by default.
+    pub timezone: Option<Text>,
+    /// Whether the documents are results of a rollup even if none writes to their table.
+    pub merge: bool,
     /// The fields whose values have windows of their own.
     pub by: Vec<Text>,
     /// The fields whose numbers are aggregated.
@@ -31,13 +41,15 @@ pub struct RollupRule {
 }
 
 /// Why the setting `rollups` is invalid.
-#[derive(Clone, Debug, PartialEq, Eq, Error)]
+#[derive(Clone, Debug, PartialEq, Error)]
 pub enum RollupError {
     /// It is not an array of objects.
     #[error("`rollups` must be an array of objects, or null (got {0}).")]
     NotObjects(&'static str),
     /// A rollup has an unknown field.
-    #[error("Unexpected key `{0}` in `rollups`; a rollup has `into`, `time`, `every`, `by` and `fields`.")]
+    #[error(
+        "Unexpected key `{0}` in `rollups`; a rollup has `into`, `time`, `every`, `unit`, `timezone`, `by`, `fields` and `merge`."
+    )]
     UnexpectedKey(String),
     /// The name of a table or a field is missing or not a string.
     #[error("`{0}` in `rollups` must be {1}.")]
@@ -48,6 +60,46 @@ pub enum RollupError {
     /// Two rollups of a table have the same target.
     #[error("Two rollups can't have the same table `{0}` in `into`.")]
     RepeatedTarget(String),
+    /// The length, the unit or the zone of the windows is wrong.
+    #[error(transparent)]
+    Windows(#[from] WindowError),
+    /// A rollup of another one uses a field that its results lack.
+    #[error(
+        "`{name}` in `{key}` can't be used for a rollup of `{table}`: the rollup that writes this table does not have it in `{key}`."
+    )]
+    NotInSource {
+        /// The field of the rule.
+        key: &'static str,
+        /// The name in it.
+        name: String,
+        /// The table with the results.
+        table: String,
+    },
+    /// A rollup of another one would have to divide its windows.
+    #[error(
+        "The windows of the rollup into `{into}` must consist of whole windows of `{table}`. Choose lengths and time zones that fit, or summarize the original documents."
+    )]
+    SplitWindows {
+        /// The target of the second rollup.
+        into: String,
+        /// The target of the first rollup.
+        table: String,
+    },
+    /// A new rollup would write to a table whose rollup reads ordinary documents.
+    #[error(
+        "The rollup of `{table}` into `{into}` does not merge the results of another rollup. Give its rule `merge: true` first."
+    )]
+    NotMerged {
+        /// The target of the existing rollup.
+        into: String,
+        /// The target of the new rollup.
+        table: String,
+    },
+    /// Servers of the cluster may not know a feature of the rule.
+    #[error(
+        "Paths, calendar windows and rollups of rollups need all servers to have this version. When they do, run `photondb cluster finish-upgrade`."
+    )]
+    NotUpgraded,
 }
 
 impl RollupRule {
@@ -58,15 +110,17 @@ impl RollupRule {
             Datum::Array(rules) => rules.iter().map(|rule| Self::parse(&rule)).collect::<Result<_, _>>()?,
             other => return Err(RollupError::NotObjects(other.type_name())),
         };
+        rules.iter().try_for_each(|rule| rule.windows().map(drop))?;
         match repeated(rules.iter().map(|rule| &rule.into)) {
             Some(into) => Err(RollupError::RepeatedTarget(into.to_string())),
             None => Ok(rules),
         }
     }
 
-    fn parse(datum: &Datum) -> Result<Self, RollupError> {
+    /// Parses one rule, without looking up its unit and its zone.
+    pub(crate) fn parse(datum: &Datum) -> Result<Self, RollupError> {
         let Datum::Object(object) = datum else { return Err(RollupError::NotObjects(datum.type_name())) };
-        let known = ["into", "time", "every", "by", "fields"];
+        let known = ["into", "time", "every", "unit", "timezone", "by", "fields", "merge"];
         if let Some((name, _)) = object.iter().find(|(name, _)| !known.contains(&name.as_str())) {
             return Err(RollupError::UnexpectedKey(name.to_string()));
         }
@@ -83,17 +137,25 @@ impl RollupRule {
                 .ok_or(RollupError::Invalid(field, "an array of field names")),
             _ => Err(RollupError::Invalid(field, "an array of at most 64 field names")),
         };
+        let option = |field| datum.get(field).filter(|value| !value.is_null());
+        let optional_name = |field, what| option(field).map(|_| name(field, what)).transpose();
+        let merge = option("merge").map_or(Some(false), |merge| merge.as_bool());
         let every = datum.get("every").and_then(|every| every.as_number()).filter(|every| *every >= 0.001);
         let rule = Self {
             into: name("into", "the name of a table")?,
             time: name("time", "the name of a field with a time")?,
-            every: every.ok_or(RollupError::Invalid("every", "a number of seconds, at least 0.001"))?,
+            every: every.ok_or(RollupError::Invalid(
+                "every",
+                "a number of seconds, at least 0.001, or a number of the calendar's `unit`",
+            ))?,
+            unit: optional_name("unit", "a string, such as `day`")?,
+            timezone: optional_name("timezone", "a string, such as `Europe/Berlin`")?,
+            merge: merge.ok_or(RollupError::Invalid("merge", "true or false"))?,
             by: names("by")?,
             fields: names("fields")?,
         };
         let fixed = [Text::from_static("id"), Text::from_static(COUNT_FIELD)];
-        let all = fixed.iter().chain([&rule.time]).chain(&rule.by).chain(&rule.fields);
-        match repeated(all) {
+        match repeated(fixed.iter().chain(rule.names())) {
             Some(field) => Err(RollupError::RepeatedField(field.to_string())),
             None => Ok(rule),
         }
@@ -101,29 +163,55 @@ impl RollupRule {
 
     /// The element of the setting `rollups`.
     pub fn describe(&self) -> Datum {
+        Datum::object(self.described_fields())
+    }
+
+    pub(crate) fn described_fields(&self) -> Vec<(&'static str, Datum)> {
         let names = |names: &[Text]| Datum::array(names.iter().cloned().map(Datum::String));
-        Datum::object([
+        let mut fields = vec![
             ("into", Datum::String(self.into.clone())),
             ("time", Datum::String(self.time.clone())),
             ("every", Datum::Number(self.every)),
             ("by", names(&self.by)),
             ("fields", names(&self.fields)),
-        ])
+        ];
+        fields.extend(self.unit.clone().map(|unit| ("unit", Datum::String(unit))));
+        fields.extend(self.timezone.clone().map(|zone| ("timezone", Datum::String(zone))));
+        fields.extend(self.merge.then_some(("merge", Datum::Bool(true))));
+        fields
     }
 
-    /// The kind of the hidden index of a rollup. Its stored function is the packed description of the rule.
+    /// The windows, by this program's database of time zones.
+    pub(crate) fn windows(&self) -> Result<Windows, RollupError> {
+        Ok(Windows::new(self.every, self.unit.as_deref(), self.timezone.as_deref())?)
+    }
+
+    /// The names of all fields that it reads.
+    pub(crate) fn names(&self) -> impl Iterator<Item = &Text> {
+        [&self.time].into_iter().chain(&self.by).chain(&self.fields)
+    }
+
+    /// Whether a name can be a path.
+    pub(crate) fn has_dots(&self) -> bool {
+        self.names().any(|name| name.contains('.'))
+    }
+
+    /// Whether a name stands for the aggregates of a field in the results, or for one of them.
+    pub(crate) fn has_numbers_in(&self, name: &str) -> bool {
+        let has = |name: &str| self.fields.iter().any(|field| field.as_str() == name);
+        has(name)
+            || name.rsplit_once('.').is_some_and(|(field, part)| has(field) && AGGREGATES.contains(&part))
+    }
+
+    /// The kind of the hidden index of a rollup. Its stored function is the rule with its setup, packed.
     pub fn index_kind() -> IndexKind {
         IndexKind::Named(INDEX_KIND.into())
     }
 
-    /// The rule of a hidden index. `None` for indexes of other kinds.
-    pub(crate) fn of_index(kind: &IndexKind, stored: &[u8]) -> Option<Result<Self, RowError>> {
+    /// The rule and the setup of a hidden index. `None` for indexes of other kinds.
+    pub(crate) fn of_index(kind: &IndexKind, stored: &bytes::Bytes) -> Option<(Self, RollupSetup)> {
         let is_rollup = matches!(kind, IndexKind::Named(name) if **name == *INDEX_KIND);
-        is_rollup.then(|| {
-            let damaged = |_| RowError::new("the rule of a rollup is damaged");
-            let described = packed::decode(bytes::Bytes::copy_from_slice(stored)).map_err(damaged)?;
-            Self::parse(&described).map_err(|error| RowError::new(error.to_string()))
-        })
+        RollupSetup::decode(&is_rollup.then(|| packed::decode(stored.clone()).ok())??)
     }
 }
 
@@ -149,7 +237,7 @@ mod tests {
         let rules = parse(text).unwrap();
         assert_eq!(json::to_string(&Datum::array(rules.iter().map(RollupRule::describe))).unwrap(), text);
         let stored = packed::encode(&rules[0].describe());
-        assert_eq!(RollupRule::of_index(&RollupRule::index_kind(), &stored), Some(Ok(rules[0].clone())));
+        assert_eq!(RollupRule::of_index(&RollupRule::index_kind(), &stored).unwrap().0, rules[0]);
         assert_eq!(RollupRule::of_index(&IndexKind::Named("text".into()), &stored), None);
         assert_eq!((parse("null"), parse("[]")), (Ok(Vec::new()), Ok(Vec::new())));
         let short = parse(r#"[{"into":"a","time":"ts","every":1}]"#).unwrap();
@@ -165,6 +253,13 @@ mod tests {
         assert_eq!(rule(r#","hours":1"#), RollupError::UnexpectedKey("hours".to_owned()));
         assert!(matches!(rule(r#","by":"device""#), RollupError::Invalid("by", _)));
         assert!(matches!(rule(r#","fields":[1]"#), RollupError::Invalid("fields", _)));
+        assert!(matches!(rule(r#","merge":1"#), RollupError::Invalid("merge", _)));
+        assert!(matches!(rule(r#","unit":1"#), RollupError::Invalid("unit", _)));
+        for windows in
+            [r#","unit":"fortnight""#, r#","timezone":"UTC""#, r#","unit":"day","timezone":"Mars""#]
+        {
+            assert!(matches!(rule(windows), RollupError::Windows(_)), "{windows}");
+        }
         for repeated in [r#","by":["ts"]"#, r#","fields":["count"]"#, r#","by":["x"],"fields":["x"]"#] {
             assert!(matches!(rule(repeated), RollupError::RepeatedField(_)), "{repeated}");
         }

@@ -1,4 +1,4 @@
-//! `table_status`: whether tables are available, and on which servers.
+//! `table_status`: whether tables are available, on which servers, and what their rollups leave out.
 //!
 //! A table is available as long as there is a leader, and the connected servers have all of its documents between them.
 //! Unless it has several shards, each of them has all.
@@ -7,11 +7,12 @@ use std::cmp::Reverse;
 use std::sync::Arc;
 
 use photondb_base::{IdentifierFormat, TableId};
-use photondb_catalog::{ServerId, ShardConfig, State, Table};
+use photondb_catalog::{Rollup, ServerId, ShardConfig, State, Table};
 use photondb_datum::Datum;
 use photondb_reql::ReqlError;
 
 use super::{Sources, SystemTable, database_label};
+use crate::issues::skipped_documents;
 use crate::peers::ShardState;
 
 const READY: &str = "ready";
@@ -26,7 +27,8 @@ impl SystemTable for TableStatus {
     }
 
     fn changes_without_writes(&self) -> bool {
-        self.0.process.peers().is_some()
+        let has_rollups = || self.0.catalog.state().unsettled_tables().any(|table| !table.rollups.is_empty());
+        self.0.process.peers().is_some() || has_rollups()
     }
 
     fn rows(&self, format: IdentifierFormat) -> Result<Vec<Datum>, ReqlError> {
@@ -48,7 +50,22 @@ fn describe(sources: &Sources, state: &State, table: &Table, format: IdentifierF
         ("name", Datum::String(table.name.clone())),
     ];
     fields.extend(Availability::of(sources, state, table).fields(state, format));
+    if !table.rollups.is_empty() {
+        let rollups = table.rollups.iter().map(|rollup| describe_rollup(sources, state, table, rollup));
+        fields.push(("rollups", Datum::array(rollups)));
+    }
     Datum::object(fields)
+}
+
+fn describe_rollup(sources: &Sources, state: &State, table: &Table, rollup: &Rollup) -> Datum {
+    let skipped = skipped_documents(sources, table, rollup);
+    let is_outdated = rollup.setup.is_outdated(&rollup.rule, state.source_rollup(table).is_some());
+    Datum::object([
+        ("into", Datum::String(rollup.rule.into.clone())),
+        ("outdated", Datum::Bool(is_outdated)),
+        ("ready", Datum::Bool(skipped.is_some())),
+        ("skipped", skipped.map_or(Datum::Null, |count| Datum::Number(count as f64))),
+    ])
 }
 
 /// The condition of a table's replicas.

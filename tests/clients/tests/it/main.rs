@@ -1,6 +1,7 @@
 //! The integration tests of `photondb-clients`.
 
 mod job_queue;
+mod pandas;
 mod python;
 mod rethinkdbdash;
 mod search_guide;

@@ -121,7 +121,7 @@ impl Effect {
             let replaces = |old: &Entry, new: &Entry| old.key.cmp(&new.key);
             difference_by(&sets.old, &sets.new, replaces, |entry| {
                 if is_expired {
-                    touched.expire(index, entry);
+                    touched.expire(index, entry, batch);
                 } else {
                     touched.change(index, entry);
                 }
@@ -132,11 +132,14 @@ impl Effect {
                     due = due.min(expiry::due_of(entry.secondary()));
                 }
                 match self.old {
-                    None => touched.add(index, entry),
+                    None => touched.add(index, entry, batch),
                     Some(_) => touched.change(index, entry),
                 }
                 entry.put(batch, index.tree);
             });
+            if is_expired && sets.old.is_empty() {
+                touched.expire_skipped(index);
+            }
         }
         due
     }

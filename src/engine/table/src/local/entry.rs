@@ -57,6 +57,13 @@ impl Entry {
         Self::new(IndexValue::Raw(entry), &[])
     }
 
+    /// A copy that belongs to the index, so that it can outlast its document. Its key has another first byte.
+    pub(crate) fn detached(&self, first: u8) -> Self {
+        let key: Vec<u8> = std::iter::once(first).chain(self.key.iter().skip(1).copied()).collect();
+        let [s0, s1] = (key.len() as u16).to_le_bytes();
+        Self { key, head: [s0, s1, 0, 0, 0], payload: self.payload.clone() }
+    }
+
     /// The encoded value.
     pub(crate) fn secondary(&self) -> &[u8] {
         let [s0, s1, ..] = self.head;

@@ -253,8 +253,8 @@ impl TableState {
 
 impl OpenIndex {
     pub(crate) fn new(layout: IndexLayout, evaluator: &Arc<dyn Evaluator>) -> Self {
-        let rule = RollupRule::of_index(&layout.kind, &layout.function).and_then(Result::ok);
-        let rollup = rule.map(|rule| Arc::new(RollupIndex::new(rule)));
+        let rule = RollupRule::of_index(&layout.kind, &layout.function);
+        let rollup = rule.map(|(rule, setup)| Arc::new(RollupIndex::new(rule, setup)));
         let definition =
             rollup.clone().map(|rollup| IndexDefinition { function: rollup.clone(), method: rollup });
         Self {

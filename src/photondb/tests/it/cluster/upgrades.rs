@@ -153,6 +153,49 @@ fn servers_are_upgraded_with_the_leader_last() {
 }
 
 #[test]
+fn new_kinds_of_rollups_wait_for_the_end_of_the_upgrade() {
+    if photondb_sample::omits("new_kinds_of_rollups_wait_for_the_end_of_the_upgrade") {
+        return;
+    }
+    let folder = TempDir::new().expect("a folder");
+    let mut servers = earlier_cluster(folder.path(), true);
+    let configure = |server: &Server, table: &str, rule: &str| {
+        let update = format!("r.table('{table}').config().update({{rollups: [{rule}]}})");
+        server.run(&term(&format!("{update}('first_error').default('')"))).as_str().map(str::to_owned)
+    };
+    let insert =
+        term("r.table('scores').insert([{ts: r.epochTime(0), t: 1}, {ts: r.epochTime(3600), t: 2}, {}])");
+    let has_sum = |server: &Server, table: &str, sum: u32| {
+        let query =
+            format!("r.branch(r.tableList().contains('{table}'), r.table('{table}')('t').sum('sum'), 0)");
+        (server.run(&term(&query)) == Datum::from(sum)).then_some(())
+    };
+    let hourly = "{into: 'hourly', time: 'ts', every: 3600, fields: ['t']}";
+    let daily = "{into: 'daily', time: 'ts', every: 1, unit: 'day', timezone: 'Asia/Tokyo', fields: ['t']}";
+    for (number, sum) in [3, 6, 9].into_iter().enumerate() {
+        upgrade(&mut servers[number]);
+        assert_eq!(configure(&servers[number], "scores", hourly).as_deref(), Some(""));
+        servers[number].run(&insert);
+        servers.iter().for_each(|server| wait("the hours", || has_sum(server, "hourly", sum)));
+    }
+    assert!(configure(&servers[0], "hourly", daily).is_some_and(|error| error.contains("finish-upgrade")));
+
+    wait("the end of the upgrade", || tool(&servers[0], &["finish-upgrade"]).status.success().then_some(()));
+    assert_eq!(configure(&servers[0], "hourly", daily).as_deref(), Some(""));
+    let skipped = term("r.table('scores').status()('rollups')(0)('skipped')");
+    for server in &servers {
+        wait("the day", || has_sum(server, "daily", 9));
+        wait("the status", || (server.run(&skipped) == Datum::from(3)).then_some(()));
+    }
+    // The next leader continues with the stored rules.
+    let leader = leader(&servers);
+    servers[leader].stop();
+    let other = &servers[(leader + 1) % 3];
+    other.run(&insert);
+    wait("the day", || has_sum(other, "daily", 12));
+}
+
+#[test]
 fn upgraded_servers_can_return_until_the_upgrade_is_finished() {
     if photondb_sample::omits("upgraded_servers_can_return_until_the_upgrade_is_finished") {
         return;

@@ -1,6 +1,8 @@
 //! Rollups: tables with aggregates of other tables.
 
+mod chains;
 mod closing;
+mod inputs;
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -26,8 +28,13 @@ fn answer(database: &Database, text: &str) -> String {
 }
 
 fn configure(database: &Database, rollups: &str) -> String {
-    let config = "r.db('rethinkdb').table('table_config').filter({name: 'm'})";
-    let changed = run(database, &format!("{config}.update({{rollups: {rollups}}})")).expect("it runs");
+    update_config(database, "m", &format!("{{rollups: {rollups}}}"))
+}
+
+/// Changes the settings of a table as soon as it exists. Returns the error, or an empty text.
+fn update_config(database: &Database, table: &str, settings: &str) -> String {
+    wait(database, &format!("r.tableList().contains('{table}')"), "true");
+    let changed = run(database, &format!("r.table('{table}').config().update({settings})")).expect("it runs");
     changed.get("first_error").map_or_else(String::new, |error| error.as_str().expect("a text").to_owned())
 }
 
@@ -331,11 +338,11 @@ fn mistakes_are_refused() {
         ),
         (
             "[{into: 'a', time: 'ts', every: 0}]",
-            "`every` in `rollups` must be a number of seconds, at least 0.001.",
+            "`every` in `rollups` must be a number of seconds, at least 0.001, or a number of the calendar's `unit`.",
         ),
         (
             "[{into: 'a', time: 'ts', every: 60, hours: 1}]",
-            "Unexpected key `hours` in `rollups`; a rollup has `into`, `time`, `every`, `by` and `fields`.",
+            "Unexpected key `hours` in `rollups`; a rollup has `into`, `time`, `every`, `unit`, `timezone`, `by`, `fields` and `merge`.",
         ),
     ]
     .into();

@@ -1,30 +1,32 @@
 //! The documents that a rollup stores in its target, one for each window.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use photondb_datum::{Datum, Text, pseudo};
+use photondb_datum::{Datum, Text};
 
+use super::index::RollupIndex;
 use super::summary::Summary;
 use crate::error::RowError;
 use crate::function::{ConflictFunction, WriteFunction};
-use crate::rollup::{COUNT_FIELD, RollupRule};
+use crate::rollup::COUNT_FIELD;
 
 /// Makes, replaces and deletes the documents of windows. It leaves a document alone that a user has stored under the
 /// key of a window.
 pub(super) struct WindowDocuments {
-    rule: RollupRule,
+    rollup: Arc<RollupIndex>,
     primary_key: Text,
     has_met_foreign: AtomicBool,
 }
 
 impl WindowDocuments {
-    pub(super) fn new(rule: RollupRule, primary_key: Text) -> Self {
-        Self { rule, primary_key, has_met_foreign: AtomicBool::new(false) }
+    pub(super) fn new(rollup: Arc<RollupIndex>, primary_key: Text) -> Self {
+        Self { rollup, primary_key, has_met_foreign: AtomicBool::new(false) }
     }
 
     /// The document of a window.
     pub(super) fn describe(&self, id: Datum, summary: &Summary) -> Datum {
-        let rule = &self.rule;
+        let rule = &self.rollup.rule;
         let by = if let Datum::Array(parts) = &id { parts.to_vec() } else { Vec::new() };
         let mut fields: Vec<(Text, Datum)> = rule.by.iter().cloned().zip(by).collect();
         fields.push((rule.time.clone(), self.start(&id)));
@@ -42,17 +44,17 @@ impl WindowDocuments {
     /// The time at which the window with this key begins.
     fn start(&self, id: &Datum) -> Datum {
         let start = match id {
-            Datum::Array(parts) => parts.get(self.rule.by.len()).and_then(|start| start.as_number()),
+            Datum::Array(parts) => parts.get(self.rollup.rule.by.len()).and_then(|start| start.as_number()),
             start => start.as_number(),
         };
-        pseudo::time(start.unwrap_or_default(), pseudo::TIME_ZONE_UTC)
+        self.rollup.setup.time(start.unwrap_or_default())
     }
 
     /// Whether a stored document has a count and the time that its key stands for.
     fn is_window(&self, stored: &Datum) -> bool {
         let start = stored.get(&self.primary_key).map(|id| self.start(&id));
         stored.get(COUNT_FIELD).is_some_and(|count| count.as_number().is_some())
-            && stored.get(&self.rule.time) == start
+            && stored.get(&self.rollup.rule.time) == start
     }
 }
 

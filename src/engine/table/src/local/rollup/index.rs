@@ -2,7 +2,7 @@
 //!
 //! Its entries contain the numbers of the documents in the order of windows and times, so that a window
 //! is summarized without reading documents. All keys begin with a byte for their purpose. Except for
-//! [`PROGRESS`], it is followed by the window: the length of its primary key in the rollup as two bytes
+//! [`PROGRESS`] and [`SKIPPED`], it is followed by the window: the length of its primary key in the rollup as two bytes
 //! (big-endian), and the key.
 //!
 //! | first byte | then | payload |
@@ -12,26 +12,32 @@
 //! | [`EXPIRED`] | window | the summary of its documents that have expired |
 //! | [`CHANGED`] | window, number | the summary of new documents; nothing if others have changed |
 //! | [`TOTAL`] | window | its summary in the target, to which new documents are added |
+//! | [`SKIPPED`] | | the number of expired documents that had no entry |
+//!
+//! If the documents are the results of another rollup, the payload of each is a summary. When one expires, its entry
+//! gets the first byte [`EXPIRED`].
 
 use bytes::Bytes;
 use parking_lot::Mutex;
-use photondb_datum::{Datum, pseudo};
-use photondb_series::{start_of_step, step_of};
+use photondb_datum::{Datum, Text, pseudo};
+use photondb_storage::KeyRange;
 
-use super::summary::encode_values;
+use super::summary::{Summary, encode_values};
 use crate::error::TableError;
 use crate::function::IndexFunction;
 use crate::index_method::{IndexEntry, IndexMethod, IndexReader, IndexValue};
 use crate::limits::INDEX_KEY_BYTES_MAX;
 use crate::local::expiry::ordered;
 use crate::local::keys;
-use crate::rollup::RollupRule;
+use crate::rollup::{COUNT_FIELD, RollupRule};
+use crate::rollup_setup::RollupSetup;
 
 pub(crate) const PROGRESS: u8 = 0;
 pub(crate) const DOCUMENT: u8 = 1;
 pub(crate) const EXPIRED: u8 = 2;
 pub(crate) const CHANGED: u8 = 3;
 pub(crate) const TOTAL: u8 = 4;
+pub(crate) const SKIPPED: u8 = 5;
 
 /// Length of the number in front of a window.
 const LENGTH_BYTES: usize = 2;
@@ -44,47 +50,63 @@ const WINDOW_BYTES_MAX: usize = INDEX_KEY_BYTES_MAX - 1 - LENGTH_BYTES - CHANGE_
 /// The rule of a rollup as an index.
 pub(crate) struct RollupIndex {
     pub(crate) rule: RollupRule,
+    pub(crate) setup: RollupSetup,
     /// Why the last update of the target has failed.
     pub(crate) problem: Mutex<Option<String>>,
 }
 
 impl RollupIndex {
-    pub(crate) fn new(rule: RollupRule) -> Self {
-        Self { rule, problem: Mutex::default() }
+    pub(crate) fn new(rule: RollupRule, setup: RollupSetup) -> Self {
+        Self { rule, setup, problem: Mutex::default() }
+    }
+
+    /// The payload of a document's entry. `None` if it should be the result of a rollup, but is not.
+    fn payload(&self, document: &Datum, seconds: f64) -> Option<Vec<u8>> {
+        let values = self.rule.fields.iter().map(|name| self.setup.field(document, name));
+        if !self.setup.merges() {
+            return Some(encode_values(values.map(|value| value?.as_number())));
+        }
+        let count =
+            document.get(COUNT_FIELD)?.as_number().filter(|count| *count >= 0.0 && count.fract() == 0.0)?;
+        // The key has the values of `by`. If the rule has fewer, several results have the same time.
+        let groups = document.get("id").and_then(|id| id.as_array().map(|parts| parts.len())).unwrap_or(1);
+        let is_ordered = groups <= self.rule.by.len() + 1;
+        Some(Summary::from_result(count as u64, seconds, values, is_ordered).encode())
     }
 }
 
 impl IndexFunction for RollupIndex {
-    /// The time, the primary key of the window, and the values of the fields.
+    /// The time, the primary key of the window, and the payload.
     fn value(&self, document: &Datum) -> Option<Datum> {
-        let time = document.get(&self.rule.time)?;
+        let field = |name: &Text| self.setup.field(document, name);
+        let time = field(&self.rule.time)?;
         let seconds = pseudo::epoch_time(time.as_object().filter(|_| time.is_time())?);
-        // Adding 0 turns -0 into 0.
-        let start = start_of_step(step_of(seconds, self.rule.every), self.rule.every);
-        let start = Datum::Number(start + 0.0);
-        let mut window =
-            self.rule.by.iter().map(|field| document.get(field)).collect::<Option<Vec<Datum>>>()?;
+        let start = Datum::Number(self.setup.start_at(seconds)?);
+        let mut window = self.rule.by.iter().map(field).collect::<Option<Vec<Datum>>>()?;
         let window = if window.is_empty() {
             start
         } else {
             window.push(start);
             Datum::array(window)
         };
-        let numbers = self.rule.fields.iter().map(|field| document.get(field).unwrap_or(Datum::Null));
-        Some(Datum::array([Datum::Number(seconds), window].into_iter().chain(numbers)))
+        let payload = Datum::Binary(self.payload(document, seconds)?.into());
+        Some(Datum::array([Datum::Number(seconds), window, payload]))
     }
 
     fn agree(&self, old: &Datum, new: &Datum) -> bool {
-        let rule = &self.rule;
-        let mut fields = [&rule.time].into_iter().chain(&rule.by).chain(&rule.fields);
-        fields.all(|field| old.get(field) == new.get(field))
+        let agree = |name: &str| self.setup.field(old, name) == self.setup.field(new, name);
+        self.rule.names().all(|name| agree(name)) && (!self.setup.merges() || agree(COUNT_FIELD))
     }
 }
 
 impl IndexMethod for RollupIndex {
     fn entries(&self, value: Datum, out: &mut Vec<IndexValue>) {
         let Datum::Array(parts) = &value else { return };
-        let (Some(Datum::Number(seconds)), Some(window)) = (parts.get(0), parts.get(1)) else { return };
+        let (Some(Datum::Number(seconds)), Some(window), Some(Datum::Binary(payload))) =
+            (parts.get(0), parts.get(1), parts.get(2))
+        else {
+            return;
+        };
         // A window whose key is too long or contains a null could not be stored.
         let Ok(window) = keys::primary(&window) else { return };
         if window.len() > WINDOW_BYTES_MAX {
@@ -92,14 +114,24 @@ impl IndexMethod for RollupIndex {
         }
         let mut key = key_of(DOCUMENT, &window);
         key.extend_from_slice(&ordered(seconds).to_be_bytes());
-        let numbers = encode_values(parts.iter().skip(2).map(|value| value.as_number()));
-        out.push(IndexValue::Raw(IndexEntry::new(key, numbers)));
+        out.push(IndexValue::Raw(IndexEntry::new(key, payload)));
+    }
+
+    /// The documents without an entry, including those that have expired.
+    fn skipped(&self, index: &IndexReader<'_>) -> Result<Option<u64>, TableError> {
+        let present = index.document_count()?.saturating_sub(index.count(&KeyRange::prefix(vec![DOCUMENT]))?);
+        Ok(Some(present + index.get(&[SKIPPED], &[])?.map_or(0, |payload| count_in(&payload))))
     }
 
     /// The target has to be filled with the windows of all documents.
     fn build(&self, _index: &IndexReader<'_>) -> Result<Vec<IndexEntry>, TableError> {
         Ok(vec![IndexEntry::new(vec![PROGRESS], Bytes::new())])
     }
+}
+
+/// The number in the payload of [`SKIPPED`].
+pub(crate) fn count_in(payload: &[u8]) -> u64 {
+    payload.try_into().map_or(0, u64::from_le_bytes)
 }
 
 /// A key that begins with a window.

@@ -26,7 +26,7 @@ use photondb_storage::{Batch, Direction, Durability, Engine, KeyRange, Snapshot}
 use self::documents::WindowDocuments;
 use self::index::{CHANGED, DOCUMENT, EXPIRED, PROGRESS, TOTAL, key_of, time_of, window_of};
 use self::summary::Summary;
-use self::touched::put_entry;
+use self::touched::{merges, put_entry};
 use super::build::Builder;
 use super::entry::{FoundEntry, payload_of};
 use super::keys;
@@ -37,7 +37,6 @@ use super::write;
 use crate::error::{RowError, TableError};
 use crate::function::Evaluator;
 use crate::limits::{ROLLUP_CHANGES_MAX, ROLLUP_PAUSE_MS, ROLLUP_WINDOWS_MAX};
-use crate::rollup::RollupRule;
 use crate::shards::RollupTargets;
 use crate::write::{Conflict, ReturnChanges, Verb, WriteKind, WriteOp};
 
@@ -133,7 +132,7 @@ impl Roller {
         while !self.watch.is_stopped() && start.elapsed() < TURN {
             let windows_max = self.windows_max.load(Ordering::Relaxed);
             let begun = Instant::now();
-            if !(Step { roller: self, table, index, rule: &rollup.rule, windows_max }).run()? {
+            if !(Step { roller: self, table, index, rollup, windows_max }).run()? {
                 return Ok(true);
             }
             let next = if begun.elapsed() > STEP { windows_max / 2 } else { windows_max * 2 };
@@ -219,7 +218,7 @@ struct Step<'a> {
     roller: &'a Roller,
     table: &'a OpenTable,
     index: &'a OpenIndex,
-    rule: &'a RollupRule,
+    rollup: &'a Arc<RollupIndex>,
     windows_max: usize,
 }
 
@@ -241,16 +240,21 @@ impl Step<'_> {
         self.advance(&snapshot, &mut next, &mut changes)?;
         let (mut documents, mut empty, mut totals) = (Vec::new(), Vec::new(), Vec::new());
         let primary_key = target.state().layout.primary_key.clone();
-        let windows = Arc::new(WindowDocuments::new(self.rule.clone(), primary_key));
+        let windows = Arc::new(WindowDocuments::new(self.rollup.clone(), primary_key));
+        // A rollup of the target keeps expired windows. It only learns that one is empty if that is written again.
+        let state = target.state();
+        let writes_empty = state.expiry.is_some() && state.indexes.iter().any(|index| merges(index));
         for (window, added) in &changes.windows {
             let Some(id) = keys::decode(window) else { continue };
             let summary = self.total(&snapshot, window, added.as_ref())?;
             if self.roller.watch.is_stopped() {
                 return Ok(false);
             }
-            match summary.count {
-                0 => empty.push(id),
-                _ => documents.push(windows.describe(id, &summary)),
+            if summary.count == 0 {
+                empty.push(id.clone());
+            }
+            if summary.count > 0 || writes_empty {
+                documents.push(windows.describe(id, &summary));
             }
             totals.push((key_of(TOTAL, window), summary));
         }
@@ -262,7 +266,7 @@ impl Step<'_> {
         if windows.has_met_foreign() {
             return Err(unusable(RowError::new(format!(
                 "Table `{}` has a document of a user with the primary key of a window. Move or delete that document.",
-                self.rule.into
+                self.rollup.rule.into
             ))));
         }
         if !empty.is_empty() {
@@ -351,9 +355,12 @@ impl Step<'_> {
 
     /// Aggregates the documents of a window, including expired ones.
     fn summarize(&self, snapshot: &Arc<dyn Snapshot>, window: &[u8]) -> Result<Summary, TableError> {
-        let expired = snapshot.get(self.index.tree, &key_of(EXPIRED, window))?;
-        let expired = expired.and_then(|stored| Summary::decode(&payload_of(&stored)));
-        let mut summary = expired.unwrap_or_else(|| Summary::empty(self.rule.fields.len()));
+        let mut summary = Summary::empty(self.rollup.rule.fields.len());
+        self.merge_entries(snapshot, key_of(EXPIRED, window), &mut summary)?;
+        if self.rollup.setup.merges() {
+            self.merge_entries(snapshot, key_of(DOCUMENT, window), &mut summary)?;
+            return Ok(summary);
+        }
         let range = KeyRange::prefix(key_of(DOCUMENT, window));
         let mut cursor = snapshot.range(self.index.tree, range, Direction::Forward);
         while !self.roller.watch.is_stopped()
@@ -365,6 +372,24 @@ impl Step<'_> {
             }
         }
         Ok(summary)
+    }
+
+    /// Adds the summaries in all entries whose keys begin with `prefix`.
+    fn merge_entries(
+        &self,
+        snapshot: &Arc<dyn Snapshot>,
+        prefix: Vec<u8>,
+        total: &mut Summary,
+    ) -> Result<(), TableError> {
+        let mut cursor = snapshot.range(self.index.tree, KeyRange::prefix(prefix), Direction::Forward);
+        while !self.roller.watch.is_stopped()
+            && let Some((_, value)) = cursor.next()?
+        {
+            if let Some(summary) = Summary::decode(&payload_of(&value)) {
+                total.merge(&summary);
+            }
+        }
+        Ok(())
     }
 
     /// Replaces the notes about changes by the summaries that the target contains.

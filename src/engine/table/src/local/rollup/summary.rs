@@ -2,6 +2,8 @@
 
 use photondb_datum::{Datum, Text};
 
+use crate::rollup::AGGREGATES;
+
 /// Numbers that are stored for each field.
 const FIELD_NUMBERS: usize = 8;
 
@@ -31,29 +33,35 @@ impl Summary {
         Self { count: 0, fields: vec![FieldSummary::default(); fields] }
     }
 
+    /// The summary of `count` documents that the result of another rollup stands for, given the values of its fields:
+    /// aggregates or single numbers. Unless results are ordered by their times, the first and last value are unknown.
+    pub(crate) fn from_result(
+        count: u64,
+        time: f64,
+        values: impl Iterator<Item = Option<Datum>>,
+        is_ordered: bool,
+    ) -> Self {
+        let field = |value: Option<Datum>| {
+            let known = value.and_then(|value| FieldSummary::from_value(time, &value)).unwrap_or_default();
+            if is_ordered { known } else { FieldSummary { first: f64::NAN, last: f64::NAN, ..known } }
+        };
+        Self { count, fields: values.map(field).collect() }
+    }
+
     /// Adds a document, given the bytes of [`encode_values`]. Of several documents with the same time, the
     /// one that is added last is the last one.
     pub(crate) fn add(&mut self, time: f64, values: &[u8]) {
         self.count += 1;
         for (field, value) in self.fields.iter_mut().zip(numbers(values)) {
             if !value.is_nan() {
-                field.merge(&FieldSummary {
-                    count: 1.0,
-                    sum: value,
-                    min: value,
-                    max: value,
-                    first_time: time,
-                    first: value,
-                    last_time: time,
-                    last: value,
-                });
+                field.merge(&FieldSummary::from_number(time, value));
             }
         }
     }
 
     /// Adds the documents of another summary with the same fields.
     pub(crate) fn merge(&mut self, other: &Self) {
-        self.count += other.count;
+        self.count = self.count.saturating_add(other.count);
         self.fields.iter_mut().zip(&other.fields).for_each(|(field, other)| field.merge(other));
     }
 
@@ -82,22 +90,38 @@ impl Summary {
     /// The aggregates of each field that has numbers, with its name.
     pub(crate) fn describe<'a>(&self, names: &'a [Text]) -> impl Iterator<Item = (&'a Text, Datum)> {
         names.iter().zip(&self.fields).filter(|(_, field)| field.count > 0.0).map(|(name, field)| {
-            let parts = [
-                ("count", field.count),
-                ("sum", field.sum),
-                ("min", field.min),
-                ("max", field.max),
-                ("first", field.first),
-                ("last", field.last),
-            ];
-            // Only the sum can be too large for a number.
-            let parts = parts.into_iter().filter(|(_, number)| number.is_finite());
+            let numbers = [field.count, field.sum, field.min, field.max, field.first, field.last];
+            // The sum can be too large for a number, and merged aggregates can be unknown.
+            let parts = AGGREGATES.into_iter().zip(numbers).filter(|(_, number)| number.is_finite());
             (name, Datum::object(parts.map(|(part, number)| (part, Datum::Number(number)))))
         })
     }
 }
 
 impl FieldSummary {
+    fn from_number(time: f64, value: f64) -> Self {
+        Self {
+            count: 1.0,
+            sum: value,
+            min: value,
+            max: value,
+            first_time: time,
+            first: value,
+            last_time: time,
+            last: value,
+        }
+    }
+
+    /// The summary of a number, or of described aggregates. Missing ones are NaN.
+    fn from_value(time: f64, value: &Datum) -> Option<Self> {
+        if let Some(number) = value.as_number() {
+            return Some(Self::from_number(time, number));
+        }
+        let aggregate = |name| value.get(name).and_then(|number| number.as_number()).unwrap_or(f64::NAN);
+        let [count, sum, min, max, first, last] = AGGREGATES.map(aggregate);
+        (count > 0.0).then_some(Self { count, sum, min, max, first_time: time, first, last_time: time, last })
+    }
+
     fn merge(&mut self, later: &Self) {
         if later.count == 0.0 {
             return;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use photondb_base::{LogPosition, TreeId};
 use photondb_storage::{Batch, Snapshot};
 
-use super::index::{CHANGED, EXPIRED, key_of, time_of, window_of};
+use super::index::{CHANGED, EXPIRED, SKIPPED, count_in, key_of, time_of, window_of};
 use super::summary::Summary;
 use crate::error::TableError;
 use crate::index_method::IndexEntry;
@@ -21,16 +21,22 @@ pub(crate) struct Touched {
     windows: BTreeMap<(TreeId, Vec<u8>), Option<Summary>>,
     /// The summaries of expired documents. Rollups keep them, so they do not change the windows.
     expired: BTreeMap<(TreeId, Vec<u8>), Summary>,
+    /// The number of expired documents that each index has left out.
+    skipped: BTreeMap<TreeId, u64>,
 }
 
 impl Touched {
     pub(crate) fn is_empty(&self) -> bool {
-        self.windows.is_empty() && self.expired.is_empty()
+        self.windows.is_empty() && self.expired.is_empty() && self.skipped.is_empty()
     }
 
     /// Notes an entry of a new document.
-    pub(crate) fn add(&mut self, index: &OpenIndex, entry: &Entry) {
-        if let Some(rollup) = &index.rollup
+    pub(crate) fn add(&mut self, index: &OpenIndex, entry: &Entry, batch: &mut Batch) {
+        if merges(index) {
+            // A rollup writes an expired window again if it changes. That replaces what has expired.
+            batch.delete(index.tree, entry.detached(EXPIRED).key);
+            self.change(index, entry);
+        } else if let Some(rollup) = &index.rollup
             && let Some((window, rest)) = window_of(entry.secondary())
             && let Some(time) = time_of(rest)
         {
@@ -52,14 +58,23 @@ impl Touched {
     }
 
     /// Notes an entry that is removed because its document has expired.
-    pub(crate) fn expire(&mut self, index: &OpenIndex, entry: &Entry) {
-        if let Some(rollup) = &index.rollup
+    pub(crate) fn expire(&mut self, index: &OpenIndex, entry: &Entry, batch: &mut Batch) {
+        if merges(index) {
+            entry.detached(EXPIRED).put(batch, index.tree);
+        } else if let Some(rollup) = &index.rollup
             && let Some((window, rest)) = window_of(entry.secondary())
             && let Some(time) = time_of(rest)
         {
             let fields = rollup.rule.fields.len();
             let summary = self.expired.entry((index.tree, window.to_vec()));
             summary.or_insert_with(|| Summary::empty(fields)).add(time, &entry.to_index_entry().payload);
+        }
+    }
+
+    /// Notes that a document without an entry has expired.
+    pub(crate) fn expire_skipped(&mut self, index: &OpenIndex) {
+        if index.rollup.is_some() {
+            *self.skipped.entry(index.tree).or_default() += 1;
         }
     }
 
@@ -90,8 +105,17 @@ impl Touched {
             };
             put_entry(batch, tree, key, all.encode());
         }
+        for (tree, count) in std::mem::take(&mut self.skipped) {
+            let before = snapshot.get(tree, &[SKIPPED])?.map_or(0, |stored| count_in(&payload_of(&stored)));
+            put_entry(batch, tree, vec![SKIPPED], (before + count).to_le_bytes().to_vec());
+        }
         Ok(())
     }
+}
+
+/// Whether an index is that of a rollup which reads the results of another one.
+pub(super) fn merges(index: &OpenIndex) -> bool {
+    index.rollup.as_ref().is_some_and(|rollup| rollup.setup.merges())
 }
 
 /// Stores an entry that belongs to the index.
