@@ -39,9 +39,11 @@ enum Fault {
     Replace,
     /// All servers but one are lost for good.
     Disaster,
+    /// A server starts from an older snapshot of its disks, or without its log.
+    Restore,
 }
 
-const FAULTS: [Fault; 13] = [
+const FAULTS: [Fault; 14] = [
     Fault::Crash,
     Fault::PowerFailure,
     Fault::Partition,
@@ -55,6 +57,7 @@ const FAULTS: [Fault; 13] = [
     Fault::Resign,
     Fault::Replace,
     Fault::Disaster,
+    Fault::Restore,
 ];
 
 /// What ends a failure.
@@ -122,6 +125,7 @@ impl World {
                     }
                 }
             }
+            Fault::Restore => self.begin_restore(victim, time_us),
             Fault::Disaster => self.lose_majority().map_err(|error| format!("the repair fails: {error}"))?,
         }
         Ok(())

@@ -15,6 +15,7 @@ mod faults;
 mod history;
 mod membership;
 mod network;
+mod restore;
 mod rows;
 mod server;
 mod shards;
@@ -58,6 +59,8 @@ pub struct Summary {
     pub copies: u64,
     /// Number of times that a server was repaired after the loss of all others.
     pub repairs: u64,
+    /// Number of times that a server has started from an older snapshot of its disks, or without its log.
+    pub restores: u64,
 }
 
 /// An error that a run has found.

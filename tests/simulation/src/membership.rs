@@ -90,7 +90,7 @@ impl World {
             && self.operator.joining.is_none()
             && members.len() == self.operator.servers_wanted
             && members.values().all(|(_, votes)| *votes)
-            && self.servers.values().all(|server| server.has_data)
+            && self.servers.values().all(|server| server.has_data && !server.is_restored)
     }
 
     /// The server that was elected last. It may still have to apply earlier changes.
@@ -101,6 +101,7 @@ impl World {
 
     pub(crate) fn operate(&mut self) {
         self.after(PERIOD_US, Event::Operator);
+        self.finish_restores();
         let Some(leader) = self.leader() else { return };
         let now_us = self.now_us;
         let Some(process) = self.process(leader) else { return };

@@ -31,6 +31,8 @@ pub(crate) struct Server {
     pub(crate) has_data: bool,
     /// Whether it copies the data of another server.
     pub(crate) is_copying: bool,
+    /// Whether it was restored from a snapshot, and has not caught up since.
+    pub(crate) is_restored: bool,
     /// Microseconds of its clock in a second.
     speed: u64,
 }
@@ -81,6 +83,7 @@ impl Server {
             is_full: false,
             has_data: false,
             is_copying: false,
+            is_restored: false,
             speed: 1_000_000 - DRIFT_MAX + random.below(2 * DRIFT_MAX),
         }
     }

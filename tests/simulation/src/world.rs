@@ -12,6 +12,7 @@ use uuid::Uuid;
 use crate::clients::{Clients, Step};
 use crate::membership::{Copy, Operator};
 use crate::network::Network;
+use crate::restore::Restore;
 use crate::server::{Server, open};
 use crate::trace::Trace;
 use crate::{Run, Summary};
@@ -78,6 +79,7 @@ pub(crate) enum Event {
     Cure(crate::faults::Cure),
     Operator,
     Copy(Copy),
+    Restore(Box<Restore>),
 }
 
 pub(crate) struct World {
@@ -97,6 +99,7 @@ pub(crate) struct World {
     leaders: BTreeMap<(u64, u64), u64>,
     repairs: u64,
     pub(crate) copies: u64,
+    pub(crate) restores: u64,
     log_bytes_max: usize,
     pub(crate) is_peaceful: bool,
 }
@@ -120,6 +123,7 @@ impl World {
             leaders: BTreeMap::new(),
             repairs: 0,
             copies: 0,
+            restores: 0,
             log_bytes_max,
             is_peaceful: true,
         }
@@ -230,7 +234,9 @@ impl World {
                 }
                 return Ok(());
             }
-            Event::Fault | Event::Cure(_) | Event::Operator | Event::Copy(_) => return self.intervene(event),
+            Event::Fault | Event::Cure(_) | Event::Operator | Event::Copy(_) | Event::Restore(_) => {
+                return self.intervene(event);
+            }
             Event::Deliver { to, .. } => (*to, None),
             Event::Tick { server, epoch }
             | Event::Write { server, epoch }
@@ -283,6 +289,7 @@ impl World {
             Event::Fault => return self.begin_fault(),
             Event::Cure(cure) => self.cure(cure),
             Event::Operator => self.operate(),
+            Event::Restore(restore) => self.continue_restore(restore),
             Event::Copy(copy) => return self.copy(copy),
             _ => {}
         }
@@ -390,7 +397,16 @@ impl World {
         let (writes, reads) = self.clients.answers();
         let terms = self.leaders.len() as u64;
         let (trace, events, copies) = (self.trace.hash, self.trace.count, self.copies);
-        Ok(Summary { trace, events, writes, reads, terms, copies, repairs: self.repairs })
+        Ok(Summary {
+            trace,
+            events,
+            writes,
+            reads,
+            terms,
+            copies,
+            repairs: self.repairs,
+            restores: self.restores,
+        })
     }
 }
 

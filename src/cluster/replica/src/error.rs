@@ -15,6 +15,16 @@ pub enum ReplicaError {
     /// The stored log or the list of members is incomplete or unreadable.
     #[error("the replication log is damaged: {0}")]
     Damaged(&'static str),
+    /// The data of the only voter ends before its log begins.
+    #[error(
+        "the data of this server is older than its replication log in the folder `cluster`. Restore the whole directory from the same snapshot"
+    )]
+    DataOlderThanLog,
+    /// This server and the leader have committed different changes.
+    #[error(
+        "this server and the leader of its cluster have accepted different writes, because servers were started from older snapshots of their directories. To give up the writes that only this server has, start it with --join and a new data directory. To keep its data instead, stop all other servers and run `photondb cluster repair` here"
+    )]
+    Diverged,
     /// An engine can no longer be used.
     #[error("the data or the replication log can no longer be read or written")]
     Stopped,

@@ -14,6 +14,7 @@
 //!   server proposes changes that another one has evaluated.
 //! * A leader answers reads only while no other server can have been elected.
 //! * A server votes and acknowledges only what is durable on its disk.
+//! * A server that knows that it has lost acknowledged entries helps to elect no leader that lacks them.
 //!
 //! Does not know about: what keys and values mean, networks, how servers join.
 
@@ -30,6 +31,7 @@ mod node;
 mod progress;
 mod proposals;
 mod reads;
+mod recovery;
 mod repair;
 mod replica;
 mod save;

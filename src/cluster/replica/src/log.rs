@@ -8,7 +8,7 @@ use std::collections::VecDeque;
 use photondb_storage::{Batch, Direction, Engine, KeyRange, TreeId};
 use protobuf::Message as _;
 use raft::eraftpb::{ConfState, Entry, EntryType, HardState, Snapshot};
-use raft::{GetEntriesContext, RaftState, Storage, StorageError, util};
+use raft::{GetEntriesContext, RaftState, Storage, StorageError};
 
 use crate::error::ReplicaError;
 use crate::format::encoded;
@@ -19,14 +19,16 @@ pub(crate) const ENTRIES: TreeId = TreeId(16);
 pub(crate) const STATE: TreeId = TreeId(17);
 const VOTE: &[u8] = b"vote";
 const START: &[u8] = b"start";
+/// Exists after a leader has asked this server to copy its data, which is then newer than the log.
+pub(crate) const COPY_REQUESTED: &[u8] = b"copy-requested";
 
-/// The index and the term of an entry.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+/// The term and the index of an entry. The last entry of a newer log is greater.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct EntryId {
-    /// Its place in the log.
-    pub index: u64,
     /// The term of the leader that has created it.
     pub term: u64,
+    /// Its place in the log.
+    pub index: u64,
 }
 
 impl EntryId {
@@ -83,6 +85,7 @@ impl RaftLog {
         let (term, vote) = earlier.map_or((start.term, 0), |earlier| (earlier.term, earlier.vote));
         let mut batch = Batch::new();
         batch.drop_tree(ENTRIES);
+        batch.delete(STATE, COPY_REQUESTED);
         batch.put(STATE, START, start.encode());
         let vote = HardState { term, vote, commit: start.index, ..HardState::default() };
         batch.put(STATE, VOTE, encoded(&vote));
@@ -97,6 +100,14 @@ impl RaftLog {
         applied: EntryId,
         members: ConfState,
     ) -> Result<Option<Self>, ReplicaError> {
+        match Self::read(engine, members)? {
+            Some(log) if applied.index < log.start.index => Err(ReplicaError::DataOlderThanLog),
+            log => Ok(log.and_then(|log| log.continuing(applied))),
+        }
+    }
+
+    /// Reads the log without comparing it with the data. `None` if there is none.
+    pub(crate) fn read(engine: &dyn Engine, members: ConfState) -> Result<Option<Self>, ReplicaError> {
         let snapshot = engine.snapshot();
         let Some(start) = snapshot.get(STATE, START)? else { return Ok(None) };
         let start =
@@ -119,17 +130,18 @@ impl RaftLog {
             }
         }
         let is_gapless = (start.index + 1..).zip(&log.entries).all(|(index, entry)| entry.index == index);
-        if !is_gapless || applied.index < start.index {
+        if !is_gapless {
             return Err(ReplicaError::Damaged("entries are missing"));
         }
-        // The data was copied from another server. Entries that follow an entry of another term are not part
-        // of the cluster's log.
-        if log.term(applied.index).ok() != Some(applied.term) {
-            return Ok(None);
-        }
-        // The stored commit index can be out of date, but an applied entry is always committed.
-        log.vote.commit = log.vote.commit.max(applied.index);
         Ok(Some(log))
+    }
+
+    /// This log, if it contains the last applied entry. Entries that follow an entry of another term are not part of the
+    /// cluster's log.
+    pub(crate) fn continuing(mut self, applied: EntryId) -> Option<Self> {
+        // The stored commit index can be out of date, but an applied entry is always committed.
+        self.vote.commit = self.vote.commit.max(applied.index);
+        (self.term(applied.index).ok() == Some(applied.term)).then_some(self)
     }
 
     /// Adds entries, which replace all entries from the first new index on, and sets the hard state.
@@ -193,6 +205,11 @@ impl RaftLog {
         Some(batch)
     }
 
+    /// The last entry that was removed.
+    pub(crate) fn start(&self) -> EntryId {
+        self.start
+    }
+
     /// The last entry.
     pub(crate) fn last(&self) -> EntryId {
         self.entries.back().map_or(self.start, |entry| EntryId { index: entry.index, term: entry.term })
@@ -236,9 +253,13 @@ impl Storage for RaftLog {
         if from + count > self.entries.len() {
             return Err(StorageError::Unavailable.into());
         }
-        let mut entries = self.entries.range(from..from + count).cloned().collect();
-        util::limit_size(&mut entries, max_size.into());
-        Ok(entries)
+        // The log can be a thousand times as long as a message, so only the returned entries are examined.
+        let (bytes_max, mut bytes) = (max_size.into().unwrap_or(u64::MAX), 0);
+        let fitting = self.entries.range(from..from + count).enumerate().take_while(|(position, entry)| {
+            bytes += u64::from(entry.compute_size());
+            *position == 0 || bytes <= bytes_max
+        });
+        Ok(fitting.map(|(_, entry)| entry.clone()).collect())
     }
 
     fn term(&self, index: u64) -> raft::Result<u64> {
@@ -257,12 +278,12 @@ impl Storage for RaftLog {
         Ok(self.end())
     }
 
-    /// A snapshot without data. A server that receives it has to copy the data from the leader.
+    /// A snapshot without data. It names the start of the log: a server that lacks this entry has to copy the data, and
+    /// one that has just done that need not do it again.
     fn snapshot(&self, _request_index: u64, _to: u64) -> raft::Result<Snapshot> {
         let mut snapshot = Snapshot::default();
         let metadata = snapshot.mut_metadata();
-        metadata.index = self.vote.commit;
-        metadata.term = self.term(self.vote.commit)?;
+        (metadata.index, metadata.term) = (self.start.index, self.start.term);
         metadata.set_conf_state(self.members.clone());
         Ok(snapshot)
     }
@@ -325,6 +346,18 @@ mod tests {
         let other_term = EntryId { index: 7, term: 4 };
         let loaded = RaftLog::load(&engine, other_term, ConfState::default()).expect("readable");
         assert!(loaded.is_none(), "the log belongs to a leader whose entries were replaced");
+    }
+
+    #[test]
+    fn entries_end_at_the_size_of_a_message() {
+        let engine = MemoryEngine::new();
+        RaftLog::create(&engine, EntryId { index: 7, term: 3 }).expect("created");
+        let mut log = log(&engine, 7);
+        log.append((8..100).map(|index| entry(index, 3)).collect(), None);
+        let size = u64::from(entry(8, 3).compute_size());
+        let count =
+            |bytes| log.entries(8, 100, bytes, GetEntriesContext::empty(false)).expect("entries").len();
+        assert_eq!([0, 3 * size - 1, 3 * size, u64::MAX].map(count), [1, 2, 3, 92]);
     }
 
     #[test]

@@ -17,6 +17,7 @@ use crate::log::{EntryId, RaftLog};
 use crate::member::{Member, Members};
 use crate::progress::Role;
 use crate::reads::{Confirmations, Lease};
+use crate::recovery::{Recovery, open_log};
 use crate::save::Save;
 use crate::upkeep::{Peer, UPKEEP_TICKS};
 
@@ -124,8 +125,7 @@ pub struct Node {
     /// Whether proposals were abandoned in this term. They can still take effect, so nothing may be
     /// evaluated any more in this term.
     pub(crate) has_abandoned: bool,
-    /// Until when a server may need the changes since its copy.
-    pub(crate) copying_until: Duration,
+    pub(crate) recovery: Recovery,
     confirmations: Confirmations,
     /// The last term in which this server has tried to hand the leadership over. The message to the
     /// successor may arrive at any time, so there is no lease in that term.
@@ -139,14 +139,7 @@ impl Node {
     pub fn open(options: NodeOptions, engine: &dyn Engine, log: &dyn Engine) -> Result<Self, ReplicaError> {
         let (applied, members) =
             apply::read(engine)?.ok_or(ReplicaError::Damaged("the list of members is missing"))?;
-        let load = || RaftLog::load(log, applied, members.conf_state());
-        let stored = match load()? {
-            Some(stored) => stored,
-            None => {
-                RaftLog::create(log, applied)?;
-                load()?.ok_or(ReplicaError::Damaged("the new log is missing"))?
-            }
-        };
+        let (stored, recovery) = open_log(log, options.number, applied, &members)?;
         let config = Config {
             id: options.number,
             election_tick: ELECTION_TICKS,
@@ -189,7 +182,7 @@ impl Node {
             announced: 0,
             announceable: applied.index,
             has_abandoned: false,
-            copying_until: Duration::ZERO,
+            recovery,
             confirmations: Confirmations::default(),
             resigned: 0,
             out: Ready::default(),
@@ -208,8 +201,10 @@ impl Node {
         let timeout = self.elections.timeout(self.options.number, voters.map(|(number, _)| *number));
         raft.set_randomized_election_timeout(timeout);
         let is_candidate = raft.state != StateRole::Leader && raft.election_elapsed + 1 >= timeout;
-        // A server that waits for its disk could neither store its vote nor lead.
-        if !is_candidate || self.saving.is_empty() {
+        if is_candidate && self.has_forgotten() {
+            self.abstain();
+        } else if !is_candidate || self.saving.is_empty() {
+            // A server that waits for its disk could neither store its vote nor lead.
             if is_candidate {
                 self.elections.note_start();
             }
@@ -229,7 +224,7 @@ impl Node {
     pub fn receive(&mut self, message: Bytes) {
         let Ok(mut message) = Message::parse_from_carllerche_bytes(&message) else { return };
         // Another server may have had this address before.
-        if message.to != self.options.number {
+        if message.to != self.options.number || !self.check_history(&mut message) {
             return;
         }
         let committed = self.raft.raft.raft_log.committed;
@@ -247,14 +242,14 @@ impl Node {
                 let wanted = message.take_snapshot().take_metadata();
                 let is_known = wanted.index <= committed
                     || self.raft.raft.raft_log.match_term(wanted.index, wanted.term);
-                if !is_known {
-                    self.out.is_behind |= message.term >= self.raft.raft.term;
+                if !is_known && (message.term < self.raft.raft.term || self.request_copy()) {
                     return;
                 }
                 // This server has the entries already. As a snapshot, the message would commit them, although the
                 // leader may not have applied them yet. An empty append gets the same answer without that.
                 message.msg_type = MessageType::MsgAppend;
-                (message.index, message.log_term) = (wanted.index, wanted.term);
+                (message.index, message.log_term) =
+                    if is_known { (wanted.index, wanted.term) } else { (0, 0) };
             }
             // The leader sends them again.
             MessageType::MsgAppend if self.unapplied_bytes > UNAPPLIED_BYTES_MAX => return,
@@ -397,6 +392,9 @@ impl Node {
     /// What has to be done now. Must be called after other calls, at the latest before the next
     /// [`Node::tick`].
     pub fn ready(&mut self) -> Result<Ready, ReplicaError> {
+        if self.recovery.has_diverged {
+            return Err(ReplicaError::Diverged);
+        }
         while self.raft.has_ready() {
             let mut ready = self.raft.ready();
             for state in ready.take_read_states() {
@@ -428,6 +426,7 @@ impl Node {
             self.save(number, batches, promises);
             self.hand_over(committed)?;
         }
+        self.check_floor();
         self.update_role();
         Ok(std::mem::take(&mut self.out))
     }
@@ -454,8 +453,10 @@ impl Node {
 
     fn send(&mut self, messages: Vec<Message>) {
         let (is_full, commit_max) = (self.lacks_space(), self.announceable());
-        let encode = |message| encode(message, is_full, commit_max);
-        self.out.messages.extend(messages.into_iter().map(encode));
+        for mut message in messages {
+            self.name_acknowledged(&mut message);
+            self.out.messages.push(encode(message, is_full, commit_max));
+        }
     }
 
     /// Sends messages when the changes are stored that they promise.
@@ -689,6 +690,7 @@ mod tests {
         let mut server = Server::new();
         server.work();
         let EntryId { index: last, term } = server.node.status().last;
+        server.node.raft.raft.become_follower(5, 0);
         let from_leader = |msg_type| Message { msg_type, to: 1, from: 2, term: 5, ..Message::default() };
         let entries = vec![Entry { index: last + 1, term: 5, ..Entry::default() }].into();
         let append = Message { index: last, log_term: term, entries, ..from_leader(MessageType::MsgAppend) };

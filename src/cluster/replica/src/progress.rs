@@ -31,6 +31,10 @@ pub struct Status {
     /// Whether the others have elected this server. It leads as soon as it has applied all earlier changes. If
     /// a majority lacks data, that needs copies of this server's data first.
     pub is_elected: bool,
+    /// Whether it has lost entries that it may have acknowledged. It only votes for servers that have them.
+    pub has_forgotten: bool,
+    /// Whether it has stopped with [`ReplicaError::Diverged`](crate::ReplicaError::Diverged).
+    pub has_diverged: bool,
     /// All servers.
     pub members: Members,
     /// The last entry of its log.

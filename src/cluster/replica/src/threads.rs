@@ -51,7 +51,10 @@ impl Threads {
                 Err(error) => {
                     // As this server is silent from now on, the others elect another leader.
                     tracing::error!(reason = %error, "replication has stopped");
-                    self.shared.status.lock().role = Role::Unknown;
+                    let mut status = self.shared.status.lock();
+                    status.role = Role::Unknown;
+                    status.has_diverged = matches!(error, ReplicaError::Diverged);
+                    drop(status);
                     self.links.role_changed(Role::Unknown);
                     self.links.has_failed();
                 }

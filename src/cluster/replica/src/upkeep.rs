@@ -42,6 +42,8 @@ pub(crate) struct Peer {
     copying_rounds: u32,
     /// Since when it has belonged to the cluster without voting.
     joining_since: Option<Duration>,
+    /// Until when it may need the changes since its copy of the data.
+    copying_until: Duration,
 }
 
 impl Peer {
@@ -76,6 +78,8 @@ impl Node {
             own: self.options.number,
             role: self.role,
             is_elected: self.elected_term().is_some(),
+            has_forgotten: self.has_forgotten(),
+            has_diverged: false,
             members: self.members.clone(),
             last: self.raft.store().last(),
             committed: self.raft.raft.raft_log.committed,
@@ -121,7 +125,7 @@ impl Node {
     pub fn copied(&mut self, to: u64, ok: bool) {
         let status = if ok { SnapshotStatus::Finish } else { SnapshotStatus::Failure };
         self.raft.report_snapshot(to, status);
-        self.copying_until = self.now + COPY_TIMEOUT;
+        self.peer(to).copying_until = self.now + COPY_TIMEOUT;
     }
 
     pub(crate) fn maintain(&mut self) {
@@ -132,29 +136,41 @@ impl Node {
             self.promote();
             self.make_way();
         }
-        let now = self.now;
+        self.shorten_log();
+    }
+
+    /// Removes old entries. More are kept as long as a server needs them that copies the data, or has just done that.
+    fn shorten_log(&mut self) {
         let members: Vec<(u64, bool)> =
             self.members.by_number.iter().map(|(number, (_, votes))| (*number, *votes)).collect();
-        for (number, votes) in members {
-            let peer = self.peer(number);
-            peer.joining_since = if votes { None } else { peer.joining_since.or(Some(now)) };
+        let stored = members.into_iter().filter_map(|(number, votes)| self.stored_after_copy(number, votes));
+        let unneeded = stored.min().unwrap_or(u64::MAX).min(self.durable);
+        let limits =
+            [(unneeded, self.options.log_bytes_max), (self.durable, self.options.log_bytes_during_copy_max)];
+        for (index, bytes_max) in limits {
+            if let Some(batch) = self.raft.mut_store().shorten(index, bytes_max) {
+                self.out.saves.push(Save { number: None, messages: Vec::new(), batches: vec![batch] });
+            }
         }
+    }
+
+    /// The last entry that a server is known to have, if it copies the data or has not caught up since.
+    fn stored_after_copy(&mut self, number: u64, votes: bool) -> Option<u64> {
+        let (now, durable, silence) = (self.now, self.durable, self.silence(number));
+        let (is_elected, is_follower) =
+            (self.elected_term().is_some(), matches!(self.role, Role::Follower { .. }));
+        let progress = self.raft.raft.prs().get(number).filter(|_| is_elected);
+        let matched = progress.map_or(0, |progress| progress.matched);
+        let peer = self.peer(number);
+        if is_follower || matched >= durable {
+            peer.copying_until = Duration::ZERO;
+        }
+        peer.joining_since = if votes { None } else { peer.joining_since.or(Some(now)) };
         // Only the leader hears from servers that are joining. The others keep the log for some time, because one of
         // them may have to take over.
-        let is_joining = |(number, (_, votes)): (&u64, &(_, bool))| {
-            let joining = self.peers.get(number).and_then(|peer| peer.joining_since).map(|since| now - since);
-            let silence = if self.elected_term().is_some() { Some(self.silence(*number)) } else { joining };
-            !votes && silence.is_some_and(|silence| silence < COPY_TIMEOUT)
-        };
-        let is_copying = self.now < self.copying_until || self.members.by_number.iter().any(is_joining);
-        let bytes_max = match is_copying {
-            true => self.options.log_bytes_during_copy_max,
-            false => self.options.log_bytes_max,
-        };
-        let durable = self.durable;
-        if let Some(batch) = self.raft.mut_store().shorten(durable, bytes_max) {
-            self.out.saves.push(Save { number: None, messages: Vec::new(), batches: vec![batch] });
-        }
+        let absence = peer.joining_since.map(|since| if is_elected { silence } else { now - since });
+        let is_joining = absence.is_some_and(|absence| absence < COPY_TIMEOUT);
+        (is_joining || now < peer.copying_until).then_some(matched)
     }
 
     /// Asks servers again that have to copy the data and may not know it.
@@ -169,7 +185,7 @@ impl Node {
             if self.silence(number) >= SILENCE_MAX {
                 continue;
             }
-            self.copying_until = self.now + COPY_TIMEOUT;
+            self.peer(number).copying_until = self.now + COPY_TIMEOUT;
             if self.peer(number).copying_rounds >= MISSED_ROUNDS_MIN {
                 self.raft.report_snapshot(number, SnapshotStatus::Failure);
             }

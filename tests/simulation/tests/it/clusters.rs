@@ -57,12 +57,13 @@ fn clusters_survive_all_failures() {
     let (writes, reads, terms, copies) =
         (sum(|s| s.writes), sum(|s| s.reads), sum(|s| s.terms), sum(|s| s.copies));
     let repairs = sum(|s| s.repairs);
+    let restores = sum(|s| s.restores);
     println!(
-        "{count} clusters: {writes} writes, {reads} reads, {terms} terms, {copies} copies, {repairs} repairs"
+        "{count} clusters: {writes} writes, {reads} reads, {terms} terms, {copies} copies, {repairs} repairs, {restores} restores"
     );
     // Otherwise, the failures would prevent what the checks are about.
     let is_enough = writes > 50 * count && reads > 50 * count && terms > 2 * count && copies > 2 * count;
-    assert!(is_enough && repairs > count / 4 || count < SAMPLE_SEEDS);
+    assert!(is_enough && repairs > count / 4 && restores > count / 20 || count < SAMPLE_SEEDS);
 }
 
 #[test]

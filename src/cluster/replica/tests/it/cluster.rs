@@ -11,7 +11,7 @@ use photondb_replica::{Links, Member, Replica, ReplicaOptions, ReplicatedEngine,
 use photondb_storage::{Batch, Engine, KeyRange, MemoryEngine, StorageError, TreeId};
 use uuid::Uuid;
 
-const TREE: TreeId = TreeId(20);
+pub const TREE: TreeId = TreeId(20);
 /// Far longer than any step takes.
 const PATIENCE: Duration = Duration::from_secs(60);
 
@@ -53,7 +53,7 @@ struct TestServer {
     engine: Arc<dyn Engine>,
 }
 
-fn member(number: u64) -> Member {
+pub fn member(number: u64) -> Member {
     Member { id: Uuid::from_u128(number.into()), name: format!("s{number}"), address: "none:1".to_owned() }
 }
 
@@ -67,7 +67,7 @@ fn start(network: &Arc<Network>, number: u64, engine: Arc<dyn Engine>, log: Arc<
 }
 
 /// Copies all trees, as a backup does.
-fn copy(from: &dyn Engine) -> Arc<dyn Engine> {
+pub fn copy(from: &dyn Engine) -> Arc<dyn Engine> {
     let (snapshot, to) = (from.snapshot(), MemoryEngine::new());
     for (tree, _) in snapshot.trees().expect("trees") {
         let mut cursor = snapshot.range(tree, KeyRange::all(), photondb_storage::Direction::Forward);

@@ -1,3 +1,4 @@
 //! The integration tests of `photondb-replica`.
 
 mod cluster;
+mod returning;
