@@ -115,7 +115,6 @@ impl Sharding {
         let Some((own, others)) = self.network.members() else { return Ok(Removal::Waiting) };
         let reports: Vec<_> =
             others.iter().filter_map(|server| Some((*server, self.recent_report(*server)?))).collect();
-        let is_running = |server: &u128| reports.iter().any(|(other, _)| other == server);
         let mut removal = Removal::Safe;
         for Placed { map, since, .. } in self.all_placed() {
             let mut stubs = vec![(own, KeySet::stubs(self.engine.snapshot().as_ref(), map.tree)?)];
@@ -126,8 +125,8 @@ impl Sharding {
             }
             stubs.retain(|(server, _)| !leaving.contains(server));
             let is_backfilling = |(server, stubs): &(u128, KeySet)| stubs.overlaps(&keys_on(&map, *server));
-            // A server that runs stays until its successors are complete, so that no shard has fewer copies meanwhile.
-            let is_moving = leaving.iter().any(is_running) && stubs.iter().any(is_backfilling);
+            // Even for a lost server: the administrator must know when each shard has all its copies again.
+            let is_moving = stubs.iter().any(is_backfilling);
             // With an earlier map, a server could still evict what only the leaving ones have.
             let is_behind =
                 reports.iter().any(|(server, report)| !leaving.contains(server) && report.index < since);
