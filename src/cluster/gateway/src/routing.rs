@@ -75,7 +75,6 @@ pub fn needs_no_leader(request: &[u8]) -> bool {
         match ast.term_type(node) {
             TermType::Config | TermType::Status | TermType::Wait | TermType::IndexList => true,
             TermType::Reconfigure => options().any(|(name, _)| name.as_str() == "emergency_repair"),
-            TermType::Changes => false,
             term => {
                 let mut operands = ast.args(node).iter().chain(options().map(|(_, option)| option));
                 matches!(term.info().effect, Effect::Read | Effect::Describe)
@@ -207,7 +206,9 @@ mod tests {
             ("r.table(r.table('names').nth(0)).status()", "{}", false),
             ("r.expr({rows: r.table('t')})", "{}", false),
             ("r.db('rethinkdb').table('users').delete()", "{}", false),
-            ("r.db('rethinkdb').table('jobs').changes()", "{}", false),
+            ("r.db('rethinkdb').table('table_status').changes()", "{}", true),
+            ("r.table('t').changes()", "{}", false),
+            ("r.table('t').get(1).changes()", "{}", false),
         ] {
             assert_eq!(needs_no_leader(request_of(query, options).as_bytes()), expected, "{query}");
         }

@@ -1,7 +1,7 @@
 //! The system tables of the leader, as the changefeeds of other servers see them.
 //!
-//! A changefeed compares all rows with the earlier ones. While the cluster has no leader, it gets the last rows again, so
-//! it notices nothing but real differences.
+//! A changefeed compares all rows with the earlier ones. During an election, it gets the last rows again, so it notices
+//! nothing but real differences. When the majority is lost, it gets the rows of its own server.
 
 use std::thread::sleep;
 use std::time::{Duration, Instant};
@@ -27,6 +27,18 @@ pub(super) struct LeaderRows {
 }
 
 impl LeaderRows {
+    fn last(&self, format: IdentifierFormat) -> &Mutex<Option<Vec<Datum>>> {
+        match format {
+            IdentifierFormat::Name => &self.with_names,
+            IdentifierFormat::Uuid => &self.with_ids,
+        }
+    }
+
+    /// Sets the rows that apply until a leader answers again.
+    pub(super) fn replace(&self, format: IdentifierFormat, rows: Vec<Datum>) {
+        *self.last(format).lock() = Some(rows);
+    }
+
     /// The rows that the leader has now, or had last. Waits for a leader if they are not known. May block.
     pub(super) fn read(
         &self,
@@ -38,10 +50,7 @@ impl LeaderRows {
         if let Err(error) = inline_budget::before_waiting() {
             return Err(ReqlError::internal(StorageError::from(error).to_string()));
         }
-        let last = match format {
-            IdentifierFormat::Name => &self.with_names,
-            IdentifierFormat::Uuid => &self.with_ids,
-        };
+        let last = self.last(format);
         let began = Instant::now();
         loop {
             let peers = sources.process.peers();

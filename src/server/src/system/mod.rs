@@ -221,10 +221,14 @@ impl Watched {
     }
 
     fn rows_for_feed(&self, format: IdentifierFormat) -> Result<Vec<Datum>, ReqlError> {
-        match self.sources.is_read_replica {
-            true => self.leader.read(&self.sources, self.table.name(), format),
-            false => self.table.rows(format),
+        if self.asks_leader() {
+            return self.leader.read(&self.sources, self.table.name(), format);
         }
+        let rows = self.table.rows(format)?;
+        if self.sources.is_read_replica {
+            self.leader.replace(format, rows.clone());
+        }
+        Ok(rows)
     }
 
     fn row(&self, key: &Datum, format: IdentifierFormat) -> Result<Datum, ReqlError> {
