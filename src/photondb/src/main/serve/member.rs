@@ -26,6 +26,9 @@ use crate::serve::{Notices, ServeError, moved, print_password};
 
 /// The port for other servers, as in RethinkDB.
 pub const CLUSTER_PORT: u16 = 29015;
+/// The program file and the name of this process, on Linux.
+const RUNNING_PROGRAM: &str = "/proc/self/exe";
+const PROCESS_NAME: &str = "/proc/self/comm";
 
 /// The options for the cluster, if the server belongs or will belong to one.
 pub fn options(
@@ -112,6 +115,7 @@ pub fn serve(
     cluster: &ClusterOptions,
     notices: &Notices,
 ) -> Result<(), ServeError> {
+    restore_process_name();
     let member = entry::open(arguments, database, server, cluster)?.with_rpc(rpc);
     print_password(arguments, database.initial_password.as_deref(), member.is_new());
     let runtime = tokio::runtime::Builder::new_multi_thread()
@@ -183,9 +187,20 @@ pub fn reload_after_signals(server: &ServerOptions) -> io::Result<Arc<Notify>> {
 /// Restarts the program in this process. Returns only if that fails.
 fn restart() -> io::Error {
     let mut words = std::env::args_os();
-    match (std::env::current_exe(), words.next()) {
-        (Ok(program), Some(name)) => Command::new(program).arg0(name).args(words).exec(),
-        (Err(error), _) => error,
-        (Ok(_), None) => io::ErrorKind::NotFound.into(),
+    let (name, arguments): (_, Vec<_>) = (words.next().unwrap_or_default(), words.collect());
+    let execute = |program: &Path| Command::new(program).arg0(&name).args(&arguments).exec();
+    let error = std::env::current_exe().map_or_else(|error| error, |program| execute(&program));
+    // The file may have been replaced or removed. Linux still has the running version.
+    if Path::new(RUNNING_PROGRAM).exists() { execute(Path::new(RUNNING_PROGRAM)) } else { error }
+}
+
+/// Gives the process its name back after a restart from [`RUNNING_PROGRAM`], because tools find it by that.
+fn restore_process_name() {
+    let program = std::env::args_os().next().unwrap_or_default();
+    if std::fs::read(PROCESS_NAME).is_ok_and(|name| name == b"exe\n")
+        && let Some(name) = Path::new(&program).file_name()
+        && let Err(error) = std::fs::write(PROCESS_NAME, name.as_encoded_bytes())
+    {
+        tracing::debug!(%error, "the process keeps the name `exe`");
     }
 }
