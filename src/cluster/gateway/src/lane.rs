@@ -21,7 +21,7 @@ use crate::login::{Session, resume};
 use crate::new_queries::NewQueries;
 use crate::outgoing::Outgoing;
 use crate::queries::Queries;
-use crate::routing::needs_no_leader;
+use crate::routing::{is_feed, needs_no_leader};
 use crate::servers::{Answers, Servers, send};
 
 /// How long a query waits for a leader.
@@ -174,7 +174,7 @@ impl<'a, S: Servers> Lane<'a, S> {
             tokio::select! {
                 connected = timeout(LEADER_TIMEOUT, connecting) => match connected {
                     Ok(connected) => return connected,
-                    Err(_) => outgoing.append(|out| self.queries.lock().give_up(out)),
+                    Err(_) => outgoing.append(|out| self.queries.lock().give_up(servers.outage(), out)),
                 },
                 () = self.pass_on(own) => {}
             }
@@ -221,9 +221,11 @@ impl<'a, S: Servers> Lane<'a, S> {
 
     async fn send_requests(&self, output: &mut (impl AsyncWrite + Unpin)) {
         let mut new = NewQueries::default();
+        let mut may_have_reads = false;
         loop {
             let mut frames = self.queries.lock().take_sending();
             if self.leader.is_some() {
+                may_have_reads |= !frames.is_empty();
                 frames = new.hold_back(frames, self.driver.servers.is_majority_lost());
             }
             if !frames.is_empty() {
@@ -244,11 +246,33 @@ impl<'a, S: Servers> Lane<'a, S> {
                         Ok(()) => if send(output, ready).await.is_err() {
                             pending::<()>().await;
                         },
-                        Err(_) => self.driver.outgoing.append(|out| self.queries.lock().fail_new(ready, out)),
+                        Err(_) => {
+                            let outage = self.driver.servers.outage();
+                            self.driver.outgoing.append(|out| self.queries.lock().fail_new(ready, outage, out));
+                        }
                     }
+                }
+                leader = self.until_behind(), if may_have_reads => {
+                    self.divert_reads(&mut new, leader);
+                    may_have_reads = false;
                 }
                 () = self.changed.notified() => {}
             }
+        }
+    }
+
+    /// Waits until the leader should run the reads of this server. Returns its lane.
+    async fn until_behind(&self) -> &Self {
+        let Some(leader) = self.leader else { return pending().await };
+        self.driver.servers.until_behind().await;
+        drop(timeout(NOREPLY_TIMEOUT, leader.finish_noreply()).await);
+        leader
+    }
+
+    /// Moves the reads that wait for this server to the leader. Changefeeds stay, because they must survive elections.
+    fn divert_reads(&self, new: &mut NewQueries<'_>, leader: &Self) {
+        for read in new.take(|frame| !is_feed(&frame.body) && self.queries.lock().withdraw(frame.token)) {
+            self.driver.outgoing.append(|out| leader.take_over(read, out));
         }
     }
 

@@ -20,6 +20,7 @@ mod effects;
 mod lane;
 mod login;
 mod new_queries;
+mod outage;
 mod outgoing;
 mod queries;
 #[cfg(test)]
@@ -29,6 +30,7 @@ mod servers;
 
 pub use connection::{serve, serve_logged_in};
 pub use effects::can_retry;
-pub use queries::{no_leader, outcome_unknown};
+pub use outage::Outage;
+pub use queries::outcome_unknown;
 pub use routing::{accepts_old_data, is_feed, is_read_of_tables, needs_no_leader};
 pub use servers::{Link, ServerInfo, Servers};

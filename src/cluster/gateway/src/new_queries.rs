@@ -36,6 +36,15 @@ impl<'a> NewQueries<'a> {
         self.held.is_empty()
     }
 
+    /// Removes the requests that meet a condition.
+    pub(crate) fn take(&mut self, is_wanted: impl FnMut(&mut Frame) -> bool) -> Vec<Frame> {
+        let taken: Vec<Frame> = self.held.extract_if(.., is_wanted).collect();
+        if !taken.is_empty() {
+            self.catching_up = None;
+        }
+        taken
+    }
+
     /// Waits until the server has caught up for the first requests, and returns them. `begin` catches up; later
     /// requests need another call of it. The future can be dropped and created again.
     pub(crate) async fn ready(

@@ -7,6 +7,8 @@ use bytes::BytesMut;
 use photondb_wire::{Frame, HEADER_BYTES, take_frame};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
+use crate::outage::Outage;
+
 /// Number of bytes for which the first read of a frame has room, and for which further reads have. Small buffers are much
 /// cheaper to allocate, and most frames fit into one.
 const FIRST_READ_BYTES: usize = 4 * 1024;
@@ -41,6 +43,16 @@ pub trait Servers: Send + Sync {
 
     /// Waits until this server has all changes that the leader has now.
     fn catch_up(&self) -> impl Future<Output = ()> + Send;
+
+    /// Waits until this server is so far behind that the leader should run its reads.
+    fn until_behind(&self) -> impl Future<Output = ()> + Send {
+        std::future::pending()
+    }
+
+    /// Why a query has waited in vain for the leader or its changes.
+    fn outage(&self) -> Outage {
+        Outage::NoLeader
+    }
 
     /// Whether there has been no leader for longer than an election takes, and this server answers what needs none.
     fn is_majority_lost(&self) -> bool {

@@ -10,8 +10,8 @@ use bytes::Bytes;
 use parking_lot::RwLock;
 use photondb_driver::{DriverHost, HostGuard, Origin};
 use photondb_gateway::{
-    Link, ServerInfo, Servers, accepts_old_data, can_retry, is_feed, is_read_of_tables, needs_no_leader,
-    no_leader, outcome_unknown, serve_logged_in,
+    Link, Outage, ServerInfo, Servers, accepts_old_data, can_retry, is_feed, is_read_of_tables,
+    needs_no_leader, outcome_unknown, serve_logged_in,
 };
 use photondb_mesh::{Attempt, Leader, Mesh};
 use photondb_reql::{ErrorKind, ReqlError};
@@ -29,6 +29,7 @@ use crate::peer_monitor::PeerMonitor;
 use crate::peer_request::{PeerRequest, STORED};
 use crate::read_barrier::ReadBarrier;
 use crate::read_replica::ReadReplica;
+use crate::standing::Standing;
 
 /// How long a login or a health check waits for the latest changes.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(1);
@@ -43,6 +44,7 @@ pub(crate) struct MemberBackend {
     /// The runtime to which the connections between servers belong. Some protocols have threads of their own.
     runtime: Handle,
     barrier: ReadBarrier,
+    pub(crate) standing: Arc<Standing>,
     /// Set before the first client is served.
     pub(crate) read_replica: OnceLock<Arc<ReadReplica>>,
     /// Runs the frames of drivers on the read replica. Removed in the end, because it refers to this backend.
@@ -60,6 +62,7 @@ impl MemberBackend {
             peers,
             runtime: Handle::current(),
             barrier: ReadBarrier::default(),
+            standing: Arc::default(),
             read_replica: OnceLock::new(),
             replica_host: RwLock::default(),
             leading: RwLock::default(),
@@ -95,12 +98,15 @@ impl MemberBackend {
         let Some(replica) = self.read_replica.get() else { return pending().await };
         replica.note_use();
         if Handle::current().id() == self.runtime.id() {
-            return self.barrier.wait(&self.mesh, replica).await;
+            return self.barrier.wait(&self.mesh, replica, &self.standing).await;
         }
         let (Some(this), replica) = (self.this.upgrade(), Arc::clone(replica)) else { return };
         // The task ends with the set, when the caller gives up.
         let mut task = JoinSet::new();
-        task.spawn_on(async move { this.barrier.wait(&this.mesh, &replica).await }, &self.runtime);
+        task.spawn_on(
+            async move { this.barrier.wait(&this.mesh, &replica, &this.standing).await },
+            &self.runtime,
+        );
         task.join_next().await;
     }
 
@@ -118,7 +124,7 @@ impl MemberBackend {
         let wire = query.wire().clone();
         let has_no_quorum = self.peers.minority.is_majority_lost() && self.mesh.leader() == Leader::Unknown;
         if has_no_quorum && !accepts_old_data(&wire) && !needs_no_leader(&wire) {
-            return Err(no_leader(&wire));
+            return Err(self.outage().error(&wire));
         }
         if is_feed(&wire) {
             return self.run_on_replica(session, query).await;
@@ -136,8 +142,12 @@ impl MemberBackend {
                     return Err(outcome_unknown());
                 },
             }
-        } else if is_read_of_tables(&wire) {
-            self.wait_before_reading(&wire).await?;
+        } else if is_read_of_tables(&wire) && self.runs_reads() {
+            tokio::select! {
+                biased;
+                waited = self.wait_before_reading(&wire) => waited?,
+                () = self.standing.until_behind() => return self.forward(session, query).await,
+            }
             match session.run_on(self.replica_database()?, query).await {
                 // What a server keeps in memory, such as the progress of an index, can differ. The leader's state counts.
                 Err(error) if matches!(error.kind, ErrorKind::OpFailed | ErrorKind::Permission) => {}
@@ -159,10 +169,23 @@ impl MemberBackend {
     }
 
     async fn wait_before_reading(&self, query: &[u8]) -> Result<(), ReqlError> {
-        if accepts_old_data(query) {
+        if accepts_old_data(query) || (self.peers.minority.is_majority_lost() && needs_no_leader(query)) {
             return Ok(());
         }
-        timeout(LEADER_TIMEOUT, self.wait_for_changes()).await.map_err(|_| no_leader(query))
+        timeout(LEADER_TIMEOUT, self.wait_for_changes()).await.map_err(|_| self.outage().error(query))
+    }
+
+    /// Whether the read replica runs reads. Without a leader, it has to run those that accept old data.
+    fn runs_reads(&self) -> bool {
+        match self.mesh.leader() {
+            Leader::Local => false,
+            Leader::Peer(_) => !self.standing.is_behind(),
+            Leader::Unknown => true,
+        }
+    }
+
+    fn outage(&self) -> Outage {
+        self.standing.outage(self.mesh.leader())
     }
 
     fn replica_database(&self) -> Result<Arc<OpenDatabase>, ReqlError> {
@@ -259,7 +282,11 @@ impl Backend for MemberBackend {
     fn check_ready(&self) -> BoxFuture<'_, Result<(), &'static str>> {
         Box::pin(async move {
             if self.peers.minority.is_majority_lost() {
-                return Err("no quorum");
+                return Err(if self.outage() == Outage::CutOff {
+                    "cut off from the leader"
+                } else {
+                    "no quorum"
+                });
             }
             let confirmed = async {
                 match self.leading() {
@@ -320,7 +347,7 @@ impl Servers for Routes<'_> {
     }
 
     fn runs_reads(&self) -> bool {
-        self.backend.mesh.leader() != Leader::Local
+        self.backend.runs_reads()
     }
 
     async fn feeds(&self, client: SocketAddr, ticket: &[u8]) -> Link {
@@ -335,6 +362,14 @@ impl Servers for Routes<'_> {
 
     async fn catch_up(&self) {
         self.backend.wait_for_changes().await;
+    }
+
+    async fn until_behind(&self) {
+        self.backend.standing.until_behind().await;
+    }
+
+    fn outage(&self) -> Outage {
+        self.backend.outage()
     }
 
     fn is_majority_lost(&self) -> bool {

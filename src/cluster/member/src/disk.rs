@@ -12,6 +12,7 @@ use tokio::task::{JoinHandle, spawn_blocking};
 use tokio::time::timeout;
 
 use crate::error::{Ended, MemberError};
+use crate::standing::Standing;
 
 /// The last space on a disk is reserved for elections and for writes that are in flight: this many bytes, or on
 /// a small disk this part of it.
@@ -37,9 +38,10 @@ impl DataCopy {
     }
 
     /// Waits until the leader asks for a copy, or the running one ends. Returns whether one is complete.
-    pub(crate) async fn next_event(&mut self, mesh: &Mesh) -> bool {
+    pub(crate) async fn next_event(&mut self, mesh: &Mesh, standing: &Standing) -> bool {
         let Some(running) = &mut self.running else {
             mesh.until_behind().await;
+            standing.fall_behind();
             self.is_requested = true;
             return false;
         };

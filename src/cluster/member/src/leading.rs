@@ -6,18 +6,27 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use photondb_catalog::Server;
 use photondb_driver::DriverHost;
+use photondb_gateway::can_retry;
 use photondb_mesh::Mesh;
 use photondb_replica::{Replica, ReplicatedEngine, Role, Status};
-use photondb_server::ProcessState;
 use photondb_server::database::{DatabaseOptions, DatabaseOwner, DatabaseRole, OpenError, local_tables};
 use photondb_server::records::{self, RecordChange};
+use photondb_server::{Jobs, ProcessState};
 use tokio::task::spawn_blocking;
-use tokio::time::{interval, timeout};
+use tokio::time::{Instant, interval, sleep, timeout};
 
 use crate::registration::{members, register};
 
 /// How long a server that stops waits until clients have the answers that only it can give.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
+/// If long writes have used up that time, short ones still get so long to finish.
+const ANSWER_TIMEOUT_MIN: Duration = Duration::from_millis(300);
+/// New writes may be held back for a write that takes so long.
+const SHORT_WRITE: Duration = Duration::from_millis(50);
+/// How often it waits for the running writes, if further long ones have begun meanwhile.
+const WRITE_ROUNDS_MAX: usize = 3;
+/// Interval at which it checks whether they have ended.
+const WRITE_POLL: Duration = Duration::from_millis(2);
 /// How long it waits for another server to take over.
 const HANDOVER_TIMEOUT: Duration = Duration::from_secs(2);
 /// Interval at which it checks whether other servers are still there.
@@ -74,12 +83,46 @@ pub(crate) fn step_down(leading: Arc<Leading>) {
     });
 }
 
-/// Ends the leadership of a server that stops, so that the clients of its peers notice nothing.
-pub(crate) async fn hand_over(replica: &Replica, mesh: &Mesh, leading: &Leading) {
-    let voters = replica.status().members.by_number.into_values().filter(|(_, votes)| *votes).count();
+/// Waits for what would prolong a handover, while this server still accepts writes: long writes, and peers that have ended
+/// without closing their connections. Returns how long the handover may wait for the remaining queries.
+pub(crate) async fn prepare_handover(replica: &Replica, mesh: &Mesh, jobs: &Jobs) -> Duration {
+    let (begun, mut roles) = (Instant::now(), mesh.roles());
+    let preparing = async { tokio::join!(mesh.disconnect_silent_peers(), until_writes_are_short(jobs)) };
+    if voter_count(replica) > 1 {
+        tokio::select! {
+            _ = timeout(ANSWER_TIMEOUT, preparing) => {}
+            () = until_outvoted(replica, mesh) => {}
+            _ = roles.wait_for(|role| !matches!(role, Role::Leader { .. })) => {}
+        }
+    }
+    ANSWER_TIMEOUT.saturating_sub(begun.elapsed()).max(ANSWER_TIMEOUT_MIN)
+}
+
+async fn until_writes_are_short(jobs: &Jobs) {
+    for _ in 0..WRITE_ROUNDS_MAX {
+        let begun = Instant::now();
+        let writes = jobs.list().into_iter().filter(|job| !can_retry(&job.query));
+        let writes: Vec<u64> = writes.map(|job| job.number).collect();
+        while jobs.list().iter().any(|job| writes.binary_search(&job.number).is_ok()) {
+            sleep(WRITE_POLL).await;
+        }
+        if begun.elapsed() < SHORT_WRITE {
+            return;
+        }
+    }
+}
+
+fn voter_count(replica: &Replica) -> usize {
+    replica.status().members.by_number.into_values().filter(|(_, votes)| *votes).count()
+}
+
+/// Ends the leadership of a server that stops, so that the clients of its peers notice nothing. `patience` limits the
+/// wait for their queries.
+pub(crate) async fn hand_over(replica: &Replica, mesh: &Mesh, leading: &Leading, patience: Duration) {
+    let voters = voter_count(replica);
     let outvoted = || until_outvoted(replica, mesh);
     tokio::select! {
-        left = timeout(ANSWER_TIMEOUT, leading.drivers.leave()), if voters > 1 => if left.is_err() {
+        left = timeout(patience, leading.drivers.leave()), if voters > 1 => if left.is_err() {
             tracing::warn!("some queries take too long to wait for them");
         },
         () = outvoted(), if voters > 1 => {}

@@ -35,6 +35,7 @@ mod read_barrier;
 mod read_replica;
 mod registration;
 mod shard_network;
+mod standing;
 mod upgrade;
 
 use photondb_storage::TreeId;

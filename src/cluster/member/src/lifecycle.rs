@@ -25,7 +25,7 @@ use crate::backend::MemberBackend;
 use crate::disk::{DataCopy, OpenStorage, full, write_checkpoint};
 use crate::error::{Ended, MemberError};
 use crate::followed_engine::FollowedEngine;
-use crate::leading::{Leading, hand_over, open_term, step_down};
+use crate::leading::{Leading, hand_over, open_term, prepare_handover, step_down};
 use crate::member::{Member, log_bytes_max};
 use crate::minority::{Minority, gather_for_repair};
 use crate::peer_host::PeerHost;
@@ -34,6 +34,7 @@ use crate::placement::Placement;
 use crate::read_replica::ReadReplica;
 use crate::registration::{reachable_at, settings};
 use crate::shard_network::open_sharding;
+use crate::standing::StandingMonitor;
 use crate::upgrade::check_level;
 
 /// Interval at which the disk and the files of the member are checked.
@@ -186,15 +187,23 @@ impl<'a> RunningMember<'a> {
                 _ = roles.changed() => {}
                 () = self.serving.reload.notified() => self.server.iter().for_each(Server::reload_certificates),
                 () = &mut self.serving.stop => return Ok(Ended::Stopped),
-                () = mesh.until_failed() => return Err(MemberError::Cluster(FAILED.to_owned())),
+                () = mesh.until_failed() => return Err(self.failure()),
                 () = &mut removed => {
                     MemberFiles::set_removed(&self.directory)?;
                     return Err(MemberError::removed());
                 }
-                is_complete = self.copy.next_event(&mesh) => if is_complete {
+                is_complete = self.copy.next_event(&mesh, &self.backend.standing) => if is_complete {
                     return Ok(Ended::Behind);
                 },
             }
+        }
+    }
+
+    /// Why the replica has stopped.
+    fn failure(&self) -> MemberError {
+        match self.replica.status().has_diverged {
+            true => ReplicaError::Diverged.into(),
+            false => MemberError::Cluster(FAILED.to_owned()),
         }
     }
 
@@ -242,6 +251,14 @@ impl<'a> RunningMember<'a> {
         self.tasks.spawn(read_replica.follow());
         self.server = Some(Server::start(Arc::clone(&context), std::mem::take(&mut self.serving.listeners)));
         self.host.context.get_or_init(|| context);
+        let monitor = StandingMonitor {
+            standing: Arc::clone(&self.backend.standing),
+            directory: self.directory.clone(),
+            mesh: Arc::clone(&self.mesh),
+            replica: Arc::clone(&self.replica),
+            sharding: Arc::clone(&self.sharding),
+        };
+        self.tasks.spawn(monitor.run());
         Ok(())
     }
 
@@ -298,10 +315,13 @@ impl<'a> RunningMember<'a> {
     }
 
     async fn shut_down(&mut self) {
-        // New queries wait for the next leader.
-        if let Some(leading) = self.backend.follow(Leader::Unknown) {
-            hand_over(&self.replica, &self.mesh, &leading).await;
+        if let Some(leading) = self.backend.leading() {
+            let patience = prepare_handover(&self.replica, &self.mesh, &self.process.jobs).await;
+            // New queries wait for the next leader.
+            self.backend.follow(Leader::Unknown);
+            hand_over(&self.replica, &self.mesh, &leading, patience).await;
         }
+        self.mesh.set_leader(Leader::Unknown);
         if let Role::Follower { leader } = *self.mesh.roles().borrow() {
             self.mesh.set_leader(Leader::Peer(leader));
         }

@@ -64,7 +64,8 @@ impl Host for PeerHost {
     }
 
     fn is_backfilling(&self) -> bool {
-        !self.backend.peers.placement.sharding.is_complete().unwrap_or_default()
+        let sharding = &self.backend.peers.placement.sharding;
+        !(self.backend.standing.has_caught_up() && sharding.is_complete().unwrap_or_default())
     }
 
     fn evacuate(&self, server: Uuid) -> Evacuation {

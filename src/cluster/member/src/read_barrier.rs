@@ -7,7 +7,7 @@
 use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use photondb_mesh::Mesh;
 use tokio::sync::{Mutex, watch};
@@ -15,6 +15,7 @@ use tokio::task::yield_now;
 use tokio::time::timeout;
 
 use crate::read_replica::ReadReplica;
+use crate::standing::{LAG_MAX, Standing};
 
 /// Interval at which a server checks whether it has the changes of the leader, if nothing notifies it.
 const POLL: Duration = Duration::from_millis(1);
@@ -32,7 +33,7 @@ pub(crate) struct ReadBarrier {
 
 impl ReadBarrier {
     /// Waits until the replica has all changes that the leader has now, and uses its tables and users.
-    pub(crate) async fn wait(&self, mesh: &Mesh, replica: &Arc<ReadReplica>) {
+    pub(crate) async fn wait(&self, mesh: &Mesh, replica: &Arc<ReadReplica>, standing: &Standing) {
         let own = self.arrived.fetch_add(1, Ordering::SeqCst) + 1;
         let mut begun = self.ready.subscribe();
         let _alone = tokio::select! {
@@ -46,20 +47,24 @@ impl ReadBarrier {
         yield_now().await;
         // Those that arrive from now on may have to see later changes.
         let arrived = self.arrived.load(Ordering::SeqCst);
-        until_applied(mesh, replica, mesh.read_index().await).await;
+        until_applied(mesh, replica, mesh.read_index().await, standing).await;
         replica.refresh().await;
         self.ready.send_replace(arrived);
     }
 }
 
 /// Waits until this server has applied the log up to an index.
-async fn until_applied(mesh: &Mesh, replica: &ReadReplica, index: u64) {
+async fn until_applied(mesh: &Mesh, replica: &ReadReplica, index: u64, standing: &Standing) {
+    let begun = Instant::now();
     loop {
         let mut more = pin!(replica.applied.notified());
         // A notification between the check and the wait must not be missed.
         more.as_mut().enable();
         if !mesh.applied_index().is_ok_and(|applied| applied < index) {
             return;
+        }
+        if begun.elapsed() > LAG_MAX {
+            standing.fall_behind();
         }
         drop(timeout(POLL, more).await);
     }

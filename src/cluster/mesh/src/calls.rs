@@ -136,7 +136,8 @@ impl peer::Server for Calls {
             entry.set_votes(*votes && (leader != status.own || *number == status.own || is_registered()));
             let follower = status.followers.iter().find(|follower| follower.number == *number);
             entry.set_is_connected(*number == status.own || follower.is_some_and(|f| f.is_connected));
-            entry.set_behind(follower.map_or(0, |f| status.committed.saturating_sub(f.matched)));
+            let forgotten = u64::from(*number == status.own && status.has_forgotten);
+            entry.set_behind(follower.map_or(forgotten, |f| status.committed.saturating_sub(f.matched)));
             write_member(member, entry.init_member());
         }
         Ok(())

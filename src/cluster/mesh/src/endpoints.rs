@@ -220,6 +220,11 @@ impl Dialer {
         Self { connect_timeout: MEMBER_CONNECT_TIMEOUT, ..self }
     }
 
+    /// Closes the connections that this server has opened.
+    pub(crate) async fn close(&self) {
+        tokio::join!(close(std::slice::from_ref(&self.ipv4)), close(self.ipv6.as_slice()));
+    }
+
     /// Connects to `host:port`.
     pub(crate) async fn connect(&self, address: &str) -> Result<Connection, ClusterError> {
         let fail = |reason: String| ClusterError::unreachable(address, reason);

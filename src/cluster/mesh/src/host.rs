@@ -20,7 +20,7 @@ pub trait Host: Send + Sync {
     /// Whether replicas can be placed on a member. Only the leader is asked.
     fn can_take_replicas(&self, server: Uuid) -> bool;
 
-    /// Whether this server lacks documents of its shards.
+    /// Whether this server lacks documents of its shards, or has yet to apply changes that it has missed.
     fn is_backfilling(&self) -> bool;
 
     /// Moves the replicas of a member to the others. It is called on the leader repeatedly, until that is done.

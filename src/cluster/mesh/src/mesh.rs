@@ -24,6 +24,7 @@ use crate::peer_role::PeerRole;
 use crate::proxy::ProxyView;
 use crate::read_index::{self, ReadIndexStream};
 use crate::relay::{self, RelayKind};
+use crate::roll_call::RelayingPeers;
 use crate::stream_limit::serve_streams;
 use crate::{calls, copy, frames, requests, shards};
 
@@ -85,6 +86,7 @@ pub struct Mesh {
     /// The stream on which the last read index has arrived.
     pub(crate) read_index_stream: Mutex<Option<ReadIndexStream>>,
     pub(crate) host: RwLock<Option<Arc<dyn Host>>>,
+    pub(crate) relaying_peers: RelayingPeers,
     behind: Notify,
     failed: Notify,
     removed: Notify,
@@ -122,6 +124,7 @@ impl Mesh {
             leader: watch::Sender::default(),
             read_index_stream: Mutex::default(),
             host: RwLock::default(),
+            relaying_peers: RelayingPeers::default(),
             behind: Notify::new(),
             failed: Notify::new(),
             removed: Notify::new(),
@@ -162,7 +165,7 @@ impl Mesh {
     pub async fn until_removed(self: &Arc<Self>) {
         let asking = async {
             loop {
-                self.check_membership().await;
+                self.ask_for_leader().await;
                 sleep(MEMBERSHIP_PERIOD).await;
             }
         };
@@ -179,7 +182,7 @@ impl Mesh {
 
     /// Closes all connections.
     pub async fn close(&self) {
-        close(&self.sockets).await;
+        tokio::join!(close(&self.sockets), self.dialer.close());
     }
 
     pub(crate) fn address_of(&self, number: u64) -> Option<String> {
@@ -345,6 +348,7 @@ async fn open(
         kind::SHARDS => shards::answer(&mesh, output, input).await.unwrap_or_default(),
         other => {
             if let Some(kind) = RelayKind::from_byte(other) {
+                mesh.relaying_peers.note(&connection);
                 relay::serve(&mesh, kind, role, output, input).await;
             }
         }

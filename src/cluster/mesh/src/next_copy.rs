@@ -31,7 +31,8 @@ pub fn prepare_copy(directory: &Path) -> Result<(), ClusterError> {
     let next = folder(directory);
     let arriving = MemberFiles::folder(&next);
     fs::create_dir_all(&arriving).map_err(|source| ClusterError::File { path: arriving, source })?;
-    copy_data(&next, &files)
+    // Without the folder, the server no longer counts as copying. It may catch up with another leader.
+    copy_data(&next, &files).inspect_err(|_| drop(fs::remove_dir_all(&next)))
 }
 
 /// Replaces the data of a directory by a complete copy, if there is one and `accept` agrees. That can still change the

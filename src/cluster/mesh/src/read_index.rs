@@ -92,16 +92,22 @@ impl Mesh {
         }
     }
 
-    /// Asks all peers whether this server still belongs to the cluster, because a removed one does not learn who leads.
-    /// Only the leader answers.
-    pub(crate) async fn check_membership(self: &Arc<Self>) {
-        let Some(status) = self.replica().map(|replica| replica.status()) else { return };
+    /// Asks all peers for their read index, and returns whether one of them answers as the leader. This is also how a
+    /// removed server learns of its removal, because it receives no more messages.
+    pub async fn ask_for_leader(self: &Arc<Self>) -> bool {
+        let Some(status) = self.replica().map(|replica| replica.status()) else { return false };
         let others = status.members.by_number.into_keys().filter(|number| *number != status.own);
         let ask = |number| {
             let mesh = Arc::clone(self);
-            async move { drop(timeout(ANSWER_TIMEOUT, mesh.read_index_of(number)).await) }
+            async move { matches!(timeout(ANSWER_TIMEOUT, mesh.read_index_of(number)).await, Ok(Ok(_))) }
         };
-        others.map(ask).collect::<JoinSet<()>>().join_all().await;
+        let mut asking: JoinSet<bool> = others.map(ask).collect();
+        while let Some(answer) = asking.join_next().await {
+            if answer.unwrap_or(false) {
+                return true;
+            }
+        }
+        false
     }
 }
 

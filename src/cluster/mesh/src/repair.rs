@@ -85,7 +85,10 @@ fn ask_members(files: &MemberFiles) -> Result<Vec<Report>, ClusterError> {
 
 /// Whether there is a leader, or the running servers and this one can elect one.
 fn can_continue(own: u64, reports: &[Report]) -> bool {
-    let is_running = |number| number == own || reports.iter().any(|report| report.own == number);
+    // A server only reports that it is behind itself if it has lost acknowledged changes. Then it may be unable to vote.
+    let is_able = |report: &Report| report.members.iter().all(|m| m.number != report.own || m.behind == 0);
+    let is_running =
+        |number| reports.iter().find(|report| report.own == number).map_or(number == own, is_able);
     reports.iter().any(|Report { members, .. }| {
         let voters = || members.iter().filter(|member| member.votes);
         let has_majority = voters().filter(|voter| is_running(voter.number)).count() > voters().count() / 2;

@@ -30,16 +30,10 @@ pub fn finish_upgrade(files: &MemberFiles) -> Result<bool, ClusterError> {
 
 /// Waits until the server of a directory runs, votes, and has the documents of its shards and all changes from before this
 /// call. Must not be called within a runtime.
-pub fn wait_until_caught_up(
-    directory: &Path,
-    files: &MemberFiles,
-    timeout: Duration,
-) -> Result<(), ClusterError> {
+pub fn wait_until_caught_up(directory: &Path, timeout: Duration) -> Result<(), ClusterError> {
     let (begun, mut goal) = (Instant::now(), None);
     loop {
-        // A copy can take long, and many changes follow it.
-        goal = goal.filter(|_| !is_copying(directory));
-        match check_caught_up(files, &mut goal) {
+        match check_caught_up(directory, &mut goal) {
             Err(_) if begun.elapsed() < timeout => std::thread::sleep(RETRY_PAUSE),
             outcome => return outcome,
         }
@@ -47,10 +41,17 @@ pub fn wait_until_caught_up(
 }
 
 /// `goal` is the end of the leader's log at the first call. It stays the same, because writes may never pause.
-fn check_caught_up(files: &MemberFiles, goal: &mut Option<(u64, u64)>) -> Result<(), ClusterError> {
+fn check_caught_up(directory: &Path, goal: &mut Option<(u64, u64)>) -> Result<(), ClusterError> {
+    // A server can get another number or address when it starts.
+    let files = MemberFiles::read(directory)?.ok_or(ClusterError::Behind)?;
     let members = report(&files.credentials, &files.address)?.members;
     let leader = members.iter().find(|member| member.is_leader).ok_or(ClusterError::NoLeader)?;
     let of_leader = report(&files.credentials, &leader.member.address)?;
+    if is_copying(directory) {
+        // A copy can take long, and a restart and many changes follow it.
+        *goal = None;
+        return Err(ClusterError::Behind);
+    }
     let goal = *goal.get_or_insert(of_leader.last);
     let own = of_leader.members.iter().find(|member| member.number == files.number);
     let is_voting = own.is_some_and(|own| own.is_connected && own.votes);

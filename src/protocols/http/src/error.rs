@@ -47,6 +47,9 @@ impl HttpError {
             ErrorKind::OpFailed if error.message.contains("The cluster has no leader") => {
                 Some(Self::no_leader())
             }
+            ErrorKind::OpFailed if error.message.contains("was not run. Use another server") => {
+                Some(Self::new(StatusCode::SERVICE_UNAVAILABLE, "NoLeader", error.message.clone()))
+            }
             ErrorKind::OpIndeterminate if error.message.contains("no longer leads the cluster") => {
                 Some(Self::leader_lost())
             }

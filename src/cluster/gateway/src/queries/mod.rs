@@ -11,7 +11,8 @@ use photondb_reql::{ErrorKind, ReqlError};
 use photondb_wire::gateway::{RequestKind, error_code, is_of_feed, response_type};
 use photondb_wire::{Frame, ResponseType, ResponseWriter, Token, write_error, write_frame};
 
-use crate::effects::{Effects, effects, is_noreply};
+use crate::effects::{Effects, is_noreply};
+use crate::outage::Outage;
 use crate::routing::is_feed;
 use open_query::{OpenQuery, State};
 
@@ -25,9 +26,6 @@ const STORED_BYTES_MAX: usize = 16 * 1024 * 1024;
 const CONTINUE: Bytes = Bytes::from_static(b"[2]");
 const NOREPLY_WAIT: Bytes = Bytes::from_static(b"[4]");
 
-/// What RethinkDB reports without a majority.
-const NO_QUORUM: &str = "The primary replica isn't connected to a quorum of replicas.";
-const NO_LEADER: &str = "The cluster has no leader, so the query was not run. More than half of the servers must be running and reach each other. If they are lost for good, use `emergency_repair` or `photondb cluster repair`.";
 const OUTCOME_UNKNOWN: &str = "The server that ran this query no longer leads the cluster, and its answer is lost. The changes of the query may or may not have taken effect.";
 const NOREPLY_LOST: &str = "The server that ran the queries with `noreply` no longer leads the cluster. Their changes may or may not have taken effect.";
 const NOT_REPEATED: &str =
@@ -241,6 +239,11 @@ impl Queries {
         Some(request)
     }
 
+    /// Removes a query that was not sent, unless the client has sent further requests for it. Returns whether it has.
+    pub(crate) fn withdraw(&mut self, token: Token) -> bool {
+        self.open.get(&token).is_some_and(|query| query.asked == 1) && self.open.remove(&token).is_some()
+    }
+
     fn forget_if_done(&mut self, token: Token) {
         if self.open.get(&token).is_some_and(OpenQuery::is_done) {
             self.open.remove(&token);
@@ -350,13 +353,13 @@ impl Queries {
         }
     }
 
-    /// Answers requests for queries of this server, because there was no leader for too long.
-    pub(crate) fn fail_new(&mut self, frames: Vec<Frame>, out: &mut Vec<u8>) {
+    /// Answers requests for queries of this server, because it has not caught up in time.
+    pub(crate) fn fail_new(&mut self, frames: Vec<Frame>, outage: Outage, out: &mut Vec<u8>) {
         for Frame { token, body } in frames {
             match RequestKind::of(&body) {
                 RequestKind::Stop => write_end(token, out),
                 _ if self.open.remove(&token).is_some() => {
-                    write_error(token, &no_leader(&body), None, out);
+                    write_error(token, &outage.error(&body), None, out);
                 }
                 _ => {}
             }
@@ -364,8 +367,8 @@ impl Queries {
     }
 
     /// Answers the requests that wait for a leader, because there was none for too long.
-    pub(crate) fn give_up(&mut self, out: &mut Vec<u8>) {
-        self.refuse(no_leader, out);
+    pub(crate) fn give_up(&mut self, outage: Outage, out: &mut Vec<u8>) {
+        self.refuse(|request| outage.error(request), out);
     }
 
     /// Answers each request that waits for a leader with the error for it.
@@ -384,12 +387,6 @@ impl Queries {
 
 fn is_wait(request: &[u8]) -> bool {
     RequestKind::of(request) == RequestKind::NoreplyWait
-}
-
-/// The error for a request that has waited for a leader in vain.
-pub fn no_leader(request: &[u8]) -> ReqlError {
-    let operation = if effects(request) == Effects::Some { "write" } else { "read" };
-    ReqlError::op_failed(format!("Cannot perform {operation}: {NO_QUORUM} {NO_LEADER}"))
 }
 
 /// The error for a write whose answer was lost with the leader.

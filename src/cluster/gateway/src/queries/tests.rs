@@ -122,7 +122,7 @@ fn queries_wait_for_a_leader() {
 
     let mut client = Client::default();
     client.ask(1, WRITE);
-    client.queries.give_up(&mut client.received);
+    client.queries.give_up(Outage::NoLeader, &mut client.received);
     client.expect_error(1, "4100000");
     assert!(!client.queries.has_waiting());
 }

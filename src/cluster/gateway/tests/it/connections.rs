@@ -14,7 +14,7 @@ use photondb_wire::{
     Frame, Token, magic, take_frame, write_atom, write_error, write_frame, write_wait_complete,
 };
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream, duplex, split};
-use tokio::sync::{Semaphore, mpsc, oneshot};
+use tokio::sync::{Semaphore, mpsc, oneshot, watch};
 use tokio::time::timeout;
 
 /// Far longer than any step takes.
@@ -90,6 +90,7 @@ struct Fake {
     runs_reads: Arc<AtomicBool>,
     /// One permit for each time that the server catches up.
     changes: Arc<Semaphore>,
+    is_behind: watch::Sender<bool>,
 }
 
 fn open(to: &mpsc::UnboundedSender<Opened>, ticket: &[u8]) -> Link {
@@ -125,6 +126,10 @@ impl Servers for Fake {
     async fn catch_up(&self) {
         self.changes.acquire().await.expect("the test runs").forget();
     }
+
+    async fn until_behind(&self) {
+        self.is_behind.subscribe().wait_for(|is_behind| *is_behind).await.expect("the test runs");
+    }
 }
 
 struct Cluster {
@@ -133,6 +138,7 @@ struct Cluster {
     feeds: mpsc::UnboundedReceiver<Opened>,
     runs_reads: Arc<AtomicBool>,
     changes: Arc<Semaphore>,
+    is_behind: watch::Sender<bool>,
 }
 
 impl Cluster {
@@ -165,7 +171,9 @@ async fn logged_in() -> (Cluster, Opened) {
     let (to_leaders, leaders) = mpsc::unbounded_channel();
     let (to_feeds, feeds) = mpsc::unbounded_channel();
     let (runs_reads, changes) = (Arc::<AtomicBool>::default(), Arc::new(Semaphore::new(0)));
+    let is_behind = watch::Sender::new(false);
     let servers = Fake {
+        is_behind: is_behind.clone(),
         leaders: to_leaders,
         feeds: to_feeds,
         runs_reads: Arc::clone(&runs_reads),
@@ -175,7 +183,7 @@ async fn logged_in() -> (Cluster, Opened) {
         let client = SocketAddr::from(([127, 0, 0, 1], 1));
         serve(stream, client, &servers).await
     });
-    let mut cluster = Cluster { driver: Peer::new(driver), leaders, feeds, runs_reads, changes };
+    let mut cluster = Cluster { driver: Peer::new(driver), leaders, feeds, runs_reads, changes, is_behind };
     let first = [&magic::V1_0.to_le_bytes()[..], b"{first}\0"].concat();
     cluster.driver.stream.write_all(&first).await.expect("sent");
     // This leader ends before it has answered, so the next one begins again.
@@ -272,6 +280,20 @@ async fn reads_run_on_a_server_that_has_all_earlier_changes() {
     // Writes need the leader.
     cluster.driver.ask(4, WRITE).await;
     assert_eq!(leader.peer.frame().await, (4, WRITE.to_owned()));
+}
+
+#[tokio::test]
+async fn the_leader_runs_the_reads_of_a_server_that_is_behind() {
+    let (mut cluster, mut leader) = logged_in().await;
+    cluster.runs_reads.store(true, Ordering::Relaxed);
+    cluster.driver.ask(2, FEED).await;
+    cluster.driver.ask(3, READ).await;
+    let mut own = cluster.own_server().await;
+    cluster.is_behind.send_replace(true);
+    assert_eq!(leader.peer.frame().await, (3, READ.to_owned()));
+    // A changefeed has to wait.
+    cluster.catch_up();
+    assert_eq!(own.peer.frame().await, (2, FEED.to_owned()));
 }
 
 #[tokio::test]

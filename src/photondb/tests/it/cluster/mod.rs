@@ -7,6 +7,7 @@ mod pods;
 #[path = "../../../../../tests/support/src/port.rs"]
 pub mod port;
 mod repair;
+mod returning;
 mod shards;
 mod upgrades;
 mod writes;

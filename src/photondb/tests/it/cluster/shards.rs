@@ -19,7 +19,7 @@ fn ask(server: &Server, query: &str) -> Result<String, String> {
     super::ask(&mut wait("a connection", || server.connect()), query)
 }
 
-fn run(server: &Server, query: &str) -> String {
+pub(super) fn run(server: &Server, query: &str) -> String {
     to_string(&server.run(&term(query))).expect("JSON")
 }
 
@@ -56,14 +56,14 @@ fn reconfigure(server: &Server, shards: u32, replicas: u32) {
 }
 
 /// Three servers with the table `t` in shards, and the same documents in the table `whole`.
-fn sharded(folder: &Path, shards: u32, replicas: u32) -> [Server; 3] {
+pub(super) fn sharded(folder: &Path, shards: u32, replicas: u32) -> [Server; 3] {
     let servers = cluster(folder);
     ["t", "whole"].into_iter().for_each(|table| create(&servers[0], table));
     reconfigure(&servers[0], shards, replicas);
     servers
 }
 
-fn assert_same_documents(server: &Server) {
+pub(super) fn assert_same_documents(server: &Server) {
     let all = |table| run(server, &format!("r.table('{table}').orderBy({{index: 'id'}}).coerceTo('array')"));
     assert_eq!(all("t"), all("whole"), "at {}", server.name);
 }
@@ -349,11 +349,7 @@ fn server_that_copies_the_data_keeps_its_shards() {
         return;
     }
     let folder = TempDir::new().expect("a folder");
-    let [mut ann, bob, mut eve] = sharded(folder.path(), 3, 1);
-    // After servers have joined, their leader keeps a longer log for a while.
-    ann.stop();
-    ann.start(&[]);
-    wait_until_ready(&ann, 3);
+    let [ann, bob, mut eve] = sharded(folder.path(), 3, 1);
     eve.kill();
     // More than the leader keeps of its log.
     let megabyte = Datum::string("x".repeat(1 << 20));

@@ -74,7 +74,7 @@ enum ClusterVerb {
     },
     /// List the servers and their state
     Status,
-    /// Fail if the server of the data directory has old data, and is copying that of the leader. Asks no other server
+    /// Fail unless the server of the data directory runs, and has caught up with a leader since its start. Asks no server
     Ready,
     /// Wait until the server of the data directory runs and has caught up, so that another one can be stopped
     Wait {
