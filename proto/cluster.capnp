@@ -5,8 +5,9 @@
 interface Peer {
   status @0 () -> (status :Status);
 
-  join @1 (member :Member) -> (answer :JoinAnswer);
-  # Adds a server. Only the leader can do that.
+  join @1 (member :Member, isListening :Bool) -> (answer :JoinAnswer);
+  # Adds a server. Only the leader can do that. If the server is listening, the leader first checks
+  # that it reaches it.
 
   remove @2 (name :Text) -> (leader :Text);
   # Removes a server. If this server does not lead, returns the address of the one that does.
@@ -14,6 +15,9 @@ interface Peer {
   finishUpgrade @3 () -> (leader :Text, hasChanged :Bool);
   # Raises the level of the cluster to that of its servers. If this server does not lead, returns the
   # address of the one that does.
+
+  incompleteTables @4 () -> (names :List(Text));
+  # The tables with documents that neither this server has, nor one that it reaches.
 }
 
 struct Member {
@@ -46,6 +50,8 @@ struct Status {
   # The last entry of its log.
   isBackfilling @5 :Bool;
   # Whether it lacks documents of its shards.
+  cluster @6 :Text;
+  # The id of the cluster. Empty if it has none yet.
 }
 
 struct MemberStatus {
@@ -56,4 +62,28 @@ struct MemberStatus {
   isConnected @3 :Bool;
   behind @4 :UInt64;
   # The number of changes that it has not stored yet.
+}
+
+struct Greeting {
+  # What two servers send each other first on a new connection.
+
+  cluster @0 :Text;
+  # The id of the sender's cluster. Empty if it has none yet.
+  sender @1 :Announcement;
+  receiver @2 :Text;
+  # The id of the member that the sender expects at this address, if any.
+  others @3 :List(Announcement);
+  # What other members have announced to the sender.
+  isRemoved @4 :Bool;
+  # In an answer: the cluster continues without the server that has asked.
+  runsAt @5 :Text;
+  # In an answer: the address at which another process runs as the server that has asked.
+}
+
+struct Announcement {
+  number @0 :UInt64;
+  id @1 :Text;
+  address @2 :Text;
+  startedMs @3 :UInt64;
+  # When its process has started, in milliseconds since 1970.
 }

@@ -7,7 +7,7 @@ use photondb_member::{ClusterOptions, Ended, Member, MemberError, Proxy, ProxyOp
 use photondb_mesh::MemberFiles;
 use photondb_rpc::RPC;
 use photondb_server::database::{DatabaseOptions, DatabaseOwner};
-use photondb_server::{BoundListener, Listener, ListenerFacts};
+use photondb_server::{BoundListener, Listener, ListenerFacts, ServerError};
 use tokio::sync::Notify;
 
 use crate::database::Database;
@@ -60,6 +60,11 @@ impl ClusterMember {
             rpc: None,
             listeners: FurtherListeners::default(),
         })
+    }
+
+    /// Opens the ports for clients and closes them again, to find out whether [`ClusterMember::serve`] could use them.
+    pub async fn check_ports(options: &ServerOptions, rpc: Option<&RpcOptions>) -> Result<(), ServerError> {
+        bind(options, rpc.map(RpcOptions::listener).transpose()?.into_iter().collect()).map(drop)
     }
 
     /// Also serves Cap'n Proto clients.

@@ -34,6 +34,7 @@ pub struct Issue {
 pub fn issues(sources: &Sources) -> Vec<Issue> {
     let mut issues = of_engine(sources.engine.health());
     issues.extend(of_members(sources.catalog.state().members()));
+    issues.extend(foreign_cluster(sources));
     issues.extend(open_admin(sources));
     issues.extend(sources.disk_room.as_ref().and_then(|room| of_disk(room()?)));
     issues.extend(of_memory(sources));
@@ -124,6 +125,20 @@ fn of_members(members: &[ClusterMember]) -> Vec<Issue> {
         Issue { kind, is_critical, description, info }
     };
     unreachable.chain(full).map(issue).collect()
+}
+
+/// This server has probably lost its directory, and founded a second cluster.
+fn foreign_cluster(sources: &Sources) -> Option<Issue> {
+    let ip = sources.process.peers()?.foreign_member()?;
+    let name = sources.catalog.state().server().name.clone();
+    Some(Issue {
+        kind: "foreign_cluster",
+        is_critical: true,
+        description: format!(
+            "A server of another cluster, at {ip}, takes `{name}` for its member. If `{name}` has lost its directory, it serves a second database: stop it, move the new directory away, and start it with --join. Otherwise, remove the lost server from the other cluster, or check the certificates."
+        ),
+        info: vec![("address", Datum::string(ip.to_string())), ("server", Datum::String(name))],
+    })
 }
 
 /// `admin` has no password, and the server accepts connections from other machines.

@@ -1,5 +1,6 @@
 //! The other servers of a cluster, as the system tables see them.
 
+use std::net::IpAddr;
 use std::time::{Duration, SystemTime};
 
 use photondb_base::{IdentifierFormat, TableId};
@@ -76,7 +77,10 @@ pub trait Peers: Send + Sync {
 
     /// Makes this server the only member of a cluster that has lost its majority. The error is the reason why not. May
     /// block.
-    fn repair(&self) -> Result<(), String>;
+    fn repair(&self, may_give_up_shards: bool) -> Result<(), String>;
+
+    /// The address of a server of another cluster that keeps addressing this one as its peer.
+    fn foreign_member(&self) -> Option<IpAddr>;
 
     /// Whether that has happened, and no server has joined since.
     fn is_repaired(&self) -> bool;

@@ -1,6 +1,8 @@
 //! Three servers of a cluster on this machine.
 
+use std::fs;
 use std::io;
+use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 use std::sync::Arc;
@@ -11,7 +13,7 @@ use serde::Deserialize;
 
 use crate::network::Network;
 use crate::server::{SECRET, Server, ServerOptions, free_port};
-use crate::{SupportError, server_binary};
+use crate::{SupportError, server_binary, while_doing};
 
 /// Far longer than any step takes.
 const PATIENCE: Duration = Duration::from_secs(180);
@@ -75,6 +77,25 @@ impl Member {
         format!("{host}:{}", self.cluster_port)
     }
 
+    /// Gives the stopped server another port.
+    pub fn change_address(&mut self) -> Result<(), SupportError> {
+        self.cluster_port = free_port()?;
+        if let Some((network, number)) = &mut self.relay {
+            *number = network.add(self.cluster_port)?;
+        }
+        Ok(())
+    }
+
+    /// Replaces the file from which the server was started by another one with the same program, as a package upgrade does.
+    pub fn replace_program(&self) -> Result<(), SupportError> {
+        let program = self.directory.with_extension("program");
+        drop(fs::remove_file(&program));
+        // Unlike a copy, a link is never open for writing in a process that another thread has just forked.
+        let link =
+            || fs::hard_link(server_binary(), &program).or_else(|_| symlink(server_binary(), &program));
+        link().map_err(while_doing("link the program"))
+    }
+
     /// Starts the server, and waits until it accepts connections.
     pub fn start(&mut self) -> Result<(), SupportError> {
         self.start_with(Vec::new())
@@ -92,7 +113,9 @@ impl Member {
                 network.started(*number, process);
             }
         };
-        let options = ServerOptions { arguments, ..ServerOptions::default() };
+        self.replace_program()?;
+        let program = Some(self.directory.with_extension("program"));
+        let options = ServerOptions { arguments, program, ..ServerOptions::default() };
         self.server = Some(Server::start_noted(&self.directory, &options, started)?);
         Ok(())
     }

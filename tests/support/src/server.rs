@@ -1,7 +1,7 @@
 //! A server process.
 
 use std::ffi::OsStr;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::time::{Duration, Instant};
 
@@ -36,6 +36,8 @@ pub struct ServerOptions {
     pub environment: Vec<(String, String)>,
     /// Whether to enable HTTP.
     pub http: bool,
+    /// Another path of the program.
+    pub program: Option<PathBuf>,
 }
 
 /// A running server, which is killed when dropped.
@@ -84,10 +86,7 @@ impl Server {
         arguments.extend(["--cluster-port", &port, "--cluster-secret", SECRET].map(str::to_owned));
         let options = ServerOptions { arguments, ..options.clone() };
         let server = Self::start_noted(directory, &options, |_| {})?;
-        // A server keeps the port of its first start.
-        let address = std::fs::read_to_string(directory.join("cluster/address"));
-        let address = address.map_err(while_doing("read the server's address"))?;
-        Ok((server, address.trim().to_owned()))
+        Ok((server, format!("127.0.0.1:{port}")))
     }
 
     /// Starts a proxy of the cluster with a server at one of the addresses.
@@ -132,7 +131,7 @@ impl Server {
         let log = NamedTempFile::new().map_err(while_doing("create the server's log"))?;
         let output = log.reopen().map_err(while_doing("open the server's log"))?;
         let errors = output.try_clone().map_err(while_doing("share the server's log"))?;
-        let child = Command::new(server_binary())
+        let child = Command::new(options.program.clone().unwrap_or_else(|| server_binary().into()))
             .args(command)
             .args(["--bind", "127.0.0.1", "--driver-port", &port.to_string()])
             .args(http)

@@ -288,6 +288,9 @@ impl Backend for MemberBackend {
                     "no quorum"
                 });
             }
+            if self.mesh.foreign_member().is_some_and(|peer| peer.is_credible) && self.mesh.is_alone() {
+                return Err("another cluster takes this server for its member");
+            }
             let confirmed = async {
                 match self.leading() {
                     Some(_) => drop(self.mesh.read_index().await),

@@ -1,13 +1,12 @@
 //! Why a server of a cluster ends.
 
+use photondb_catalog::CatalogError;
 use photondb_mesh::ClusterError;
 use photondb_replica::ReplicaError;
 use photondb_server::ServerError;
 use photondb_server::database::OpenError;
 use photondb_storage::StorageError;
 use thiserror::Error;
-
-const REMOVED: &str = "this server was removed from the cluster. To let it join again, start it with --join and a new data directory";
 
 /// Why a server of a cluster cannot run.
 #[derive(Debug, Error)]
@@ -27,12 +26,6 @@ pub enum MemberError {
     Alone(String),
 }
 
-impl MemberError {
-    pub(crate) fn removed() -> Self {
-        Self::Cluster(REMOVED.to_owned())
-    }
-}
-
 impl From<ClusterError> for MemberError {
     fn from(error: ClusterError) -> Self {
         Self::Cluster(error.to_string())
@@ -42,6 +35,12 @@ impl From<ClusterError> for MemberError {
 impl From<ReplicaError> for MemberError {
     fn from(error: ReplicaError) -> Self {
         Self::Cluster(error.to_string())
+    }
+}
+
+impl From<CatalogError> for MemberError {
+    fn from(error: CatalogError) -> Self {
+        Self::Open(error.into())
     }
 }
 

@@ -4,8 +4,8 @@ use std::fs;
 use std::path::Path;
 
 use photondb_catalog::{store_first_level, stored_server};
-use photondb_mesh::{Authority, ClusterError, Credentials, Identity, MemberFiles, add};
-use photondb_replica::{Member, Replica};
+use photondb_mesh::{Authority, Credentials, Identity, MemberFiles, add, generated_name};
+use photondb_replica::{Member, Replica, assign_cluster_id};
 use photondb_server::database::{DatabaseOptions, OpenError, open_engine};
 use photondb_server::records::RECORDS;
 use photondb_storage::{Batch, ReservePolicy};
@@ -19,9 +19,8 @@ use crate::options::ClusterOptions;
 const JOINING: &str = "joining";
 
 fn member(id: Uuid, database: &DatabaseOptions, options: &ClusterOptions) -> Member {
-    let name = database.server_name.clone();
-    let name = name.unwrap_or_else(|| format!("server_{}", &id.simple().to_string()[..6]));
-    Member { id, name, address: format!("{}:{}", options.host, options.port) }
+    let name = database.server_name.clone().unwrap_or_else(|| generated_name(id));
+    Member { id, name, address: options.address.clone().unwrap_or_else(|| options.listening()) }
 }
 
 /// Founds a cluster, whose first server keeps its data.
@@ -48,7 +47,8 @@ pub(crate) fn found_cluster(
     engine.wait_durable(engine.append(forget)?)?;
     store_first_level(engine.as_ref()).map_err(OpenError::from)?;
     Replica::found(engine.as_ref(), open_log(directory)?.as_ref(), member)?;
-    let files = MemberFiles { number: 1, credentials, address, others: Vec::new() };
+    let cluster = Some(assign_cluster_id(engine.as_ref())?);
+    let files = MemberFiles { number: 1, credentials, address, others: Vec::new(), cluster };
     files.write(directory)?;
     Ok(files)
 }
@@ -75,12 +75,9 @@ pub(crate) fn join(
         }
     };
     let id = joining_id(directory)?;
-    let files = match add(&credentials, &options.join, &member(id, database, options), options.join_timeout) {
-        Err(
-            error @ (ClusterError::Unreachable { .. }
-            | ClusterError::NoLeader
-            | ClusterError::LeaderUnreachable { .. }),
-        ) => return Err(MemberError::Alone(error.to_string())),
+    let member = member(id, database, options);
+    let files = match add(&credentials, &options.join, &member, options.has_newcomer, options.join_timeout) {
+        Err(error) if error.is_temporary() => return Err(MemberError::Alone(error.to_string())),
         added => added?,
     };
     make_folder(&MemberFiles::folder(directory))?;

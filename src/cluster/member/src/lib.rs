@@ -17,6 +17,7 @@ mod backend;
 mod disk;
 mod error;
 mod followed_engine;
+mod former_member;
 mod joining;
 mod leading;
 mod lifecycle;
@@ -36,6 +37,7 @@ mod read_replica;
 mod registration;
 mod shard_network;
 mod standing;
+mod stored_facts;
 mod upgrade;
 
 use photondb_storage::TreeId;
@@ -43,6 +45,7 @@ use photondb_storage::TreeId;
 pub use error::{Ended, MemberError};
 pub use lifecycle::Serving;
 pub use member::Member;
+pub use minority::{given_up_shards, incomplete_tables_in};
 pub use options::{ClusterOptions, ProxyOptions};
 pub use proxy::Proxy;
 

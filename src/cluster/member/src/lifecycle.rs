@@ -25,6 +25,7 @@ use crate::backend::MemberBackend;
 use crate::disk::{DataCopy, OpenStorage, full, write_checkpoint};
 use crate::error::{Ended, MemberError};
 use crate::followed_engine::FollowedEngine;
+use crate::former_member::excluded;
 use crate::leading::{Leading, hand_over, open_term, prepare_handover, step_down};
 use crate::member::{Member, log_bytes_max};
 use crate::minority::{Minority, gather_for_repair};
@@ -35,6 +36,7 @@ use crate::read_replica::ReadReplica;
 use crate::registration::{reachable_at, settings};
 use crate::shard_network::open_sharding;
 use crate::standing::StandingMonitor;
+use crate::stored_facts::StoredFacts;
 use crate::upgrade::check_level;
 
 /// Interval at which the disk and the files of the member are checked.
@@ -82,8 +84,9 @@ pub(crate) struct RunningMember<'a> {
     /// Started when the read replica is open.
     server: Option<Server>,
     copy: DataCopy,
-    /// The addresses of the peers, as they are stored in the member's files.
-    stored_peers: Vec<String>,
+    stored_facts: StoredFacts,
+    /// Where to look for peers, besides their known addresses.
+    join: Vec<String>,
     tasks: JoinSet<()>,
     _sharding_threads: ShardingThreads,
 }
@@ -95,9 +98,12 @@ impl<'a> RunningMember<'a> {
         storage: &mut OpenStorage,
         serving: Serving<'a>,
     ) -> Result<Self, MemberError> {
-        let Member { files, directory, port, engine, log, options, auto_rebalance, started_ms, .. } = member;
+        let Member { files, directory, port, join, engine, log, options, auto_rebalance, started_ms, .. } =
+            member;
         let addresses = serving.addresses.to_vec();
-        let mesh = Mesh::open(MeshOptions { addresses, port, credentials: files.credentials })?;
+        let stored_facts = StoredFacts::new(&directory, &files);
+        let address = files.address.clone();
+        let mesh = Mesh::open(MeshOptions { addresses, port, address, credentials: files.credentials })?;
         let sharding = open_sharding(engine, &mesh)?;
         let engine = Arc::new(FollowedEngine::new(Arc::new(ShardedEngine(Arc::clone(&sharding)))));
         let replica = Arc::new(Replica::start(ReplicaOptions {
@@ -143,7 +149,8 @@ impl<'a> RunningMember<'a> {
             serving,
             context: None,
             server: None,
-            stored_peers: files.others,
+            stored_facts,
+            join,
             tasks,
             _sharding_threads: sharding_threads,
         })
@@ -169,7 +176,7 @@ impl<'a> RunningMember<'a> {
     async fn serve(&mut self) -> Result<Ended, MemberError> {
         let mesh = Arc::clone(&self.mesh);
         let mut roles = mesh.roles();
-        let mut removed = pin!(mesh.until_removed());
+        let mut exclusion = pin!(mesh.until_excluded(self.join.clone()));
         let mut upkeep = interval(UPKEEP_PERIOD);
         loop {
             let role = *roles.borrow_and_update();
@@ -188,10 +195,7 @@ impl<'a> RunningMember<'a> {
                 () = self.serving.reload.notified() => self.server.iter().for_each(Server::reload_certificates),
                 () = &mut self.serving.stop => return Ok(Ended::Stopped),
                 () = mesh.until_failed() => return Err(self.failure()),
-                () = &mut removed => {
-                    MemberFiles::set_removed(&self.directory)?;
-                    return Err(MemberError::removed());
-                }
+                exclusion = &mut exclusion => return Err(excluded(&self.directory, exclusion)),
                 is_complete = self.copy.next_event(&mesh, &self.backend.standing) => if is_complete {
                     return Ok(Ended::Behind);
                 },
@@ -291,7 +295,7 @@ impl<'a> RunningMember<'a> {
         let peers = Arc::clone(&self.backend.peers);
         // A query may be repairing this server, which changes the same files.
         let Some(mut is_copying) = peers.minority.try_hold() else { return Ok(None) };
-        self.store_peers();
+        self.stored_facts.update(&self.mesh);
         if matches!(MemberFiles::requested_repair(&self.directory), Ok(Some(_))) {
             return Ok(Some(Ended::Repair));
         }
@@ -299,19 +303,6 @@ impl<'a> RunningMember<'a> {
         let ended = self.copy.begin_if_requested(&self.sharding, !peers.minority.is_repaired())?;
         *is_copying = self.copy.is_running();
         Ok(ended)
-    }
-
-    /// Stores the addresses from which data can be copied, if they have changed.
-    fn store_peers(&mut self) {
-        let status = self.replica.status();
-        let peers = status.members.by_number.iter().filter(|(number, _)| **number != status.own);
-        let addresses: Vec<String> = peers.map(|(_, (member, _))| member.address.clone()).collect();
-        if addresses != self.stored_peers {
-            if let Err(error) = MemberFiles::note_others(&self.directory, &addresses) {
-                tracing::warn!(%error, "the addresses of other servers cannot be stored");
-            }
-            self.stored_peers = addresses;
-        }
     }
 
     async fn shut_down(&mut self) {

@@ -4,19 +4,20 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use photondb_base::{Clock, SystemClock};
+use photondb_catalog::incomplete_tables;
 use photondb_mesh::{MemberFiles, begin_repair, copy_data, use_copy};
-use photondb_replica::upgrade_log;
+use photondb_replica::{is_removed, upgrade_log};
 use photondb_server::BoxFuture;
 use photondb_server::database::{DatabaseOptions, Place, memory_bytes, open_engine};
-use photondb_storage::stub::STUB_RANGES;
-use photondb_storage::{
-    DiskEngine, Engine, KeyRange, OpenOptions, RealDisk, ReservePolicy, create_directory,
-};
+use photondb_storage::{DiskEngine, Engine, OpenOptions, RealDisk, ReservePolicy, create_directory};
+use tokio::task::spawn_blocking;
 
 use crate::disk::{OpenStorage, accept_copy};
 use crate::error::{Ended, MemberError};
+use crate::former_member::retire;
 use crate::joining::{found_cluster, join};
 use crate::lifecycle::{RunningMember, Serving};
+use crate::minority::given_up_shards;
 use crate::options::{ClusterOptions, shared_credentials};
 use crate::upgrade::check_level;
 
@@ -32,6 +33,8 @@ pub struct Member {
     pub(crate) directory: PathBuf,
     /// The port for peers.
     pub(crate) port: u16,
+    /// Where to look for peers, besides their known addresses.
+    pub(crate) join: Vec<String>,
     pub(crate) engine: Arc<dyn Engine>,
     pub(crate) log: Arc<dyn Engine>,
     pub(crate) options: DatabaseOptions,
@@ -66,12 +69,9 @@ impl Member {
             files.credentials = provided;
             files.write(directory)?;
         }
-        let check_removed = || match MemberFiles::is_removed(directory) {
-            true => Err(MemberError::removed()),
-            false => Ok(()),
-        };
-        if MemberFiles::requested_repair(directory)?.is_none() {
-            check_removed()?;
+        let retire = || Err(retire(directory, database, &options.join));
+        if MemberFiles::is_removed(directory) && MemberFiles::requested_repair(directory)?.is_none() {
+            return retire();
         }
         if MemberFiles::needs_copy(directory) {
             copy_data(directory, &files)?;
@@ -80,24 +80,21 @@ impl Member {
         use_copy(directory, |copy| accept_copy(copy, directory))?;
         let (engine, log) = (open_engine(database, ReservePolicy::Report)?, open_log(directory)?);
         check_level(engine.as_ref())?;
-        let has_stubs = engine.snapshot().count(STUB_RANGES, &KeyRange::all())? > 0;
-        if has_stubs && files.must_gather(directory)? {
-            tracing::info!(
-                "before the repair, this server looks for other survivors and copies their shards"
-            );
-        } else if let Some(repair) = begin_repair(directory, &files)? {
-            repair.run(&engine, log.as_ref())?;
-            files.finish_repair(directory, repair)?;
-            tracing::warn!("the cluster was repaired: this server is its only member");
+        repair_if_requested(directory, &mut files, &engine, log.as_ref())?;
+        if is_removed(engine.as_ref(), files.number)? {
+            MemberFiles::set_removed(directory)?;
         }
-        check_removed()?;
-        // Keep the port that the other servers know.
-        let port = files.address.rsplit(':').next().and_then(|port| port.parse().ok());
+        if MemberFiles::is_removed(directory) {
+            drop(engine);
+            return retire();
+        }
+        let port = apply_address(directory, &mut files, options)?;
         Ok(Self {
             is_new: !had_files && files.others.is_empty(),
             files,
             directory: directory.clone(),
-            port: port.unwrap_or(options.port),
+            port,
+            join: options.join.clone(),
             engine,
             log,
             options: database.clone(),
@@ -110,11 +107,71 @@ impl Member {
     pub fn serve(self, serving: Serving<'_>) -> BoxFuture<'_, Result<Ended, MemberError>> {
         Box::pin(async move {
             let mut storage = OpenStorage::new(&self.engine, &self.log);
+            let (directory, database, join) =
+                (self.directory.clone(), self.options.clone(), self.join.clone());
+            let was_leaving = MemberFiles::is_leaving_abandoned(&directory);
             let ended = async { RunningMember::start(self, &mut storage, serving)?.run().await }.await;
             storage.close().await;
-            ended
+            if ended.is_ok() || !MemberFiles::is_removed(&directory) {
+                return ended;
+            }
+            let (has_left, joins) = (MemberFiles::has_left(&directory), !join.is_empty());
+            let retired = spawn_blocking(move || retire(&directory, &database, &join)).await;
+            match has_left {
+                // It has left before this start, which asks it to join again.
+                true if was_leaving && joins => Ok(Ended::Behind),
+                true => {
+                    tracing::info!("this server has left the cluster");
+                    Ok(Ended::Stopped)
+                }
+                false => retired.map_or(ended, Err),
+            }
         })
     }
+}
+
+/// Carries out a repair that a command has requested, unless it would give up shards without permission.
+fn repair_if_requested(
+    directory: &Path,
+    files: &mut MemberFiles,
+    engine: &Arc<dyn Engine>,
+    log: &dyn Engine,
+) -> Result<(), MemberError> {
+    if MemberFiles::requested_repair(directory)?.is_none() {
+        return Ok(());
+    }
+    let incomplete = incomplete_tables(engine.snapshot().as_ref())?;
+    if !incomplete.is_empty() && files.must_gather(directory)? {
+        tracing::info!("before the repair, this server looks for other survivors and copies their shards");
+    } else if !incomplete.is_empty() && !MemberFiles::may_give_up_shards(directory) {
+        let names: Vec<String> = incomplete.into_iter().map(|table| table.name).collect();
+        tracing::error!("the repair was cancelled, because {}", given_up_shards(&names, "--give-up-shards"));
+        MemberFiles::forget_repair(directory)?;
+    } else if let Some(repair) = begin_repair(directory, files)? {
+        repair.run(engine, log)?;
+        files.finish_repair(directory, repair)?;
+        tracing::warn!("the cluster was repaired: this server is its only member");
+    }
+    Ok(())
+}
+
+/// Stores the address that the options announce. Returns the port to listen on.
+fn apply_address(
+    directory: &Path,
+    files: &mut MemberFiles,
+    options: &ClusterOptions,
+) -> Result<u16, MemberError> {
+    let Some(address) = &options.address else {
+        let last = MemberFiles::listening(directory).unwrap_or_else(|| files.address.clone());
+        return Ok(last.rsplit(':').next().and_then(|port| port.parse().ok()).unwrap_or(options.port));
+    };
+    if *address != files.address {
+        tracing::info!(old = files.address, new = address, "this server announces a new address");
+        files.address.clone_from(address);
+        files.write(directory)?;
+    }
+    MemberFiles::set_listening(directory, &options.listening())?;
+    Ok(options.port)
 }
 
 pub(crate) fn make_folder(folder: &Path) -> Result<(), MemberError> {

@@ -1,17 +1,18 @@
 //! A server whose cluster has lost its majority. It describes the cluster as it sees it, and an administrator can make
 //! it the only member with the query `reconfigure({emergencyRepair})`.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::thread;
 use std::time::{Duration, Instant};
 
 use parking_lot::{Mutex, MutexGuard};
-use photondb_catalog::{Catalog, ClusterMember, ServerId};
+use photondb_catalog::{Catalog, ClusterMember, ServerId, incomplete_tables};
 use photondb_mesh::{MemberFiles, repair_running};
 use photondb_replica::{Replica, Role, Status};
 use photondb_sharding::Sharding;
+use photondb_storage::{DiskEngine, Engine, OpenOptions, RealDisk};
 use tokio::sync::watch;
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
@@ -100,9 +101,22 @@ impl Minority {
         self.is_copying.try_lock()
     }
 
+    /// The tables of which a repair would give up documents. Blocks.
+    pub(crate) fn incomplete_tables(&self) -> Result<Vec<String>, String> {
+        let mut names = Vec::new();
+        for table in
+            incomplete_tables(self.replica.engine().snapshot().as_ref()).map_err(|error| error.to_string())?
+        {
+            if self.sharding.lacks_documents(table.tree).map_err(|error| error.to_string())? {
+                names.push(table.name);
+            }
+        }
+        Ok(names)
+    }
+
     /// Makes this server the only member, unless there is a leader again. Blocks for some seconds. The error says why
     /// that is refused or has failed.
-    pub(crate) fn repair(&self) -> Result<(), String> {
+    pub(crate) fn repair(&self, may_give_up_shards: bool) -> Result<(), String> {
         let is_copying = self.is_copying.lock();
         if has_no_leader(&self.replica.status()) {
             if *is_copying {
@@ -112,6 +126,10 @@ impl Minority {
             // Calls of other servers need a thread without a runtime.
             let repairing = || {
                 gather(&self.sharding)?;
+                let incomplete = if may_give_up_shards { Vec::new() } else { self.incomplete_tables()? };
+                if !incomplete.is_empty() {
+                    return Err(given_up_shards(&incomplete, "`unsafe_rollback_or_erase`"));
+                }
                 repair_running(&self.directory, &self.replica).map_err(|error| error.to_string())
             };
             let repaired = thread::scope(|scope| scope.spawn(repairing).join());
@@ -128,6 +146,23 @@ impl Minority {
     pub(crate) fn is_repaired(&self) -> bool {
         self.is_repaired.load(Ordering::Acquire) && self.replica.status().members.by_number.len() == 1
     }
+}
+
+/// Why a repair that would give up documents of some tables is refused. `permission` is what allows it.
+pub fn given_up_shards(tables: &[String], permission: &str) -> String {
+    format!(
+        "it would give up shards of `{}`, which only servers have that cannot be reached. Start these servers. If they are lost for good, repeat the repair with {permission}",
+        tables.join("`, `")
+    )
+}
+
+/// The tables of which the directory of a stopped server lacks documents.
+pub fn incomplete_tables_in(directory: &Path) -> Result<Vec<String>, MemberError> {
+    // Incremental backups may need the whole log.
+    let options =
+        OpenOptions { log_keep_bytes: u64::MAX, ..OpenOptions::new(RealDisk::open_to_check(directory)?) };
+    let tables = incomplete_tables(DiskEngine::open(options)?.snapshot().as_ref())?;
+    Ok(tables.into_iter().map(|table| table.name).collect())
 }
 
 /// Copies the shards of other survivors, because they stop after the repair.

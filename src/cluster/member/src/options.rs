@@ -18,7 +18,7 @@ pub struct ClusterOptions {
     /// The host name or address at which the other servers reach this one.
     pub host: String,
     /// Host and port of servers of the cluster to join. If there are none, a server with a new directory
-    /// founds a cluster. Servers that already belong to a cluster ignore them.
+    /// founds a cluster. A member also looks there for peers that have moved, and ends if it only finds another cluster.
     pub join: Vec<String>,
     /// The token of a member, with which this server may join.
     pub token: Option<String>,
@@ -31,6 +31,10 @@ pub struct ClusterOptions {
     /// Whether this server, while it leads, keeps the shards of each table at similar sizes, and their replicas evenly on
     /// all servers with the same tags.
     pub auto_rebalance: bool,
+    /// See [`ClusterOptions::with_address`].
+    pub(crate) address: Option<String>,
+    /// See [`ClusterOptions::with_newcomer`].
+    pub(crate) has_newcomer: bool,
 }
 
 impl ClusterOptions {
@@ -46,7 +50,28 @@ impl ClusterOptions {
             certificate: None,
             join_timeout,
             auto_rebalance: false,
+            address: None,
+            has_newcomer: false,
         }
+    }
+
+    /// Announces `host:port` to the other servers, and listens on `port`, even if the directory was used with others
+    /// before. Otherwise, a member keeps the address and the port of its last start.
+    #[must_use]
+    pub fn with_address(self, address: impl Into<String>) -> Self {
+        Self { address: Some(address.into()), ..self }
+    }
+
+    /// Says that the port answers while the server joins, so that the leader can check the address.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_newcomer(self) -> Self {
+        Self { has_newcomer: true, ..self }
+    }
+
+    /// The host and the port of these options.
+    pub(crate) fn listening(&self) -> String {
+        format!("{}:{}", self.host, self.port)
     }
 
     /// The certificate with which a new server can reach others without a token, if the options provide one.

@@ -68,6 +68,10 @@ impl Host for PeerHost {
         !(self.backend.standing.has_caught_up() && sharding.is_complete().unwrap_or_default())
     }
 
+    fn incomplete_tables(&self) -> Result<Vec<String>, String> {
+        self.backend.peers.minority.incomplete_tables()
+    }
+
     fn evacuate(&self, server: Uuid) -> Evacuation {
         self.backend.peers.evacuate(server)
     }

@@ -1,6 +1,7 @@
 //! Watches the peers of a member, and keeps the catalog's list of servers current while it leads.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::mpsc::RecvTimeoutError;
 use std::sync::{Arc, mpsc};
@@ -15,9 +16,10 @@ use photondb_catalog::{
 use photondb_datum::Datum;
 use photondb_gateway::ServerInfo;
 use photondb_mesh::{Evacuation, Mesh};
-use photondb_replica::{Member, Replica, Role, Status};
+use photondb_replica::{Member, Replica, Role, Status, assign_cluster_id};
 use photondb_server::database::{CacheSize, OpenDatabase};
 use photondb_server::{BackfillJob, Peers, ReplicaProgress, ShardState, SystemCatalog};
+use photondb_storage::Engine;
 use tokio::runtime::Handle;
 use tokio::task::{AbortHandle, JoinSet, spawn_blocking};
 use tokio::time::interval;
@@ -56,6 +58,7 @@ pub(crate) struct PeerMonitor {
 #[derive(Clone)]
 struct Leading {
     catalog: Arc<Catalog>,
+    engine: Arc<dyn Engine>,
     tables: Arc<SystemCatalog>,
     since: Instant,
     trial: Arc<Trial>,
@@ -181,7 +184,7 @@ impl PeerMonitor {
     fn check(&self) {
         self.resize_cache();
         self.minority.check(&self.reached());
-        let Some(Leading { catalog, trial, .. }) = self.leading.lock().clone() else { return };
+        let Some(Leading { catalog, engine, trial, .. }) = self.leading.lock().clone() else { return };
         register(&catalog, &self.own);
         let status = self.update_members(&catalog);
         let state = catalog.state();
@@ -195,10 +198,17 @@ impl PeerMonitor {
         }
         trial.check(&catalog);
         self.placement.maintain(&catalog);
+        if self.mesh.cluster_id().is_none() {
+            // An earlier version has founded the cluster. If this fails, the next check or the next leader tries again.
+            drop(assign_cluster_id(engine.as_ref()));
+        }
         for (number, (member, _)) in &status.members.by_number {
-            let server = state.server_by_id(id(member)).filter(|server| server.name.as_str() != member.name);
-            if let Some(server) = server {
-                self.replica.rename(*number, server.name.to_string());
+            let name =
+                state.server_by_id(id(member)).map_or(member.name.as_str(), |server| server.name.as_str());
+            let address =
+                self.mesh.announced_address(&status, *number).unwrap_or_else(|| member.address.clone());
+            if name != member.name || address != member.address {
+                self.replica.update(*number, Member { id: member.id, name: name.to_owned(), address });
             }
         }
     }
@@ -258,6 +268,7 @@ impl PeerMonitor {
     pub(crate) fn lead(&self, database: Option<&OpenDatabase>) {
         let leading = database.map(|database| Leading {
             catalog: Arc::clone(&database.catalog),
+            engine: Arc::clone(&database.engine),
             tables: Arc::clone(&database.system_tables),
             since: Instant::now(),
             trial: Arc::default(),
@@ -424,8 +435,12 @@ impl Peers for PeerMonitor {
         self.ask_all(&PeerRequest::ForgetSlowQuery(id));
     }
 
-    fn repair(&self) -> Result<(), String> {
-        self.minority.repair()
+    fn repair(&self, may_give_up_shards: bool) -> Result<(), String> {
+        self.minority.repair(may_give_up_shards)
+    }
+
+    fn foreign_member(&self) -> Option<IpAddr> {
+        self.mesh.foreign_member().map(|member| member.ip)
     }
 
     fn is_repaired(&self) -> bool {

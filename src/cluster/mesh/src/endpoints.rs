@@ -3,15 +3,16 @@
 use std::collections::HashMap;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::{Duration, SystemTime};
 
 use hmac::{Hmac, KeyInit, Mac};
 use parking_lot::Mutex;
 use quinn::crypto::{CryptoError, HmacKey};
 use quinn::{
-    AckFrequencyConfig, ClientConfig, Connection, ConnectionId, ConnectionIdGenerator, Endpoint,
-    EndpointConfig, MtuDiscoveryConfig, RecvStream, SendStream, TransportConfig, VarInt, default_runtime,
+    AckFrequencyConfig, ClientConfig, Connection, ConnectionError, ConnectionId, ConnectionIdGenerator,
+    Endpoint, EndpointConfig, MtuDiscoveryConfig, RecvStream, SendStream, TransportConfig, VarInt,
+    default_runtime,
 };
 use rustix::net::sockopt::set_socket_recv_buffer_size;
 use sha2::Sha256;
@@ -23,6 +24,7 @@ use uuid::Uuid;
 use crate::certificates::NAME;
 use crate::credentials::{Credentials, Keys, Renewed};
 use crate::error::ClusterError;
+use crate::mesh::Mesh;
 use crate::peer_role::{PeerRole, RoleReader};
 use crate::stream_limit::STREAMS_AT_FIRST;
 
@@ -56,6 +58,20 @@ const RECEIVE_BUFFER_BYTES: usize = 4 * 1024 * 1024;
 const PACKET_BYTES_MAX: u16 = 6500;
 /// Size of the connection ids that a server chooses.
 const CONNECTION_ID_BYTES: usize = 8;
+
+/// The name by which a member addresses its peers. It reveals the purpose of a connection even if the handshake fails.
+pub(crate) const PEER_NAME: &str = "peer.photondb-cluster";
+
+/// Whether a handshake has failed because one side does not accept the certificate of the other.
+pub(crate) fn is_about_certificates(error: &ConnectionError) -> bool {
+    let code = match error {
+        ConnectionError::TransportError(error) => error.code,
+        ConnectionError::ConnectionClosed(close) => close.error_code,
+        _ => return false,
+    };
+    // QUIC reserves these for the alerts of TLS (RFC 9000, section 20.1).
+    (0x100..0x200).contains(&u64::from(code))
+}
 
 /// Listens on all addresses. Port 0 selects a free one, which is also returned.
 pub(crate) fn listen(
@@ -198,6 +214,8 @@ pub(crate) struct Dialer {
     connect_timeout: Duration,
     /// The last connection to each address, which further streams reuse.
     open: Arc<Mutex<HashMap<String, Connection>>>,
+    /// The member that introduces itself on each connection. Commands and proxies have none.
+    member: Option<Weak<Mesh>>,
 }
 
 impl Dialer {
@@ -212,7 +230,15 @@ impl Dialer {
             .map_err(|source| ClusterError::Listen { address: any.to_string(), source })?;
         let ipv6 = endpoint(Ipv6Addr::UNSPECIFIED.into()).ok();
         let roles = Arc::new(RoleReader::new(credentials)?);
-        Ok(Self { config, roles, ipv4, ipv6, connect_timeout: CONNECT_TIMEOUT, open: Arc::default() })
+        Ok(Self {
+            config,
+            roles,
+            ipv4,
+            ipv6,
+            connect_timeout: CONNECT_TIMEOUT,
+            open: Arc::default(),
+            member: None,
+        })
     }
 
     /// For the connections of a running server to others.
@@ -225,28 +251,56 @@ impl Dialer {
         tokio::join!(close(std::slice::from_ref(&self.ipv4)), close(self.ipv6.as_slice()));
     }
 
-    /// Connects to `host:port`.
+    /// For a member, which only connects to its peers.
+    pub(crate) fn introducing(self, member: Weak<Mesh>) -> Self {
+        Self { member: Some(member), ..self }
+    }
+
+    /// For connections to servers that need not be peers.
+    pub(crate) fn anonymous(&self) -> Self {
+        Self { member: None, open: Arc::default(), ..self.clone() }
+    }
+
+    /// Connects to `host:port`. A member makes sure that it has reached the right peer.
     pub(crate) async fn connect(&self, address: &str) -> Result<Connection, ClusterError> {
-        let fail = |reason: String| ClusterError::unreachable(address, reason);
-        let found = lookup_host(address).await.map_err(|error| fail(error.to_string()))?;
-        let mut reason = "the name has no address".to_owned();
+        let connection = self.connect_quic(address).await?;
+        if let Some(member) = &self.member {
+            let member =
+                member.upgrade().ok_or_else(|| ClusterError::unreachable(address, "this server stops"))?;
+            let introduced = member.introduce(&connection, Some(address)).await;
+            introduced.map_err(|mismatch| ClusterError::unreachable(address, mismatch))?;
+        }
+        Ok(connection)
+    }
+
+    /// Connects to `host:port` without an introduction.
+    pub(crate) async fn connect_quic(&self, address: &str) -> Result<Connection, ClusterError> {
+        let fail = |reason: &dyn ToString| ClusterError::unreachable(address, reason.to_string());
+        let found = lookup_host(address).await.map_err(|error| fail(&error))?;
+        let name = if self.member.is_some() { PEER_NAME } else { NAME };
+        let mut problem = fail(&"the name has no address");
         for target in found {
             let endpoint = if target.is_ipv4() { Some(&self.ipv4) } else { self.ipv6.as_ref() };
             let Some(endpoint) = endpoint else { continue };
-            let connecting = endpoint.connect_with(self.config.current(), target, NAME);
-            match connecting.map(|connecting| timeout(self.connect_timeout, connecting)) {
-                Ok(connecting) => match connecting.await {
+            problem = match endpoint.connect_with(self.config.current(), target, name) {
+                Ok(connecting) => match timeout(self.connect_timeout, connecting).await {
                     Ok(Ok(connection)) => match self.roles.peer_role(&connection) {
                         PeerRole::Member => return Ok(connection),
-                        PeerRole::Proxy => reason = "it has the certificate of a proxy".to_owned(),
+                        PeerRole::Proxy => fail(&"it has the certificate of a proxy"),
                     },
-                    Ok(Err(error)) => reason = error.to_string(),
-                    Err(_) => reason = "no answer".to_owned(),
+                    Ok(Err(error)) if is_about_certificates(&error) => {
+                        return Err(ClusterError::Untrusted {
+                            address: address.to_owned(),
+                            reason: error.to_string(),
+                        });
+                    }
+                    Ok(Err(error)) => fail(&error),
+                    Err(_) => fail(&"no answer"),
                 },
-                Err(error) => reason = error.to_string(),
-            }
+                Err(error) => fail(&error),
+            };
         }
-        Err(fail(reason))
+        Err(problem)
     }
 
     /// Connects as soon as the server can be reached, or gives up after a while. A single attempt repeats its
@@ -319,7 +373,6 @@ impl Dialer {
 mod tests {
     use std::time::Instant;
 
-    use quinn::ConnectionError;
     use tokio::io::AsyncReadExt;
     use tokio::runtime::Runtime;
     use tokio::time::sleep;

@@ -59,6 +59,16 @@ pub enum ClusterError {
         /// The cause.
         reason: String,
     },
+    /// Another server has a certificate of another authority, or refuses that of this one.
+    #[error(
+        "cannot reach the server at {address}: {reason}. It belongs to another cluster, or the token, secret or certificate is wrong or has expired"
+    )]
+    Untrusted {
+        /// Its address.
+        address: String,
+        /// The cause.
+        reason: String,
+    },
     /// A call failed.
     #[error("{}", describe_call(.0))]
     Call(#[from] capnp::Error),
@@ -90,6 +100,18 @@ pub enum ClusterError {
 }
 
 impl ClusterError {
+    /// Whether a later attempt may succeed, when other servers have started or elected a leader.
+    pub fn is_temporary(&self) -> bool {
+        match self {
+            Self::Unreachable { .. }
+            | Self::Untrusted { .. }
+            | Self::NoLeader
+            | Self::LeaderUnreachable { .. } => true,
+            Self::Call(error) => error.kind == capnp::ErrorKind::Overloaded,
+            _ => false,
+        }
+    }
+
     pub(crate) fn unreachable(address: &str, reason: impl ToString) -> Self {
         Self::Unreachable { address: address.to_owned(), reason: reason.to_string() }
     }
@@ -102,7 +124,9 @@ impl ClusterError {
 /// Only the reason, if a call was refused.
 fn describe_call(error: &capnp::Error) -> String {
     match error.kind {
-        capnp::ErrorKind::Failed => error.extra.trim_start_matches("remote exception: ").to_owned(),
+        capnp::ErrorKind::Failed | capnp::ErrorKind::Overloaded => {
+            error.extra.trim_start_matches("remote exception: ").to_owned()
+        }
         _ => error.to_string(),
     }
 }

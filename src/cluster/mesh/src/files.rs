@@ -6,12 +6,15 @@ use std::os::unix::fs::{MetadataExt, OpenOptionsExt, fchown};
 use std::path::{Path, PathBuf};
 
 use photondb_replica::Repair;
+use uuid::Uuid;
 
 use crate::certificates::{Authority, Identity};
 use crate::credentials::{ClusterCertificate, Credentials};
 use crate::error::ClusterError;
+use crate::greeting::optional_id;
 
 /// What a member stores besides the replicated data.
+#[derive(Clone)]
 pub struct MemberFiles {
     /// The number of the server.
     pub number: u64,
@@ -21,6 +24,8 @@ pub struct MemberFiles {
     pub address: String,
     /// The addresses of other servers, to copy the data from.
     pub others: Vec<String>,
+    /// The id of its cluster, if it is known.
+    pub cluster: Option<Uuid>,
 }
 
 const NUMBER: &str = "member";
@@ -30,6 +35,13 @@ const AUTHORITY: &str = "authority-key";
 const PROVIDED: &str = "certificate-files";
 const ADDRESS: &str = "address";
 const OTHERS: &str = "servers";
+const CLUSTER_ID: &str = "id";
+/// The host and the port that the options for listening gave at the last start. They can differ from the announced address.
+const LISTENING: &str = "listening";
+/// Exists from the request to leave the cluster until that has happened or was given up. The command keeps it locked.
+const LEAVING: &str = "leaving";
+/// Exists if the requested repair may give up shards.
+const GIVE_UP_SHARDS: &str = "give-up-shards";
 /// Exists while the data has to be copied.
 const INCOMPLETE: &str = "copy-needed";
 /// Exists after the server has left the cluster.
@@ -87,6 +99,7 @@ impl MemberFiles {
             credentials,
             address: read(ADDRESS)?.trim().to_owned(),
             others: read(OTHERS)?.split_whitespace().map(str::to_owned).collect(),
+            cluster: read(CLUSTER_ID).ok().and_then(|id| id.trim().parse().ok()),
         }))
     }
 
@@ -113,6 +126,7 @@ impl MemberFiles {
         let files = [
             (ADDRESS, self.address.clone()),
             (OTHERS, self.others.join("\n")),
+            (CLUSTER_ID, optional_id(self.cluster)),
             credentials,
             (NUMBER, self.number.to_string()),
         ];
@@ -143,7 +157,42 @@ impl MemberFiles {
 
     /// Whether the server has left its cluster, whose other servers have all of its data.
     pub fn has_left(directory: &Path) -> bool {
-        Self::folder(directory).join(LEFT).exists()
+        let has = |name| Self::folder(directory).join(name).exists();
+        has(LEFT) || (has(LEAVING) && has(REMOVED))
+    }
+
+    /// Records that the server is about to leave, so that it does not take its removal for a failure. The request counts as
+    /// abandoned when the result is dropped.
+    pub fn begin_leaving(directory: &Path) -> Result<File, ClusterError> {
+        let path = Self::folder(directory).join(LEAVING);
+        write(&path, "")?;
+        let file = File::open(&path).map_err(|source| ClusterError::File { path, source })?;
+        // Not all file systems have locks.
+        drop(file.lock_shared());
+        Ok(file)
+    }
+
+    /// Whether the server was asked to leave by a command that has ended.
+    pub fn is_leaving_abandoned(directory: &Path) -> bool {
+        File::open(Self::folder(directory).join(LEAVING)).is_ok_and(|file| file.try_lock().is_ok())
+    }
+
+    /// Records that the server stays.
+    pub fn cancel_leaving(directory: &Path) -> Result<(), ClusterError> {
+        delete(Self::folder(directory).join(LEAVING))
+    }
+
+    /// The host and the port that the options for listening gave at the last start.
+    pub fn listening(directory: &Path) -> Option<String> {
+        fs::read_to_string(Self::folder(directory).join(LISTENING)).ok().map(|text| text.trim().to_owned())
+    }
+
+    /// Records them, unless they are the same.
+    pub fn set_listening(directory: &Path, address: &str) -> Result<(), ClusterError> {
+        match Self::listening(directory).as_deref() == Some(address) {
+            true => Ok(()),
+            false => write(&Self::folder(directory).join(LISTENING), address),
+        }
     }
 
     /// Records that the server has left its cluster.
@@ -163,8 +212,15 @@ impl MemberFiles {
     }
 
     /// Asks the server of a directory to carry out a repair.
-    pub fn request_repair(directory: &Path, repair: &Repair) -> Result<(), ClusterError> {
+    pub fn request_repair(
+        directory: &Path,
+        repair: &Repair,
+        may_give_up_shards: bool,
+    ) -> Result<(), ClusterError> {
         Self::forget_repair(directory)?;
+        if may_give_up_shards {
+            write(&Self::folder(directory).join(GIVE_UP_SHARDS), "")?;
+        }
         let Repair { old_number, new_number, address } = repair;
         write(&Self::folder(directory).join(REPAIR), &format!("{old_number} {new_number} {address}"))
     }
@@ -189,6 +245,10 @@ impl MemberFiles {
 
     /// Stores the number and the address of a server whose data is repaired, and removes the request.
     pub fn finish_repair(&mut self, directory: &Path, repair: Repair) -> Result<(), ClusterError> {
+        if repair.address != self.address {
+            delete(Self::folder(directory).join(LISTENING))?;
+        }
+        Self::cancel_leaving(directory)?;
         (self.number, self.address, self.others) = (repair.new_number, repair.address, Vec::new());
         self.write(directory)?;
         delete(Self::folder(directory).join(REMOVED))?;
@@ -209,6 +269,11 @@ impl MemberFiles {
         write(&Self::folder(directory).join(GATHERED), "")
     }
 
+    /// Whether the requested repair has to be carried out even if the server lacks documents.
+    pub fn may_give_up_shards(directory: &Path) -> bool {
+        Self::is_repairing(directory) || Self::folder(directory).join(GIVE_UP_SHARDS).exists()
+    }
+
     pub(crate) fn is_repairing(directory: &Path) -> bool {
         Self::folder(directory).join(REPAIRING).exists()
     }
@@ -219,7 +284,7 @@ impl MemberFiles {
 
     /// Removes the request for a repair.
     pub fn forget_repair(directory: &Path) -> Result<(), ClusterError> {
-        [REPAIR, REPAIRING, GATHERED]
+        [REPAIR, REPAIRING, GATHERED, GIVE_UP_SHARDS]
             .into_iter()
             .try_for_each(|name| delete(Self::folder(directory).join(name)))
     }
@@ -239,6 +304,11 @@ impl MemberFiles {
             fs::remove_dir_all(&folder)
         };
         remove().map_err(|source| ClusterError::File { path: folder.clone(), source })
+    }
+
+    /// Stores the id of the cluster.
+    pub fn note_cluster(directory: &Path, id: Uuid) -> Result<(), ClusterError> {
+        write(&Self::folder(directory).join(CLUSTER_ID), &id.to_string())
     }
 
     /// Stores the addresses of other servers.
@@ -284,8 +354,13 @@ mod tests {
         assert!(MemberFiles::read(directory.path()).expect("readable").is_none());
         let credentials = Authority::create().and_then(Authority::into_credentials).expect("a member");
         let others = vec!["a:1".to_owned(), "b:2".to_owned()];
-        let files =
-            MemberFiles { number: 3, credentials: credentials.clone(), address: "d:4".to_owned(), others };
+        let files = MemberFiles {
+            number: 3,
+            credentials: credentials.clone(),
+            address: "d:4".to_owned(),
+            others,
+            cluster: None,
+        };
         files.write(directory.path()).expect("written");
         MemberFiles::note_others(directory.path(), &["c:3".to_owned()]).expect("written");
         assert!(!MemberFiles::needs_copy(directory.path()));
@@ -296,7 +371,13 @@ mod tests {
         let read = MemberFiles::read(directory.path()).expect("readable").expect("a member");
         assert_eq!((read.number, read.credentials, read.others), (3, credentials, vec!["c:3".to_owned()]));
         assert!(!MemberFiles::has_left(directory.path()));
-        MemberFiles::set_left(directory.path()).expect("written");
+        let leaving = MemberFiles::begin_leaving(directory.path()).expect("written");
+        assert!(
+            !MemberFiles::is_leaving_abandoned(directory.path()) && !MemberFiles::has_left(directory.path())
+        );
+        drop(leaving);
+        assert!(MemberFiles::is_leaving_abandoned(directory.path()));
+        MemberFiles::set_removed(directory.path()).expect("written");
         assert!(MemberFiles::has_left(directory.path()));
         MemberFiles::remove(directory.path()).expect("removed");
         assert!(!MemberFiles::has_left(directory.path()) && !MemberFiles::folder(directory.path()).exists());

@@ -23,6 +23,9 @@ pub trait Host: Send + Sync {
     /// Whether this server lacks documents of its shards, or has yet to apply changes that it has missed.
     fn is_backfilling(&self) -> bool;
 
+    /// The names of the tables with documents that neither this server has, nor one that it reaches.
+    fn incomplete_tables(&self) -> Result<Vec<String>, String>;
+
     /// Moves the replicas of a member to the others. It is called on the leader repeatedly, until that is done.
     fn evacuate(&self, server: Uuid) -> Evacuation;
 

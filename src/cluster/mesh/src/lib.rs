@@ -8,20 +8,27 @@
 //!
 //! * Every connection needs a certificate of the cluster, or a token, which contains a temporary one.
 //! * The certificate of a proxy only allows listing the servers and relaying clients.
+//! * A member sends nothing but its greeting to a server of another cluster.
+//! * No removal leaves fewer running voters than a majority.
 //! * A server never uses an incomplete copy. If copying was interrupted, it starts again.
 //!
 //! Does not know about: queries, what the trees contain.
 
+mod addresses;
 mod calls;
 mod certificates;
 mod copy;
 mod credentials;
 mod endpoints;
 mod error;
+mod exclusion;
 mod files;
 mod frames;
+mod greeting;
 mod host;
+mod introduction;
 mod leader;
+mod membership;
 mod mesh;
 mod newcomer;
 mod next_copy;
@@ -34,21 +41,26 @@ mod repair;
 mod requests;
 mod roll_call;
 mod shards;
+mod strangers;
 mod stream_limit;
+mod successor;
 mod tool;
 mod upgrade;
 
 pub use certificates::{Authority, Identity};
 pub use credentials::{ClusterCertificate, Credentials};
 pub use error::ClusterError;
+pub use exclusion::Exclusion;
 pub use files::MemberFiles;
 pub use host::{Evacuation, Host};
 pub use leader::{Attempt, Leader};
 pub use mesh::{Mesh, MeshOptions};
-pub use newcomer::{Census, Newcomer};
+pub use newcomer::{Census, Newcomer, generated_name};
 pub use next_copy::{is_copying, prepare_copy, use_copy};
 pub use readiness::Readiness;
 pub use relay::{IncomingRelay, RelayKind, RelayStream};
 pub use repair::{RepairPlan, begin_repair, plan_repair, repair_running};
-pub use tool::{MemberStatus, add, copy_data, forget, remove, status};
+pub use strangers::ForeignMember;
+pub use successor::Successor;
+pub use tool::{MemberStatus, add, copy_data, forget, incomplete_tables, members, remove, status};
 pub use upgrade::{finish_upgrade, wait_until_caught_up};

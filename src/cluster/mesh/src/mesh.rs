@@ -4,20 +4,22 @@ use std::collections::HashMap;
 use std::io;
 use std::net::IpAddr;
 use std::sync::{Arc, Weak};
-use std::time::Duration;
+use std::time::SystemTime;
 
 use bytes::Bytes;
 use parking_lot::{Mutex, RwLock};
 use photondb_replica::{Links, Replica, Role, is_about_leadership};
+use quinn::crypto::rustls::HandshakeData;
 use quinn::{Connection, Endpoint, RecvStream, SendStream, ServerConfig, VarInt};
 use tokio::runtime::Handle;
 use tokio::sync::{Notify, mpsc, watch};
-use tokio::time::sleep;
 
+use crate::addresses::AddressBook;
 use crate::certificates::Authority;
 use crate::credentials::{Credentials, Renewed};
-use crate::endpoints::{Dialer, close, listen, server_config};
+use crate::endpoints::{Dialer, PEER_NAME, close, listen, server_config};
 use crate::error::ClusterError;
+use crate::exclusion::Exclusion;
 use crate::host::Host;
 use crate::leader::Leader;
 use crate::peer_role::PeerRole;
@@ -25,15 +27,13 @@ use crate::proxy::ProxyView;
 use crate::read_index::{self, ReadIndexStream};
 use crate::relay::{self, RelayKind};
 use crate::roll_call::RelayingPeers;
+use crate::strangers::{ForeignMember, Strangers};
 use crate::stream_limit::serve_streams;
-use crate::{calls, copy, frames, requests, shards};
+use crate::{calls, copy, frames, introduction, requests, shards};
 
 /// Maximum number of queued message batches for a server. Further ones are dropped, and Raft repeats
 /// them.
 const QUEUE_MAX: usize = 1024;
-
-/// Interval at which a server makes sure that it still belongs to the cluster.
-const MEMBERSHIP_PERIOD: Duration = Duration::from_secs(5);
 
 /// The first byte of a bidirectional stream, which determines its purpose and format. A format that changes
 /// gets another byte, because servers of different versions work together during an upgrade. Streams with an
@@ -41,6 +41,7 @@ const MEMBERSHIP_PERIOD: Duration = Duration::from_secs(5);
 pub(crate) mod kind {
     pub(crate) const CALLS: u8 = b'C';
     pub(crate) const COPY: u8 = b'K';
+    pub(crate) const GREETING: u8 = b'G';
     /// Only answered by servers that belong to no cluster.
     pub(crate) const NEWCOMER: u8 = b'N';
     pub(crate) const READ_INDEX: u8 = b'P';
@@ -54,6 +55,8 @@ pub struct MeshOptions {
     pub addresses: Vec<IpAddr>,
     /// The UDP port; 0 selects a free one.
     pub port: u16,
+    /// The host and the port at which peers reach this server.
+    pub address: String,
     /// The certificate.
     pub credentials: Credentials,
 }
@@ -74,7 +77,16 @@ pub struct Mesh {
     pub(crate) dialer: Dialer,
     sockets: Vec<Endpoint>,
     port: u16,
-    runtime: Handle,
+    /// The address that this server announces.
+    pub(crate) address: String,
+    /// Distinguishes this process from others of the same member. In milliseconds since 1970.
+    pub(crate) started_ms: u64,
+    pub(crate) address_book: Mutex<AddressBook>,
+    pub(crate) strangers: Strangers,
+    /// Held while a member is removed.
+    pub(crate) removing: tokio::sync::Mutex<()>,
+    pub(crate) runtime: Handle,
+    this: Weak<Self>,
     queues: Mutex<Queues>,
     replica: RwLock<Weak<Replica>>,
     /// What a proxy knows of the cluster.
@@ -89,18 +101,21 @@ pub struct Mesh {
     pub(crate) relaying_peers: RelayingPeers,
     behind: Notify,
     failed: Notify,
-    removed: Notify,
+    pub(crate) exclusion: watch::Sender<Option<Exclusion>>,
 }
 
 impl Mesh {
     /// Starts listening. Must be called within a Tokio runtime.
     pub fn open(options: MeshOptions) -> Result<Arc<Self>, ClusterError> {
         let (sockets, port) = listen(&options.credentials, &options.addresses, options.port)?;
-        let mesh = Arc::new(Self {
+        let dialer = Dialer::new(&options.credentials)?.for_member();
+        let mesh = Arc::new_cyclic(|this| Self {
             sockets,
             port,
+            address: options.address,
+            this: Weak::clone(this),
             authority: options.credentials.authority().cloned(),
-            ..Self::new(Dialer::new(&options.credentials)?.for_member())
+            ..Self::new(dialer.introducing(Weak::clone(this)))
         });
         let config = Renewed::new(&options.credentials, server_config)?;
         for socket in &mesh.sockets {
@@ -115,7 +130,13 @@ impl Mesh {
             dialer,
             sockets: Vec::new(),
             port: 0,
+            address: String::new(),
+            started_ms: SystemTime::UNIX_EPOCH.elapsed().map_or(0, |time| time.as_millis() as u64),
+            address_book: Mutex::default(),
+            strangers: Strangers::new(),
+            removing: tokio::sync::Mutex::default(),
             runtime: Handle::current(),
+            this: Weak::new(),
             queues: Mutex::default(),
             replica: RwLock::new(Weak::new()),
             proxy_view: RwLock::default(),
@@ -127,7 +148,7 @@ impl Mesh {
             relaying_peers: RelayingPeers::default(),
             behind: Notify::new(),
             failed: Notify::new(),
-            removed: Notify::new(),
+            exclusion: watch::Sender::default(),
         }
     }
 
@@ -160,24 +181,19 @@ impl Mesh {
         self.failed.notified().await;
     }
 
-    /// Waits until this server learns that it was removed from the cluster. It asks at once and then regularly, because a removed
-    /// server receives no more messages.
-    pub async fn until_removed(self: &Arc<Self>) {
-        let asking = async {
-            loop {
-                self.ask_for_leader().await;
-                sleep(MEMBERSHIP_PERIOD).await;
-            }
-        };
-        tokio::select! {
-            () = self.removed.notified() => {}
-            () = asking => {}
-        }
-    }
-
     /// Called when the leader does not know this server.
     pub(crate) fn was_removed(&self) {
-        self.removed.notify_one();
+        self.exclude(Exclusion::Removed);
+    }
+
+    /// A server of another cluster that keeps addressing this one as its peer.
+    pub fn foreign_member(&self) -> Option<ForeignMember> {
+        self.strangers.member()
+    }
+
+    /// Whether this server is the only member of its cluster.
+    pub fn is_alone(&self) -> bool {
+        self.replica().is_some_and(|replica| replica.status().members.by_number.len() == 1)
     }
 
     /// Closes all connections.
@@ -190,7 +206,12 @@ impl Mesh {
             return self.proxy_view.read().addresses.get(&number).cloned();
         };
         let members = replica.status().members;
-        members.by_number.get(&number).map(|(member, _)| member.address.clone())
+        self.address_book.lock().usable(&members, number)
+    }
+
+    /// Sends further messages for a member on new connections.
+    pub(crate) fn reconnect(&self, number: u64) {
+        self.queues.lock().retain(|(to, _), _| *to != number);
     }
 
     fn enqueue(&self, to: u64, subject: Subject, messages: Vec<Bytes>) {
@@ -200,9 +221,8 @@ impl Mesh {
         let mut queues = self.queues.lock();
         let is_open = queues.get(&(to, subject)).is_some_and(|queue| !queue.is_closed());
         if !is_open {
-            let Some(address) = self.address_of(to) else { return };
             let (queue, waiting) = mpsc::channel(QUEUE_MAX);
-            self.runtime.spawn(deliver(self.dialer.clone(), address, waiting));
+            self.runtime.spawn(deliver(self.dialer.clone(), Weak::clone(&self.this), to, waiting));
             queues.insert((to, subject), queue);
         }
         if let Some(queue) = queues.get(&(to, subject)) {
@@ -254,8 +274,9 @@ impl Links for Mesh {
 }
 
 /// Sends the messages for another server until the queue is dropped.
-async fn deliver(dialer: Dialer, address: String, mut waiting: mpsc::Receiver<Vec<Bytes>>) {
+async fn deliver(dialer: Dialer, mesh: Weak<Mesh>, to: u64, mut waiting: mpsc::Receiver<Vec<Bytes>>) {
     while let Some(first) = waiting.recv().await {
+        let Some(address) = mesh.upgrade().and_then(|mesh| mesh.address_of(to)) else { return };
         let Some(connection) = dialer.connect_soon(&address).await else {
             // The messages that were queued meanwhile are out of date.
             while waiting.try_recv().is_ok() {}
@@ -286,9 +307,16 @@ async fn accept(mesh: Arc<Mesh>, socket: Endpoint, config: Arc<Renewed<ServerCon
         let (mesh, config) = (Arc::clone(&mesh), Arc::new(config.current()));
         tokio::spawn(async move {
             let client = incoming.remote_address();
-            match async { incoming.accept_with(config)?.await }.await {
+            let mut is_member = false;
+            let handshake = async {
+                let mut connecting = incoming.accept_with(config)?;
+                let hello = connecting.handshake_data().await?.downcast::<HandshakeData>();
+                is_member = hello.is_ok_and(|hello| hello.server_name.as_deref() == Some(PEER_NAME));
+                connecting.await
+            };
+            match handshake.await {
                 Ok(connection) => serve(mesh, connection).await,
-                Err(error) => tracing::warn!(%client, %error, "another server could not connect"),
+                Err(error) => mesh.strangers.note_failure(client, &error, is_member),
             }
         });
     }
@@ -303,8 +331,14 @@ async fn serve(mesh: Arc<Mesh>, connection: Connection) {
             }
             let mesh = Arc::clone(&mesh);
             tokio::spawn(async move {
+                // Servers of earlier versions do not check whom they reach, and may belong to another cluster.
+                let mut is_alone = true;
                 while let Some(message) = frames::read(&mut stream).await {
                     if let Some(replica) = mesh.replica() {
+                        is_alone = is_alone && mesh.is_alone();
+                        if is_alone {
+                            continue;
+                        }
                         replica.receive(message);
                     }
                 }
@@ -343,6 +377,7 @@ async fn open(
     match first[0] {
         kind::CALLS => calls::serve(mesh, role, output, input),
         kind::COPY => copy::send(&mesh, output, input).await,
+        kind::GREETING => introduction::answer(&mesh, &connection, output, input).await,
         kind::READ_INDEX => read_index::serve(&mesh, output, input).await,
         kind::REQUEST => requests::serve(&mesh, output, input).await,
         kind::SHARDS => shards::answer(&mesh, output, input).await.unwrap_or_default(),

@@ -21,6 +21,11 @@ use crate::mesh::kind;
 
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 
+/// The name of a server that was not given one.
+pub fn generated_name(id: Uuid) -> String {
+    format!("server_{}", &id.simple().to_string()[..6])
+}
+
 /// What the other servers have answered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Census {
@@ -82,8 +87,8 @@ impl Newcomer {
             }
             asking.join_all().await
         });
-        let has_cluster = answers.contains(&Answer::Member);
-        let of_newcomer = |answer| if let Answer::Newcomer(id) = answer { Some(id) } else { None };
+        let has_cluster = answers.contains(&Occupant::Member);
+        let of_newcomer = |answer| if let Occupant::Newcomer(id) = answer { Some(id) } else { None };
         let ids: Vec<Uuid> = answers.into_iter().filter_map(of_newcomer).collect();
         let others = addresses.len() - ids.len();
         // A server can have several addresses, and this one may have none of them.
@@ -111,21 +116,22 @@ async fn answer(connection: &Connection, id: Uuid, directory: &Path) {
     }
 }
 
+/// Who answers at an address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Answer {
+pub(crate) enum Occupant {
     Unreachable,
     Newcomer(Uuid),
     Member,
 }
 
-async fn ask(dialer: Dialer, address: String) -> Answer {
+pub(crate) async fn ask(dialer: Dialer, address: String) -> Occupant {
     let connecting = timeout(ANSWER_TIMEOUT, dialer.stream(&address, kind::NEWCOMER)).await;
-    let Ok(Ok(((_output, mut input), _connection))) = connecting else { return Answer::Unreachable };
+    let Ok(Ok(((_output, mut input), _connection))) = connecting else { return Occupant::Unreachable };
     let mut id = [0; 16];
     match timeout(ANSWER_TIMEOUT, input.read_exact(&mut id)).await {
-        Ok(Ok(())) => Answer::Newcomer(Uuid::from_bytes(id)),
+        Ok(Ok(())) => Occupant::Newcomer(Uuid::from_bytes(id)),
         // Servers that belong to a cluster do not know this question.
-        _ => Answer::Member,
+        _ => Occupant::Member,
     }
 }
 
@@ -169,6 +175,7 @@ mod tests {
             credentials: credentials.clone(),
             address: addresses[1].clone(),
             others: Vec::new(),
+            cluster: None,
         };
         files.write(&folder.path().join("1")).expect("written");
         assert_eq!(first.count(&addresses), census(1, true));

@@ -7,14 +7,16 @@ use std::time::Duration;
 
 use tokio::task::LocalSet;
 use tokio::time::{Instant, sleep, timeout};
+use uuid::Uuid;
 
 use crate::certificates::{Authority, Identity};
 use crate::credentials::Credentials;
 use crate::endpoints::Dialer;
 use crate::error::ClusterError;
+use crate::introduction::Mismatch;
 use crate::leader::Leader;
 use crate::mesh::Mesh;
-use crate::tool::{MemberStatus, members_of, open_calls, runtime};
+use crate::tool::{MemberStatus, open_calls, report_of, runtime};
 
 /// Distinguishes the tokens of proxies, which stay valid, from those of servers that join.
 const TOKEN_PREFIX: &str = "proxy.";
@@ -47,7 +49,8 @@ impl Mesh {
         let mesh = Arc::new(Self::new(Dialer::new(credentials)?.for_member()));
         // These connections end soon if a server does not answer.
         let dialer = Dialer::new(credentials)?;
-        let poller = LeaderPoller { mesh: Arc::downgrade(&mesh), dialer, addresses };
+        let poller =
+            LeaderPoller { mesh: Arc::downgrade(&mesh), dialer, addresses, cluster: None, has_warned: false };
         let runtime = runtime()?;
         // Cap'n Proto objects cannot move between threads.
         let spawned = thread::Builder::new()
@@ -74,6 +77,10 @@ struct LeaderPoller {
     dialer: Dialer,
     /// All known servers. The first one is asked next.
     addresses: Vec<String>,
+    /// The first cluster that has answered. A server that has lost its directory may found another one at the same address.
+    cluster: Option<Uuid>,
+    /// Whether that has happened.
+    has_warned: bool,
 }
 
 impl LeaderPoller {
@@ -100,8 +107,19 @@ impl LeaderPoller {
         let (peer, _connection) = open_calls(&self.dialer, address).await?;
         let mut known_at = Instant::now();
         loop {
-            let answer = timeout(ANSWER_TIMEOUT, members_of(&peer)).await;
-            let members = answer.map_err(|_| ClusterError::unreachable(address, "no answer"))??;
+            let answer = timeout(ANSWER_TIMEOUT, report_of(&peer)).await;
+            let report = answer.map_err(|_| ClusterError::unreachable(address, "no answer"))??;
+            if report.is_foreign_to(self.cluster) {
+                if !std::mem::replace(&mut self.has_warned, true) {
+                    tracing::warn!(
+                        address,
+                        "a server belongs to another cluster now. Restart the proxy to use that one"
+                    );
+                }
+                return Err(ClusterError::unreachable(address, Mismatch::OtherCluster));
+            }
+            self.cluster = self.cluster.or(report.cluster);
+            let members = report.members;
             let Some(mesh) = self.mesh.upgrade() else { return Ok(()) };
             let leader = members.iter().find(|member| member.is_leader);
             let addresses = members.iter().map(|member| (member.number, member.member.address.clone()));

@@ -12,7 +12,7 @@ use photondb_replica::{Repair, Replica};
 
 use crate::error::ClusterError;
 use crate::files::MemberFiles;
-use crate::tool::{Report, report};
+use crate::tool::{Report, member_report};
 
 /// After a repair, the numbers of servers continue at the time in seconds multiplied by this. So they differ from all
 /// numbers that the lost servers assign if they return, even if one of those is repaired, too.
@@ -59,7 +59,7 @@ pub fn repair_running(directory: &Path, replica: &Replica) -> Result<(), Cluster
     let mut files =
         MemberFiles::read(directory)?.ok_or_else(|| refused("the files of this server are missing"))?;
     let RepairPlan { repair, .. } = plan_repair(directory, &files)?;
-    MemberFiles::request_repair(directory, &repair)?;
+    MemberFiles::request_repair(directory, &repair, true)?;
     MemberFiles::set_repairing(directory)?;
     replica.repair(repair.clone())?;
     files.finish_repair(directory, repair)
@@ -72,13 +72,13 @@ fn ask_members(files: &MemberFiles) -> Result<Vec<Report>, ClusterError> {
     let addresses = files.addresses();
     let running: Vec<&String> = thread::scope(|scope| {
         let ask = |address| {
-            scope.spawn(move || Some(address).filter(|at: &&String| report(&files.credentials, at).is_ok()))
+            scope.spawn(move || Some(address).filter(|at: &&String| member_report(files, at).is_ok()))
         };
         let asking: Vec<_> = addresses.iter().map(ask).collect();
         asking.into_iter().filter_map(|asked| asked.join().ok().flatten()).collect()
     });
     // Waiting for the lost servers has taken longer than an election, so these reports name no former leader.
-    let reports = running.into_iter().filter_map(|address| report(&files.credentials, address).ok());
+    let reports = running.into_iter().filter_map(|address| member_report(files, address).ok());
     let is_same_cluster = |report: &Report| report.members.iter().any(|member| member.number == files.number);
     Ok(reports.filter(is_same_cluster).collect())
 }
@@ -140,7 +140,7 @@ mod tests {
             is_connected: false,
             behind: 0,
         };
-        Report { own, last, is_backfilling: false, members: (1..=5).map(member).collect() }
+        Report { own, last, is_backfilling: false, cluster: None, members: (1..=5).map(member).collect() }
     }
 
     #[test]

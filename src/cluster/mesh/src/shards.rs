@@ -10,7 +10,7 @@ use crate::mesh::{Mesh, kind};
 
 /// The beginning of a stream: the number and the id of its receiver. A repair changes the number, and another server may
 /// have taken over the address.
-fn address(number: u64, id: Uuid) -> Vec<u8> {
+pub(crate) fn address(number: u64, id: Uuid) -> Vec<u8> {
     [&number.to_be_bytes()[..], id.as_bytes()].concat()
 }
 
@@ -25,9 +25,7 @@ impl Mesh {
     /// Whether the last connection to another member has ended.
     pub fn has_closed(&self, id: Uuid) -> bool {
         let members = self.replica().map(|replica| replica.status().members.by_number).unwrap_or_default();
-        members
-            .values()
-            .any(|(member, _)| member.id == id && self.dialer.is_open(&member.address) == Some(false))
+        members.iter().any(|(number, (member, _))| member.id == id && self.is_open(*number) == Some(false))
     }
 
     /// Sends messages about shards to a peer, and waits for its answers as long as they take.

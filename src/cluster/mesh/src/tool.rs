@@ -13,6 +13,7 @@ use photondb_replica::Member;
 use quinn::Connection;
 use tokio::runtime::Runtime;
 use tokio::task::LocalSet;
+use uuid::Uuid;
 
 use crate::calls::{read_member, write_member};
 use crate::certificates::{Authority, Identity};
@@ -21,6 +22,7 @@ use crate::credentials::Credentials;
 use crate::endpoints::Dialer;
 use crate::error::ClusterError;
 use crate::files::MemberFiles;
+use crate::introduction::Mismatch;
 use crate::mesh::kind;
 
 /// Maximum time to wait until a server can be reached and the cluster has a leader.
@@ -109,6 +111,10 @@ pub(crate) fn call_leader<T>(
                     Err(ClusterError::Call(error)) if error.kind == capnp::ErrorKind::Failed => {
                         return Err(error.into());
                     }
+                    Err(ClusterError::Call(error)) if error.kind == capnp::ErrorKind::Overloaded => {
+                        answer = Some(error.into());
+                        break;
+                    }
                     Err(ClusterError::Unreachable { address: leader, reason }) if leader != *address => {
                         answer = Some(ClusterError::LeaderUnreachable { address: leader, reason });
                         break;
@@ -133,16 +139,19 @@ pub(crate) fn call_leader<T>(
 }
 
 /// Adds a server to a cluster. `patience` limits the time until one of the addresses can be reached and there is a
-/// leader. Must not be called within a runtime.
+/// leader. If the server is listening as a [`Newcomer`](crate::Newcomer), the leader checks its address. Must not be called
+/// within a runtime.
 pub fn add(
     credentials: &Credentials,
     addresses: &[String],
     member: &Member,
+    is_listening: bool,
     patience: Duration,
 ) -> Result<MemberFiles, ClusterError> {
     call_leader(credentials, addresses, patience, async |peer: peer::Client| {
         let mut request = peer.join_request();
         write_member(member, request.get().init_member());
+        request.get().set_is_listening(is_listening);
         let response = request.send().promise.await?;
         let answer = response.get()?.get_answer()?;
         match answer.which().map_err(capnp::Error::from)? {
@@ -157,10 +166,10 @@ pub fn add(
                     }
                 };
                 // The data can only be copied from the leader, which `addresses` need not contain.
-                let members = members_of(&peer).await?;
+                let Report { members, cluster, .. } = report_of(&peer).await?;
                 let others = members.into_iter().filter(|other| other.number != number);
                 let others = others.map(|other| other.member.address).collect();
-                Ok(Ok(MemberFiles { number, credentials, address: member.address.clone(), others }))
+                Ok(Ok(MemberFiles { number, credentials, address: member.address.clone(), others, cluster }))
             }
         }
     })
@@ -171,8 +180,11 @@ fn text(text: capnp::text::Reader<'_>) -> Result<String, ClusterError> {
 }
 
 /// Removes a server from its cluster. Must not be called within a runtime.
-pub fn remove(credentials: &Credentials, addresses: &[String], name: &str) -> Result<(), ClusterError> {
-    call_leader(credentials, addresses, LEADER_TIMEOUT, async |peer: peer::Client| {
+pub fn remove(files: &MemberFiles, name: &str) -> Result<(), ClusterError> {
+    call_leader(&files.credentials, &files.addresses(), LEADER_TIMEOUT, async |peer: peer::Client| {
+        if report_of(&peer).await?.is_foreign_to(files.cluster) {
+            return Ok(Err(String::new()));
+        }
         let mut request = peer.remove_request();
         request.get().set_name(name);
         let response = request.send().promise.await?;
@@ -186,6 +198,26 @@ pub fn status(credentials: &Credentials, address: &str) -> Result<Vec<MemberStat
     Ok(report(credentials, address)?.members)
 }
 
+/// The servers of a member's cluster as the leader sees them, because only it knows their state. Without a leader, as the first
+/// one sees them that answers. Must not be called within a runtime.
+pub fn members(files: &MemberFiles) -> Result<Vec<MemberStatus>, ClusterError> {
+    let ask_others =
+        |error| files.others.iter().find_map(|other| member_report(files, other).ok()).ok_or(error);
+    let members = member_report(files, &files.address).or_else(ask_others)?.members;
+    let leader = members.iter().find(|member| member.is_leader);
+    let of_leader = leader.and_then(|leader| member_report(files, &leader.member.address).ok());
+    Ok(of_leader.map_or(members, |report| report.members))
+}
+
+/// The tables with documents that neither the running server of some files has, nor one that it reaches. Must not be called
+/// within a runtime.
+pub fn incomplete_tables(files: &MemberFiles) -> Result<Vec<String>, ClusterError> {
+    call(&files.credentials, &files.address, async |peer: peer::Client| {
+        let response = peer.incomplete_tables_request().send().promise.await?;
+        response.get()?.get_names()?.iter().map(|name| text(name?)).collect()
+    })
+}
+
 /// What a server reports about itself and its cluster.
 pub(crate) struct Report {
     /// The number of the server.
@@ -195,6 +227,25 @@ pub(crate) struct Report {
     /// Whether it lacks documents of its shards.
     pub(crate) is_backfilling: bool,
     pub(crate) members: Vec<MemberStatus>,
+    /// The id of its cluster.
+    pub(crate) cluster: Option<Uuid>,
+}
+
+impl Report {
+    /// Whether the server certainly belongs to another cluster than the one with an id.
+    pub(crate) fn is_foreign_to(&self, cluster: Option<Uuid>) -> bool {
+        self.cluster.zip(cluster).is_some_and(|(reported, expected)| reported != expected)
+    }
+}
+
+/// Asks a server of a member's cluster for its report. Must not be called within a runtime.
+pub(crate) fn member_report(files: &MemberFiles, address: &str) -> Result<Report, ClusterError> {
+    match report(&files.credentials, address)? {
+        report if report.is_foreign_to(files.cluster) => {
+            Err(ClusterError::unreachable(address, Mismatch::OtherCluster))
+        }
+        report => Ok(report),
+    }
 }
 
 /// Asks a server for its report. Must not be called within a runtime.
@@ -202,11 +253,7 @@ pub(crate) fn report(credentials: &Credentials, address: &str) -> Result<Report,
     call(credentials, address, async |peer: peer::Client| report_of(&peer).await)
 }
 
-pub(crate) async fn members_of(peer: &peer::Client) -> Result<Vec<MemberStatus>, ClusterError> {
-    Ok(report_of(peer).await?.members)
-}
-
-async fn report_of(peer: &peer::Client) -> Result<Report, ClusterError> {
+pub(crate) async fn report_of(peer: &peer::Client) -> Result<Report, ClusterError> {
     let response = peer.status_request().send().promise.await?;
     let status = response.get()?.get_status()?;
     let leader = status.get_leader();
@@ -222,7 +269,8 @@ async fn report_of(peer: &peer::Client) -> Result<Report, ClusterError> {
     };
     let members = status.get_members()?.iter().map(member).collect::<Result<_, ClusterError>>()?;
     let last = (status.get_last_term(), status.get_last_index());
-    Ok(Report { own: status.get_own(), last, is_backfilling: status.get_is_backfilling(), members })
+    let cluster = text(status.get_cluster()?)?.parse().ok();
+    Ok(Report { cluster, own: status.get_own(), last, is_backfilling: status.get_is_backfilling(), members })
 }
 
 /// Copies the data of the cluster into the directory of a member, and replaces the data there. The files
@@ -233,6 +281,10 @@ pub fn copy_data(directory: &Path, files: &MemberFiles) -> Result<(), ClusterErr
     loop {
         let mut problem = ClusterError::NoLeader;
         for address in &files.others {
+            if let Err(error) = member_report(files, address) {
+                problem = error;
+                continue;
+            }
             let begun = runtime.block_on(async {
                 let dialer = Dialer::new(&files.credentials)?;
                 let ((mut output, mut input), connection) = dialer.stream(address, kind::COPY).await?;
@@ -266,6 +318,7 @@ pub fn copy_data(directory: &Path, files: &MemberFiles) -> Result<(), ClusterErr
 
 /// Deletes the data and the files of a server that has left its cluster, so that it can join again.
 pub fn forget(directory: &Path) -> Result<(), ClusterError> {
+    MemberFiles::set_left(directory)?;
     remove_data(directory)?;
     MemberFiles::remove(directory)
 }

@@ -6,6 +6,7 @@ use bytes::Bytes;
 use photondb_storage::{Batch, Engine, LogPosition, Snapshot, StorageError, TreeId};
 use protobuf::Message as _;
 use raft::eraftpb::{ConfChange, Entry, EntryType};
+use uuid::Uuid;
 
 use crate::error::ReplicaError;
 use crate::log::EntryId;
@@ -17,6 +18,25 @@ const STATE: TreeId = TreeId(1);
 const APPLIED: &[u8] = b"applied";
 /// The key of the list of servers.
 const MEMBERS: &[u8] = b"members";
+/// The key of the cluster's id.
+const CLUSTER: &[u8] = b"cluster";
+
+/// The id of the cluster to which some data belongs. Clusters that an earlier version has founded have none at first.
+pub fn cluster_id(snapshot: &dyn Snapshot) -> Result<Option<Uuid>, StorageError> {
+    Ok(snapshot.get(STATE, CLUSTER)?.and_then(|id| Uuid::from_slice(&id).ok()))
+}
+
+/// Gives a cluster a new id. `engine` is the replicated one of its leader, or that of the server that founds it.
+pub fn assign_cluster_id(engine: &dyn Engine) -> Result<Uuid, StorageError> {
+    let (id, mut batch) = (Uuid::new_v4(), Batch::new());
+    batch.put(STATE, CLUSTER, id.as_bytes().to_vec());
+    engine.wait_durable(engine.append(batch)?).map(|()| id)
+}
+
+/// Whether the data of a server says that it was removed from its cluster.
+pub fn is_removed(engine: &dyn Engine, number: u64) -> Result<bool, ReplicaError> {
+    Ok(read(engine)?.is_some_and(|(_, members)| members.has_removed(number)))
+}
 
 /// Reads the last applied entry and the members. `None` if the engine does not belong to a cluster.
 pub(crate) fn read(engine: &dyn Engine) -> Result<Option<(EntryId, Members)>, ReplicaError> {

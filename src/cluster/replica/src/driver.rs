@@ -144,7 +144,7 @@ impl Driver {
             },
             Input::Add(member) => self.node.add(&member),
             Input::Remove(number) => self.node.remove(number),
-            Input::Rename(number, name) => self.node.rename(number, name),
+            Input::Update(number, member) => self.node.update(number, &member),
             Input::Saved(number) => self.node.saved(number),
             Input::Applied(applied) => self.node.applied(applied),
             Input::AppliedDurably(index) => self.node.applied_durably(index),

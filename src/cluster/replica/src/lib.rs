@@ -39,7 +39,7 @@ mod threads;
 mod upkeep;
 mod workers;
 
-pub use apply::{Applied, Applier, Committed};
+pub use apply::{Applied, Applier, Committed, assign_cluster_id, cluster_id, is_removed};
 pub use engine::ReplicatedEngine;
 pub use error::ReplicaError;
 pub use format::upgrade_log;

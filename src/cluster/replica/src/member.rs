@@ -56,6 +56,11 @@ impl Members {
         self.by_number.iter().find(|(_, (member, _))| member.name == name).map(|(number, _)| *number)
     }
 
+    /// Whether the server with a number was a member, and is none any more.
+    pub fn has_removed(&self, number: u64) -> bool {
+        number <= self.last_number && !self.by_number.contains_key(&number)
+    }
+
     fn add(&mut self, number: u64, member: Member) {
         self.by_number.insert(number, (member, false));
         self.last_number = self.last_number.max(number);

@@ -123,7 +123,7 @@ pub(crate) enum Input {
     },
     Add(Member),
     Remove(u64),
-    Rename(u64, String),
+    Update(u64, Member),
     Saved(u64),
     Applied(Applied),
     AppliedDurably(u64),
@@ -247,9 +247,9 @@ impl Replica {
         self.send(Input::Remove(number));
     }
 
-    /// Changes the name of a server. Only the leader can do that.
-    pub fn rename(&self, number: u64, name: String) {
-        self.send(Input::Rename(number, name));
+    /// Changes the name or the address of a server. Only the leader can do that.
+    pub fn update(&self, number: u64, member: Member) {
+        self.send(Input::Update(number, member));
     }
 
     /// Must be called when another server has finished copying the data from this one, or has failed.

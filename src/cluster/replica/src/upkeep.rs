@@ -53,11 +53,10 @@ impl Peer {
 }
 
 impl Node {
-    /// Changes the name of a server. Only the leader can do that.
-    pub fn rename(&mut self, number: u64, name: String) {
-        let Some((member, votes)) = self.members.by_number.get(&number) else { return };
+    /// Changes the name or the address of a server. Only the leader can do that.
+    pub fn update(&mut self, number: u64, member: &Member) {
+        let Some((_, votes)) = self.members.by_number.get(&number) else { return };
         let kind = if *votes { ConfChangeType::AddNode } else { ConfChangeType::AddLearnerNode };
-        let member = Member { name, ..member.clone() };
         self.change(kind, number, member.encode());
     }
 

@@ -27,6 +27,10 @@ impl Sharding {
                 None
             }
             Message::Fetch { tree, stubs } => encode(&self.find(tree, &stubs).ok()?),
+            Message::Wanted { tree, start } => encode(&self.wanted(tree, &start).ok()?),
+            Message::HandBack { tree, keys, documents } => {
+                encode(&self.take_back(tree, keys, documents).ok()?)
+            }
             Message::Scan { tree, index, request } => {
                 let (snapshot, own_index) = self.snapshot_from(index)?;
                 // A table that was dropped would look empty.

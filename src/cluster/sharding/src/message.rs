@@ -16,6 +16,10 @@ pub(crate) enum Message {
     Fetch { tree: TreeId, stubs: Vec<Stubbed> },
     /// Asks for a part of a scan, in a state that includes the changes up to an index.
     Scan { tree: TreeId, index: u64, request: Bytes },
+    /// Asks for the next documents that no server has, beginning at a key of a tree.
+    Wanted { tree: TreeId, start: Bytes },
+    /// Offers documents for the stubs between two keys. The answer is the number of those that were stored.
+    HandBack { tree: TreeId, keys: (Bytes, Option<Bytes>), documents: Vec<(Bytes, Bytes)> },
 }
 
 /// The state of a server.
@@ -67,6 +71,17 @@ impl ByteForm for Message {
                 index.write(out)?;
                 request.write(out)
             }
+            Self::Wanted { tree, start } => {
+                out.byte(3);
+                tree.write(out)?;
+                start.write(out)
+            }
+            Self::HandBack { tree, keys, documents } => {
+                out.byte(4);
+                tree.write(out)?;
+                keys.write(out)?;
+                documents.write(out)
+            }
         }
     }
 
@@ -76,6 +91,10 @@ impl ByteForm for Message {
                 .map(|(index, stubs, reading)| Self::Report(Report { index, stubs, reading })),
             1 => ByteForm::read(input).map(|(tree, stubs)| Self::Fetch { tree, stubs }),
             2 => ByteForm::read(input).map(|(tree, index, request)| Self::Scan { tree, index, request }),
+            3 => ByteForm::read(input).map(|(tree, start)| Self::Wanted { tree, start }),
+            4 => {
+                ByteForm::read(input).map(|(tree, keys, documents)| Self::HandBack { tree, keys, documents })
+            }
             _ => Err(ByteFormError::Malformed("an unknown message")),
         }
     }

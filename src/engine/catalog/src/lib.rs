@@ -12,6 +12,7 @@
 
 #![deny(missing_docs)]
 
+mod absent_documents;
 mod catalog;
 mod check;
 mod chunked_map;
@@ -45,6 +46,7 @@ mod table_set;
 mod tables;
 mod users;
 
+pub use absent_documents::{IncompleteTable, incomplete_tables};
 pub use catalog::{Applied, Catalog, CatalogEditor, CatalogOptions, StateObserver};
 pub use check::{CheckProgress, CheckReport, check};
 pub use command::{Command, DatabaseChoice, NewPassword, TableChoice};

@@ -60,7 +60,7 @@ pub enum StorageError {
     /// The directory belongs to a server of a cluster. Changes that are not replicated would make it differ
     /// from the others.
     #[error(
-        "{directory} belongs to a server of a cluster, which only `photondb serve` can open. To use its data for a single server, stop it, remove it from the cluster, and delete the folder `cluster` in the directory"
+        "{directory} belongs to a server of a cluster, which only `photondb serve` can open. It lacks the shards of the other servers, so take a dump or a backup through a running one. If it is the last server, see `photondb cluster repair --help`"
     )]
     OfCluster {
         /// The directory.

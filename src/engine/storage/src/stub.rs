@@ -4,6 +4,7 @@
 //! it is a value like any other. Only trees whose other values never begin with the tag can contain stubs.
 
 use std::collections::HashMap;
+use std::ops::Bound;
 
 use bytes::Bytes;
 use photondb_base::{TreeId, inline_budget};
@@ -63,6 +64,26 @@ pub fn ranges_key(tree: TreeId) -> [u8; 8] {
 /// Whether a tree can contain stubs.
 pub fn has_stubs(snapshot: &dyn Snapshot, tree: TreeId) -> Result<bool, StorageError> {
     Ok(snapshot.get(STUB_RANGES, &ranges_key(tree))?.is_some())
+}
+
+/// Up to `count` keys of a tree whose values are stubs, in order and beginning at `start`.
+pub fn stub_keys(
+    snapshot: &dyn Snapshot,
+    tree: TreeId,
+    start: Bound<Bytes>,
+    count: usize,
+) -> Result<Vec<Bytes>, StorageError> {
+    let mut keys = Vec::new();
+    if has_stubs(snapshot, tree)? {
+        let mut cursor = snapshot.range(tree, KeyRange::new(start, Bound::Unbounded), Direction::Forward);
+        while keys.len() < count
+            && let Some((key, stored)) = cursor.next()?
+        {
+            // A copy, because a slice would keep the whole page in memory.
+            keys.extend(is_stub(&stored).then(|| Bytes::copy_from_slice(&key)));
+        }
+    }
+    Ok(keys)
 }
 
 /// Whether a record of the log only replaces values by their stubs, or stubs by their values. Such records begin with a

@@ -215,7 +215,7 @@ pub struct ServeArguments {
     pub cluster_port: Option<u16>,
 
     /// Join the cluster of the server at this address; may be repeated. A host name stands for all its
-    /// addresses, and `kubernetes:SERVICE` for all pods of a service. Members of a cluster ignore it
+    /// addresses, and `kubernetes:SERVICE` for all pods of a service. A member also looks there for servers that have moved
     #[arg(long, value_name = "HOST:PORT", value_delimiter = ',', env = "PHOTONDB_JOIN")]
     pub join: Vec<String>,
 
@@ -246,9 +246,9 @@ pub struct ServeArguments {
     #[arg(long, env = "PHOTONDB_AUTO_REBALANCE", value_parser = FalseyValueParser::new())]
     pub auto_rebalance: bool,
 
-    /// Host name or address by which the other servers of a cluster reach this one; the first address of
-    /// --bind by default
-    #[arg(long, value_name = "HOST", env = "PHOTONDB_CANONICAL_ADDRESS")]
+    /// Host name or address by which the other servers of a cluster reach this one, with a port if that is not
+    /// --cluster-port; the first address of --bind by default
+    #[arg(long, value_name = "HOST[:PORT]", env = "PHOTONDB_CANONICAL_ADDRESS", value_parser = crate::serve::address::parse_canonical)]
     pub canonical_address: Option<String>,
 
     /// Number to add to every port except 0

@@ -88,7 +88,7 @@ pub trait SystemTables: Send + Sync {
     fn names(&self) -> &'static [&'static str];
 
     /// Makes this server the only one of a cluster that has lost its majority. May block.
-    fn repair_cluster(&self) -> Result<(), ReqlError> {
+    fn repair_cluster(&self, _may_give_up_shards: bool) -> Result<(), ReqlError> {
         Err(ReqlError::op_failed("This server belongs to no cluster."))
     }
 

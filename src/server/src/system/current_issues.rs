@@ -6,6 +6,8 @@ use photondb_base::IdentifierFormat;
 use photondb_catalog::{State, Table};
 use photondb_datum::Datum;
 use photondb_reql::ReqlError;
+use photondb_storage::KeyRange;
+use photondb_storage::stub::STUB_RANGES;
 use uuid::Uuid;
 
 use super::table_status::Availability;
@@ -30,9 +32,11 @@ impl SystemTable for CurrentIssues {
         let state = self.0.catalog.state();
         let server = Uuid::from_u128(state.server().id.0);
         let mut rows: Vec<Datum> = issues(&self.0).into_iter().map(|issue| describe(server, issue)).collect();
-        if !state.members().is_empty() {
-            // A shard can also be lost with a server that has been removed.
-            let is_any_missing = state.members().iter().any(|member| !member.is_connected);
+        // A shard can also be lost with a server that has been removed, or with the whole cluster.
+        let has_stubs =
+            self.0.engine.snapshot().count(STUB_RANGES, &KeyRange::all()).is_ok_and(|count| count > 0);
+        if !state.members().is_empty() || has_stubs {
+            let is_any_missing = has_stubs || state.members().iter().any(|member| !member.is_connected);
             let tables = state.tables().filter(|table| is_any_missing || table.shards.len() > 1);
             let issue = |table: &Arc<Table>| {
                 let availability = Availability::of(&self.0, &state, table);
@@ -84,7 +88,7 @@ fn incomplete_table(
     };
     let condition = match is_critical {
         true if availability.has_unavailable_shard() => {
-            "is not available for operations that need one of its shards, whose documents no connected server has. If they are lost for good, reconfigure the table with `emergency_repair: \"unsafe_rollback_or_erase\"`"
+            "is not available for operations that need one of its shards, whose documents no connected server has. Start a server that has them, even a removed one. If they are lost for good, reconfigure the table with `emergency_repair: \"unsafe_rollback_or_erase\"`"
         }
         true => "is available for outdated reads, but not up-to-date reads or writes",
         false if lost.is_empty() => return None,

@@ -299,10 +299,11 @@ impl SystemTables for SystemCatalog {
         &LISTED
     }
 
-    fn repair_cluster(&self) -> Result<(), ReqlError> {
+    fn repair_cluster(&self, may_give_up_shards: bool) -> Result<(), ReqlError> {
         let peers = self.sources.process.peers();
-        let repaired =
-            peers.ok_or_else(|| "it has a single server".to_owned()).and_then(|peers| peers.repair());
+        let repaired = peers
+            .ok_or_else(|| "it has a single server".to_owned())
+            .and_then(|peers| peers.repair(may_give_up_shards));
         repaired.map_err(|reason| ReqlError::op_failed(format!("The cluster was not repaired: {reason}.")))
     }
 
@@ -317,7 +318,11 @@ impl SystemTables for SystemCatalog {
 
     fn erase_lost_documents(&self, table: &Table, author: &Principal) -> Result<(), ReqlError> {
         let peers = self.sources.process.peers();
-        let erased = peers.map_or(Ok(()), |peers| peers.erase_lost(table, author));
+        let alone = || self.sources.catalog.edit_as(author).erase_absent_documents(table);
+        let erased = match peers {
+            Some(peers) => peers.erase_lost(table, author),
+            None => alone().map_err(|error| error.to_string()),
+        };
         erased.map_err(|reason| ReqlError::op_failed(format!("The table was not repaired: {reason}.")))
     }
 }

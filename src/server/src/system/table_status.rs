@@ -10,6 +10,7 @@ use photondb_base::{IdentifierFormat, TableId};
 use photondb_catalog::{Rollup, ServerId, ShardConfig, State, Table};
 use photondb_datum::Datum;
 use photondb_reql::ReqlError;
+use photondb_storage::stub::has_stubs;
 
 use super::{Sources, SystemTable, database_label};
 use crate::issues::skipped_documents;
@@ -88,7 +89,8 @@ struct Shard {
 impl Availability {
     pub(super) fn of(sources: &Sources, state: &State, table: &Table) -> Self {
         let peers = sources.process.peers();
-        let mut stored = peers.map(|peers| peers.shards(state, table)).unwrap_or_default().into_iter();
+        let stored = peers.map_or_else(|| former_shards(sources, table), |peers| peers.shards(state, table));
+        let mut stored = stored.into_iter();
         let is_divided = stored.len() > 1 && state.members().len() > 1;
         let shard = |config: &ShardConfig| Shard::of(state, config, &stored.next().unwrap_or_default());
         Self { shards: state.placement(table).iter().map(shard).collect(), is_divided }
@@ -141,6 +143,15 @@ impl Availability {
         ]);
         let leader = if has_leader { label(&state.server().id) } else { Datum::Null };
         [("raft_leader", leader), ("shards", shards), ("status", status)]
+    }
+}
+
+/// The shards of a table on a single server. If its directory has belonged to a cluster, it can lack documents.
+fn former_shards(sources: &Sources, table: &Table) -> Vec<ShardState> {
+    // Damaged data is an issue of its own.
+    match has_stubs(sources.engine.snapshot().as_ref(), table.tree).unwrap_or_default() {
+        true => vec![ShardState { incomplete: Vec::new(), is_unavailable: true }; table.shards.len()],
+        false => Vec::new(),
     }
 }
 

@@ -42,6 +42,10 @@ impl Host for Echo {
         false
     }
 
+    fn incomplete_tables(&self) -> Result<Vec<String>, String> {
+        Ok(Vec::new())
+    }
+
     fn evacuate(&self, _server: Uuid) -> Evacuation {
         Evacuation::Done
     }
@@ -57,7 +61,12 @@ impl Host for Echo {
 
 /// A server that echoes the requests of peers, and its address.
 fn server(credentials: Credentials) -> (Arc<Mesh>, String) {
-    let mesh = Mesh::open(MeshOptions { addresses: vec![Ipv4Addr::LOCALHOST.into()], port: 0, credentials });
+    let mesh = Mesh::open(MeshOptions {
+        addresses: vec![Ipv4Addr::LOCALHOST.into()],
+        port: 0,
+        address: String::new(),
+        credentials,
+    });
     let mesh = mesh.expect("it listens");
     mesh.set_host(Some(Arc::new(Echo)));
     let address = format!("127.0.0.1:{}", mesh.port());

@@ -8,8 +8,9 @@ use std::time::{Duration, Instant};
 
 use photondb::CacheSize;
 use photondb_base::SystemClock;
-use photondb_catalog::{CheckProgress, CheckReport};
+use photondb_catalog::{CheckProgress, CheckReport, incomplete_tables};
 use photondb_exec::StoredFunctions;
+use photondb_mesh::MemberFiles;
 use photondb_storage::{Disk, DiskEngine, Engine, OpenOptions, RealDisk, StorageError, accept_loss, check};
 use photondb_table::Evaluator;
 use thiserror::Error;
@@ -65,7 +66,7 @@ pub fn run(directory: &Path, accepts_loss: bool) -> ExitCode {
         return ExitCode::FAILURE;
     }
     match check_meaning(directory) {
-        Ok(report) => print(&report),
+        Ok((report, absent)) => print(&report, &absent, MemberFiles::exist(directory)),
         Err(error) => {
             eprintln!("photondb: cannot read the tables in {}: {error}", directory.display());
             ExitCode::FAILURE
@@ -81,8 +82,11 @@ fn accept(directory: &Path) -> Result<(), StorageError> {
     Ok(())
 }
 
+/// The names of tables, each with the number of its documents that only other servers of a cluster have.
+type AbsentDocuments = Vec<(String, u64)>;
+
 /// Compares documents and indexes. Applies the log first, like the start of a server.
-fn check_meaning(directory: &Path) -> Result<CheckReport, MeaningError> {
+fn check_meaning(directory: &Path) -> Result<(CheckReport, AbsentDocuments), MeaningError> {
     let disk = RealDisk::open_to_check(directory)?;
     let cache_bytes_max = CacheSize::Automatic.bytes();
     // Keep the whole log, because incremental backups may need it.
@@ -96,6 +100,10 @@ fn check_meaning(directory: &Path) -> Result<CheckReport, MeaningError> {
             eprintln!("  {}: {} documents so far", progress.table, progress.documents);
         }
     };
+    let mut absent = Vec::new();
+    for table in incomplete_tables(engine.snapshot().as_ref())? {
+        absent.push((table.name.clone(), table.count(engine.snapshot().as_ref())?));
+    }
     // Functions of users may be deeply nested.
     std::thread::scope(|scope| {
         let thread = std::thread::Builder::new().stack_size(photondb_base::limits::THREAD_STACK_BYTES);
@@ -104,13 +112,13 @@ fn check_meaning(directory: &Path) -> Result<CheckReport, MeaningError> {
         let check =
             thread.spawn_scoped(scope, move || photondb_catalog::check(&snapshot, evaluator, progress))?;
         match check.join() {
-            Ok(report) => Ok(report?),
+            Ok(report) => Ok((report?, absent)),
             Err(panic) => std::panic::resume_unwind(panic),
         }
     })
 }
 
-fn print(report: &CheckReport) -> ExitCode {
+fn print(report: &CheckReport, absent: &AbsentDocuments, is_member: bool) -> ExitCode {
     let sum = |of: fn(&photondb_table::TableReport) -> u64| -> u64 {
         report.tables.iter().map(|(_, table)| of(table)).sum()
     };
@@ -139,7 +147,16 @@ fn print(report: &CheckReport) -> ExitCode {
     if report.is_directory_wrong {
         println!("  the table directory does not agree with the tables");
     }
-    match report.problem_count() {
+    let remedy = match is_member {
+        true => "stored on other servers of the cluster",
+        false => {
+            "missing, which other servers of a cluster have stored. Restore a backup of that cluster, or give them up with `reconfigure({emergencyRepair: 'unsafe_rollback_or_erase'})`"
+        }
+    };
+    for (name, count) in absent {
+        println!("  {name}: {} {remedy}", counted(*count, "document"));
+    }
+    match report.problem_count() + if is_member { 0 } else { absent.len() as u64 } {
         0 => {
             println!("No problems found.");
             ExitCode::SUCCESS

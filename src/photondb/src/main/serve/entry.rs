@@ -4,7 +4,7 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use photondb::{ClusterMember, ClusterOptions, DatabaseOptions, MemberError, ServerOptions};
-use photondb_mesh::{Census, ClusterError, Newcomer};
+use photondb_mesh::{Census, Credentials, Identity, Newcomer};
 
 use crate::command_line::ServeArguments;
 use crate::serve::ServeError;
@@ -29,17 +29,21 @@ pub fn open(
     if ClusterMember::exists(&arguments.directory) || arguments.join.is_empty() {
         return Ok(ClusterMember::open(database, cluster)?);
     }
-    let mut cluster = cluster.clone();
+    let mut cluster = cluster.clone().with_newcomer();
+    let listen = |credentials: &Credentials| {
+        Newcomer::listen(&arguments.directory, credentials, &server.addresses, cluster.port)
+            .map_err(MemberError::from)
+    };
     let Some(credentials) = cluster.shared_credentials()? else {
         if arguments.found_if_alone {
             return Err(ServeError::FoundingWithoutSecret);
         }
+        let token = cluster.token.as_deref().map(Identity::parse).transpose().map_err(MemberError::from)?;
+        let _newcomer = token.map(|token| listen(&Credentials::Token(token))).transpose()?;
         cluster.join = servers(&arguments.join)?;
         return Ok(ClusterMember::open(database, &cluster)?);
     };
-    let refused = |error: ClusterError| MemberError::Cluster(error.to_string());
-    let newcomer = Newcomer::listen(&arguments.directory, &credentials, &server.addresses, cluster.port);
-    let newcomer = newcomer.map_err(refused)?;
+    let newcomer = listen(&credentials)?;
     cluster.join_timeout = ATTEMPT_TIMEOUT;
     let (end, mut reported) = (Instant::now() + ENTRY_TIMEOUT, String::new());
     loop {

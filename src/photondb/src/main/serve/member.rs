@@ -18,8 +18,10 @@ use tokio::sync::Notify;
 
 use crate::command_line::ServeArguments;
 use crate::secret::{self, CLUSTER_SECRET, JOIN_TOKEN, SecretError};
+use crate::serve::address::{HostAndPort, LastStart, announced, listening_host};
 use crate::serve::certificate_files::CertificateFiles;
 use crate::serve::entry;
+use crate::serve::join_addresses::KUBERNETES;
 use crate::serve::service_manager::{self, READY};
 use crate::serve::stop_signal::StopSignal;
 use crate::serve::{Notices, ServeError, moved, print_password};
@@ -43,17 +45,11 @@ pub fn options(
     if !is_member && arguments.cluster_port.is_none() && arguments.join.is_empty() {
         return Ok(None);
     }
-    let port = moved(arguments.cluster_port.unwrap_or(CLUSTER_PORT), arguments.port_offset)?;
-    let reachable = |ip: &&IpAddr| !ip.is_loopback() && !ip.is_unspecified();
-    let host = match (&arguments.canonical_address, server.addresses.iter().find(reachable)) {
-        (Some(host), _) => host.clone(),
-        (None, Some(IpAddr::V6(ip))) => format!("[{ip}]"),
-        (None, Some(ip)) => ip.to_string(),
-        // Other machines would try to reach themselves.
-        (None, None) if !is_member && !is_local(arguments, server) => return Err(ServeError::ClusterAddress),
-        (None, None) => "127.0.0.1".to_owned(),
-    };
-    let mut options = ClusterOptions::new(port, host);
+    let mut options = with_address(arguments, server, is_member)?;
+    if is_member {
+        // Pods keep their names, so their servers need not look for each other.
+        options.join = arguments.join.iter().filter(|name| !name.starts_with(KUBERNETES)).cloned().collect();
+    }
     options.auto_rebalance = arguments.auto_rebalance;
     let token =
         secret::read(JOIN_TOKEN, arguments.join_token.as_deref(), arguments.join_token_file.as_deref());
@@ -69,6 +65,28 @@ pub fn options(
             .map_err(|error| MemberError::Cluster(error.to_string()))?;
     }
     Ok(Some(options))
+}
+
+/// The options with the port and the address of this server.
+fn with_address(
+    arguments: &ServeArguments,
+    server: &ServerOptions,
+    is_member: bool,
+) -> Result<ClusterOptions, ServeError> {
+    let last = LastStart::read(&arguments.directory).map_err(MemberError::from)?.filter(|_| is_member);
+    let port = match (arguments.cluster_port, last.as_ref().and_then(LastStart::port)) {
+        (None, Some(port)) => port,
+        (given, _) => moved(given.unwrap_or(CLUSTER_PORT), arguments.port_offset)?,
+    };
+    let canonical = arguments.canonical_address.as_deref().map(HostAndPort::parse);
+    let canonical = canonical.transpose().map_err(|_| ServeError::ClusterAddress)?;
+    let is_reachable = server.addresses.iter().any(|ip| !ip.is_loopback() && !ip.is_unspecified());
+    if !is_member && canonical.is_none() && !is_reachable && !is_local(arguments, server) {
+        // Other machines would try to reach themselves.
+        return Err(ServeError::ClusterAddress);
+    }
+    let address = announced(canonical, &server.addresses, port, last.as_ref());
+    Ok(ClusterOptions::new(port, listening_host(&server.addresses)).with_address(address))
 }
 
 /// Whether all servers of the cluster are on this machine, according to the options.
@@ -116,12 +134,16 @@ pub fn serve(
     notices: &Notices,
 ) -> Result<(), ServeError> {
     restore_process_name();
-    let member = entry::open(arguments, database, server, cluster)?.with_rpc(rpc);
-    print_password(arguments, database.initial_password.as_deref(), member.is_new());
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .thread_stack_size(THREAD_STACK_BYTES)
         .enable_all()
         .build()?;
+    if !ClusterMember::exists(&arguments.directory) && !arguments.join.is_empty() {
+        // A server that has joined and cannot start would stay in the cluster.
+        runtime.block_on(ClusterMember::check_ports(server, rpc.as_ref()))?;
+    }
+    let member = entry::open(arguments, database, server, cluster)?.with_rpc(rpc);
+    print_password(arguments, database.initial_password.as_deref(), member.is_new());
     let configure = |database: &Database| {
         database.set_http_term_public_only(arguments.http_term_public_only);
         database.set_access(arguments.access.options());

@@ -1,6 +1,7 @@
 //! `photondb serve`: starts a server from the command line, and stops it after a signal.
 
 pub mod access_arguments;
+pub mod address;
 pub mod certificate_files;
 pub mod dev_mode;
 pub mod entry;

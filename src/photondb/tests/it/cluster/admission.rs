@@ -95,10 +95,14 @@ fn tokens_of_proxies_do_not_give_the_rights_of_a_server() {
         assert!(!ClusterMember::exists(&intruder.directory));
 
         let credentials = Credentials::Token(identity);
-        let files = MemberFiles { number: 1, credentials, address: first.address(), others: Vec::new() };
-        for refused in
-            [remove(&files.credentials, &files.addresses(), "first"), finish_upgrade(&files).map(drop)]
-        {
+        let files = MemberFiles {
+            number: 1,
+            credentials,
+            address: first.address(),
+            others: Vec::new(),
+            cluster: None,
+        };
+        for refused in [remove(&files, "first"), finish_upgrade(&files).map(drop)] {
             let error = refused.expect_err("refused").to_string();
             assert!(error.contains("only allows relaying clients"), "{error}");
         }

@@ -3,11 +3,13 @@
 mod admission;
 mod certificates;
 mod https;
+mod membership;
 mod pods;
 #[path = "../../../../../tests/support/src/port.rs"]
 pub mod port;
 mod repair;
 mod returning;
+mod runbook;
 mod shards;
 mod upgrades;
 mod writes;
@@ -54,6 +56,15 @@ impl Server {
     }
 
     fn start(&mut self, arguments: &[&str]) {
+        self.start_with(&[&["--cluster-port", &self.cluster_port.to_string()], arguments].concat());
+    }
+
+    /// Starts a server that belongs to no cluster.
+    fn start_alone(&mut self) {
+        self.start_with(&[]);
+    }
+
+    fn start_with(&mut self, arguments: &[&str]) {
         let log = File::options().create(true).append(true).open(self.directory.with_extension("log"));
         let log = log.expect("a log");
         let process = Command::new(&self.program)
@@ -61,7 +72,6 @@ impl Server {
             .arg("-d")
             .arg(&self.directory)
             .args(["--driver-port", &self.driver_port.to_string()])
-            .args(["--cluster-port", &self.cluster_port.to_string()])
             .args(arguments)
             .stdout(log.try_clone().expect("a log"))
             .stderr(log)
@@ -79,6 +89,12 @@ impl Server {
         let process = self.process.as_mut().expect("it runs");
         let asked = Command::new("kill").args(["-TERM", &process.id().to_string()]).status();
         assert!(asked.expect("it can be asked").success());
+        self.wait_for_success();
+    }
+
+    /// Waits until the server ends without an error.
+    fn wait_for_success(&mut self) {
+        let process = self.process.as_mut().expect("it was started");
         let ended = wait("the end of a server", || process.try_wait().expect("its state is known"));
         assert!(ended.success(), "{} failed", self.name);
         self.process = None;
@@ -129,6 +145,11 @@ impl Drop for Server {
     fn drop(&mut self) {
         if self.process.is_some() {
             self.kill();
+        }
+        if thread::panicking() {
+            let log = std::fs::read_to_string(self.directory.with_extension("log")).unwrap_or_default();
+            let lines: Vec<&str> = log.lines().collect();
+            println!("{}:\n{}", self.name, lines[lines.len().saturating_sub(12)..].join("\n"));
         }
     }
 }
@@ -329,7 +350,7 @@ fn server_leaves_and_joins_again() {
     let leaving = leader(&servers);
     let left = tool(&servers[leaving], &["leave", "--yes"]);
     assert!(left.status.success(), "{left:?}");
-    servers[leaving].kill();
+    servers[leaving].wait_for_success();
     let other = (leaving + 1) % 3;
     wait_until_ready(&servers[other], 2);
     insert(&servers[other], 1);
@@ -460,6 +481,5 @@ fn lost_first_server_founds_no_second_cluster() {
     wait_for_line(&servers[0], "1 of 3 servers are new");
     servers[1].start(&join);
     servers[2].start(&join);
-    wait_for_line(&servers[0], "already has a server `ann`");
-    assert_eq!(servers[1].run(&Term::table("scores").count()), Datum::from(1));
+    assert_eq!(servers[0].run(&Term::table("scores").count()), Datum::from(1));
 }

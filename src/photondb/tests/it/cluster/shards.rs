@@ -15,7 +15,7 @@ use super::{PROGRAM, Server, cluster, refusal, term, tool, wait, wait_until_read
 const ROWS: u32 = 600;
 
 /// The result of a query as JSON, or its error.
-fn ask(server: &Server, query: &str) -> Result<String, String> {
+pub(super) fn ask(server: &Server, query: &str) -> Result<String, String> {
     super::ask(&mut wait("a connection", || server.connect()), query)
 }
 
@@ -24,7 +24,7 @@ pub(super) fn run(server: &Server, query: &str) -> String {
 }
 
 /// Creates a table with documents and indexes.
-fn create(server: &Server, table: &str) {
+pub(super) fn create(server: &Server, table: &str) {
     let document = format!(
         "{{id: n, group: n.mod(7), tags: [n.mod(3), n.mod(5).add(3)], text: r.expr('word').add(n.mod(11).coerceTo('string'), ' {}')}}",
         "filler ".repeat(20)
@@ -50,8 +50,13 @@ fn wait_for_copies(server: &Server, copies: u32) {
 
 /// Reconfigures `t`, and waits until its documents have moved.
 fn reconfigure(server: &Server, shards: u32, replicas: u32) {
-    run(server, &format!("r.table('t').reconfigure({{shards: {shards}, replicas: {replicas}}})"));
-    run(server, "r.table('t').wait()");
+    shard(server, "t", shards, replicas);
+}
+
+/// Reconfigures the only table with shards, and waits until its documents have moved.
+pub(super) fn shard(server: &Server, table: &str, shards: u32, replicas: u32) {
+    run(server, &format!("r.table('{table}').reconfigure({{shards: {shards}, replicas: {replicas}}})"));
+    run(server, &format!("r.table('{table}').wait()"));
     wait_for_copies(server, shards * replicas);
 }
 
@@ -64,8 +69,13 @@ pub(super) fn sharded(folder: &Path, shards: u32, replicas: u32) -> [Server; 3] 
 }
 
 pub(super) fn assert_same_documents(server: &Server) {
+    assert_same_documents_in(server, "t");
+}
+
+/// Compares a table with the table `whole`.
+pub(super) fn assert_same_documents_in(server: &Server, table: &str) {
     let all = |table| run(server, &format!("r.table('{table}').orderBy({{index: 'id'}}).coerceTo('array')"));
-    assert_eq!(all("t"), all("whole"), "at {}", server.name);
+    assert_eq!(all(table), all("whole"), "at {}", server.name);
 }
 
 #[test]
@@ -450,7 +460,7 @@ fn repair_keeps_the_shards_of_all_survivors() {
     ["t", "whole"].into_iter().for_each(|table| create(&ann, table));
     reconfigure(&ann, 4, 1);
     [&mut ann, &mut bob, &mut eve, &mut joe].into_iter().for_each(Server::kill);
-    assert!(tool(&bob, &["repair", "--yes"]).status.success());
+    assert!(tool(&bob, &["repair", "--yes", "--give-up-shards"]).status.success());
     joe.start(&[]);
     super::wait_for_line(&joe, "Server ready");
     bob.start(&[]);

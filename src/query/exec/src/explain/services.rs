@@ -62,7 +62,7 @@ impl SystemTables for WithoutEffects<Arc<dyn SystemTables>> {
         self.0.names()
     }
 
-    fn repair_cluster(&self) -> Result<(), ReqlError> {
+    fn repair_cluster(&self, _may_give_up_shards: bool) -> Result<(), ReqlError> {
         Err(refused())
     }
 }

@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 
 use super::Trial;
 use super::clients::{PATIENCE, SERVERS, wait};
+use super::mishaps::Mishap;
 use super::writer::table;
 
 const SHARDS_MAX: u64 = 8;
@@ -30,6 +31,7 @@ pub enum Step {
     Replace,
     /// Loses all servers but the leader, repairs it, and joins new ones.
     Repair,
+    Suffer(Mishap),
 }
 
 pub const STEPS: [Step; 8] = [
@@ -81,9 +83,19 @@ impl Trial<'_> {
             }
             Step::Repair => {
                 self.require_replicas(server, SERVERS);
-                self.repair();
+                let survivor = self.cluster.leader().expect("a leader");
+                self.repair(survivor, |trial| {
+                    let repair = json!([176, [table()], {"emergency_repair": "unsafe_rollback"}]);
+                    assert_eq!(trial.ask(survivor, repair)["repaired"], 1);
+                });
             }
+            Step::Suffer(mishap) => self.suffer(mishap, server),
         }
+        self.settle(server);
+    }
+
+    /// Waits until all servers and replicas are ready, and all writers have continued.
+    pub fn settle(&self, server: usize) {
         self.cluster.wait_until_ready(SERVERS).expect("all servers are ready");
         assert_eq!(self.ask(server, json!([177, [table()]]))["ready"], 1);
         self.wait_for_writes();
@@ -92,7 +104,7 @@ impl Trial<'_> {
     }
 
     /// Gives all shards enough replicas for the loss of servers.
-    fn require_replicas(&self, server: usize, count: usize) {
+    pub fn require_replicas(&self, server: usize, count: usize) {
         let config = self.ask(server, json!([174, [table()]]));
         let shards = config["shards"].as_array().expect("shards");
         let has_few =
@@ -133,22 +145,24 @@ impl Trial<'_> {
         self.ask(server, json!([76, [table(), "number"]]));
     }
 
-    /// Kills a server and removes its data.
-    fn lose(&mut self, server: usize) {
+    pub fn kill(&mut self, server: usize) {
         self.servers.set_port(server, 0);
-        let member = &mut self.cluster.members[server];
-        member.server.take().expect("it runs").kill().expect("killed");
-        std::fs::remove_dir_all(&member.directory).expect("removed");
+        self.cluster.members[server].server.take().expect("it runs").kill().expect("killed");
     }
 
-    fn join(&mut self, server: usize, known: usize) {
+    /// Kills a server and removes its data.
+    pub fn lose(&mut self, server: usize) {
+        self.kill(server);
+        std::fs::remove_dir_all(&self.cluster.members[server].directory).expect("removed");
+    }
+
+    pub fn join(&mut self, server: usize, known: usize) {
         self.cluster.join(server, known).expect("it joins");
         self.note_port(server);
     }
 
     /// The leader has all acknowledged writes, so none may be lost.
-    fn repair(&mut self) {
-        let survivor = self.cluster.leader().expect("a leader");
+    pub fn repair(&mut self, survivor: usize, repair: impl FnOnce(&Self)) {
         let others = [1, 2].map(|distance| (survivor + distance) % SERVERS);
         self.servers.set_port(survivor, 0);
         others.into_iter().for_each(|other| self.lose(other));
@@ -157,8 +171,7 @@ impl Trial<'_> {
             status.is_ok_and(|status| status["status"]["ready_for_writes"] == false)
         };
         wait("the loss of the majority", is_lost);
-        let repair = json!([176, [table()], {"emergency_repair": "unsafe_rollback"}]);
-        assert_eq!(self.ask(survivor, repair)["repaired"], 1);
+        repair(self);
         for (joined, other) in others.into_iter().enumerate() {
             self.join(other, survivor);
             self.cluster.wait_until_ready(joined + 2).expect("it is ready");

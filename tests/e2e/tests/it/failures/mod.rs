@@ -6,12 +6,13 @@
 //! The test prints how long writes were interrupted. It does not judge that, because other programs use the machine,
 //! too.
 //!
-//! In another test, an administrator changes shards, indexes and servers under the same clients. `PHOTONDB_FAILURES`
+//! In another test, an administrator changes shards, indexes and servers under the same clients, and has mishaps. `PHOTONDB_FAILURES`
 //! also repeats each of these steps.
 
 mod administrator;
 mod clients;
 mod follower;
+mod mishaps;
 mod reader;
 mod writer;
 
@@ -21,9 +22,10 @@ use std::sync::atomic::Ordering;
 use std::thread;
 use std::time::Duration;
 
-use self::administrator::STEPS;
+use self::administrator::{STEPS, Step};
 use self::clients::{EndClients, PATIENCE, PERFECT, Progress, SERVERS, Servers};
 use self::follower::{Feed, follow, last_document};
+use self::mishaps::MISHAPS;
 use self::reader::read;
 use self::writer::{Written, table, write};
 use photondb_base::{Random, SeededRandom};
@@ -203,7 +205,8 @@ fn clients_survive_failures_of_the_leader() {
 #[test]
 fn clients_survive_random_administration() {
     with_clients(|trial| {
-        let mut steps = STEPS.repeat(number("PHOTONDB_FAILURES").unwrap_or(1) as usize);
+        let steps = [&STEPS[..], &MISHAPS.map(Step::Suffer)].concat();
+        let mut steps = steps.repeat(number("PHOTONDB_FAILURES").unwrap_or(1) as usize);
         while !steps.is_empty() {
             let step = steps.swap_remove(trial.random.below(steps.len() as u64) as usize);
             println!("{step:?}");

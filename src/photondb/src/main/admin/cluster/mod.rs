@@ -1,22 +1,21 @@
 //! `photondb cluster`: the servers of a cluster.
 
+mod leave;
+mod repair;
 mod wait;
 
-use std::num::NonZeroU16;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use clap::{Args, Subcommand};
 use photondb_datum::Datum;
-use photondb_mesh::{
-    ClusterError, MemberFiles, MemberStatus, RepairPlan, finish_upgrade, plan_repair, remove, status,
-};
+use photondb_mesh::{ClusterError, MemberFiles, MemberStatus, finish_upgrade, members, remove};
 
 use crate::command_error::{self, CommandError};
 use crate::confirm::Confirmation;
 use crate::output::{OutputArguments, OutputFormat, number, write_all};
-use crate::serve::entry::pod_name;
+use crate::serve::address::parse_address;
 
 const NO_FAILOVER: &str =
     "A cluster of two servers stops if either of them fails. `photondb cluster token` invites a third one.\n";
@@ -36,7 +35,7 @@ Examples:
   photondb cluster repair
       Continue with this server alone, after half of the servers or more were lost for good.
 
-These commands use the data directory of a running member.";
+These commands use the data directory of a member.";
 
 /// How long a command waits for a change of the members.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(60);
@@ -113,6 +112,9 @@ enum ClusterVerb {
         /// The new address of this server, if its data was moved to another machine
         #[arg(long, value_name = "HOST:PORT", value_parser = parse_address)]
         address: Option<String>,
+        /// Continue even if only the lost servers have some shards. Their directories can still hand them back
+        #[arg(long)]
+        give_up_shards: bool,
         #[command(flatten)]
         confirmation: Confirmation,
     },
@@ -139,15 +141,15 @@ pub fn run(arguments: &ClusterArguments) -> ExitCode {
                     check_dead(&files, name)?;
                 }
                 confirmation.ask(&format!("remove the server `{name}` from the cluster"))?;
-                remove(&files.credentials, &files.addresses(), name).map_err(refused)?;
-                let sentence = format!("Removed the server {name}. It must not be started again");
+                remove(&files, name).map_err(refused)?;
+                let sentence = format!("Removed the server {name}");
                 arguments.output.report(&sentence, &[("removed", name.as_str().into())])
             }
-            ClusterVerb::Repair { address, confirmation } => {
-                repair(arguments, &files()?, address.as_ref(), *confirmation)
+            ClusterVerb::Repair { address, give_up_shards, confirmation } => {
+                repair::run(arguments, &files()?, address.as_ref(), *give_up_shards, *confirmation)
             }
             ClusterVerb::Leave { if_scaled_down, confirmation } => {
-                leave(arguments, &files()?, if_scaled_down.as_deref(), *confirmation)
+                leave::run(arguments, &files()?, if_scaled_down.as_deref(), *confirmation)
             }
         }
     })
@@ -167,102 +169,13 @@ fn print_token(files: &MemberFiles, is_for_proxy: bool) -> Result<(), CommandErr
 
 /// Refuses to remove a server as lost that the leader reaches.
 fn check_dead(files: &MemberFiles, name: &str) -> Result<(), CommandError> {
-    if members(files)?.iter().any(|member| member.member.name == name && member.is_connected) {
+    if members(files).map_err(refused)?.iter().any(|member| member.member.name == name && member.is_connected)
+    {
         return Err(CommandError::Refused(format!(
             "`{name}` is running. To remove it anyway, leave out --dead"
         )));
     }
     Ok(())
-}
-
-fn repair(
-    arguments: &ClusterArguments,
-    files: &MemberFiles,
-    address: Option<&String>,
-    confirmation: Confirmation,
-) -> Result<(), CommandError> {
-    let (directory, output) = (&arguments.directory, arguments.output);
-    if MemberFiles::requested_repair(directory).map_err(refused)?.is_some() {
-        return Err(CommandError::Refused(
-            "a repair was already requested. Start the server to finish it".to_owned(),
-        ));
-    }
-    confirmation.ask("remove all other servers from the cluster, and lose the writes that only they have")?;
-    let RepairPlan { mut repair, is_running } = plan_repair(directory, files).map_err(refused)?;
-    repair.address = address.cloned().unwrap_or(repair.address);
-    MemberFiles::request_repair(directory, &repair).map_err(refused)?;
-    if !is_running {
-        let sentence =
-            "Requested the repair. Start the server, which then continues as the only one of its cluster";
-        return output.report(sentence, &[("repaired", false.into())]);
-    }
-    let leads = |member: &MemberStatus| member.is_leader && member.number == repair.new_number;
-    let end = Instant::now() + CHANGE_TIMEOUT;
-    while !status(&files.credentials, &repair.address).is_ok_and(|members| members.iter().any(leads)) {
-        if Instant::now() >= end {
-            return Err(CommandError::Refused(
-                "the server has not finished the repair yet; see its log".to_owned(),
-            ));
-        }
-        std::thread::sleep(RETRY_PAUSE);
-    }
-    let sentence = "Repaired the cluster. This server has the only copy of the data until others join";
-    output.report(sentence, &[("repaired", true.into())])
-}
-
-fn parse_address(text: &str) -> Result<String, &'static str> {
-    let is_host = |host: &str| !host.is_empty() && host.chars().all(|letter| letter.is_ascii_graphic());
-    let is_valid =
-        text.rsplit_once(':').is_some_and(|(host, port)| is_host(host) && port.parse::<NonZeroU16>().is_ok());
-    is_valid.then(|| text.to_owned()).ok_or("expected a host and a port, such as db1:29015")
-}
-
-fn leave(
-    arguments: &ClusterArguments,
-    files: &MemberFiles,
-    stateful_set: Option<&str>,
-    confirmation: Confirmation,
-) -> Result<(), CommandError> {
-    let output = arguments.output;
-    if let Some(stateful_set) = stateful_set {
-        let pod = pod_name()
-            .map_err(|error| CommandError::Refused(format!("the name of this pod is unknown: {error}")))?;
-        let keeps = photondb_discovery::keeps(stateful_set, &pod);
-        if keeps.map_err(|error| CommandError::Refused(error.to_string()))? {
-            let sentence = format!("{pod} stays in the cluster");
-            return output.report(&sentence, &[("left", false.into())]);
-        }
-    }
-    let members = status(&files.credentials, &files.address).map_err(refused)?;
-    let own = members.iter().find(|member| member.number == files.number);
-    let Some(name) = own.map(|own| own.member.name.as_str()) else {
-        return Err(CommandError::Refused("this server does not belong to its cluster any more".to_owned()));
-    };
-    if members.len() == 1 {
-        return Err(CommandError::Refused(format!("`{name}` is the only server, which has the only data")));
-    }
-    confirmation.ask(&format!("remove the server `{name}` from the cluster"))?;
-    let end = Instant::now() + CHANGE_TIMEOUT;
-    while let Err(error) = remove(&files.credentials, &files.addresses(), name) {
-        // The answer may have been lost.
-        if is_removed(files) {
-            break;
-        }
-        // Other servers may be leaving too.
-        if Instant::now() >= end {
-            return Err(refused(error));
-        }
-        std::thread::sleep(RETRY_PAUSE);
-    }
-    MemberFiles::set_left(&arguments.directory).map_err(refused)?;
-    let sentence = format!("The server {name} has left the cluster. Stop it now");
-    output.report(&sentence, &[("left", true.into())])
-}
-
-/// Whether another server reports that this one does not belong to the cluster.
-fn is_removed(files: &MemberFiles) -> bool {
-    let mut reports = files.others.iter().filter_map(|other| status(&files.credentials, other).ok());
-    reports.any(|members| members.iter().all(|member| member.number != files.number))
 }
 
 fn member(directory: &Path) -> Result<MemberFiles, CommandError> {
@@ -278,15 +191,8 @@ fn refused(error: ClusterError) -> CommandError {
     CommandError::Refused(error.to_string())
 }
 
-/// The servers as the leader sees them, if there is one: only it knows their state.
-fn members(files: &MemberFiles) -> Result<Vec<MemberStatus>, CommandError> {
-    let members = status(&files.credentials, &files.address).map_err(refused)?;
-    let leader = members.iter().find(|member| member.is_leader);
-    Ok(leader.and_then(|leader| status(&files.credentials, &leader.member.address).ok()).unwrap_or(members))
-}
-
 fn print_status(files: &MemberFiles, output: OutputArguments) -> Result<(), CommandError> {
-    let members = members(files)?;
+    let members = members(files).map_err(refused)?;
     let has_leader = members.iter().any(|member| member.is_leader);
     let state = |member: &MemberStatus| match member {
         _ if !has_leader => "no leader",

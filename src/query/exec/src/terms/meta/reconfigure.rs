@@ -94,7 +94,7 @@ fn repair(
     if is_majority_lost && !dry_run && mode.as_str() != RECOMMIT {
         // It affects all tables.
         query.check_permission(Permission::Config, Scope::Global)?;
-        query.services.system_tables.repair_cluster()?;
+        query.services.system_tables.repair_cluster(mode.as_str() == ERASE)?;
         // This database only reads. After this kind of error, the gateway passes the query on to the leader.
         return Err(EvalError::failed("The cluster has a leader again. Run the query again."));
     }

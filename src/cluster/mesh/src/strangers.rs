@@ -1,0 +1,89 @@
+//! Servers that connect to this one, and do not belong to its cluster.
+
+use std::net::{IpAddr, SocketAddr};
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use quinn::ConnectionError;
+
+use crate::endpoints::is_about_certificates;
+
+/// Members try to reach a lost peer every second. After this time without an attempt, they have given up.
+const ATTEMPT_AGE_MAX: Duration = Duration::from_secs(15);
+/// The former peers of a server that has lost its directory have reached it within this time after its start.
+const START_TIME: Duration = Duration::from_secs(60);
+/// Minimum interval between two equal messages in the log.
+const LOG_PERIOD: Duration = Duration::from_secs(60);
+
+/// A server of another cluster that takes this one for its peer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ForeignMember {
+    /// Its address.
+    pub ip: IpAddr,
+    /// Whether it has a valid certificate, or has appeared with the start of this server. Anyone can pretend the rest.
+    pub is_credible: bool,
+}
+
+pub(crate) struct Strangers {
+    started: Instant,
+    member: Mutex<Option<(ForeignMember, Instant)>>,
+    member_logged: Throttle,
+    failure_logged: Throttle,
+}
+
+#[derive(Default)]
+struct Throttle(Mutex<Option<Instant>>);
+
+impl Throttle {
+    fn is_due(&self) -> bool {
+        let mut last = self.0.lock();
+        let is_due = last.is_none_or(|last| last.elapsed() >= LOG_PERIOD);
+        if is_due {
+            *last = Some(Instant::now());
+        }
+        is_due
+    }
+}
+
+impl Strangers {
+    pub(crate) fn new() -> Self {
+        Self {
+            started: Instant::now(),
+            member: Mutex::default(),
+            member_logged: Throttle::default(),
+            failure_logged: Throttle::default(),
+        }
+    }
+
+    /// Notes that a server of another cluster has addressed this one as its peer.
+    pub(crate) fn note_member(&self, ip: IpAddr, has_certificate: bool) {
+        let was_credible = self.member().is_some_and(|member| member.is_credible);
+        let is_credible = has_certificate || was_credible || self.started.elapsed() < START_TIME;
+        *self.member.lock() = Some((ForeignMember { ip, is_credible }, Instant::now()));
+        if self.member_logged.is_due() {
+            tracing::error!(
+                %ip,
+                "a server of another cluster takes this one for its peer. If this server has lost its directory, stop it, move the new directory away, and start it with --join"
+            );
+        }
+    }
+
+    /// Notes a handshake that has failed. `is_member` says whether the client has addressed this server as its peer.
+    pub(crate) fn note_failure(&self, client: SocketAddr, error: &ConnectionError, is_member: bool) {
+        // Clients give up attempts all the time, for example while this server is paused.
+        if !is_about_certificates(error) {
+            return tracing::debug!(%client, %error, "a handshake has ended");
+        }
+        if is_member {
+            self.note_member(client.ip(), false);
+        }
+        if self.failure_logged.is_due() {
+            tracing::warn!(%client, %error, "another server could not connect");
+        }
+    }
+
+    /// The last server of another cluster that has addressed this one as its peer, unless it has given up.
+    pub(crate) fn member(&self) -> Option<ForeignMember> {
+        self.member.lock().filter(|(_, at)| at.elapsed() < ATTEMPT_AGE_MAX).map(|(member, _)| member)
+    }
+}
