@@ -5,7 +5,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use photondb_reql::ReqlError;
+use photondb_wire::QueryError;
 
 use crate::box_future::BoxFuture;
 use crate::database::OpenDatabase;
@@ -21,7 +21,7 @@ pub trait Backend: Send + Sync {
         &'a self,
         session: &'a ClientSession,
         query: ClientQuery,
-    ) -> BoxFuture<'a, Result<QueryReply, ReqlError>>;
+    ) -> BoxFuture<'a, Result<QueryReply, QueryError>>;
 
     /// The database in which this server looks up users and tables, and whose figures it reports. It changes with
     /// elections. A proxy has none.
@@ -92,7 +92,7 @@ impl Backend for LocalBackend {
         &'a self,
         session: &'a ClientSession,
         query: ClientQuery,
-    ) -> BoxFuture<'a, Result<QueryReply, ReqlError>> {
+    ) -> BoxFuture<'a, Result<QueryReply, QueryError>> {
         Box::pin(session.run_on(Arc::clone(&self.0), query))
     }
 

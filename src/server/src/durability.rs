@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use photondb_reql::ReqlError;
+use photondb_exec::has_written;
+use photondb_reql::{RUN_AGAIN, ReqlError, final_error};
 use photondb_storage::{Acknowledgement, Engine, StagedWrite, StorageError, WhenReached};
 use photondb_table::TableError;
 use tokio::sync::oneshot;
@@ -26,7 +27,7 @@ pub async fn wait_for_log(engine: &dyn Engine, acknowledgement: Acknowledgement)
     }
     match engine.is_current() {
         true => Ok(()),
-        false => confirm(engine, acknowledgement != Acknowledgement::default()).await,
+        false => confirm(engine, has_written(acknowledgement)).await,
     }
 }
 
@@ -51,19 +52,17 @@ pub async fn apply(engine: &dyn Engine, write: StagedWrite) -> Result<(), ReqlEr
 async fn confirm(engine: &dyn Engine, has_written: bool) -> Result<(), ReqlError> {
     let (done, confirmed) = oneshot::channel::<Result<(), StorageError>>();
     engine.when_current(Box::new(move |result| drop(done.send(result))));
-    match confirmed.await {
-        Ok(Ok(())) => Ok(()),
-        _ if has_written => Err(ReqlError::op_indeterminate(
-            "This server has lost the leadership of the cluster. The write may or may not have taken effect.",
-        )),
-        _ => {
-            // The connection ends soon. The server to which the driver is connected then runs the query again.
-            sleep(STOP_TIMEOUT).await;
-            Err(ReqlError::op_failed(
-                "This server has lost the leadership of the cluster, so its data may be out of date. Run the query again.",
-            ))
-        }
+    if matches!(confirmed.await, Ok(Ok(()))) {
+        return Ok(());
     }
+    if !has_written {
+        // The connection ends soon. The server to which the driver is connected then runs the query again.
+        sleep(STOP_TIMEOUT).await;
+    }
+    let message = format!(
+        "This server has lost the leadership of the cluster, so its data may be out of date.{RUN_AGAIN}"
+    );
+    Err(final_error(ReqlError::op_failed(message), has_written))
 }
 
 async fn reached(register: impl FnOnce(WhenReached)) -> Result<(), ReqlError> {

@@ -31,6 +31,8 @@ pub struct Member {
     pub directory: PathBuf,
     /// The process, if it runs.
     pub server: Option<Server>,
+    /// Whether it serves HTTP after its next start.
+    pub has_http: bool,
     cluster_port: u16,
     /// Additional command line arguments.
     arguments: Vec<String>,
@@ -68,7 +70,15 @@ impl Member {
             |network: &Arc<Network>| Ok::<_, SupportError>((Arc::clone(network), network.add(cluster_port)?));
         let relay = network.map(add).transpose()?;
         let arguments = arguments.iter().map(|argument| (*argument).to_owned()).collect();
-        Ok(Self { name, directory: folder.join(name), server: None, cluster_port, arguments, relay })
+        Ok(Self {
+            name,
+            directory: folder.join(name),
+            server: None,
+            has_http: false,
+            cluster_port,
+            arguments,
+            relay,
+        })
     }
 
     /// The address at which the others reach it.
@@ -115,7 +125,7 @@ impl Member {
         };
         self.replace_program()?;
         let program = Some(self.directory.with_extension("program"));
-        let options = ServerOptions { arguments, program, ..ServerOptions::default() };
+        let options = ServerOptions { arguments, program, http: self.has_http, ..ServerOptions::default() };
         self.server = Some(Server::start_noted(&self.directory, &options, started)?);
         Ok(())
     }

@@ -177,6 +177,11 @@ impl Connection {
         }
     }
 
+    /// Waits for the next response on the socket, and returns it with its token.
+    pub fn receive_next(&mut self, timeout: Duration) -> Result<(u64, Response), SupportError> {
+        self.receive_frame(Instant::now() + timeout)
+    }
+
     /// Runs a query and combines all batches of its result.
     pub fn run(&mut self, query: &str, timeout: Duration) -> Result<Answer, SupportError> {
         let end = Instant::now() + timeout;

@@ -18,6 +18,7 @@ use tokio::time::timeout;
 use crate::lane::{Driver, Lane};
 use crate::login::{Login, log_in};
 use crate::outgoing::Outgoing;
+use crate::queries::FEED_BARRIER;
 use crate::routing::{is_feed, is_read_of_tables};
 use crate::servers::{ServerInfo, Servers, read};
 
@@ -144,7 +145,8 @@ fn runs_here<S: Servers>(frame: &Frame, leader: &Lane<'_, S>, driver: &Driver<'_
     if leader.has(frame.token) {
         return false;
     }
-    if is_feed(&frame.body) {
+    // A proxy sends the barrier to the member that runs its feeds.
+    if is_feed(&frame.body) || frame.body == FEED_BARRIER {
         return true;
     }
     // On the leader, a read would not wait for earlier queries with `noreply`.

@@ -3,7 +3,7 @@
 use std::sync::LazyLock;
 
 use memchr::memmem::Finder;
-use photondb_reql::{Query, StartQuery, TERMS, decode_query};
+use photondb_reql::{Query, decode_query, may_write};
 
 /// What is known about a query that was sent and not answered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -19,7 +19,7 @@ pub(crate) enum Effects {
 /// Determines the effects of a request that is not about an earlier query.
 pub(crate) fn effects(request: &[u8]) -> Effects {
     match decode_query(request) {
-        Ok(Query::Start(query)) if !query.explain && changes_something(&query) => Effects::Some,
+        Ok(Query::Start(query)) if may_write(&query) => Effects::Some,
         Ok(Query::Backup(_) | Query::Compact) => Effects::Local,
         // Also malformed queries, for which the next leader sends the same error.
         _ => Effects::None,
@@ -29,10 +29,6 @@ pub(crate) fn effects(request: &[u8]) -> Effects {
 /// Whether a query can run again on another server, after its outcome was lost.
 pub fn can_retry(request: &[u8]) -> bool {
     effects(request) == Effects::None
-}
-
-pub(crate) fn changes_something(query: &StartQuery) -> bool {
-    TERMS.iter().any(|info| info.effect.may_change_something() && query.ast.has(info.term))
 }
 
 /// Whether a query has the option `noreply`, so that it gets no answer.

@@ -17,10 +17,11 @@ use tokio::sync::Notify;
 use tokio::time::error::Elapsed;
 use tokio::time::{sleep, timeout};
 
+use crate::held_results::HeldResults;
 use crate::login::{Session, resume};
 use crate::new_queries::NewQueries;
 use crate::outgoing::Outgoing;
-use crate::queries::Queries;
+use crate::queries::{FEED_BARRIER, Queries};
 use crate::routing::{is_feed, needs_no_leader};
 use crate::servers::{Answers, Servers, send};
 
@@ -28,6 +29,8 @@ use crate::servers::{Answers, Servers, send};
 const LEADER_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a read waits for earlier queries with `noreply` of its client.
 const NOREPLY_TIMEOUT: Duration = Duration::from_secs(1);
+/// How long the result of a write waits at most until this server has sent its changes.
+const FEEDS_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long the answers of a former leader can still arrive after another server has taken over.
 const LAST_ANSWERS: Duration = Duration::from_millis(50);
 
@@ -53,7 +56,7 @@ pub(crate) struct Lane<'a, S> {
     changed: Notify,
     /// Notified when requests have left.
     room: Notify,
-    /// Notified when queries with `noreply` may have ended.
+    /// Notified when queries may have ended.
     ended: Notify,
 }
 
@@ -102,11 +105,16 @@ impl<'a, S: Servers> Lane<'a, S> {
     /// Waits until the queries with `noreply` that the client has sent have ended. They may be lost with a leader.
     pub(crate) async fn finish_noreply(&self) {
         let count = self.queries.lock().noreply_count();
+        self.until(|queries| queries.noreply_ended() >= count).await;
+    }
+
+    /// Waits until responses, or the loss of the server, have made a condition true.
+    async fn until(&self, condition: impl Fn(&Queries) -> bool) {
         loop {
             let mut ended = pin!(self.ended.notified());
             // A notification between the check and the wait must not be missed.
             ended.as_mut().enable();
-            if self.queries.lock().noreply_ended() >= count {
+            if condition(&self.queries.lock()) {
                 return;
             }
             ended.await;
@@ -140,7 +148,7 @@ impl<'a, S: Servers> Lane<'a, S> {
                     }
                     Err(reason) => {
                         let error = ReqlError::permission(reason);
-                        outgoing.append(|out| self.queries.lock().refuse(|_| error.clone(), out));
+                        outgoing.append(|out| self.queries.lock().refuse(|_| error.clone().into(), out));
                         self.ended.notify_waiters();
                         return io::Error::new(io::ErrorKind::PermissionDenied, error);
                     }
@@ -148,7 +156,7 @@ impl<'a, S: Servers> Lane<'a, S> {
             };
             self.driver.ticket.lock().clone_from(&connected.ticket);
             outgoing.append(|out| self.queries.lock().connected(out));
-            self.relay(&mut connected).await;
+            self.relay(&mut connected, own).await;
             drop(connected);
             outgoing.append(|out| self.queries.lock().disconnected(out));
             self.ended.notify_waiters();
@@ -206,7 +214,7 @@ impl<'a, S: Servers> Lane<'a, S> {
     }
 
     /// Relays until the server can no longer answer, or is no longer needed.
-    async fn relay(&self, session: &mut Session) {
+    async fn relay(&self, session: &mut Session, own: Option<&Self>) {
         let Session { answers, output, replaced, .. } = session;
         let replaced = async {
             replaced.await;
@@ -214,7 +222,7 @@ impl<'a, S: Servers> Lane<'a, S> {
         };
         tokio::select! {
             () = self.send_requests(output) => {}
-            () = self.receive_responses(answers) => {}
+            () = self.receive_responses(answers, own) => {}
             () = replaced => {}
         }
     }
@@ -271,7 +279,9 @@ impl<'a, S: Servers> Lane<'a, S> {
 
     /// Moves the reads that wait for this server to the leader. Changefeeds stay, because they must survive elections.
     fn divert_reads(&self, new: &mut NewQueries<'_>, leader: &Self) {
-        for read in new.take(|frame| !is_feed(&frame.body) && self.queries.lock().withdraw(frame.token)) {
+        for read in new.take(|frame| {
+            !is_feed(&frame.body) && frame.body != FEED_BARRIER && self.queries.lock().withdraw(frame.token)
+        }) {
             self.driver.outgoing.append(|out| leader.take_over(read, out));
         }
     }
@@ -282,35 +292,72 @@ impl<'a, S: Servers> Lane<'a, S> {
         self.changed.notify_one();
     }
 
-    async fn receive_responses(&self, answers: &mut Answers) {
-        let Driver { outgoing, servers, .. } = self.driver;
-        let stays_here = |request: &[u8]| servers.is_majority_lost() && needs_no_leader(request);
+    /// Passes responses on to the client. The results of writes wait for the feeds of the lane `own`.
+    async fn receive_responses(&self, answers: &mut Answers, own: Option<&Self>) {
+        let outgoing = self.driver.outgoing;
+        let mut held = HeldResults::new(outgoing);
         let mut can_leave = false;
         while !can_leave {
-            outgoing.wait_for_room().await;
-            let Some(first) = answers.next().await else { return };
-            outgoing.append(|out| {
-                let mut queries = self.queries.lock();
-                for frame in std::iter::once(first).chain(std::iter::from_fn(|| answers.ready())) {
-                    match Notice::of(&frame) {
-                        None => {
-                            let mut take_back =
-                                |leader| Some((leader, queries.take_back(&frame, stays_here)?));
-                            match self.leader.and_then(&mut take_back) {
-                                Some((leader, request)) => leader.take_over(request, out),
-                                None => queries.answered(frame, out),
-                            }
-                        }
-                        Some(Notice::Leaving) => queries.leave(),
-                        Some(_) => {}
+            let next = async {
+                outgoing.wait_for_room().await;
+                answers.next().await
+            };
+            let has_room = held.has_room();
+            let first = tokio::select! {
+                biased;
+                () = held.release_after(|| Box::pin(Self::flush_feeds(own))) => continue,
+                first = next, if has_room => first,
+            };
+            let Some(first) = first else { return };
+            let frames = std::iter::once(first).chain(std::iter::from_fn(|| answers.ready()));
+            if held.is_empty() && !own.is_some_and(|own| own.queries.lock().has_waiting_feed()) {
+                outgoing.append(|out| can_leave = self.handle_responses(frames, out));
+            } else {
+                let frames: Vec<Frame> = frames.collect();
+                let waits = !held.is_empty()
+                    || frames.iter().any(|frame| self.queries.lock().acknowledges_writes(frame.token));
+                can_leave = self.handle_responses(frames.into_iter(), held.buffer());
+                // This server cannot catch up during a handover, which waits for this connection.
+                if !waits || self.queries.lock().is_leaving() {
+                    held.release();
+                }
+            }
+            self.ended.notify_waiters();
+        }
+    }
+
+    /// Appends the responses for the client to `out`. Returns whether the server is no longer needed.
+    fn handle_responses(&self, frames: impl Iterator<Item = Frame>, out: &mut Vec<u8>) -> bool {
+        let stays_here = |request: &[u8]| self.driver.servers.is_majority_lost() && needs_no_leader(request);
+        let mut queries = self.queries.lock();
+        for frame in frames {
+            match Notice::of(&frame) {
+                None => {
+                    let mut take_back = |leader| Some((leader, queries.take_back(&frame, stays_here)?));
+                    match self.leader.and_then(&mut take_back) {
+                        Some((leader, request)) => leader.take_over(request, out),
+                        None => queries.answered(frame, out),
                     }
                 }
-                can_leave = queries.can_leave();
-                if queries.has_sending() {
-                    self.changed.notify_one();
-                }
-            });
-            self.ended.notify_waiters();
+                Some(Notice::Leaving) => queries.leave(),
+                Some(_) => {}
+            }
+        }
+        if queries.has_sending() {
+            self.changed.notify_one();
+        }
+        queries.can_leave()
+    }
+
+    /// Waits until the feeds of a lane have sent the changes that the leader has now, unless its server is far behind.
+    async fn flush_feeds(lane: Option<&Self>) {
+        let Some(lane) = lane else { return };
+        let Some(token) = lane.queries.lock().begin_feed_barrier() else { return };
+        lane.changed.notify_one();
+        tokio::select! {
+            () = lane.until(|queries| !queries.has(token)) => {}
+            () = lane.driver.servers.until_behind() => {}
+            () = sleep(FEEDS_TIMEOUT) => {}
         }
     }
 }

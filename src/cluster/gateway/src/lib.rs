@@ -11,12 +11,15 @@
 //! * Every request gets exactly the answers that a single server would send, even if they are errors.
 //! * A read returns everything that was written before it began, by any client at any server, unless it accepts old
 //!   data.
+//! * The changes of a write are sent to the waiting feeds of its client before its result, unless the client's server is
+//!   far behind or the leader changes.
 //! * Passwords are not kept. The leader issues a ticket at the login, and the next one checks it.
 //!
 //! Does not know about: how the leader is found and reached, what queries mean apart from their effects.
 
 mod connection;
 mod effects;
+mod held_results;
 mod lane;
 mod login;
 mod new_queries;

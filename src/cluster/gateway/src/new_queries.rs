@@ -6,6 +6,7 @@ use photondb_wire::Frame;
 use photondb_wire::gateway::RequestKind;
 use tokio::time::error::Elapsed;
 
+use crate::queries::FEED_BARRIER;
 use crate::routing::{accepts_old_data, needs_no_leader};
 
 /// Requests that start queries. They are held back until this server has all changes before them.
@@ -26,7 +27,9 @@ impl<'a> NewQueries<'a> {
             let runs_at_once =
                 || accepts_old_data(&frame.body) || is_majority_lost && needs_no_leader(&frame.body);
             let is_new = RequestKind::of(&frame.body) == RequestKind::Other && !runs_at_once();
-            let is_held = is_new || self.held.iter().any(|other| other.token == frame.token);
+            let is_held = is_new
+                || frame.body == FEED_BARRIER
+                || self.held.iter().any(|other| other.token == frame.token);
             if is_held { self.held.push(frame) } else { others.push(frame) }
         }
         others

@@ -1,6 +1,7 @@
 //! Why a server cannot run queries that need the latest state of its cluster.
 
 use photondb_reql::ReqlError;
+use photondb_wire::{Cause, QueryError};
 
 use crate::effects::{Effects, effects};
 
@@ -22,13 +23,14 @@ pub enum Outage {
 
 impl Outage {
     /// The error for a request that was not run.
-    pub fn error(self, request: &[u8]) -> ReqlError {
+    pub fn error(self, request: &[u8]) -> QueryError {
         let operation = if effects(request) == Effects::Some { "write" } else { "read" };
         let reason = match self {
             Self::NoLeader => NO_LEADER,
             Self::CutOff => CUT_OFF,
             Self::Behind => BEHIND,
         };
-        ReqlError::op_failed(format!("Cannot perform {operation}: {reason}"))
+        let cause = if self == Self::NoLeader { Cause::NoLeader } else { Cause::NotCurrent };
+        QueryError::new(ReqlError::op_failed(format!("Cannot perform {operation}: {reason}")), cause)
     }
 }

@@ -3,9 +3,7 @@
 use std::sync::LazyLock;
 
 use memchr::memmem::Finder;
-use photondb_reql::{Ast, Effect, Query, StartQuery, TermId, TermType, decode_query};
-
-use crate::effects::changes_something;
+use photondb_reql::{Ast, Effect, Query, StartQuery, TermId, TermType, decode_query, may_write};
 
 /// The term `changes` in the wire form.
 static CHANGES: LazyLock<Finder<'_>> = LazyLock::new(|| Finder::new("152"));
@@ -24,7 +22,7 @@ pub fn is_feed(request: &[u8]) -> bool {
         return false;
     }
     let Ok(Query::Start(query)) = decode_query(request) else { return false };
-    query.ast.has(TermType::Changes) && !query.explain && !changes_something(&query)
+    query.ast.has(TermType::Changes) && !query.explain && !may_write(&query)
 }
 
 /// Whether a query certainly only reads documents of stored tables, so that every server with all data returns the
@@ -86,7 +84,7 @@ pub fn needs_no_leader(request: &[u8]) -> bool {
 }
 
 /// Whether the outermost term writes. That is the case for most writes, which therefore need not be decoded here.
-fn is_plain_write(request: &[u8]) -> bool {
+pub(crate) fn is_plain_write(request: &[u8]) -> bool {
     let digits =
         request.strip_prefix(START).unwrap_or_default().iter().take_while(|byte| byte.is_ascii_digit());
     let number =

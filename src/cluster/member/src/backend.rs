@@ -16,7 +16,7 @@ use photondb_gateway::{
 use photondb_mesh::{Attempt, Leader, Mesh};
 use photondb_reql::{ErrorKind, ReqlError};
 use photondb_server::database::OpenDatabase;
-use photondb_server::protocol::{ClientQuery, ClientSession, QueryReply, Stream, Ticket};
+use photondb_server::protocol::{ClientQuery, ClientSession, QueryError, QueryReply, Stream, Ticket};
 use photondb_server::records::RecordChange;
 use photondb_server::{Backend, BoxFuture, ClusterAccess, HttpRelay};
 use tokio::runtime::Handle;
@@ -120,7 +120,7 @@ impl MemberBackend {
         }
     }
 
-    async fn route(&self, session: &ClientSession, query: ClientQuery) -> Result<QueryReply, ReqlError> {
+    async fn route(&self, session: &ClientSession, query: ClientQuery) -> Result<QueryReply, QueryError> {
         let wire = query.wire().clone();
         let has_no_quorum = self.peers.minority.is_majority_lost() && self.mesh.leader() == Leader::Unknown;
         if has_no_quorum && !accepts_old_data(&wire) && !needs_no_leader(&wire) {
@@ -163,12 +163,12 @@ impl MemberBackend {
         &self,
         session: &ClientSession,
         query: ClientQuery,
-    ) -> Result<QueryReply, ReqlError> {
+    ) -> Result<QueryReply, QueryError> {
         self.wait_before_reading(query.wire()).await?;
         session.run_on(self.replica_database()?, query).await
     }
 
-    async fn wait_before_reading(&self, query: &[u8]) -> Result<(), ReqlError> {
+    async fn wait_before_reading(&self, query: &[u8]) -> Result<(), QueryError> {
         if accepts_old_data(query) || (self.peers.minority.is_majority_lost() && needs_no_leader(query)) {
             return Ok(());
         }
@@ -196,7 +196,7 @@ impl MemberBackend {
     }
 
     /// Has the leader run a query. The gateway retries it after an election, if it changes nothing.
-    async fn forward(&self, session: &ClientSession, query: ClientQuery) -> Result<QueryReply, ReqlError> {
+    async fn forward(&self, session: &ClientSession, query: ClientQuery) -> Result<QueryReply, QueryError> {
         let connect = |client, ticket: Ticket| -> Box<dyn Stream> {
             let (near, far) = task_stream();
             if let Some(this) = self.this.upgrade() {
@@ -258,7 +258,7 @@ impl Backend for MemberBackend {
         &'a self,
         session: &'a ClientSession,
         query: ClientQuery,
-    ) -> BoxFuture<'a, Result<QueryReply, ReqlError>> {
+    ) -> BoxFuture<'a, Result<QueryReply, QueryError>> {
         Box::pin(self.route(session, query))
     }
 

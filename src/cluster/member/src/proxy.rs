@@ -13,10 +13,9 @@ use photondb_gateway::{Link, ServerInfo, Servers, serve_logged_in};
 use photondb_mesh::{
     Attempt, ClusterError, Credentials, Identity as Certificate, Leader, Mesh, RelayKind, status,
 };
-use photondb_reql::ReqlError;
 use photondb_server::database::{DatabaseOptions, OpenDatabase};
 use photondb_server::protocol::{
-    ClientQuery, ClientSession, Identity, LoginError, Password, QueryReply, Stream, Ticket,
+    ClientQuery, ClientSession, Identity, LoginError, Password, QueryError, QueryReply, Stream, Ticket,
 };
 use photondb_server::records::RecordChange;
 use photondb_server::{
@@ -149,7 +148,7 @@ impl Backend for ProxyBackend {
         &'a self,
         session: &'a ClientSession,
         query: ClientQuery,
-    ) -> BoxFuture<'a, Result<QueryReply, ReqlError>> {
+    ) -> BoxFuture<'a, Result<QueryReply, QueryError>> {
         Box::pin(session.forward(query, |client, ticket| self.connect_to_gateway(client, &ticket)))
     }
 

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use photondb_base::{IndexId, IndexKind, LogPosition, TableId};
 use photondb_datum::Datum;
+use photondb_storage::Acknowledgement;
 
 use crate::change::{Subscriber, Subscription};
 use crate::error::{RowError, TableError};
@@ -55,6 +56,11 @@ pub trait Shards: Send + Sync {
 
     /// Executes a write. Does not wait for the log: see [`WriteSummary::acknowledgement`].
     fn write(&self, op: WriteOp) -> Result<WriteSummary, TableError>;
+
+    /// Like [`Shards::write`]. An error comes with the log positions of the rows that were committed before it.
+    fn write_in_parts(&self, op: WriteOp) -> Result<WriteSummary, (TableError, Acknowledgement)> {
+        self.write(op).map_err(|error| (error, Acknowledgement::default()))
+    }
 
     /// Subscribes to the changes of a table.
     fn subscribe(&self, table: TableId, subscriber: Arc<dyn Subscriber>) -> Result<Subscription, TableError>;

@@ -1,4 +1,4 @@
-//! Waiting for queries with the option `noreply`.
+//! Waiting for work that has begun earlier, such as queries with the option `noreply`.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -6,9 +6,9 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-/// The running `noreply` queries of a connection, in the order of their arrival.
+/// The running tasks of a connection, in the order of their arrival.
 #[derive(Debug, Default)]
-pub(crate) struct NoreplyFence {
+pub(crate) struct Fence {
     state: Mutex<State>,
     changed: Notify,
 }
@@ -19,29 +19,29 @@ struct State {
     running: BTreeSet<u64>,
 }
 
-/// A running query; dropped at its end.
+/// A running task; dropped at its end.
 #[derive(Debug)]
-pub(crate) struct NoreplyGuard {
-    fence: Arc<NoreplyFence>,
+pub(crate) struct FenceGuard {
+    fence: Arc<Fence>,
     number: u64,
 }
 
-impl NoreplyFence {
-    /// Registers a new query.
-    pub(crate) fn enter(self: &Arc<Self>) -> NoreplyGuard {
+impl Fence {
+    /// Registers a new task.
+    pub(crate) fn enter(self: &Arc<Self>) -> FenceGuard {
         let mut state = self.state.lock();
         let number = state.next;
         state.next += 1;
         state.running.insert(number);
-        NoreplyGuard { fence: Arc::clone(self), number }
+        FenceGuard { fence: Arc::clone(self), number }
     }
 
-    /// Number of queries that have arrived, for [`NoreplyFence::wait`].
+    /// Number of tasks that have arrived, for [`Fence::wait`].
     pub(crate) fn arrived(&self) -> u64 {
         self.state.lock().next
     }
 
-    /// Waits until the first `arrived` queries have ended.
+    /// Waits until the first `arrived` tasks have ended.
     pub(crate) async fn wait(&self, arrived: u64) {
         loop {
             let changed = self.changed.notified();
@@ -56,7 +56,7 @@ impl NoreplyFence {
     }
 }
 
-impl Drop for NoreplyGuard {
+impl Drop for FenceGuard {
     fn drop(&mut self) {
         self.fence.state.lock().running.remove(&self.number);
         self.fence.changed.notify_waiters();
@@ -71,7 +71,7 @@ mod tests {
 
     #[tokio::test]
     async fn only_earlier_queries_are_awaited() {
-        let fence = Arc::new(NoreplyFence::default());
+        let fence = Arc::new(Fence::default());
         let first = fence.enter();
         let arrived = fence.arrived();
         let second = fence.enter();

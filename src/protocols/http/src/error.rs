@@ -7,7 +7,7 @@ use axum::response::{IntoResponse, Response};
 use photondb_reql::text::{Span, TextError};
 use photondb_reql::{ErrorKind, Frame, ReqlError};
 use photondb_server::access::{AccessError, is_too_many_queries};
-use photondb_server::protocol::LoginError;
+use photondb_server::protocol::{Cause, LoginError, QueryError};
 use serde_json::{Value, json};
 
 /// Maximum length in bytes of messages from this crate, which may quote the request.
@@ -41,20 +41,13 @@ struct Place {
 }
 
 impl HttpError {
-    /// The error for a query that has failed because of the cluster, which a client may retry. ReQL has no kinds for these.
-    pub(crate) fn outage(error: &ReqlError) -> Option<Self> {
-        match error.kind {
-            ErrorKind::OpFailed if error.message.contains("The cluster has no leader") => {
-                Some(Self::no_leader())
-            }
-            ErrorKind::OpFailed if error.message.contains("was not run. Use another server") => {
-                Some(Self::new(StatusCode::SERVICE_UNAVAILABLE, "NoLeader", error.message.clone()))
-            }
-            ErrorKind::OpIndeterminate if error.message.contains("no longer leads the cluster") => {
-                Some(Self::leader_lost())
-            }
-            _ => None,
-        }
+    /// The error for a query that the cluster has not answered.
+    pub(crate) fn outage(failure: &QueryError) -> Option<Self> {
+        failure.cause.map(|cause| match cause {
+            Cause::NoLeader => Self::no_leader(),
+            Cause::NotCurrent => Self { message: failure.message.clone(), ..Self::no_leader() },
+            Cause::LeaderLost => Self::leader_lost(),
+        })
     }
 
     pub(crate) fn leader_lost() -> Self {
@@ -208,7 +201,13 @@ impl IntoResponse for HttpError {
 
 impl From<ReqlError> for HttpError {
     fn from(error: ReqlError) -> Self {
-        Self::outage(&error).unwrap_or_else(|| Self::reql(error, None, false))
+        Self::reql(error, None, false)
+    }
+}
+
+impl From<QueryError> for HttpError {
+    fn from(failure: QueryError) -> Self {
+        Self::outage(&failure).unwrap_or_else(|| failure.error.into())
     }
 }
 

@@ -10,7 +10,7 @@ use photondb_reql::{
     encode_canonical, print_term,
 };
 use photondb_server::limits::OPTIONS_MAX;
-use photondb_server::protocol::ClientQuery;
+use photondb_server::protocol::{ClientQuery, QueryError};
 use serde::de::{self, MapAccess, Visitor};
 use serde::{Deserialize, Deserializer};
 use serde_json::value::RawValue;
@@ -122,8 +122,12 @@ impl Prepared {
 
 impl QuerySource {
     /// Converts an error of the query to a response that shows its position in the query's text.
-    pub(crate) fn locate(&self, error: ReqlError) -> HttpError {
-        with_room(|| self.locate_here(error))
+    pub(crate) fn locate(&self, failure: impl Into<QueryError>) -> HttpError {
+        let failure = failure.into();
+        let outage = HttpError::outage(&failure);
+        let mut located = with_room(|| self.locate_here(failure.error));
+        located.status = outage.map_or(located.status, |outage| outage.status);
+        located
     }
 
     fn locate_here(&self, error: ReqlError) -> HttpError {

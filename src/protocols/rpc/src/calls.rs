@@ -47,7 +47,7 @@ impl session::Server for Session {
         };
         match self.queries.run(query).await {
             Ok(reply) => write_answer(reply, answer),
-            Err(error) => Refusal::from(error).write(answer.init_error()),
+            Err(failure) => Refusal::from(failure.error).write(answer.init_error()),
         }
     }
 }

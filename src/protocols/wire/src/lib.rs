@@ -14,6 +14,7 @@ mod frame;
 pub mod gateway;
 mod handshake;
 pub mod magic;
+mod query_error;
 mod response;
 mod server;
 
@@ -24,6 +25,7 @@ pub use frame::{
     Frame, FrameTooLarge, HEADER_BYTES, Token, begin_frame, end_frame, split_header, take_frame, write_frame,
 };
 pub use handshake::{Credentials, Handshake, HandshakeError, KEY_USER, MESSAGE_BYTES_MAX, Progress, Version};
+pub use query_error::{Cause, QueryError};
 pub use response::{
     ResponseNote, ResponseType, ResponseWriter, write_atom, write_error, write_server_info,
     write_wait_complete,

@@ -4,6 +4,7 @@ use photondb_datum::{Datum, json};
 use photondb_reql::{Frame, ReqlError};
 
 use crate::frame::{HEADER_BYTES, Token, begin_frame, end_frame};
+use crate::query_error::Cause;
 
 /// The type of a response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -177,6 +178,16 @@ pub fn write_server_info(token: Token, info: &Datum, output: &mut Vec<u8>) {
 
 /// Writes an error.
 pub fn write_error(token: Token, error: &ReqlError, profile: Option<&Datum>, output: &mut Vec<u8>) {
+    write_error_with_cause(token, error, None, profile, output);
+}
+
+pub(crate) fn write_error_with_cause(
+    token: Token,
+    error: &ReqlError,
+    cause: Option<Cause>,
+    profile: Option<&Datum>,
+    output: &mut Vec<u8>,
+) {
     let start = begin_frame(token, output);
     output.extend_from_slice(b"{\"t\":");
     write_number(u64::from(error.kind.response_type()), output);
@@ -197,6 +208,9 @@ pub fn write_error(token: Token, error: &ReqlError, profile: Option<&Datum>, out
         }
     }
     output.push(b']');
+    if let Some(cause) = cause {
+        output.extend_from_slice(format!(",\"{}\":{}", Cause::FIELD, cause as u8).as_bytes());
+    }
     if let Some(profile) = profile {
         output.extend_from_slice(b",\"p\":");
         write_profile(profile, output);

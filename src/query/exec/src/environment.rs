@@ -342,6 +342,13 @@ impl Environment {
         }
     }
 
+    /// Counts the writes of another environment as those of this query.
+    pub(crate) fn acknowledge_after(&self, acknowledgement: Acknowledgement) {
+        if let Surroundings::Query(query) = &self.surroundings {
+            query.acknowledge_after(acknowledgement);
+        }
+    }
+
     /// Creates an array after checking its length.
     pub(crate) fn array(&self, items: Vec<Datum>) -> Result<Datum> {
         self.check_array_size(items.len())?;

@@ -259,9 +259,7 @@ impl<'a> Invocation<'a> {
         }
         let env = Arc::new(self.env.without_option(name));
         let value = value(&env, expression, Frame::EMPTY);
-        if let Ok(query) = self.env.query() {
-            query.acknowledge_after(env.acknowledgement());
-        }
+        self.env.acknowledge_after(env.acknowledgement());
         value.map(Some)
     }
 

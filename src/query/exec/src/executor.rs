@@ -9,6 +9,7 @@ use photondb_plan::{Operation, Plan, lower, lower_expression};
 use photondb_reql::{Ast, NODES_UNCOUNTED, ReqlError, StartQuery, TermId, TermType};
 use photondb_table::{Acknowledgement, Budget};
 
+use crate::after_writes::after_writes;
 use crate::cheap::is_cheap;
 use crate::environment::{Environment, EvaluationOptions, QueryServices};
 use crate::error::{EvalError, Result};
@@ -17,7 +18,7 @@ use crate::explain::explain_query;
 use crate::feeds;
 use crate::frame::Frame;
 use crate::memory::{ParseBudget, Purpose, QUERY_MEMORY_BYTES_MIN};
-use crate::request::{Answer, Failure, Outcome, Request, ResultStream, Services};
+use crate::request::{Answer, Failure, Outcome, Request, ResultStream, Services, has_written};
 use crate::sequence::{RowStream, Sequence, Terminal, TerminalAnswer};
 use crate::shared_plans::SharedPlans;
 use crate::value::{self, Kind, Value};
@@ -99,6 +100,7 @@ impl Executor {
         }
         let ast = Arc::new(ast);
         let mut options = Arc::clone(&self.options);
+        let mut writes_of_options = Acknowledgement::default();
         if !optargs.is_empty() {
             let (tree, principal, cancel) = (Arc::clone(&ast), principal.clone(), cancel.clone());
             let env = Environment::new(
@@ -109,20 +111,23 @@ impl Executor {
                 cancel,
                 Arc::clone(&memory),
             );
-            options = self.options(&Arc::new(env), &optargs).map_err(|error| failure(error, &ast))?;
+            let env = Arc::new(env);
+            options = self.options(&env, &optargs).map_err(|error| failure(error, &env))?;
+            writes_of_options = env.acknowledgement();
         }
         let env =
             Arc::new(Environment::new(self.services(), Arc::clone(&ast), options, principal, cancel, memory));
-        let fail = |error: ReqlError| Failure { error, acknowledgement: env.acknowledgement() };
+        env.acknowledge_after(writes_of_options);
+        let fail = |error: ReqlError| Failure::new(error, env.acknowledgement());
         ast.check_array_sizes(env.options.array_size_max).map_err(fail)?;
         if ast.len() > NODES_UNCOUNTED {
             env.memory
                 .take(Purpose::Terms, ast.len() * Ast::NODE_BYTES)
-                .map_err(|error| failure(error, &ast))?;
+                .map_err(|error| failure(error, &env))?;
         }
         let plan = lower(Arc::clone(&ast)).map_err(fail)?;
         if plan_only || env.options.explain {
-            let plan = explain_query(&env, &plan).map_err(|error| failure(error, &ast))?;
+            let plan = explain_query(&env, &plan).map_err(|error| failure(error, &env))?;
             return Ok(Answer {
                 outcome: Outcome::Atom(plan),
                 acknowledgement: Acknowledgement::default(),
@@ -229,10 +234,9 @@ fn check_batch_options(env: &Arc<Environment>) -> Result<()> {
             check_batch_option(name, value)?;
         } else {
             let surroundings = Arc::new(env.without_option(name));
-            check_batch_option(
-                name,
-                &evaluate::value(&surroundings, expression, Frame::EMPTY)?.into_datum()?,
-            )?;
+            let value = evaluate::value(&surroundings, expression, Frame::EMPTY);
+            env.acknowledge_after(surroundings.acknowledgement());
+            check_batch_option(name, &value?.into_datum()?)?;
         }
     }
     Ok(())
@@ -265,13 +269,14 @@ pub(crate) fn answer(env: &Arc<Environment>, plan: &Plan) -> std::result::Result
         Some(profiler) => profiler.task("Evaluating the query.", || open(env, plan)),
     });
     let acknowledgement = env.acknowledgement();
-    let outcome = opened.map_err(|error| Failure { error: error.into_reql(&plan.ast), acknowledgement })?;
+    let outcome = opened.map_err(|error| Failure::new(error.into_reql(&plan.ast), acknowledgement))?;
+    let outcome = if has_written(acknowledgement) { after_writes(outcome) } else { outcome };
     let profile = env.profiler().map(|profiler| profiler.describe());
     Ok(Answer { outcome, acknowledgement, profile })
 }
 
-fn failure(error: EvalError, ast: &Ast) -> Failure {
-    Failure { error: error.into_reql(ast), acknowledgement: Acknowledgement::default() }
+fn failure(error: EvalError, env: &Environment) -> Failure {
+    Failure::new(error.into_reql(&env.ast), env.acknowledgement())
 }
 
 fn open(env: &Arc<Environment>, plan: &Plan) -> Result<Outcome> {

@@ -10,6 +10,7 @@
 //!
 //! Does not know about: sockets, sessions, the cluster.
 
+mod after_writes;
 mod cheap;
 mod deferred;
 mod encoding;
@@ -51,7 +52,7 @@ pub use photondb_plan::read::{Narrowing, Parallelism};
 pub use prepared::PreparedQuery;
 pub use request::{
     Answer, Failure, Outcome, Request, ResultStream, Script, ScriptFunction, ScriptLimits, Scripts, Services,
-    SystemTables, SystemWrite, system_table_id,
+    SystemTables, SystemWrite, has_written, system_table_id,
 };
 pub use sort::{NoSpill, SpillFile, SpillSpace};
 pub use stored_function::StoredFunctions;

@@ -139,6 +139,18 @@ pub struct Failure {
     pub acknowledgement: Acknowledgement,
 }
 
+impl Failure {
+    /// The end of a query whose writes have reached these log positions.
+    pub fn new(error: ReqlError, acknowledgement: Acknowledgement) -> Self {
+        Self { error: photondb_reql::final_error(error, has_written(acknowledgement)), acknowledgement }
+    }
+}
+
+/// Whether a query that waits for these log positions has written.
+pub fn has_written(acknowledgement: Acknowledgement) -> bool {
+    acknowledgement != Acknowledgement::default()
+}
+
 /// The result of a query.
 pub enum Outcome {
     /// A single value: SUCCESS_ATOM.
@@ -153,6 +165,11 @@ pub enum Outcome {
 pub trait ResultStream: Send {
     /// Appends rows to `out`, within the budget. Returns `false` at the end. May block for long.
     fn next_batch(&mut self, budget: &Budget, out: &mut Vec<Datum>) -> Result<bool, ReqlError>;
+
+    /// Whether the query has written before it opened the stream.
+    fn follows_writes(&self) -> bool {
+        false
+    }
 }
 
 /// Runs the JavaScript of `r.js`. Injected, because a JavaScript engine is a large dependency.

@@ -209,6 +209,11 @@ pub trait FeedStream: Send {
 
     /// Whether the rows include states, for the response notes.
     fn includes_states(&self) -> bool;
+
+    /// Whether the query has written before it opened the feed.
+    fn follows_writes(&self) -> bool {
+        false
+    }
 }
 
 /// A row of a feed. It may be shared by several readers.

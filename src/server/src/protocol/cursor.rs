@@ -2,7 +2,7 @@
 
 use photondb_datum::Datum;
 use photondb_exec::ResultStream;
-use photondb_reql::ReqlError;
+use photondb_reql::{ReqlError, final_error};
 
 use super::forwarded::ForwardedCursor;
 use super::local_query::CancelOnDrop;
@@ -56,12 +56,13 @@ impl LocalCursor {
             return Ok(RowBatch { rows: Vec::new(), more: false });
         };
         let (limits, cancel) = (self.limits, self.cancel_on_drop.0.clone());
+        let has_written = stream.follows_writes();
         let pulled = self.runner.context.workers.run(move || {
             let mut rows = Vec::new();
             let more = limits.pull(stream.as_mut(), &cancel, &mut rows)?;
             Ok((RowBatch { rows, more }, stream))
         });
-        let (batch, stream) = pulled.await.and_then(|pulled| pulled)?;
+        let (batch, stream) = pulled.await.map_err(|error| final_error(error, has_written))??;
         self.runner.metrics.rows.add(batch.rows.len());
         self.stream = batch.more.then_some(stream);
         Ok(batch)

@@ -7,8 +7,8 @@ use bytes::{Bytes, BytesMut};
 use photondb_datum::Datum;
 use photondb_datum::json::{ParseLimits, parse};
 use photondb_plan::feed::FeedKind;
-use photondb_reql::{Backtrace, ErrorKind, Frame, ReqlError};
-use photondb_wire::{ResponseNote, ResponseType, Token, take_frame, write_frame};
+use photondb_reql::{Backtrace, ErrorKind, Frame, ReqlError, final_error};
+use photondb_wire::{Cause, QueryError, ResponseNote, ResponseType, Token, take_frame, write_frame};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use super::cursor::RowBatch;
@@ -17,7 +17,7 @@ use crate::metrics::ProtocolMetrics;
 
 /// The request for the next rows of a query.
 const CONTINUE: &[u8] = b"[2]";
-const LOST: &str = "The server is shutting down. The query may or may not have taken effect.";
+const LOST: &str = "The server is shutting down.";
 
 /// A connection to the gateway, with one query at a time. Dropping it cancels that query.
 pub(super) struct GatewayConnection {
@@ -28,6 +28,8 @@ pub(super) struct GatewayConnection {
     token: u64,
     /// Whether the response to the last request is missing.
     is_in_flight: bool,
+    /// Whether the last query has a term that writes.
+    may_write: bool,
 }
 
 /// A successful response.
@@ -44,7 +46,14 @@ pub(super) struct Response {
 
 impl GatewayConnection {
     pub(super) fn new(stream: Box<dyn Stream>) -> Self {
-        Self { stream, unsent: BytesMut::new(), received: BytesMut::new(), token: 0, is_in_flight: false }
+        Self {
+            stream,
+            unsent: BytesMut::new(),
+            received: BytesMut::new(),
+            token: 0,
+            is_in_flight: false,
+            may_write: false,
+        }
     }
 
     /// Whether the last request has been answered.
@@ -53,17 +62,18 @@ impl GatewayConnection {
     }
 
     /// Starts a query in its wire form. The one before must have ended.
-    pub(super) async fn start(&mut self, query: &[u8]) -> Result<Response, ReqlError> {
+    pub(super) async fn start(&mut self, query: &[u8], may_write: bool) -> Result<Response, QueryError> {
+        self.may_write = may_write;
         self.token += 1;
         self.request(query).await
     }
 
-    async fn request(&mut self, request: &[u8]) -> Result<Response, ReqlError> {
+    async fn request(&mut self, request: &[u8]) -> Result<Response, QueryError> {
         match self.exchange(request).await {
             Ok(body) => Response::parse(&body),
             Err(error) => {
                 tracing::debug!(%error, "the gateway has closed a connection");
-                Err(ReqlError::op_indeterminate(LOST))
+                Err(final_error(ReqlError::op_failed(LOST), self.may_write).into())
             }
         }
     }
@@ -120,7 +130,7 @@ impl ForwardedCursor {
             if !response.as_ref().is_ok_and(|response| response.more) {
                 self.connection = None;
             }
-            self.rows = response?.rows;
+            self.rows = response.map_err(|failure| failure.error)?.rows;
         }
         self.metrics.rows.add(self.rows.len());
         Ok(RowBatch { rows: std::mem::take(&mut self.rows), more: self.connection.is_some() })
@@ -128,7 +138,7 @@ impl ForwardedCursor {
 }
 
 impl Response {
-    fn parse(body: &[u8]) -> Result<Self, ReqlError> {
+    fn parse(body: &[u8]) -> Result<Self, QueryError> {
         let malformed = || ReqlError::internal("The gateway has sent a malformed response.");
         let limits = ParseLimits { array_size_max: usize::MAX, ..ParseLimits::default() };
         let response = parse(body, limits).map_err(|_| malformed())?;
@@ -144,7 +154,9 @@ impl Response {
             let message = rows.first().and_then(Datum::as_str).unwrap_or_default();
             let kind = ErrorKind::from_wire(number_of_kind, number("e").map(|code| code as u32));
             let backtrace: Backtrace = list("b").into_iter().filter_map(backtrace_frame).collect();
-            return Err(ReqlError::new(kind.unwrap_or(ErrorKind::Internal), message).at(backtrace));
+            let error = ReqlError::new(kind.unwrap_or(ErrorKind::Internal), message).at(backtrace);
+            let cause = number(Cause::FIELD).and_then(|cause| Cause::from_number(cause as u8));
+            return Err(QueryError { error, cause });
         }
         let note = |note: &Datum| ResponseNote::from_number(note.as_number()? as u8);
         let notes: Vec<ResponseNote> = list("n").iter().filter_map(note).collect();
@@ -192,7 +204,7 @@ mod tests {
         assert_eq!((feed.feed, feed.includes_states), (Some(FeedKind::Atom), true));
         let error = Response::parse(br#"{"t":18,"e":3100000,"r":["No \"x\"."],"b":[0,"index"]}"#);
         let position = vec![Frame::Position(0), Frame::Optarg(Text::from("index"))];
-        assert_eq!(error.err(), Some(ReqlError::non_existence("No \"x\".").at(position)));
+        assert_eq!(error.err(), Some(ReqlError::non_existence("No \"x\".").at(position).into()));
         assert_eq!(Response::parse(b"{}").err().map(|error| error.kind), Some(ErrorKind::Internal));
     }
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use photondb_base::limits::BATCH_BYTES_MAX;
 use photondb_plan::feed::{FeedRow, FeedStream};
-use photondb_reql::ReqlError;
+use photondb_reql::{ReqlError, final_error};
 use photondb_table::Budget;
 use tokio::sync::Notify;
 use tokio::task::JoinHandle;
@@ -20,6 +20,7 @@ use crate::workers::guarded;
 
 /// A changefeed. Dropping it ends the feed.
 pub(super) struct LocalFeed {
+    follows_writes: bool,
     /// `None` while a worker reads the feed, and after its end.
     stream: Option<Box<dyn FeedStream>>,
     /// The worker's current read.
@@ -51,6 +52,7 @@ impl LocalFeed {
         let notifier = Arc::clone(&notify);
         stream.on_ready(Arc::new(move || notifier.notify_one()));
         Self {
+            follows_writes: stream.follows_writes(),
             notify,
             budget: Budget { rows_max: rows_max.min(FEED_BATCH_ROWS_MAX), bytes_max: BATCH_BYTES_MAX },
             stream: Some(stream),
@@ -119,7 +121,7 @@ impl LocalFeed {
         let looked = reading.await;
         self.reading = None;
         let stopping = |_| ReqlError::op_failed("The server is shutting down.");
-        looked.map_err(stopping)?.map(Some)
+        looked.map_err(stopping).flatten().map(Some).map_err(|error| final_error(error, self.follows_writes))
     }
 
     /// Waits for `room` and meanwhile evaluates changes, because other feeds may wait for the

@@ -25,6 +25,7 @@ pub use listener::{
 pub use login::{Identity, LoginError, Logins, Password};
 pub use photondb_catalog::Principal;
 pub use photondb_plan::feed::{FeedKind, FeedRow};
+pub use photondb_wire::{Cause, QueryError};
 pub use query::ClientQuery;
 pub use session::{ClientSession, QueryAnswer, QueryReply};
 pub(crate) use throttle::client_network;

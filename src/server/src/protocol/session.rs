@@ -7,7 +7,8 @@ use std::time::Instant;
 use parking_lot::Mutex;
 use photondb_catalog::Principal;
 use photondb_datum::Datum;
-use photondb_reql::{ErrorKind, ReqlError};
+use photondb_reql::{ErrorKind, may_write};
+use photondb_wire::QueryError;
 
 use super::cursor::{RowCursor, RowSource};
 use super::feed::{FeedReader, FeedSource};
@@ -80,7 +81,7 @@ impl ClientSession {
 
     /// Runs a query, and waits until its writes have the requested durability. Dropping the future
     /// cancels the query.
-    pub async fn run(&self, query: ClientQuery) -> Result<QueryReply, ReqlError> {
+    pub async fn run(&self, query: ClientQuery) -> Result<QueryReply, QueryError> {
         let began = Instant::now();
         let reply = self.0.context.backend.run(self, query).await;
         let (kind, rows) = match reply.as_ref().map(|reply| &reply.answer) {
@@ -99,14 +100,14 @@ impl ClientSession {
         &self,
         database: Arc<OpenDatabase>,
         query: ClientQuery,
-    ) -> Result<QueryReply, ReqlError> {
+    ) -> Result<QueryReply, QueryError> {
         let runner = QueryRunner {
             context: Arc::clone(&self.0.context),
             database,
             principal: self.0.principal.clone(),
             metrics: Arc::clone(&self.0.metrics),
         };
-        local_query::run(runner, query).await
+        Ok(local_query::run(runner, query).await?)
     }
 
     /// For backends: has another server run a query. `connect` opens a connection to the gateway for the client, unless
@@ -115,12 +116,13 @@ impl ClientSession {
         &self,
         query: ClientQuery,
         connect: impl FnOnce(SocketAddr, Ticket) -> Box<dyn Stream>,
-    ) -> Result<QueryReply, ReqlError> {
+    ) -> Result<QueryReply, QueryError> {
         let SessionState { metrics, client, idle_connections, .. } = self.0.as_ref();
         let counted = metrics.queries.enter();
         let idle = idle_connections.lock().pop();
         let mut connection = idle.unwrap_or_else(|| GatewayConnection::new(connect(*client, self.ticket())));
-        let response = connection.start(&query.into_wire_with_reply()).await;
+        let may_write = may_write(query.query());
+        let response = connection.start(&query.into_wire_with_reply(), may_write).await;
         let rest = match &response {
             Ok(response) if response.more => Some(connection),
             // The gateway disconnects a client whose ticket is refused.

@@ -434,6 +434,7 @@ fn table_label(table: &Table, format: IdentifierFormat) -> Datum {
 
 fn refused(error: &CatalogError) -> ReqlError {
     let kind = match error.class() {
+        _ if error.is_outcome_unknown() => ErrorKind::OpIndeterminate,
         ErrorClass::Logic => ErrorKind::QueryLogic,
         ErrorClass::OpFailed => ErrorKind::OpFailed,
         ErrorClass::Permission => ErrorKind::Permission,

@@ -1,5 +1,6 @@
 //! The unanswered queries and the open cursors of a client.
 
+mod feed_barrier;
 mod open_query;
 #[cfg(test)]
 mod tests;
@@ -7,13 +8,16 @@ mod tests;
 use std::collections::HashMap;
 
 use bytes::Bytes;
-use photondb_reql::{ErrorKind, ReqlError};
+use photondb_reql::{ErrorKind, RUN_AGAIN, ReqlError, final_error};
 use photondb_wire::gateway::{RequestKind, error_code, is_of_feed, response_type};
-use photondb_wire::{Frame, ResponseType, ResponseWriter, Token, write_error, write_frame};
+use photondb_wire::{
+    Cause, Frame, QueryError, ResponseType, ResponseWriter, Token, write_error, write_frame,
+};
 
 use crate::effects::{Effects, is_noreply};
 use crate::outage::Outage;
 use crate::routing::is_feed;
+pub(crate) use feed_barrier::FEED_BARRIER;
 use open_query::{OpenQuery, State};
 
 /// Maximum number and size of the requests that have not been sent. Then the client has to wait.
@@ -30,7 +34,8 @@ const OUTCOME_UNKNOWN: &str = "The server that ran this query no longer leads th
 const NOREPLY_LOST: &str = "The server that ran the queries with `noreply` no longer leads the cluster. Their changes may or may not have taken effect.";
 const NOT_REPEATED: &str =
     "The server that ran this command no longer leads the cluster. Run the command again.";
-const ROWS_LOST: &str = "The server that ran this query no longer leads the cluster, so the remaining rows are lost. Run the query again.";
+const ROWS_LOST: &str =
+    "The server that ran this query no longer leads the cluster, so the remaining rows are lost.";
 /// The text with which RethinkDB ends feeds when it has lost their table.
 const FEED_LOST: &str = "Changefeed aborted (table unavailable).";
 
@@ -162,7 +167,7 @@ impl Queries {
             self.stored_bytes -= body.len();
             write_frame(token, &body, out);
         } else if let State::Lost { is_feed } = query.state {
-            write_error(token, &lost_rows(is_feed), None, out);
+            write_error(token, &lost_rows(is_feed, query.may_have_written), None, out);
             query.state = State::Ended;
         } else {
             query.wanted += 1;
@@ -195,6 +200,9 @@ impl Queries {
         let Some(query) = self.open.get_mut(&token) else { return write_frame(token, &body, out) };
         let is_own = query.asked > query.wanted;
         query.asked = query.asked.saturating_sub(1);
+        if response_type(&body) == Some(ResponseType::SuccessPartial) {
+            query.may_have_written |= query.effects() == Effects::Some;
+        }
         query.state = match response_type(&body) {
             Some(ResponseType::SuccessPartial) if is_of_feed(&body) => State::Feed,
             Some(ResponseType::SuccessPartial) => State::Cursor,
@@ -273,14 +281,18 @@ impl Queries {
         if self.own_wait.is_some() || self.noreply_sent == self.noreply_ended {
             return;
         }
-        let unused = (0..=u64::MAX).rev().map(Token).find(|token| !self.open.contains_key(token));
-        if let Some(token) = unused {
+        if let Some(token) = self.unused_token() {
             self.own_wait = Some(token);
             let mut wait = OpenQuery::new(self.count, NOREPLY_WAIT, self.noreply_sent);
             wait.asked = 1;
             self.open.insert(token, wait);
             self.sending.push(Frame { token, body: NOREPLY_WAIT });
         }
+    }
+
+    /// A token for a request of the gateway itself.
+    fn unused_token(&self) -> Option<Token> {
+        (0..=u64::MAX).rev().map(Token).find(|token| !self.open.contains_key(token))
     }
 
     /// Requests the next rows of a cursor, unless the client has done that.
@@ -319,22 +331,22 @@ impl Queries {
     }
 
     fn recover(&mut self, token: Token, mut query: OpenQuery, out: &mut Vec<u8>) {
-        let mut fail = |count, error: ReqlError| {
-            (0..count).for_each(|_| write_error(token, &error, None, out));
+        let mut fail = |count, error: QueryError| {
+            (0..count).for_each(|_| error.write(token, out));
         };
         let effects = query.effects();
         match &query.state {
             _ if query.is_stopped => (0..query.wanted).for_each(|_| write_end(token, out)),
             State::New { request, .. } => match effects {
                 Effects::None if is_wait(request) && std::mem::take(&mut self.is_noreply_lost) => {
-                    fail(query.wanted, ReqlError::op_indeterminate(NOREPLY_LOST));
+                    fail(query.wanted, ReqlError::op_indeterminate(NOREPLY_LOST).into());
                 }
                 Effects::None => {
                     self.waiting.push(Frame { token, body: request.clone() });
                     self.waiting.extend((1..query.wanted).map(|_| Frame { token, body: CONTINUE }));
                 }
                 Effects::Some => fail(query.wanted, outcome_unknown()),
-                Effects::Local => fail(query.wanted, ReqlError::op_failed(NOT_REPEATED)),
+                Effects::Local => fail(query.wanted, ReqlError::op_failed(NOT_REPEATED).into()),
             },
             State::Ended => {
                 if !query.stored.is_empty() {
@@ -344,7 +356,7 @@ impl Queries {
             State::Cursor | State::Feed | State::Lost { .. } => {
                 let is_feed = matches!(query.state, State::Feed | State::Lost { is_feed: true });
                 if query.wanted > 0 {
-                    fail(query.wanted, lost_rows(is_feed));
+                    fail(query.wanted, lost_rows(is_feed, query.may_have_written).into());
                 } else {
                     (query.asked, query.state) = (0, State::Lost { is_feed });
                     self.open.insert(token, query);
@@ -358,8 +370,8 @@ impl Queries {
         for Frame { token, body } in frames {
             match RequestKind::of(&body) {
                 RequestKind::Stop => write_end(token, out),
-                _ if self.open.remove(&token).is_some() => {
-                    write_error(token, &outage.error(&body), None, out);
+                _ if self.open.remove(&token).is_some_and(|query| query.wanted > 0) => {
+                    outage.error(&body).write(token, out);
                 }
                 _ => {}
             }
@@ -372,14 +384,14 @@ impl Queries {
     }
 
     /// Answers each request that waits for a leader with the error for it.
-    pub(crate) fn refuse(&mut self, error: impl Fn(&[u8]) -> ReqlError, out: &mut Vec<u8>) {
+    pub(crate) fn refuse(&mut self, error: impl Fn(&[u8]) -> QueryError, out: &mut Vec<u8>) {
         self.noreply_sent = self.noreply_count();
         self.noreply_ended = self.noreply_sent;
         for Frame { token, body } in std::mem::take(&mut self.waiting) {
             match RequestKind::of(&body) {
                 RequestKind::Stop => write_end(token, out),
                 _ if is_noreply(&body) => self.is_noreply_lost = true,
-                _ => write_error(token, &error(&body), None, out),
+                _ => error(&body).write(token, out),
             }
         }
     }
@@ -390,12 +402,13 @@ fn is_wait(request: &[u8]) -> bool {
 }
 
 /// The error for a write whose answer was lost with the leader.
-pub fn outcome_unknown() -> ReqlError {
-    ReqlError::op_indeterminate(OUTCOME_UNKNOWN)
+pub fn outcome_unknown() -> QueryError {
+    QueryError::new(ReqlError::op_indeterminate(OUTCOME_UNKNOWN), Cause::LeaderLost)
 }
 
-fn lost_rows(is_feed: bool) -> ReqlError {
-    ReqlError::op_failed(if is_feed { FEED_LOST } else { ROWS_LOST })
+fn lost_rows(is_feed: bool, may_have_written: bool) -> ReqlError {
+    let message = if is_feed { FEED_LOST.to_owned() } else { format!("{ROWS_LOST}{RUN_AGAIN}") };
+    final_error(ReqlError::op_failed(message), may_have_written)
 }
 
 /// Writes an empty last batch.

@@ -38,6 +38,8 @@ pub(super) struct OpenQuery {
     pub(super) stored: VecDeque<Bytes>,
     /// Whether the client has ended the query.
     pub(super) is_stopped: bool,
+    /// Whether a query that has returned its first rows has a term that writes.
+    pub(super) may_have_written: bool,
     /// Number of earlier queries with `noreply`.
     pub(super) noreply_before: u64,
 }
@@ -52,6 +54,7 @@ impl OpenQuery {
             wanted: 0,
             stored: VecDeque::new(),
             is_stopped: false,
+            may_have_written: false,
             noreply_before,
         }
     }

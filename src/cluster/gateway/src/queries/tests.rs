@@ -263,3 +263,37 @@ fn requests_that_need_no_leader_are_taken() {
     client.ask(6, "[4]");
     assert_eq!(taken(&mut client), [0; 0]);
 }
+
+#[test]
+fn lost_cursors_say_whether_their_query_has_written() {
+    let writing = crate::request_of::request_of("r.table('t').get(0).delete().do(_ => r.range())", "{}");
+    for (query, code, advice) in [(READ, "4100000", true), (writing.as_str(), "4200000", false)] {
+        for is_waiting in [true, false] {
+            let mut client = Client::connected();
+            client.ask(1, query);
+            client.rows(1, 1.0, true, &[]);
+            client.answers();
+            if !is_waiting {
+                client.fail_over();
+            }
+            client.ask(1, "[2]");
+            client.fail_over();
+            let answers = client.answers();
+            let [(_, _, error)] = answers.as_slice() else { panic!("{answers:?}") };
+            assert!(error.contains(code) && error.contains("again") == advice, "{error}");
+        }
+    }
+}
+
+#[test]
+fn feed_barriers_are_never_answered_to_the_client() {
+    let mut client = Client::connected();
+    let [answered, refused, lost] = [(); 3].map(|()| client.queries.begin_feed_barrier().expect("a token"));
+    client.respond(|out| write_wait_complete(answered, out));
+    let request = Frame { token: refused, body: Bytes::from_static(FEED_BARRIER) };
+    client.queries.fail_new(vec![request], Outage::Behind, &mut client.received);
+    assert_eq!([answered, refused, lost].map(|token| client.queries.has(token)), [false, false, true]);
+    client.fail_over();
+    assert!(!client.queries.has(lost));
+    client.expect(&[]);
+}

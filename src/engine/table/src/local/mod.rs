@@ -45,7 +45,7 @@ use std::sync::{Arc, OnceLock};
 use parking_lot::Mutex;
 use photondb_base::{Clock, IndexId, IndexKind, LogPosition, TableId, inline_budget};
 use photondb_datum::{Datum, packed};
-use photondb_storage::{Engine, KeyRange, Snapshot, StorageError, stub};
+use photondb_storage::{Acknowledgement, Engine, KeyRange, Snapshot, StorageError, stub};
 
 use self::build::Builder;
 pub use self::build::{IndexChange, IndexUpkeep};
@@ -292,7 +292,11 @@ impl Shards for LocalShards {
     }
 
     fn write(&self, op: WriteOp) -> Result<WriteSummary, TableError> {
-        let table = self.table(op.table)?;
+        self.write_in_parts(op).map_err(|(error, _)| error)
+    }
+
+    fn write_in_parts(&self, op: WriteOp) -> Result<WriteSummary, (TableError, Acknowledgement)> {
+        let table = self.table(op.table).map_err(|error| (error, Acknowledgement::default()))?;
         let summary = write::write(self.engine(), Some(&self.context.sweeper), &table, &op);
         self.report_stale(&table);
         self.builder.keep_up_table(&table);

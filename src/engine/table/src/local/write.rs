@@ -27,13 +27,14 @@ use crate::write::{ChangePair, Conflict, ReturnChanges, Verb, WriteKind, WriteOp
 /// Number of rows from which the operations of a batch are sorted.
 const SORTED_ROWS_MIN: usize = 16;
 
-/// Executes a write. `streams` give up their snapshots if it deletes on a full disk.
+/// Executes a write. `streams` give up their snapshots if it deletes on a full disk. An error comes with the log
+/// positions of the rows that were committed before it.
 pub(crate) fn write(
     engine: &dyn Engine,
     streams: Option<&Sweeper>,
     table: &Arc<OpenTable>,
     op: &WriteOp,
-) -> Result<WriteSummary, TableError> {
+) -> Result<WriteSummary, (TableError, Acknowledgement)> {
     run(Writer { engine, streams, table, op, expires: false, staged: None, summary: WriteSummary::default() })
 }
 
@@ -52,14 +53,16 @@ pub(crate) fn expire(
         staged: None,
         summary: WriteSummary::default(),
     })
+    .map_err(|(error, _)| error)
 }
 
-fn run(mut writer: Writer<'_>) -> Result<WriteSummary, TableError> {
+fn run(mut writer: Writer<'_>) -> Result<WriteSummary, (TableError, Acknowledgement)> {
     let op = writer.op;
-    match &op.kind {
-        WriteKind::Insert { documents, conflict } => writer.insert(documents, conflict)?,
-        WriteKind::Replace { keys, function, verb } => writer.replace(keys, function, *verb)?,
-    }
+    let written = match &op.kind {
+        WriteKind::Insert { documents, conflict } => writer.insert(documents, conflict),
+        WriteKind::Replace { keys, function, verb } => writer.replace(keys, function, *verb),
+    };
+    written.map_err(|error| (error, writer.summary.acknowledgement))?;
     Ok(writer.summary)
 }
 

@@ -56,7 +56,7 @@ async fn serve_client(server: &ProtocolState, accepted: Accepted) -> io::Result<
 async fn run(session: &ClientSession, text: &str) -> Result<QueryAnswer, String> {
     let text = TextQuery::parse(text).map_err(|error| error.to_string())?;
     let query = ClientQuery::with_options(text.ast, [], false, None).map_err(|error| error.message)?;
-    session.run(query).await.map(|reply| reply.answer).map_err(|error| error.message)
+    session.run(query).await.map(|reply| reply.answer).map_err(|failure| failure.error.message)
 }
 
 async fn write(output: &mut (impl AsyncWrite + Unpin), values: &[Datum]) -> io::Result<()> {

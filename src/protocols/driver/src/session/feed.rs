@@ -9,23 +9,30 @@ use std::collections::{BTreeSet, HashMap};
 use std::future::pending;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use photondb_base::limits::BATCH_BYTES_MAX;
 use photondb_plan::feed::{FeedRow, FeedStream};
-use photondb_reql::ReqlError;
+use photondb_reql::{ReqlError, final_error};
 use photondb_table::Budget;
 use photondb_wire::{ResponseNote, ResponseType, ResponseWriter, Token};
 use tokio::sync::Notify;
 use tokio::task::yield_now;
-use tokio::time::sleep_until;
+use tokio::time::{sleep_until, timeout};
 
 use super::start::notes;
 use super::{Session, not_in_cache};
+use crate::fence::{Fence, FenceGuard};
 use photondb_server::guarded;
 use photondb_server::limits::{CONTINUES_PER_CURSOR_MAX, FEED_BATCH_ROWS_MAX, FEEDS_PER_TURN_MAX};
 use photondb_server::metrics::Counted;
+
+/// Up to this number of feeds, all are read before the result of a write. Above it, only those that were woken are, which
+/// can leave out a feed whose changes another connection with the same query evaluates.
+const FLUSHED_FEEDS_MAX: usize = 256;
+/// How long the result of a write waits at most for feeds that read documents.
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Answers the requests of all feeds of a connection.
 #[derive(Default)]
@@ -36,6 +43,8 @@ pub(super) struct FeedDispatcher {
     due: Mutex<BTreeSet<(Instant, Token)>>,
     /// A buffer for rows, reused by requests that are answered immediately.
     rows: Mutex<Vec<FeedRow>>,
+    /// The turns of the dispatcher, and the reads on workers.
+    reading: Arc<Fence>,
     runs: AtomicBool,
     closed: AtomicBool,
 }
@@ -255,12 +264,38 @@ impl Session {
             state.requests += 1;
         }
         let mut rows = self.dispatcher.rows.lock();
-        match self.answer(&feed, &mut rows) {
-            Next::Wait => {}
-            Next::Room => self.dispatcher.ready.add(token),
-            Next::Block => self.answer_on_worker(feed),
-        }
+        self.answer_or_defer(feed, &mut rows, || self.dispatcher.reading.enter());
         true
+    }
+
+    /// Answers the requests of feeds with the changes that they have now. Does not wait for changes, so a feed that filters
+    /// them out or holds them back costs no time.
+    pub(super) async fn flush_feeds(self: &Arc<Self>) {
+        let tokens: Vec<Token> = match &*self.dispatcher.feeds.lock() {
+            feeds if feeds.is_empty() => return,
+            feeds if feeds.len() <= FLUSHED_FEEDS_MAX => feeds.keys().copied().collect(),
+            _ => std::mem::take(&mut *self.dispatcher.ready.tokens.lock()),
+        };
+        let mut rows = Vec::new();
+        for feed in tokens.into_iter().filter_map(|token| self.dispatcher.get(token)) {
+            self.answer_or_defer(feed, &mut rows, || self.dispatcher.reading.enter());
+        }
+        let reading = &self.dispatcher.reading;
+        drop(timeout(FLUSH_TIMEOUT, reading.wait(reading.arrived())).await);
+    }
+
+    /// Answers the requests of a feed, or leaves that to the dispatcher or a worker.
+    fn answer_or_defer(
+        self: &Arc<Self>,
+        feed: Arc<OpenFeed>,
+        rows: &mut Vec<FeedRow>,
+        enter: impl FnOnce() -> FenceGuard,
+    ) {
+        match self.answer(&feed, rows) {
+            Next::Wait => {}
+            Next::Room => self.dispatcher.ready.add(feed.token),
+            Next::Block => self.answer_on_worker(feed, enter()),
+        }
     }
 
     /// The dispatcher: answers the requests of feeds that have changes, until the connection ends.
@@ -279,6 +314,7 @@ impl Session {
             if self.dispatcher.is_closed() {
                 return;
             }
+            let _reading = self.dispatcher.reading.enter();
             self.dispatcher.take_turn(&mut turn);
             for (count, token) in turn.drain(..).enumerate() {
                 if count % FEEDS_PER_TURN_MAX == FEEDS_PER_TURN_MAX - 1 {
@@ -289,7 +325,7 @@ impl Session {
                 match self.answer(&feed, &mut rows) {
                     Next::Wait => {}
                     Next::Room => without_room.push(token),
-                    Next::Block => self.answer_on_worker(feed),
+                    Next::Block => self.answer_on_worker(feed, self.dispatcher.reading.enter()),
                 }
             }
             self.outbox.flush();
@@ -330,7 +366,7 @@ impl Session {
 
     /// Like `answer`, on a worker, because reading may block: initial values are read from the
     /// table.
-    fn answer_on_worker(self: &Arc<Self>, feed: Arc<OpenFeed>) {
+    fn answer_on_worker(self: &Arc<Self>, feed: Arc<OpenFeed>, reading: FenceGuard) {
         let session = Arc::clone(self);
         tokio::spawn(async move {
             session.outbox.wait_for_room().await;
@@ -340,7 +376,7 @@ impl Session {
             };
             // Another task is reading the feed and will handle the request afterwards.
             let Some(mut stream) = stream else { return };
-            let budget = feed.budget();
+            let (budget, has_written) = (feed.budget(), stream.follows_writes());
             let outcome = session.runner.context.workers.run(move || {
                 let mut rows = Vec::new();
                 let pulled = if is_wanted {
@@ -352,7 +388,7 @@ impl Session {
             });
             let (stream, failed, pulled, mut rows) = match outcome.await {
                 Ok((stream, failed, pulled, rows)) => (Some(stream), failed, pulled, rows),
-                Err(error) => (None, None, Err(error), Vec::new()),
+                Err(error) => (None, None, Err(final_error(error, has_written)), Vec::new()),
             };
             let mut state = feed.state.lock();
             if !state.ended {
@@ -366,11 +402,7 @@ impl Session {
             }
             drop(state);
             rows.clear();
-            match session.answer(&feed, &mut rows) {
-                Next::Wait => {}
-                Next::Room => session.dispatcher.ready.add(feed.token),
-                Next::Block => session.answer_on_worker(Arc::clone(&feed)),
-            }
+            session.answer_or_defer(feed, &mut rows, || reading);
             session.outbox.flush();
         });
     }

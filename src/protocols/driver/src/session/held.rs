@@ -2,8 +2,9 @@
 //!
 //! A soft write ends before its log record has been written to the file. Its response is held back
 //! while other pending queries run. Then one write of the log serves all of them, and the responses
-//! are sent together.
+//! are sent together. On a connection with changefeeds, the changes are sent before them.
 
+use std::sync::Arc;
 use std::time::Instant;
 
 use parking_lot::Mutex;
@@ -29,6 +30,7 @@ pub(super) struct HeldAnswer {
     /// Whether the query has the option `noreply`. Then it has no response, but `noreplyWait` still
     /// waits until its writes are logged.
     pub noreply: bool,
+    pub has_written: bool,
 }
 
 /// The held responses of a connection.
@@ -56,15 +58,24 @@ impl HeldAnswers {
 
 impl Session {
     /// Waits for the log and moves the held responses to the outbox.
-    pub(crate) async fn release_answers(&self) {
+    pub(crate) async fn release_answers(self: &Arc<Self>) {
         let Held { answers, position } = std::mem::take(&mut *self.held.0.lock());
         if answers.is_empty() {
             return;
         }
         let acknowledgement = Acknowledgement { written: position, ..Acknowledgement::default() };
-        let logged = wait_for_log(self.runner.database.engine.as_ref(), acknowledgement).await;
-        for HeldAnswer { token, began, kind, rows, answer, noreply } in answers {
-            let answer = logged.clone().and(answer);
+        let engine = self.runner.database.engine.as_ref();
+        let logged = wait_for_log(engine, acknowledgement).await;
+        // The outcome of a read does not depend on the writes that were held with it.
+        let is_current = match logged.is_err() && answers.iter().any(|answer| !answer.has_written) {
+            true => wait_for_log(engine, Acknowledgement::default()).await,
+            false => Ok(()),
+        };
+        if answers.iter().any(|answer| answer.has_written && !answer.noreply) {
+            self.flush_feeds().await;
+        }
+        for HeldAnswer { token, began, kind, rows, answer, noreply, has_written } in answers {
+            let answer = if has_written { &logged } else { &is_current }.clone().and(answer);
             let kind = if answer.is_ok() { kind } else { QueryKind::Error };
             self.runner.record(kind, rows, began.elapsed());
             if !noreply {

@@ -21,7 +21,7 @@ use photondb_wire::{
 };
 use tokio::sync::Semaphore;
 
-use crate::fence::NoreplyFence;
+use crate::fence::Fence;
 use crate::outbox::Outbox;
 use feed::FeedDispatcher;
 use held::HeldAnswers;
@@ -40,7 +40,7 @@ pub(crate) struct Session {
     dispatcher: FeedDispatcher,
     held: HeldAnswers,
     permits: Arc<Semaphore>,
-    fence: Arc<NoreplyFence>,
+    fence: Arc<Fence>,
 }
 
 impl Session {
@@ -52,7 +52,7 @@ impl Session {
             dispatcher: FeedDispatcher::default(),
             held: HeldAnswers::default(),
             permits: Arc::new(Semaphore::new(QUERIES_PER_CONNECTION_MAX)),
-            fence: Arc::new(NoreplyFence::default()),
+            fence: Arc::new(Fence::default()),
         }
     }
 
@@ -215,6 +215,7 @@ impl Session {
         let session = Arc::clone(self);
         tokio::spawn(async move {
             session.fence.wait(arrived).await;
+            session.flush_feeds().await;
             session.outbox.append(|out| write_wait_complete(token, out));
             session.outbox.flush();
         });

@@ -6,9 +6,9 @@ use std::time::Instant;
 use bytes::Bytes;
 use photondb_base::Cancel;
 use photondb_datum::Datum;
-use photondb_exec::{Answer, Failure, Outcome, ResultStream};
+use photondb_exec::{Answer, Failure, Outcome, ResultStream, has_written};
 use photondb_plan::feed::{FeedKind, FeedStream};
-use photondb_reql::ReqlError;
+use photondb_reql::{ReqlError, final_error};
 use photondb_storage::Acknowledgement;
 use photondb_wire::{ResponseNote, ResponseType, ResponseWriter, Token, write_atom, write_error};
 
@@ -88,7 +88,9 @@ impl Session {
             Err(failure) => (&Rest::Nothing, failure.acknowledgement),
         };
         let engine = self.runner.database.engine.as_ref();
-        if !matches!(rest, Rest::Stream(_)) && acknowledgement.is_due(engine) {
+        let has_written = has_written(acknowledgement);
+        let waits_for_feeds = has_written && self.dispatcher.len() > 0;
+        if !matches!(rest, Rest::Stream(_)) && !waits_for_feeds && acknowledgement.is_due(engine) {
             self.count(began, &started);
             if !noreply {
                 let answer = started.map_err(|failure| failure.error).and_then(|started| {
@@ -105,7 +107,7 @@ impl Session {
         if matches!(rest, Rest::Nothing) && engine.durable() >= acknowledgement.durable {
             let (kind, rows) = figures(&started);
             let answer = started.map(|started| started.answer).map_err(|failure| failure.error);
-            let answer = HeldAnswer { token, began, kind, rows, answer, noreply };
+            let answer = HeldAnswer { token, began, kind, rows, answer, noreply, has_written };
             self.held.hold(answer, acknowledgement.written);
             return;
         }
@@ -191,6 +193,9 @@ impl Session {
         if noreply {
             return;
         }
+        if has_written(acknowledgement) {
+            self.flush_feeds().await;
+        }
         self.outbox.wait_for_room().await;
         match answer {
             // A cancelled query always returns an empty result.
@@ -228,6 +233,7 @@ impl Session {
     pub(super) async fn next_of_stream(&self, query: &Arc<OpenQuery>, mut rows: RowsGuard) {
         let Some(mut stream) = rows.take_stream() else { return };
         let (token, limits, cancel) = (query.token, query.limits, query.cancel.clone());
+        let has_written = stream.follows_writes();
         let pulled = self
             .runner
             .context
@@ -239,7 +245,7 @@ impl Session {
                 Ok((answer, batch.len(), more.then_some(stream)))
             })
             .await
-            .and_then(|pulled| pulled);
+            .unwrap_or_else(|error| Err(final_error(error, has_written)));
         match pulled {
             Ok((answer, row_count, rest)) => {
                 self.runner.metrics.rows.add(row_count);

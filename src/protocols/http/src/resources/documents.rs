@@ -10,6 +10,7 @@ use axum::response::{IntoResponse, Response};
 use photondb_base::limits::VALUE_BYTES_MAX;
 use photondb_datum::{Datum, Text, message_pack};
 use photondb_reql::{ReqlError, TermId, TermType};
+use photondb_server::protocol::QueryError;
 use serde::Deserialize;
 
 use super::advice::with_notes;
@@ -214,7 +215,7 @@ async fn run(
     path: &TablePath,
 ) -> Result<Datum, HttpError> {
     let missing =
-        |error: ReqlError| unless_missing(error, has_table(&shared.metadata(), &path.db, &path.table));
+        |error: QueryError| unless_missing(error, has_table(&shared.metadata(), &path.db, &path.table));
     value(shared, caller, query.finish(root)?).await.map_err(missing)
 }
 

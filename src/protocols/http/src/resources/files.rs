@@ -10,8 +10,8 @@ use photondb_files::{
     Description, Destination, Encoding, Format, Message, ReadOptions, Rows, Transcoder, has_more_values,
     notes_on_json, parse_json,
 };
-use photondb_reql::{ReqlError, TermType};
-use photondb_server::protocol::QueryAnswer;
+use photondb_reql::TermType;
+use photondb_server::protocol::{QueryAnswer, QueryError};
 
 use super::advice::with_notes;
 use super::bulk;
@@ -74,7 +74,7 @@ impl Import<'_> {
     }
 
     /// Reads some documents of the table, with the permissions of the caller.
-    async fn sample(&self, destination: &mut Destination) -> Result<(), ReqlError> {
+    async fn sample(&self, destination: &mut Destination) -> Result<(), QueryError> {
         let mut query = QueryBuilder::new();
         let table = query.table(&self.path.db, &self.path.table);
         let count = query.value(Destination::SAMPLE_DOCUMENTS);

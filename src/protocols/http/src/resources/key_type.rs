@@ -2,8 +2,8 @@
 //! may contain the number 1.
 
 use photondb_datum::{Datum, key};
-use photondb_reql::{ErrorKind, ReqlError, TermType};
-use photondb_server::protocol::ClientSession;
+use photondb_reql::{ErrorKind, TermType};
+use photondb_server::protocol::{ClientSession, QueryError};
 
 use super::outcome::value_in;
 use super::place::{KeyStyle, TablePath};
@@ -51,7 +51,7 @@ impl AmbiguousKey {
         shared: &Shared,
         caller: &Caller,
         path: &TablePath,
-    ) -> Result<Option<String>, ReqlError> {
+    ) -> Result<Option<String>, QueryError> {
         let is_mistaken = match self.is_mistaken(&caller.session(shared), path).await {
             Err(error) if error.kind == ErrorKind::Permission => false,
             result => result?,
@@ -60,12 +60,12 @@ impl AmbiguousKey {
         Ok(is_mistaken.then(|| format!("There is a document with the key {existing}. {advice}")))
     }
 
-    async fn is_mistaken(&self, session: &ClientSession, path: &TablePath) -> Result<bool, ReqlError> {
+    async fn is_mistaken(&self, session: &ClientSession, path: &TablePath) -> Result<bool, QueryError> {
         Ok(exists(session, path, &self.alternative).await? && !exists(session, path, &self.requested).await?)
     }
 }
 
-async fn exists(session: &ClientSession, path: &TablePath, key: &Datum) -> Result<bool, ReqlError> {
+async fn exists(session: &ClientSession, path: &TablePath, key: &Datum) -> Result<bool, QueryError> {
     let mut query = QueryBuilder::new();
     let (table, key) = (query.table(&path.db, &path.table), query.value(key.clone()));
     let root = query.term(TermType::Get, &[table, key]);

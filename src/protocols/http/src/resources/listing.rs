@@ -6,8 +6,8 @@ use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
 use photondb_datum::Datum;
-use photondb_reql::{ReqlError, TermId, TermType};
-use photondb_server::protocol::QueryAnswer;
+use photondb_reql::{TermId, TermType};
+use photondb_server::protocol::{QueryAnswer, QueryError};
 use serde::Deserialize;
 
 use super::key_type::AmbiguousKey;
@@ -76,7 +76,7 @@ pub(super) async fn list(
     }
     let query = query.finish(root)?;
     let missing =
-        |error: ReqlError| unless_missing(error, has_table(&shared.metadata(), &path.db, &path.table));
+        |error: QueryError| unless_missing(error, has_table(&shared.metadata(), &path.db, &path.table));
     if is_stream {
         let reply = caller.session(&shared).run(query).await.map_err(missing)?;
         check_after(&shared, &caller, &path, &parameters).await?;

@@ -5,7 +5,7 @@ use axum::http::header::{CONTENT_TYPE, VARY};
 use axum::response::{IntoResponse, Response};
 use photondb_datum::Datum;
 use photondb_reql::{ErrorKind, ReqlError};
-use photondb_server::protocol::{ClientQuery, ClientSession, QueryAnswer};
+use photondb_server::protocol::{ClientQuery, ClientSession, QueryAnswer, QueryError};
 
 use crate::answer::{Form, VARY_ACCEPT};
 use crate::caller::Caller;
@@ -13,12 +13,12 @@ use crate::endpoint::Shared;
 use crate::error::HttpError;
 
 /// Runs a query and returns its value; a sequence is returned as an array.
-pub(super) async fn value(shared: &Shared, caller: &Caller, query: ClientQuery) -> Result<Datum, ReqlError> {
+pub(super) async fn value(shared: &Shared, caller: &Caller, query: ClientQuery) -> Result<Datum, QueryError> {
     value_in(&caller.session(shared), query).await
 }
 
 /// Like [`value`], with the permissions of a session.
-pub(super) async fn value_in(session: &ClientSession, query: ClientQuery) -> Result<Datum, ReqlError> {
+pub(super) async fn value_in(session: &ClientSession, query: ClientQuery) -> Result<Datum, QueryError> {
     match session.run(query).await?.answer {
         QueryAnswer::Atom(value) => Ok(value),
         QueryAnswer::Rows(mut rows, mut rest) => {
@@ -31,25 +31,25 @@ pub(super) async fn value_in(session: &ClientSession, query: ClientQuery) -> Res
             }
             Ok(Datum::array(rows))
         }
-        QueryAnswer::Feed(_) => Err(ReqlError::internal("A resource is a changefeed.")),
+        QueryAnswer::Feed(_) => Err(ReqlError::internal("A resource is a changefeed.").into()),
     }
 }
 
 /// Converts the error of a query that reads or changes something; the status is 404 if that does
 /// not exist.
-pub(super) fn unless_missing(error: ReqlError, is_there: bool) -> HttpError {
+pub(super) fn unless_missing(error: QueryError, is_there: bool) -> HttpError {
     match error.kind {
-        ErrorKind::OpFailed if !is_there && HttpError::outage(&error).is_none() => {
-            HttpError::not_found(error.message)
+        ErrorKind::OpFailed if !is_there && error.cause.is_none() => {
+            HttpError::not_found(error.error.message)
         }
         _ => error.into(),
     }
 }
 
 /// Converts the error of a query that creates something; the status is 409 if that exists already.
-pub(super) fn unless_taken(error: ReqlError, is_there: bool) -> HttpError {
+pub(super) fn unless_taken(error: QueryError, is_there: bool) -> HttpError {
     match error.kind {
-        ErrorKind::OpFailed if is_there && HttpError::outage(&error).is_none() => conflict(error.message),
+        ErrorKind::OpFailed if is_there && error.cause.is_none() => conflict(error.error.message),
         _ => error.into(),
     }
 }

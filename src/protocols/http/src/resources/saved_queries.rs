@@ -12,7 +12,7 @@ use axum::response::Response;
 use photondb_datum::Datum;
 use photondb_datum::key::encode_primary;
 use photondb_reql::{ReqlError, TermId, TermType};
-use photondb_server::protocol::{ClientQuery, Identity};
+use photondb_server::protocol::{ClientQuery, Identity, QueryError};
 use serde::Deserialize;
 use uuid::Uuid;
 
@@ -183,7 +183,7 @@ async fn keys_by_owner(
     shared: &Shared,
     caller: &Caller,
     field: (&'static str, Datum),
-) -> Result<BTreeMap<Datum, Vec<Datum>>, ReqlError> {
+) -> Result<BTreeMap<Datum, Vec<Datum>>, QueryError> {
     let mut query = QueryBuilder::new();
     let (table, pattern) = (query.table(DATABASE, TABLE), query.value(Datum::object([field])));
     let arguments =
@@ -198,7 +198,7 @@ async fn keys_by_owner(
     Ok(keys)
 }
 
-async fn with_keys(shared: &Shared, caller: &Caller, keys: Vec<Datum>) -> Result<Vec<Datum>, ReqlError> {
+async fn with_keys(shared: &Shared, caller: &Caller, keys: Vec<Datum>) -> Result<Vec<Datum>, QueryError> {
     let mut query = QueryBuilder::new();
     let mut arguments = vec![query.table(DATABASE, TABLE)];
     arguments.extend(keys.into_iter().map(|key| query.value(key)));
@@ -207,7 +207,7 @@ async fn with_keys(shared: &Shared, caller: &Caller, keys: Vec<Datum>) -> Result
 }
 
 /// Counts the user's queries in the ranges of both kinds of keys, without reading them.
-async fn count_own(shared: &Shared, caller: &Caller) -> Result<f64, ReqlError> {
+async fn count_own(shared: &Shared, caller: &Caller) -> Result<f64, QueryError> {
     let owner = caller.user().as_str();
     let mut query = QueryBuilder::new();
     let mut root = count_range(&mut query, Datum::array([hash(owner)]));
@@ -227,7 +227,7 @@ fn count_range(query: &mut QueryBuilder, first: Datum) -> TermId {
     query.term(TermType::Count, &[range])
 }
 
-async fn rows(shared: &Shared, caller: &Caller, query: ClientQuery) -> Result<Vec<Datum>, ReqlError> {
+async fn rows(shared: &Shared, caller: &Caller, query: ClientQuery) -> Result<Vec<Datum>, QueryError> {
     Ok(run(shared, caller, query).await?.as_array().map(|rows| rows.to_vec()).unwrap_or_default())
 }
 
@@ -256,7 +256,7 @@ async fn create_table(shared: &Shared, caller: &Caller) -> Result<(), HttpError>
 }
 
 /// Runs a query with all permissions.
-async fn run(shared: &Shared, caller: &Caller, query: ClientQuery) -> Result<Datum, ReqlError> {
+async fn run(shared: &Shared, caller: &Caller, query: ClientQuery) -> Result<Datum, QueryError> {
     let admin = Identity::current(&shared.metadata(), ADMIN);
     let admin = admin.ok_or_else(|| ReqlError::internal("The user `admin` does not exist."))?;
     value_in(&shared.server.session(admin, caller.peer.client), query).await

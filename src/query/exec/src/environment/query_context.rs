@@ -60,6 +60,11 @@ impl QueryContext {
         self.acknowledge_after(Acknowledgement::of(position, Durability::Hard));
     }
 
+    /// Records a write that has waited for the log by itself. Any position shows that the query has written.
+    pub(crate) fn wrote_durably(&self) {
+        self.acknowledge_after(Acknowledgement::of(LogPosition(1), Durability::Soft));
+    }
+
     /// Records the log positions that must be reached before the response is sent.
     pub(crate) fn acknowledge_after(&self, acknowledgement: Acknowledgement) {
         let mut all = self.acknowledgement.lock();

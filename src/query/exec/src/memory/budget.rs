@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use photondb_base::inline_budget;
 use photondb_datum::{Array, Datum, Guard};
+use photondb_reql::RUN_LATER;
 
 use super::pool::{MemoryPool, MemoryUse};
 use crate::error::{EvalError, Result};
@@ -200,10 +201,8 @@ impl MemoryBudget {
             purpose.name(),
         );
         self.print_use(&mut message);
-        message.push_str(
-            ".  Try again when other queries have ended, or start the server with a higher \
-             `--total-query-memory-max`.",
-        );
+        message
+            .push_str(&format!(".  {RUN_LATER} start the server with a higher `--total-query-memory-max`."));
         EvalError::resource(message)
     }
 

@@ -10,7 +10,10 @@ use crate::request::SystemWrite;
 impl TableHandle<'_, Write> {
     /// Executes a write. The response to the query waits until it has the requested durability.
     pub(crate) fn write(&self, op: WriteOp) -> Result<WriteSummary, TableError> {
-        let summary = self.shards_for(op.table).write(op)?;
+        let summary = self.shards_for(op.table).write_in_parts(op).map_err(|(error, committed)| {
+            self.query.acknowledge_after(committed);
+            error
+        })?;
         self.query.acknowledge_after(summary.acknowledgement);
         Ok(summary)
     }
@@ -32,6 +35,10 @@ impl TableHandle<'_, Write> {
         let identifiers = self.table.identifiers;
         let principal = &self.query.principal;
         let write = SystemWrite { key, key_is_generated, old, new, identifiers, principal };
-        self.query.services.system_tables.write(&self.table.name, write)
+        let row = self.query.services.system_tables.write(&self.table.name, write)?;
+        if old != new {
+            self.query.wrote_durably();
+        }
+        Ok(row)
     }
 }

@@ -23,9 +23,6 @@ use crate::value::{TableRef, Value};
 pub(crate) use insert::{decode_conflict_function, insert};
 pub(crate) use modify::{decode_write_function, delete, replace, update};
 
-/// Follows the error of a write that has run out of space.
-const PARTIAL_WRITE: &str = "Some documents of this query may have been written or deleted already.";
-
 /// Maximum number of rows of a `WriteOp`: enough to share the cost of a log record, and few enough
 /// for a fast cancellation.
 const WRITE_ROWS_MAX: usize = 1000;
@@ -102,12 +99,6 @@ impl Written {
     ) -> Result<()> {
         env.check_cancelled()?;
         let handle = env.query()?.open_table::<Write>(table)?;
-        let rows = match &kind {
-            WriteKind::Insert { documents, .. } => documents.len(),
-            WriteKind::Replace { keys, .. } => keys.len(),
-        };
-        let done = &self.summary;
-        let may_be_partial = rows > 1 || done.inserted + done.replaced + done.deleted > 0;
         let operation = WriteOp {
             table: table.id,
             kind,
@@ -116,14 +107,7 @@ impl Written {
             ignore_write_hook: options.ignore_write_hook,
             now_seconds: env.now_seconds(),
         };
-        let part = env.task("Perform write.", || handle.write(operation)).map_err(|error| {
-            let is_partial = may_be_partial && error.is_full();
-            let error = EvalError::of_write(error);
-            match is_partial {
-                true => error.reworded(format!("{}. {PARTIAL_WRITE}", error.message().trim_end_matches('.'))),
-                false => error,
-            }
-        })?;
+        let part = env.task("Perform write.", || handle.write(operation)).map_err(EvalError::of_write)?;
         self.absorb(env, part);
         Ok(())
     }

@@ -168,7 +168,7 @@ impl Roller {
             ignore_write_hook: true,
             now_seconds: 0.0,
         };
-        let summary = write::write(self.engine.as_ref(), None, target, &op)?;
+        let summary = write::write(self.engine.as_ref(), None, target, &op).map_err(|(error, _)| error)?;
         self.builder.keep_up_table(target);
         if let Some(error) = summary.first_error {
             tracing::warn!(table = %target.id, detail = error, "a window of a rollup could not be stored");

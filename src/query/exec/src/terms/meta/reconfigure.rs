@@ -96,7 +96,10 @@ fn repair(
         query.check_permission(Permission::Config, Scope::Global)?;
         query.services.system_tables.repair_cluster(mode.as_str() == ERASE)?;
         // This database only reads. After this kind of error, the gateway passes the query on to the leader.
-        return Err(EvalError::failed("The cluster has a leader again. Run the query again."));
+        return Err(EvalError::failed(format!(
+            "The cluster has a leader again.{}",
+            photondb_reql::RUN_AGAIN
+        )));
     }
     // Without a majority, all tables are unavailable. Scripts repair each of them, although the first repair is enough.
     let is_affected = is_majority_lost || query.services.system_tables.is_cluster_repaired();

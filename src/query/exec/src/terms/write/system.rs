@@ -94,8 +94,10 @@ impl<'a> SystemRows<'a> {
                 let row = if new.is_null() { Datum::Null } else { row };
                 self.note(summary, old, Ok(Written { asked: new, row }));
             }
-            // A missing permission is an error of the query, not of the row.
-            Err(error) if error.kind == ErrorKind::Permission => return Err(error.into()),
+            // These are errors of the query. One of the row would mean that the row is unchanged.
+            Err(error) if matches!(error.kind, ErrorKind::Permission | ErrorKind::OpIndeterminate) => {
+                return Err(error.into());
+            }
             Err(error) => self.note(summary, old, Err(row_error(error.into()))),
         }
         Ok(())
