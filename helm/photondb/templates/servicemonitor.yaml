@@ -16,11 +16,6 @@ spec:
     - port: http
       path: /_metrics
       interval: {{ .Values.serviceMonitor.interval }}
-      # All servers report the metrics of the leader. Without the names of the pods, they are one target, and
-      # nothing is counted several times.
-      relabelings:
-        - {action: replace, targetLabel: __address__, replacement: "{{ $name }}.{{ .Release.Namespace }}.svc:8080"}
-        - {action: labeldrop, regex: pod|container|node}
       {{- if include "photondb.tlsSecret" . }}
       scheme: https
       tlsConfig: {insecureSkipVerify: true}

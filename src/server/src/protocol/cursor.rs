@@ -60,7 +60,7 @@ impl LocalCursor {
         let pulled = self.runner.context.workers.run(move || {
             let mut rows = Vec::new();
             let more = limits.pull(stream.as_mut(), &cancel, &mut rows)?;
-            Ok((RowBatch { rows, more }, stream))
+            Ok::<_, ReqlError>((RowBatch { rows, more }, stream))
         });
         let (batch, stream) = pulled.await.map_err(|error| final_error(error, has_written))??;
         self.runner.metrics.rows.add(batch.rows.len());

@@ -339,7 +339,7 @@ fn lag_is_reported() {
         expected.iter().all(|line| metrics.contains(line)).then_some(metrics)
     });
     let dashboard = include_str!("../../../../../docs/grafana-cluster.json");
-    let shown: Vec<&str> = dashboard.split('"').filter(|text| text.starts_with("photondb_")).collect();
+    let shown: Vec<&str> = dashboard.split(['"', '{']).filter(|text| text.starts_with("photondb_")).collect();
     assert!(!shown.is_empty() && shown.iter().all(|name| metrics.contains(name)), "{shown:?}");
 }
 

@@ -29,7 +29,7 @@ fn catch_up(server: &Server) {
 }
 
 /// Replaces a folder by a copy of another one.
-fn copy_folder(from: &Path, to: &Path) {
+pub(super) fn copy_folder(from: &Path, to: &Path) {
     drop(fs::remove_dir_all(to));
     assert!(Command::new("cp").arg("-R").args([from, to]).status().expect("it runs").success());
 }
@@ -73,42 +73,6 @@ fn servers_recover_from_older_snapshots() {
         "{}",
         log(server)
     );
-}
-
-#[test]
-fn a_server_with_writes_that_the_others_have_lost_says_what_to_do() {
-    let folder = TempDir::new().expect("a folder");
-    let mut servers = cluster(folder.path());
-    let snapshot = |server: &Server| server.directory.with_extension("snapshot");
-    for server in &mut servers[1..] {
-        server.kill();
-        copy_folder(&server.directory, &snapshot(server));
-        server.start(&[]);
-    }
-    (0..20).for_each(|id| insert(&servers[0], id));
-    catch_up(&servers[0]);
-    servers[0].stop();
-    servers[1..].iter_mut().for_each(Server::kill);
-    for server in &mut servers[1..] {
-        copy_folder(&snapshot(server), &server.directory);
-        server.start(&[]);
-    }
-    // Its term must not be lower than that of the first server, which could otherwise be elected.
-    for _ in 0..3 {
-        insert(&servers[1], 100);
-        servers[1..].iter_mut().for_each(Server::kill);
-        servers[1..].iter_mut().for_each(|server| server.start(&[]));
-    }
-    insert(&servers[1], 100);
-    let [ann, bob, eve] = &mut servers;
-    ann.start(&[]);
-    assert!(ann.failure().contains("stop all other servers and run `photondb cluster repair` here"));
-
-    bob.kill();
-    eve.kill();
-    succeed(ann, &["repair", "--yes"]);
-    ann.start(&[]);
-    assert_eq!(run(ann, "r.table('scores').count()"), "21");
 }
 
 #[test]

@@ -5,6 +5,7 @@ use std::process::Command;
 
 use tempfile::TempDir;
 
+use super::returning::copy_folder;
 use super::shards::{ask, assert_same_documents_in, create, run, shard};
 use super::{PROGRAM, Server, port, refusal, tool, try_request, wait, wait_for_line, wait_until_ready};
 
@@ -35,6 +36,18 @@ impl Guide {
     fn wipe(&mut self, server: usize) {
         self.servers[server].kill();
         std::fs::remove_dir_all(&self.servers[server].directory).expect("removed");
+    }
+
+    /// Copies the directory of a server that does not run.
+    fn take_snapshot(&self, server: usize) {
+        let directory = &self.servers[server].directory;
+        copy_folder(directory, &directory.with_extension("snapshot"));
+    }
+
+    fn restore_snapshot(&mut self, server: usize) {
+        self.servers[server].kill();
+        let directory = &self.servers[server].directory;
+        copy_folder(&directory.with_extension("snapshot"), directory);
     }
 
     /// Runs the commands of a section. `after_start` is called with each server that they start.
@@ -103,7 +116,7 @@ fn shell(folder: &Path, line: &str) {
 fn every_section_has_a_test() {
     let tests = include_str!("runbook.rs");
     for heading in PAGE.lines().filter_map(|line| line.strip_prefix("## ")) {
-        assert!(tests.contains(&format!("(\"{heading}\"")), "{heading}");
+        assert!(tests.contains(&format!("\"{heading}\"")), "{heading}");
     }
 }
 
@@ -139,6 +152,50 @@ fn lost_servers_are_replaced() {
     guide.follow("A server is unreachable");
     wait_until_ready(&guide.servers[0], 2);
     guide.assert_complete(1);
+}
+
+#[test]
+fn servers_return_late_and_from_snapshots() {
+    let mut guide = Guide::new(1);
+    guide.servers[2].kill();
+    guide.take_snapshot(2);
+    run(&guide.servers[0], "r.table('whole').update({round: 1})");
+    guide.servers[2].start(&[]);
+    guide.follow("A server is behind or cut off");
+    let behind = "r.table('whole', {readMode: 'outdated'}).filter(d => d.hasFields('round').not()).count()";
+    assert_eq!(run(&guide.servers[2], behind), "0");
+
+    run(&guide.servers[0], "r.table('ticks').update({round: 1})");
+    guide.assert_complete(2);
+    guide.restore_snapshot(2);
+    guide.follow("A disk was restored from a snapshot");
+    (0..3).for_each(|server| guide.assert_complete(server));
+}
+
+#[test]
+fn writes_that_the_majority_has_lost_can_be_kept() {
+    let mut guide = Guide::new(3);
+    for server in [1, 2] {
+        guide.servers[server].kill();
+        guide.take_snapshot(server);
+        guide.servers[server].start(&[]);
+    }
+    let mark = |text| format!("r.table('whole').limit(20).update({{mark: '{text}'}})");
+    (0..10).for_each(|round| drop(run(&guide.servers[0], &mark(format!("kept {round}")))));
+    guide.servers[0].stop();
+    [1, 2].into_iter().for_each(|server| guide.restore_snapshot(server));
+    // Their term must not be lower than that of the first server, which could otherwise be elected.
+    for round in 0..4 {
+        guide.servers[1..].iter_mut().for_each(Server::kill);
+        guide.servers[1..].iter_mut().for_each(|server| server.start(&[]));
+        run(&guide.servers[1], &mark(format!("lost {round}")));
+    }
+    guide.servers[0].start(&[]);
+    assert!(guide.servers[0].failure().contains("have accepted different writes"));
+
+    guide.servers[1..].iter_mut().for_each(Server::kill);
+    guide.follow(r#"A server ends with "have accepted different writes""#);
+    assert_eq!(run(&guide.servers[0], "r.table('whole')('mark').distinct()"), r#"["kept 9"]"#);
 }
 
 #[test]
