@@ -89,8 +89,9 @@ fn remedy(error: &StorageError) -> &'static str {
 
 /// The servers of a cluster that cannot be reached, or whose disks are full.
 fn of_members(members: &[ClusterMember]) -> Vec<Issue> {
-    let (count, has_leader) = (members.len(), members.iter().any(|member| member.is_leader));
-    let lost = members.iter().filter(|member| !member.is_connected).count();
+    let has_leader = members.iter().any(|member| member.is_leader);
+    let voters = || members.iter().filter(|member| member.votes);
+    let (count, lost) = (voters().count(), voters().filter(|member| !member.is_connected).count());
     // How many more servers can fail until less than half of them are left.
     let spare = (count.saturating_sub(1) / 2).saturating_sub(lost);
     let unreachable = members.iter().filter(|member| !member.is_connected).map(|member| {
@@ -101,6 +102,7 @@ fn of_members(members: &[ClusterMember]) -> Vec<Issue> {
         };
         let risk = match spare {
             _ if !has_leader => "The cluster has lost its majority.".to_owned(),
+            _ if !member.votes => "It is new, and may still be loading the data that it has copied.".to_owned(),
             0 => "If another server fails, the cluster stops.".to_owned(),
             1 => "The cluster survives the failure of one more server.".to_owned(),
             _ => format!("The cluster survives the failure of {spare} more servers."),
@@ -108,7 +110,7 @@ fn of_members(members: &[ClusterMember]) -> Vec<Issue> {
         let description = format!(
             "The server `{name}` cannot be reached. {risk} Start it, or check the network between the servers. If it is lost for good, {remedy}."
         );
-        ("unreachable_server", spare == 0, description, member)
+        ("unreachable_server", spare == 0 && member.votes, description, member)
     });
     let full = members.iter().filter(|member| member.is_full && member.is_connected).map(|member| {
         let description = format!(
@@ -343,6 +345,7 @@ mod tests {
             id: photondb_catalog::ServerId(7),
             name: name.into(),
             is_leader: name == "ann",
+            votes: name != "new",
             is_ready: is_connected,
             is_connected,
             is_full,
@@ -358,6 +361,10 @@ mod tests {
         assert!(matches!(three.as_slice(), [("unreachable_server", true, text)]
             if text.contains("`eve` cannot be reached. If another server fails, the cluster stops.")
                 && text.contains("photondb cluster remove eve")));
+        let joining = found(&[ann.clone(), member("new", false, false)]);
+        assert!(
+            matches!(joining.as_slice(), [("unreachable_server", false, text)] if text.contains("It is new"))
+        );
         let five = [
             ann.clone(),
             bob,

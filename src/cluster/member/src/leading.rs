@@ -69,7 +69,7 @@ pub(crate) fn open_term(
     let open_tables = |engine, evaluator, clock| Arc::new(local_tables(engine, evaluator, clock));
     let (database, _) = DatabaseOwner::assemble(engine, options, process, role, open_tables)?;
     register(&database.catalog, &settings);
-    database.catalog.set_members(members(&status, &database.catalog.state(), |_| false));
+    database.catalog.set_members(members(&status, &database.catalog.state(), None));
     Ok(database)
 }
 

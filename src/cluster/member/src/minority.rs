@@ -72,7 +72,15 @@ impl Minority {
             let name = state.server_by_id(id).map_or_else(|| member.name.as_str().into(), |s| s.name.clone());
             let is_connected = *number == status.own || reached.contains(&id);
             let is_ready = is_connected && *votes;
-            ClusterMember { id, name, is_leader: false, is_ready, is_connected, is_full: false }
+            ClusterMember {
+                id,
+                name,
+                is_leader: false,
+                votes: *votes,
+                is_ready,
+                is_connected,
+                is_full: false,
+            }
         });
         catalog.set_members(members.collect());
         self.is_lost.send_if_modified(|old| std::mem::replace(old, is_lost) != is_lost);

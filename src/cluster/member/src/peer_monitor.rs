@@ -235,8 +235,7 @@ impl PeerMonitor {
     /// Updates the condition of the servers.
     fn update_members(&self, catalog: &Catalog) -> Status {
         let status = self.replica.status();
-        let has_lost = |number| self.mesh.is_open(number) == Some(false);
-        catalog.set_members(members(&status, &catalog.state(), has_lost));
+        catalog.set_members(members(&status, &catalog.state(), Some(&self.mesh)));
         status
     }
 
@@ -385,13 +384,12 @@ impl Peers for PeerMonitor {
     fn replication(&self) -> Vec<ReplicaProgress> {
         let status = self.replica.status();
         let is_leader = matches!(status.role, Role::Leader { .. });
-        let has_lost = |number| self.mesh.is_open(number) == Some(false);
         let conditions = match is_leader {
             true => self
                 .leading
                 .lock()
                 .clone()
-                .map(|leading| members(&status, &leading.catalog.state(), has_lost)),
+                .map(|leading| members(&status, &leading.catalog.state(), Some(&self.mesh))),
             false => self.minority.members(),
         };
         let progress = |member: CatalogMember| {

@@ -6,6 +6,7 @@ use std::net::IpAddr;
 use photondb_catalog::{
     CacheSetting, Catalog, ClusterMember as CatalogMember, DEFAULT_TAG, LEVEL, Server, ServerId, State,
 };
+use photondb_mesh::Mesh;
 use photondb_replica::{Member, Replica, Status};
 use photondb_server::database::DatabaseOptions;
 
@@ -58,9 +59,10 @@ pub(crate) fn id(member: &Member) -> ServerId {
     ServerId(member.id.as_u128())
 }
 
-/// The condition of the servers, as the leader sees it. `has_lost` returns whether a server has closed its connection,
-/// which is known before it has been silent for long.
-pub(crate) fn members(status: &Status, state: &State, has_lost: impl Fn(u64) -> bool) -> Vec<CatalogMember> {
+/// The condition of the servers, as the leader sees it. `mesh` knows that a server has closed its connection
+/// before it has been silent for long.
+pub(crate) fn members(status: &Status, state: &State, mesh: Option<&Mesh>) -> Vec<CatalogMember> {
+    let has_lost = |number| mesh.is_some_and(|mesh| mesh.is_open(number) == Some(false));
     let member = |(number, (member, votes)): (&u64, &(Member, bool))| {
         let is_leader = *number == status.own;
         let follower = status.followers.iter().find(|follower| follower.number == *number);
@@ -70,9 +72,12 @@ pub(crate) fn members(status: &Status, state: &State, has_lost: impl Fn(u64) -> 
             id: id(member),
             name: server.map_or_else(|| member.name.as_str().into(), |server| server.name.clone()),
             is_leader,
+            votes: *votes,
             is_ready: is_leader || (*votes && is_connected),
             // New servers do not answer while they copy the data.
-            is_connected: is_leader || is_connected || !votes,
+            is_connected: is_leader
+                || is_connected
+                || (!votes && mesh.is_none_or(|mesh| mesh.may_be_copying(*number))),
             is_full: follower.is_some_and(|follower| follower.is_full),
         }
     };

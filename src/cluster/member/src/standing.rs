@@ -163,7 +163,7 @@ mod tests {
     fn errors_name_the_reason_and_advise_no_repair() {
         let standing = Standing::default();
         let assert_reason = |leader, reason: &str| {
-            let message = standing.outage(leader).error(b"[1,7]").message;
+            let message = standing.outage(leader).error(b"[1,7]").error.message;
             assert!(message.contains(reason) && !message.contains("repair"), "{message}");
         };
         assert_reason(Leader::Unknown, "has no leader");

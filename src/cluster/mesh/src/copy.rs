@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::path::Path;
+use std::time::Instant;
 
 use bytes::Bytes;
 use photondb_backup::{
@@ -29,6 +30,7 @@ pub(crate) async fn send(mesh: &Mesh, mut output: SendStream, mut input: RecvStr
     if input.read_exact(&mut number).await.is_err() || !replica.status().is_elected {
         return;
     }
+    let number = u64::from_be_bytes(number);
     let (pieces, mut ready) = mpsc::channel::<Bytes>(PIECES_AHEAD);
     let engine = std::sync::Arc::clone(replica.engine());
     let reading = tokio::task::spawn_blocking(move || {
@@ -44,6 +46,7 @@ pub(crate) async fn send(mesh: &Mesh, mut output: SendStream, mut input: RecvStr
         if frames::write(&mut output, &piece).await.is_err() {
             break;
         }
+        mesh.copy_activity.note(number, Instant::now());
     }
     drop(ready);
     let mut is_complete = match reading.await {
@@ -55,7 +58,7 @@ pub(crate) async fn send(mesh: &Mesh, mut output: SendStream, mut input: RecvStr
         Err(_) => false,
     };
     is_complete = is_complete && frames::write(&mut output, &[]).await.is_ok() && output.finish().is_ok();
-    replica.copied(u64::from_be_bytes(number), is_complete);
+    replica.copied(number, is_complete);
     if is_complete {
         // Wait until the receiver has everything.
         drop(output.stopped().await);

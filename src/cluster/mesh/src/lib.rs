@@ -18,6 +18,7 @@ mod addresses;
 mod calls;
 mod certificates;
 mod copy;
+mod copy_activity;
 mod credentials;
 mod endpoints;
 mod error;

@@ -16,6 +16,7 @@ use tokio::sync::{Notify, mpsc, watch};
 
 use crate::addresses::AddressBook;
 use crate::certificates::Authority;
+use crate::copy_activity::CopyActivity;
 use crate::credentials::{Credentials, Renewed};
 use crate::endpoints::{Dialer, PEER_NAME, close, listen, server_config};
 use crate::error::ClusterError;
@@ -99,6 +100,7 @@ pub struct Mesh {
     pub(crate) read_index_stream: Mutex<Option<ReadIndexStream>>,
     pub(crate) host: RwLock<Option<Arc<dyn Host>>>,
     pub(crate) relaying_peers: RelayingPeers,
+    pub(crate) copy_activity: CopyActivity,
     behind: Notify,
     failed: Notify,
     pub(crate) exclusion: watch::Sender<Option<Exclusion>>,
@@ -146,6 +148,7 @@ impl Mesh {
             read_index_stream: Mutex::default(),
             host: RwLock::default(),
             relaying_peers: RelayingPeers::default(),
+            copy_activity: CopyActivity::default(),
             behind: Notify::new(),
             failed: Notify::new(),
             exclusion: watch::Sender::default(),
@@ -189,6 +192,11 @@ impl Mesh {
     /// A server of another cluster that keeps addressing this one as its peer.
     pub fn foreign_member(&self) -> Option<ForeignMember> {
         self.strangers.member()
+    }
+
+    /// Whether a new server that does not answer may be copying the data from this one.
+    pub fn may_be_copying(&self, number: u64) -> bool {
+        self.copy_activity.is_recent(number, std::time::Instant::now())
     }
 
     /// Whether this server is the only member of its cluster.

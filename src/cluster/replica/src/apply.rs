@@ -29,7 +29,7 @@ pub fn cluster_id(snapshot: &dyn Snapshot) -> Result<Option<Uuid>, StorageError>
 /// Gives a cluster a new id. `engine` is the replicated one of its leader, or that of the server that founds it.
 pub fn assign_cluster_id(engine: &dyn Engine) -> Result<Uuid, StorageError> {
     let (id, mut batch) = (Uuid::new_v4(), Batch::new());
-    batch.put(STATE, CLUSTER, id.as_bytes().to_vec());
+    batch.put(STATE, CLUSTER, id.as_bytes());
     engine.wait_durable(engine.append(batch)?).map(|()| id)
 }
 

@@ -58,6 +58,8 @@ pub struct ClusterMember {
     pub name: Text,
     /// Whether it runs the queries.
     pub is_leader: bool,
+    /// Whether it counts towards the majority. A new server does not, until it has copied the data.
+    pub votes: bool,
     /// Whether it is connected and has copied the data.
     pub is_ready: bool,
     /// Whether the leader reaches it.

@@ -82,7 +82,7 @@ fn writes_that_a_cluster_interrupts_are_indeterminate() {
     ] {
         connection.ask(query).expect(query);
     }
-    until(connection, "r.db('rethinkdb').table('replication')('shards').sum().eq(3)");
+    until(connection, "r.db('rethinkdb').table('replication')('shards').coerceTo('array').eq([1, 1, 1])");
 
     // The leader is lost during a write over HTTP, and while the cursor of a write is open.
     let cursor = term_of("r.table('log').insert({id: 0}).do(_ => r.range())");

@@ -44,6 +44,7 @@ fn cluster() -> Server {
 
 fn connect(server: &Server, connected: &[&str]) {
     let member = |(name, id, _): (&str, u128, _)| ClusterMember {
+        votes: true,
         id: ServerId(id),
         name: name.into(),
         is_leader: name == "a",

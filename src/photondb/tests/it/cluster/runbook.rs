@@ -186,7 +186,7 @@ fn writes_that_the_majority_has_lost_can_be_kept() {
     [1, 2].into_iter().for_each(|server| guide.restore_snapshot(server));
     // Their term must not be lower than that of the first server, which could otherwise be elected.
     for round in 0..4 {
-        guide.servers[1..].iter_mut().for_each(Server::kill);
+        guide.servers[1..].iter_mut().filter(|_| round > 0).for_each(Server::kill);
         guide.servers[1..].iter_mut().for_each(|server| server.start(&[]));
         run(&guide.servers[1], &mark(format!("lost {round}")));
     }
