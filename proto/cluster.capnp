@@ -52,6 +52,10 @@ struct Status {
   # Whether it lacks documents of its shards.
   cluster @6 :Text;
   # The id of the cluster. Empty if it has none yet.
+  isRepairRequested @7 :Bool;
+  # Whether it is about to continue as the only member.
+  lacksShards @8 :Bool;
+  # Whether it has caught up with the leader, and `isBackfilling` is only set for its shards.
 }
 
 struct MemberStatus {

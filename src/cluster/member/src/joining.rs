@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 
 use photondb_catalog::{store_first_level, stored_server};
-use photondb_mesh::{Authority, Credentials, Identity, MemberFiles, add, generated_name};
+use photondb_mesh::{Authority, Credentials, Identity, MemberFiles, add, forget, generated_name};
 use photondb_replica::{Member, Replica, assign_cluster_id};
 use photondb_server::database::{DatabaseOptions, OpenError, open_engine};
 use photondb_server::records::RECORDS;
@@ -53,13 +53,14 @@ pub(crate) fn found_cluster(
     Ok(files)
 }
 
-/// Adds a server without data to a cluster.
+/// Adds a server to a cluster. It must have no data, unless it has left a cluster.
 pub(crate) fn join(
     directory: &Path,
     database: &DatabaseOptions,
     options: &ClusterOptions,
 ) -> Result<MemberFiles, MemberError> {
-    if directory.join("data").exists() {
+    let has_left = MemberFiles::has_left(directory);
+    if directory.join("data").exists() && !has_left {
         let text = format!(
             "{} already contains data. A server that joins a cluster needs a new directory",
             directory.display()
@@ -80,6 +81,10 @@ pub(crate) fn join(
         Err(error) if error.is_temporary() => return Err(MemberError::Alone(error.to_string())),
         added => added?,
     };
+    if has_left {
+        // Until a cluster has admitted the server, this may be the last copy of the data.
+        forget(directory)?;
+    }
     make_folder(&MemberFiles::folder(directory))?;
     MemberFiles::set_needs_copy(directory, true)?;
     files.write(directory)?;

@@ -26,6 +26,7 @@ mod member;
 mod metadata;
 mod minority;
 mod options;
+mod other_versions;
 mod peer_host;
 mod peer_login;
 mod peer_monitor;

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use photondb_catalog::Server as ServerSettings;
 use photondb_driver::DriverHost;
-use photondb_mesh::{Leader, MemberFiles, Mesh, MeshOptions};
+use photondb_mesh::{Leader, Mesh, MeshOptions};
 use photondb_replica::{Replica, ReplicaError, ReplicaOptions, Role};
 use photondb_server::database::{DatabaseOptions, DatabaseOwner, OpenError};
 use photondb_server::{
@@ -296,7 +296,7 @@ impl<'a> RunningMember<'a> {
         // A query may be repairing this server, which changes the same files.
         let Some(mut is_copying) = peers.minority.try_hold() else { return Ok(None) };
         self.stored_facts.update(&self.mesh);
-        if matches!(MemberFiles::requested_repair(&self.directory), Ok(Some(_))) {
+        if peers.minority.is_repair_requested() {
             return Ok(Some(Ended::Repair));
         }
         // After a repair, this server has the newest data.

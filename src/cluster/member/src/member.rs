@@ -14,7 +14,7 @@ use tokio::task::spawn_blocking;
 
 use crate::disk::{OpenStorage, accept_copy};
 use crate::error::{Ended, MemberError};
-use crate::former_member::retire;
+use crate::former_member::{OUTDATED, retire};
 use crate::joining::{found_cluster, join};
 use crate::lifecycle::{RunningMember, Serving};
 use crate::minority::given_up_shards;
@@ -59,9 +59,9 @@ impl Member {
         make_folder(directory)?;
         let had_files = directory.join("data").exists() || MemberFiles::folder(directory).exists();
         let mut files = match MemberFiles::read(directory)? {
-            Some(files) => files,
+            Some(files) if options.join.is_empty() || !MemberFiles::has_left(directory) => files,
             None if options.join.is_empty() => found_cluster(directory, database, options)?,
-            None => join(directory, database, options)?,
+            _ => join(directory, database, options)?,
         };
         if let Some(provided) = shared_credentials(options.certificate.as_ref(), None)?
             && provided != files.credentials
@@ -83,6 +83,9 @@ impl Member {
         repair_if_requested(directory, &mut files, &engine, log.as_ref())?;
         if is_removed(engine.as_ref(), files.number)? {
             MemberFiles::set_removed(directory)?;
+        }
+        if MemberFiles::is_outdated(directory) {
+            return Err(MemberError::Cluster(OUTDATED.to_owned()));
         }
         if MemberFiles::is_removed(directory) {
             drop(engine);

@@ -24,6 +24,9 @@ const ELECTION_TIME_MAX: Duration = Duration::from_secs(5);
 /// Other survivors have sent a report within this time after the start of this server.
 const DISCOVERY_TIME: Duration = Duration::from_secs(3);
 
+/// What allows a query to give up shards.
+const ERASING: &str = "`unsafe_rollback_or_erase`, which erases the missing documents of its own table for good, or with `photondb cluster repair --give-up-shards`, which erases nothing";
+
 /// What a server does without a majority.
 pub(crate) struct Minority {
     directory: PathBuf,
@@ -136,7 +139,7 @@ impl Minority {
                 gather(&self.sharding)?;
                 let incomplete = if may_give_up_shards { Vec::new() } else { self.incomplete_tables()? };
                 if !incomplete.is_empty() {
-                    return Err(given_up_shards(&incomplete, "`unsafe_rollback_or_erase`"));
+                    return Err(given_up_shards(&incomplete, ERASING));
                 }
                 repair_running(&self.directory, &self.replica).map_err(|error| error.to_string())
             };
@@ -148,6 +151,10 @@ impl Minority {
         }
         self.check(&[]);
         Ok(())
+    }
+
+    pub(crate) fn is_repair_requested(&self) -> bool {
+        matches!(MemberFiles::requested_repair(&self.directory), Ok(Some(_)))
     }
 
     /// Whether this server is the only member since [`Minority::repair`].

@@ -63,6 +63,15 @@ impl Host for PeerHost {
         self.backend.peers.is_registered(server)
     }
 
+    fn lacks_shards(&self) -> bool {
+        !self.backend.standing.is_behind()
+            && matches!(self.backend.peers.placement.sharding.is_complete(), Ok(false))
+    }
+
+    fn is_repair_requested(&self) -> bool {
+        self.backend.peers.minority.is_repair_requested()
+    }
+
     fn is_backfilling(&self) -> bool {
         let sharding = &self.backend.peers.placement.sharding;
         !(self.backend.standing.has_caught_up() && sharding.is_complete().unwrap_or_default())

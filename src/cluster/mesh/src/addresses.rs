@@ -49,8 +49,19 @@ impl AddressBook {
 
     /// The latest known address of a member.
     pub(crate) fn latest(&self, members: &Members, number: u64) -> Option<String> {
-        let (member, _) = members.by_number.get(&number)?;
-        Some(self.entry(members, number).map_or(&member.address, |(announced, _)| &announced.address).clone())
+        let stored = || members.by_number.get(&number).map(|(member, _)| &member.address);
+        self.entry(members, number).map(|(announced, _)| &announced.address).or_else(stored).cloned()
+    }
+
+    /// The numbers and ids of the members, and of those that have announced themselves and are not in the list yet. A server
+    /// that has missed their joining must answer them, because one of them may lead.
+    pub(crate) fn known(&self, members: &Members) -> Vec<(u64, Uuid)> {
+        let listed = members.by_number.iter().map(|(number, (member, _))| (*number, member.id));
+        let newer = self.announced.iter().filter(|(number, _)| **number > members.last_number);
+        let mut known: Vec<_> =
+            listed.chain(newer.map(|(number, (announced, _))| (*number, announced.id))).collect();
+        known.sort_unstable();
+        known
     }
 
     /// The latest known address of a member, unless another member has taken it over.
@@ -60,8 +71,10 @@ impl AddressBook {
     }
 
     fn entry(&self, members: &Members, number: u64) -> Option<&(Announcement, bool)> {
-        let (member, _) = members.by_number.get(&number)?;
-        self.announced.get(&number).filter(|(announcement, _)| announcement.id == member.id)
+        self.announced.get(&number).filter(|(announcement, _)| match members.by_number.get(&number) {
+            Some((member, _)) => announcement.id == member.id,
+            None => number > members.last_number,
+        })
     }
 }
 
@@ -94,6 +107,15 @@ mod tests {
         book.note_hearsay(announcement(2, "a", 5));
         assert_eq!(addresses(&book), ["b", "a"]);
         assert!(book.heard(&members, 1).is_some() && book.heard(&members, 2).is_none());
+    }
+
+    #[test]
+    fn newer_members_are_reached_and_removed_ones_are_not() {
+        let (members, mut book) = (Members { last_number: 3, ..members() }, AddressBook::default());
+        book.note(announcement(3, "c", 5));
+        book.note(announcement(4, "d", 5));
+        assert_eq!([3, 4].map(|number| book.usable(&members, number)), [None, Some("d".to_owned())]);
+        assert_eq!(book.known(&members).iter().map(|(number, _)| *number).collect::<Vec<_>>(), [1, 2, 4]);
     }
 
     #[test]

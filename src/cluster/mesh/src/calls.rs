@@ -78,6 +78,10 @@ impl peer::Server for Calls {
         out.set_last_term(status.last.term);
         out.set_last_index(status.last.index);
         out.set_is_backfilling(self.mesh.host().is_none_or(|host| host.is_backfilling()));
+        if let Some(host) = self.mesh.host() {
+            out.set_is_repair_requested(host.is_repair_requested());
+            out.set_lacks_shards(host.lacks_shards());
+        }
         let count = status.members.by_number.len() as u32;
         let mut list = out.init_members(count);
         for (position, (number, (member, votes))) in (0..).zip(&status.members.by_number) {

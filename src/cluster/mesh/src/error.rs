@@ -88,6 +88,11 @@ pub enum ClusterError {
     /// A server does not have all data yet.
     #[error("this server has not caught up with the leader")]
     Behind,
+    /// A server lacks documents that it should store.
+    #[error(
+        "this server lacks documents of its shards. It is still copying them, or no running server has them: see `current_issues`"
+    )]
+    LacksShards,
     /// A repair is unnecessary, or would lose more data than necessary.
     #[error("{0}")]
     RepairRefused(String),

@@ -13,6 +13,7 @@ use tokio::time::{sleep, timeout};
 use crate::error::ClusterError;
 use crate::introduction::Mismatch;
 use crate::mesh::Mesh;
+use crate::repair::is_after_repair;
 
 /// Interval at which a server makes sure that it still belongs to the cluster.
 const MEMBERSHIP_PERIOD: Duration = Duration::from_secs(5);
@@ -26,6 +27,8 @@ const SEARCH_TIMEOUT: Duration = Duration::from_secs(3);
 pub enum Exclusion {
     /// The cluster continues without it.
     Removed,
+    /// Its directory is from a time when it was the only member.
+    Outdated,
     /// Another process runs as the same member, at this address.
     Duplicate(String),
     /// It should join the cluster of the server at this address, but its directory belongs to another one.
@@ -81,7 +84,10 @@ impl Mesh {
         if answers.iter().any(|(_, is_foreign)| !is_foreign) {
             return None;
         }
-        // A peer that has lost its directory must not keep the others from starting.
+        // A peer that has lost its directory must not keep the others from starting. A repaired server has forgotten its peers.
+        if self.replica().is_some_and(|replica| is_after_repair(replica.status().own)) {
+            return None;
+        }
         let known = resolve(&peers).await;
         let has_peer = answers.iter().any(|(address, _)| known.contains(address));
         answers.first().filter(|_| !has_peer).map(|(address, _)| address.to_string())
@@ -108,8 +114,9 @@ impl Mesh {
     /// The latest known addresses of the other members.
     pub fn peer_addresses(&self) -> Vec<String> {
         let status: Status = self.replica().map(|replica| replica.status()).unwrap_or_default();
-        let peers = status.members.by_number.keys().filter(|number| **number != status.own);
-        peers.filter_map(|number| self.latest_address(&status, *number)).collect()
+        let known = self.address_book.lock().known(&status.members);
+        let peers = known.into_iter().filter(|(number, _)| *number != status.own);
+        peers.filter_map(|(number, _)| self.latest_address(&status, number)).collect()
     }
 }
 

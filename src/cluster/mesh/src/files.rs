@@ -48,6 +48,8 @@ const INCOMPLETE: &str = "copy-needed";
 const LEFT: &str = "left";
 /// Exists after the server has learned that the cluster continues without it.
 const REMOVED: &str = "removed";
+/// Exists after the server has learned that its directory is from a time when it was the only member.
+const OUTDATED: &str = "outdated";
 /// Exists from the request for a repair until it is complete: the old and new number, and the address.
 const REPAIR: &str = "repair";
 /// Exists once a repair may have changed the data, so that it has to be completed.
@@ -65,6 +67,11 @@ impl MemberFiles {
     pub fn exist(directory: &Path) -> bool {
         // This file is written last, so the others exist as well.
         Self::folder(directory).join(NUMBER).exists()
+    }
+
+    /// Whether the server of the directory starts as a member, instead of founding or joining a cluster.
+    pub fn is_member(directory: &Path) -> bool {
+        Self::exist(directory) && !Self::has_left(directory)
     }
 
     /// Reads the files. `None` if the directory does not belong to a cluster.
@@ -155,10 +162,10 @@ impl MemberFiles {
         }
     }
 
-    /// Whether the server has left its cluster, whose other servers have all of its data.
+    /// Whether the server has left its cluster, whose other servers have all of its data. A repair takes that back.
     pub fn has_left(directory: &Path) -> bool {
         let has = |name| Self::folder(directory).join(name).exists();
-        has(LEFT) || (has(LEAVING) && has(REMOVED))
+        (has(LEFT) || (has(LEAVING) && has(REMOVED))) && !has(REPAIR)
     }
 
     /// Records that the server is about to leave, so that it does not take its removal for a failure. The request counts as
@@ -211,6 +218,16 @@ impl MemberFiles {
         write(&Self::folder(directory).join(REMOVED), "")
     }
 
+    /// Whether the directory is from a time when its server was the only member.
+    pub fn is_outdated(directory: &Path) -> bool {
+        Self::folder(directory).join(OUTDATED).exists()
+    }
+
+    /// Records that. Otherwise, the server would accept writes after each start, until a peer reaches it.
+    pub fn set_outdated(directory: &Path) -> Result<(), ClusterError> {
+        write(&Self::folder(directory).join(OUTDATED), "")
+    }
+
     /// Asks the server of a directory to carry out a repair.
     pub fn request_repair(
         directory: &Path,
@@ -251,7 +268,9 @@ impl MemberFiles {
         Self::cancel_leaving(directory)?;
         (self.number, self.address, self.others) = (repair.new_number, repair.address, Vec::new());
         self.write(directory)?;
-        delete(Self::folder(directory).join(REMOVED))?;
+        [REMOVED, LEFT, OUTDATED]
+            .into_iter()
+            .try_for_each(|name| delete(Self::folder(directory).join(name)))?;
         Self::forget_repair(directory)
     }
 
@@ -261,7 +280,9 @@ impl MemberFiles {
         let is_requested =
             Self::requested_repair(directory)?.is_some_and(|repair| repair.address == self.address);
         let is_past = Self::is_repairing(directory) || Self::folder(directory).join(GATHERED).exists();
-        Ok(is_requested && !is_past && !Self::is_removed(directory))
+        let is_former =
+            [REMOVED, LEFT, OUTDATED].iter().any(|name| Self::folder(directory).join(name).exists());
+        Ok(is_requested && !is_past && !is_former)
     }
 
     /// Records that these shards have been copied.

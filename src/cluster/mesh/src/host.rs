@@ -23,6 +23,16 @@ pub trait Host: Send + Sync {
     /// Whether this server lacks documents of its shards, or has yet to apply changes that it has missed.
     fn is_backfilling(&self) -> bool;
 
+    /// Whether this server has applied the changes of the leader, but lacks documents of its shards.
+    fn lacks_shards(&self) -> bool {
+        false
+    }
+
+    /// Whether this server was asked to continue as the only member.
+    fn is_repair_requested(&self) -> bool {
+        false
+    }
+
     /// The names of the tables with documents that neither this server has, nor one that it reaches.
     fn incomplete_tables(&self) -> Result<Vec<String>, String>;
 

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use photondb_replica::{Role, Status, cluster_id};
+use photondb_replica::{Status, cluster_id};
 use quinn::{Connection, RecvStream, SendStream, VarInt};
 use tokio::time::timeout;
 use uuid::Uuid;
@@ -65,10 +65,9 @@ impl Mesh {
     ) -> Result<(), Mismatch> {
         let status = self.replica().ok_or(Mismatch::Silent)?.status();
         let is_there = |number| address.is_some() && self.address_of(number).as_deref() == address;
-        let expected: Vec<Uuid> = (status.members.by_number.iter())
-            .filter(|(number, _)| is_there(**number))
-            .map(|(_, (member, _))| member.id)
-            .collect();
+        let known = self.address_book.lock().known(&status.members);
+        let expected: Vec<Uuid> =
+            known.into_iter().filter(|(number, _)| is_there(*number)).map(|(_, id)| id).collect();
         let greeting = Greeting { receiver: expected.first().copied(), ..self.greeting(&status) };
         let Ok(Ok(answer)) = timeout(GREETING_TIMEOUT, greeting.exchange(connection)).await else {
             return Err(Mismatch::Silent);
@@ -82,8 +81,12 @@ impl Mesh {
             self.exclude(Exclusion::Duplicate(address.clone()));
             return Err(Mismatch::Silent);
         }
-        if answer.is_removed && is_from_member(&status, &answer) {
+        // An unknown server without peers may be a former member that was repaired to look at its data.
+        if answer.is_removed && (is_from_member(&status, &answer) || !answer.others.is_empty()) {
             self.exclude(Exclusion::Removed);
+        }
+        if !answer.is_removed && !answer.others.is_empty() {
+            self.check_age(&status, &answer);
         }
         let is_expected =
             address.is_none() || answer.sender.as_ref().is_some_and(|sender| expected.contains(&sender.id));
@@ -130,6 +133,17 @@ impl Mesh {
         match (self.cluster_id(), greeting.cluster) {
             (Some(own), Some(other)) => own == other,
             _ => is_from_member(status, greeting) || (own.is_some() && greeting.receiver == own),
+        }
+    }
+
+    /// Excludes this server if it is alone, and a server that has joined later counts it as a member. It cannot catch up,
+    /// because it has elected itself.
+    fn check_age(&self, status: &Status, greeting: &Greeting) {
+        let is_newer =
+            greeting.sender.as_ref().is_some_and(|sender| sender.number > status.members.last_number);
+        // The sender may have joined since `status` was read.
+        if is_newer && status.members.by_number.len() == 1 && self.is_alone() {
+            self.exclude(Exclusion::Outdated);
         }
     }
 
@@ -196,10 +210,11 @@ pub(crate) async fn answer(
     };
     let mut answer = mesh.greeting(&status);
     if mesh.is_same_cluster(&status, &greeting) {
-        let is_leader = matches!(status.role, Role::Leader { .. });
-        let sender = greeting.sender.as_ref();
         answer.is_removed =
-            is_leader && sender.is_some_and(|sender| status.members.has_removed(sender.number));
+            greeting.sender.as_ref().is_some_and(|sender| status.members.has_removed(sender.number));
+        if greeting.receiver.is_some() && greeting.receiver == answer.sender.as_ref().map(|own| own.id) {
+            mesh.check_age(&status, &greeting);
+        }
         answer.runs_at = mesh.learn(&status, greeting).await.err();
     } else if greeting.receiver.is_some() {
         mesh.strangers.note_member(connection.remote_address().ip(), true);

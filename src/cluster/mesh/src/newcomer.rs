@@ -110,7 +110,7 @@ async fn answer(connection: &Connection, id: Uuid, directory: &Path) {
         if input.read_exact(&mut first).await.is_err() || first[0] != kind::NEWCOMER {
             // The other server wants to join, and tries again.
             connection.close(VarInt::from_u32(0), b"The server belongs to no cluster yet.");
-        } else if !MemberFiles::exist(directory) {
+        } else if !MemberFiles::is_member(directory) {
             drop(output.write_all(id.as_bytes()).await);
         }
     }

@@ -24,31 +24,81 @@ pub struct RepairPlan {
     pub repair: Repair,
     /// Whether the server answers at its old address.
     pub is_running: bool,
+    /// The addresses of the other servers that run.
+    survivors: Vec<String>,
+}
+
+impl RepairPlan {
+    /// Asks the server of the directory to carry out the repair. Of two survivors that are asked at the same time, at least
+    /// one sees the request of the other afterwards, and withdraws its own. Must not be called within a runtime.
+    pub fn request(
+        &self,
+        directory: &Path,
+        files: &MemberFiles,
+        may_give_up_shards: bool,
+    ) -> Result<(), ClusterError> {
+        MemberFiles::request_repair(directory, &self.repair, may_give_up_shards)?;
+        let is_waiting = |report: Report| !report.is_repair_requested && report.has_member(files.number);
+        match self.survivors.iter().find(|address| !member_report(files, address).is_ok_and(is_waiting)) {
+            Some(address) if !MemberFiles::is_repairing(directory) => {
+                MemberFiles::forget_repair(directory)?;
+                Err(refused(format!(
+                    "the server at {address} is being repaired, too, or has just stopped. Repair only one server"
+                )))
+            }
+            _ => Ok(()),
+        }
+    }
+}
+
+/// Whether a server with this number was repaired, or has joined a repaired cluster.
+pub(crate) fn is_after_repair(number: u64) -> bool {
+    number > NUMBERS_PER_SECOND
 }
 
 /// Checks that the cluster cannot continue by itself, and that no running server has newer data than the one of the
-/// directory. Must not be called within a runtime.
-pub fn plan_repair(directory: &Path, files: &MemberFiles) -> Result<RepairPlan, ClusterError> {
-    if MemberFiles::needs_copy(directory) || MemberFiles::has_left(directory) {
-        return Err(refused(
-            "this server has left the cluster, or has not finished copying the data. Repair another one",
-        ));
+/// directory. `address` is a new one for it. Must not be called within a runtime.
+pub fn plan_repair(
+    directory: &Path,
+    files: &MemberFiles,
+    address: Option<&str>,
+) -> Result<RepairPlan, ClusterError> {
+    if MemberFiles::needs_copy(directory) {
+        return Err(refused("this server has not finished copying the data. Repair another one"));
     }
-    let reports = ask_members(files)?;
-    check(files.number, &reports)?;
     let seconds = SystemTime::UNIX_EPOCH.elapsed().map_or(0, |time| time.as_secs());
     let new_number = (seconds * NUMBERS_PER_SECOND).max(files.number + NUMBERS_PER_SECOND);
-    let repair = Repair { old_number: files.number, new_number, address: files.address.clone() };
-    Ok(RepairPlan { repair, is_running: reports.iter().any(|report| report.own == files.number) })
+    let repair = Repair {
+        old_number: files.number,
+        new_number,
+        address: address.unwrap_or(&files.address).to_owned(),
+    };
+    let (addresses, reports): (Vec<_>, Vec<_>) = ask_members(directory, files, &repair)?.into_iter().unzip();
+    check(files.number, &reports)?;
+    let is_own = |report: &Report| report.own == files.number;
+    let is_running = reports.iter().any(is_own);
+    let survivors = addresses.into_iter().zip(&reports).filter(|(_, report)| !is_own(report));
+    Ok(RepairPlan { repair, is_running, survivors: survivors.map(|(address, _)| address).collect() })
 }
 
 /// The repair that a starting server has to carry out. Withdraws the request if the lost servers have returned since,
 /// because they may have accepted writes. Must not be called within a runtime.
 pub fn begin_repair(directory: &Path, files: &MemberFiles) -> Result<Option<Repair>, ClusterError> {
     let Some(repair) = MemberFiles::requested_repair(directory)? else { return Ok(None) };
-    if !MemberFiles::is_repairing(directory) && can_continue(files.number, &ask_members(files)?) {
-        tracing::warn!("the repair was cancelled, because more than half of the servers are running again");
-        return MemberFiles::forget_repair(directory).map(|()| None);
+    if !MemberFiles::is_repairing(directory) {
+        let obstacle = match ask_members(directory, files, &repair) {
+            Ok(answers) => {
+                let reports: Vec<Report> = answers.into_iter().map(|(_, report)| report).collect();
+                can_continue(files.number, &reports)
+                    .then(|| "more than half of the servers are running again".to_owned())
+            }
+            Err(ClusterError::RepairRefused(reason)) => Some(reason),
+            Err(error) => return Err(error),
+        };
+        if let Some(obstacle) = obstacle {
+            tracing::warn!("the repair was cancelled, because {obstacle}");
+            return MemberFiles::forget_repair(directory).map(|()| None);
+        }
     }
     MemberFiles::set_repairing(directory)?;
     Ok(Some(repair))
@@ -58,15 +108,21 @@ pub fn begin_repair(directory: &Path, files: &MemberFiles) -> Result<Option<Repa
 pub fn repair_running(directory: &Path, replica: &Replica) -> Result<(), ClusterError> {
     let mut files =
         MemberFiles::read(directory)?.ok_or_else(|| refused("the files of this server are missing"))?;
-    let RepairPlan { repair, .. } = plan_repair(directory, &files)?;
-    MemberFiles::request_repair(directory, &repair, true)?;
+    let plan = plan_repair(directory, &files, None)?;
+    plan.request(directory, &files, true)?;
+    let repair = plan.repair;
     MemberFiles::set_repairing(directory)?;
     replica.repair(repair.clone())?;
     files.finish_repair(directory, repair)
 }
 
-/// The reports of all running servers of the same cluster.
-fn ask_members(files: &MemberFiles) -> Result<Vec<Report>, ClusterError> {
+/// The addresses and reports of all running servers of the same cluster. Refuses the repair if this server has left, or
+/// another one was repaired, and the cluster continues. A repair at a new address is meant to make a separate cluster.
+fn ask_members(
+    directory: &Path,
+    files: &MemberFiles,
+    repair: &Repair,
+) -> Result<Vec<(String, Report)>, ClusterError> {
     // Without a usable certificate, all servers would seem to be lost.
     files.credentials.check()?;
     let addresses = files.addresses();
@@ -78,9 +134,20 @@ fn ask_members(files: &MemberFiles) -> Result<Vec<Report>, ClusterError> {
         asking.into_iter().filter_map(|asked| asked.join().ok().flatten()).collect()
     });
     // Waiting for the lost servers has taken longer than an election, so these reports name no former leader.
-    let reports = running.into_iter().filter_map(|address| member_report(files, address).ok());
-    let is_same_cluster = |report: &Report| report.members.iter().any(|member| member.number == files.number);
-    Ok(reports.filter(is_same_cluster).collect())
+    let answer = |address: &String| Some((address.clone(), member_report(files, address).ok()?));
+    let (fellows, others): (Vec<_>, Vec<_>) =
+        running.into_iter().filter_map(answer).partition(|(_, report)| report.has_member(files.number));
+    let continues = |report: &Report| {
+        let is_known =
+            report.cluster.is_some() && (MemberFiles::has_left(directory) || is_after_repair(report.own));
+        is_known && report.members.iter().any(|member| member.is_leader)
+    };
+    match others.iter().find(|(_, report)| continues(report) && repair.address == files.address) {
+        Some((address, _)) => Err(refused(format!(
+            "the cluster continues without this server, at {address}. To open this directory as a separate cluster, give the repair an unused --address"
+        ))),
+        None => Ok(fellows),
+    }
 }
 
 /// Whether there is a leader, or the running servers and this one can elect one.
@@ -140,7 +207,7 @@ mod tests {
             is_connected: false,
             behind: 0,
         };
-        Report { own, last, is_backfilling: false, cluster: None, members: (1..=5).map(member).collect() }
+        Report { own, last, members: (1..=5).map(member).collect(), ..Report::default() }
     }
 
     #[test]

@@ -219,6 +219,7 @@ pub fn incomplete_tables(files: &MemberFiles) -> Result<Vec<String>, ClusterErro
 }
 
 /// What a server reports about itself and its cluster.
+#[derive(Default)]
 pub(crate) struct Report {
     /// The number of the server.
     pub(crate) own: u64,
@@ -226,12 +227,19 @@ pub(crate) struct Report {
     pub(crate) last: (u64, u64),
     /// Whether it lacks documents of its shards.
     pub(crate) is_backfilling: bool,
+    /// Whether that is all that it lacks.
+    pub(crate) lacks_shards: bool,
+    pub(crate) is_repair_requested: bool,
     pub(crate) members: Vec<MemberStatus>,
     /// The id of its cluster.
     pub(crate) cluster: Option<Uuid>,
 }
 
 impl Report {
+    pub(crate) fn has_member(&self, number: u64) -> bool {
+        self.members.iter().any(|member| member.number == number)
+    }
+
     /// Whether the server certainly belongs to another cluster than the one with an id.
     pub(crate) fn is_foreign_to(&self, cluster: Option<Uuid>) -> bool {
         self.cluster.zip(cluster).is_some_and(|(reported, expected)| reported != expected)
@@ -270,7 +278,15 @@ pub(crate) async fn report_of(peer: &peer::Client) -> Result<Report, ClusterErro
     let members = status.get_members()?.iter().map(member).collect::<Result<_, ClusterError>>()?;
     let last = (status.get_last_term(), status.get_last_index());
     let cluster = text(status.get_cluster()?)?.parse().ok();
-    Ok(Report { cluster, own: status.get_own(), last, is_backfilling: status.get_is_backfilling(), members })
+    Ok(Report {
+        cluster,
+        own: status.get_own(),
+        last,
+        is_backfilling: status.get_is_backfilling(),
+        lacks_shards: status.get_lacks_shards(),
+        is_repair_requested: status.get_is_repair_requested(),
+        members,
+    })
 }
 
 /// Copies the data of the cluster into the directory of a member, and replaces the data there. The files

@@ -56,6 +56,9 @@ fn check_caught_up(directory: &Path, goal: &mut Option<(u64, u64)>) -> Result<()
     let own = of_leader.members.iter().find(|member| member.number == files.number);
     let is_voting = own.is_some_and(|own| own.is_connected && own.votes);
     let stored = report(&files.credentials, &files.address)?;
-    let has_all = is_voting && stored.last >= goal && !stored.is_backfilling;
-    has_all.then_some(()).ok_or(ClusterError::Behind)
+    match is_voting && stored.last >= goal {
+        true if !stored.is_backfilling => Ok(()),
+        true if stored.lacks_shards => Err(ClusterError::LacksShards),
+        _ => Err(ClusterError::Behind),
+    }
 }

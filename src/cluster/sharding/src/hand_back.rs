@@ -20,11 +20,12 @@ use crate::sharding::{Placed, Sharding};
 type Wanted = (TreeId, (Bytes, Option<Bytes>), Vec<Stubbed>);
 
 /// Sends a cluster the documents of `own` that it lacks. `call` sends a message to [`Sharding::answer`] of one of its servers.
-/// Returns how many that has stored.
+/// Returns how many that has stored. `keep` receives those of which `own` has an earlier or later version.
 pub fn hand_back(
     own: &dyn Snapshot,
     evaluator: &dyn Evaluator,
     call: &dyn Fn(Vec<u8>) -> Option<Bytes>,
+    keep: &mut dyn FnMut(TreeId, Bytes),
 ) -> Result<u64, StorageError> {
     let call = |message: Message| call(encode(&message)?);
     let (mut tree, mut start, mut count) = (TreeId(0), Bytes::new(), 0);
@@ -39,8 +40,11 @@ pub fn hand_back(
         let (mut lookup, mut documents) = (own.lookup(wanted_tree), Vec::new());
         let has_stubs = !stubs.is_empty();
         for (key, stub) in stubs {
-            let document = lookup.get(&key)?.filter(|stored| is_value_of(&stub, stored));
-            documents.extend(document.map(|document| (key, document)));
+            match lookup.get(&key)?.filter(|stored| !is_stub(stored)) {
+                Some(document) if is_value_of(&stub, &document) => documents.push((key, document)),
+                Some(other) => keep(wanted_tree, other),
+                None => {}
+            }
         }
         if !has_stubs || !documents.is_empty() {
             let answer = call(Message::HandBack { tree: wanted_tree, keys, documents });

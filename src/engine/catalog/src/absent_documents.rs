@@ -1,5 +1,6 @@
 //! Documents of which a data directory has only stubs, because other servers of a cluster store them.
 
+use std::collections::BTreeMap;
 use std::ops::Bound;
 
 use photondb_base::TreeId;
@@ -51,6 +52,15 @@ pub fn incomplete_tables(snapshot: &dyn Snapshot) -> Result<Vec<IncompleteTable>
     }
     tables.sort_by(|left, right| left.name.cmp(&right.name));
     Ok(tables)
+}
+
+/// The names of all tables as `DB.TABLE`, by their trees.
+pub fn table_names(snapshot: &dyn Snapshot) -> Result<BTreeMap<TreeId, String>, CatalogError> {
+    let Some(state) = load::load(snapshot)? else { return Ok(BTreeMap::new()) };
+    Ok(state
+        .tables()
+        .map(|table| (table.tree, format!("{}.{}", state.database_name(table), table.name)))
+        .collect())
 }
 
 impl CatalogEditor<'_> {

@@ -46,7 +46,7 @@ mod table_set;
 mod tables;
 mod users;
 
-pub use absent_documents::{IncompleteTable, incomplete_tables};
+pub use absent_documents::{IncompleteTable, incomplete_tables, table_names};
 pub use catalog::{Applied, Catalog, CatalogEditor, CatalogOptions, StateObserver};
 pub use check::{CheckProgress, CheckReport, check};
 pub use command::{Command, DatabaseChoice, NewPassword, TableChoice};

@@ -4,7 +4,7 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use photondb::{ClusterMember, ClusterOptions, DatabaseOptions, MemberError, ServerOptions};
-use photondb_mesh::{Census, Credentials, Identity, Newcomer};
+use photondb_mesh::{Census, Credentials, Identity, MemberFiles, Newcomer};
 
 use crate::command_line::ServeArguments;
 use crate::serve::ServeError;
@@ -26,7 +26,7 @@ pub fn open(
     server: &ServerOptions,
     cluster: &ClusterOptions,
 ) -> Result<ClusterMember, ServeError> {
-    if ClusterMember::exists(&arguments.directory) || arguments.join.is_empty() {
+    if MemberFiles::is_member(&arguments.directory) || arguments.join.is_empty() {
         return Ok(ClusterMember::open(database, cluster)?);
     }
     let mut cluster = cluster.clone().with_newcomer();
@@ -56,7 +56,9 @@ pub fn open(
             Err(reason) => reason,
         };
         // The first server of a cluster can have data, but cannot join another one with it.
-        let waits = arguments.found_if_alone && arguments.directory.join("data").exists();
+        let has_data =
+            arguments.directory.join("data").exists() && !MemberFiles::has_left(&arguments.directory);
+        let waits = arguments.found_if_alone && has_data;
         let reason = match waits || cluster.join.is_empty() {
             true => reason,
             false => match ClusterMember::open(database, &cluster) {
@@ -84,6 +86,9 @@ fn may_found(
 ) -> Result<Result<(), String>, ServeError> {
     if !arguments.found_if_alone {
         return Ok(Err("this server cannot found a cluster without --found-if-alone".to_owned()));
+    }
+    if MemberFiles::has_left(&arguments.directory) {
+        return Ok(Err("this server has left a cluster, and keeps its data until it joins one".to_owned()));
     }
     let Census { new, mut all, has_cluster } = newcomer.count(others);
     if has_cluster {

@@ -37,11 +37,10 @@ pub fn options(
     arguments: &ServeArguments,
     server: &ServerOptions,
 ) -> Result<Option<ClusterOptions>, ServeError> {
-    let has_left = MemberFiles::has_left(&arguments.directory);
-    if has_left && arguments.join.is_empty() {
+    if MemberFiles::has_left(&arguments.directory) && arguments.join.is_empty() {
         return Err(ServeError::Left);
     }
-    let is_member = !has_left && ClusterMember::exists(&arguments.directory);
+    let is_member = MemberFiles::is_member(&arguments.directory);
     if !is_member && arguments.cluster_port.is_none() && arguments.join.is_empty() {
         return Ok(None);
     }
@@ -60,10 +59,6 @@ pub fn options(
     };
     options.secret = cluster_secret(arguments, is_member)?;
     options.certificate = arguments.tls.cluster_files(options.token.is_some() || options.secret.is_some())?;
-    if has_left {
-        photondb_mesh::forget(&arguments.directory)
-            .map_err(|error| MemberError::Cluster(error.to_string()))?;
-    }
     Ok(Some(options))
 }
 
@@ -138,7 +133,7 @@ pub fn serve(
         .thread_stack_size(THREAD_STACK_BYTES)
         .enable_all()
         .build()?;
-    if !ClusterMember::exists(&arguments.directory) && !arguments.join.is_empty() {
+    if !MemberFiles::is_member(&arguments.directory) && !arguments.join.is_empty() {
         // A server that has joined and cannot start would stay in the cluster.
         runtime.block_on(ClusterMember::check_ports(server, rpc.as_ref()))?;
     }

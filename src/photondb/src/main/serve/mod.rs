@@ -77,7 +77,7 @@ pub enum ServeError {
     #[error(transparent)]
     Discovery(#[from] DiscoveryError),
     #[error(
-        "the server of this directory has left its cluster. Start it with --join to delete its data and copy that of the cluster, or choose another directory"
+        "the server of this directory has left its cluster. Start it with --join to replace its data by that of the cluster, or choose another directory. If the cluster is lost, `photondb cluster repair` continues with this data"
     )]
     Left,
     #[error(transparent)]

@@ -9,6 +9,7 @@ mod pods;
 pub mod port;
 mod repair;
 mod returning;
+mod rivals;
 mod runbook;
 mod shards;
 mod upgrades;

@@ -19,12 +19,12 @@ fn log(server: &Server) -> String {
 }
 
 #[track_caller]
-fn succeed(server: &Server, arguments: &[&str]) {
+pub(super) fn succeed(server: &Server, arguments: &[&str]) {
     let output = tool(server, arguments);
     assert!(output.status.success(), "{output:?}\n{}", log(server));
 }
 
-fn catch_up(server: &Server) {
+pub(super) fn catch_up(server: &Server) {
     succeed(server, &["wait", "--timeout", "120"]);
 }
 

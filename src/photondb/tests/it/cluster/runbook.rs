@@ -281,6 +281,29 @@ fn shards_are_only_given_up_on_request_and_can_be_handed_back() {
 }
 
 #[test]
+fn documents_that_a_stale_survivor_has_missed_are_imported() {
+    let mut guide = Guide::new(3);
+    let shard = "{primary_replica: 'one', replicas: ['one']}";
+    run(&guide.servers[0], &format!("r.table('ticks').config().update({{shards: [{shard}, {shard}]}})"));
+    let shards = "r.db('rethinkdb').table('replication').orderBy('name')('shards')";
+    wait("the move", || (run(&guide.servers[0], shards) == "[2,0,0]").then_some(()));
+    guide.servers[1].kill();
+    for table in [TABLE, "whole"] {
+        run(&guide.servers[0], &format!("r.table('{table}').getAll(7, 500).update({{at: r.epochTime(1)}})"));
+    }
+    [0, 2].into_iter().for_each(|server| guide.servers[server].kill());
+    assert!(tool(&guide.servers[1], &["repair", "--yes", "--give-up-shards"]).status.success());
+    guide.servers[1].start(&[]);
+    wait("the repair", || guide.issues(1).contains("table_availability").then_some(()));
+    guide.servers[0].start(&[]);
+    assert!(guide.servers[0].failure().contains("598 documents that the cluster lacked, and has 2 more"));
+
+    guide.follow(r#"A removed server has documents "in another version""#);
+    run(&guide.servers[1], "r.table('whole').getAll(7, 500).update({at: r.epochTime(1)})");
+    guide.assert_complete(1);
+}
+
+#[test]
 fn lost_documents_are_erased() {
     let mut guide = Guide::new(1);
     guide.wipe(2);

@@ -181,7 +181,7 @@ fn check_dead(files: &MemberFiles, name: &str) -> Result<(), CommandError> {
 fn member(directory: &Path) -> Result<MemberFiles, CommandError> {
     MemberFiles::read(directory).map_err(refused)?.ok_or_else(|| {
         CommandError::Refused(format!(
-            "{} is not the data directory of a cluster's server. `photondb serve --cluster-port 29015` makes it one, and -d selects another directory",
+            "{} is not the data directory of a cluster's server. If its server should have joined one, see its log. -d selects another directory",
             directory.display()
         ))
     })

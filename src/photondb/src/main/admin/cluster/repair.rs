@@ -28,17 +28,18 @@ pub(super) fn run(
     confirmation.ask(&format!(
         "remove all other servers from the cluster, and lose the writes{shards} that only they have"
     ))?;
-    let RepairPlan { mut repair, is_running } = plan_repair(directory, files).map_err(refused)?;
+    let plan = plan_repair(directory, files, address.map(String::as_str)).map_err(refused)?;
     if !gives_up_shards {
-        check_shards(arguments, files, is_running)?;
+        check_shards(arguments, files, plan.is_running)?;
     }
-    repair.address = address.cloned().unwrap_or(repair.address);
-    MemberFiles::request_repair(directory, &repair, gives_up_shards).map_err(refused)?;
+    plan.request(directory, files, gives_up_shards).map_err(refused)?;
+    let RepairPlan { repair, is_running, .. } = plan;
     if !is_running {
         let sentence =
             "Requested the repair. Start the server, which then continues as the only one of its cluster";
         return output.report(sentence, &[("repaired", false.into())]);
     }
+    eprintln!("photondb: waiting for the server to restart. If it has stopped, its next start repairs it");
     let leads = |member: &MemberStatus| member.is_leader && member.number == repair.new_number;
     let end = Instant::now() + CHANGE_TIMEOUT;
     while !status(&files.credentials, &repair.address).is_ok_and(|members| members.iter().any(leads)) {
