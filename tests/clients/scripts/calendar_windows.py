@@ -78,7 +78,8 @@ def rolled_up(table: str, documents: int) -> list[tuple[str, int, int]]:
 
 def resampled(term: type, table: str, unit: str, zone: str) -> list[tuple[str, int, int]]:
     counts, sums = (
-        term(r.table(table), "ts", "t", 1, unit=unit, timezone=zone, method=method) for method in ("count", "sum")
+        term(r.table(table), "ts", "t", 1, unit=unit, timezone=zone, **options)
+        for options in ({"method": "count"}, {"method": "sum", "fill": 0})
     )
     # The server writes the times, because the driver misreads negative offsets with minutes.
     rows = r.map(counts, sums, lambda count, total: [count["time"].to_iso8601(), count["value"], total["value"]])

@@ -143,9 +143,9 @@ impl Gaps {
 }
 
 impl BucketMethod {
-    /// The result for no points: their number and their sum are 0, and nothing else is defined.
+    /// The result for no points: their number is 0, and nothing else is known.
     pub fn gaps(self) -> Gaps {
-        if matches!(self, Self::Count | Self::Sum) { Gaps::Constant(0.0) } else { Gaps::Empty }
+        if matches!(self, Self::Count) { Gaps::Constant(0.0) } else { Gaps::Empty }
     }
 
     /// The value for some points, of which there is at least one.

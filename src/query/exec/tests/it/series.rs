@@ -83,10 +83,10 @@ fn series_are_sorted_by_time() {
             ),
             (&format!("{of_a}.resample('ts', 't', 60, {{fill: 0, method: 'count'}})('value')"), "[2,0,1]"),
             (&format!("{of_a}.resample('ts', 't', 60, {{method: 'count'}})('value')"), "[2,0,1]"),
-            (&format!("{of_a}.resample('ts', 't', 60, {{method: 'sum'}})('value')"), "[4,0,4]"),
+            (&format!("{of_a}.resample('ts', 't', 60, {{method: 'sum'}})('value')"), "[4,null,4]"),
             (
-                &format!("{of_a}.resample('ts', 't', 60, {{method: 'sum', fill: null}})('value')"),
-                "[4,null,4]",
+                &format!("{of_a}.resample('ts', 't', 60, {{method: 'count', fill: null}})('value')"),
+                "[2,null,1]",
             ),
             // Results are series themselves.
             (
