@@ -13,6 +13,8 @@ use crate::union::{TermSet, UnionPostings};
 
 /// Number of documents that a search skips one by one before it looks up a later one in the tree.
 const STEPS_MAX: usize = 4;
+/// Number of terms up to which comparing the documents of all is faster than merging them with a heap.
+const ALTERNATIVES_MAX: usize = 4;
 
 /// An index that is searched.
 pub(crate) struct Source<'a> {
@@ -72,10 +74,10 @@ impl<'a> Source<'a> {
 
     /// The documents that contain any of some terms.
     pub(crate) fn terms(&self, terms: &TermSet) -> Result<Postings, TableError> {
-        match (terms.keys.as_slice(), terms.prefixes.as_slice()) {
-            ([key], []) => self.term(key.clone()),
-            _ => Ok(Postings::Union(Box::new(UnionPostings::new(self, terms)?))),
+        if terms.prefixes.is_empty() && terms.keys.len() <= ALTERNATIVES_MAX {
+            return Postings::any(terms.keys.iter().map(|key| self.term(key.clone())));
         }
+        Ok(Postings::Union(Box::new(UnionPostings::new(self, terms)?)))
     }
 
     fn term(&self, key: Vec<u8>) -> Result<Postings, TableError> {

@@ -15,7 +15,7 @@ use crate::scoring::{Scorer, scorers};
 use crate::statistics::Statistics;
 
 /// An upper bound is raised by this factor, because the order of additions affects their rounding.
-const ROUNDING: f64 = 1.0 + 1e-12;
+const ROUNDING: f64 = 1.0 + 1e-9;
 
 /// Returns the best matches, the best first. A document matches if it contains any of the words.
 pub(crate) fn nearest(
@@ -34,7 +34,8 @@ pub(crate) fn nearest(
         let pass = Pass::new(source, scorers.iter(), |scorer| scorer.is_rare, excluded)?;
         pass.run(&mut best, filter.as_deref_mut())?;
     }
-    if !common.is_empty() && best.may_accept(common.iter().map(|scorer| scorer.score_max()).sum()) {
+    let common_max = total(common.iter().map(|scorer| (scorer.clause, scorer.score_max())));
+    if !common.is_empty() && best.may_accept(common_max) {
         let mut excluded =
             rare.iter().map(|scorer| scorer.postings(source)).collect::<Result<Vec<_>, _>>()?;
         excluded.push(source.phrases(&query.excluded)?);
@@ -43,11 +44,26 @@ pub(crate) fn nearest(
     Ok(best.into_matches())
 }
 
+/// Adds up the highest score of each clause. Its scores must follow each other. The fixed order makes the sum
+/// independent of the number of results.
+fn total(scores: impl Iterator<Item = (usize, f64)>) -> f64 {
+    let (mut sum, mut current, mut highest) = (0.0, usize::MAX, 0.0);
+    for (clause, score) in scores {
+        if clause != current {
+            (sum, current, highest) = (sum + highest, clause, 0.0);
+        }
+        highest = score.max(highest);
+    }
+    sum + highest
+}
+
 /// The documents of a scorer.
 struct List<'a> {
     scorer: &'a Scorer<'a>,
     postings: Postings,
-    /// Its score for the document that is examined.
+    /// Whether its documents are examined. Otherwise, it only adds to the scores of other lists' documents.
+    is_finding: bool,
+    /// Its score for the document that is examined, or the highest possible one until that is known.
     score: f64,
 }
 
@@ -57,10 +73,6 @@ struct Pass<'a> {
     lists: Vec<List<'a>>,
     /// The numbers of the lists whose documents are examined, the one with the lowest scores last.
     finding: Vec<usize>,
-    /// The numbers of the lists that only add to the scores of these documents.
-    adding: Vec<usize>,
-    /// The most that they can add.
-    added_max: f64,
     excluded: Postings,
 }
 
@@ -71,14 +83,19 @@ impl<'a> Pass<'a> {
         is_finding: impl Fn(&Scorer<'_>) -> bool,
         excluded: Postings,
     ) -> Result<Self, TableError> {
-        let lists = scorers.map(|scorer| Ok(List { scorer, postings: scorer.postings(source)?, score: 0.0 }));
-        let lists = lists.collect::<Result<Vec<_>, TableError>>()?;
+        let list = |scorer: &'a Scorer<'a>| {
+            Ok(List {
+                scorer,
+                postings: scorer.postings(source)?,
+                is_finding: is_finding(scorer),
+                score: 0.0,
+            })
+        };
+        let lists = scorers.map(list).collect::<Result<Vec<_>, TableError>>()?;
         let score_max = |number: &usize| lists[*number].scorer.score_max();
-        let (mut finding, adding): (Vec<_>, Vec<_>) =
-            (0..lists.len()).partition(|number| is_finding(lists[*number].scorer));
+        let mut finding: Vec<_> = (0..lists.len()).filter(|number| lists[*number].is_finding).collect();
         finding.sort_by(|left, right| score_max(right).total_cmp(&score_max(left)));
-        let added_max = adding.iter().map(score_max).sum();
-        Ok(Self { lists, finding, adding, added_max, excluded })
+        Ok(Self { lists, finding, excluded })
     }
 
     fn run(mut self, best: &mut Best, mut filter: Option<&mut DocumentFilter<'_>>) -> Result<(), TableError> {
@@ -106,38 +123,54 @@ impl<'a> Pass<'a> {
 
     /// Stops examining the documents of lists that are not enough for a place among the best.
     fn narrow(&mut self, best: &Best) {
-        let score_max = |number: usize| self.lists[number].scorer.score_max();
-        while let Some(number) =
-            self.finding.pop_if(|number| !best.may_accept(self.added_max + score_max(*number)))
-        {
-            self.added_max += score_max(number);
-            self.adding.push(number);
+        while let Some(&last) = self.finding.last() {
+            let others =
+                self.lists.iter().enumerate().filter(|(number, list)| !list.is_finding || *number == last);
+            if best.may_accept(total(others.map(|(_, list)| (list.scorer.clause, list.scorer.score_max())))) {
+                return;
+            }
+            self.lists[last].is_finding = false;
+            self.finding.pop();
         }
     }
 
     /// Moves past a document, and returns its score unless that is certainly too low.
     fn score(&mut self, document: &Bytes, best: &Best) -> Result<Option<f64>, TableError> {
-        let mut score_max = self.added_max;
-        for number in &self.finding {
-            let list = &mut self.lists[*number];
-            list.score = 0.0;
-            if list.postings.document() == Some(document) {
+        for list in &mut self.lists {
+            if !list.is_finding {
+                list.score = list.scorer.score_max();
+            } else if list.postings.document() == Some(document) {
                 list.score = list.scorer.score(list.postings.frequency());
-                score_max += list.score;
                 list.postings.advance()?;
+            } else {
+                list.score = 0.0;
             }
         }
+        let mut score_max = self.total();
         if !best.may_accept(score_max) {
             return Ok(None);
         }
-        for number in &self.adding {
-            let list = &mut self.lists[*number];
-            let is_found = list.postings.contains(document)?;
-            list.score = if is_found { list.scorer.score(list.postings.frequency()) } else { 0.0 };
+        for clause in self.lists.chunk_by_mut(|left, right| left.scorer.clause == right.scorer.clause) {
+            let highest = |lists: &[List<'_>]| lists.iter().map(|list| list.score).fold(0.0, f64::max);
+            for number in 0..clause.len() {
+                // A worse way to match is not looked up if a better one was found.
+                if clause[number].is_finding || clause[number].score <= highest(&clause[..number]) {
+                    continue;
+                }
+                let before = highest(clause);
+                let List { scorer, postings, score, .. } = &mut clause[number];
+                *score = if postings.contains(document)? { scorer.score(postings.frequency()) } else { 0.0 };
+                score_max -= before - highest(clause);
+                if !best.may_accept(score_max) {
+                    return Ok(None);
+                }
+            }
         }
-        // Each clause counts once. The fixed order makes the sum independent of the number of results.
-        let clauses = self.lists.chunk_by(|left, right| left.scorer.clause == right.scorer.clause);
-        Ok(Some(clauses.map(|lists| lists.iter().map(|list| list.score).fold(0.0, f64::max)).sum()))
+        Ok(Some(self.total()))
+    }
+
+    fn total(&self) -> f64 {
+        total(self.lists.iter().map(|list| (list.scorer.clause, list.score)))
     }
 }
 

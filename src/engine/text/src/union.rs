@@ -19,6 +19,8 @@ use crate::query::refused;
 const AHEAD_MIN: usize = 4;
 /// Number of entries that are read ahead for a word at most.
 const AHEAD_MAX: usize = 1024;
+/// The factor by which a word's next read is longer than the previous one.
+const AHEAD_GROWTH: usize = 4;
 
 /// A set of terms.
 #[derive(Clone, Debug, Default)]
@@ -57,6 +59,8 @@ pub(crate) struct UnionPostings {
 struct WordAhead {
     key: Bytes,
     documents: VecDeque<(Bytes, Frequency)>,
+    /// Number of entries to read next. It grows while the word's documents are needed one after the other.
+    ahead: usize,
     /// Whether there are no documents after these.
     is_complete: bool,
 }
@@ -112,7 +116,7 @@ impl UnionPostings {
 
     fn add(&mut self, key: Bytes) -> Result<(), TableError> {
         let number = self.words.len();
-        self.words.push(WordAhead { key, documents: VecDeque::new(), is_complete: false });
+        self.words.push(WordAhead { key, documents: VecDeque::new(), ahead: AHEAD_MIN, is_complete: false });
         self.expect(number, &[])
     }
 
@@ -122,10 +126,13 @@ impl UnionPostings {
     }
 
     pub(crate) fn advance(&mut self) -> Result<(), TableError> {
-        for number in std::mem::take(&mut self.current) {
+        while let Some(number) = self.current.pop() {
             if let Some(word) = self.words.get_mut(number) {
-                let passed = word.documents.pop_front();
-                let next = passed.map(|(document, _)| just_after(&document));
+                let last = word.documents.pop_front().filter(|_| word.documents.is_empty());
+                if last.is_some() {
+                    word.ahead = (word.ahead * AHEAD_GROWTH).min(self.ahead_max);
+                }
+                let next = last.map(|(document, _)| just_after(&document));
                 self.expect(number, &next.unwrap_or_default())?;
             }
         }
@@ -185,7 +192,7 @@ impl UnionPostings {
         let Some(word) = self.words.get_mut(number) else { return Ok(()) };
         if word.documents.is_empty() && !word.is_complete {
             self.entries.seek(&word.key, document);
-            while word.documents.len() < self.ahead_max {
+            while word.documents.len() < word.ahead {
                 let Some((next, payload)) = self.entries.next_document_of(&word.key)? else {
                     word.is_complete = true;
                     break;

@@ -10,6 +10,7 @@ use photondb_base::{Random, SeededRandom};
 use photondb_datum::Datum;
 use photondb_text::Language;
 use unicode_normalization::UnicodeNormalization;
+use unicode_normalization::char::is_combining_mark;
 
 use crate::support::{Table, language};
 
@@ -76,7 +77,9 @@ fn words_are_found_in_each_spelling_and_by_each_prefix() {
         let vocabulary = vocabulary(name);
         assert!(vocabulary.len() > 10_000, "{name}");
         let word = |_| vocabulary[(random.next_u64() % vocabulary.len() as u64) as usize].as_str();
-        all_misses.extend(misses(name, &(0..count).map(word).collect::<Vec<_>>()));
+        // A vowel sign without its consonant is no word.
+        let words = (0..count).map(word).filter(|word| !word.chars().all(is_combining_mark));
+        all_misses.extend(misses(name, &words.collect::<Vec<_>>()));
     }
     assert!(
         all_misses.is_empty(),

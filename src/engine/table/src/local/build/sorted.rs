@@ -115,9 +115,11 @@ impl Run {
     /// Removes the records, and returns them in the order of their keys.
     fn take_blocks(&mut self) -> VecDeque<Bytes> {
         let record = |place: usize| read_record(&self.records[place..]).unwrap_or_default();
-        self.places.sort_unstable_by(|(left_head, left), (right_head, right)| {
-            left_head.cmp(right_head).then_with(|| record(*left).0.cmp(record(*right).0))
-        });
+        self.places.sort_unstable();
+        // Entries with the same beginning usually differ only in their documents, which were read in order.
+        for same in self.places.chunk_by_mut(|left, right| left.0 == right.0) {
+            same.sort_unstable_by_key(|(_, place)| record(*place).0);
+        }
         let (mut blocks, mut block) = (VecDeque::new(), Vec::new());
         for (_, place) in self.places.drain(..) {
             let record = &self.records[place..place + record(place).2];
