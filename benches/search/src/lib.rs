@@ -20,6 +20,7 @@ pub mod vectors;
 pub use corpus::{generated, paragraphs};
 pub use error::{SearchError, exit_code};
 pub use photondb_side::PhotonDb;
+pub use processor::processor_seconds;
 pub use query::Query;
 pub use reference::Reference;
 pub use sqlite_side::{Sqlite, SqliteReport};

@@ -4,7 +4,9 @@ use std::process::ExitCode;
 use std::time::Instant;
 
 use clap::Parser;
-use photondb_search::{PhotonDb, Query, Reference, SearchError, Sqlite, exit_code, generated, verdict};
+use photondb_search::{
+    PhotonDb, Query, Reference, SearchError, Sqlite, exit_code, generated, processor_seconds, verdict,
+};
 
 /// The server's allocator.
 #[global_allocator]
@@ -20,7 +22,8 @@ const SPEED_MIN: f64 = 8.0;
 const TYPO_COST_MAX: f64 = 5.0;
 const GROWTH_MAX: f64 = 15.0;
 const MEGABYTE: u64 = 1024 * 1024;
-/// Searches from frequent to rare words, each also with a typo.
+/// Searches from frequent to rare words, each also with a typo. `kilme` is as close to the frequent `kime` as to the
+/// rare word.
 const TYPOS: [(&str, &str); 4] =
     [("baba", "bbaa"), ("saba tedo", "saba tedoo"), ("kilume", "kilme"), ("poponado", "popnoado")];
 
@@ -146,16 +149,18 @@ fn compare_typos(arguments: &Arguments, database: &PhotonDb) -> Result<(), Searc
 fn compare_builds(arguments: &Arguments) -> Result<(), SearchError> {
     let texts = generated(arguments.built);
     let tenth = &texts[..texts.len() / 10];
-    println!("\n{:<28}{:>12}{:>12}{:>8}", "documents", tenth.len(), texts.len(), "growth");
+    println!("\n{:<28}{:>12}{:>12}{:>8}", "documents of a build", tenth.len(), texts.len(), "growth");
     for megabytes in [1024, arguments.small_cache] {
         let build_seconds = |texts: &[String]| {
             let folder = tempfile::tempdir()?;
             let database = PhotonDb::without_index(folder.path(), Some(megabytes * MEGABYTE))?;
             insert_in_bulk(&database, texts)?;
-            seconds(|| database.build_index()).map(|(seconds, ())| seconds)
+            let before = processor_seconds(std::process::id())?;
+            database.build_index()?;
+            Ok::<_, SearchError>(processor_seconds(std::process::id())? - before)
         };
         let (small, large) = (build_seconds(tenth)?, build_seconds(&texts)?);
-        let label = format!("s, build, cache of {megabytes} MB");
+        let label = format!("CPU s, cache of {megabytes} MB");
         let note = verdict(large / small <= GROWTH_MAX);
         println!("{label:<28}{small:>12.2}{large:>12.2}{:>8.1}{note}", large / small);
     }
