@@ -21,6 +21,7 @@ mod document;
 mod finder;
 mod first_analyzer;
 mod folding;
+mod hangul;
 mod highlight;
 mod language;
 mod layout;

@@ -149,7 +149,8 @@ impl IndexMethod for TextMethod {
         let query = self.ranked_query(&search, statistics.version)?;
         let decoder =
             Decoder { version: statistics.version, weights: search.weights.unwrap_or(self.weights) };
-        ranking::nearest(&Source::new(index, decoder), statistics, &query, matches_max, filter)
+        let analyzer = &mut self.analyzer(statistics.version);
+        ranking::nearest(&Source::new(index, decoder), statistics, &query, analyzer, matches_max, filter)
     }
 
     fn query_fields(&self) -> &'static [&'static str] {

@@ -8,6 +8,7 @@ use photondb_table::{RowError, TableError};
 
 use crate::analyzer::{Analyzer, Terms};
 use crate::characters::{Class, is_apostrophe};
+use crate::hangul::longer_syllables;
 use crate::limits::{QUERY_BYTES_MAX, QUERY_SYNONYM_WORDS_MAX, QUERY_WORDS_MAX};
 use crate::synonyms::Synonyms;
 use crate::syntax::{Part, parts};
@@ -91,7 +92,7 @@ impl Query {
             parts(text).filter_map(|part| Typed::new(part, analyzer, rules)).collect();
         check(&typed)?;
         if let Some(synonyms) = rules.synonyms.filter(|synonyms| !synonyms.is_empty()) {
-            add_synonyms(&mut typed, synonyms)?;
+            add_synonyms(&mut typed, synonyms, rules.is_ranked)?;
         }
         let mut query = Self::default();
         for typed in typed {
@@ -156,7 +157,9 @@ impl<'a> Typed<'a> {
         let is_unfinished = rules.prefix && part.is_open && !part.is_prefix;
         let mut clause = Clause::default();
         if is_unfinished {
-            clause.completion = Some(Phrase([words.as_slice(), std::slice::from_ref(&prefix)].concat()));
+            let mut last = prefix.clone();
+            last.stems.extend(longer_syllables(&terms.form).map(String::from));
+            clause.completion = Some(Phrase([words.as_slice(), &[last]].concat()));
         }
         if rules.typos
             && others.is_empty()
@@ -179,8 +182,39 @@ impl<'a> Typed<'a> {
         !self.part.is_quoted && self.tokens.len() > 1 && self.tokens.iter().any(Token::is_unspaced)
     }
 
-    /// Appends clauses for what may be the words of a sentence: all pairs of neighboring characters, single Chinese
-    /// characters, and what is in other scripts.
+    /// Adds the synonyms of words inside of a sentence. If it is not divided, they replace these words in all combinations.
+    fn add_inner_synonyms(
+        &mut self,
+        synonyms: &Synonyms,
+        is_divided: bool,
+        added: &mut usize,
+    ) -> Result<(), TableError> {
+        let words = self.words().to_vec();
+        // Each with the number of its first words that are as typed.
+        let mut variants = vec![(words.clone(), words.len())];
+        for start in (0..words.len()).rev() {
+            for (length, group) in synonyms.at(&words[start..]).filter(|(length, _)| *length < words.len()) {
+                let end = start + length;
+                for Phrase(other) in group.iter().filter(|phrase| phrase.0 != words[start..end]) {
+                    let replaced =
+                        |(words, _): &(Vec<Word>, usize)| [&words[..start], other, &words[end..]].concat();
+                    let new = match is_divided {
+                        true => vec![other.clone()],
+                        false => variants.iter().filter(|(_, typed)| *typed >= end).map(replaced).collect(),
+                    };
+                    count_synonym(added, new.iter().map(Vec::len).sum())?;
+                    variants.extend(new.into_iter().map(|words| (words, start)));
+                }
+            }
+        }
+        // No phrase is longer than a search.
+        let variants = variants.into_iter().skip(1).filter(|(words, _)| words.len() <= QUERY_WORDS_MAX);
+        self.clause.phrases.extend(variants.map(|(words, _)| Phrase(words)));
+        Ok(())
+    }
+
+    /// Appends clauses for what may be the words of a sentence: all pairs of neighboring characters, their whole run,
+    /// single Chinese characters, and what is in other scripts.
     fn divide(mut self, out: &mut Vec<Clause>) {
         let Phrase(words) = self.clause.phrases.remove(0);
         let completed = self.clause.completion.take().map(|phrase| phrase.0);
@@ -205,6 +239,9 @@ impl<'a> Typed<'a> {
                 add(start, start + run.len());
             } else {
                 (start..start + run.len() - 1).for_each(|first| add(first, first + 2));
+            }
+            if run.len() > 2 && run[0].is_unspaced() {
+                add(start, start + run.len());
             }
             if run.len() >= SENTENCE_IDEOGRAPHS_MIN {
                 let ideographs = (start..).zip(run).filter(|(_, token)| token.class == Class::Ideograph);
@@ -241,7 +278,7 @@ fn remove_clitics(part: &mut Part<'_>, tokens: &mut Vec<Token>, analyzer: &mut A
 }
 
 /// Adds the synonyms of parts without quotation marks. A synonym of several parts is an alternative to each.
-fn add_synonyms(typed: &mut [Typed<'_>], synonyms: &Synonyms) -> Result<(), TableError> {
+fn add_synonyms(typed: &mut [Typed<'_>], synonyms: &Synonyms, is_ranked: bool) -> Result<(), TableError> {
     let is_plain = |typed: &Typed<'_>| !typed.part.is_quoted && !typed.part.is_prefix;
     let continues = |left: &Typed<'_>, right: &Typed<'_>| {
         [left, right].into_iter().all(|typed| is_plain(typed) && !typed.part.is_excluded)
@@ -259,16 +296,25 @@ fn add_synonyms(typed: &mut [Typed<'_>], synonyms: &Synonyms) -> Result<(), Tabl
             for (length, group) in synonyms.at(&words[*start..]) {
                 let Ok(end) = starts.binary_search(&(start + length)) else { continue };
                 for phrase in group.iter().filter(|phrase| phrase.0 != words[*start..start + length]) {
-                    added += phrase.0.len() * (end - first);
-                    if added > QUERY_SYNONYM_WORDS_MAX {
-                        let message =
-                            format!("Synonyms add more than {QUERY_SYNONYM_WORDS_MAX} words to the search.");
-                        return Err(refused(message));
-                    }
+                    count_synonym(&mut added, phrase.0.len() * (end - first))?;
                     run[first..end].iter_mut().for_each(|typed| typed.clause.phrases.push(phrase.clone()));
                 }
             }
         }
+    }
+    for typed in typed.iter_mut().filter(|typed| is_plain(typed) && typed.is_sentence()) {
+        typed.add_inner_synonyms(synonyms, is_ranked && !typed.part.is_excluded, &mut added)?;
+    }
+    Ok(())
+}
+
+/// Counts the words that a synonym adds to a query.
+fn count_synonym(added: &mut usize, words: usize) -> Result<(), TableError> {
+    *added += words;
+    if *added > QUERY_SYNONYM_WORDS_MAX {
+        return Err(refused(format!(
+            "Synonyms add more than {QUERY_SYNONYM_WORDS_MAX} words to the search."
+        )));
     }
     Ok(())
 }
@@ -336,8 +382,8 @@ mod tests {
     #[test]
     fn ranked_queries_divide_sentences_and_complete_the_last_word() {
         let cases = [
-            ("软件包 ", "软_件 件_包"),
-            ("猫在哪里？linux를 ", "猫_在 在_哪 哪_里 猫 在 哪 里 linux 를"),
+            ("软件包 ", "软_件 件_包 软_件_包"),
+            ("猫在哪里？linux를 ", "猫_在 在_哪 哪_里 猫_在_哪_里 猫 在 哪 里 linux 를"),
             ("\"软件包\"", "软_件_包"),
             ("red sho", "red sho|sho*sho"),
             ("\"red sho", "red_sho|red_sho*sho"),

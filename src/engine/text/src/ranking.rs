@@ -9,6 +9,7 @@ use std::collections::BinaryHeap;
 use bytes::Bytes;
 use photondb_table::{DocumentFilter, IndexMatch, TableError};
 
+use crate::analyzer::Analyzer;
 use crate::postings::{Postings, Source};
 use crate::query::Query;
 use crate::scoring::{Scorer, scorers};
@@ -22,10 +23,25 @@ pub(crate) fn nearest(
     source: &Source<'_>,
     statistics: Statistics,
     query: &Query,
+    analyzer: &mut Analyzer,
     matches_max: usize,
     mut filter: Option<&mut DocumentFilter<'_>>,
 ) -> Result<Vec<IndexMatch>, TableError> {
-    let scorers = scorers(source, &statistics, query)?;
+    let is_restricted = filter.is_some() || !query.excluded.is_empty();
+    let mut admits_any = |mut postings: Postings| {
+        let mut excluded = source.phrases(&query.excluded)?;
+        while let Some(document) = postings.document() {
+            TableError::check_cancelled()?;
+            if !excluded.contains(document)?
+                && filter.as_mut().map_or(Ok(true), |filter| filter.accepts(document))?
+            {
+                return Ok(true);
+            }
+            postings.advance()?;
+        }
+        Ok(false)
+    };
+    let scorers = scorers(source, &statistics, query, analyzer, is_restricted.then_some(&mut admits_any))?;
     let mut best = Best::new(matches_max);
     // The documents with rare words come first, because they usually make the others unnecessary.
     let (rare, common): (Vec<&Scorer<'_>>, Vec<_>) = scorers.iter().partition(|scorer| scorer.is_rare);

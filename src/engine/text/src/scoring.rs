@@ -5,6 +5,7 @@
 
 use photondb_table::TableError;
 
+use crate::analyzer::Analyzer;
 use crate::payload::Frequency;
 use crate::postings::{Postings, Source};
 use crate::query::{Clause, Phrase, Query};
@@ -31,6 +32,18 @@ enum Way<'a> {
     Corrections(TermSet),
 }
 
+impl Way<'_> {
+    fn postings(&self, source: &Source<'_>) -> Result<Postings, TableError> {
+        match self {
+            Self::Phrases(phrases) => source.phrases(phrases),
+            Self::Corrections(terms) => source.terms(terms),
+        }
+    }
+}
+
+/// Returns whether any of some documents may be a result. `None` if all may.
+pub(crate) type Admission<'a> = Option<&'a mut dyn FnMut(Postings) -> Result<bool, TableError>>;
+
 /// Scores the documents that match a clause in one way. Of those of a clause, the highest score counts.
 pub(crate) struct Scorer<'a> {
     /// The number of the clause.
@@ -47,10 +60,7 @@ pub(crate) struct Scorer<'a> {
 
 impl Scorer<'_> {
     pub(crate) fn postings(&self, source: &Source<'_>) -> Result<Postings, TableError> {
-        match &self.way {
-            Way::Phrases(phrases) => source.phrases(phrases),
-            Way::Corrections(terms) => source.terms(terms),
-        }
+        self.way.postings(source)
     }
 
     /// The contribution to the score of a document.
@@ -87,6 +97,8 @@ fn candidates<'a>(
     source: &Source<'_>,
     statistics: &Statistics,
     clause: &'a Clause,
+    analyzer: &mut Analyzer,
+    admits_any: &mut Admission<'_>,
 ) -> Result<Vec<Candidate<'a>>, TableError> {
     let mut candidates = Vec::new();
     for (phrases, share) in [(clause.phrases.as_slice(), EXACT), (clause.completion.as_slice(), COMPLETED)] {
@@ -106,11 +118,18 @@ fn candidates<'a>(
         }
         candidates.extend((candidate.documents > 0).then_some(candidate));
     }
-    for misspelling in &clause.misspellings {
-        if !candidates.is_empty() && !misspelling.is_likely() {
-            break;
+    let mut rejected = 0;
+    'misspellings: for misspelling in &clause.misspellings {
+        // Unlikely corrections are only for words that find nothing else.
+        while let Some(Candidate { way, .. }) = candidates.get(rejected).filter(|_| !misspelling.is_likely())
+        {
+            if admits_any.as_mut().map_or(Ok(true), |admits_any| admits_any(way.postings(source)?))? {
+                break 'misspellings;
+            }
+            rejected += 1;
         }
         let mut terms = misspelling.terms(source)?;
+        terms.replace_forms(source.version(), analyzer);
         let typed = clause.phrases[0].0[0].stems.iter().map(|stem| source.version().stem_key(stem));
         typed.for_each(|typed| terms.keys.retain(|key| *key != typed));
         if !terms.is_empty() {
@@ -132,11 +151,13 @@ pub(crate) fn scorers<'a>(
     source: &Source<'_>,
     statistics: &Statistics,
     query: &'a Query,
+    analyzer: &mut Analyzer,
+    mut admits_any: Admission<'_>,
 ) -> Result<Vec<Scorer<'a>>, TableError> {
     let mut scorers = Vec::new();
     let (mut least, mut total, mut has_choices) = (f64::MAX, 0.0, false);
     for (number, clause) in query.wanted.iter().enumerate() {
-        let candidates = candidates(source, statistics, clause)?;
+        let candidates = candidates(source, statistics, clause, analyzer, &mut admits_any)?;
         // A rare completion of a common prefix is no more important than that. Corrections have the importance of
         // what was typed.
         let known = candidates.iter().enumerate().filter(|(at, found)| *at == 0 || found.share > CORRECTED);

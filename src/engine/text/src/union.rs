@@ -9,11 +9,14 @@ use std::collections::{BinaryHeap, VecDeque};
 use bytes::Bytes;
 use photondb_table::{IndexEntries, KeyRange, TableError};
 
-use crate::layout::{after_term, is_form};
-use crate::limits::{PREFIX_ENTRIES_MAX, PREFIX_WORDS_MAX, QUERY_TERMS_MAX};
+use crate::analyzer::Analyzer;
+use crate::characters::Class;
+use crate::layout::{Version, after_term, is_form};
+use crate::limits::{PREFIX_ENTRIES_MAX, PREFIX_WORDS_MAX, QUERY_TERMS_MAX, WORD_BYTES_MAX};
 use crate::payload::{Decoder, Frequency};
 use crate::postings::{Source, just_after};
 use crate::query::refused;
+use crate::tokens::Token;
 
 /// Number of entries that are read ahead for a word at least.
 const AHEAD_MIN: usize = 4;
@@ -34,6 +37,23 @@ pub(crate) struct TermSet {
 impl TermSet {
     pub(crate) fn is_empty(&self) -> bool {
         self.keys.is_empty() && self.prefixes.is_empty()
+    }
+
+    /// Replaces the keys of words as they are written by those of their stems, which also stand for their other endings.
+    pub(crate) fn replace_forms(&mut self, version: Version, analyzer: &mut Analyzer) {
+        for key in self.keys.iter_mut().filter(|key| is_form(key)) {
+            let Some(form) = version.term(key) else { continue };
+            let token = Token { place: 0..form.len(), class: Class::Letter };
+            let stem = analyzer.terms(form, &token).stem();
+            // A word that was cut off has lost the ending that its stem depends on.
+            if form.len() + char::MAX_LEN_UTF8 <= WORD_BYTES_MAX {
+                *key = version.stem_key(stem);
+            }
+        }
+        self.keys.sort_unstable();
+        self.keys.dedup();
+        self.keys
+            .retain(|key| !self.prefixes.iter().any(|prefix| key.starts_with(&version.prefix_key(prefix))));
     }
 
     /// Number of entries. A document counts once for each of its terms.

@@ -231,3 +231,40 @@ fn cancelled_searches_end() {
         );
     }
 }
+
+#[test]
+fn corrected_words_find_their_other_endings() {
+    let table =
+        table(r#"{"language": "english"}"#, &["library", "libraries", "connects", "connection", "liberty"]);
+    let best = |text: &str| sorted(table.best(&format!(r#"{{"text": "{text}", "typos": true}}"#)));
+    assert_eq!([best("libary"), best("conection")], [[0, 1], [2, 3]]);
+}
+
+#[test]
+fn excluded_documents_do_not_prevent_corrections() {
+    let table = table("{}", &["chocolate cake", "choclo corn"]);
+    let best = |text: &str| table.best(&format!(r#"{{"text": "{text}", "typos": true, "prefix": true}}"#));
+    assert_eq!([best("chocl"), best("-corn chocl")], [[1], [0]]);
+}
+
+#[test]
+fn synonyms_apply_inside_of_texts_without_spaces() {
+    let options = r#"{"synonyms": [["手机", "电话"], ["外壳", "套"], ["휴대폰", "핸드폰"]]}"#;
+    let table = table(options, &["手机外壳", "电话外壳", "电话套", "买电话", "핸드폰을", "套"]);
+    assert_eq!([table.all("手机外壳"), table.all("휴대폰을")], [vec![0, 1, 2], vec![4]]);
+    assert_eq!(table.all("套 -手机外壳"), [5]);
+    assert_eq!(sorted(table.best(r#""我想买手机""#)), [0, 1, 2, 3]);
+}
+
+#[test]
+fn the_whole_word_precedes_its_pairs_of_characters() {
+    assert_eq!(table("{}", &["東京、京都", "東京都に住む", "京都と東京"]).best(r#""東京都""#)[0], 1);
+}
+
+#[test]
+fn korean_is_found_at_each_key() {
+    let table = table("{}", &["한국어", "일본어"]);
+    for typed in ["ㅎ", "하", "한", "한ㄱ", "한구", "한국", "한국ㅇ"] {
+        assert_eq!(table.best(&format!(r#"{{"text": "{typed}", "prefix": true}}"#)), [0], "{typed}");
+    }
+}

@@ -302,7 +302,13 @@ impl QueryFunctions {
     fn set(&mut self, env: &Arc<Environment>, name: &str, value: Value) -> Result<()> {
         let site = value.site;
         let refused = |message| Err(EvalError::logic(message).at(site));
+        let writes = || env.ast.extract(site).terms().any(|(_, term)| term.info().effect.is_write());
         match (name, &value.kind) {
+            (_, Kind::Function(_)) if writes() => {
+                return refused(
+                    "Cannot nest writes or meta ops in stream operations.  Use FOR_EACH instead.",
+                );
+            }
             (WHERE, Kind::Function(_) | Kind::Datum(Datum::Object(_))) => {
                 self.condition = Some(Function::predicate(env, value, site)?);
             }

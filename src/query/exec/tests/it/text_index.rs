@@ -123,6 +123,10 @@ fn wrong_searches_and_options_are_explained() {
                 "`where` must be a function or an object, as in `filter`. @ [1]",
             ),
             (
+                "r.table('t').getNearest({text: 'a', group: d => r.table('t').delete()}, {index: 'i'})",
+                "Cannot nest writes or meta ops in stream operations.  Use FOR_EACH instead. @ [1]",
+            ),
+            (
                 "r.table('t').getNearest('a', {index: 'i', maxDist: 1})",
                 "`max_dist` can only be used with an index that has distances. @ []",
             ),
