@@ -89,6 +89,12 @@ fn rare_words_in_rejected_documents_hide_nothing() {
                 "r.table('t').getNearest({text: 'leather shoes', where: d => d('id').lt(2)}, {index: 'i'})('doc')('id')",
                 "[0,1]",
             ),
+            // A word outside of the condition does not prevent a correction.
+            ("r.table('t').insert({id: 10, a: 'lethal'})('inserted')", "1"),
+            (
+                "r.table('t').getNearest({text: 'leth', typos: true, prefix: true, where: {id: 9}}, {index: 'i'})('doc')('id')",
+                "[9]",
+            ),
         ],
     );
 }
@@ -124,7 +130,7 @@ fn wrong_searches_and_options_are_explained() {
             ),
             (
                 "r.table('t').getNearest({text: 'a', group: d => r.table('t').delete()}, {index: 'i'})",
-                "Cannot nest writes or meta ops in stream operations.  Use FOR_EACH instead. @ [1]",
+                "Cannot nest writes or meta ops in stream operations.  Use FOR_EACH instead. @ [1,group]",
             ),
             (
                 "r.table('t').getNearest('a', {index: 'i', maxDist: 1})",
