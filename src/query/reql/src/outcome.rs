@@ -10,14 +10,18 @@ pub const RUN_AGAIN: &str = " Run the query again.";
 /// Precedes another remedy in the messages of limits that other queries have used up.
 pub const RUN_LATER: &str = "Try again when other queries have ended, or";
 const HAS_WRITTEN: &str = "Some or all changes of this query may have taken effect.";
+/// Parts of RethinkDB's messages about databases, tables and indexes. Programs compare these, so only their kind changes.
+const ABOUT_NAMES: [&str; 3] = ["` already exists", "` does not exist", "` was not found"];
 
 /// Returns the error with which a query ends. If it may have written, it has not simply failed, and the message does not
 /// advise repeating it.
 pub fn final_error(mut error: ReqlError, may_have_written: bool) -> ReqlError {
     match error.kind {
         ErrorKind::OpFailed if may_have_written => {
-            let reason = error.message.strip_suffix(RUN_AGAIN).unwrap_or(&error.message);
-            error.message = format!("{}. {HAS_WRITTEN}", reason.trim_end_matches('.'));
+            if !ABOUT_NAMES.iter().any(|part| error.message.contains(part)) {
+                let reason = error.message.strip_suffix(RUN_AGAIN).unwrap_or(&error.message);
+                error.message = format!("{}. {HAS_WRITTEN}", reason.trim_end_matches('.'));
+            }
             error.kind = ErrorKind::OpIndeterminate;
         }
         ErrorKind::ResourceLimit if may_have_written => {
@@ -44,6 +48,8 @@ mod tests {
         let unknown = final_error(failed, true);
         assert_eq!(unknown, ReqlError::op_indeterminate(format!("Gone. {HAS_WRITTEN}")));
         assert_eq!(final_error(unknown.clone(), true), unknown);
+        let exists = "Table `a.b` already exists.";
+        assert_eq!(final_error(ReqlError::op_failed(exists), true), ReqlError::op_indeterminate(exists));
         let busy = final_error(ReqlError::resource_limit(format!("Busy. {RUN_LATER} pay.")), true);
         assert_eq!(busy, ReqlError::resource_limit(format!("Busy. {HAS_WRITTEN} To avoid this, pay.")));
         for other in [ReqlError::user(RUN_AGAIN), ReqlError::resource_limit("Too long.")] {

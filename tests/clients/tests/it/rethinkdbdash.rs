@@ -12,6 +12,8 @@ const PACKAGES: [&str; 3] = ["rethinkdbdash@2.3.31", "mocha@10.8.2", "dev-null@0
 const FOLDER: &str = "rethinkdbdash-2.3.31-mocha-10.8.2";
 /// Files whose tests run into their time limits with current versions of Node.
 const SLOW: [&str; 2] = ["transform-stream.js", "writable-stream.js"];
+/// Part of the names of the tests that would make the server contact a host in the internet.
+const ONLINE: &str = "`http` should work";
 /// The time limit of the suite itself.
 const TEST_TIMEOUT: Duration = Duration::from_secs(20);
 const TIMEOUT: Duration = Duration::from_secs(600);
@@ -29,7 +31,7 @@ fn own_suite() {
     redirect_default_port(&mut node, server.port());
     // The variables in the suite's configuration.
     node.env("WERCKER_RETHINKDB_HOST", "127.0.0.1").env("WERCKER_RETHINKDB_PORT", server.port().to_string());
-    let report = run_mocha(node, client.folder(), &files, TEST_TIMEOUT, TIMEOUT, folder.path())
+    let report = run_mocha(node, client.folder(), &files, ONLINE, TEST_TIMEOUT, TIMEOUT, folder.path())
         .expect("the suite runs");
     let expected = ExpectedFailures::load(&file("expected_failures/rethinkdbdash.txt")).expect("a list");
     println!("rethinkdbdash: {} tests pass, {} fail", report.passed, report.failed.len());
