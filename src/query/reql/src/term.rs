@@ -464,6 +464,7 @@ pub static GLOBAL_OPTARGS: &[&str] = &[
     "squash",
     "time_format",
     "timeout",
+    "timezone",
     "ttl",
     "unique",
     "unit",
