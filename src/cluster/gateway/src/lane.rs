@@ -128,7 +128,11 @@ impl<'a, S: Servers> Lane<'a, S> {
             // Queries that take longer run beside later ones, as on a single server.
             drop(timeout(NOREPLY_TIMEOUT, leader.finish_noreply()).await);
         }
-        timeout(LEADER_TIMEOUT, self.driver.servers.catch_up()).await
+        timeout(LEADER_TIMEOUT, self.driver.servers.catch_up()).await?;
+        if self.queries.lock().has_waiting_feed() {
+            drop(timeout(FEEDS_TIMEOUT, self.driver.servers.until_delivered()).await);
+        }
+        Ok(())
     }
 
     /// Relays requests and responses until the client's session can no longer be continued. `session` is the

@@ -44,6 +44,11 @@ pub trait Servers: Send + Sync {
     /// Waits until this server has all changes that the leader has now.
     fn catch_up(&self) -> impl Future<Output = ()> + Send;
 
+    /// Waits until the feeds of this server have received the changes that it has applied. Reads see them a moment earlier.
+    fn until_delivered(&self) -> impl Future<Output = ()> + Send {
+        std::future::ready(())
+    }
+
     /// Waits until this server is so far behind that the leader should run its reads.
     fn until_behind(&self) -> impl Future<Output = ()> + Send {
         std::future::pending()

@@ -367,6 +367,12 @@ impl Servers for Routes<'_> {
         self.backend.wait_for_changes().await;
     }
 
+    async fn until_delivered(&self) {
+        if let Some(replica) = self.backend.read_replica.get() {
+            replica.until_delivered().await;
+        }
+    }
+
     async fn until_behind(&self) {
         self.backend.standing.until_behind().await;
     }

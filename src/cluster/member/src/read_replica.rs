@@ -1,8 +1,9 @@
 //! The database that runs the changefeeds and reads of a member's clients. It only applies the changes of the leader, so
 //! they continue when another server is elected.
 
+use std::pin::pin;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use photondb_catalog::Server;
 use photondb_replica::{Replica, ReplicatedEngine};
@@ -30,6 +31,9 @@ pub(crate) struct ReadReplica {
     changed: Notify,
     /// Notified when changes have been applied.
     pub(crate) applied: Notify,
+    /// The numbers of batches whose application has begun, and whose changes the feeds have received.
+    begun: AtomicU64,
+    delivered: AtomicU64,
 }
 
 impl ReadReplica {
@@ -52,6 +56,8 @@ impl ReadReplica {
             is_used: AtomicBool::new(false),
             changed: Notify::new(),
             applied: Notify::new(),
+            begun: AtomicU64::new(0),
+            delivered: AtomicU64::new(0),
         });
         let weak = Arc::downgrade(&opened);
         opened
@@ -96,12 +102,28 @@ impl ReadReplica {
         })
     }
 
+    /// Waits until the feeds have received the changes of the batch that is being applied, if there is one.
+    pub(crate) async fn until_delivered(&self) {
+        let begun = self.begun.load(Ordering::SeqCst);
+        loop {
+            let mut more = pin!(self.applied.notified());
+            // A notification between the check and the wait must not be missed.
+            more.as_mut().enable();
+            if self.delivered.load(Ordering::SeqCst) >= begun {
+                return;
+            }
+            more.await;
+        }
+    }
+
     /// Applies a batch of the leader to the engine, and sends its changes to the feeds.
     pub(crate) fn apply(&self, engine: &dyn Engine, batch: Batch) -> Result<LogPosition, StorageError> {
+        self.begun.fetch_add(1, Ordering::SeqCst);
         let applied = match batch.changes(METADATA) {
             true => self.metadata.change(|| self.tables.apply(engine, batch)),
             false => self.tables.apply(engine, batch),
         };
+        self.delivered.fetch_add(1, Ordering::SeqCst);
         self.applied.notify_waiters();
         if !self.metadata.is_known() && self.is_used.load(Ordering::Relaxed) {
             self.changed.notify_one();
