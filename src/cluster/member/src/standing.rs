@@ -142,7 +142,7 @@ impl StandingMonitor {
     }
 }
 
-/// Tells probes that this server is ready, as soon as the disk allows that.
+/// Reports readiness to probes, as soon as the disk allows that.
 async fn announce(directory: &Path) -> Readiness {
     let mut has_failed = false;
     loop {

@@ -34,7 +34,7 @@ impl Mesh {
         let received = |connection: &Connection| connection.stats().udp_rx.datagrams;
         let call = |connection: Connection| {
             let before = received(&connection);
-            // QUIC acknowledges it, although nobody reads it.
+            // QUIC acknowledges it, although the peer never reads it.
             connection.send_datagram(Bytes::from_static(&[0])).ok().map(|()| (connection, before))
         };
         let known = self.relaying_peers.0.lock().clone();

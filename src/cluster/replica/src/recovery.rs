@@ -69,7 +69,7 @@ pub(crate) fn open_log(
             None => (None, (!is_copy && voters.contains(&own)).then_some(UNKNOWN)),
         },
     };
-    // Nobody has what the only voter has lost. This is also the case after a repair.
+    // No other server has what the only voter has lost. This is also the case after a repair.
     let floor = stored_floor.max(lost).filter(|_| voters != [own]);
     if floor != stored_floor {
         engine.wait_durable(engine.append(floor_batch(floor))?)?;
@@ -222,7 +222,7 @@ impl Node {
         }
     }
 
-    /// Handles the leader's request to copy its data. Returns false if this server should first tell it where its log ends:
+    /// Handles the leader's request to copy its data. Returns false if this server should first report where its log ends:
     /// earlier versions repeat their request although the copy is new enough.
     pub(crate) fn request_copy(&mut self) -> bool {
         if std::mem::take(&mut self.recovery.has_new_copy) {

@@ -39,7 +39,7 @@ pub(crate) fn whole_nanoseconds(seconds: f64) -> Option<i128> {
 /// A time in nanoseconds, and whether they are whole apart from rounding errors. If not, they are rounded down. A later
 /// time never has fewer. `None` if there are too many.
 pub(crate) fn nanoseconds(seconds: f64) -> Option<(i128, bool)> {
-    // The finest unit that numbers of this size can tell apart.
+    // The finest unit that numbers of this size can distinguish.
     let units_per_second: i128 = match seconds.abs() {
         ..4_194_304.0 => NANOSECONDS,
         ..4_294_967_296.0 => 1_000_000,

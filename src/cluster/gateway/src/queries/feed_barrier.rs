@@ -9,7 +9,7 @@ use crate::effects::Effects;
 use crate::routing::is_plain_write;
 
 /// A request that is answered when the server has caught up, and its feeds have sent their changes. Servers flush their feeds
-/// for every `noreplyWait`; the option tells a gateway that this one is for the lane of the feeds.
+/// for every `noreplyWait`; the option routes this one to a gateway's lane of feeds.
 pub(crate) const FEED_BARRIER: &[u8] = br#"[4,null,{"feeds":true}]"#;
 
 impl Queries {
@@ -18,7 +18,7 @@ impl Queries {
         self.open.values().any(|query| matches!(query.state, State::Feed) && query.wanted > 0)
     }
 
-    /// Whether the next response with this token tells the client that writes have ended.
+    /// Whether the next response with this token acknowledges writes.
     pub(crate) fn acknowledges_writes(&mut self, token: Token) -> bool {
         let Some(query) = self.open.get_mut(&token).filter(|query| query.wanted > 0) else { return false };
         match &query.state {

@@ -226,7 +226,7 @@ fn restored_followers_catch_up() {
 fn replaced_entries_of_a_restored_leader_are_not_applied() {
     for has_earlier_leader in [false, true] {
         let mut cluster = Cluster { has_earlier_leader, ..Cluster::new() };
-        // The leader stores entries that reach nobody.
+        // The leader stores entries that reach no follower.
         cluster.propose(9);
         cluster.work(1);
         cluster.stop(1);
