@@ -17,6 +17,9 @@ use tokio::time::{Instant, interval, sleep, timeout};
 
 use crate::registration::{members, register};
 
+#[cfg(test)]
+mod tests;
+
 /// How long a server that stops waits until clients have the answers that only it can give.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 /// If long writes have used up that time, short ones still get so long to finish.

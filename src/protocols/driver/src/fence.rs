@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use photondb_reql::{ReqlError, is_fault_of_server};
 use tokio::sync::Notify;
 
 /// The running tasks of a connection, in the order of their arrival.
@@ -17,6 +18,17 @@ pub(crate) struct Fence {
 struct State {
     next: u64,
     running: BTreeSet<u64>,
+    lost: Option<Lost>,
+}
+
+/// The tasks that the server has failed to carry out, and that no wait has reported yet.
+#[derive(Debug)]
+struct Lost {
+    /// The lowest and the highest of their numbers.
+    first: u64,
+    last: u64,
+    /// The error of one of them.
+    reason: String,
 }
 
 /// A running task; dropped at its end.
@@ -54,6 +66,30 @@ impl Fence {
             changed.await;
         }
     }
+
+    /// Returns an error if any of the first `arrived` tasks is lost, unless an earlier call has reported it.
+    pub(crate) fn report(&self, arrived: u64) -> Result<(), ReqlError> {
+        let mut state = self.state.lock();
+        let Some(lost) = state.lost.take_if(|lost| lost.first < arrived) else { return Ok(()) };
+        let error = ReqlError::op_indeterminate(format!(
+            "The changes of some queries with `noreply` may or may not have taken effect. One has failed with this error: {}",
+            lost.reason
+        ));
+        state.lost = (lost.last >= arrived).then_some(Lost { first: arrived, ..lost });
+        Err(error)
+    }
+}
+
+impl FenceGuard {
+    /// Ends the task. Its error is kept for [`Fence::report`], unless the query itself has caused it.
+    pub(crate) fn finish(self, error: Option<&ReqlError>) {
+        let Some(error) = error.filter(|error| is_fault_of_server(error)) else { return };
+        let number = self.number;
+        let new = || Lost { first: number, last: number, reason: error.message.clone() };
+        let mut state = self.fence.state.lock();
+        let lost = state.lost.get_or_insert_with(new);
+        (lost.first, lost.last) = (lost.first.min(number), lost.last.max(number));
+    }
 }
 
 impl Drop for FenceGuard {
@@ -79,5 +115,16 @@ mod tests {
         drop(first);
         fence.wait(arrived).await;
         drop(second);
+    }
+
+    #[test]
+    fn each_wait_reports_the_lost_queries_since_the_one_before() {
+        let fence = Arc::new(Fence::default());
+        let lost = ReqlError::op_indeterminate("No leader.");
+        for error in [None, Some(&ReqlError::user("No.")), Some(&lost), Some(&lost), Some(&lost)] {
+            fence.enter().finish(error);
+        }
+        let reported = [2, 3, 3, 5, 5].map(|arrived| fence.report(arrived).is_err());
+        assert_eq!(reported, [false, true, false, true, false]);
     }
 }

@@ -18,7 +18,7 @@ const ABOUT_NAMES: [&str; 3] = ["` already exists", "` does not exist", "` was n
 pub fn final_error(mut error: ReqlError, may_have_written: bool) -> ReqlError {
     match error.kind {
         ErrorKind::OpFailed if may_have_written => {
-            if !ABOUT_NAMES.iter().any(|part| error.message.contains(part)) {
+            if !is_about_names(&error) {
                 let reason = error.message.strip_suffix(RUN_AGAIN).unwrap_or(&error.message);
                 error.message = format!("{}. {HAS_WRITTEN}", reason.trim_end_matches('.'));
             }
@@ -30,6 +30,16 @@ pub fn final_error(mut error: ReqlError, may_have_written: bool) -> ReqlError {
         _ => {}
     }
     error
+}
+
+/// Whether an error is due to the state of the server or its cluster, and not to the query or its data.
+pub fn is_fault_of_server(error: &ReqlError) -> bool {
+    matches!(error.kind, ErrorKind::OpFailed | ErrorKind::OpIndeterminate | ErrorKind::Internal)
+        && !is_about_names(error)
+}
+
+fn is_about_names(error: &ReqlError) -> bool {
+    ABOUT_NAMES.iter().any(|part| error.message.contains(part))
 }
 
 /// Whether a query has a term that changes something. For servers that cannot know what it has done.

@@ -1,6 +1,7 @@
 //! The unanswered queries and the open cursors of a client.
 
 mod feed_barrier;
+mod lost_writes;
 mod open_query;
 #[cfg(test)]
 mod tests;
@@ -18,6 +19,7 @@ use crate::effects::{Effects, is_noreply};
 use crate::outage::Outage;
 use crate::routing::is_feed;
 pub(crate) use feed_barrier::FEED_BARRIER;
+use lost_writes::LostWrites;
 use open_query::{OpenQuery, State};
 
 /// Maximum number and size of the requests that have not been sent. Then the client has to wait.
@@ -31,7 +33,6 @@ const CONTINUE: Bytes = Bytes::from_static(b"[2]");
 const NOREPLY_WAIT: Bytes = Bytes::from_static(b"[4]");
 
 const OUTCOME_UNKNOWN: &str = "The server that ran this query no longer leads the cluster, and its answer is lost. The changes of the query may or may not have taken effect.";
-const NOREPLY_LOST: &str = "The server that ran the queries with `noreply` no longer leads the cluster. Their changes may or may not have taken effect.";
 const NOT_REPEATED: &str =
     "The server that ran this command no longer leads the cluster. Run the command again.";
 const ROWS_LOST: &str =
@@ -63,8 +64,8 @@ pub(crate) struct Queries {
     /// Number of queries with `noreply` that were sent, and how many of them have certainly ended.
     noreply_sent: u64,
     noreply_ended: u64,
-    /// Whether such queries may have been lost. The next request to wait for them reports it.
-    is_noreply_lost: bool,
+    /// Such queries that may have been lost.
+    lost: LostWrites,
     /// The token with which the gateway itself waits for them.
     own_wait: Option<Token>,
     /// Size of the responses that were read ahead.
@@ -78,9 +79,7 @@ impl Queries {
         match RequestKind::of(&frame.body) {
             RequestKind::Continue if is_known => self.proceed(frame, out),
             RequestKind::Stop if is_known => self.stop(frame, out),
-            RequestKind::NoreplyWait if std::mem::take(&mut self.is_noreply_lost) => {
-                write_error(frame.token, &ReqlError::op_indeterminate(NOREPLY_LOST), None, out);
-            }
+            RequestKind::NoreplyWait if self.lost.report(frame.token, self.noreply_sent, out) => {}
             _ if self.link == Link::Leading => self.start(frame),
             _ => self.waiting.push(frame),
         }
@@ -198,6 +197,9 @@ impl Queries {
     pub(crate) fn answered(&mut self, frame: Frame, out: &mut Vec<u8>) {
         let Frame { token, body } = frame;
         let Some(query) = self.open.get_mut(&token) else { return write_frame(token, &body, out) };
+        // A request that has reused the token of a wait is refused or answered on its own.
+        let has_waited =
+            query.asked == 1 && matches!(&query.state, State::New { request, .. } if is_wait(request));
         let is_own = query.asked > query.wanted;
         query.asked = query.asked.saturating_sub(1);
         if response_type(&body) == Some(ResponseType::SuccessPartial) {
@@ -208,10 +210,15 @@ impl Queries {
             Some(ResponseType::SuccessPartial) => State::Cursor,
             _ => State::Ended,
         };
-        if response_type(&body) == Some(ResponseType::WaitComplete) {
-            self.noreply_ended = self.noreply_ended.max(query.noreply_before);
+        let (is_complete, awaited) =
+            (response_type(&body) == Some(ResponseType::WaitComplete), query.noreply_before);
+        if is_complete || has_waited {
+            self.noreply_ended = self.noreply_ended.max(awaited);
         }
         if self.own_wait == Some(token) {
+            if !is_complete {
+                self.lost.note(awaited, Some(body));
+            }
             self.own_wait = None;
             self.open.remove(&token);
             self.wait_for_noreply();
@@ -221,7 +228,10 @@ impl Queries {
             // The client has not asked for this, and no longer needs it.
         } else if query.wanted > 0 {
             query.wanted -= 1;
-            write_frame(token, &body, out);
+            // The leader reports a loss only once, and may have done so to the gateway.
+            if !((is_complete || has_waited) && self.lost.report(token, awaited, out)) {
+                write_frame(token, &body, out);
+            }
         } else {
             self.stored_bytes += body.len();
             query.stored.push_back(body);
@@ -319,7 +329,9 @@ impl Queries {
         if let Some(token) = self.own_wait.take() {
             self.open.remove(&token);
         }
-        self.is_noreply_lost |= self.noreply_ended < self.noreply_sent;
+        if self.noreply_ended < self.noreply_sent {
+            self.lost.note(self.noreply_sent, None);
+        }
         self.noreply_ended = self.noreply_sent;
         let mut open: Vec<(Token, OpenQuery)> = self.open.drain().collect();
         open.sort_unstable_by_key(|(_, query)| query.number);
@@ -327,10 +339,19 @@ impl Queries {
         for (token, query) in open {
             self.recover(token, query, out);
         }
-        self.waiting.extend(later);
+        for frame in later {
+            // Another server would find nothing to wait for.
+            if !(is_wait(&frame.body) && self.lost.report(frame.token, self.noreply_sent, out)) {
+                self.waiting.push(frame);
+            }
+        }
     }
 
     fn recover(&mut self, token: Token, mut query: OpenQuery, out: &mut Vec<u8>) {
+        let has_waited = matches!(&query.state, State::New { request, .. } if is_wait(request));
+        if has_waited && !query.is_stopped && self.lost.report(token, query.noreply_before, out) {
+            return;
+        }
         let mut fail = |count, error: QueryError| {
             (0..count).for_each(|_| error.write(token, out));
         };
@@ -338,9 +359,6 @@ impl Queries {
         match &query.state {
             _ if query.is_stopped => (0..query.wanted).for_each(|_| write_end(token, out)),
             State::New { request, .. } => match effects {
-                Effects::None if is_wait(request) && std::mem::take(&mut self.is_noreply_lost) => {
-                    fail(query.wanted, ReqlError::op_indeterminate(NOREPLY_LOST).into());
-                }
                 Effects::None => {
                     self.waiting.push(Frame { token, body: request.clone() });
                     self.waiting.extend((1..query.wanted).map(|_| Frame { token, body: CONTINUE }));
@@ -385,15 +403,18 @@ impl Queries {
 
     /// Answers each request that waits for a leader with the error for it.
     pub(crate) fn refuse(&mut self, error: impl Fn(&[u8]) -> QueryError, out: &mut Vec<u8>) {
-        self.noreply_sent = self.noreply_count();
-        self.noreply_ended = self.noreply_sent;
         for Frame { token, body } in std::mem::take(&mut self.waiting) {
             match RequestKind::of(&body) {
                 RequestKind::Stop => write_end(token, out),
-                _ if is_noreply(&body) => self.is_noreply_lost = true,
+                RequestKind::NoreplyWait if self.lost.report(token, self.noreply_sent, out) => {}
+                _ if is_noreply(&body) => {
+                    self.noreply_sent += 1;
+                    self.lost.note(self.noreply_sent, None);
+                }
                 _ => error(&body).write(token, out),
             }
         }
+        self.noreply_ended = self.noreply_sent;
     }
 }
 

@@ -245,6 +245,43 @@ fn lost_queries_without_an_answer_are_reported_once() {
     client.fail_over();
     // The request to wait was sent before the query, but both may have been lost.
     client.expect_error(5, "4200000");
+    client.ask(7, "[4]");
+    client.expect_error(7, "4200000");
+}
+
+#[test]
+fn a_wait_that_has_reached_no_leader_reports_lost_queries() {
+    let mut client = Client::connected();
+    client.ask(1, NOREPLY);
+    client.queries.leave();
+    client.ask(2, "[4]");
+    client.queries.disconnected(&mut client.received);
+    // Without a majority, the server of the gateway would answer it.
+    assert!(client.queries.take_waiting(|_| false).is_empty());
+    client.expect_error(2, "4200000");
+}
+
+#[test]
+fn losses_that_the_leader_reports_to_the_gateway_reach_the_client() {
+    let lost = ReqlError::op_indeterminate("The disk is full.");
+    for waits_at_once in [true, false] {
+        let mut client = Client::connected();
+        client.ask(1, NOREPLY);
+        client.sent();
+        if waits_at_once {
+            client.ask(2, "[4]");
+        }
+        client.respond(|out| write_error(Token(u64::MAX), &lost, None, out));
+        assert!(!client.queries.has_noreply());
+        match waits_at_once {
+            true => client.respond(|out| write_wait_complete(Token(2), out)),
+            false => client.ask(2, "[4]"),
+        }
+        client.expect_error(2, "The disk is full.");
+        client.ask(3, "[4]");
+        client.respond(|out| write_wait_complete(Token(3), out));
+        client.expect(&[(3, ResponseType::WaitComplete)]);
+    }
 }
 
 #[test]

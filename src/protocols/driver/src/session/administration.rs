@@ -44,7 +44,7 @@ impl Session {
             let started = begun
                 .and_then(|begun| begun)
                 .map_err(|error| Failure { error, acknowledgement: Acknowledgement::default() });
-            session.finish_start(&open, rows, started, false).await;
+            session.finish_start(&open, rows, started, None).await;
             drop(permit);
         });
     }

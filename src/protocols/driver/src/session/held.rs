@@ -78,8 +78,9 @@ impl Session {
             let answer = if has_written { &logged } else { &is_current }.clone().and(answer);
             let kind = if answer.is_ok() { kind } else { QueryKind::Error };
             self.runner.record(kind, rows, began.elapsed());
-            if !noreply {
-                self.send_first_response(token, answer);
+            match noreply {
+                true => self.finish_noreply(answer.as_ref().err()),
+                false => self.send_first_response(token, answer),
             }
         }
     }

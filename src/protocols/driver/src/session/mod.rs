@@ -105,12 +105,13 @@ impl Session {
 
     /// Ends all queries and feeds, because the client has disconnected or the server stops.
     pub(crate) fn close(&self) {
+        // First, so that `noreplyWait` is not answered because its queries were cancelled.
+        self.outbox.close();
         let queries = std::mem::take(&mut *self.queries.lock());
         for query in queries.values() {
             query.stop();
         }
         self.dispatcher.close();
-        self.outbox.close();
     }
 
     /// Starts a query. A short one that takes longer than expected starts again on a worker.
@@ -216,9 +217,20 @@ impl Session {
         tokio::spawn(async move {
             session.fence.wait(arrived).await;
             session.flush_feeds().await;
-            session.outbox.append(|out| write_wait_complete(token, out));
+            // Under the lock of the outbox, so that the error precedes the success of a concurrent wait. Gateways rely on it.
+            session.outbox.append(|out| match session.fence.report(arrived) {
+                Ok(()) => write_wait_complete(token, out),
+                Err(error) => write_error(token, &error, None, out),
+            });
             session.outbox.flush();
         });
+    }
+
+    /// Ends a query with `noreply` that has run on the task of the connection.
+    fn finish_noreply(&self, error: Option<&ReqlError>) {
+        if error.is_some() {
+            self.fence.enter().finish(error);
+        }
     }
 
     fn send_server_info(&self, token: Token) {

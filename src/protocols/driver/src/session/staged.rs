@@ -35,13 +35,15 @@ impl Session {
         };
         // Not the session itself: the thread that applies changes must not be the one that drops the database.
         let (outbox, metrics) = (Arc::clone(&self.outbox), Arc::clone(&self.runner.metrics));
-        let running = (metrics.queries.enter(), noreply.then(|| self.fence.enter()), permit);
+        let (running, noreply) = ((metrics.queries.enter(), permit), noreply.then(|| self.fence.enter()));
         // The lease need not be checked, because only a leader can commit.
         let done = move |applied: Result<(), _>| {
             let answer = applied.map_err(not_applied).and(answer);
             metrics.record(if answer.is_ok() { kind } else { QueryKind::Error }, began.elapsed());
             metrics.rows.add(rows);
-            if !noreply {
+            if let Some(guard) = noreply {
+                guard.finish(answer.as_ref().err());
+            } else {
                 send_first_response(&outbox, token, answer);
                 outbox.flush();
             }

@@ -15,6 +15,7 @@ use photondb_wire::{ResponseNote, ResponseType, ResponseWriter, Token, write_ato
 use super::Session;
 use super::held::HeldAnswer;
 use super::open_query::{OpenQuery, RowsGuard};
+use crate::fence::FenceGuard;
 use crate::outbox::Outbox;
 use photondb_server::admission::Admitted;
 use photondb_server::batch::BatchLimits;
@@ -92,7 +93,9 @@ impl Session {
         let waits_for_feeds = has_written && self.dispatcher.len() > 0;
         if !matches!(rest, Rest::Stream(_)) && !waits_for_feeds && acknowledgement.is_due(engine) {
             self.count(began, &started);
-            if !noreply {
+            if noreply {
+                self.finish_noreply(started.as_ref().err().map(|failure| &failure.error));
+            } else {
                 let answer = started.map_err(|failure| failure.error).and_then(|started| {
                     if let Rest::Feed(feed) = started.rest {
                         self.check_cursors()?;
@@ -118,8 +121,7 @@ impl Session {
         }
         let session = Arc::clone(self);
         tokio::spawn(async move {
-            session.finish_start(&open, rows, started, noreply).await;
-            drop(guard);
+            session.finish_start(&open, rows, started, guard).await;
         });
     }
 
@@ -148,20 +150,20 @@ impl Session {
             let cancel = open.cancel.clone();
             let respond = move |answer| first_answer(token, answer, limits, &cancel);
             let started = session.runner.run_long(query, body, &open.cancel, admitted, respond).await;
-            session.finish_start(&open, rows, started, noreply).await;
-            drop(guard);
+            session.finish_start(&open, rows, started, guard).await;
             drop(permit);
         });
     }
 
-    /// Waits until the query's writes are logged, and then sends the response.
+    /// Waits until the query's writes are logged, and then sends the response. Only a query with `noreply` has a `guard`.
     pub(super) async fn finish_start(
         self: &Arc<Self>,
         query: &Arc<OpenQuery>,
         mut rows: RowsGuard,
         started: Result<Started, Failure>,
-        noreply: bool,
+        guard: Option<FenceGuard>,
     ) {
+        let noreply = guard.is_some();
         let mut feed = None;
         let (kind, row_count) = figures(&started);
         let (answer, acknowledgement) = match started {
@@ -190,8 +192,8 @@ impl Session {
         // Keep the lock until the query is registered as a feed, so that requests for its rows
         // wait.
         let rows = feed.is_some().then_some(rows);
-        if noreply {
-            return;
+        if let Some(guard) = guard {
+            return guard.finish(answer.as_ref().err());
         }
         if has_written(acknowledgement) {
             self.flush_feeds().await;
