@@ -17,6 +17,7 @@ mod membership;
 mod network;
 mod restore;
 mod rows;
+mod serializability;
 mod server;
 mod shards;
 mod trace;
@@ -26,6 +27,7 @@ use std::fmt;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 pub use history::{History, Operation, Outcome};
+pub use serializability::{Anomaly, AnomalyKind, Dependency, End, Step, Transaction, TransactionHistory};
 pub use shards::{ShardSummary, run_shards};
 pub use world::Mistake;
 
