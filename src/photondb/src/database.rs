@@ -1,11 +1,13 @@
 //! An open database, as programs use it.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use photondb_base::Clock;
 use photondb_catalog::{Principal, State};
 use photondb_client::Term;
 use photondb_datum::Datum;
+use photondb_exec::TransactionLimits;
 use photondb_reql::EXPLAIN_QUERY_TYPE;
 use photondb_server::access::AccessOptions;
 use photondb_server::database::{
@@ -131,6 +133,13 @@ impl Database {
     /// queries a client or a user may have. By default, there are no limits.
     pub fn set_access(&self, options: AccessOptions) {
         *self.core.sources.process.access.write() = options;
+    }
+
+    /// Sets after how long a transaction of several queries is rolled back: without a query, and since its beginning.
+    /// The defaults are one minute and ten minutes.
+    pub fn set_transaction_limits(&self, idle_timeout: Duration, duration_max: Duration) {
+        *self.core.sources.process.transaction_limits.write() =
+            TransactionLimits { idle_timeout, duration_max };
     }
 
     /// Starts recording changes of users, permissions and tables, and failed logins, in the system

@@ -7,7 +7,7 @@ use std::time::{Instant, SystemTime};
 
 use parking_lot::{Mutex, RwLock};
 use photondb_base::TableId;
-use photondb_exec::MemoryPool;
+use photondb_exec::{MemoryPool, TransactionLimits, TransactionMetrics};
 use photondb_table::Shards;
 
 use crate::SERVER_VERSION;
@@ -31,6 +31,10 @@ pub struct ProcessState {
     pub activity: Activity,
     /// Counters for metrics.
     pub metrics: Metrics,
+    /// Counters of transactions.
+    pub transaction_metrics: Arc<TransactionMetrics>,
+    /// The limits of transactions that begin from now on.
+    pub transaction_limits: Arc<RwLock<TransactionLimits>>,
     /// The last log messages.
     pub logs: Arc<LogBook>,
     /// The changes of users, permissions and tables, and the failed logins.
@@ -84,6 +88,8 @@ impl ProcessState {
             memory: Arc::new(MemoryPool::new(options.query_memory.limits())),
             activity: Activity::default(),
             metrics: Metrics::default(),
+            transaction_metrics: Arc::default(),
+            transaction_limits: Arc::default(),
             logs: Arc::clone(&options.logs),
             audit: Arc::default(),
             facts: ProcessFacts::read(),

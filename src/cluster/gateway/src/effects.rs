@@ -5,6 +5,8 @@ use std::sync::LazyLock;
 use memchr::memmem::Finder;
 use photondb_reql::{Query, decode_query, may_write};
 
+use crate::routing::is_part_of_transaction;
+
 /// What is known about a query that was sent and not answered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Effects {
@@ -14,11 +16,14 @@ pub(crate) enum Effects {
     Some,
     /// It changes nothing but cannot run again, for example because another server has other files.
     Local,
+    /// It belongs to an open transaction, so it has stored nothing. The transaction may or may not include it.
+    InTransaction,
 }
 
 /// Determines the effects of a request that is not about an earlier query.
 pub(crate) fn effects(request: &[u8]) -> Effects {
     match decode_query(request) {
+        Ok(Query::Start(query)) if is_part_of_transaction(&query) => Effects::InTransaction,
         Ok(Query::Start(query)) if may_write(&query) => Effects::Some,
         Ok(Query::Backup(_) | Query::Compact) => Effects::Local,
         // Also malformed queries, for which the next leader sends the same error.
@@ -60,6 +65,7 @@ mod tests {
         for (request, expected) in [
             (plan_of_a_write.as_str(), Effects::None),
             ("[5]", Effects::None),
+            (r#"[1,1,{"read_mode":{"transaction":"a"}}]"#, Effects::InTransaction),
             ("[101]", Effects::Local),
             ("[1,", Effects::None),
         ] {

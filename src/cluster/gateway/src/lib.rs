@@ -34,6 +34,6 @@ mod servers;
 pub use connection::{serve, serve_logged_in};
 pub use effects::can_retry;
 pub use outage::Outage;
-pub use queries::outcome_unknown;
+pub use queries::answer_lost;
 pub use routing::{accepts_old_data, is_feed, is_read_of_tables, needs_no_leader};
 pub use servers::{Link, ServerInfo, Servers};

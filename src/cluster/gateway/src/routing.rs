@@ -3,15 +3,16 @@
 use std::sync::LazyLock;
 
 use memchr::memmem::Finder;
-use photondb_reql::{Ast, Effect, Query, StartQuery, TermId, TermType, decode_query, may_write};
+use photondb_reql::{
+    Ast, Effect, Query, READ_MODE, StartQuery, TermId, TermType, TransactionMode, decode_query, may_write,
+};
 
 /// The term `changes` in the wire form.
 static CHANGES: LazyLock<Finder<'_>> = LazyLock::new(|| Finder::new("152"));
 const SYSTEM_DATABASE: &str = "rethinkdb";
 /// The beginning of most queries in the wire form. The number of the outermost term follows.
 const START: &[u8] = b"[1,[";
-/// The option of tables, and of whole queries, that allows old data.
-const READ_MODE: &str = "read_mode";
+/// The read mode that allows old data.
 const OUTDATED: &str = "outdated";
 
 /// Whether a query is a changefeed, which runs on the server that the client is connected to.
@@ -34,7 +35,10 @@ pub fn is_read_of_tables(request: &[u8]) -> bool {
     let Ok(Query::Start(query)) = decode_query(request) else { return false };
     let ast = &query.ast;
     let returns_rows = !query.explain && query.optarg("explain").is_none() && !query.flag("noreply", false);
-    returns_rows && ast.has(TermType::Table) && all_terms(&query, |node| is_same_everywhere(ast, node))
+    returns_rows
+        && !is_part_of_transaction(&query)
+        && ast.has(TermType::Table)
+        && all_terms(&query, |node| is_same_everywhere(ast, node))
 }
 
 /// Whether a query accepts old data of all its tables.
@@ -46,12 +50,13 @@ pub fn accepts_old_data(request: &[u8]) -> bool {
     }
     let Ok(Query::Start(query)) = decode_query(request) else { return false };
     let ast = &query.ast;
-    all_terms(&query, |node| {
-        let own =
-            ast.optargs(node).iter().find(|(name, _)| name.as_str() == READ_MODE).map(|(_, mode)| *mode);
-        let mode = own.or_else(|| query.optarg(READ_MODE)).and_then(|mode| ast.constant(mode)?.as_str());
-        ast.term_type(node) != TermType::Table || mode == Some(OUTDATED)
-    })
+    query.transaction_mode().is_none()
+        && all_terms(&query, |node| {
+            let own =
+                ast.optargs(node).iter().find(|(name, _)| name.as_str() == READ_MODE).map(|(_, mode)| *mode);
+            let mode = own.or_else(|| query.optarg(READ_MODE)).and_then(|mode| ast.constant(mode)?.as_str());
+            ast.term_type(node) != TermType::Table || mode == Some(OUTDATED)
+        })
 }
 
 /// Whether a server can answer a query by itself while the cluster has lost its majority: it reads no documents of
@@ -80,7 +85,15 @@ pub fn needs_no_leader(request: &[u8]) -> bool {
             }
         }
     };
-    !query.flag("noreply", false) && !is_stored_table(&ast.root()) && all_terms(&query, is_possible)
+    !query.flag("noreply", false)
+        && !is_part_of_transaction(&query)
+        && !is_stored_table(&ast.root())
+        && all_terms(&query, is_possible)
+}
+
+/// Whether a query belongs to an open transaction, which only the leader has.
+pub(crate) fn is_part_of_transaction(query: &StartQuery) -> bool {
+    matches!(query.transaction_mode(), Some(TransactionMode::Part(_)))
 }
 
 /// Whether the outermost term writes. That is the case for most writes, which therefore need not be decoded here.
@@ -178,6 +191,9 @@ mod tests {
             (request_of("[r.tableList(), r.table('t').count()]", "{}"), false),
             (request_of("r.table('t').wait()", "{}"), false),
             (request_of("r.table('t').map(row => r.http('http://localhost:1/'))", "{}"), false),
+            // Only the leader has open transactions.
+            (request_of("r.table('t')", r#"{"read_mode":"serializable"}"#), true),
+            (request_of("r.table('t')", r#"{"read_mode":{"transaction":"a"}}"#), false),
             // System tables.
             (request_of("r.db('rethinkdb').table('jobs')", "{}"), false),
             (request_of("r.table('jobs')", r#"{"db":[14,["rethinkdb"]]}"#), false),
@@ -218,6 +234,7 @@ mod tests {
         for (query, options, expected) in [
             ("r.table('t', {readMode: 'outdated'})", "{}", true),
             ("r.table('t')", OUTDATED, true),
+            ("r.table('t', {readMode: 'outdated'})", r#"{"read_mode":"serializable"}"#, false),
             ("r.table('t', {readMode: 'single'})", OUTDATED, false),
             ("r.table('t', {readMode: 'outdated'}).union(r.table('u'))", "{}", false),
             ("r.table('t').get('outdated')", "{}", false),

@@ -10,8 +10,8 @@ use bytes::Bytes;
 use parking_lot::RwLock;
 use photondb_driver::{DriverHost, HostGuard, Origin};
 use photondb_gateway::{
-    Link, Outage, ServerInfo, Servers, accepts_old_data, can_retry, is_feed, is_read_of_tables,
-    needs_no_leader, outcome_unknown, serve_logged_in,
+    Link, Outage, ServerInfo, Servers, accepts_old_data, answer_lost, can_retry, is_feed, is_read_of_tables,
+    needs_no_leader, serve_logged_in,
 };
 use photondb_mesh::{Attempt, Leader, Mesh};
 use photondb_reql::{ErrorKind, ReqlError};
@@ -139,7 +139,7 @@ impl MemberBackend {
                     }
                 }
                 () = leading.drivers.stopped() => if !can_retry(&wire) {
-                    return Err(outcome_unknown());
+                    return Err(answer_lost(&wire));
                 },
             }
         } else if is_read_of_tables(&wire) && self.runs_reads() {

@@ -188,7 +188,7 @@ impl Driver {
         }
     }
 
-    fn propose(&mut self, term: u64, batches: Vec<([u8; 16], Vec<u8>)>) {
+    fn propose(&mut self, term: u64, batches: Vec<([u8; 16], Bytes)>) {
         let numbers: Vec<[u8; 16]> = batches.iter().map(|(number, _)| *number).collect();
         let refused = match self.node.propose_all(term, batches) {
             Ok(()) => return,

@@ -8,11 +8,11 @@ use std::sync::mpsc;
 use photondb_base::inline_budget;
 use photondb_storage::{
     BATCH_BYTES_MAX, Batch, Engine, Headroom, Health, LogHistory, LogMark, LogPosition, LogRecords,
-    MemoryLoan, ScrubReport, Snapshot, StagedWrite, Statistics, StorageError, WhenReached,
+    MemoryLoan, ReadSet, ScrubReport, Snapshot, StagedWrite, Statistics, StorageError, WhenReached,
 };
 use uuid::Uuid;
 
-use crate::proposals::Done;
+use crate::proposals::{Done, Proposal};
 use crate::replica::Replica;
 
 /// Room for what replicas add to a batch.
@@ -43,10 +43,15 @@ impl ReplicatedEngine {
             Ok(data) => data,
             Err(error) => return done(Err(error)),
         };
+        self.replica.propose(self.term, self.next_number(), data, done);
+    }
+
+    /// A number that identifies a proposal.
+    fn next_number(&self) -> [u8; 16] {
         let mut number = [0; 16];
         number[..8].copy_from_slice(&self.run.to_be_bytes());
         number[8..].copy_from_slice(&self.next.fetch_add(1, Ordering::Relaxed).to_be_bytes());
-        self.replica.propose(self.term, number, data, done);
+        number
     }
 
     /// Encodes a batch, unless it has to be refused.
@@ -74,6 +79,20 @@ impl Engine for ReplicatedEngine {
         let (done, applied) = mpsc::sync_channel(1);
         self.propose(batch, Box::new(move |result| drop(done.send(result))));
         applied.recv().unwrap_or(Err(StorageError::LeadershipLost))
+    }
+
+    fn append_if(&self, batch: Batch, reads: &mut ReadSet) -> Result<Option<LogPosition>, StorageError> {
+        inline_budget::before_waiting()?;
+        // Most of the comparison is done here, where other writers need not wait for it.
+        if !reads.validate(self.inner.snapshot().as_ref())? {
+            return Ok(None);
+        }
+        let proposal = Proposal { term: self.term, number: self.next_number(), batch: self.seal(batch)? };
+        let (done, applied) = mpsc::sync_channel(1);
+        if !self.replica.propose_if(proposal, Box::new(move |result| drop(done.send(result))), reads)? {
+            return Ok(None);
+        }
+        applied.recv().unwrap_or(Err(StorageError::LeadershipLost)).map(Some)
     }
 
     fn append_then(&self, batch: Batch, done: WhenReached) {

@@ -272,14 +272,18 @@ impl Node {
     }
 
     /// Proposes several batches, which share the messages to other servers. If they are refused, none takes effect.
-    pub fn propose_all(&mut self, term: u64, batches: Vec<([u8; 16], Vec<u8>)>) -> Result<(), Refusal> {
+    pub fn propose_all<B: Into<Bytes>>(
+        &mut self,
+        term: u64,
+        batches: Vec<([u8; 16], B)>,
+    ) -> Result<(), Refusal> {
         if self.role != (Role::Leader { term }) || self.raft.raft.term != term {
             return Err(Refusal::NotLeading);
         }
         if self.full_since.is_some() || self.has_abandoned {
             return Err(Refusal::Full);
         }
-        let entry = |(number, data): ([u8; 16], Vec<u8>)| Entry {
+        let entry = |(number, data): ([u8; 16], B)| Entry {
             context: Bytes::copy_from_slice(&number),
             data: data.into(),
             ..Entry::default()

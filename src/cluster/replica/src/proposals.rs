@@ -4,9 +4,11 @@
 //! costs more than its content. None of their writers has received an answer, so they may take effect at the same moment.
 
 use std::collections::HashMap;
+use std::sync::mpsc;
 
-use parking_lot::Mutex;
-use photondb_storage::{LogPosition, StorageError};
+use bytes::Bytes;
+use parking_lot::{Mutex, RwLock};
+use photondb_storage::{Engine, LogPosition, ReadSet, StorageError};
 
 /// Batches are concatenated up to this size in bytes.
 const JOINED_BYTES_MAX: usize = 256 * 1024;
@@ -16,15 +18,28 @@ const JOINED_BYTES_MAX: usize = 256 * 1024;
 pub(crate) type Done = Box<dyn FnOnce(Result<LogPosition, StorageError>) + Send>;
 
 /// An encoded batch that a leader has evaluated in a term, with a number that identifies it.
-pub(crate) struct Proposal {
+pub(crate) struct Proposal<B = Vec<u8>> {
     pub(crate) term: u64,
     pub(crate) number: [u8; 16],
-    pub(crate) batch: Vec<u8>,
+    pub(crate) batch: B,
 }
 
 /// The proposals of a replica.
 #[derive(Default)]
-pub(crate) struct Proposals(Mutex<State>);
+pub(crate) struct Proposals {
+    state: Mutex<State>,
+    /// Held exclusively from the validation of a transaction until its proposal is added. Unlike the state, the thread of
+    /// the node never needs it, so a validation may read the disk.
+    order: RwLock<()>,
+}
+
+/// A proposal that has not been applied yet.
+#[derive(Default)]
+struct Waiting {
+    writers: Vec<Done>,
+    /// Its batch, after the thread of the node has taken it.
+    batch: Bytes,
+}
 
 #[derive(Default)]
 struct State {
@@ -34,8 +49,7 @@ struct State {
     new_writers: usize,
     /// How many writers arrive together, as far as known. The thread of the node is woken when all have arrived.
     expected: usize,
-    /// The writers of the proposals that have not been applied yet.
-    waiting: HashMap<[u8; 16], Vec<Done>>,
+    waiting: HashMap<[u8; 16], Waiting>,
     /// Whether the replica has stopped, so that nothing is applied any more.
     have_ended: bool,
 }
@@ -44,7 +58,54 @@ impl Proposals {
     /// Adds a proposal. Returns whether to wake the thread of the node: this is the first one since they were last taken,
     /// or the last one that is expected. `done` receives the result, or an error if the replica has stopped.
     pub(crate) fn add(&self, proposal: Proposal, done: Done) -> bool {
-        let mut state = self.0.lock();
+        let _shared = self.order.read();
+        self.add_in_order(proposal, done)
+    }
+
+    /// Like [`Proposals::add`], unless an earlier batch changes something in `reads`. Then the result is `None`, as soon
+    /// as that batch has been applied: before, the transaction would only read the same again.
+    pub(crate) fn add_if(
+        &self,
+        proposal: Proposal,
+        done: Done,
+        engine: &dyn Engine,
+        reads: &mut ReadSet,
+    ) -> Result<Option<bool>, StorageError> {
+        let alone = self.order.write();
+        // A batch that is applied meanwhile leaves the list only after snapshots contain it.
+        if let Some(number) = self.find_conflict(reads) {
+            drop(alone);
+            self.wait_for(number);
+            return Ok(None);
+        }
+        Ok(reads.validate(engine.snapshot().as_ref())?.then(|| self.add_in_order(proposal, done)))
+    }
+
+    /// A proposal that has not been applied, and changes something that was read.
+    fn find_conflict(&self, reads: &ReadSet) -> Option<[u8; 16]> {
+        let state = self.state.lock();
+        if let Some(new) = state.new.iter().rfind(|new| reads.is_changed_by(&new.batch)) {
+            return Some(new.number);
+        }
+        let taken: Vec<_> =
+            state.waiting.iter().map(|(number, known)| (*number, known.batch.clone())).collect();
+        drop(state);
+        taken.into_iter().find(|(_, batch)| reads.is_changed_by(batch)).map(|(number, _)| number)
+    }
+
+    /// Waits until a proposal has been applied or abandoned.
+    fn wait_for(&self, number: [u8; 16]) {
+        let (sender, ended) = mpsc::channel::<()>();
+        match self.state.lock().waiting.get_mut(&number) {
+            Some(waiting) => waiting.writers.push(Box::new(move |_| drop(sender))),
+            None => return,
+        }
+        // Nothing is sent: the channel closes.
+        ended.recv().ok();
+    }
+
+    fn add_in_order(&self, proposal: Proposal, done: Done) -> bool {
+        let mut state = self.state.lock();
         if state.have_ended {
             drop(state);
             done(Err(StorageError::LeadershipLost));
@@ -60,59 +121,67 @@ impl Proposals {
             }
             _ => state.new.push_mut(proposal).number,
         };
-        state.waiting.entry(number).or_default().push(done);
+        state.waiting.entry(number).or_default().writers.push(done);
         state.new_writers += 1;
         state.new_writers == 1 || state.new_writers == state.expected
     }
 
     /// Sets how many writers arrive together, in addition to those that have arrived already.
     pub(crate) fn expect(&self, more: usize) {
-        let mut state = self.0.lock();
+        let mut state = self.state.lock();
         state.expected = state.new_writers + more;
     }
 
     /// Whether as many writers have arrived as expected.
     pub(crate) fn are_complete(&self) -> bool {
-        let state = self.0.lock();
+        let state = self.state.lock();
         state.new_writers >= state.expected
     }
 
     /// Takes the new proposals, oldest first. Also returns the number of their writers.
-    pub(crate) fn take(&self) -> (Vec<Proposal>, usize) {
-        let mut state = self.0.lock();
-        let (mut new, writers) = (std::mem::take(&mut state.new), std::mem::take(&mut state.new_writers));
-        drop(state);
-        // The log keeps the batches in memory, and its limit counts their lengths.
-        new.iter_mut().for_each(|proposal| proposal.batch.shrink_to_fit());
-        (new, writers)
+    pub(crate) fn take(&self) -> (Vec<Proposal<Bytes>>, usize) {
+        let mut state = self.state.lock();
+        let (new, writers) = (std::mem::take(&mut state.new), std::mem::take(&mut state.new_writers));
+        let share = |Proposal { term, number, mut batch }: Proposal| {
+            // The log keeps the batches in memory, and its limit counts their lengths.
+            batch.shrink_to_fit();
+            let batch = Bytes::from(batch);
+            if let Some(waiting) = state.waiting.get_mut(&number) {
+                waiting.batch = batch.clone();
+            }
+            Proposal { term, number, batch }
+        };
+        (new.into_iter().map(share).collect(), writers)
     }
 
     /// Sends the result of a proposal to its writers.
     pub(crate) fn finish(&self, number: [u8; 16], result: Result<LogPosition, StorageError>) {
-        let writers = self.0.lock().waiting.remove(&number);
-        for done in writers.into_iter().flatten() {
+        let waiting = self.state.lock().waiting.remove(&number);
+        for done in waiting.into_iter().flat_map(|waiting| waiting.writers) {
             done(result.clone());
         }
     }
 
     /// Sends an error to all writers, whose changes may or may not be committed later.
     pub(crate) fn abandon(&self) {
-        let waiting = std::mem::take(&mut self.0.lock().waiting);
-        for done in waiting.into_values().flatten() {
+        let waiting = std::mem::take(&mut self.state.lock().waiting);
+        for done in waiting.into_values().flat_map(|waiting| waiting.writers) {
             done(Err(StorageError::LeadershipLost));
         }
     }
 
     /// The same for all future writers, because the replica has stopped.
     pub(crate) fn end(&self) {
-        self.0.lock().have_ended = true;
+        self.state.lock().have_ended = true;
         self.abandon();
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use std::sync::mpsc;
+    use std::thread;
+
+    use photondb_storage::{Batch, Fork, MemoryEngine, TreeId};
 
     use super::*;
 
@@ -138,6 +207,40 @@ mod tests {
     }
 
     #[test]
+    fn transactions_conflict_with_batches_that_are_not_applied_yet() {
+        const TREE: TreeId = TreeId(20);
+        let writing = |number, key: &str| {
+            let mut batch = Batch::new();
+            batch.put(TREE, key, "new");
+            Proposal { term: 1, number: [number; 16], batch: batch.seal().expect("small").to_vec() }
+        };
+        for is_taken in [false, true] {
+            let (engine, proposals) = (MemoryEngine::new(), Proposals::default());
+            let commit_after_reading = |key: &str| {
+                let fork = Fork::new(engine.snapshot());
+                fork.snapshot().get(TREE, key.as_bytes()).expect("readable");
+                let added = proposals.add_if(writing(2, "c"), Box::new(drop), &engine, &mut fork.read_set());
+                added.expect("readable").is_some()
+            };
+            proposals.add(writing(1, "a"), Box::new(drop));
+            if is_taken {
+                proposals.take();
+            }
+            let writers = || proposals.state.lock().waiting[&[1; 16]].writers.len();
+            thread::scope(|scope| {
+                let conflicting = scope.spawn(|| commit_after_reading("a"));
+                while writers() == 1 && !conflicting.is_finished() {
+                    thread::yield_now();
+                }
+                assert!(!conflicting.is_finished(), "it waits for the batch");
+                assert!(commit_after_reading("b"), "other transactions go on");
+                proposals.finish([1; 16], Ok(LogPosition(1)));
+                assert!(!conflicting.join().expect("no panic"));
+            });
+        }
+    }
+
+    #[test]
     fn small_batches_of_the_same_term_share_an_entry_and_its_result() {
         let proposals = Proposals::default();
         let added = [(1, 1, 2), (1, 2, 1), (2, 3, 1), (2, 4, JOINED_BYTES_MAX)];
@@ -148,7 +251,8 @@ mod tests {
             result
         });
         let (taken, writers) = proposals.take();
-        let taken: Vec<_> = taken.into_iter().map(|proposal| (proposal.term, proposal.batch)).collect();
+        let taken: Vec<_> =
+            taken.into_iter().map(|proposal| (proposal.term, proposal.batch.to_vec())).collect();
         assert_eq!(
             (taken, writers),
             (vec![(1, vec![1, 1, 2]), (2, vec![3]), (2, vec![4; JOINED_BYTES_MAX])], 4)

@@ -8,7 +8,7 @@ use std::thread::JoinHandle;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use photondb_base::{Clock, Random, SystemClock, SystemRandom};
-use photondb_storage::{Engine, Snapshot, StorageError, WhenReached};
+use photondb_storage::{Engine, ReadSet, Snapshot, StorageError, WhenReached};
 
 use crate::apply::{self, Applied};
 use crate::driver::RepairRequest;
@@ -205,6 +205,20 @@ impl Replica {
         if self.shared.proposals.add(Proposal { term, number, batch }, done) {
             self.send(Input::Proposed);
         }
+    }
+
+    /// Like [`Replica::propose`], unless an earlier batch changes something in `reads`. Returns whether it was proposed.
+    pub(crate) fn propose_if(
+        &self,
+        proposal: Proposal,
+        done: Done,
+        reads: &mut ReadSet,
+    ) -> Result<bool, StorageError> {
+        let added = self.shared.proposals.add_if(proposal, done, self.engine.as_ref(), reads)?;
+        if added == Some(true) {
+            self.send(Input::Proposed);
+        }
+        Ok(added.is_some())
     }
 
     /// Whether this server certainly leads in a term, so that no other one has accepted writes.

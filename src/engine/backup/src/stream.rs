@@ -34,7 +34,7 @@ pub struct BackupStream {
 }
 
 enum Source {
-    Trees { snapshot: Arc<dyn Snapshot>, left: VecDeque<TreeId>, entries: Option<Entries>, stubs: Stubs },
+    Trees { snapshot: Arc<dyn Snapshot>, left: VecDeque<TreeId>, entries: Option<Box<Entries>>, stubs: Stubs },
     Log { history: LogHistory, end: LogPosition },
 }
 
@@ -169,7 +169,8 @@ impl BackupStream {
                     self.totals.trees += 1;
                     let cursor = snapshot.range(tree, KeyRange::all(), Direction::Forward);
                     let fetches = *stubs == Stubs::Fetched && has_stubs(snapshot.as_ref(), tree)?;
-                    *entries = Some(Entries { tree, cursor, fetcher: fetches.then(Fetcher::default) });
+                    *entries =
+                        Some(Box::new(Entries { tree, cursor, fetcher: fetches.then(Fetcher::default) }));
                     return Ok(true);
                 };
                 match current.next(snapshot.as_ref())? {

@@ -27,6 +27,15 @@ pub struct Cursor {
     passed: Option<Bytes>,
     /// The value of the current entry, if [`Cursor::advance`] had to fetch it.
     fetched: Option<Bytes>,
+    /// Only the cursors of forks have it.
+    recording: Option<Box<Recording>>,
+}
+
+/// What a cursor needs to record its reads.
+struct Recording {
+    tree: TreeId,
+    /// The number of the range that is being read.
+    walk: Option<u64>,
 }
 
 enum Source {
@@ -67,6 +76,10 @@ impl Cursor {
     }
 
     fn from_source(view: Arc<View>, source: Source, range: KeyRange, direction: Direction) -> Self {
+        let recording = match (&view.reads, &source) {
+            (Some(_), Source::Tree(tree)) => Some(Box::new(Recording { tree: *tree, walk: None })),
+            _ => None,
+        };
         Self {
             view,
             source,
@@ -77,6 +90,7 @@ impl Cursor {
             state: Progress::Start,
             passed: None,
             fetched: None,
+            recording,
         }
     }
 
@@ -158,11 +172,28 @@ impl Cursor {
     /// Continues with another range of the same tree. If it is near the current position, it is
     /// found without descending from the root.
     pub fn restart(&mut self, range: KeyRange) {
+        if self.recording.is_some() {
+            self.end_walk();
+        }
         self.range = range;
         self.leaf = None;
         self.state = Progress::Start;
         self.passed = None;
         self.fetched = None;
+    }
+
+    /// Records the part of the range that has been passed, so that changes after it cause no conflict.
+    #[cold]
+    fn end_walk(&mut self) {
+        let walk = self.recording.as_mut().and_then(|recording| recording.walk.take());
+        let (Some(walk), Some(reads)) = (walk, &self.view.reads) else { return };
+        let mut passed = self.range.clone();
+        match (self.last_key(), self.direction) {
+            (None, _) => {}
+            (Some(last), Direction::Forward) => passed.end = Bound::Included(last),
+            (Some(last), Direction::Backward) => passed.start = Bound::Included(last),
+        }
+        reads.end_walk(walk, &passed);
     }
 
     pub(crate) fn next_value(&mut self) -> Result<Option<(Bytes, Value)>, StorageError> {
@@ -216,6 +247,11 @@ impl Cursor {
             self.source = Source::Root(self.view.root(*tree)?);
         }
         let Source::Root(root) = &self.source else { return Ok(()) };
+        if let (Some(Recording { tree, walk }), Some(reads)) =
+            (self.recording.as_deref_mut(), &self.view.reads)
+        {
+            walk.get_or_insert_with(|| reads.begin_walk(*tree, &self.range));
+        }
         let bound = match self.direction {
             Direction::Forward => &self.range.start,
             Direction::Backward => &self.range.end,
@@ -288,6 +324,15 @@ impl Cursor {
         self.state = Progress::Walking;
         self.fetched = None;
         self.leaf = Some(Leaf { keys: None, read: 0, low, high, is_last, can_borrow_all_values });
+    }
+}
+
+impl Drop for Cursor {
+    #[inline]
+    fn drop(&mut self) {
+        if self.recording.is_some() {
+            self.end_walk();
+        }
     }
 }
 

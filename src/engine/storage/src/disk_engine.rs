@@ -16,6 +16,7 @@ use crate::log_history::{LogHistory, LogMark};
 use crate::memory_loan::MemoryLoan;
 use crate::open;
 use crate::open_options::OpenOptions;
+use crate::read_set::ReadSet;
 use crate::reserve::Headroom;
 use crate::scrub;
 use crate::shared::Shared;
@@ -78,6 +79,14 @@ impl Drop for DiskEngine {
 impl Engine for DiskEngine {
     fn append(&self, batch: Batch) -> Result<LogPosition, StorageError> {
         self.shared.append(batch)
+    }
+
+    fn append_if(&self, batch: Batch, reads: &mut ReadSet) -> Result<Option<LogPosition>, StorageError> {
+        // Most of the comparison is done here, where other writers need not wait for it.
+        if !reads.validate(self.shared.snapshot().as_ref())? {
+            return Ok(None);
+        }
+        self.shared.append_if(batch, Some(reads))
     }
 
     fn commit(&self, batch: Batch) -> Result<LogPosition, StorageError> {

@@ -14,6 +14,7 @@ use crate::log_history::{LogHistory, LogMark};
 use crate::lookup::Lookup;
 use crate::memory_loan::MemoryLoan;
 use crate::range::{Direction, KeyRange};
+use crate::read_set::ReadSet;
 use crate::reserve::Headroom;
 use crate::stub::Stubbed;
 
@@ -82,6 +83,16 @@ pub trait Engine: Send + Sync {
     /// [`Engine::append`], which calls `done` with the result. An engine that waits for other servers returns before.
     fn append_then(&self, batch: Batch, done: WhenReached) {
         done(self.append(batch).map(drop));
+    }
+
+    /// [`Engine::append`], unless an earlier batch has changed something in `reads`: then nothing is appended, and the
+    /// result is `None`. Only the engine that decides the order of batches can do this.
+    fn append_if(&self, _batch: Batch, _reads: &mut ReadSet) -> Result<Option<LogPosition>, StorageError> {
+        Err(StorageError::io(
+            "this engine",
+            "commit a transaction to",
+            std::io::ErrorKind::Unsupported.into(),
+        ))
     }
 
     /// [`Engine::append`] followed by [`Engine::wait_written`]: when this returns, the record

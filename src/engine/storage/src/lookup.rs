@@ -27,8 +27,15 @@ impl Lookup {
         Self { view, tree, root: None, path: Path::default(), index: 0 }
     }
 
+    pub(crate) fn into_view(self) -> Arc<View> {
+        self.view
+    }
+
     /// The value of a key.
     pub fn get(&mut self, key: &[u8]) -> Result<Option<Bytes>, StorageError> {
+        if let Some(reads) = &self.view.reads {
+            reads.add_key(self.tree, key);
+        }
         let root = match &self.root {
             Some(root) => root,
             None => self.root.insert(self.view.root(self.tree)?),

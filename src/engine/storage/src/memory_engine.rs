@@ -12,6 +12,7 @@ use crate::engine::{Engine, LogRecords, ScrubReport, Snapshot, Statistics, WhenR
 use crate::error::StorageError;
 use crate::health::Health;
 use crate::node::Root;
+use crate::read_set::ReadSet;
 use crate::state::State;
 use crate::view::TreeSnapshot;
 
@@ -43,25 +44,39 @@ impl MemoryEngine {
     }
 }
 
-impl Engine for MemoryEngine {
-    fn append(&self, batch: Batch) -> Result<LogPosition, StorageError> {
-        let is_empty = batch.is_empty();
-        let record = batch.seal()?;
-        inline_budget::before_change()?;
-        let mut inner = self.inner.lock();
-        if is_empty {
-            return Ok(inner.state.position);
+impl Inner {
+    fn append(&mut self, record: Bytes) -> Result<LogPosition, StorageError> {
+        if record.is_empty() {
+            return Ok(self.state.position);
         }
-        let position = LogPosition(inner.state.position.0 + 1);
-        inner.state.apply(position, &record)?;
-        inner.log_bytes += record.len();
-        inner.log.push_back((position, record));
-        while inner.log_bytes > LOG_BYTES_MAX
-            && let Some((_, old)) = inner.log.pop_front()
+        let position = LogPosition(self.state.position.0 + 1);
+        self.state.apply(position, &record)?;
+        self.log_bytes += record.len();
+        self.log.push_back((position, record));
+        while self.log_bytes > LOG_BYTES_MAX
+            && let Some((_, old)) = self.log.pop_front()
         {
-            inner.log_bytes -= old.len();
+            self.log_bytes -= old.len();
         }
         Ok(position)
+    }
+}
+
+impl Engine for MemoryEngine {
+    fn append(&self, batch: Batch) -> Result<LogPosition, StorageError> {
+        let record = batch.seal()?;
+        inline_budget::before_change()?;
+        self.inner.lock().append(record)
+    }
+
+    fn append_if(&self, batch: Batch, reads: &mut ReadSet) -> Result<Option<LogPosition>, StorageError> {
+        let record = batch.seal()?;
+        let mut inner = self.inner.lock();
+        if !reads.validate(&TreeSnapshot(Arc::new(inner.state.view())))? {
+            return Ok(None);
+        }
+        inline_budget::before_change()?;
+        inner.append(record).map(Some)
     }
 
     fn commit(&self, batch: Batch) -> Result<LogPosition, StorageError> {

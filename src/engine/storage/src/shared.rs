@@ -21,6 +21,7 @@ use crate::held::HeldNodes;
 use crate::log::{Log, Poison};
 use crate::memory_loan::MemoryLoan;
 use crate::open_options::OpenOptions;
+use crate::read_set::ReadSet;
 use crate::reserve::{Demand, Reserve, ReservePolicy};
 use crate::state::State;
 use crate::state_cell::StateCell;
@@ -71,6 +72,8 @@ enum Attempt {
     NoMemory,
     /// Space on the disk has to be freed first.
     NoSpace,
+    /// Something that its transaction has read has changed.
+    Conflict,
 }
 
 #[derive(Default)]
@@ -142,7 +145,18 @@ impl Shared {
         Arc::clone(&self.snapshot().0)
     }
 
+    #[inline]
     pub(crate) fn append(&self, batch: Batch) -> Result<LogPosition, StorageError> {
+        // Without reads, there is no conflict.
+        self.append_if(batch, None).map(Option::unwrap_or_default)
+    }
+
+    /// Appends a batch. Returns `None` instead if something in `reads` has changed.
+    pub(crate) fn append_if(
+        &self,
+        batch: Batch,
+        mut reads: Option<&mut ReadSet>,
+    ) -> Result<Option<LogPosition>, StorageError> {
         let is_empty = batch.is_empty();
         let is_synced_early =
             self.options.background && batch.is_awaited() && batch.len() >= EARLY_SYNC_OPERATIONS_MIN;
@@ -150,15 +164,16 @@ impl Shared {
         let record = batch.seal()?;
         self.poison.check()?;
         if is_empty {
-            return Ok(self.applied());
+            return Ok(Some(self.applied()));
         }
         let mut is_relieved = false;
         let position = loop {
             self.make_room()?;
             self.warm(&record)?;
             let admit = || self.reserve.admit(self, demand, is_relieved);
-            match self.log_and_apply(&record, is_synced_early, admit)? {
+            match self.log_and_apply(&record, is_synced_early, reads.as_deref_mut(), admit)? {
                 Attempt::Applied(position) => break position,
+                Attempt::Conflict => return Ok(None),
                 Attempt::NoMemory => {}
                 Attempt::NoSpace => {
                     // A replica must keep up with its cluster, so it compacts only in the background.
@@ -172,7 +187,7 @@ impl Shared {
             self.control.request_spare();
         }
         self.checkpoint_if_due();
-        Ok(position)
+        Ok(Some(position))
     }
 
     /// Loads the pages that the batch will change, without holding a lock. An unreadable page thus
@@ -199,11 +214,17 @@ impl Shared {
         &self,
         record: &Bytes,
         is_synced_early: bool,
+        reads: Option<&mut ReadSet>,
         admit: impl FnOnce() -> Result<bool, StorageError>,
     ) -> Result<Attempt, StorageError> {
         let _turn = self.appending.lock();
         if !self.has_room() {
             return Ok(Attempt::NoMemory);
+        }
+        if let Some(reads) = reads
+            && !reads.validate(self.state.snapshot().as_ref())?
+        {
+            return Ok(Attempt::Conflict);
         }
         if !admit().inspect_err(|error| self.failures.append.note(&Err::<(), _>(error.clone())))? {
             return Ok(Attempt::NoSpace);

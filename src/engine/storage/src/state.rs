@@ -63,6 +63,24 @@ impl State {
         }
     }
 
+    /// A private copy of the trees of a view. No checkpoint has its epoch, so it copies every node of the view that it
+    /// changes. The slots that it frees still belong to the engine, and are not passed on.
+    pub(crate) fn fork(view: &View) -> Self {
+        Self {
+            catalog: view.catalog.clone(),
+            position: view.position,
+            store: view.store.clone(),
+            epoch: u64::MAX,
+            guard: view._guard.clone(),
+            sweep: view._sweep.clone(),
+            freed: Vec::new(),
+            dirty_bytes: 0,
+            dropped_next: 0,
+            has_dropped: false,
+            broken: view.broken.clone(),
+        }
+    }
+
     pub(crate) fn view(&self) -> View {
         View {
             catalog: self.catalog.clone(),
@@ -72,6 +90,7 @@ impl State {
             _guard: self.guard.clone(),
             _sweep: self.sweep.clone(),
             roots: Default::default(),
+            reads: None,
         }
     }
 

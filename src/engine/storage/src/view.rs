@@ -17,6 +17,7 @@ use crate::node::{Body, NodeRef, Root, Value, child_index};
 use crate::page::Page;
 use crate::pointer::Pointer;
 use crate::range::{Direction, KeyRange};
+use crate::read_set::ReadLog;
 use crate::store::{DATA, Store};
 
 /// Shared by the snapshots of an epoch. Slots freed in that epoch or later are not reused while it
@@ -38,6 +39,8 @@ pub(crate) struct View {
     pub _sweep: Arc<SweepGuard>,
     /// Cached roots. Each place belongs to some trees and keeps the first one that is requested.
     pub roots: [OnceLock<(TreeId, Root)>; ROOTS],
+    /// Where lookups and cursors record what they read, if this is the view of a fork.
+    pub reads: Option<Arc<ReadLog>>,
 }
 
 /// Number of tree roots that a view can cache.
@@ -61,6 +64,11 @@ pub(crate) fn tree_of_key(key: &[u8]) -> Option<TreeId> {
 }
 
 impl View {
+    /// The view that a snapshot reads. Other crates can wrap a snapshot, but its lookups still come from here.
+    pub(crate) fn behind(snapshot: &dyn Snapshot) -> Arc<Self> {
+        snapshot.lookup(TreeId(0)).into_view()
+    }
+
     fn store(&self, pointer: &Pointer) -> Result<&Store, StorageError> {
         store_of(self.store.as_deref(), pointer)
     }

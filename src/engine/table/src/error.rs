@@ -51,6 +51,9 @@ pub enum TableError {
     /// The query was cancelled during a long search.
     #[error("the search was cancelled")]
     Cancelled,
+    /// Something that a transaction depends on has changed since it began. It has written nothing.
+    #[error("something that the transaction has read has changed")]
+    Conflict,
     /// A snapshot that was made by other shards.
     #[error("the snapshot does not belong to these shards")]
     ForeignSnapshot,
@@ -88,6 +91,7 @@ impl TableError {
     pub fn is_unavailable(&self) -> bool {
         match self {
             Self::NoTable(_) | Self::NoIndex(_) | Self::IndexNotReady(_) | Self::IndexBroken { .. } => true,
+            Self::Conflict => true,
             Self::Storage(error) => error.is_full() || self.is_shard_lost(),
             Self::Remote(error) => error.kind == RemoteErrorKind::Unavailable,
             Self::IndexQuery(_)

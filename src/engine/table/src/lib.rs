@@ -15,6 +15,7 @@
 //! * The tree of a unique index never contains the same value for two documents, not even while it
 //!   is built.
 //! * Subscribers of a table receive each change once, in log order.
+//! * A [`Transaction`] is committed as one batch, and only if nothing that it has read has changed.
 //! * A function runs once per document and write. The log contains its effects.
 //!
 //! Does not know about: how a function is evaluated (the [`Evaluator`] is injected), names of
@@ -50,8 +51,8 @@ pub use index_method::{
 };
 pub use layout::{ExpiryLayout, IndexLayout, TableLayout, TableLayouts};
 pub use local::{
-    IndexChange, IndexUpkeep, LocalShards, LocalShardsOptions, TableProblem, TableReport, answer_scan,
-    check_replacement, check_table, duplicate_key, primary_key_of,
+    IndexChange, IndexUpkeep, LocalShards, LocalShardsOptions, Savepoint, TableProblem, TableReport,
+    Transaction, answer_scan, check_replacement, check_table, duplicate_key, primary_key_of,
 };
 pub use photondb_storage::{Acknowledgement, Direction, Durability, KeyRange, MemoryLoan};
 pub use read::{

@@ -4,6 +4,8 @@
 pub const WRITE_CHUNK_ROWS_MAX: usize = 512;
 /// Size of documents in bytes after which a write begins another storage batch.
 pub const WRITE_CHUNK_BYTES_MAX: usize = 4 * 1024 * 1024;
+/// Maximum size of the documents and index entries that a transaction writes, in bytes.
+pub const TRANSACTION_BYTES_MAX: usize = 128 * 1024 * 1024;
 /// How long a stream keeps its snapshot before it continues with a newer one.
 pub const CURSOR_SNAPSHOT_MS_MAX: u64 = 60_000;
 /// Interval at which the snapshots of idle streams are checked.

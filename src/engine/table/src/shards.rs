@@ -11,6 +11,7 @@ use crate::error::{RowError, TableError};
 use crate::function::Flow;
 use crate::index_method::IndexMethod;
 use crate::layout::{TableLayout, TableLayouts};
+use crate::local::Transaction;
 use crate::read::{KeysOp, NarrowOp, Narrowed, ReadMode, ReadOp, ReadSnapshot, ShardStream};
 use crate::write::{WriteOp, WriteSummary};
 
@@ -53,6 +54,16 @@ pub trait Shards: Send + Sync {
     /// Number of rows of a read. Ignores its program. Reads no documents if the counts in the trees
     /// are sufficient.
     fn count(&self, op: &ReadOp) -> Result<u64, TableError>;
+
+    /// Like [`Shards::count`], for a planner. The result of a query must not depend on it.
+    fn estimate(&self, op: &ReadOp) -> Result<u64, TableError> {
+        self.count(op)
+    }
+
+    /// Begins a transaction on the newest state. `None` if these shards have none.
+    fn begin(self: Arc<Self>) -> Option<Transaction> {
+        None
+    }
 
     /// Executes a write. Does not wait for the log: see [`WriteSummary::acknowledgement`].
     fn write(&self, op: WriteOp) -> Result<WriteSummary, TableError>;

@@ -269,6 +269,14 @@ pub struct ServeArguments {
     #[arg(long, value_name = "SIZE", default_value = "auto", env = "PHOTONDB_TOTAL_QUERY_MEMORY_MAX")]
     pub total_query_memory_max: MemorySize,
 
+    /// Seconds without a query after which a transaction is rolled back
+    #[arg(long, value_name = "SECONDS", default_value_t = 60, env = "PHOTONDB_TRANSACTION_IDLE_TIMEOUT", value_parser = clap::value_parser!(u32).range(1..))]
+    pub transaction_idle_timeout: u32,
+
+    /// Seconds after which a transaction that has not been committed is rolled back
+    #[arg(long, value_name = "SECONDS", default_value_t = 600, env = "PHOTONDB_TRANSACTION_DURATION_MAX", value_parser = clap::value_parser!(u32).range(1..))]
+    pub transaction_duration_max: u32,
+
     /// Size of the log that is kept for incremental backups, once a backup was taken: megabytes, or
     /// a size such as 2GB
     #[arg(long, value_name = "SIZE", default_value = "256", env = "PHOTONDB_LOG_KEEP")]

@@ -21,6 +21,7 @@ use crate::kept::KeptValues;
 use crate::memory::{MemoryBudget, MemoryUse};
 use crate::profile::{Profiler, on_row};
 use crate::shared_plans::SharedPlan;
+use crate::transaction::QueryTransaction;
 
 pub(crate) use query_context::QueryContext;
 pub(crate) use query_services::QueryServices;
@@ -255,6 +256,14 @@ impl Environment {
             Surroundings::Elsewhere { .. } => {
                 Err(EvalError::logic("This part of a query can only use its rows."))
             }
+        }
+    }
+
+    /// The transaction of the query, if it has one.
+    pub(crate) fn transaction(&self) -> Option<&QueryTransaction> {
+        match &self.surroundings {
+            Surroundings::Query(query) => query.services.transaction.as_deref(),
+            Surroundings::Table(_) | Surroundings::Elsewhere { .. } => None,
         }
     }
 

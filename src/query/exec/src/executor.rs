@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use photondb_catalog::StateObserver;
+use photondb_base::Cancel;
+use photondb_catalog::{Principal, StateObserver};
 use photondb_datum::{Datum, Text};
 use photondb_plan::read::{Narrowing, Parallelism};
 use photondb_plan::{Operation, Plan, lower, lower_expression};
@@ -17,10 +18,11 @@ use crate::evaluate;
 use crate::explain::explain_query;
 use crate::feeds;
 use crate::frame::Frame;
-use crate::memory::{ParseBudget, Purpose, QUERY_MEMORY_BYTES_MIN};
+use crate::memory::{MemoryUse, ParseBudget, Purpose, QUERY_MEMORY_BYTES_MIN};
 use crate::request::{Answer, Failure, Outcome, Request, ResultStream, Services, has_written};
 use crate::sequence::{RowStream, Sequence, Terminal, TerminalAnswer};
 use crate::shared_plans::SharedPlans;
+use crate::transaction::{self, Transactions};
 use crate::value::{self, Kind, Value};
 
 /// Global options that affect the whole evaluation, in the order in which they are evaluated.
@@ -68,10 +70,17 @@ impl Executor {
         self
     }
 
+    /// Sets where open transactions are kept, so that others can list them.
+    #[must_use]
+    pub fn with_transactions(mut self, transactions: Arc<Transactions>) -> Self {
+        Arc::make_mut(&mut self.services).transactions = transactions;
+        self
+    }
+
     /// Whether a query is probably short, so that it is worthwhile to begin it on the connection's
     /// thread, within the limits of [`photondb_base::inline_budget`].
     pub fn is_cheap(&self, query: &StartQuery) -> bool {
-        is_cheap(&query.ast)
+        is_cheap(&query.ast) && query.transaction_mode().is_none()
     }
 
     /// The budget for reading one query.
@@ -81,6 +90,9 @@ impl Executor {
 
     /// Starts a query.
     pub fn run(&self, request: Request) -> std::result::Result<Answer, Failure> {
+        if let Some(mode) = request.query.transaction_mode() {
+            return transaction::run(&self.services, &self.options, request, mode);
+        }
         let StartQuery { mut ast, optargs, explain: plan_only } = *request.query;
         let Request { principal, cancel, memory, .. } = request;
         if ast.has(TermType::Changes) {
@@ -98,43 +110,8 @@ impl Executor {
             }
             ast.shrink_to_fit();
         }
-        let ast = Arc::new(ast);
-        let mut options = Arc::clone(&self.options);
-        let mut writes_of_options = Acknowledgement::default();
-        if !optargs.is_empty() {
-            let (tree, principal, cancel) = (Arc::clone(&ast), principal.clone(), cancel.clone());
-            let env = Environment::new(
-                self.services(),
-                tree,
-                Arc::default(),
-                principal,
-                cancel,
-                Arc::clone(&memory),
-            );
-            let env = Arc::new(env);
-            options = self.options(&env, &optargs).map_err(|error| failure(error, &env))?;
-            writes_of_options = env.acknowledgement();
-        }
-        let env =
-            Arc::new(Environment::new(self.services(), Arc::clone(&ast), options, principal, cancel, memory));
-        env.acknowledge_after(writes_of_options);
-        let fail = |error: ReqlError| Failure::new(error, env.acknowledgement());
-        ast.check_array_sizes(env.options.array_size_max).map_err(fail)?;
-        if ast.len() > NODES_UNCOUNTED {
-            env.memory
-                .take(Purpose::Terms, ast.len() * Ast::NODE_BYTES)
-                .map_err(|error| failure(error, &env))?;
-        }
-        let plan = lower(Arc::clone(&ast)).map_err(fail)?;
-        if plan_only || env.options.explain {
-            let plan = explain_query(&env, &plan).map_err(|error| failure(error, &env))?;
-            return Ok(Answer {
-                outcome: Outcome::Atom(plan),
-                acknowledgement: Acknowledgement::default(),
-                profile: None,
-            });
-        }
-        answer(&env, &plan)
+        let tree = QueryTree { ast: Arc::new(ast), optargs: &optargs, plan_only };
+        run_tree(self.services(), &self.options, tree, principal, cancel, memory)
     }
 
     pub(crate) fn services(&self) -> Arc<QueryServices> {
@@ -145,59 +122,115 @@ impl Executor {
     pub(crate) fn default_options(&self) -> &Arc<EvaluationOptions> {
         &self.options
     }
+}
 
-    /// Evaluates the global options, which can be any expressions.
-    fn options(&self, env: &Arc<Environment>, optargs: &[(Text, TermId)]) -> Result<Arc<EvaluationOptions>> {
-        let mut options = EvaluationOptions::clone(&self.options);
-        let mut globals = Vec::new();
-        let mut consulted = Vec::new();
-        for (name, id) in optargs {
-            let expression = lower_expression(&env.ast, *id)?;
-            if is_consulted(name) {
-                consulted.push((name.as_str(), *id, expression));
-            } else if !FOR_THE_SESSION.contains(&name.as_str()) {
-                globals.push((name.clone(), expression));
-            }
-        }
-        if let Some((_, expression)) = globals.iter().find(|(name, _)| name.as_str() == QUEUE_SIZE) {
-            limit("changefeed queue size", evaluate::value(env, expression, Frame::EMPTY)?)?;
-        }
-        consulted.sort_by_key(|(name, ..)| CONSULTED.iter().position(|other| other == name));
-        for (name, id, expression) in consulted {
-            if name == "profile" {
-                // Values other than a literal boolean are ignored.
-                options.profile = matches!(env.ast.constant(id), Some(Datum::Bool(true)));
-                continue;
-            }
-            let value = evaluate::value(env, &expression, Frame::EMPTY)?;
-            self.set_option(&mut options, name, value).map_err(|error| error.at(id))?;
-        }
-        options.globals = globals.into();
-        Ok(Arc::new(options))
+/// A query without the rest of its request.
+pub(crate) struct QueryTree<'a> {
+    pub(crate) ast: Arc<Ast>,
+    pub(crate) optargs: &'a [(Text, TermId)],
+    /// Whether the plan is requested instead of the result.
+    pub(crate) plan_only: bool,
+}
+
+/// Evaluates the options of a query, plans it, and starts it.
+pub(crate) fn run_tree(
+    services: Arc<QueryServices>,
+    defaults: &Arc<EvaluationOptions>,
+    QueryTree { ast, optargs, plan_only }: QueryTree<'_>,
+    principal: Principal,
+    cancel: Cancel,
+    memory: Arc<MemoryUse>,
+) -> std::result::Result<Answer, Failure> {
+    let mut options = Arc::clone(defaults);
+    let mut writes_of_options = Acknowledgement::default();
+    if !optargs.is_empty() {
+        let (services, tree) = (Arc::clone(&services), Arc::clone(&ast));
+        let (principal, cancel) = (principal.clone(), cancel.clone());
+        let env = Arc::new(Environment::new(
+            services,
+            tree,
+            Arc::default(),
+            principal,
+            cancel,
+            Arc::clone(&memory),
+        ));
+        options = evaluate_options(&env, defaults, optargs).map_err(|error| failure(error, &env))?;
+        writes_of_options = env.acknowledgement();
     }
+    let env = Arc::new(Environment::new(services, Arc::clone(&ast), options, principal, cancel, memory));
+    env.acknowledge_after(writes_of_options);
+    let fail = |error: ReqlError| Failure::new(error, env.acknowledgement());
+    ast.check_array_sizes(env.options.array_size_max).map_err(fail)?;
+    if ast.len() > NODES_UNCOUNTED {
+        env.memory.take(Purpose::Terms, ast.len() * Ast::NODE_BYTES).map_err(|error| failure(error, &env))?;
+    }
+    let plan = lower(Arc::clone(&ast)).map_err(fail)?;
+    if plan_only || env.options.explain {
+        let plan = explain_query(&env, &plan).map_err(|error| failure(error, &env))?;
+        return Ok(Answer {
+            outcome: Outcome::Atom(plan),
+            acknowledgement: Acknowledgement::default(),
+            profile: None,
+        });
+    }
+    answer(&env, &plan)
+}
 
-    fn set_option(&self, options: &mut EvaluationOptions, name: &str, value: Value) -> Result<()> {
-        match name {
-            "array_limit" => {
-                options.array_size_max = limit("array size limit", value)?;
-                options.has_array_limit = true;
-            }
-            "memory_limit" => {
-                let limit = value.into_integer()?;
-                let allowed = QUERY_MEMORY_BYTES_MIN..=self.services.memory.limits().query_bytes_max;
-                let bytes = usize::try_from(limit).ok().filter(|bytes| allowed.contains(bytes));
-                options.memory_bytes_max = Some(bytes.ok_or_else(|| {
-                    let (least, most) = (allowed.start(), allowed.end());
-                    EvalError::logic(format!(
-                        "Illegal memory limit `{limit}`.  (Must be a number of bytes from {least} to {most}, the \
+/// Evaluates the global options, which can be any expressions.
+fn evaluate_options(
+    env: &Arc<Environment>,
+    defaults: &EvaluationOptions,
+    optargs: &[(Text, TermId)],
+) -> Result<Arc<EvaluationOptions>> {
+    let mut options = defaults.clone();
+    let mut globals = Vec::new();
+    let mut consulted = Vec::new();
+    for (name, id) in optargs {
+        let expression = lower_expression(&env.ast, *id)?;
+        if is_consulted(name) {
+            consulted.push((name.as_str(), *id, expression));
+        } else if !FOR_THE_SESSION.contains(&name.as_str()) {
+            globals.push((name.clone(), expression));
+        }
+    }
+    if let Some((_, expression)) = globals.iter().find(|(name, _)| name.as_str() == QUEUE_SIZE) {
+        limit("changefeed queue size", evaluate::value(env, expression, Frame::EMPTY)?)?;
+    }
+    consulted.sort_by_key(|(name, ..)| CONSULTED.iter().position(|other| other == name));
+    for (name, id, expression) in consulted {
+        if name == "profile" {
+            // Values other than a literal boolean are ignored.
+            options.profile = matches!(env.ast.constant(id), Some(Datum::Bool(true)));
+            continue;
+        }
+        let value = evaluate::value(env, &expression, Frame::EMPTY)?;
+        set_option(env, &mut options, name, value).map_err(|error| error.at(id))?;
+    }
+    options.globals = globals.into();
+    Ok(Arc::new(options))
+}
+
+fn set_option(env: &Environment, options: &mut EvaluationOptions, name: &str, value: Value) -> Result<()> {
+    match name {
+        "array_limit" => {
+            options.array_size_max = limit("array size limit", value)?;
+            options.has_array_limit = true;
+        }
+        "memory_limit" => {
+            let limit = value.into_integer()?;
+            let allowed = QUERY_MEMORY_BYTES_MIN..=env.query()?.services.memory.limits().query_bytes_max;
+            let bytes = usize::try_from(limit).ok().filter(|bytes| allowed.contains(bytes));
+            options.memory_bytes_max = Some(bytes.ok_or_else(|| {
+                let (least, most) = (allowed.start(), allowed.end());
+                EvalError::logic(format!(
+                    "Illegal memory limit `{limit}`.  (Must be a number of bytes from {least} to {most}, the \
                          most that this server allows.)"
-                    ))
-                })?);
-            }
-            _ => options.explain = value.into_bool()?,
+                ))
+            })?);
         }
-        Ok(())
+        _ => options.explain = value.into_bool()?,
     }
+    Ok(())
 }
 
 /// Whether a global option affects the whole evaluation.

@@ -38,6 +38,7 @@ mod sort;
 mod stored_function;
 mod tables;
 mod terms;
+mod transaction;
 mod value;
 
 pub use environment::TERMINATED_MESSAGE;
@@ -56,3 +57,4 @@ pub use request::{
 };
 pub use sort::{NoSpill, SpillFile, SpillSpace};
 pub use stored_function::StoredFunctions;
+pub use transaction::{TransactionLimits, TransactionMetrics, TransactionStatus, Transactions};

@@ -23,12 +23,17 @@ pub struct PreparedQuery {
 impl PreparedQuery {
     /// Plans a query with placeholders for some nodes. Also returns the values of these nodes.
     /// Returns `None` if the query has to be planned for each run: changefeeds, which keep their
-    /// values, queries with options that affect the evaluation, queries that return the text of a
+    /// values, transactions, queries with options that affect the evaluation, queries that return the text of a
     /// function, and invalid queries.
     pub fn new(query: &StartQuery, placeholders: &[TermId]) -> Option<(Self, Bindings)> {
         let StartQuery { ast, optargs, explain } = query;
         let is_consulted = optargs.iter().any(|(name, _)| executor::is_consulted(name));
-        if *explain || is_consulted || ast.has(TermType::Changes) || ast.has(TermType::Info) {
+        if *explain
+            || is_consulted
+            || query.transaction_mode().is_some()
+            || ast.has(TermType::Changes)
+            || ast.has(TermType::Info)
+        {
             return None;
         }
         ast.check_array_sizes(EvaluationOptions::default().array_size_max).ok()?;

@@ -139,6 +139,12 @@ impl Ast {
         })
     }
 
+    /// Memory of the nodes and their literals, in bytes.
+    pub fn memory_bytes(&self) -> usize {
+        let literal = |node: &Node| if let Node::Constant(value) = node { value.memory_bytes() } else { 0 };
+        self.nodes.capacity() * Self::NODE_BYTES + self.nodes.iter().map(literal).sum::<usize>()
+    }
+
     /// The number of nodes.
     pub fn len(&self) -> usize {
         self.nodes.len()

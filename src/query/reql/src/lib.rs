@@ -29,6 +29,7 @@ mod term;
 mod term_decoder;
 mod term_table;
 pub mod text;
+mod transaction_mode;
 mod tree_size;
 mod usual;
 
@@ -47,4 +48,7 @@ pub use print::{print_function, print_index_create, print_outline, print_term, p
 pub use scope::{FreeVariables, Parameters, Variable};
 pub use shape::{Bindings, Shape};
 pub use term::{Arity, Determinism, Effect, Family, GLOBAL_OPTARGS, Grouping, TERMS, TermInfo, TermType};
+pub use transaction_mode::{
+    READ_MODE, SERIALIZABLE, TRANSACTION_CONFLICT, TRANSACTION_FIELD, TransactionMode,
+};
 pub use tree_size::{NODES_UNCOUNTED, TreeBudget};

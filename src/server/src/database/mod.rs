@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 use photondb_base::{Clock, Random, SystemClock, SystemRandom};
 use photondb_catalog::{Catalog, CatalogError, CatalogOptions, Server as CatalogServer};
-use photondb_exec::{Executor, NoSpill, Services, SpillFile, SpillSpace, StoredFunctions};
+use photondb_exec::{Executor, NoSpill, Services, SpillFile, SpillSpace, StoredFunctions, Transactions};
 use photondb_feed::Feeds;
 use photondb_fetch::HttpFetcher;
 use photondb_script::QuickJs;
@@ -133,7 +133,10 @@ impl DatabaseOwner {
         catalog.observe(Arc::new(ConfigurationLog(Arc::clone(&process.audit))));
         catalog.observe(Arc::new(AuditObserver(Arc::clone(&process.audit))));
         process.add_tables(&shards);
+        let (limits, metrics) = (&process.transaction_limits, &process.transaction_metrics);
+        let transactions = Transactions::new(Arc::clone(&clock), Arc::clone(limits), Arc::clone(metrics));
         let sources = Arc::new(Sources {
+            transactions: Arc::clone(&transactions),
             catalog: Arc::clone(&catalog),
             shards: Arc::clone(&shards),
             engine: Arc::clone(&engine),
@@ -163,7 +166,7 @@ impl DatabaseOwner {
             spill: spill_space(&options.place),
         };
         let executor = Executor::new(Arc::new(services)).with_parallelism(options.parallelism);
-        let executor = Arc::new(executor.with_narrowing(options.narrowing));
+        let executor = Arc::new(executor.with_narrowing(options.narrowing).with_transactions(transactions));
         let database =
             OpenDatabase { executor, catalog, engine, feeds, sources, system_tables, fetcher, clock };
         Ok(Self { database: Arc::new(database), closer })

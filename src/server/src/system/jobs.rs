@@ -1,11 +1,12 @@
-//! `jobs`: running queries, index builds and backfills. Deleting the row of a query cancels it.
+//! `jobs`: running queries, open transactions, index builds and backfills. Deleting the row of a query or a transaction
+//! ends it.
 
 use std::sync::Arc;
 
 use photondb_base::{IdentifierFormat, inline_budget};
 use photondb_catalog::State;
 use photondb_datum::Datum;
-use photondb_exec::SystemWrite;
+use photondb_exec::{SystemWrite, TransactionStatus};
 use photondb_reql::{Query, ReqlError, decode_query};
 use uuid::Uuid;
 
@@ -45,6 +46,9 @@ impl SystemTable for JobsTable {
         let queries = self.0.process.jobs.list();
         let mut rows: Vec<Datum> =
             queries.iter().map(|job| describe_query(job, prefix, servers.clone())).collect();
+        rows.extend(
+            self.0.transactions.list().iter().map(|open| describe_transaction(open, servers.clone())),
+        );
         let state = self.0.catalog.state();
         for table in state.unsettled_tables() {
             for index in table.indexes.values().filter(|index| !index.ready) {
@@ -93,6 +97,10 @@ impl SystemTable for JobsTable {
                 }
                 Ok(())
             }
+            (Some("transaction"), Some(id)) => {
+                self.0.transactions.terminate(id);
+                Ok(())
+            }
             (Some(kind), Some(_)) => {
                 Err(ReqlError::op_failed(format!("Jobs of type `{kind}` cannot be interrupted.")))
             }
@@ -120,6 +128,26 @@ fn describe_backfill(job: &BackfillJob, state: &State, format: IdentifierFormat)
         ("servers", Datum::array([destination, source])),
         ("type", Datum::from("backfill")),
     ]))
+}
+
+fn describe_transaction(open: &TransactionStatus, servers: Datum) -> Datum {
+    let client = open.principal.client();
+    let info = Datum::object([
+        ("changes", number(open.changes)),
+        ("client_address", client.map_or(Datum::Null, |client| Datum::string(client.ip().to_string()))),
+        ("client_port", client.map_or(Datum::Null, |client| Datum::from(u32::from(client.port())))),
+        ("idle_sec", Datum::Number(open.idle.as_secs_f64())),
+        ("memory_bytes", number(open.memory_bytes as u64)),
+        ("queries", number(open.queries)),
+        ("user", Datum::String(open.principal.user().clone())),
+    ]);
+    Datum::object([
+        ("duration_sec", Datum::Number(open.duration.as_secs_f64())),
+        ("id", Datum::array([Datum::from("transaction"), Datum::string(open.id.to_string())])),
+        ("info", info),
+        ("servers", servers),
+        ("type", Datum::from("transaction")),
+    ])
 }
 
 fn describe_query(job: &Job, prefix: u64, servers: Datum) -> Datum {

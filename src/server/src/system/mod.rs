@@ -31,7 +31,7 @@ use std::time::Duration;
 use photondb_base::{IdentifierFormat, LogPosition, TableId, inline_budget};
 use photondb_catalog::{Applied, Catalog, CatalogError, ErrorClass, Principal, State, StateObserver, Table};
 use photondb_datum::{Datum, pseudo};
-use photondb_exec::{SystemTables, SystemWrite, system_table_id};
+use photondb_exec::{SystemTables, SystemWrite, Transactions, system_table_id};
 use photondb_feed::{RowTable, RowTables, Wake};
 use photondb_reql::{ErrorKind, ReqlError};
 use photondb_storage::{DiskSpace, Engine};
@@ -55,6 +55,8 @@ pub struct Sources {
     pub catalog: Arc<Catalog>,
     /// Documents and their statistics.
     pub shards: Arc<dyn Shards>,
+    /// The open transactions.
+    pub transactions: Arc<Transactions>,
     /// The storage engine.
     pub engine: Arc<dyn Engine>,
     /// Returns the free disk space. `None` for a database in memory.

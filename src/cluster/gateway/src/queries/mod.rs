@@ -9,13 +9,13 @@ mod tests;
 use std::collections::HashMap;
 
 use bytes::Bytes;
-use photondb_reql::{ErrorKind, RUN_AGAIN, ReqlError, final_error};
+use photondb_reql::{ErrorKind, RUN_AGAIN, ReqlError, TRANSACTION_CONFLICT, final_error};
 use photondb_wire::gateway::{RequestKind, error_code, is_of_feed, response_type};
 use photondb_wire::{
     Cause, Frame, QueryError, ResponseType, ResponseWriter, Token, write_error, write_frame,
 };
 
-use crate::effects::{Effects, is_noreply};
+use crate::effects::{Effects, effects, is_noreply};
 use crate::outage::Outage;
 use crate::routing::is_feed;
 pub(crate) use feed_barrier::FEED_BARRIER;
@@ -364,6 +364,7 @@ impl Queries {
                     self.waiting.extend((1..query.wanted).map(|_| Frame { token, body: CONTINUE }));
                 }
                 Effects::Some => fail(query.wanted, outcome_unknown()),
+                Effects::InTransaction => fail(query.wanted, transaction_lost()),
                 Effects::Local => fail(query.wanted, ReqlError::op_failed(NOT_REPEATED).into()),
             },
             State::Ended => {
@@ -422,9 +423,20 @@ fn is_wait(request: &[u8]) -> bool {
     RequestKind::of(request) == RequestKind::NoreplyWait
 }
 
-/// The error for a write whose answer was lost with the leader.
-pub fn outcome_unknown() -> QueryError {
+/// The error for a query that cannot be retried, and whose answer was lost with the leader.
+pub fn answer_lost(request: &[u8]) -> QueryError {
+    if effects(request) == Effects::InTransaction { transaction_lost() } else { outcome_unknown() }
+}
+
+fn outcome_unknown() -> QueryError {
     QueryError::new(ReqlError::op_indeterminate(OUTCOME_UNKNOWN), Cause::LeaderLost)
+}
+
+fn transaction_lost() -> QueryError {
+    ReqlError::op_failed(format!(
+        "{TRANSACTION_CONFLICT}: the connection to the leader was lost.  Roll the transaction back, and run it again."
+    ))
+    .into()
 }
 
 fn lost_rows(is_feed: bool, may_have_written: bool) -> ReqlError {

@@ -52,7 +52,7 @@ impl Tables for LocalShards {
     fn pause_writes(&self, tables: &[TableId]) -> WritePause {
         // Also opens tables that are not in use, so that no query can open them meanwhile.
         let tables: Vec<Arc<OpenTable>> = tables.iter().filter_map(|table| self.table(*table).ok()).collect();
-        // A write is inside one gate and never waits for a second one, so this cannot deadlock.
+        // A writer that finds a gate paused leaves all others before it waits, so this cannot deadlock.
         tables.iter().for_each(|table| table.gate.pause());
         WritePause::new(move || tables.iter().for_each(|table| table.gate.resume()))
     }

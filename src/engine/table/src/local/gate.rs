@@ -38,6 +38,16 @@ impl Gate {
         self.lock.try_read().filter(|_| !self.is_paused())
     }
 
+    /// Enters the gate to write, unless writes are held back.
+    pub(crate) fn enter_unless_paused(&self) -> Option<RwLockReadGuard<'_, ()>> {
+        Some(self.lock.read()).filter(|_| !self.is_paused())
+    }
+
+    /// Like [`Gate::close`], unless writes are held back.
+    pub(crate) fn close_unless_paused(&self) -> Option<RwLockWriteGuard<'_, ()>> {
+        Some(self.close()).filter(|_| !self.is_paused())
+    }
+
     /// Whether writes are held back, because trees are being dropped.
     pub(crate) fn is_paused(&self) -> bool {
         self.is_paused.load(Ordering::Acquire)

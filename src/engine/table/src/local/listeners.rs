@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 
-use parking_lot::{RwLock, RwLockReadGuard};
+use parking_lot::{RwLock, RwLockReadGuard, RwLockWriteGuard};
 use photondb_base::{IndexId, LogPosition};
 use photondb_datum::Datum;
 use photondb_storage::{Batch, Engine, StorageError};
@@ -29,6 +29,24 @@ pub(crate) struct Listeners {
 /// Holds back new subscribers until it is dropped.
 pub(crate) struct NoListeners<'a> {
     _list: RwLockReadGuard<'a, Vec<Listener>>,
+}
+
+/// The subscribers of a table during a commit.
+pub(crate) enum LockedListeners<'a> {
+    None { _list: NoListeners<'a> },
+    Some(ListenerList<'a>),
+}
+
+pub(crate) struct ListenerList<'a>(RwLockWriteGuard<'a, Vec<Listener>>);
+
+impl LockedListeners<'_> {
+    /// Sends the changes of a batch that was appended under this lock.
+    #[inline]
+    pub(crate) fn deliver(&self, state: &TableState, position: LogPosition, effects: Vec<Effect>) {
+        if let Self::Some(ListenerList(list)) = self {
+            deliver(list, state, position, effects);
+        }
+    }
 }
 
 struct Listener {
@@ -64,6 +82,19 @@ impl Listeners {
         self.list.try_read().filter(|list| list.is_empty()).map(|list| NoListeners { _list: list })
     }
 
+    /// Takes the lock that a commit holds from its append until its changes are delivered.
+    #[inline]
+    pub(crate) fn lock(&self) -> LockedListeners<'_> {
+        let shared = self.list.read();
+        if shared.is_empty() {
+            return LockedListeners::None { _list: NoListeners { _list: shared } };
+        }
+        drop(shared);
+        let mut list = self.list.write();
+        list.retain(|listener| !listener.has_ended());
+        LockedListeners::Some(ListenerList(list))
+    }
+
     /// Appends a batch to the log and sends its changes to the subscribers.
     pub(crate) fn append(
         &self,
@@ -72,15 +103,9 @@ impl Listeners {
         batch: Batch,
         effects: Vec<Effect>,
     ) -> Result<LogPosition, StorageError> {
-        let shared = self.list.read();
-        if shared.is_empty() {
-            return engine.append(batch);
-        }
-        drop(shared);
-        let mut list = self.list.write();
-        list.retain(|listener| !listener.has_ended());
+        let locked = self.lock();
         let position = engine.append(batch)?;
-        deliver(&list, state, position, effects);
+        locked.deliver(state, position, effects);
         Ok(position)
     }
 

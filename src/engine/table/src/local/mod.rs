@@ -33,6 +33,7 @@ mod snapshots;
 mod storable;
 mod stream;
 mod table;
+mod transaction;
 mod unique;
 mod value_range;
 mod walk;
@@ -64,6 +65,7 @@ use self::served::Served;
 use self::snapshots::{of_read_snapshot, to_read_snapshot};
 use self::stream::{LocalStream, StreamContext};
 use self::table::{OpenIndex, OpenTable, TableState};
+pub use self::transaction::{Savepoint, Transaction};
 use self::value_range::ValueRange;
 use self::watch::{Watch, Watcher};
 use crate::change::{CloseReason, Subscriber, Subscription};
@@ -223,7 +225,24 @@ fn cheapest(
     Ok((Scan::new(state, &whole)?, Some(values)))
 }
 
+/// The document with an encoded primary key.
+#[inline(always)]
+fn read_document(
+    table: &OpenTable,
+    snapshot: &dyn Snapshot,
+    key: &[u8],
+) -> Result<Option<Datum>, TableError> {
+    table.rows_read.fetch_add(1, Ordering::Relaxed);
+    let Some(bytes) = stub::get(snapshot, table.state().layout.tree, key)? else { return Ok(None) };
+    inline_budget::before_row(bytes.len()).map_err(StorageError::from)?;
+    Ok(Some(packed::decode(bytes)?))
+}
+
 impl Shards for LocalShards {
+    fn begin(self: Arc<Self>) -> Option<Transaction> {
+        Some(Transaction::begin(self))
+    }
+
     fn get(
         &self,
         table: TableId,
@@ -234,14 +253,7 @@ impl Shards for LocalShards {
         let table = self.table(table)?;
         let key = keys::primary(key)?;
         let snapshot = self.snapshot_for(&table, mode, snapshot)?;
-        table.rows_read.fetch_add(1, Ordering::Relaxed);
-        match stub::get(snapshot.as_ref(), table.state().layout.tree, &key)? {
-            Some(bytes) => {
-                inline_budget::before_row(bytes.len()).map_err(StorageError::from)?;
-                Ok(Some(packed::decode(bytes)?))
-            }
-            None => Ok(None),
-        }
+        read_document(&table, snapshot.as_ref(), &key)
     }
 
     fn read(&self, op: ReadOp) -> Result<Box<dyn ShardStream>, TableError> {

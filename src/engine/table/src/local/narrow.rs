@@ -30,10 +30,23 @@ pub(crate) fn narrow(
     op: &NarrowOp,
     snapshot: &Arc<dyn Snapshot>,
 ) -> Result<Option<Narrowed>, TableError> {
-    let rows_total = snapshot.count(state.layout.tree, &KeyRange::all())?;
+    narrow_among(state, op, snapshot, snapshot, |_, _| true)
+}
+
+/// Like [`narrow`], but counts in one snapshot and reads another. `is_usable` chooses among the indexes, given whether
+/// their range is covered.
+pub(crate) fn narrow_among(
+    state: &TableState,
+    op: &NarrowOp,
+    counts: &Arc<dyn Snapshot>,
+    snapshot: &Arc<dyn Snapshot>,
+    is_usable: impl Fn(&OpenIndex, bool) -> bool,
+) -> Result<Option<Narrowed>, TableError> {
+    let rows_total = counts.count(state.layout.tree, &KeyRange::all())?;
     let mut best: Option<Counted> = None;
     for (candidate, bounds) in op.candidates.iter().enumerate() {
-        let counted = count(state, candidate, bounds, rows_total, snapshot)?;
+        let counted = count(state, candidate, bounds, rows_total, counts)?;
+        let counted = counted.filter(|counted| is_usable(&counted.index, bounds.is_covered));
         let fewest = best.as_ref().map_or(u64::MAX, |best| best.entries);
         best = counted.filter(|counted| counted.entries < fewest).or(best);
     }

@@ -5,7 +5,7 @@ use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use parking_lot::RwLock;
-use photondb_base::{IndexId, IndexKind, TableId, TreeId};
+use photondb_base::{IndexId, IndexKind, LogPosition, TableId, TreeId};
 use photondb_datum::{Datum, FieldLookup, Text};
 
 use super::build::ChangedKeys;
@@ -81,6 +81,8 @@ pub(crate) struct OpenIndex {
     /// Loaded when first needed, so that servers with many tables start quickly.
     definition: OnceLock<Result<IndexDefinition, RowError>>,
     pub(crate) ready: AtomicBool,
+    /// A position of the log from which on it has all entries: that at which a transaction first found it ready.
+    pub(crate) seen_ready_at: OnceLock<LogPosition>,
     /// Whether the catalog knows that the index is ready. If not, a restart builds it again.
     pub(crate) recorded: AtomicBool,
     /// Set when the tree is out of date, until that has been recorded in the catalog.
@@ -265,6 +267,7 @@ impl OpenIndex {
             expiry: false,
             rollup,
             ready: AtomicBool::new(layout.ready),
+            seen_ready_at: OnceLock::new(),
             recorded: AtomicBool::new(layout.ready),
             name: RwLock::new(layout.name),
             stored: layout.function,

@@ -1,23 +1,24 @@
 //! Writes: evaluate each row once, and commit in batches.
 
+mod pending;
+
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 use photondb_base::inline_budget;
-use photondb_datum::{Datum, FieldLookup, packed, pseudo};
-use photondb_storage::stub::{Fetcher, is_stub};
-use photondb_storage::{Acknowledgement, Batch, Durability, Engine, Lookup, Purpose, Snapshot, StorageError};
-use rustc_hash::{FxBuildHasher, FxHashMap};
+use photondb_datum::{Datum, FieldLookup, pseudo};
+use photondb_storage::{Acknowledgement, Durability, Engine, Purpose, StorageError};
 
-use super::effect::{Effect, Scratch};
+use self::pending::Pending;
+use super::effect::Effect;
 use super::expiry::NEVER_DUE;
 use super::in_flight::StageLocks;
 use super::keys;
 use super::position::Sweeper;
-use super::rollup::Touched;
 use super::row;
 use super::table::{OpenTable, TableState};
+use super::transaction::Transaction;
 use super::unique::{Latched, ValueLatches};
 use crate::error::{RowError, TableError};
 use crate::function::{WriteFunction, WriteHook, WriteHookContext};
@@ -25,7 +26,7 @@ use crate::limits::{RETURN_CHANGES_ROWS_MAX, WRITE_CHUNK_BYTES_MAX, WRITE_CHUNK_
 use crate::write::{ChangePair, Conflict, ReturnChanges, Verb, WriteKind, WriteOp, WriteSummary};
 
 /// Number of rows from which the operations of a batch are sorted.
-const SORTED_ROWS_MIN: usize = 16;
+pub(super) const SORTED_ROWS_MIN: usize = 16;
 
 /// Executes a write. `streams` give up their snapshots if it deletes on a full disk. An error comes with the log
 /// positions of the rows that were committed before it.
@@ -35,7 +36,18 @@ pub(crate) fn write(
     table: &Arc<OpenTable>,
     op: &WriteOp,
 ) -> Result<WriteSummary, (TableError, Acknowledgement)> {
-    run(Writer { engine, streams, table, op, expires: false, staged: None, summary: WriteSummary::default() })
+    run(Writer { streams, ..Writer::new(engine, table, op) })
+}
+
+/// Executes a write on the fork of a transaction.
+pub(super) fn write_on_fork(
+    engine: &dyn Engine,
+    transaction: &Transaction,
+    table: &Arc<OpenTable>,
+    op: &WriteOp,
+) -> Result<WriteSummary, TableError> {
+    run(Writer { transaction: Some(transaction), ..Writer::new(engine, table, op) })
+        .map_err(|(error, _)| error)
 }
 
 /// Executes a deletion of expired documents, which remain in rollups.
@@ -44,16 +56,7 @@ pub(crate) fn expire(
     table: &Arc<OpenTable>,
     op: &WriteOp,
 ) -> Result<WriteSummary, TableError> {
-    run(Writer {
-        engine,
-        streams: None,
-        table,
-        op,
-        expires: true,
-        staged: None,
-        summary: WriteSummary::default(),
-    })
-    .map_err(|(error, _)| error)
+    run(Writer { expires: true, ..Writer::new(engine, table, op) }).map_err(|(error, _)| error)
 }
 
 fn run(mut writer: Writer<'_>) -> Result<WriteSummary, (TableError, Acknowledgement)> {
@@ -82,6 +85,8 @@ enum TaskKind<'a> {
 
 struct Writer<'a> {
     engine: &'a dyn Engine,
+    /// The transaction whose fork is read and written instead of the engine.
+    transaction: Option<&'a Transaction>,
     streams: Option<&'a Sweeper>,
     table: &'a Arc<OpenTable>,
     op: &'a WriteOp,
@@ -93,6 +98,11 @@ struct Writer<'a> {
 }
 
 impl<'a> Writer<'a> {
+    fn new(engine: &'a dyn Engine, table: &'a Arc<OpenTable>, op: &'a WriteOp) -> Self {
+        let summary = WriteSummary::default();
+        Self { engine, transaction: None, streams: None, table, op, expires: false, staged: None, summary }
+    }
+
     fn insert(&mut self, documents: &'a [Datum], conflict: &'a Conflict) -> Result<(), TableError> {
         let state = self.table.state();
         let tasks: Vec<Task<'_>> = documents
@@ -151,6 +161,10 @@ impl<'a> Writer<'a> {
         if tasks.is_empty() {
             return Ok(());
         }
+        if self.transaction.is_some() {
+            // A fork has no other writers. Its commit takes the locks.
+            return self.rows(tasks);
+        }
         let keys = || tasks.iter().filter_map(|task| task.key.as_ref().ok());
         let is_replicated = self.engine.is_replicated();
         if is_replicated {
@@ -167,7 +181,14 @@ impl<'a> Writer<'a> {
             inline_budget::before_waiting().map_err(StorageError::from)?;
         }
         let table = self.table;
-        let _shared = table.gate.enter();
+        let _shared = match table.gate.try_enter() {
+            Some(shared) => shared,
+            None => {
+                // A transaction can keep the gate closed for long.
+                inline_budget::before_waiting().map_err(StorageError::from)?;
+                table.gate.enter()
+            }
+        };
         let _latches = table.latches.lock(keys());
         if is_replicated {
             table.gate.in_flight.wait_for(keys());
@@ -182,7 +203,7 @@ impl<'a> Writer<'a> {
         if let Some(error) = state.hook_error.as_ref().filter(|_| !self.op.ignore_write_hook) {
             return Err(TableError::WriteHookBroken(error.clone()));
         }
-        let mut pending = Pending::new(self.engine, self.table, &state, tasks);
+        let mut pending = Pending::new(self, &state, tasks);
         let operations_max = if tasks.len() > 1 { self.engine.headroom().operations_max } else { usize::MAX };
         for (position, task) in tasks.iter().enumerate() {
             let key = match &task.key {
@@ -363,6 +384,18 @@ impl<'a> Writer<'a> {
         if effects.is_empty() {
             return Ok(());
         }
+        let durability = self.op.durability.unwrap_or(pending.state.layout.durability);
+        if let Some(transaction) = self.transaction {
+            pending.forget_snapshot();
+            pending.values.iter_mut().for_each(ValueLatches::committed);
+            return transaction.add(
+                self.table,
+                pending.state,
+                durability,
+                std::mem::take(&mut pending.batch),
+                effects,
+            );
+        }
         let changes_windows = !pending.touched.is_empty();
         if changes_windows {
             let number = self.table.window_changes.fetch_add(1, Ordering::Relaxed);
@@ -370,7 +403,6 @@ impl<'a> Writer<'a> {
             pending.touched.put(&mut pending.batch, &snapshot, (self.engine.applied(), number))?;
         }
         let mut batch = std::mem::take(&mut pending.batch);
-        let durability = self.op.durability.unwrap_or(pending.state.layout.durability);
         if durability == Durability::Hard {
             batch.expect_sync();
         }
@@ -406,15 +438,15 @@ impl<'a> Writer<'a> {
 }
 
 /// What a table has to know about a batch after its commit.
-struct Committed {
-    rows: u64,
+pub(super) struct Committed {
+    pub(super) rows: u64,
     /// The earliest expiry time of the changed documents.
-    due: u64,
-    changes_windows: bool,
+    pub(super) due: u64,
+    pub(super) changes_windows: bool,
 }
 
 impl Committed {
-    fn note(self, table: &OpenTable) {
+    pub(super) fn note(self, table: &OpenTable) {
         if self.due != NEVER_DUE {
             // Must follow the commit: see `Expirer::sweep_table`.
             table.due.fetch_min(self.due, Ordering::AcqRel);
@@ -424,110 +456,6 @@ impl Committed {
             table.has_changed_windows.store(true, Ordering::Release);
         }
         table.rows_written.fetch_add(self.rows, Ordering::Relaxed);
-    }
-}
-
-/// The new state of some rows, and the batch that will store it.
-struct Pending<'a> {
-    engine: &'a dyn Engine,
-    /// Dropped before a commit, which would otherwise have to copy the pages of the snapshot.
-    snapshot: Option<Arc<dyn Snapshot>>,
-    /// Looks up documents in the snapshot. The keys of a write are often close to each other.
-    lookup: Option<Lookup>,
-    fetcher: Fetcher,
-    state: &'a TableState,
-    batch: Batch,
-    effects: Vec<Effect>,
-    scratch: Scratch,
-    /// The latches of unique values. `None` without unique indexes.
-    values: Option<ValueLatches<'a>>,
-    /// The earliest expiry time of the changed documents.
-    due: u64,
-    /// The windows of rollups with changed documents.
-    touched: Touched,
-    /// Whether there is more than one row.
-    several: bool,
-    /// Changed rows, which the snapshot does not contain. `None` if all keys are different.
-    written: Option<FxHashMap<Bytes, Datum>>,
-}
-
-impl<'a> Pending<'a> {
-    fn new(engine: &'a dyn Engine, table: &'a OpenTable, state: &'a TableState, tasks: &[Task<'_>]) -> Self {
-        let keys = || tasks.iter().filter_map(|task| task.key.as_ref().ok());
-        // Ascending keys are all different.
-        let repeats = !keys().is_sorted_by(|a, b| a < b);
-        Self {
-            engine,
-            snapshot: None,
-            lookup: None,
-            fetcher: Fetcher::default(),
-            state,
-            batch: Batch::new(),
-            effects: Vec::with_capacity(tasks.len()),
-            scratch: Scratch::default(),
-            values: state.has_unique().then(|| ValueLatches::new(table.value_latches())),
-            due: NEVER_DUE,
-            touched: Touched::default(),
-            several: tasks.len() > 1,
-            written: repeats.then(|| FxHashMap::with_capacity_and_hasher(tasks.len(), FxBuildHasher)),
-        }
-    }
-
-    /// The current row. Null if it does not exist. The rows of the tasks that are `left` will be needed, too.
-    fn current(&mut self, key: &Bytes, left: &[Task<'_>]) -> Result<Datum, TableError> {
-        if let Some(row) = self.written.as_ref().and_then(|written| written.get(key)) {
-            return Ok(row.clone());
-        }
-        let tree = self.state.layout.tree;
-        let found = match &mut self.lookup {
-            Some(lookup) => lookup.get(key)?,
-            None if self.several => {
-                let lookup = self.snapshot().lookup(tree);
-                self.lookup.insert(lookup).get(key)?
-            }
-            None => self.snapshot().get(tree, key)?,
-        };
-        match found {
-            Some(stored) if is_stub(&stored) => {
-                let upcoming = |_| Ok(left.iter().filter_map(|task| task.key.clone().ok()).collect());
-                let snapshot = self.snapshot().clone();
-                Ok(packed::decode(self.fetcher.resolve(snapshot.as_ref(), tree, key, stored, &upcoming)?)?)
-            }
-            Some(bytes) => Ok(packed::decode(bytes)?),
-            None => Ok(Datum::Null),
-        }
-    }
-
-    fn forget_snapshot(&mut self) {
-        self.lookup = None;
-        self.snapshot = None;
-    }
-
-    fn snapshot(&mut self) -> &Arc<dyn Snapshot> {
-        self.snapshot.get_or_insert_with(|| self.engine.snapshot())
-    }
-
-    fn latch_claims(&mut self) -> Latched {
-        self.values.as_mut().map_or(Latched::Before, |values| values.take(&self.scratch.claims))
-    }
-
-    fn wait_for_claims(&mut self) {
-        if let Some(values) = &mut self.values {
-            values.wait(&self.scratch.claims);
-        }
-    }
-
-    /// Adds a prepared effect to the batch.
-    fn add(&mut self, effect: Effect, is_expired: bool) {
-        let due = effect.apply(self.state, &mut self.batch, &self.scratch, &mut self.touched, is_expired);
-        self.due = self.due.min(due);
-        if let Some(values) = &mut self.values {
-            values.note(&self.scratch.moved);
-        }
-        if let Some(written) = &mut self.written {
-            written.insert(effect.key.clone(), effect.new.clone().unwrap_or(Datum::Null));
-        }
-        self.effects.push(effect);
     }
 }
 

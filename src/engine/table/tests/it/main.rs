@@ -9,5 +9,6 @@ mod replicated;
 mod served;
 mod staged;
 mod support;
+mod transactions;
 mod unique;
 mod write;

@@ -139,13 +139,7 @@ pub fn serve(
     }
     let member = entry::open(arguments, database, server, cluster)?.with_rpc(rpc);
     print_password(arguments, database.initial_password.as_deref(), member.is_new());
-    let configure = |database: &Database| {
-        database.set_http_term_public_only(arguments.http_term_public_only);
-        database.set_access(arguments.access.options());
-        if arguments.access.audit_log {
-            database.turn_on_audit_log();
-        }
-    };
+    let configure = |database: &Database| super::configure(database, arguments);
     let ready = |ports: OpenPorts| announce(notices, ports, "Server ready, as a member of a cluster");
     let stop = StopSignal::listen()?;
     let ended = runtime.block_on(async {

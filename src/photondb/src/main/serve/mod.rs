@@ -126,6 +126,20 @@ fn hint(error: &ServeError) -> Option<&'static str> {
     }
 }
 
+/// Applies the flags that are settings of an open database.
+fn configure(database: &Database, arguments: &ServeArguments) {
+    database.set_http_term_public_only(arguments.http_term_public_only);
+    database.set_access(arguments.access.options());
+    let seconds = |seconds: u32| std::time::Duration::from_secs(seconds.into());
+    database.set_transaction_limits(
+        seconds(arguments.transaction_idle_timeout),
+        seconds(arguments.transaction_duration_max),
+    );
+    if arguments.access.audit_log {
+        database.turn_on_audit_log();
+    }
+}
+
 fn serve(arguments: &ServeArguments) -> Result<(), ServeError> {
     let logs = Arc::new(LogBook::default());
     logging::start(&arguments.log_level, arguments.log_format, Arc::clone(&logs))
@@ -167,16 +181,11 @@ fn serve(arguments: &ServeArguments) -> Result<(), ServeError> {
     }
     let database = Database::open(&options)
         .map_err(|source| ServeError::Open { directory: directory.clone(), source })?;
-    database.set_http_term_public_only(arguments.http_term_public_only);
-    let access = arguments.access.options();
-    if !allows_this_machine(&access.driver_networks) {
+    configure(&database, arguments);
+    if !allows_this_machine(&arguments.access.options().driver_networks) {
         tracing::warn!(
             "programs on this machine cannot connect as drivers, because 127.0.0.1 is not in --allow-from"
         );
-    }
-    database.set_access(access);
-    if arguments.access.audit_log {
-        database.turn_on_audit_log();
     }
     if database.is_new() {
         notices.print(&format!("Initialized a new data directory in {directory}"))?;

@@ -6,6 +6,7 @@ mod process;
 mod storage;
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use axum::extract::State;
 use axum::http::header::CONTENT_TYPE;
@@ -42,6 +43,7 @@ fn collect(shared: &Shared) -> Result<String, HttpError> {
     protocols(context, &mut families);
     refusals(&context.access, &mut families);
     live(&shared.endpoint, context, &mut families);
+    transactions(context, &mut families);
     process::collect(context, &mut families);
     if let Some(database) = context.backend.database() {
         storage::engine(&database.engine.statistics(), &mut families);
@@ -104,6 +106,28 @@ fn protocols(context: &Context, families: &mut Families) {
             total as f64,
         );
     }
+}
+
+/// Adds the metrics of transactions.
+fn transactions(context: &Context, families: &mut Families) {
+    let metrics = &context.process.transaction_metrics;
+    for (name, help, count) in [
+        ("photondb_transaction_commits_total", "Committed transactions.", &metrics.commits),
+        (
+            "photondb_transaction_conflicts_total",
+            "Conflicts that were reported to clients.",
+            &metrics.conflicts,
+        ),
+        (
+            "photondb_transaction_retries_total",
+            "Conflicts after which the server tried again.",
+            &metrics.retries,
+        ),
+    ] {
+        families.counter(name, help, &[], count.load(Ordering::Relaxed) as f64);
+    }
+    let open = metrics.open.load(Ordering::Relaxed) as f64;
+    families.gauge("photondb_transactions_open", "Open transactions of several queries.", &[], open);
 }
 
 /// Adds the numbers of connections and queries that the access limits have refused.

@@ -10,8 +10,10 @@ use crate::memory::MemoryPool;
 use crate::request::{Scripts, Services, SystemTables};
 use crate::sort::SpillSpace;
 use crate::tables::TableStore;
+use crate::transaction::{QueryTransaction, Transactions};
 
 /// [`Services`] without direct access to documents: they can only be reached through a table handle.
+#[derive(Clone)]
 pub(crate) struct QueryServices {
     pub(crate) catalog: Arc<Catalog>,
     pub(crate) tables: TableStore,
@@ -22,6 +24,10 @@ pub(crate) struct QueryServices {
     pub(crate) random: Arc<dyn Random>,
     pub(crate) memory: Arc<MemoryPool>,
     pub(crate) spill: Arc<dyn SpillSpace>,
+    /// The open transactions of the database.
+    pub(crate) transactions: Arc<Transactions>,
+    /// The transaction of this query, to which `tables` belongs.
+    pub(crate) transaction: Option<Arc<QueryTransaction>>,
 }
 
 impl From<Services> for QueryServices {
@@ -39,6 +45,19 @@ impl From<Services> for QueryServices {
             spill,
         } = services;
         let tables = TableStore::new(shards, feeds);
-        Self { catalog, tables, system_tables, scripts, fetcher, clock, random, memory, spill }
+        let transactions = Transactions::new(Arc::clone(&clock), Arc::default(), Arc::default());
+        Self {
+            catalog,
+            tables,
+            system_tables,
+            scripts,
+            fetcher,
+            clock,
+            random,
+            memory,
+            spill,
+            transactions,
+            transaction: None,
+        }
     }
 }

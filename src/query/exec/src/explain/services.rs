@@ -15,15 +15,11 @@ use crate::request::{Script, ScriptLimits, Scripts, SystemTables, SystemWrite};
 /// The services of a query, without their effects.
 pub(super) fn without_effects(services: &QueryServices) -> QueryServices {
     QueryServices {
-        catalog: Arc::clone(&services.catalog),
         tables: services.tables.without_effects(),
         system_tables: Arc::new(WithoutEffects(Arc::clone(&services.system_tables))),
         scripts: Arc::new(WithoutEffects(())),
         fetcher: Arc::new(WithoutEffects(())),
-        clock: Arc::clone(&services.clock),
-        random: Arc::clone(&services.random),
-        memory: Arc::clone(&services.memory),
-        spill: Arc::clone(&services.spill),
+        ..services.clone()
     }
 }
 

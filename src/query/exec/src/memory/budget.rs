@@ -28,10 +28,11 @@ pub(crate) enum Purpose {
     Join,
     Changes,
     Terms,
+    Transaction,
 }
 
 impl Purpose {
-    const ALL: [Self; 8] = [
+    const ALL: [Self; 9] = [
         Self::Values,
         Self::Rows,
         Self::Sort,
@@ -40,6 +41,7 @@ impl Purpose {
         Self::Join,
         Self::Changes,
         Self::Terms,
+        Self::Transaction,
     ];
 
     /// The name in messages.
@@ -53,6 +55,7 @@ impl Purpose {
             Self::Join => "rows being joined",
             Self::Changes => "changes to return",
             Self::Terms => "the terms of the query",
+            Self::Transaction => "the changes and queries of the transaction",
         }
     }
 }
@@ -90,9 +93,13 @@ impl MemoryBudget {
     }
 
     /// The memory use of the query.
-    #[cfg(test)]
-    pub(crate) fn usage(&self) -> &MemoryUse {
+    pub(crate) fn usage(&self) -> &Arc<MemoryUse> {
         &self.usage
+    }
+
+    /// The limit in bytes.
+    pub(crate) fn bytes_max(&self) -> usize {
+        self.bytes_max
     }
 
     /// Reserves bytes until they are released.
@@ -179,6 +186,7 @@ impl MemoryBudget {
         let bound = self.pool.limits().query_bytes_max;
         message.push_str(match purpose {
             Purpose::Terms => ".  Split the query into smaller ones",
+            Purpose::Transaction => ".  Split the transaction into smaller ones",
             _ => ".  Use an index, `limit` or an aggregation to work on fewer rows at a time",
         });
         if bound > self.bytes_max {

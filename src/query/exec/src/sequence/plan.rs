@@ -80,7 +80,7 @@ impl ReadFacts for TableFacts<'_> {
     }
 
     fn table_rows(&self) -> Result<u64> {
-        Ok(self.open_table()?.count(&ReadOp::all(self.read.table.id))?)
+        Ok(self.open_table()?.estimate(&ReadOp::all(self.read.table.id))?)
     }
 
     fn rows_needed(&self) -> Option<u64> {
@@ -126,7 +126,7 @@ impl ReadFacts for TableFacts<'_> {
             TableSource::Raw(_) | TableSource::Search(_) => Ok(0),
             _ => {
                 let operation = self.read.clone().into_operation(None)?;
-                Ok(table.count(&operation)?)
+                Ok(table.estimate(&operation)?)
             }
         }
     }

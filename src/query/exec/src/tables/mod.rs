@@ -16,15 +16,17 @@ use photondb_base::{IndexId, IndexKind, TableId};
 use photondb_catalog::{Permission, Scope};
 use photondb_datum::Datum;
 use photondb_plan::feed::FeedOpener;
-use photondb_table::{IndexMethod, IndexProgress, RowError, Shards};
+use photondb_table::{IndexMethod, IndexProgress, RowError, Shards, Transaction};
 
 use crate::environment::QueryContext;
 use crate::error::{EvalError, Result};
+use crate::transaction::system_table as transactions;
 use crate::value::TableRef;
 
 pub(crate) use feed::TableFeed;
 
 /// The documents of all tables. Its own methods only return metadata, which needs no permission.
+#[derive(Clone)]
 pub(crate) struct TableStore {
     shards: Arc<dyn Shards>,
     feeds: Arc<dyn FeedOpener>,
@@ -60,8 +62,8 @@ pub(crate) struct TableHandle<'a, M> {
 impl QueryContext {
     /// Opens a table for the principal. Fails with RethinkDB's error if the permission is missing.
     pub(crate) fn open_table<'a, M: AccessMode>(&'a self, table: &'a TableRef) -> Result<TableHandle<'a, M>> {
-        // A system table with configuration checks the permission for each row that is written.
-        if !(table.configuration && M::PERMISSION == Permission::Write) {
+        // A system table with configuration checks the permission for each row that is written. Transactions need none.
+        if !(table.is_transactions() || table.configuration && M::PERMISSION == Permission::Write) {
             self.check_permission(M::PERMISSION, Scope::Table(table.database.id, table.id))?;
         }
         Ok(TableHandle { query: self, table, mode: PhantomData })
@@ -82,6 +84,9 @@ impl QueryContext {
 impl<M> TableHandle<'_, M> {
     /// The row of a system table with a primary key, or null if there is none. Writes need it, too.
     pub(crate) fn system_row(&self, key: &Datum) -> Result<Datum> {
+        if self.table.is_transactions() {
+            return Ok(transactions::row(self.query, key));
+        }
         let TableRef { name, identifiers, .. } = self.table;
         let row = self.query.services.system_tables.row(name, key, *identifiers, &self.query.principal);
         Ok(row.ok_or_else(|| self.missing())??)
@@ -105,6 +110,16 @@ impl<M> TableHandle<'_, M> {
 impl TableStore {
     pub(crate) fn new(shards: Arc<dyn Shards>, feeds: Arc<dyn FeedOpener>) -> Self {
         Self { shards, feeds }
+    }
+
+    /// Begins a transaction. `None` if the shards have none.
+    pub(crate) fn begin(&self) -> Option<Transaction> {
+        Arc::clone(&self.shards).begin()
+    }
+
+    /// The same tables as the queries of a transaction see them.
+    pub(crate) fn in_transaction(&self, transaction: Arc<Transaction>) -> Self {
+        Self { shards: transaction, feeds: Arc::clone(&self.feeds) }
     }
 
     /// Whether tables can have indexes of this kind.

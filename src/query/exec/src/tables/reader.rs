@@ -8,6 +8,7 @@ use photondb_table::{
 
 use super::{Read, TableHandle};
 use crate::error::EvalError;
+use crate::transaction::system_table as transactions;
 use crate::value::TableRef;
 
 impl TableHandle<'_, Read> {
@@ -45,6 +46,11 @@ impl TableHandle<'_, Read> {
         self.shards_for(op.table).count(op)
     }
 
+    /// Like [`TableHandle::count`], for the planner. A transaction does not conflict with changes of this number.
+    pub(crate) fn estimate(&self, op: &ReadOp) -> Result<u64, TableError> {
+        self.shards_for(op.table).estimate(op)
+    }
+
     /// The newest state, for several reads that must agree.
     pub(crate) fn snapshot(&self) -> Result<ReadSnapshot, TableError> {
         self.shards().snapshot(self.table.id)
@@ -69,6 +75,9 @@ impl TableHandle<'_, Read> {
 
     /// All rows of a system table.
     pub(crate) fn system_rows(&self) -> Result<Vec<Datum>, EvalError> {
+        if self.table.is_transactions() {
+            return Ok(transactions::rows(self.query));
+        }
         let TableRef { name, identifiers, .. } = self.table;
         let rows = self.query.services.system_tables.rows(name, *identifiers, &self.query.principal);
         Ok(rows.ok_or_else(|| self.missing())??)

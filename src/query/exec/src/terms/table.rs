@@ -9,7 +9,7 @@ use photondb_catalog::{NameKind, SYSTEM_DATABASE, SYSTEM_DATABASE_ID, check_name
 use photondb_datum::{Datum, DatumError, Text, key};
 use photondb_plan::read::Outcome;
 use photondb_plan::{Input, Operation};
-use photondb_reql::TermType;
+use photondb_reql::{SERIALIZABLE, TermType};
 use photondb_table::{DatumRange, ReadMode};
 
 use crate::encoding::{Decoded, Decoder, Encoder, part};
@@ -20,6 +20,7 @@ use crate::explain::unknown_value;
 use crate::sequence::{IndexRef, RowCount, Sequence, Stage, TableRead, TableSource};
 use crate::tables::Read;
 use crate::terms::array;
+use crate::transaction::system_table as transactions;
 use crate::value::{DatabaseRef, Kind, Row, RowOrigin, TableRef, Value};
 
 /// The database of queries without the option `db`.
@@ -87,6 +88,11 @@ fn options(call: &Invocation<'_>) -> Result<(ReadMode, IdentifierFormat)> {
             "single" | "_debug_direct" => ReadMode::Single,
             "majority" => ReadMode::Majority,
             "outdated" => ReadMode::Outdated,
+            SERIALIZABLE => {
+                return Err(EvalError::logic(
+                    "The read mode `serializable` applies to a whole query.  Pass it to `run`, as a plain string.",
+                ));
+            }
             other => {
                 return Err(EvalError::logic(format!(
                     "Read mode `{other}` unrecognized (options are \"majority\", \"single\", and \"outdated\")."
@@ -110,7 +116,11 @@ fn options(call: &Invocation<'_>) -> Result<(ReadMode, IdentifierFormat)> {
 fn resolve(call: &Invocation<'_>, database: DatabaseRef, name: Text) -> Result<TableRef> {
     let state = call.env.query()?.catalog();
     if database.name.as_str() == SYSTEM_DATABASE {
-        let Some(primary_key) = call.env.query()?.services.system_tables.primary_key(&name) else {
+        let primary_key = match name.as_str() {
+            transactions::NAME => Some(transactions::ID),
+            _ => call.env.query()?.services.system_tables.primary_key(&name),
+        };
+        let Some(primary_key) = primary_key else {
             return Err(EvalError::failed(format!("Table `{}.{name}` does not exist.", database.name)));
         };
         return Ok(TableRef {

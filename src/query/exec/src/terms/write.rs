@@ -107,7 +107,12 @@ impl Written {
             ignore_write_hook: options.ignore_write_hook,
             now_seconds: env.now_seconds(),
         };
-        let part = env.task("Perform write.", || handle.write(operation)).map_err(EvalError::of_write)?;
+        let mut part = env.task("Perform write.", || handle.write(operation)).map_err(EvalError::of_write);
+        if let Some(transaction) = env.transaction().filter(|_| env.explainer().is_none()) {
+            part = part.map_err(|error| transaction.fail(error));
+            transaction.check_write(part.as_ref().ok().and_then(|part| part.first_error.as_deref()))?;
+        }
+        let part = part?;
         self.absorb(env, part);
         Ok(())
     }
@@ -156,6 +161,14 @@ fn merged(row: &Datum, changes: &Datum) -> std::result::Result<Datum, RowError> 
 
 fn row_error(error: EvalError) -> RowError {
     RowError::new(error.message())
+}
+
+/// The error of a function that refuses a row. A transaction raises it as it is.
+fn function_error(env: &Environment, error: EvalError) -> RowError {
+    if let Some(transaction) = env.transaction() {
+        transaction.note_row_error(&error);
+    }
+    row_error(error)
 }
 
 pub(crate) fn sync(call: &Invocation<'_>) -> Result<Value> {

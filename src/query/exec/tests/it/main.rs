@@ -28,5 +28,6 @@ mod short_ways;
 mod sorting;
 mod support;
 mod text_index;
+mod transactions;
 mod value_ranges;
 mod vector_index;

@@ -12,7 +12,7 @@ use super::generated_key::KeyGenerator;
 use super::system::SystemRows;
 use super::{
     WITHOUT_ENVIRONMENT, WRITE_ROWS_MAX, WriteOptions, Written, check_hook_permission, durability_option,
-    return_changes, row_error,
+    function_error, return_changes,
 };
 use crate::encoding::{self, Decoded, Encode, Loaded};
 use crate::environment::Environment;
@@ -80,7 +80,7 @@ fn conflict(call: &Invocation<'_>, table: &TableRef) -> Result<Conflict> {
             };
         }
     };
-    if !function.determinism().allows_atomic_write() {
+    if !function.determinism().allows_atomic_write() && call.env.transaction().is_none() {
         return Err(EvalError::logic("The conflict function passed to `insert` must be deterministic."));
     }
     if function.arity().is_some_and(|arity| arity != 3) {
@@ -130,7 +130,7 @@ impl ConflictFunction for Resolve {
     fn resolve(&self, old: &Datum, new: &Datum) -> std::result::Result<Datum, RowError> {
         self.function
             .datum(&self.env, &[self.primary_key.clone(), old.clone(), new.clone()])
-            .map_err(row_error)
+            .map_err(|error| function_error(&self.env, error))
     }
 
     fn encode(&self) -> Option<Vec<u8>> {
@@ -182,7 +182,10 @@ impl Inserter<'_> {
             self.keys = KeyGenerator::scattered();
         }
         let random = query.services.random.as_ref();
-        let key = self.keys.next(self.env.now_seconds(), random);
+        let key = match self.table.is_transactions() {
+            true => query.services.transactions.new_id(random),
+            false => self.keys.next(self.env.now_seconds(), random),
+        };
         self.generated_count += 1;
         if self.generated.len() < self.env.options.array_size_max {
             self.generated.push(key);

@@ -10,7 +10,7 @@ use photondb_table::{Budget, ByteReader, Evaluator, RowError, Verb, WriteFunctio
 use super::system::SystemRows;
 use super::{
     WITHOUT_ENVIRONMENT, WRITE_ROWS_MAX, WriteOptions, Written, check_hook_permission, durability_option,
-    merged, return_changes, row_error,
+    function_error, merged, return_changes,
 };
 use crate::encoding::{self, Decoded, Encode, Loaded};
 use crate::environment::Environment;
@@ -34,7 +34,9 @@ pub(crate) fn delete(call: &Invocation<'_>) -> Result<Value> {
 }
 
 fn modify(call: &Invocation<'_>, verb: Verb) -> Result<Value> {
-    let is_atomic = verb == Verb::Delete || call.expression(1)?.determinism.allows_atomic_write();
+    let is_atomic = verb == Verb::Delete
+        || call.expression(1)?.determinism.allows_atomic_write()
+        || call.env.transaction().is_some();
     // An atomic function is applied to the row by the write itself, so the row need not be read
     // here.
     let unread = if is_atomic { table::unread_row(call)? } else { None };
@@ -142,9 +144,8 @@ impl Modifier<'_> {
         let env = self.call.env;
         if table.system {
             let mut rows = SystemRows::open(env, table, self.options.return_changes)?;
-            return keys
-                .iter()
-                .try_for_each(|key| rows.replace(key, self.function.as_ref(), &mut self.written.summary));
+            let (function, summary) = (self.function.as_ref(), &mut self.written.summary);
+            return keys.iter().try_for_each(|key| rows.replace(key, function, self.verb, summary));
         }
         let kind = WriteKind::Replace { keys, function: Arc::clone(&self.function), verb: self.verb };
         self.written.send(env, table, kind, &self.options)
@@ -219,7 +220,9 @@ impl WriteFunction for Modify {
 
 impl Modify {
     fn result(&self, old: &Datum) -> std::result::Result<Datum, RowError> {
-        self.function.datum(&self.env, std::slice::from_ref(old)).map_err(row_error)
+        self.function
+            .datum(&self.env, std::slice::from_ref(old))
+            .map_err(|error| function_error(&self.env, error))
     }
 
     fn updated(&self, old: &Datum) -> std::result::Result<Datum, RowError> {

@@ -6,18 +6,20 @@ use photondb_base::inline_budget;
 use photondb_datum::Datum;
 use photondb_reql::ErrorKind;
 use photondb_table::{
-    ChangePair, Conflict, ReturnChanges, RowError, WriteFunction, WriteSummary, check_replacement,
+    ChangePair, Conflict, ReturnChanges, RowError, Verb, WriteFunction, WriteSummary, check_replacement,
     duplicate_key, primary_key_of,
 };
 
 use super::row_error;
 use crate::environment::Environment;
-use crate::error::Result;
+use crate::error::{EvalError, Result};
 use crate::tables::{TableHandle, Write};
+use crate::transaction::system_table as transactions;
 use crate::value::TableRef;
 
 /// A writable table of the `rethinkdb` database.
 pub(super) struct SystemRows<'a> {
+    env: &'a Environment,
     handle: TableHandle<'a, Write>,
     table: &'a Arc<TableRef>,
     return_changes: ReturnChanges,
@@ -31,7 +33,13 @@ impl<'a> SystemRows<'a> {
     ) -> Result<Self> {
         inline_budget::before_waiting()?;
         env.check_cancelled()?;
-        Ok(Self { handle: env.query()?.open_table(table)?, table, return_changes })
+        if env.transaction().is_some() {
+            return Err(EvalError::logic(format!(
+                "The system table `{}` cannot be written in a transaction.  Run this query without its `read_mode`.",
+                table.full_name()
+            )));
+        }
+        Ok(Self { env, handle: env.query()?.open_table(table)?, table, return_changes })
     }
 
     pub(super) fn insert(
@@ -62,9 +70,13 @@ impl<'a> SystemRows<'a> {
         &mut self,
         key: &Datum,
         function: &dyn WriteFunction,
+        verb: Verb,
         summary: &mut WriteSummary,
     ) -> Result<()> {
         let old = self.handle.system_row(key)?;
+        if self.table.is_transactions() && verb != Verb::Delete {
+            transactions::check_open(self.env.query()?, key)?;
+        }
         let new = function.new_row(&old);
         self.write(key, false, &old, new, summary)
     }
@@ -81,6 +93,13 @@ impl<'a> SystemRows<'a> {
             check_replacement(old, &new, key, &self.table.primary_key)?;
             Ok(new)
         });
+        if self.table.is_transactions() {
+            // A client that overlooks a refused row would take its transaction for committed.
+            let new = new.map_err(|error| EvalError::logic(error.message))?;
+            let row = transactions::write(self.env, key, key_is_generated, old, &new)?;
+            self.note(summary, old, Ok(Written { asked: new, row }));
+            return Ok(());
+        }
         let new = match new {
             Ok(new) => new,
             Err(error) => {

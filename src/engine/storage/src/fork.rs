@@ -1,0 +1,193 @@
+//! A private copy of all trees, for a transaction. It shares every node that it has not changed with its snapshot, has
+//! no log, and records what is read from it.
+
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
+
+use bytes::Bytes;
+use photondb_base::{LogPosition, TreeId};
+
+use crate::batch::{Batch, OperationRef, OperationRefs};
+use crate::cursor::Cursor;
+use crate::engine::Snapshot;
+use crate::error::StorageError;
+use crate::fetch_cache::FetchCache;
+use crate::lookup::Lookup;
+use crate::range::{Direction, KeyRange};
+use crate::read_set::{ReadLog, ReadSet};
+use crate::state::State;
+use crate::stub::Stubbed;
+use crate::view::{TreeSnapshot, View};
+
+/// So many operations are kept beside the trees. A transaction that only uses a few keys thus copies no nodes.
+const RECENT_OPERATIONS_MAX: usize = 32;
+/// The memory that a changed key is assumed to need in the trees, apart from its bytes.
+const OPERATION_BYTES: usize = 32;
+
+/// The position of the next version of any fork. No log reaches these, so results that are cached by position are not
+/// mixed up.
+static NEXT_POSITION: AtomicU64 = AtomicU64::new(1 << 63);
+
+/// A private copy of all trees. A clone is a savepoint: it keeps the entries, and shares the record of reads.
+#[derive(Clone)]
+pub struct Fork(Arc<Version>);
+
+/// The trees of a fork between two of its batches.
+struct Version {
+    base: Arc<dyn Snapshot>,
+    reads: Arc<ReadLog>,
+    position: LogPosition,
+    /// The trees without the recent batches.
+    trees: Arc<View>,
+    recent: Vec<Bytes>,
+    recent_operations: usize,
+    /// The trees with the recent batches, when more than a single key has been read.
+    complete: OnceLock<Arc<View>>,
+    /// Estimated memory of the changes.
+    bytes: usize,
+}
+
+impl Fork {
+    /// A fork that begins with the entries of a snapshot.
+    pub fn new(base: Arc<dyn Snapshot>) -> Self {
+        Self(Arc::new(Version {
+            trees: View::behind(base.as_ref()),
+            base,
+            reads: Arc::default(),
+            position: next_position(),
+            recent: Vec::new(),
+            recent_operations: 0,
+            complete: OnceLock::new(),
+            bytes: 0,
+        }))
+    }
+
+    /// The snapshot with which the fork has begun. Reading it is not recorded.
+    pub fn base(&self) -> &Arc<dyn Snapshot> {
+        &self.0.base
+    }
+
+    /// The current entries. What is read from them is recorded.
+    pub fn snapshot(&self) -> Arc<dyn Snapshot> {
+        self.0.clone()
+    }
+
+    /// Applies a batch. After an error, only earlier clones can be used.
+    pub fn apply(&mut self, batch: Batch) -> Result<(), StorageError> {
+        let (operations, old) = (batch.len(), &*self.0);
+        let bytes = old.bytes + batch.bytes() + operations * OPERATION_BYTES;
+        let (trees, mut recent, before) = match old.complete.get() {
+            Some(complete) => (complete.clone(), Vec::new(), 0),
+            None => (old.trees.clone(), old.recent.clone(), old.recent_operations),
+        };
+        recent.push(batch.seal()?);
+        let (base, reads, position) = (old.base.clone(), old.reads.clone(), next_position());
+        let (recent_operations, complete) = (before + operations, OnceLock::new());
+        // Releases the old version, so that nodes which only it has used are changed in place.
+        self.0 =
+            Arc::new(Version { base, reads, position, trees, recent, recent_operations, complete, bytes });
+        if let Some(new) = Arc::get_mut(&mut self.0).filter(|_| recent_operations > RECENT_OPERATIONS_MAX) {
+            let trees = std::mem::replace(&mut new.trees, View::behind(new.base.as_ref()));
+            new.trees = with_records(trees, &std::mem::take(&mut new.recent), &new.reads);
+            new.recent_operations = 0;
+            new.trees.check()?;
+        }
+        Ok(())
+    }
+
+    /// Everything that has been read from the fork and its clones.
+    pub fn read_set(&self) -> ReadSet {
+        self.0.reads.to_set(View::behind(self.0.base.as_ref()))
+    }
+
+    /// Estimated memory of the changes and of the record of reads, in bytes.
+    pub fn memory_bytes(&self) -> usize {
+        self.0.bytes + self.0.reads.memory_bytes()
+    }
+}
+
+fn next_position() -> LogPosition {
+    LogPosition(NEXT_POSITION.fetch_add(1, Ordering::Relaxed))
+}
+
+/// Trees with further records, whose readers add to `reads`. If a record cannot be applied, reading them fails.
+fn with_records(trees: Arc<View>, records: &[Bytes], reads: &Arc<ReadLog>) -> Arc<View> {
+    let mut state = State::fork(&trees);
+    drop(trees);
+    for record in records {
+        if state.broken.is_some() || state.apply(state.position, record).is_err() {
+            break;
+        }
+    }
+    Arc::new(View { reads: Some(Arc::clone(reads)), ..state.view() })
+}
+
+impl Version {
+    fn complete(&self) -> TreeSnapshot {
+        let apply = || with_records(self.trees.clone(), &self.recent, &self.reads);
+        TreeSnapshot(self.complete.get_or_init(apply).clone())
+    }
+
+    /// The value of a key if a recent batch has changed it.
+    fn recent_value(&self, wanted_tree: TreeId, wanted: &[u8]) -> Option<Option<Bytes>> {
+        self.recent.iter().rev().find_map(|record| {
+            let change = |operation| match operation {
+                OperationRef::Put { tree, key, value } => {
+                    (tree == wanted_tree && key == wanted).then(|| Some(record.slice_ref(value)))
+                }
+                OperationRef::Delete { tree, key } => (tree == wanted_tree && key == wanted).then_some(None),
+                OperationRef::DropTree { tree } => (tree == wanted_tree).then_some(None),
+            };
+            OperationRefs::new(record).filter_map(change).last()
+        })
+    }
+}
+
+impl Snapshot for Version {
+    fn position(&self) -> LogPosition {
+        self.position
+    }
+
+    fn get(&self, tree: TreeId, key: &[u8]) -> Result<Option<Bytes>, StorageError> {
+        self.reads.add_key(tree, key);
+        match self.recent_value(tree, key) {
+            Some(value) => Ok(value),
+            None => TreeSnapshot(self.trees.clone()).get(tree, key),
+        }
+    }
+
+    fn lookup(&self, tree: TreeId) -> Lookup {
+        self.complete().lookup(tree)
+    }
+
+    fn range(&self, tree: TreeId, range: KeyRange, direction: Direction) -> Cursor {
+        self.complete().range(tree, range, direction)
+    }
+
+    fn count(&self, tree: TreeId, range: &KeyRange) -> Result<u64, StorageError> {
+        self.reads.add_range(tree, range);
+        self.complete().count(tree, range)
+    }
+
+    fn nth_key(&self, tree: TreeId, range: &KeyRange, n: u64) -> Result<Option<Bytes>, StorageError> {
+        self.reads.add_range(tree, range);
+        self.complete().nth_key(tree, range, n)
+    }
+
+    /// Not recorded: the parts are read, and where they meet does not matter.
+    fn split(&self, tree: TreeId, range: &KeyRange, parts: usize) -> Result<Vec<Bytes>, StorageError> {
+        self.complete().split(tree, range, parts)
+    }
+
+    fn trees(&self) -> Result<Vec<(TreeId, u64)>, StorageError> {
+        self.complete().trees()
+    }
+
+    fn fetch(&self, tree: TreeId, stubs: &[Stubbed]) -> Result<Vec<Option<Bytes>>, StorageError> {
+        self.base.fetch(tree, stubs)
+    }
+
+    fn fetch_cache(&self) -> Option<&FetchCache> {
+        self.base.fetch_cache()
+    }
+}

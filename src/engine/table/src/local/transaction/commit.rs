@@ -1,0 +1,181 @@
+//! Committing a transaction.
+//!
+//! Locks are taken in one order, which prevents deadlocks: the gates of all tables, their latches of keys and values, and
+//! their subscribers. Within each of the three, tables are in the order of their ids.
+
+use std::collections::BTreeMap;
+use std::collections::hash_map::Entry;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use photondb_base::TableId;
+use photondb_storage::{Acknowledgement, Batch, Durability, Engine, Purpose, ReadSet};
+use rustc_hash::FxHashMap;
+
+use super::{Transaction, Write};
+use crate::error::TableError;
+use crate::local::effect::{Effect, Scratch};
+use crate::local::expiry::NEVER_DUE;
+use crate::local::rollup::Touched;
+use crate::local::table::{OpenTable, TableState};
+use crate::local::unique::{ValueHash, ValueLatches};
+use crate::local::write::{Committed, SORTED_ROWS_MIN};
+
+/// The net changes of one table.
+struct TableChanges {
+    table: Arc<OpenTable>,
+    state: Arc<TableState>,
+    effects: Vec<Effect>,
+}
+
+impl Transaction {
+    /// Stores all changes in one batch, unless something that was read has changed. It does not wait for the log. After
+    /// any result, this attempt must not be used again, except to restart it.
+    pub fn commit(&self) -> Result<Acknowledgement, TableError> {
+        let writes = std::mem::take(&mut self.progress.lock().writes);
+        let is_hard = writes.iter().any(|write| write.durability == Durability::Hard);
+        let mut changes =
+            net_changes(writes).filter(|_| !self.has_conflict()).ok_or_else(|| self.conflict())?;
+        if changes.is_empty() {
+            // It takes effect at its snapshot. What it has read there must survive a power failure.
+            return Ok(Acknowledgement::of(self.position(), Durability::Hard));
+        }
+        let tables: Vec<Arc<OpenTable>> = changes.iter().map(|changes| Arc::clone(&changes.table)).collect();
+        let gates = match &self.closed {
+            None => pass_gates(tables.iter(), |table| table.gate.enter_unless_paused()),
+            Some(closed) if tables.iter().all(|table| closed.contains(&table.id)) => Vec::new(),
+            // Waiting for another gate now would break the order of locks.
+            Some(_) => return Err(self.conflict()),
+        };
+        for TableChanges { table, state, .. } in &changes {
+            table.check_open()?;
+            if !Arc::ptr_eq(state, &table.state()) {
+                return Err(self.conflict());
+            }
+        }
+        let durability = if is_hard { Durability::Hard } else { Durability::Soft };
+        let reads = self.progress.lock().fork.read_set();
+        let stored = store(self.shards.engine(), &tables, &mut changes, reads, durability)?;
+        drop(gates);
+        for table in &tables {
+            if self.closed.is_none() {
+                // This changes the catalog, which needs the gate.
+                self.shards.report_stale(table);
+            }
+            self.shards.builder.keep_up_table(table);
+        }
+        stored.ok_or_else(|| self.conflict())
+    }
+}
+
+/// Combines the changes of each document, and leaves out those that cancel each other. `None` if the indexes or the hook
+/// of a table have changed between two writes.
+fn net_changes(writes: Vec<Write>) -> Option<Vec<TableChanges>> {
+    let mut tables = BTreeMap::<TableId, (TableChanges, FxHashMap<_, usize>)>::new();
+    for Write { table, state, effects, .. } in writes {
+        let (changes, positions) = tables.entry(table.id).or_insert_with(|| {
+            (TableChanges { table, state: Arc::clone(&state), effects: Vec::new() }, FxHashMap::default())
+        });
+        if !Arc::ptr_eq(&changes.state, &state) {
+            return None;
+        }
+        for effect in effects {
+            match positions.entry(effect.key.clone()) {
+                Entry::Occupied(known) => changes.effects[*known.get()].new = effect.new,
+                Entry::Vacant(new) => {
+                    new.insert(changes.effects.len());
+                    changes.effects.push(effect);
+                }
+            }
+        }
+    }
+    let changed = tables.into_values().filter_map(|(mut changes, _)| {
+        changes.effects.retain(|effect| effect.old != effect.new);
+        (!changes.effects.is_empty()).then_some(changes)
+    });
+    Some(changed.collect())
+}
+
+/// Passes the gates of some tables. `pass` fails at a paused one. Then all gates are released until it is resumed,
+/// because the pause may be waiting for one of the others.
+pub(super) fn pass_gates<'a, G>(
+    tables: impl Iterator<Item = &'a Arc<OpenTable>> + Clone,
+    pass: impl Fn(&'a OpenTable) -> Option<G>,
+) -> Vec<G> {
+    loop {
+        match tables.clone().map(|table| pass(table).ok_or(table)).collect() {
+            Ok(guards) => return guards,
+            Err(paused) => paused.gate.wait_until_resumed(),
+        }
+    }
+}
+
+/// Appends the changes of tables whose gates have been passed, and sends them to the subscribers. `None` after a conflict.
+fn store(
+    engine: &dyn Engine,
+    tables: &[Arc<OpenTable>],
+    changes: &mut [TableChanges],
+    mut reads: ReadSet,
+    durability: Durability,
+) -> Result<Option<Acknowledgement>, TableError> {
+    let mut batch = Batch::new();
+    let mut held = Vec::with_capacity(tables.len());
+    let mut notes = Vec::with_capacity(tables.len());
+    for (table, changes) in tables.iter().zip(&*changes) {
+        // The latches exclude other writers that have read one of the documents or values, and not appended yet.
+        let keys = || changes.effects.iter().map(|effect| &effect.key);
+        let latches = table.latches.lock(keys());
+        if engine.is_replicated() {
+            table.gate.in_flight.wait_for(keys());
+        }
+        let mut claims = Vec::new();
+        notes.push(changes.add_to(&mut batch, &mut claims, engine)?);
+        let values = (!claims.is_empty()).then(|| {
+            let mut values = ValueLatches::new(table.value_latches());
+            values.wait(&claims);
+            values
+        });
+        held.push((latches, values));
+    }
+    let effects = || changes.iter().flat_map(|changes| &changes.effects);
+    if effects().all(|effect| effect.new.is_none()) {
+        batch.set_purpose(Purpose::Freeing);
+    }
+    if effects().count() >= SORTED_ROWS_MIN {
+        batch.sort();
+    }
+    if durability == Durability::Hard {
+        batch.expect_sync();
+    }
+    let subscribers: Vec<_> = tables.iter().map(|table| table.listeners.lock()).collect();
+    let Some(position) = engine.append_if(batch, &mut reads)? else { return Ok(None) };
+    for ((changes, subscribers), committed) in changes.iter_mut().zip(&subscribers).zip(notes) {
+        subscribers.deliver(&changes.state, position, std::mem::take(&mut changes.effects));
+        committed.note(&changes.table);
+    }
+    Ok(Some(Acknowledgement::of(position, durability)))
+}
+
+impl TableChanges {
+    /// Adds documents, index entries and the notes for rollups to a batch, and the new unique values to `claims`.
+    fn add_to(
+        &self,
+        batch: &mut Batch,
+        claims: &mut Vec<ValueHash>,
+        engine: &dyn Engine,
+    ) -> Result<Committed, TableError> {
+        let (mut scratch, mut touched) = (Scratch::default(), Touched::default());
+        let mut due = NEVER_DUE;
+        for effect in &self.effects {
+            effect.prepare(&self.state, &mut scratch);
+            claims.extend_from_slice(&scratch.claims);
+            due = due.min(effect.apply(&self.state, batch, &scratch, &mut touched, false));
+        }
+        let changes_windows = !touched.is_empty();
+        if changes_windows {
+            let number = self.table.window_changes.fetch_add(1, Ordering::Relaxed);
+            touched.put(batch, &engine.snapshot(), (engine.applied(), number))?;
+        }
+        Ok(Committed { rows: self.effects.len() as u64, due, changes_windows })
+    }
+}

@@ -1,0 +1,215 @@
+//! Transactions: reads and writes on a private fork of the trees, which are committed as one batch.
+//!
+//! Writes run on the fork as they do on the engine, so hooks, unique indexes and searches need no code of their own. The
+//! commit stores only the net change of each document, and only if nothing that was read has changed meanwhile.
+
+mod commit;
+mod reads;
+
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
+
+use parking_lot::Mutex;
+use photondb_base::{LogPosition, TableId};
+use photondb_datum::Datum;
+use photondb_storage::{Batch, Durability, Fork, Snapshot};
+
+use super::LocalShards;
+use super::effect::Effect;
+use super::latch::Latches;
+use super::table::{OpenTable, TableState};
+use crate::error::TableError;
+use crate::limits::TRANSACTION_BYTES_MAX;
+
+/// One attempt of a transaction. It is used through [`Shards`](crate::Shards), by one query at a time. Dropping it rolls
+/// it back.
+pub struct Transaction {
+    shards: Arc<LocalShards>,
+    progress: Mutex<Progress>,
+    /// The tables that this attempt and the earlier ones have used.
+    used: Mutex<BTreeMap<TableId, Arc<OpenTable>>>,
+    /// The tables that are closed to other writers while this attempt runs.
+    closed: Option<Vec<TableId>>,
+    /// No other writer can see the values that the fork claims, so it does not need the latches of their tables.
+    value_latches: OnceLock<Latches>,
+    has_conflict: AtomicBool,
+}
+
+/// What a transaction has done so far.
+struct Progress {
+    fork: Fork,
+    writes: Vec<Write>,
+    totals: Totals,
+}
+
+impl Progress {
+    fn new(base: Arc<dyn Snapshot>) -> Self {
+        Self { fork: Fork::new(base), writes: Vec::new(), totals: Totals::default() }
+    }
+}
+
+#[derive(Clone, Copy, Default)]
+struct Totals {
+    changes: usize,
+    /// Size of the batches that the fork has applied.
+    batch_bytes: usize,
+    /// Memory of the effects.
+    effect_bytes: usize,
+}
+
+/// Some changes of one table.
+struct Write {
+    table: Arc<OpenTable>,
+    state: Arc<TableState>,
+    durability: Durability,
+    effects: Vec<Effect>,
+}
+
+/// A point to which a transaction can return. What was read after it still has to be unchanged at the commit.
+pub struct Savepoint {
+    fork: Fork,
+    writes: usize,
+    totals: Totals,
+}
+
+impl Transaction {
+    pub(super) fn begin(shards: Arc<LocalShards>) -> Self {
+        Self {
+            progress: Mutex::new(Progress::new(shards.context.snapshot())),
+            shards,
+            used: Mutex::default(),
+            closed: None,
+            value_latches: OnceLock::new(),
+            has_conflict: AtomicBool::new(false),
+        }
+    }
+
+    /// Begins the next attempt, on the newest state. This one releases its changes.
+    pub fn restart(&self) -> Self {
+        let next = Self::begin(Arc::clone(&self.shards));
+        *self.progress.lock() = Progress::new(next.base());
+        Self { used: Mutex::new(self.used.lock().clone()), ..next }
+    }
+
+    /// Runs the next attempt while other writers wait at all tables that the earlier ones have used. So it can only
+    /// have a conflict if it uses further tables. `attempt` must commit it, or never use it again.
+    pub fn restart_alone<T>(&self, attempt: impl FnOnce(Self) -> T) -> T {
+        if self.shards.following.is_some() {
+            // A read replica has no writers of its own.
+            return attempt(self.restart());
+        }
+        let used = self.used.lock().clone();
+        let _gates = commit::pass_gates(used.values(), |table| table.gate.close_unless_paused());
+        attempt(Self { closed: Some(used.keys().copied().collect()), ..self.restart() })
+    }
+
+    /// The current point, to which [`Transaction::roll_back_to`] returns.
+    pub fn savepoint(&self) -> Savepoint {
+        let progress = self.progress.lock();
+        Savepoint { fork: progress.fork.clone(), writes: progress.writes.len(), totals: progress.totals }
+    }
+
+    /// Undoes the writes after a savepoint.
+    pub fn roll_back_to(&self, savepoint: Savepoint) {
+        let mut progress = self.progress.lock();
+        progress.writes.truncate(savepoint.writes);
+        progress.fork = savepoint.fork;
+        progress.totals = savepoint.totals;
+    }
+
+    /// Whether this attempt has met a conflict. Then its results are void, even if the error was caught.
+    pub fn has_conflict(&self) -> bool {
+        self.has_conflict.load(Ordering::Acquire)
+    }
+
+    /// The position in the log of the state that it reads.
+    pub fn position(&self) -> LogPosition {
+        self.base().position()
+    }
+
+    /// Number of changes of documents.
+    pub fn changes(&self) -> usize {
+        self.progress.lock().totals.changes
+    }
+
+    /// Estimated memory in bytes, including the batch that the commit will need.
+    pub fn memory_bytes(&self) -> usize {
+        let Progress { fork, totals, .. } = &*self.progress.lock();
+        fork.memory_bytes() + totals.effect_bytes + totals.batch_bytes
+    }
+
+    fn conflict(&self) -> TableError {
+        self.has_conflict.store(true, Ordering::Release);
+        TableError::Conflict
+    }
+
+    fn base(&self) -> Arc<dyn Snapshot> {
+        Arc::clone(self.progress.lock().fork.base())
+    }
+
+    /// The trees with the writes so far.
+    pub(super) fn trees(&self) -> Arc<dyn Snapshot> {
+        self.progress.lock().fork.snapshot()
+    }
+
+    pub(super) fn value_latches(&self) -> &Latches {
+        self.value_latches.get_or_init(Latches::new)
+    }
+
+    /// A table that this attempt is about to use.
+    fn table(&self, id: TableId) -> Result<Arc<OpenTable>, TableError> {
+        let table = self.shards.table(id)?;
+        self.used.lock().insert(id, Arc::clone(&table));
+        // The trees of a table or an index that is being dropped may be missing from the fork.
+        match &self.closed {
+            _ if !table.gate.is_paused() => {}
+            None => table.gate.wait_until_resumed(),
+            // The drop waits for the gate that this attempt has closed.
+            Some(closed) if closed.contains(&id) => {}
+            Some(_) => return Err(self.conflict()),
+        }
+        table.check_open()?;
+        Ok(table)
+    }
+
+    /// Applies the batch of some changes to the fork.
+    pub(super) fn add(
+        &self,
+        table: &Arc<OpenTable>,
+        state: &Arc<TableState>,
+        durability: Durability,
+        batch: Batch,
+        effects: Vec<Effect>,
+    ) -> Result<(), TableError> {
+        let mut progress = self.progress.lock();
+        let batch_bytes = progress.totals.batch_bytes + batch.bytes();
+        if batch_bytes > TRANSACTION_BYTES_MAX {
+            return Err(too_large());
+        }
+        progress.fork.apply(batch)?;
+        let totals = &mut progress.totals;
+        totals.batch_bytes = batch_bytes;
+        totals.changes += effects.len();
+        totals.effect_bytes += effects.iter().map(memory_bytes).sum::<usize>();
+        progress.writes.push(Write {
+            table: Arc::clone(table),
+            state: Arc::clone(state),
+            durability,
+            effects,
+        });
+        Ok(())
+    }
+}
+
+fn memory_bytes(effect: &Effect) -> usize {
+    let documents = effect.old.iter().chain(&effect.new).map(Datum::packed_bytes).sum::<usize>();
+    size_of::<Effect>() + effect.key.len() + documents
+}
+
+fn too_large() -> TableError {
+    TableError::Limit {
+        what: "MiB of documents and index entries in one transaction",
+        max: TRANSACTION_BYTES_MAX >> 20,
+    }
+}

@@ -1,0 +1,170 @@
+//! The tables as the queries of a transaction see them.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use photondb_base::{IndexId, IndexKind, LogPosition, TableId};
+use photondb_datum::Datum;
+use photondb_storage::Snapshot;
+
+use super::Transaction;
+use crate::change::{Subscriber, Subscription};
+use crate::error::{RowError, TableError};
+use crate::index_method::IndexMethod;
+use crate::limits::READ_PARTS_MAX;
+use crate::local::scan::Scan;
+use crate::local::snapshots::{of_read_snapshot, to_read_snapshot};
+use crate::local::table::{OpenIndex, OpenTable};
+use crate::local::{key_lookup, keys, narrow, read_document, write};
+use crate::read::{KeysOp, NarrowOp, Narrowed, ReadMode, ReadOp, ReadSnapshot, ShardStream, Source};
+use crate::shards::{IndexProgress, KeyVisitor, Shards, TableSizes, TableStatistics};
+use crate::write::{WriteOp, WriteSummary};
+
+impl Transaction {
+    /// Whether the fork has all entries of an index that is ready now. Its build may have ended after the fork began.
+    fn has_entries(&self, index: &OpenIndex) -> bool {
+        *index.seen_ready_at.get_or_init(|| self.shards.engine().applied()) <= self.position()
+    }
+
+    /// A table that will be read, perhaps through an index.
+    fn table_to_read(&self, id: TableId, index: Option<IndexId>) -> Result<Arc<OpenTable>, TableError> {
+        let table = self.table(id)?;
+        match index {
+            Some(index) if !self.has_entries(table.state().readable_index(index)?) => Err(self.conflict()),
+            _ => Ok(table),
+        }
+    }
+
+    /// Prepares a read. The returned operation names its snapshot, so that its stream never continues in a newer one.
+    fn scan(&self, mut op: ReadOp) -> Result<(Arc<OpenTable>, ReadOp, Scan), TableError> {
+        let index = match &op.source {
+            Source::Primary(_) | Source::PrimaryKeys(_) | Source::StoredKeys(_) => None,
+            Source::Index { index, .. } | Source::RawIndex { index, .. } | Source::Search { index, .. } => {
+                Some(*index)
+            }
+            Source::Nearest(nearest) => Some(nearest.index),
+        };
+        let table = self.table_to_read(op.table, index)?;
+        let scan = Scan::new(&table.state(), &op)?;
+        scan.check_present()?;
+        op.snapshot.get_or_insert_with(|| to_read_snapshot(self.trees()));
+        Ok((table, op, scan))
+    }
+
+    fn trees_of(&self, snapshot: Option<&ReadSnapshot>) -> Result<Arc<dyn Snapshot>, TableError> {
+        snapshot.map_or_else(|| Ok(self.trees()), of_read_snapshot)
+    }
+}
+
+impl Shards for Transaction {
+    fn get(
+        &self,
+        table: TableId,
+        key: &Datum,
+        _mode: ReadMode,
+        snapshot: Option<&ReadSnapshot>,
+    ) -> Result<Option<Datum>, TableError> {
+        let table = self.table(table)?;
+        read_document(&table, self.trees_of(snapshot)?.as_ref(), &keys::primary(key)?)
+    }
+
+    fn look_up(&self, op: &KeysOp, visit: KeyVisitor<'_>) -> Result<(), TableError> {
+        let table = self.table_to_read(op.table, op.index)?;
+        let rows = key_lookup::look_up(&table.state(), op, &self.trees(), visit)?;
+        table.rows_read.fetch_add(rows, Ordering::Relaxed);
+        Ok(())
+    }
+
+    fn narrow(&self, op: &NarrowOp) -> Result<Option<Narrowed>, TableError> {
+        let state = self.table(op.table)?.state();
+        // Another index is only complete as long as every document has an entry, which any insert can change.
+        let is_usable = |index: &OpenIndex, is_covered| is_covered && self.has_entries(index);
+        narrow::narrow_among(&state, op, &self.base(), &self.trees(), is_usable)
+    }
+
+    fn read(&self, op: ReadOp) -> Result<Box<dyn ShardStream>, TableError> {
+        let (table, op, scan) = self.scan(op)?;
+        Ok(self.shards.open_stream(&table, &op, &self.trees_of(op.snapshot.as_ref())?, (scan, None)))
+    }
+
+    fn read_split(&self, op: ReadOp, parts: usize) -> Result<Vec<Box<dyn ShardStream>>, TableError> {
+        let (table, op, scan) = self.scan(op)?;
+        let trees = self.trees_of(op.snapshot.as_ref())?;
+        let scans = scan.split(&trees, parts.clamp(1, READ_PARTS_MAX), op.direction)?;
+        Ok(scans.into_iter().map(|scan| self.shards.open_stream(&table, &op, &trees, (scan, None))).collect())
+    }
+
+    fn count(&self, op: &ReadOp) -> Result<u64, TableError> {
+        let (_, op, scan) = self.scan(op.clone())?;
+        scan.count(&self.trees_of(op.snapshot.as_ref())?)
+    }
+
+    fn estimate(&self, op: &ReadOp) -> Result<u64, TableError> {
+        let (_, _, scan) = self.scan(op.clone())?;
+        scan.count(&self.base())
+    }
+
+    fn write(&self, op: WriteOp) -> Result<WriteSummary, TableError> {
+        write::write_on_fork(self.shards.engine(), self, &self.table(op.table)?, &op)
+    }
+
+    fn subscribe(&self, _: TableId, _: Arc<dyn Subscriber>) -> Result<Subscription, TableError> {
+        Err(TableError::Limit { what: "changefeeds in a transaction", max: 0 })
+    }
+
+    fn snapshot(&self, table: TableId) -> Result<ReadSnapshot, TableError> {
+        self.table(table)?;
+        Ok(to_read_snapshot(self.trees()))
+    }
+
+    fn sync(&self, table: TableId) -> Result<LogPosition, TableError> {
+        self.shards.sync(table)
+    }
+
+    fn has_index_kind(&self, kind: &IndexKind) -> bool {
+        self.shards.has_index_kind(kind)
+    }
+
+    fn check_index(&self, kind: &IndexKind, function: &[u8]) -> Result<(), RowError> {
+        self.shards.check_index(kind, function)
+    }
+
+    fn index_method(&self, table: TableId, index: IndexId) -> Result<Arc<dyn IndexMethod>, TableError> {
+        self.shards.index_method(table, index)
+    }
+
+    fn matches(
+        &self,
+        table: TableId,
+        index: IndexId,
+        query: &Datum,
+        document: &Datum,
+    ) -> Result<bool, TableError> {
+        self.shards.matches(table, index, query, document)
+    }
+
+    fn index_progress(&self, table: TableId, index: IndexId) -> Result<IndexProgress, TableError> {
+        self.shards.index_progress(table, index)
+    }
+
+    fn index_skipped(&self, table: TableId, index: IndexId) -> Result<Option<u64>, TableError> {
+        self.shards.index_skipped(table, index)
+    }
+
+    fn statistics(&self, table: TableId) -> Result<TableStatistics, TableError> {
+        self.shards.statistics(table)
+    }
+
+    fn sizes(&self, table: TableId) -> Result<TableSizes, TableError> {
+        self.shards.sizes(table)
+    }
+
+    fn index_values(
+        &self,
+        table: TableId,
+        index: IndexId,
+        document: &Datum,
+    ) -> Result<Vec<Datum>, TableError> {
+        self.shards.index_values(table, index, document)
+    }
+}

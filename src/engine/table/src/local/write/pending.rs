@@ -1,0 +1,128 @@
+//! The rows of a write between their evaluation and their commit.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use photondb_datum::{Datum, packed};
+use photondb_storage::stub::{Fetcher, is_stub};
+use photondb_storage::{Batch, Engine, Lookup, Snapshot};
+use rustc_hash::{FxBuildHasher, FxHashMap};
+
+use super::{Task, Writer};
+use crate::error::TableError;
+use crate::local::effect::{Effect, Scratch};
+use crate::local::expiry::NEVER_DUE;
+use crate::local::rollup::Touched;
+use crate::local::table::TableState;
+use crate::local::transaction::Transaction;
+use crate::local::unique::{Latched, ValueLatches};
+
+/// The new state of some rows, and the batch that will store it.
+pub(super) struct Pending<'a> {
+    engine: &'a dyn Engine,
+    transaction: Option<&'a Transaction>,
+    /// Dropped before a commit, which would otherwise have to copy the pages of the snapshot.
+    snapshot: Option<Arc<dyn Snapshot>>,
+    /// Looks up documents in the snapshot. The keys of a write are often close to each other.
+    lookup: Option<Lookup>,
+    fetcher: Fetcher,
+    pub(super) state: &'a Arc<TableState>,
+    pub(super) batch: Batch,
+    pub(super) effects: Vec<Effect>,
+    pub(super) scratch: Scratch,
+    /// The latches of unique values. `None` without unique indexes.
+    pub(super) values: Option<ValueLatches<'a>>,
+    /// The earliest expiry time of the changed documents.
+    pub(super) due: u64,
+    /// The windows of rollups with changed documents.
+    pub(super) touched: Touched,
+    /// Whether there is more than one row.
+    several: bool,
+    /// Changed rows, which the snapshot does not contain. `None` if all keys are different.
+    written: Option<FxHashMap<Bytes, Datum>>,
+}
+
+impl<'a> Pending<'a> {
+    pub(super) fn new<'w: 'a>(writer: &Writer<'w>, state: &'a Arc<TableState>, tasks: &[Task<'_>]) -> Self {
+        let Writer { engine, transaction, table, .. } = *writer;
+        let value_latches = || transaction.map_or_else(|| table.value_latches(), Transaction::value_latches);
+        let keys = || tasks.iter().filter_map(|task| task.key.as_ref().ok());
+        // Ascending keys are all different.
+        let repeats = !keys().is_sorted_by(|a, b| a < b);
+        Self {
+            engine,
+            transaction,
+            snapshot: None,
+            lookup: None,
+            fetcher: Fetcher::default(),
+            state,
+            batch: Batch::new(),
+            effects: Vec::with_capacity(tasks.len()),
+            scratch: Scratch::default(),
+            values: state.has_unique().then(|| ValueLatches::new(value_latches())),
+            due: NEVER_DUE,
+            touched: Touched::default(),
+            several: tasks.len() > 1,
+            written: repeats.then(|| FxHashMap::with_capacity_and_hasher(tasks.len(), FxBuildHasher)),
+        }
+    }
+
+    /// The current row. Null if it does not exist. The rows of the tasks that are `left` will be needed, too.
+    pub(super) fn current(&mut self, key: &Bytes, left: &[Task<'_>]) -> Result<Datum, TableError> {
+        if let Some(row) = self.written.as_ref().and_then(|written| written.get(key)) {
+            return Ok(row.clone());
+        }
+        let tree = self.state.layout.tree;
+        let found = match &mut self.lookup {
+            Some(lookup) => lookup.get(key)?,
+            None if self.several => {
+                let lookup = self.snapshot().lookup(tree);
+                self.lookup.insert(lookup).get(key)?
+            }
+            None => self.snapshot().get(tree, key)?,
+        };
+        match found {
+            Some(stored) if is_stub(&stored) => {
+                let upcoming = |_| Ok(left.iter().filter_map(|task| task.key.clone().ok()).collect());
+                let snapshot = self.snapshot().clone();
+                Ok(packed::decode(self.fetcher.resolve(snapshot.as_ref(), tree, key, stored, &upcoming)?)?)
+            }
+            Some(bytes) => Ok(packed::decode(bytes)?),
+            None => Ok(Datum::Null),
+        }
+    }
+
+    pub(super) fn forget_snapshot(&mut self) {
+        self.lookup = None;
+        self.snapshot = None;
+    }
+
+    pub(super) fn snapshot(&mut self) -> &Arc<dyn Snapshot> {
+        self.snapshot.get_or_insert_with(|| {
+            self.transaction.map_or_else(|| self.engine.snapshot(), Transaction::trees)
+        })
+    }
+
+    pub(super) fn latch_claims(&mut self) -> Latched {
+        self.values.as_mut().map_or(Latched::Before, |values| values.take(&self.scratch.claims))
+    }
+
+    pub(super) fn wait_for_claims(&mut self) {
+        if let Some(values) = &mut self.values {
+            values.wait(&self.scratch.claims);
+        }
+    }
+
+    /// Adds a prepared effect to the batch.
+    pub(super) fn add(&mut self, effect: Effect, is_expired: bool) {
+        let due = effect.apply(self.state, &mut self.batch, &self.scratch, &mut self.touched, is_expired);
+        self.due = self.due.min(due);
+        if let Some(values) = &mut self.values {
+            values.note(&self.scratch.moved);
+        }
+        if let Some(written) = &mut self.written {
+            written.insert(effect.key.clone(), effect.new.clone().unwrap_or(Datum::Null));
+        }
+        self.effects.push(effect);
+    }
+}

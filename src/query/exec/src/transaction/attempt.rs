@@ -1,0 +1,258 @@
+//! One attempt of a transaction: running queries on its fork, committing it, and beginning the next one.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use parking_lot::Mutex;
+use photondb_datum::Datum;
+use photondb_reql::{ErrorKind, ReqlError};
+use photondb_table::{Acknowledgement, Budget, Transaction};
+
+use super::history::Chance;
+use super::{Caller, Statement, conflict};
+use crate::environment::{QueryServices, cancelled};
+use crate::error::{EvalError, Result as EvalResult};
+use crate::executor::{QueryTree, run_tree};
+use crate::memory::{MemoryBudget, Purpose, Reservation};
+use crate::request::{Answer, Outcome, ResultStream};
+
+/// The number of the first attempt during which other writers of its tables wait, so that it cannot starve.
+const FIRST_ATTEMPT_ALONE: usize = 3;
+/// Maximum number of attempts. Those that run alone only fail if they use further tables, or if indexes change.
+const ATTEMPTS_MAX: usize = 16;
+
+/// One attempt of a transaction, with its memory.
+#[derive(Clone)]
+pub(super) struct Attempt {
+    transaction: Arc<Transaction>,
+    budget: Arc<MemoryBudget>,
+    memory: Arc<Mutex<Reservation>>,
+}
+
+/// The transaction of a running query.
+pub(crate) struct QueryTransaction {
+    attempt: Attempt,
+    /// The error of the first function that has refused a row.
+    row_error: Mutex<Option<EvalError>>,
+    /// The error of a write that may be incomplete. The query fails even if it catches it.
+    failure: Mutex<Option<EvalError>>,
+}
+
+/// The complete result of a query.
+pub(super) struct Results {
+    pub(super) value: ResultValue,
+    profile: Option<Datum>,
+}
+
+pub(super) enum ResultValue {
+    Atom(Datum),
+    Rows(Rows),
+}
+
+/// The rows of a stream, which was read to its end.
+pub(super) struct Rows {
+    pub(super) rows: std::vec::IntoIter<Datum>,
+    _memory: Reservation,
+}
+
+impl Attempt {
+    pub(super) fn begin(services: &QueryServices, budget: Arc<MemoryBudget>) -> Result<Self, ReqlError> {
+        let unsupported = || ReqlError::op_failed("The tables of this database have no transactions.");
+        Ok(Self::new(services.tables.begin().ok_or_else(unsupported)?, budget))
+    }
+
+    fn new(transaction: Transaction, budget: Arc<MemoryBudget>) -> Self {
+        let memory = Arc::new(Mutex::new(Reservation::new(Purpose::Transaction)));
+        Self { transaction: Arc::new(transaction), budget, memory }
+    }
+
+    pub(super) fn has_conflict(&self) -> bool {
+        self.transaction.has_conflict()
+    }
+
+    pub(super) fn changes(&self) -> usize {
+        self.transaction.changes()
+    }
+
+    /// Runs a query. If it fails, its writes are undone. `chance` replaces the time and the random numbers of the server.
+    pub(super) fn run(
+        &self,
+        caller: Caller<'_>,
+        statement: &Statement,
+        chance: Option<&Arc<Chance>>,
+    ) -> Result<Results, ReqlError> {
+        statement.check()?;
+        let savepoint = self.transaction.savepoint();
+        let context = QueryTransaction {
+            attempt: self.clone(),
+            row_error: Mutex::default(),
+            failure: Mutex::default(),
+        };
+        let context = Arc::new(context);
+        let mut services = QueryServices {
+            tables: caller.services.tables.in_transaction(Arc::clone(&self.transaction)),
+            transaction: Some(Arc::clone(&context)),
+            ..caller.services.clone()
+        };
+        if let Some(chance) = chance {
+            services.clock = chance.clone();
+            services.random = chance.clone();
+        }
+        let results = self.evaluate(caller, Arc::new(services), statement).and_then(|results| {
+            let outcome = context.failure.lock().take().map_or_else(|| self.charge(), Err);
+            outcome.map(|()| results).map_err(|error| error.into_reql(&statement.ast))
+        });
+        results.map_err(|mut error| {
+            self.transaction.roll_back_to(savepoint);
+            if error.kind == ErrorKind::OpIndeterminate {
+                error.kind = ErrorKind::OpFailed;
+            }
+            error
+        })
+    }
+
+    fn evaluate(
+        &self,
+        caller: Caller<'_>,
+        services: Arc<QueryServices>,
+        statement: &Statement,
+    ) -> Result<Results, ReqlError> {
+        let Statement { ast, optargs, plan_only, defaults, principal } = statement;
+        let tree = QueryTree { ast: Arc::clone(ast), optargs, plan_only: *plan_only };
+        let (cancel, memory) = (caller.cancel.clone(), Arc::clone(caller.memory));
+        let answer = run_tree(services, defaults, tree, principal.clone(), cancel, memory);
+        let Answer { outcome, profile, .. } = answer.map_err(|failure| failure.error)?;
+        let value = match outcome {
+            Outcome::Atom(value) => ResultValue::Atom(value),
+            Outcome::Stream(stream) => ResultValue::Rows(self.read_all(stream, statement)?),
+            Outcome::Feed(_) => return Err(ReqlError::internal("A transaction has opened a changefeed.")),
+        };
+        Ok(Results { value, profile })
+    }
+
+    /// Reads a stream to its end, because the commit must know everything that was read.
+    fn read_all(&self, mut stream: Box<dyn ResultStream>, statement: &Statement) -> Result<Rows, ReqlError> {
+        let (mut rows, mut memory) = (Vec::new(), Reservation::new(Purpose::Rows));
+        loop {
+            let start = rows.len();
+            let more = stream.next_batch(&Budget::default(), &mut rows)?;
+            let bytes = rows[start..].iter().map(|row| size_of::<Datum>() + row.memory_bytes()).sum();
+            memory.grow(&self.budget, bytes).map_err(|error| error.into_reql(&statement.ast))?;
+            if !more {
+                return Ok(Rows { rows: rows.into_iter(), _memory: memory });
+            }
+        }
+    }
+
+    /// Counts what the fork has grown by towards the memory limit.
+    fn charge(&self) -> EvalResult<()> {
+        let mut memory = self.memory.lock();
+        let missing = self.transaction.memory_bytes().saturating_sub(memory.used_bytes());
+        memory.grow(&self.budget, missing)
+    }
+
+    pub(super) fn commit(&self, caller: Caller<'_>) -> Result<Acknowledgement, ReqlError> {
+        if caller.cancel.is_cancelled() {
+            return Err(ReqlError::op_failed(cancelled(caller.cancel).message()));
+        }
+        let acknowledgement = self.transaction.commit().map_err(|error| {
+            let error = EvalError::of_write(error);
+            ReqlError::new(error.kind(), error.message())
+        })?;
+        caller.services.transactions.metrics.commits.fetch_add(1, Ordering::Relaxed);
+        Ok(acknowledgement)
+    }
+
+    /// Runs `work`, which commits, and repeats it with a new attempt after each conflict. It learns whether it is repeated.
+    pub(super) fn repeat_until_committed<T>(
+        mut self,
+        services: &QueryServices,
+        work: impl FnMut(&Self, bool) -> Result<T, ReqlError>,
+    ) -> Result<T, ReqlError> {
+        self.repeat(services, FIRST_ATTEMPT_ALONE, work)
+    }
+
+    /// The same for work after which the client goes on. Other writers never wait for it.
+    pub(super) fn repeat_until_done<T>(
+        &mut self,
+        services: &QueryServices,
+        work: impl FnMut(&Self, bool) -> Result<T, ReqlError>,
+    ) -> Result<T, ReqlError> {
+        self.repeat(services, usize::MAX, work)
+    }
+
+    fn repeat<T>(
+        &mut self,
+        services: &QueryServices,
+        first_alone: usize,
+        mut work: impl FnMut(&Self, bool) -> Result<T, ReqlError>,
+    ) -> Result<T, ReqlError> {
+        let metrics = &services.transactions.metrics;
+        let mut result = work(self, false);
+        for number in 2..=ATTEMPTS_MAX {
+            if !self.has_conflict() {
+                break;
+            }
+            metrics.retries.fetch_add(1, Ordering::Relaxed);
+            drop(result);
+            let previous = Arc::clone(&self.transaction);
+            let mut next = |transaction| {
+                *self = Self::new(transaction, Arc::clone(&self.budget));
+                work(self, true)
+            };
+            result =
+                if number >= first_alone { previous.restart_alone(next) } else { next(previous.restart()) };
+        }
+        if !self.has_conflict() {
+            return result;
+        }
+        metrics.conflicts.fetch_add(1, Ordering::Relaxed);
+        Err(conflict("its tables kept changing.  Nothing was written."))
+    }
+}
+
+impl QueryTransaction {
+    /// Keeps the error of a function that has refused a row, of which the table only passes on the message.
+    pub(crate) fn note_row_error(&self, error: &EvalError) {
+        self.row_error.lock().get_or_insert_with(|| error.clone());
+    }
+
+    /// Turns the first refused row of a write into an error, and counts the memory of the write.
+    pub(crate) fn check_write(&self, first_error: Option<&str>) -> EvalResult<()> {
+        let Some(message) = first_error else {
+            return self.attempt.charge().map_err(|error| self.fail(error));
+        };
+        let original = self.row_error.lock().take().filter(|error| error.message() == message);
+        Err(self.fail(original.unwrap_or_else(|| EvalError::logic(message))))
+    }
+
+    /// Makes the query fail with the error of a write.
+    pub(crate) fn fail(&self, error: EvalError) -> EvalError {
+        self.failure.lock().get_or_insert_with(|| error.clone());
+        error
+    }
+}
+
+impl Results {
+    pub(super) fn into_answer(self, acknowledgement: Acknowledgement) -> Answer {
+        let outcome = match self.value {
+            ResultValue::Atom(value) => Outcome::Atom(value),
+            ResultValue::Rows(rows) => Outcome::Stream(Box::new(rows)),
+        };
+        Answer { outcome, acknowledgement, profile: self.profile }
+    }
+}
+
+impl ResultStream for Rows {
+    fn next_batch(&mut self, budget: &Budget, out: &mut Vec<Datum>) -> Result<bool, ReqlError> {
+        let mut bytes = 0;
+        for row in self.rows.by_ref().take(budget.rows_max.max(1)) {
+            bytes += row.packed_bytes();
+            out.push(row);
+            if bytes >= budget.bytes_max {
+                break;
+            }
+        }
+        Ok(self.rows.len() > 0)
+    }
+}

@@ -1,0 +1,147 @@
+//! Queries in transactions: what they may contain, and running them again after a conflict.
+//!
+//! A transaction of one query simply runs again. One of several queries is [replayed](history), and only fails if its
+//! client would have received other answers.
+
+mod attempt;
+mod history;
+mod open;
+mod registry;
+pub(crate) mod system_table;
+
+use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
+use std::time::Duration;
+
+use photondb_base::{Cancel, inline_budget};
+use photondb_catalog::Principal;
+use photondb_reql::{
+    Ast, Effect, ErrorKind, GlobalOptions, READ_MODE, ReqlError, StartQuery, TRANSACTION_CONFLICT, TermType,
+    TransactionMode,
+};
+use photondb_table::Acknowledgement;
+
+use self::attempt::Attempt;
+pub(crate) use self::attempt::QueryTransaction;
+pub use self::open::TransactionStatus;
+pub use self::registry::Transactions;
+use crate::environment::{EvaluationOptions, QueryServices};
+use crate::error::EvalError;
+use crate::memory::{MemoryBudget, MemoryUse};
+use crate::request::{Answer, Failure, Request};
+
+/// How long a transaction of several queries may stay open. Its snapshot keeps disk space from being reused.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct TransactionLimits {
+    /// Maximum time without a query.
+    pub idle_timeout: Duration,
+    /// Maximum time from the beginning to the commit.
+    pub duration_max: Duration,
+}
+
+impl Default for TransactionLimits {
+    fn default() -> Self {
+        Self { idle_timeout: Duration::from_secs(60), duration_max: Duration::from_secs(600) }
+    }
+}
+
+/// The counters of all transactions of a process.
+#[derive(Debug, Default)]
+pub struct TransactionMetrics {
+    /// Committed transactions.
+    pub commits: AtomicU64,
+    /// Transactions that ended with a conflict for their client.
+    pub conflicts: AtomicU64,
+    /// Attempts that the server has repeated after a conflict.
+    pub retries: AtomicU64,
+    /// Open transactions of several queries.
+    pub open: AtomicU64,
+}
+
+/// A query that can run more than once.
+struct Statement {
+    ast: Arc<Ast>,
+    optargs: GlobalOptions,
+    /// Whether the plan is requested instead of the result.
+    plan_only: bool,
+    /// The options of the server.
+    defaults: Arc<EvaluationOptions>,
+    principal: Principal,
+}
+
+/// The request that a client waits for.
+#[derive(Clone, Copy)]
+struct Caller<'a> {
+    services: &'a QueryServices,
+    cancel: &'a Cancel,
+    memory: &'a Arc<MemoryUse>,
+}
+
+/// Runs a query that is a transaction, or a part of one.
+pub(crate) fn run(
+    services: &QueryServices,
+    defaults: &Arc<EvaluationOptions>,
+    request: Request,
+    mode: TransactionMode,
+) -> Result<Answer, Failure> {
+    let Request { query, principal, cancel, memory } = request;
+    let caller = Caller { services, cancel: &cancel, memory: &memory };
+    let (noreply, memory_limit) = (query.flag("noreply", false), memory_limit(&query, services));
+    let StartQuery { ast, mut optargs, explain: plan_only } = *query;
+    optargs.retain(|(name, _)| name.as_str() != READ_MODE);
+    let statement =
+        Statement { ast: Arc::new(ast), optargs, plan_only, defaults: Arc::clone(defaults), principal };
+    // It may wait for locks, and work on its fork cannot begin again on another thread.
+    let may_wait = inline_budget::before_waiting().map_err(|error| ReqlError::internal(error.to_string()));
+    let answer = may_wait.and_then(|()| match mode {
+        TransactionMode::Whole => run_whole(caller, &statement, memory_limit),
+        TransactionMode::Part(id) => services.transactions.run(caller, &id, statement, noreply),
+        TransactionMode::Malformed => Err(ReqlError::new(
+            ErrorKind::QueryLogic,
+            "In `read_mode`, `transaction` must be the id of a transaction, as a plain string.",
+        )),
+    });
+    answer.map_err(|error| Failure { error, acknowledgement: Acknowledgement::default() })
+}
+
+fn run_whole(caller: Caller<'_>, statement: &Statement, memory_limit: usize) -> Result<Answer, ReqlError> {
+    let services = caller.services;
+    let budget = MemoryBudget::new(Arc::clone(&services.memory), Arc::clone(caller.memory), memory_limit);
+    Attempt::begin(services, Arc::new(budget))?.repeat_until_committed(services, |attempt, _| {
+        let results = attempt.run(caller, statement, None)?;
+        Ok(results.into_answer(attempt.commit(caller)?))
+    })
+}
+
+/// The memory limit of a query. An invalid one is refused when the query runs.
+fn memory_limit(query: &StartQuery, services: &QueryServices) -> usize {
+    let limits = services.memory.limits();
+    let given = query.constant_optarg("memory_limit").and_then(|limit| limit.as_number());
+    given.map_or(limits.query_bytes, |bytes| (bytes as usize).min(limits.query_bytes_max))
+}
+
+impl Statement {
+    /// Refuses terms whose effects cannot be rolled back, and those that wait for other writers.
+    fn check(&self) -> Result<(), ReqlError> {
+        let is_refused = |term: TermType| match term {
+            TermType::Insert | TermType::Update | TermType::Replace | TermType::Delete => false,
+            TermType::Changes => true,
+            _ => !matches!(term.info().effect, Effect::Read | Effect::Describe),
+        };
+        match self.ast.terms().find(|(_, term)| is_refused(*term)) {
+            None => Ok(()),
+            Some((site, term)) => {
+                let message = format!(
+                    "`{}` cannot be used in a transaction, which only reads and writes documents.",
+                    term.info().method
+                );
+                Err(EvalError::logic(message).at(site).into_reql(&self.ast))
+            }
+        }
+    }
+}
+
+/// The error after which a client should run its whole transaction again.
+fn conflict(reason: &str) -> ReqlError {
+    ReqlError::op_failed(format!("{TRANSACTION_CONFLICT}: {reason}  Run the transaction again."))
+}
