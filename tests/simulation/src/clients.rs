@@ -220,6 +220,7 @@ impl World {
 
     /// Ends the operations that wait for a server whose role has changed.
     pub(crate) fn abandon(&mut self, number: u64) {
+        self.abandon_transactions(number);
         let Some(process) = self.process(number) else { return };
         process.locked.clear();
         let (proposed, confirming) =

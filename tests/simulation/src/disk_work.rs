@@ -101,11 +101,13 @@ impl World {
         process.unsynced = Some((applied.position, applied.id.index));
         process.is_applying = false;
         let proposal = applied.proposal.and_then(|proposal| process.proposed.remove(&proposal));
+        let id = applied.proposal;
         process.node.applied(applied);
         if let Some(proposal) = proposal {
             process.locked.remove(&proposal.lock);
             self.answer(proposal.operation, proposal.list);
         }
+        id.into_iter().for_each(|id| self.transaction_applied(number, id));
         self.check_order(number)
     }
 

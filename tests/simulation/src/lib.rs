@@ -21,6 +21,7 @@ mod serializability;
 mod server;
 mod shards;
 mod trace;
+mod transactions;
 mod world;
 
 use std::fmt;
@@ -40,6 +41,8 @@ pub struct Run {
     pub seed: u64,
     /// Breaks a rule on purpose, to test that the checks notice it.
     pub mistake: Option<Mistake>,
+    /// Whether further clients run transactions.
+    pub has_transactions: bool,
     /// Whether to keep a description of every event.
     pub is_verbose: bool,
 }
@@ -63,6 +66,10 @@ pub struct Summary {
     pub repairs: u64,
     /// Number of times that a server has started from an older snapshot of its disks, or without its log.
     pub restores: u64,
+    /// Number of acknowledged transactions.
+    pub commits: u64,
+    /// Number of transactions that the validation has refused.
+    pub conflicts: u64,
 }
 
 /// An error that a run has found.

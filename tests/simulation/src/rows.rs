@@ -10,15 +10,21 @@ const ROWS: TreeId = TreeId(20);
 const BALLAST: TreeId = TreeId(21);
 
 pub(crate) fn read(snapshot: &dyn Snapshot, row: u64) -> Result<Vec<u64>, StorageError> {
-    let value = snapshot.get(ROWS, &row.to_be_bytes())?.unwrap_or_default();
-    Ok(value.as_chunks().0.iter().map(|number| u64::from_be_bytes(*number)).collect())
+    Ok(decode_list(&snapshot.get(ROWS, &row.to_be_bytes())?.unwrap_or_default()))
+}
+
+pub(crate) fn decode_list(value: &[u8]) -> Vec<u64> {
+    value.as_chunks().0.iter().map(|number| u64::from_be_bytes(*number)).collect()
+}
+
+pub(crate) fn encode_list(list: &[u64]) -> Vec<u8> {
+    list.iter().flat_map(|number| number.to_be_bytes()).collect()
 }
 
 /// The batch that sets a row.
 pub(crate) fn batch(row: u64, list: &[u64], ballast_bytes: usize) -> Batch {
-    let value: Vec<u8> = list.iter().flat_map(|number| number.to_be_bytes()).collect();
     let mut batch = Batch::new();
-    batch.put(ROWS, row.to_be_bytes(), value);
+    batch.put(ROWS, row.to_be_bytes(), encode_list(list));
     batch.put(BALLAST, (ballast_bytes as u64 % 50).to_be_bytes(), vec![7; ballast_bytes]);
     batch
 }

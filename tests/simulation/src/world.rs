@@ -15,6 +15,7 @@ use crate::network::Network;
 use crate::restore::Restore;
 use crate::server::{Server, open};
 use crate::trace::Trace;
+use crate::transactions::{Action, TransactionClients};
 use crate::{Run, Summary};
 
 /// Pause before writing is tried again while a disk is full.
@@ -41,6 +42,10 @@ pub enum Mistake {
     AnswerWithoutLease,
     /// Syncs have no effect.
     IgnoreSyncs,
+    /// Transactions are committed without validation.
+    SkipValidation,
+    /// Transactions are validated against the applied batches, but not against those that are only proposed.
+    IgnoreProposedBatches,
 }
 
 pub(crate) enum Event {
@@ -74,6 +79,7 @@ pub(crate) enum Event {
         server: u64,
     },
     Client(Step),
+    Transaction(Action),
     Fault,
     /// The end of a failure.
     Cure(crate::faults::Cure),
@@ -93,6 +99,7 @@ pub(crate) struct World {
     pub(crate) servers: BTreeMap<u64, Server>,
     pub(crate) network: Network,
     pub(crate) clients: Clients,
+    pub(crate) transactions: TransactionClients,
     pub(crate) operator: Operator,
     pub(crate) trace: Trace,
     /// The leader of each term, by the number of repairs before it: a repaired server can use a term again.
@@ -118,6 +125,7 @@ impl World {
             servers: BTreeMap::new(),
             network: Network::default(),
             clients: Clients::default(),
+            transactions: TransactionClients::default(),
             operator: Operator::default(),
             trace: Trace::new(run.is_verbose),
             leaders: BTreeMap::new(),
@@ -135,6 +143,9 @@ impl World {
         self.operator.servers_wanted = 3 + 2 * (self.random.below(4) / 3) as usize;
         self.heal(Self::is_whole)?;
         self.begin_clients();
+        if self.run.has_transactions {
+            self.begin_transactions();
+        }
         self.is_peaceful = false;
         self.after(0, Event::Fault);
         self.run_until(self.now_us + TROUBLE_US, |_| false)?;
@@ -146,7 +157,7 @@ impl World {
             return Err("writes fail although all servers are connected".to_owned());
         }
         self.clients.is_ending = true;
-        self.heal(|world| world.clients.is_idle() && world.is_still())?;
+        self.heal(|world| world.clients.is_idle() && world.transactions.is_idle() && world.is_still())?;
         self.check()
     }
 
@@ -226,23 +237,24 @@ impl World {
     }
 
     fn handle(&mut self, event: Event) -> Result<(), String> {
-        let (number, epoch) = match &event {
-            Event::Client(step) => return self.client_step(step.clone()),
+        let (number, epoch) = match event {
+            Event::Transaction(action) => return self.transaction_action(action),
+            Event::Client(step) => return self.client_step(step),
             Event::Restart { server } => {
-                if self.servers.get(server).is_some_and(|server| server.process.is_none()) {
-                    self.start(*server);
+                if self.servers.get(&server).is_some_and(|server| server.process.is_none()) {
+                    self.start(server);
                 }
                 return Ok(());
             }
             Event::Fault | Event::Cure(_) | Event::Operator | Event::Copy(_) | Event::Restore(_) => {
                 return self.intervene(event);
             }
-            Event::Deliver { to, .. } => (*to, None),
+            Event::Deliver { to, .. } => (to, None),
             Event::Tick { server, epoch }
             | Event::Write { server, epoch }
             | Event::Sync { server, epoch }
             | Event::Apply { server, epoch }
-            | Event::SyncData { server, epoch } => (*server, Some(*epoch)),
+            | Event::SyncData { server, epoch } => (server, Some(epoch)),
         };
         let Some(server) = self.servers.get_mut(&number) else { return Ok(()) };
         if epoch.is_some_and(|epoch| epoch != server.epoch) || server.process.is_none() {
@@ -331,6 +343,7 @@ impl World {
         if let Some(process) = server.crash(cut, &self.random) {
             self.trace.note(self.now_us, &[2, number], || format!("{number} crashes ({cut:?})"));
             self.lose(process);
+            self.abandon_transactions(number);
         }
     }
 
@@ -394,6 +407,7 @@ impl World {
             }
         }
         self.clients.check(snapshot.as_ref())?;
+        self.transactions.check(snapshot.as_ref())?;
         let (writes, reads) = self.clients.answers();
         let terms = self.leaders.len() as u64;
         let (trace, events, copies) = (self.trace.hash, self.trace.count, self.copies);
@@ -406,6 +420,8 @@ impl World {
             copies,
             repairs: self.repairs,
             restores: self.restores,
+            commits: self.transactions.commits(),
+            conflicts: self.transactions.conflicts,
         })
     }
 }

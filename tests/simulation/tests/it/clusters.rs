@@ -17,6 +17,11 @@ fn number(name: &str) -> Option<u64> {
     env::var(name).ok().map(|text| text.parse().unwrap_or_else(|_| panic!("{name} is not a number")))
 }
 
+/// Every third cluster also runs transactions.
+fn has_transactions(seed: u64) -> bool {
+    seed.is_multiple_of(3)
+}
+
 /// Runs seeds on several threads until one of them fails.
 fn run_all(first: u64, count: u64, mistake: Option<Mistake>) -> Result<Vec<Summary>, Violation> {
     let next = AtomicU64::new(first);
@@ -27,9 +32,12 @@ fn run_all(first: u64, count: u64, mistake: Option<Mistake>) -> Result<Vec<Summa
             if seed >= first + count {
                 return Ok(summaries);
             }
-            summaries.push(run(Run { seed, mistake, is_verbose: false }).inspect_err(|_| {
-                next.store(u64::MAX / 2, Ordering::Relaxed);
-            })?);
+            summaries.push(
+                run(Run { seed, mistake, has_transactions: has_transactions(seed), is_verbose: false })
+                    .inspect_err(|_| {
+                        next.store(u64::MAX / 2, Ordering::Relaxed);
+                    })?,
+            );
         }
     };
     thread::scope(|scope| {
@@ -43,7 +51,7 @@ fn run_all(first: u64, count: u64, mistake: Option<Mistake>) -> Result<Vec<Summa
 #[test]
 fn clusters_survive_all_failures() {
     if let Some(seed) = number("PHOTONDB_SIMULATION_SEED") {
-        match run(Run { seed, mistake: None, is_verbose: true }) {
+        match run(Run { seed, mistake: None, has_transactions: has_transactions(seed), is_verbose: true }) {
             Ok(summary) => println!("seed {seed}: {summary:?}"),
             Err(violation) => panic!("{violation}"),
         }
@@ -61,6 +69,9 @@ fn clusters_survive_all_failures() {
     println!(
         "{count} clusters: {writes} writes, {reads} reads, {terms} terms, {copies} copies, {repairs} repairs, {restores} restores"
     );
+    let (commits, conflicts) = (sum(|s| s.commits), sum(|s| s.conflicts));
+    println!("{commits} transactions, {conflicts} conflicts");
+    assert!(commits > 50 * count && conflicts > 5 * count || count < SAMPLE_SEEDS);
     // Otherwise, the failures would prevent what the checks are about.
     let is_enough = writes > 50 * count && reads > 50 * count && terms > 2 * count && copies > 2 * count;
     assert!(is_enough && repairs > count / 4 && restores > count / 20 || count < SAMPLE_SEEDS);
@@ -70,7 +81,8 @@ fn clusters_survive_all_failures() {
 fn a_seed_determines_the_whole_run() {
     for seed in [3, 64] {
         let summaries = [false, true].map(|is_verbose| {
-            run(Run { seed, mistake: None, is_verbose }).unwrap_or_else(|violation| panic!("{violation}"))
+            run(Run { seed, mistake: None, has_transactions: has_transactions(seed), is_verbose })
+                .unwrap_or_else(|violation| panic!("{violation}"))
         });
         assert_eq!(summaries[0], summaries[1]);
     }
@@ -84,6 +96,8 @@ fn broken_rules_are_found() {
         Mistake::ForwardProposals,
         Mistake::AnswerWithoutLease,
         Mistake::IgnoreSyncs,
+        Mistake::SkipValidation,
+        Mistake::IgnoreProposedBatches,
     ] {
         let violation = run_all(1, 500, Some(mistake)).expect_err("the checks do not notice the mistake");
         println!("{mistake:?}: {}", violation.detail);
