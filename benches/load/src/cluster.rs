@@ -76,6 +76,7 @@ pub fn compare_shards(
     measure(&cases, false)
 }
 
-fn processes(cluster: &Cluster) -> Vec<u32> {
+/// The ids of the processes of a cluster.
+pub fn processes(cluster: &Cluster) -> Vec<u32> {
     cluster.members.iter().filter_map(|member| member.server.as_ref()).map(Server::process_id).collect()
 }

@@ -17,6 +17,9 @@ pub enum LoadError {
     /// The server returned an error.
     #[error("the server answered {0}")]
     Answer(String),
+    /// Another program has failed.
+    #[error("{0} has failed: {1}")]
+    Program(String, String),
     /// The thread of a connection panicked.
     #[error("a connection's thread has panicked")]
     Thread,

@@ -14,6 +14,7 @@ mod process;
 mod report;
 mod run;
 mod setup;
+mod transactions;
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -80,6 +81,15 @@ struct Arguments {
     /// Start a cluster of three with so many replicated tables, and measure the processor time of each idle server
     #[arg(long, value_name = "TABLES", conflicts_with_all = ["cluster", "shards", "floor"])]
     idle: Option<u32>,
+    /// Start a server and a cluster of three, and measure transfers, and updates under a live aggregate and a view
+    #[arg(long, conflicts_with_all = ["cluster", "shards", "floor", "idle"])]
+    transactions: bool,
+    /// Compare these with a running PostgreSQL, through `psql` and `pgbench`: the parameters of a connection
+    #[arg(long, value_name = "CONNECTION", requires_all = ["transactions", "postgres_pid"])]
+    postgres: Option<String>,
+    /// The id of PostgreSQL's first process
+    #[arg(long, value_name = "PID", requires = "postgres")]
+    postgres_pid: Option<u32>,
     /// List the workloads and exit
     #[arg(long)]
     list: bool,
@@ -123,6 +133,11 @@ fn measure(arguments: &Arguments) -> Result<(), LoadError> {
         depth: arguments.depth.max(1),
         duration: Duration::from_secs_f64(arguments.seconds.max(0.1)),
     };
+    if arguments.transactions {
+        let postgres = arguments.postgres.clone().zip(arguments.postgres_pid);
+        let postgres = postgres.map(|(connection, process)| transactions::Postgres { connection, process });
+        return transactions::compare(&plan, postgres.as_ref());
+    }
     let mut reports = Vec::new();
     let mut print = |report: Report| {
         if arguments.json {

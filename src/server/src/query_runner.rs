@@ -79,7 +79,10 @@ impl ReadyQuery {
     /// Where the query begins.
     pub fn start(&self, database: &OpenDatabase) -> Start {
         match self {
-            Self::Known(known, _) if known.writes && database.engine.is_replicated() => Start::Staged,
+            Self::Known(known, _) if known.writes && database.engine.is_replicated() => {
+                // A commit has to hold its locks until it is applied.
+                if known.plan.is_transaction() { Start::OnWorker } else { Start::Staged }
+            }
             Self::Known(..) | Self::Short(_) => Start::Inline,
             Self::Long(_) => Start::OnWorker,
         }

@@ -81,7 +81,7 @@ impl Engine for ReplicatedEngine {
         applied.recv().unwrap_or(Err(StorageError::LeadershipLost))
     }
 
-    fn append_if(&self, batch: Batch, reads: &mut ReadSet) -> Result<Option<LogPosition>, StorageError> {
+    fn append_if(&self, batch: Batch, mut reads: ReadSet) -> Result<Option<LogPosition>, StorageError> {
         inline_budget::before_waiting()?;
         // Most of the comparison is done here, where other writers need not wait for it.
         if !reads.validate(self.inner.snapshot().as_ref())? {

@@ -69,11 +69,11 @@ impl Proposals {
         proposal: Proposal,
         done: Done,
         engine: &dyn Engine,
-        reads: &mut ReadSet,
+        mut reads: ReadSet,
     ) -> Result<Option<bool>, StorageError> {
         let alone = self.order.write();
         // A batch that is applied meanwhile leaves the list only after snapshots contain it.
-        if let Some(number) = self.find_conflict(reads) {
+        if let Some(number) = self.find_conflict(&reads) {
             drop(alone);
             self.wait_for(number);
             return Ok(None);
@@ -219,7 +219,7 @@ mod tests {
             let commit_after_reading = |key: &str| {
                 let fork = Fork::new(engine.snapshot());
                 fork.snapshot().get(TREE, key.as_bytes()).expect("readable");
-                let added = proposals.add_if(writing(2, "c"), Box::new(drop), &engine, &mut fork.read_set());
+                let added = proposals.add_if(writing(2, "c"), Box::new(drop), &engine, fork.read_set());
                 added.expect("readable").is_some()
             };
             proposals.add(writing(1, "a"), Box::new(drop));

@@ -212,7 +212,7 @@ impl Replica {
         &self,
         proposal: Proposal,
         done: Done,
-        reads: &mut ReadSet,
+        reads: ReadSet,
     ) -> Result<bool, StorageError> {
         let added = self.shared.proposals.add_if(proposal, done, self.engine.as_ref(), reads)?;
         if added == Some(true) {

@@ -81,7 +81,7 @@ impl Engine for DiskEngine {
         self.shared.append(batch)
     }
 
-    fn append_if(&self, batch: Batch, reads: &mut ReadSet) -> Result<Option<LogPosition>, StorageError> {
+    fn append_if(&self, batch: Batch, mut reads: ReadSet) -> Result<Option<LogPosition>, StorageError> {
         // Most of the comparison is done here, where other writers need not wait for it.
         if !reads.validate(self.shared.snapshot().as_ref())? {
             return Ok(None);

@@ -87,7 +87,7 @@ pub trait Engine: Send + Sync {
 
     /// [`Engine::append`], unless an earlier batch has changed something in `reads`: then nothing is appended, and the
     /// result is `None`. Only the engine that decides the order of batches can do this.
-    fn append_if(&self, _batch: Batch, _reads: &mut ReadSet) -> Result<Option<LogPosition>, StorageError> {
+    fn append_if(&self, _batch: Batch, _reads: ReadSet) -> Result<Option<LogPosition>, StorageError> {
         Err(StorageError::io(
             "this engine",
             "commit a transaction to",

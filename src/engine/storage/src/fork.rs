@@ -2,17 +2,18 @@
 //! no log, and records what is read from it.
 
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, LazyLock, OnceLock};
 
 use bytes::Bytes;
 use photondb_base::{LogPosition, TreeId};
 
 use crate::batch::{Batch, OperationRef, OperationRefs};
 use crate::cursor::Cursor;
-use crate::engine::Snapshot;
+use crate::engine::{Engine, Snapshot};
 use crate::error::StorageError;
 use crate::fetch_cache::FetchCache;
 use crate::lookup::Lookup;
+use crate::memory_engine::MemoryEngine;
 use crate::range::{Direction, KeyRange};
 use crate::read_set::{ReadLog, ReadSet};
 use crate::state::State;
@@ -45,6 +46,14 @@ struct Version {
     complete: OnceLock<Arc<View>>,
     /// Estimated memory of the changes.
     bytes: usize,
+}
+
+impl Default for Fork {
+    /// A fork of no trees, which holds no snapshot of any engine.
+    fn default() -> Self {
+        static EMPTY: LazyLock<Arc<dyn Snapshot>> = LazyLock::new(|| MemoryEngine::new().snapshot());
+        Self::new(Arc::clone(&EMPTY))
+    }
 }
 
 impl Fork {

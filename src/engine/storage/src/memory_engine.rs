@@ -69,12 +69,13 @@ impl Engine for MemoryEngine {
         self.inner.lock().append(record)
     }
 
-    fn append_if(&self, batch: Batch, reads: &mut ReadSet) -> Result<Option<LogPosition>, StorageError> {
+    fn append_if(&self, batch: Batch, mut reads: ReadSet) -> Result<Option<LogPosition>, StorageError> {
         let record = batch.seal()?;
         let mut inner = self.inner.lock();
         if !reads.validate(&TreeSnapshot(Arc::new(inner.state.view())))? {
             return Ok(None);
         }
+        drop(reads);
         inline_budget::before_change()?;
         inner.append(record).map(Some)
     }

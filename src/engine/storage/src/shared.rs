@@ -155,7 +155,7 @@ impl Shared {
     pub(crate) fn append_if(
         &self,
         batch: Batch,
-        mut reads: Option<&mut ReadSet>,
+        mut reads: Option<ReadSet>,
     ) -> Result<Option<LogPosition>, StorageError> {
         let is_empty = batch.is_empty();
         let is_synced_early =
@@ -171,7 +171,7 @@ impl Shared {
             self.make_room()?;
             self.warm(&record)?;
             let admit = || self.reserve.admit(self, demand, is_relieved);
-            match self.log_and_apply(&record, is_synced_early, reads.as_deref_mut(), admit)? {
+            match self.log_and_apply(&record, is_synced_early, &mut reads, admit)? {
                 Attempt::Applied(position) => break position,
                 Attempt::Conflict => return Ok(None),
                 Attempt::NoMemory => {}
@@ -214,20 +214,21 @@ impl Shared {
         &self,
         record: &Bytes,
         is_synced_early: bool,
-        reads: Option<&mut ReadSet>,
+        reads: &mut Option<ReadSet>,
         admit: impl FnOnce() -> Result<bool, StorageError>,
     ) -> Result<Attempt, StorageError> {
         let _turn = self.appending.lock();
         if !self.has_room() {
             return Ok(Attempt::NoMemory);
         }
-        if let Some(reads) = reads
+        if !admit().inspect_err(|error| self.failures.append.note(&Err::<(), _>(error.clone())))? {
+            return Ok(Attempt::NoSpace);
+        }
+        // The read set ends here: its snapshot would make the batch copy every node that it changes.
+        if let Some(mut reads) = reads.take()
             && !reads.validate(self.state.snapshot().as_ref())?
         {
             return Ok(Attempt::Conflict);
-        }
-        if !admit().inspect_err(|error| self.failures.append.note(&Err::<(), _>(error.clone())))? {
-            return Ok(Attempt::NoSpace);
         }
         inline_budget::before_change()?;
         let appended = self.log.append(record);

@@ -18,6 +18,11 @@ pub(crate) fn is_cheap(ast: &Ast) -> bool {
     ast.len() <= TERMS_MAX && is_short(ast, ast.root()) && writes_last(ast)
 }
 
+/// Whether a query that is a transaction is probably short. It can begin again until its commit, whatever it has written.
+pub(crate) fn is_cheap_transaction(ast: &Ast) -> bool {
+    ast.len() <= TERMS_MAX && is_short(ast, ast.root())
+}
+
 /// Whether a query does nothing after its write but select parts of the result. A query that has written cannot begin
 /// again, so later work would have no limit, and could not be cancelled.
 fn writes_last(ast: &Ast) -> bool {

@@ -7,11 +7,11 @@ use photondb_catalog::{Principal, StateObserver};
 use photondb_datum::{Datum, Text};
 use photondb_plan::read::{Narrowing, Parallelism};
 use photondb_plan::{Operation, Plan, lower, lower_expression};
-use photondb_reql::{Ast, NODES_UNCOUNTED, ReqlError, StartQuery, TermId, TermType};
+use photondb_reql::{Ast, NODES_UNCOUNTED, ReqlError, StartQuery, TermId, TermType, TransactionMode};
 use photondb_table::{Acknowledgement, Budget};
 
 use crate::after_writes::after_writes;
-use crate::cheap::is_cheap;
+use crate::cheap::{is_cheap, is_cheap_transaction};
 use crate::environment::{Environment, EvaluationOptions, QueryServices};
 use crate::error::{EvalError, Result};
 use crate::evaluate;
@@ -80,7 +80,10 @@ impl Executor {
     /// Whether a query is probably short, so that it is worthwhile to begin it on the connection's
     /// thread, within the limits of [`photondb_base::inline_budget`].
     pub fn is_cheap(&self, query: &StartQuery) -> bool {
-        is_cheap(&query.ast) && query.transaction_mode().is_none()
+        match query.transaction_mode() {
+            None => is_cheap(&query.ast),
+            Some(mode) => mode == TransactionMode::Whole && is_cheap_transaction(&query.ast),
+        }
     }
 
     /// The budget for reading one query.

@@ -115,7 +115,7 @@ fn conflicts_are_exactly_the_changes_of_what_was_read() {
         }
         read(&random, fork.snapshot().as_ref(), &private);
         let mut after = model.clone();
-        let appended = engine.append_if(random_batch(&random, &mut after, 3), &mut reads).unwrap();
+        let appended = engine.append_if(random_batch(&random, &mut after, 3), reads).unwrap();
         assert_eq!(appended.is_some(), is_valid);
         if is_valid {
             model = after

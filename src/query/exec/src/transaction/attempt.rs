@@ -4,15 +4,15 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use parking_lot::Mutex;
+use photondb_base::inline_budget;
 use photondb_datum::Datum;
-use photondb_reql::{ErrorKind, ReqlError};
+use photondb_reql::{Ast, ErrorKind, ReqlError};
 use photondb_table::{Acknowledgement, Budget, Transaction};
 
 use super::history::Chance;
-use super::{Caller, Statement, conflict};
+use super::{Caller, Start, before_waiting, conflict};
 use crate::environment::{QueryServices, cancelled};
 use crate::error::{EvalError, Result as EvalResult};
-use crate::executor::{QueryTree, run_tree};
 use crate::memory::{MemoryBudget, Purpose, Reservation};
 use crate::request::{Answer, Outcome, ResultStream};
 
@@ -77,11 +77,11 @@ impl Attempt {
     /// Runs a query. If it fails, its writes are undone. `chance` replaces the time and the random numbers of the server.
     pub(super) fn run(
         &self,
-        caller: Caller<'_>,
-        statement: &Statement,
+        services: &QueryServices,
+        ast: &Ast,
         chance: Option<&Arc<Chance>>,
+        start: Start<'_>,
     ) -> Result<Results, ReqlError> {
-        statement.check()?;
         let savepoint = self.transaction.savepoint();
         let context = QueryTransaction {
             attempt: self.clone(),
@@ -90,17 +90,18 @@ impl Attempt {
         };
         let context = Arc::new(context);
         let mut services = QueryServices {
-            tables: caller.services.tables.in_transaction(Arc::clone(&self.transaction)),
+            tables: services.tables.in_transaction(Arc::clone(&self.transaction)),
             transaction: Some(Arc::clone(&context)),
-            ..caller.services.clone()
+            ..services.clone()
         };
         if let Some(chance) = chance {
             services.clock = chance.clone();
             services.random = chance.clone();
         }
-        let results = self.evaluate(caller, Arc::new(services), statement).and_then(|results| {
+        let answer = start(Arc::new(services)).map_err(|failure| failure.error);
+        let results = answer.and_then(|answer| self.complete(answer, ast)).and_then(|results| {
             let outcome = context.failure.lock().take().map_or_else(|| self.charge(), Err);
-            outcome.map(|()| results).map_err(|error| error.into_reql(&statement.ast))
+            outcome.map(|()| results).map_err(|error| error.into_reql(ast))
         });
         results.map_err(|mut error| {
             self.transaction.roll_back_to(savepoint);
@@ -111,33 +112,23 @@ impl Attempt {
         })
     }
 
-    fn evaluate(
-        &self,
-        caller: Caller<'_>,
-        services: Arc<QueryServices>,
-        statement: &Statement,
-    ) -> Result<Results, ReqlError> {
-        let Statement { ast, optargs, plan_only, defaults, principal } = statement;
-        let tree = QueryTree { ast: Arc::clone(ast), optargs, plan_only: *plan_only };
-        let (cancel, memory) = (caller.cancel.clone(), Arc::clone(caller.memory));
-        let answer = run_tree(services, defaults, tree, principal.clone(), cancel, memory);
-        let Answer { outcome, profile, .. } = answer.map_err(|failure| failure.error)?;
+    fn complete(&self, Answer { outcome, profile, .. }: Answer, ast: &Ast) -> Result<Results, ReqlError> {
         let value = match outcome {
             Outcome::Atom(value) => ResultValue::Atom(value),
-            Outcome::Stream(stream) => ResultValue::Rows(self.read_all(stream, statement)?),
+            Outcome::Stream(stream) => ResultValue::Rows(self.read_all(stream, ast)?),
             Outcome::Feed(_) => return Err(ReqlError::internal("A transaction has opened a changefeed.")),
         };
         Ok(Results { value, profile })
     }
 
     /// Reads a stream to its end, because the commit must know everything that was read.
-    fn read_all(&self, mut stream: Box<dyn ResultStream>, statement: &Statement) -> Result<Rows, ReqlError> {
+    fn read_all(&self, mut stream: Box<dyn ResultStream>, ast: &Ast) -> Result<Rows, ReqlError> {
         let (mut rows, mut memory) = (Vec::new(), Reservation::new(Purpose::Rows));
         loop {
             let start = rows.len();
             let more = stream.next_batch(&Budget::default(), &mut rows)?;
             let bytes = rows[start..].iter().map(|row| size_of::<Datum>() + row.memory_bytes()).sum();
-            memory.grow(&self.budget, bytes).map_err(|error| error.into_reql(&statement.ast))?;
+            memory.grow(&self.budget, bytes).map_err(|error| error.into_reql(ast))?;
             if !more {
                 return Ok(Rows { rows: rows.into_iter(), _memory: memory });
             }
@@ -159,7 +150,10 @@ impl Attempt {
             let error = EvalError::of_write(error);
             ReqlError::new(error.kind(), error.message())
         })?;
-        caller.services.transactions.metrics.commits.fetch_add(1, Ordering::Relaxed);
+        // A query that only reads may have exceeded the budget of its thread, and will run again.
+        if inline_budget::before_change().is_ok() {
+            caller.services.transactions.metrics.commits.fetch_add(1, Ordering::Relaxed);
+        }
         Ok(acknowledgement)
     }
 
@@ -192,6 +186,9 @@ impl Attempt {
         for number in 2..=ATTEMPTS_MAX {
             if !self.has_conflict() {
                 break;
+            }
+            if number >= first_alone {
+                before_waiting()?;
             }
             metrics.retries.fetch_add(1, Ordering::Relaxed);
             drop(result);

@@ -105,7 +105,7 @@ impl History {
     pub(super) fn replay(&self, caller: Caller<'_>, attempt: &Attempt) -> Result<(), ReqlError> {
         for Exchange { statement, chance, answer } in &self.exchanges {
             chance.numbers.lock().used = 0;
-            let result = attempt.run(caller, statement, Some(chance));
+            let result = statement.run(caller, attempt, chance);
             match hash(&result) {
                 // The caller begins another attempt.
                 _ if attempt.has_conflict() => return Err(conflict("its tables have changed.")),

@@ -21,12 +21,14 @@ use photondb_reql::{
 };
 use photondb_table::Acknowledgement;
 
-use self::attempt::Attempt;
 pub(crate) use self::attempt::QueryTransaction;
+use self::attempt::{Attempt, Results};
+use self::history::Chance;
 pub use self::open::TransactionStatus;
 pub use self::registry::Transactions;
 use crate::environment::{EvaluationOptions, QueryServices};
 use crate::error::EvalError;
+use crate::executor::{QueryTree, run_tree};
 use crate::memory::{MemoryBudget, MemoryUse};
 use crate::request::{Answer, Failure, Request};
 
@@ -71,11 +73,14 @@ struct Statement {
 
 /// The request that a client waits for.
 #[derive(Clone, Copy)]
-struct Caller<'a> {
-    services: &'a QueryServices,
-    cancel: &'a Cancel,
-    memory: &'a Arc<MemoryUse>,
+pub(crate) struct Caller<'a> {
+    pub(crate) services: &'a QueryServices,
+    pub(crate) cancel: &'a Cancel,
+    pub(crate) memory: &'a Arc<MemoryUse>,
 }
+
+/// Starts a query with the services of a transaction.
+type Start<'a> = &'a dyn Fn(Arc<QueryServices>) -> Result<Answer, Failure>;
 
 /// Runs a query that is a transaction, or a part of one.
 pub(crate) fn run(
@@ -91,26 +96,47 @@ pub(crate) fn run(
     optargs.retain(|(name, _)| name.as_str() != READ_MODE);
     let statement =
         Statement { ast: Arc::new(ast), optargs, plan_only, defaults: Arc::clone(defaults), principal };
-    // It may wait for locks, and work on its fork cannot begin again on another thread.
-    let may_wait = inline_budget::before_waiting().map_err(|error| ReqlError::internal(error.to_string()));
-    let answer = may_wait.and_then(|()| match mode {
-        TransactionMode::Whole => run_whole(caller, &statement, memory_limit),
-        TransactionMode::Part(id) => services.transactions.run(caller, &id, statement, noreply),
+    match mode {
+        TransactionMode::Whole => {
+            run_whole(caller, memory_limit, &statement.ast, &|services| statement.start(caller, services))
+        }
+        TransactionMode::Part(id) => {
+            before_waiting().and_then(|()| services.transactions.run(caller, &id, statement, noreply))
+        }
         TransactionMode::Malformed => Err(ReqlError::new(
             ErrorKind::QueryLogic,
             "In `read_mode`, `transaction` must be the id of a transaction, as a plain string.",
         )),
-    });
-    answer.map_err(|error| Failure { error, acknowledgement: Acknowledgement::default() })
+    }
+    .map_err(without_writes)
 }
 
-fn run_whole(caller: Caller<'_>, statement: &Statement, memory_limit: usize) -> Result<Answer, ReqlError> {
+/// Runs a query with a cached plan as a transaction. Its terms must have been [checked](check_terms).
+pub(crate) fn run_planned(caller: Caller<'_>, ast: &Ast, start: Start<'_>) -> Result<Answer, Failure> {
+    run_whole(caller, caller.services.memory.limits().query_bytes, ast, start).map_err(without_writes)
+}
+
+fn run_whole(
+    caller: Caller<'_>,
+    memory_limit: usize,
+    ast: &Ast,
+    start: Start<'_>,
+) -> Result<Answer, ReqlError> {
     let services = caller.services;
     let budget = MemoryBudget::new(Arc::clone(&services.memory), Arc::clone(caller.memory), memory_limit);
     Attempt::begin(services, Arc::new(budget))?.repeat_until_committed(services, |attempt, _| {
-        let results = attempt.run(caller, statement, None)?;
+        let results = attempt.run(services, ast, None, start)?;
         Ok(results.into_answer(attempt.commit(caller)?))
     })
+}
+
+fn without_writes(error: ReqlError) -> Failure {
+    Failure { error, acknowledgement: Acknowledgement::default() }
+}
+
+/// Fails on a thread that must not wait. The query then begins again on another one.
+fn before_waiting() -> Result<(), ReqlError> {
+    inline_budget::before_waiting().map_err(|error| ReqlError::internal(error.to_string()))
 }
 
 /// The memory limit of a query. An invalid one is refused when the query runs.
@@ -121,24 +147,31 @@ fn memory_limit(query: &StartQuery, services: &QueryServices) -> usize {
 }
 
 impl Statement {
-    /// Refuses terms whose effects cannot be rolled back, and those that wait for other writers.
-    fn check(&self) -> Result<(), ReqlError> {
-        let is_refused = |term: TermType| match term {
-            TermType::Insert | TermType::Update | TermType::Replace | TermType::Delete => false,
-            TermType::Changes => true,
-            _ => !matches!(term.info().effect, Effect::Read | Effect::Describe),
-        };
-        match self.ast.terms().find(|(_, term)| is_refused(*term)) {
-            None => Ok(()),
-            Some((site, term)) => {
-                let message = format!(
-                    "`{}` cannot be used in a transaction, which only reads and writes documents.",
-                    term.info().method
-                );
-                Err(EvalError::logic(message).at(site).into_reql(&self.ast))
-            }
-        }
+    fn start(&self, caller: Caller<'_>, services: Arc<QueryServices>) -> Result<Answer, Failure> {
+        check_terms(&self.ast).map_err(without_writes)?;
+        let tree =
+            QueryTree { ast: Arc::clone(&self.ast), optargs: &self.optargs, plan_only: self.plan_only };
+        let (cancel, memory) = (caller.cancel.clone(), Arc::clone(caller.memory));
+        run_tree(services, &self.defaults, tree, self.principal.clone(), cancel, memory)
     }
+
+    /// Runs it as a part of an open transaction.
+    fn run(&self, caller: Caller<'_>, attempt: &Attempt, chance: &Arc<Chance>) -> Result<Results, ReqlError> {
+        attempt.run(caller.services, &self.ast, Some(chance), &|services| self.start(caller, services))
+    }
+}
+
+/// Refuses terms whose effects cannot be rolled back, and those that wait for other writers.
+pub(crate) fn check_terms(ast: &Ast) -> Result<(), ReqlError> {
+    let is_refused = |term: TermType| match term {
+        TermType::Insert | TermType::Update | TermType::Replace | TermType::Delete => false,
+        TermType::Changes => true,
+        _ => !matches!(term.info().effect, Effect::Read | Effect::Describe),
+    };
+    let Some((site, term)) = ast.terms().find(|(_, term)| is_refused(*term)) else { return Ok(()) };
+    let name = term.info().method;
+    let message = format!("`{name}` cannot be used in a transaction, which only reads and writes documents.");
+    Err(EvalError::logic(message).at(site).into_reql(ast))
 }
 
 /// The error after which a client should run its whole transaction again.

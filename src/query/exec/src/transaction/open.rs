@@ -150,7 +150,7 @@ impl Turn<'_> {
                 self.work.history.replay(caller, attempt)?;
             }
             let chance = Chance::new(caller.services);
-            Ok((attempt.run(caller, &statement, Some(&chance)), chance))
+            Ok((statement.run(caller, attempt, &chance), chance))
         })?;
         self.work.history.record(statement, chance, &result, &self.transaction.budget)?;
         let mut activity = self.transaction.activity.lock();

@@ -8,11 +8,12 @@ use std::collections::hash_map::Entry;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use photondb_base::TableId;
-use photondb_storage::{Acknowledgement, Batch, Durability, Engine, Purpose, ReadSet};
+use parking_lot::RwLockReadGuard;
+use photondb_base::{TableId, inline_budget};
+use photondb_storage::{Acknowledgement, Batch, Durability, Engine, Purpose, ReadSet, StorageError};
 use rustc_hash::FxHashMap;
 
-use super::{Transaction, Write};
+use super::{Progress, Transaction, Write};
 use crate::error::TableError;
 use crate::local::effect::{Effect, Scratch};
 use crate::local::expiry::NEVER_DUE;
@@ -32,17 +33,19 @@ impl Transaction {
     /// Stores all changes in one batch, unless something that was read has changed. It does not wait for the log. After
     /// any result, this attempt must not be used again, except to restart it.
     pub fn commit(&self) -> Result<Acknowledgement, TableError> {
-        let writes = std::mem::take(&mut self.progress.lock().writes);
+        let Progress { fork, writes, .. } = std::mem::take(&mut *self.progress.lock());
         let is_hard = writes.iter().any(|write| write.durability == Durability::Hard);
         let mut changes =
             net_changes(writes).filter(|_| !self.has_conflict()).ok_or_else(|| self.conflict())?;
         if changes.is_empty() {
             // It takes effect at its snapshot. What it has read there must survive a power failure.
-            return Ok(Acknowledgement::of(self.position(), Durability::Hard));
+            return Ok(Acknowledgement::of(fork.base().position(), Durability::Hard));
         }
+        let reads = fork.read_set();
+        drop(fork);
         let tables: Vec<Arc<OpenTable>> = changes.iter().map(|changes| Arc::clone(&changes.table)).collect();
         let gates = match &self.closed {
-            None => pass_gates(tables.iter(), |table| table.gate.enter_unless_paused()),
+            None => self.enter_gates(&tables)?,
             Some(closed) if tables.iter().all(|table| closed.contains(&table.id)) => Vec::new(),
             // Waiting for another gate now would break the order of locks.
             Some(_) => return Err(self.conflict()),
@@ -54,7 +57,6 @@ impl Transaction {
             }
         }
         let durability = if is_hard { Durability::Hard } else { Durability::Soft };
-        let reads = self.progress.lock().fork.read_set();
         let stored = store(self.shards.engine(), &tables, &mut changes, reads, durability)?;
         drop(gates);
         for table in &tables {
@@ -65,6 +67,20 @@ impl Transaction {
             self.shards.builder.keep_up_table(table);
         }
         stored.ok_or_else(|| self.conflict())
+    }
+
+    fn enter_gates<'a>(
+        &self,
+        tables: &'a [Arc<OpenTable>],
+    ) -> Result<Vec<RwLockReadGuard<'a, ()>>, StorageError> {
+        // In a cluster, others hold their latches until the followers have answered.
+        if !self.shards.engine().is_replicated()
+            && let Some(gates) = tables.iter().map(|table| table.gate.try_enter()).collect()
+        {
+            return Ok(gates);
+        }
+        inline_budget::before_waiting()?;
+        Ok(pass_gates(tables.iter(), |table| table.gate.enter_unless_paused()))
     }
 }
 
@@ -115,7 +131,7 @@ fn store(
     engine: &dyn Engine,
     tables: &[Arc<OpenTable>],
     changes: &mut [TableChanges],
-    mut reads: ReadSet,
+    reads: ReadSet,
     durability: Durability,
 ) -> Result<Option<Acknowledgement>, TableError> {
     let mut batch = Batch::new();
@@ -148,7 +164,7 @@ fn store(
         batch.expect_sync();
     }
     let subscribers: Vec<_> = tables.iter().map(|table| table.listeners.lock()).collect();
-    let Some(position) = engine.append_if(batch, &mut reads)? else { return Ok(None) };
+    let Some(position) = engine.append_if(batch, reads)? else { return Ok(None) };
     for ((changes, subscribers), committed) in changes.iter_mut().zip(&subscribers).zip(notes) {
         subscribers.deliver(&changes.state, position, std::mem::take(&mut changes.effects));
         committed.note(&changes.table);

@@ -11,9 +11,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
-use photondb_base::{LogPosition, TableId};
+use photondb_base::{LogPosition, TableId, inline_budget};
 use photondb_datum::Datum;
-use photondb_storage::{Batch, Durability, Fork, Snapshot};
+use photondb_storage::{Batch, Durability, Fork, Snapshot, StorageError};
 
 use super::LocalShards;
 use super::effect::Effect;
@@ -37,16 +37,11 @@ pub struct Transaction {
 }
 
 /// What a transaction has done so far.
+#[derive(Default)]
 struct Progress {
     fork: Fork,
     writes: Vec<Write>,
     totals: Totals,
-}
-
-impl Progress {
-    fn new(base: Arc<dyn Snapshot>) -> Self {
-        Self { fork: Fork::new(base), writes: Vec::new(), totals: Totals::default() }
-    }
 }
 
 #[derive(Clone, Copy, Default)]
@@ -76,7 +71,10 @@ pub struct Savepoint {
 impl Transaction {
     pub(super) fn begin(shards: Arc<LocalShards>) -> Self {
         Self {
-            progress: Mutex::new(Progress::new(shards.context.snapshot())),
+            progress: Mutex::new(Progress {
+                fork: Fork::new(shards.context.snapshot()),
+                ..Progress::default()
+            }),
             shards,
             used: Mutex::default(),
             closed: None,
@@ -87,9 +85,8 @@ impl Transaction {
 
     /// Begins the next attempt, on the newest state. This one releases its changes.
     pub fn restart(&self) -> Self {
-        let next = Self::begin(Arc::clone(&self.shards));
-        *self.progress.lock() = Progress::new(next.base());
-        Self { used: Mutex::new(self.used.lock().clone()), ..next }
+        *self.progress.lock() = Progress::default();
+        Self { used: Mutex::new(self.used.lock().clone()), ..Self::begin(Arc::clone(&self.shards)) }
     }
 
     /// Runs the next attempt while other writers wait at all tables that the earlier ones have used. So it can only
@@ -124,7 +121,7 @@ impl Transaction {
     }
 
     /// The position in the log of the state that it reads.
-    pub fn position(&self) -> LogPosition {
+    fn position(&self) -> LogPosition {
         self.base().position()
     }
 
@@ -164,7 +161,10 @@ impl Transaction {
         // The trees of a table or an index that is being dropped may be missing from the fork.
         match &self.closed {
             _ if !table.gate.is_paused() => {}
-            None => table.gate.wait_until_resumed(),
+            None => {
+                inline_budget::before_waiting().map_err(StorageError::from)?;
+                table.gate.wait_until_resumed();
+            }
             // The drop waits for the gate that this attempt has closed.
             Some(closed) if closed.contains(&id) => {}
             Some(_) => return Err(self.conflict()),

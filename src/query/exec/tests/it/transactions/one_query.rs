@@ -1,9 +1,14 @@
 //! A query with `read_mode: 'serializable'`.
 
-use photondb_reql::ErrorKind;
+use std::sync::Arc;
 
-use super::{Bank, SERIALIZABLE, SUMS, TRANSACTIONS, add, assert_contains};
-use crate::support::answer_text;
+use photondb_base::Cancel;
+use photondb_base::inline_budget::{InlineBudget, OverBudget, run_inline};
+use photondb_exec::{PreparedQuery, Principal};
+use photondb_reql::{ErrorKind, Shape};
+
+use super::{Bank, SERIALIZABLE, SUMS, TRANSACTIONS, add, assert_contains, count};
+use crate::support::{answer_text, query_of, term_of};
 
 #[test]
 fn writes_are_one_record_and_later_parts_see_them() {
@@ -141,4 +146,34 @@ fn what_cannot_be_rolled_back_is_refused() {
     let explained = bank.run("admin", &add("a", 1), r#"{"read_mode":"serializable","explain":true}"#);
     assert_contains(&answer_text(explained), "accounts");
     assert_eq!(bank.plain(SUMS), "[100,100]");
+}
+
+#[test]
+fn short_transactions_use_cached_plans_and_can_begin_again() {
+    let bank = Bank::new();
+    bank.plain("r.table('log').insert(r.range(200).map(id => ({id: id})))");
+    let wire = |text: &str| format!("[1,{},{SERIALIZABLE}]", term_of(text));
+    let transfer = |amount: i64, end| {
+        format!("[{}, r.table('log').between(0, {end}).sum('id'), {}]", add("a", -amount), add("b", amount))
+    };
+    let query = query_of(&transfer(1, 1), SERIALIZABLE);
+    assert!(bank.executor.is_cheap(&query));
+    let (shape, placeholders) = Shape::of(wire(&transfer(1, 1)).as_bytes(), &query).expect("a shape");
+    let (plan, _) = PreparedQuery::new(&query, &placeholders).expect("a plan");
+    let run = |amount, end| {
+        let bindings = shape.read(wire(&transfer(amount, end)).as_bytes()).expect("the same shape");
+        let admin = Principal::embedded_admin();
+        answer_text(bank.executor.run_prepared(&plan, bindings, admin, Cancel::default(), Arc::default()))
+    };
+    let budget = InlineBudget { rows_max: 50, bytes_max: 10_000 };
+    assert_eq!(run_inline(budget, || run(10, 4)).as_deref(), Ok("[1,6,1]"));
+    assert_eq!(run_inline(budget, || run(10, 200)), Err(OverBudget));
+    assert_contains(&run(-111, 4), "too little");
+    assert_eq!((bank.plain(SUMS).as_str(), count(&bank.metrics.commits)), ("[90,110]", 1));
+    assert_eq!([run(10, 200), bank.plain(SUMS)], ["[1,19900,1]", "[80,120]"]);
+    for (text, options) in
+        [("r.tableDrop('log')", SERIALIZABLE), ("1", r#"{"read_mode":{"transaction":"a"}}"#)]
+    {
+        assert!(PreparedQuery::new(&query_of(text, options), &[]).is_none(), "{text}");
+    }
 }
