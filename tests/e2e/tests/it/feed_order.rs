@@ -56,9 +56,8 @@ fn early_results(server: &Server, table: &str, idle_feeds: usize) -> usize {
 fn changes_precede_results_at_a_single_server() {
     let folder = tempfile::tempdir().expect("a folder");
     let server = Server::start(folder.path()).expect("it starts");
-    assert_eq!([early_results(&server, "few", 0), early_results(&server, "many", 250)], [0, 0]);
     // Above 256 feeds, only those that were woken are read before a result.
-    assert!(early_results(&server, "more", 300) <= WRITES / 2);
+    assert_eq!([("few", 0), ("many", 300)].map(|(table, idle)| early_results(&server, table, idle)), [0, 0]);
 }
 
 #[test]

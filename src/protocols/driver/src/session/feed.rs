@@ -264,7 +264,7 @@ impl Session {
             state.requests += 1;
         }
         let mut rows = self.dispatcher.rows.lock();
-        self.answer_or_defer(feed, &mut rows, || self.dispatcher.reading.enter());
+        self.answer_or_defer(feed, &mut rows, || self.dispatcher.reading.enter().into());
         true
     }
 
@@ -278,7 +278,7 @@ impl Session {
         };
         let mut rows = Vec::new();
         for feed in tokens.into_iter().filter_map(|token| self.dispatcher.get(token)) {
-            self.answer_or_defer(feed, &mut rows, || self.dispatcher.reading.enter());
+            self.answer_or_defer(feed, &mut rows, || self.dispatcher.reading.enter().into());
         }
         let reading = &self.dispatcher.reading;
         drop(timeout(FLUSH_TIMEOUT, reading.wait(reading.arrived())).await);
@@ -289,7 +289,7 @@ impl Session {
         self: &Arc<Self>,
         feed: Arc<OpenFeed>,
         rows: &mut Vec<FeedRow>,
-        enter: impl FnOnce() -> FenceGuard,
+        enter: impl FnOnce() -> Arc<FenceGuard>,
     ) {
         match self.answer(&feed, rows) {
             Next::Wait => {}
@@ -314,7 +314,8 @@ impl Session {
             if self.dispatcher.is_closed() {
                 return;
             }
-            let _reading = self.dispatcher.reading.enter();
+            // Workers share it, so that a result which waits for this turn also waits for the reads that it starts.
+            let reading = Arc::new(self.dispatcher.reading.enter());
             self.dispatcher.take_turn(&mut turn);
             for (count, token) in turn.drain(..).enumerate() {
                 if count % FEEDS_PER_TURN_MAX == FEEDS_PER_TURN_MAX - 1 {
@@ -325,7 +326,7 @@ impl Session {
                 match self.answer(&feed, &mut rows) {
                     Next::Wait => {}
                     Next::Room => without_room.push(token),
-                    Next::Block => self.answer_on_worker(feed, self.dispatcher.reading.enter()),
+                    Next::Block => self.answer_on_worker(feed, Arc::clone(&reading)),
                 }
             }
             self.outbox.flush();
@@ -366,7 +367,7 @@ impl Session {
 
     /// Like `answer`, on a worker, because reading may block: initial values are read from the
     /// table.
-    fn answer_on_worker(self: &Arc<Self>, feed: Arc<OpenFeed>, reading: FenceGuard) {
+    fn answer_on_worker(self: &Arc<Self>, feed: Arc<OpenFeed>, reading: Arc<FenceGuard>) {
         let session = Arc::clone(self);
         tokio::spawn(async move {
             session.outbox.wait_for_room().await;
