@@ -135,7 +135,7 @@ impl Database {
         *self.core.sources.process.access.write() = options;
     }
 
-    /// Sets after how long a transaction of several queries is rolled back: without a query, and since its beginning.
+    /// Sets after how long a transaction is rolled back: without a query, and since its beginning.
     /// The defaults are one minute and ten minutes.
     pub fn set_transaction_limits(&self, idle_timeout: Duration, duration_max: Duration) {
         *self.core.sources.process.transaction_limits.write() =

@@ -32,7 +32,7 @@ use crate::executor::{QueryTree, run_tree};
 use crate::memory::{MemoryBudget, MemoryUse};
 use crate::request::{Answer, Failure, Request};
 
-/// How long a transaction of several queries may stay open. Its snapshot keeps disk space from being reused.
+/// How long a transaction may stay open. Its snapshot keeps disk space from being reused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TransactionLimits {
     /// Maximum time without a query.
@@ -97,9 +97,9 @@ pub(crate) fn run(
     let statement =
         Statement { ast: Arc::new(ast), optargs, plan_only, defaults: Arc::clone(defaults), principal };
     match mode {
-        TransactionMode::Whole => {
+        TransactionMode::Whole => services.transactions.run_with_deadline(&cancel, || {
             run_whole(caller, memory_limit, &statement.ast, &|services| statement.start(caller, services))
-        }
+        }),
         TransactionMode::Part(id) => {
             before_waiting().and_then(|()| services.transactions.run(caller, &id, statement, noreply))
         }
@@ -111,7 +111,7 @@ pub(crate) fn run(
     .map_err(without_writes)
 }
 
-/// Runs a query with a cached plan as a transaction. Its terms must have been [checked](check_terms).
+/// Runs a query with a cached plan as a transaction. Such queries are short, and need no deadline. Its terms must have been [checked](check_terms).
 pub(crate) fn run_planned(caller: Caller<'_>, ast: &Ast, start: Start<'_>) -> Result<Answer, Failure> {
     run_whole(caller, caller.services.memory.limits().query_bytes, ast, start).map_err(without_writes)
 }

@@ -177,3 +177,17 @@ fn short_transactions_use_cached_plans_and_can_begin_again() {
         assert!(PreparedQuery::new(&query_of(text, options), &[]).is_none(), "{text}");
     }
 }
+
+#[test]
+fn a_query_that_runs_too_long_is_rolled_back() {
+    let bank = Bank::new();
+    std::thread::scope(|scope| {
+        let endless = scope.spawn(|| bank.whole(&format!("[{}, r.range(1e15).sum()]", add("a", 1))));
+        while !endless.is_finished() {
+            bank.clock.advance_us(601_000_000);
+            bank.plain(&format!("{TRANSACTIONS}.count()"));
+        }
+        assert_contains(&endless.join().expect("no panic"), "ran for more than 600 seconds");
+    });
+    assert_eq!(bank.plain(SUMS), "[100,100]");
+}
