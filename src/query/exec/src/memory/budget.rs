@@ -26,19 +26,21 @@ pub(crate) enum Purpose {
     Groups,
     Distinct,
     Join,
+    Search,
     Changes,
     Terms,
     Transaction,
 }
 
 impl Purpose {
-    const ALL: [Self; 9] = [
+    const ALL: [Self; 10] = [
         Self::Values,
         Self::Rows,
         Self::Sort,
         Self::Groups,
         Self::Distinct,
         Self::Join,
+        Self::Search,
         Self::Changes,
         Self::Terms,
         Self::Transaction,
@@ -53,6 +55,7 @@ impl Purpose {
             Self::Groups => "groups",
             Self::Distinct => "distinct values",
             Self::Join => "rows being joined",
+            Self::Search => "the matches of a search",
             Self::Changes => "changes to return",
             Self::Terms => "the terms of the query",
             Self::Transaction => "the changes and queries of the transaction",

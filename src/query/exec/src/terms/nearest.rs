@@ -19,6 +19,7 @@ use crate::error::{EvalError, Result};
 use crate::evaluate::{self, Invocation};
 use crate::explain::unknown_value;
 use crate::function::{Function, Shortcut};
+use crate::memory::{Purpose, Reservation};
 use crate::sequence::{
     FilterDefault, INNER_BUDGET, IndexRef, RowRef, Sequence, Source, Stage, TableRead, TableSource, keeps,
 };
@@ -40,6 +41,10 @@ const DESCRIBED_ROWS: u8 = 0;
 const CONDITION: u8 = 1;
 /// A search for groups asks for this many matches for each result, and for this many times more until it has enough.
 const MATCHES_PER_GROUP: usize = 4;
+/// Estimated memory that an index needs for each match that it keeps while it searches.
+const MATCH_BYTES: usize = 128;
+/// So many matches are not counted towards the memory limit.
+const MATCHES_UNCOUNTED: usize = 256;
 
 /// Reads the option `max_results`. Returns at most one more than the array limit, so that too many
 /// results are noticed.
@@ -254,6 +259,12 @@ impl Search {
         snapshot: Option<ReadSnapshot>,
         ranking: &mut Ranking<'_>,
     ) -> Result<()> {
+        let mut working_memory = Reservation::new(Purpose::Search);
+        if op.matches_max > MATCHES_UNCOUNTED {
+            let rows =
+                usize::try_from(table.estimate(&ReadOp::all(self.read.table.id))?).unwrap_or(usize::MAX);
+            working_memory.grow(&env.memory, op.matches_max.min(rows).saturating_mul(MATCH_BYTES))?;
+        }
         let op = ReadOp {
             table: self.read.table.id,
             source: ReadSource::Nearest(op),

@@ -3,10 +3,10 @@
 use std::collections::HashSet;
 use std::sync::Arc;
 
-use photondb_base::{ManualClock, Random, SeededRandom};
-use photondb_exec::{Executor, StoredFunctions};
+use photondb_base::{Cancel, ManualClock, Random, SeededRandom};
+use photondb_exec::{Executor, Principal, Request, StoredFunctions};
 
-use crate::support::{answer_of, texts, with_functions};
+use crate::support::{answer_of, answer_text, query_of, texts, with_functions};
 
 const CHUNKS: usize = 600;
 /// The fields of each search, and its indexes.
@@ -96,4 +96,23 @@ fn wrong_groups_are_explained() {
             (&search("d => r.error('no')"), "no @ [1,group,1]"),
         ],
     );
+}
+
+#[test]
+fn the_matches_that_an_index_keeps_count_towards_the_memory_limit() {
+    let executor = chunks();
+    // With a single group, the search goes through all documents for one result.
+    let text = "r.table('t').getNearest({vector: [5, 5, 5], group: d => 1}, {index: 'place', maxResults: 2}).count()";
+    let run = |bytes: usize| {
+        let (query, principal) =
+            (query_of(text, &format!(r#"{{"memory_limit":{bytes}}}"#)), Principal::embedded_admin());
+        answer_text(executor.run(Request {
+            query,
+            principal,
+            cancel: Cancel::default(),
+            memory: Arc::default(),
+        }))
+    };
+    assert!(run(65_536).contains("the matches of a search"), "{}", run(65_536));
+    assert_eq!(run(1 << 20), "1");
 }
