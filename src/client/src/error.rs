@@ -3,7 +3,7 @@
 use std::io;
 use std::path::PathBuf;
 
-use photondb_reql::ReqlError;
+use photondb_reql::{ReqlError, is_transaction_conflict};
 use photondb_wire::{ClientHandshakeError, FrameTooLarge};
 use rustls::AlertDescription;
 
@@ -69,6 +69,11 @@ impl ClientError {
     /// Whether the password was wrong.
     pub fn is_wrong_password(&self) -> bool {
         matches!(self, Self::Handshake(ClientHandshakeError::Refused { code: WRONG_PASSWORD, .. }))
+    }
+
+    /// Whether a transaction has failed because of a conflict. It has written nothing, and can be repeated.
+    pub fn is_conflict(&self) -> bool {
+        self.query().is_some_and(is_transaction_conflict)
     }
 
     /// The error of the query, if the query failed.

@@ -1,5 +1,5 @@
 //! A synchronous Rust client of the driver protocol. Several queries can run on one connection at
-//! the same time.
+//! the same time. [`Connection::transaction`] runs several queries as one transaction.
 //!
 //! Invariants: responses can arrive in any order, and each is assigned to its query. Dropping an
 //! unfinished cursor stops its query on the server. After a connection has failed, all further
@@ -28,6 +28,7 @@ mod options;
 mod response;
 mod stream;
 mod term;
+mod transaction;
 
 pub use connection::Connection;
 pub use cursor::Cursor;
@@ -37,3 +38,4 @@ pub use options::{ClientCertificate, Options};
 pub use photondb_wire::{ResponseNote, ResponseType, Token};
 pub use response::Response;
 pub use term::Term;
+pub use transaction::{Queryable, Transaction};

@@ -207,6 +207,13 @@ methods! {
     wait() = Wait, "Waits until tables are ready.";
 }
 
+impl AsRef<str> for Term {
+    /// The wire format of the term.
+    fn as_ref(&self) -> &str {
+        &self.wire
+    }
+}
+
 impl From<&Term> for Term {
     fn from(term: &Term) -> Self {
         term.clone()

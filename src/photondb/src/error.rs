@@ -1,6 +1,6 @@
 //! Errors of databases.
 
-use photondb_reql::ReqlError;
+use photondb_reql::{ReqlError, is_transaction_conflict};
 use photondb_storage::StorageError;
 use thiserror::Error;
 
@@ -16,4 +16,11 @@ pub enum RunError {
     /// The writes of the query could not be made durable.
     #[error("the write was carried out but could not be made durable: {0}")]
     NotDurable(#[from] StorageError),
+}
+
+impl RunError {
+    /// Whether a transaction has failed because of a conflict. It has written nothing, and can be repeated.
+    pub fn is_conflict(&self) -> bool {
+        matches!(self, Self::Query(error) if is_transaction_conflict(error))
+    }
 }

@@ -31,6 +31,7 @@ mod server;
 mod session;
 mod table_copier;
 mod term_text;
+mod transaction;
 
 pub use backup::restore_backup;
 #[cfg(feature = "cluster")]
@@ -57,3 +58,4 @@ pub use photondb_server::{LogBook, ServerError};
 pub use rows::Rows;
 pub use server::{RpcOptions, Server, ServerOptions};
 pub use session::{Cursor, Session};
+pub use transaction::Transaction;

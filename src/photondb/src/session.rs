@@ -10,7 +10,7 @@ use photondb_catalog::Principal;
 use photondb_datum::Datum;
 use photondb_exec::{Answer, MemoryUse, Outcome, Request};
 use photondb_plan::feed::{FeedRow, FeedStream};
-use photondb_reql::ReqlError;
+use photondb_reql::{ReqlError, StartQuery};
 use photondb_server::database::{Closer, DatabaseOwner};
 use photondb_table::Budget;
 
@@ -79,13 +79,17 @@ impl Session {
 
     /// Runs a term to its end, like [`Database::run`].
     pub fn run(&self, term: &str) -> Result<Vec<Datum>, RunError> {
-        let cursor = self.query(term)?;
-        if cursor.is_feed() { Err(RunError::Endless) } else { cursor.collect() }
+        self.query(term)?.into_rows()
     }
 
     /// Starts a term, which may be a changefeed. It has the same forms as for [`Database::run`].
     pub fn query(&self, term: &str) -> Result<Cursor, RunError> {
         let (query, wire) = term_text::read(START_QUERY_TYPE, term)?;
+        self.start(query, wire.into())
+    }
+
+    /// Starts a query. `wire` is its form for the table of jobs.
+    pub(crate) fn start(&self, query: Box<StartQuery>, wire: Vec<u8>) -> Result<Cursor, RunError> {
         let (wake, woken) = sync_channel(1);
         let interrupt = Arc::new(Interrupt { cancel: Cancel::default(), wake });
         let mut queries = self.queries.lock().unwrap_or_else(PoisonError::into_inner);
@@ -134,6 +138,11 @@ impl Cursor {
     /// Like `next`, with a timeout for changes. [`Cursor::has_ended`] distinguishes the timeout from the end.
     pub fn next_within(&mut self, timeout: Duration) -> Option<Result<Datum, RunError>> {
         self.next_until(Instant::now().checked_add(timeout))
+    }
+
+    /// Reads all rows. Changefeeds are refused.
+    pub(crate) fn into_rows(self) -> Result<Vec<Datum>, RunError> {
+        if self.is_feed { Err(RunError::Endless) } else { self.collect() }
     }
 
     fn next_until(&mut self, end: Option<Instant>) -> Option<Result<Datum, RunError>> {

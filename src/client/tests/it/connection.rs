@@ -163,3 +163,35 @@ fn a_wrong_password_is_an_error() {
         Err(ClientError::Handshake(ClientHandshakeError::Refused { code: 12, .. }))
     ));
 }
+
+#[test]
+fn transactions_are_repeated_after_a_failover_unless_their_commit_was_sent() {
+    let begun = || Ok(Datum::object([("generated_keys", Datum::array([Datum::from("id")]))]));
+    let lost = || Err(ReqlError::op_indeterminate("The leader has failed."));
+    let conflict = Err(ReqlError::op_failed("Transaction conflict: the leader has changed."));
+    let (insert, query, delete, update) = ("[1,[56,", "[1,7,", "[1,[54,", "[1,[53,");
+    let script = [
+        (insert, lost()),
+        (insert, begun()),
+        (query, conflict),
+        (delete, lost()),
+        (insert, begun()),
+        (query, Ok(Datum::from(7))),
+        (update, lost()),
+        (delete, Ok(Datum::Null)),
+    ];
+    let (expected, answers): (Vec<_>, Vec<_>) = script.into_iter().unzip();
+    let mut answers = answers.into_iter();
+    let (options, server) = serve(move |frame, output| match answers.next().expect("no further query") {
+        Ok(value) => write_atom(frame.token, &value, None, output),
+        Err(error) => write_error(frame.token, &error, None, output),
+    });
+    let mut connection = Connection::open(&options).expect("open");
+    // Even if the function ignores a conflict, there is no commit.
+    let result = connection.transaction(|t| Ok::<_, ClientError>(t.run(&Term::value(7)).is_ok()));
+    assert_eq!(result.expect_err("an unknown outcome").to_string(), "The leader has failed.");
+    drop(connection);
+    let seen = server.join().expect("no panic");
+    assert_eq!(seen.len(), expected.len(), "{seen:?}");
+    assert!(seen.iter().zip(expected).all(|((_, query), start)| query.starts_with(start)), "{seen:?}");
+}

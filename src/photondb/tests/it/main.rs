@@ -22,3 +22,4 @@ mod session;
 mod shell_files;
 mod support;
 mod system_tables;
+mod transactions;

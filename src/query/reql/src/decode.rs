@@ -78,6 +78,12 @@ impl StartQuery {
         self.optargs.iter().find(|(key, _)| key.as_str() == name).map(|(_, id)| *id)
     }
 
+    /// Sets a global option to a literal.
+    pub fn set_option(&mut self, name: &'static str, value: Datum) {
+        self.optargs.retain(|(key, _)| key.as_str() != name);
+        self.optargs.push((Text::from_static(name), self.ast.add_constant(value)));
+    }
+
     /// The value of a global option, if it is a literal.
     pub fn constant_optarg(&self, name: &str) -> Option<&Datum> {
         self.ast.constant(self.optarg(name)?)

@@ -43,7 +43,10 @@ pub use encode::{
     encode, encode_canonical, encode_canonical_shape, encode_query, encode_start, encode_value,
 };
 pub use error::{Backtrace, ErrorKind, Frame, ReqlError, response_type};
-pub use outcome::{RUN_AGAIN, RUN_LATER, final_error, is_fault_of_server, may_write};
+pub use outcome::{
+    RUN_AGAIN, RUN_LATER, final_error, is_fault_of_server, is_transaction_conflict, is_transaction_not_open,
+    may_write,
+};
 pub use print::{print_function, print_index_create, print_outline, print_term, print_write_hook};
 pub use scope::{FreeVariables, Parameters, Variable};
 pub use shape::{Bindings, Shape};

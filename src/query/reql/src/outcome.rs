@@ -3,7 +3,7 @@
 //! Clients repeat a query after `ReqlOpFailedError`, so only one that has certainly written nothing may end with it. The
 //! code that meets a problem reports it as failed. The code that knows what the query has done before applies this rule.
 
-use crate::{ErrorKind, ReqlError, StartQuery, TERMS};
+use crate::{ErrorKind, ReqlError, StartQuery, TERMS, TRANSACTION_CONFLICT};
 
 /// Ends the messages of errors that will probably not occur again.
 pub const RUN_AGAIN: &str = " Run the query again.";
@@ -36,6 +36,17 @@ pub fn final_error(mut error: ReqlError, may_have_written: bool) -> ReqlError {
 pub fn is_fault_of_server(error: &ReqlError) -> bool {
     matches!(error.kind, ErrorKind::OpFailed | ErrorKind::OpIndeterminate | ErrorKind::Internal)
         && !is_about_names(error)
+}
+
+/// Whether a transaction has failed because of a conflict. It has written nothing, and can be repeated.
+pub fn is_transaction_conflict(error: &ReqlError) -> bool {
+    error.kind == ErrorKind::OpFailed && error.message.starts_with(TRANSACTION_CONFLICT)
+}
+
+/// Whether a query has named a transaction that is unknown or has ended.
+pub fn is_transaction_not_open(error: &ReqlError) -> bool {
+    error.kind == ErrorKind::OpFailed
+        && error.message.strip_prefix("Transaction `").is_some_and(|rest| rest.contains("` is not open"))
 }
 
 fn is_about_names(error: &ReqlError) -> bool {
