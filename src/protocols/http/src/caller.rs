@@ -9,12 +9,13 @@ use axum::http::request::Parts;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use photondb_datum::Text;
-use photondb_server::protocol::{ClientSession, Identity, Password, Principal};
+use photondb_server::protocol::{ClientQuery, ClientSession, Identity, Password, Principal};
 
 use crate::connection::Peer;
 use crate::endpoint::Shared;
 use crate::error::HttpError;
 use crate::origin::{check_name, check_origin, text};
+use crate::transaction_header::RequestTransaction;
 
 /// The header with the CSRF token of a session.
 pub(crate) const CSRF_HEADER: &str = "x-csrf-token";
@@ -27,6 +28,8 @@ pub(crate) struct Caller {
     /// The session's CSRF token, if the user was authenticated by a cookie.
     pub csrf: Option<String>,
     pub peer: Peer,
+    /// The transaction to which the queries of the request belong.
+    pub transaction: Option<RequestTransaction>,
 }
 
 /// The user of a request for the access log, set after authentication.
@@ -37,6 +40,14 @@ impl Caller {
     /// Returns a session that runs queries as this user.
     pub(crate) fn session(&self, shared: &Shared) -> ClientSession {
         self.peer.session(&shared.server, &self.identity)
+    }
+
+    /// Makes a query part of the request's transaction, if there is one.
+    pub(crate) fn in_transaction(&self, query: ClientQuery) -> ClientQuery {
+        match self.transaction {
+            Some(transaction) => transaction.include(query),
+            None => query,
+        }
     }
 
     pub(crate) fn principal(&self) -> Principal {
@@ -54,7 +65,7 @@ impl Caller {
         let logins = &shared.context.logins;
         let (options, sessions) = (&shared.endpoint.options, &shared.endpoint.sessions);
         let client = peer.client;
-        let caller = |identity, csrf| Self { identity, csrf, peer };
+        let caller = |identity, csrf| Self { identity, csrf, peer, transaction: None };
         if let Some(header) = parts.headers.get(AUTHORIZATION) {
             if !options.trusts_all() {
                 check_origin(parts, options)?;
@@ -97,7 +108,7 @@ impl FromRequestParts<Arc<Shared>> for Caller {
             // A request may be authenticated twice, always as the same user.
             drop(known.0.set(caller.user().clone()));
         }
-        Ok(caller)
+        Ok(Self { transaction: RequestTransaction::of(parts)?, ..caller })
     }
 }
 

@@ -5,7 +5,7 @@ use axum::http::header::RETRY_AFTER;
 use axum::http::{HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
 use photondb_reql::text::{Span, TextError};
-use photondb_reql::{ErrorKind, Frame, ReqlError};
+use photondb_reql::{ErrorKind, Frame, ReqlError, is_transaction_conflict, is_transaction_not_open};
 use photondb_server::access::{AccessError, is_too_many_queries};
 use photondb_server::protocol::{Cause, LoginError, QueryError};
 use serde_json::{Value, json};
@@ -125,6 +125,8 @@ impl HttpError {
         let is_too_many = is_too_many_queries(&error);
         let status = match error.kind {
             _ if is_too_many => StatusCode::TOO_MANY_REQUESTS,
+            _ if is_transaction_conflict(&error) => StatusCode::CONFLICT,
+            _ if is_transaction_not_open(&error) => StatusCode::NOT_FOUND,
             ErrorKind::Permission => StatusCode::FORBIDDEN,
             ErrorKind::Internal => StatusCode::INTERNAL_SERVER_ERROR,
             _ => StatusCode::BAD_REQUEST,

@@ -46,6 +46,7 @@ mod router;
 mod sessions;
 mod stack;
 mod terms;
+mod transaction_header;
 
 pub use connection::{HTTP, listener};
 pub use options::HttpOptions;

@@ -34,7 +34,12 @@ pub(crate) async fn ask(
     let wanted = headers.clone();
     let is_large = bytes.len() > INLINE_BODY_BYTES_MAX;
     let budget = shared.context.parse_budget();
-    let decode = move || prepare(&headers, bytes, &budget);
+    let transaction = caller.transaction;
+    let decode = move || {
+        let prepared = prepare(&headers, bytes, &budget)?;
+        let Some(transaction) = transaction else { return Ok(prepared) };
+        transaction.include_checked(prepared.query).map(|query| Prepared { query, ..prepared })
+    };
     let Prepared { query, source, explain } =
         if is_large { shared.context.workers.run(decode).await?? } else { decode()? };
     let reply = match caller.session(&shared).run(query).await {

@@ -24,6 +24,7 @@ use crate::error::HttpError;
 use crate::limits::{REQUEST_TIMEOUT, REQUESTS_MAX};
 use crate::options::HttpOptions;
 use crate::origin::check_host;
+use crate::transaction_header::TRANSACTION_HEADER;
 use crate::{backups, bundle, forward, health, live, login, metrics, openapi, query, resources, terms};
 
 /// How long browsers cache the CORS settings.
@@ -120,6 +121,7 @@ fn cors(options: &HttpOptions) -> CorsLayer {
             HeaderName::from_static(CSRF_HEADER),
             HeaderName::from_static("last-event-id"),
             REQUEST_ID,
+            TRANSACTION_HEADER,
         ])
         .expose_headers([REQUEST_ID])
         .max_age(CORS_AGE)

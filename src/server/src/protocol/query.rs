@@ -74,6 +74,13 @@ impl ClientQuery {
         Self { query: Box::new(query), wire }
     }
 
+    /// The same query with a literal as the value of an option.
+    #[must_use]
+    pub fn with_option(mut self, name: &'static str, value: Datum) -> Self {
+        self.query.set_option(name, value);
+        Self::of_tree(*self.query)
+    }
+
     /// The query in its wire form.
     pub fn wire(&self) -> &Bytes {
         &self.wire

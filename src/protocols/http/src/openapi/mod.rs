@@ -7,8 +7,10 @@ use std::sync::OnceLock;
 
 use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
+use photondb_reql::SERIALIZABLE;
 use serde_json::{Map, Value, json};
 
+use crate::transaction_header::has_transactions;
 use operations::{OPERATIONS, Operation, Payload, QUERY_PARAMETERS};
 
 /// Name of the security scheme in the description.
@@ -54,6 +56,14 @@ fn describe(operation: &Operation) -> Value {
     let of_query = QUERY_PARAMETERS.iter().filter(|(name, ..)| operation.parameters.contains(name)).map(
         |(name, schema, text)| json!({ "name": name, "in": "query", "schema": schema(), "description": text }),
     );
+    let of_header = has_transactions(operation.path).then(|| {
+        json!({
+            "name": "Photon-Transaction",
+            "in": "header",
+            "schema": { "anyOf": [{ "enum": [SERIALIZABLE] }, { "type": "string", "format": "uuid" }] },
+            "description": "The id of an open transaction, or `serializable` to make the request a transaction of its own.",
+        })
+    });
     let mut responses = Map::new();
     for (status, text, payloads) in operation.answers {
         let mut response = json!({ "description": text });
@@ -68,7 +78,7 @@ fn describe(operation: &Operation) -> Value {
         "operationId": operation.id,
         "summary": operation.summary,
         "tags": [operation.tag],
-        "parameters": of_path.chain(of_query).collect::<Vec<_>>(),
+        "parameters": of_path.chain(of_query).chain(of_header).collect::<Vec<_>>(),
         "responses": responses,
     });
     if !operation.body.is_empty() {
@@ -105,7 +115,9 @@ mod tests {
         for operation in OPERATIONS {
             let described = &document["paths"][operation.path][operation.method];
             assert_eq!(described["operationId"], operation.id);
-            let count = path_parameters(operation.path).count() + operation.parameters.len();
+            let count = path_parameters(operation.path).count()
+                + operation.parameters.len()
+                + usize::from(has_transactions(operation.path));
             assert_eq!(described["parameters"].as_array().map(Vec::len), Some(count), "{}", operation.id);
         }
         let named: Vec<&str> = schemas::all().iter().map(|(name, _)| *name).collect();

@@ -142,6 +142,9 @@ operations! {
     "post" "/api/query" "query" "queries" "Runs a query." [] [Payload::Json("Query"), Payload::Text("text/plain")] ANSWER;
     "get" "/api/cursors/{id}" "nextRows" "queries" "Returns the next rows of a cursor." [] [] ANSWER;
     "delete" "/api/cursors/{id}" "closeCursor" "queries" "Closes a cursor." [] [] NOTHING;
+    "post" "/api/transactions" "beginTransaction" "transactions" "Begins a transaction." [] [] &[("201", "The new transaction.", &[Payload::Json("Transaction")])];
+    "post" "/api/transactions/{id}/commit" "commitTransaction" "transactions" "Commits a transaction. After a conflict, the status is 409 and nothing is written." [] [] NOTHING;
+    "delete" "/api/transactions/{id}" "rollBackTransaction" "transactions" "Rolls a transaction back." [] [] NOTHING;
     "get" "/api/changes" "changes" "queries" "The changes of a query as server-sent events." [&["query", "db"]] [] &[("200", "Events.", &[Payload::Text("text/event-stream")])];
     "get" "/api/terms" "terms" "queries" "The terms of the language." [] [] &[("200", "All terms.", &[Payload::Json("Terms")])];
     "get" "/api/session" "session" "sessions" "The current user." [] [] SESSION;

@@ -9,6 +9,7 @@ pub(super) fn all() -> Vec<(&'static str, Value)> {
         ("Query", query()),
         ("Answer", answer()),
         ("Terms", list(object(&[("name", string()), ("signature", string()), ("doc", string())], &["name"]))),
+        ("Transaction", object(&[("id", string())], &["id"])),
         ("Session", session()),
         ("Credentials", closed(object(&[("user", string()), ("password", string())], &["user"]))),
         ("Databases", object(&[("databases", list(string()))], &["databases"])),

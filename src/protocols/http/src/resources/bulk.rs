@@ -7,8 +7,11 @@ use super::advice::{query_string, refusal, with_notes};
 use super::documents::insert_rows;
 use super::files::Import;
 use super::outcome::{count, first_error};
+use super::transactions::{begin, commit, roll_back};
 use super::upload::Upload;
+use crate::caller::Caller;
 use crate::error::HttpError;
+use crate::transaction_header::RequestTransaction;
 
 /// The counters of an insert's summary.
 const COUNTS: [&str; 4] = ["inserted", "replaced", "unchanged", "errors"];
@@ -20,17 +23,38 @@ struct Progress {
     first_error: Option<String>,
     /// The line of the last document that was read, from 1.
     line: u64,
+    /// Whether an error undoes all batches.
+    is_atomic: bool,
 }
 
-/// Inserts the documents of a file, and returns the summary. Documents before an error stay inserted.
-pub(super) async fn insert(
+/// Inserts the documents of a file, and returns the summary. Documents before an error stay inserted, unless the request
+/// is a transaction of its own.
+pub(super) async fn insert(import: &Import<'_>, upload: &mut Upload, rows: Rows) -> Result<Datum, HttpError> {
+    if import.caller.transaction != Some(RequestTransaction::Own) {
+        return insert_batches(import, upload, rows, Progress::default()).await;
+    }
+    // Each batch is a query, so the file needs an open transaction.
+    let (shared, outside) = (import.shared, Caller { transaction: None, ..import.caller.clone() });
+    let id = begin(shared, &outside).await?;
+    let inside = Caller { transaction: Some(RequestTransaction::Open(id)), ..outside.clone() };
+    let progress = Progress { is_atomic: true, ..Progress::default() };
+    let summary = insert_batches(&Import { caller: &inside, ..*import }, upload, rows, progress).await;
+    match summary {
+        Ok(_) => commit(shared, &outside, id).await?,
+        // The transaction may have ended already.
+        Err(_) => drop(roll_back(shared, &outside, id).await),
+    }
+    summary
+}
+
+async fn insert_batches(
     import: &Import<'_>,
     upload: &mut Upload,
     mut rows: Rows,
+    mut progress: Progress,
 ) -> Result<Datum, HttpError> {
     let Import { shared, caller, path, parameters, .. } = import;
     let write = parameters.write();
-    let mut progress = Progress::default();
     loop {
         let batch;
         (rows, batch) = upload.next_batch(rows).await.map_err(|error| progress.broken(&error))?;
@@ -77,6 +101,7 @@ impl Progress {
         let progress = format!("{inserted} documents were inserted and {replaced} replaced");
         match self.line {
             0 => error.clone(),
+            line if self.is_atomic => error.within(&format!("Line {line}, and nothing was inserted")),
             line => error.within(&format!("Line {line}, after {progress}")),
         }
     }

@@ -3,9 +3,9 @@
 
 use photondb_datum::{Datum, key};
 use photondb_reql::{ErrorKind, TermType};
-use photondb_server::protocol::{ClientSession, QueryError};
+use photondb_server::protocol::QueryError;
 
-use super::outcome::value_in;
+use super::outcome::value;
 use super::place::{KeyStyle, TablePath};
 use super::query::QueryBuilder;
 use crate::caller::Caller;
@@ -52,7 +52,7 @@ impl AmbiguousKey {
         caller: &Caller,
         path: &TablePath,
     ) -> Result<Option<String>, QueryError> {
-        let is_mistaken = match self.is_mistaken(&caller.session(shared), path).await {
+        let is_mistaken = match self.is_mistaken(shared, caller, path).await {
             Err(error) if error.kind == ErrorKind::Permission => false,
             result => result?,
         };
@@ -60,14 +60,20 @@ impl AmbiguousKey {
         Ok(is_mistaken.then(|| format!("There is a document with the key {existing}. {advice}")))
     }
 
-    async fn is_mistaken(&self, session: &ClientSession, path: &TablePath) -> Result<bool, QueryError> {
-        Ok(exists(session, path, &self.alternative).await? && !exists(session, path, &self.requested).await?)
+    async fn is_mistaken(
+        &self,
+        shared: &Shared,
+        caller: &Caller,
+        path: &TablePath,
+    ) -> Result<bool, QueryError> {
+        Ok(exists(shared, caller, path, &self.alternative).await?
+            && !exists(shared, caller, path, &self.requested).await?)
     }
 }
 
-async fn exists(session: &ClientSession, path: &TablePath, key: &Datum) -> Result<bool, QueryError> {
+async fn exists(shared: &Shared, caller: &Caller, path: &TablePath, key: &Datum) -> Result<bool, QueryError> {
     let mut query = QueryBuilder::new();
     let (table, key) = (query.table(&path.db, &path.table), query.value(key.clone()));
     let root = query.term(TermType::Get, &[table, key]);
-    Ok(!value_in(session, query.finish(root)?).await?.is_null())
+    Ok(!value(shared, caller, query.finish(root)?).await?.is_null())
 }

@@ -12,12 +12,13 @@ mod outcome;
 mod place;
 mod query;
 mod saved_queries;
+mod transactions;
 mod upload;
 
 use std::sync::Arc;
 
 use axum::Router;
-use axum::routing::{get, post, put};
+use axum::routing::{delete, get, post, put};
 
 use crate::endpoint::Shared;
 
@@ -36,6 +37,9 @@ pub(crate) fn routes() -> Router<Arc<Shared>> {
         .route("/api/databases/{db}/tables/{table}/documents/{id}", document())
         .route("/api/saved-queries", get(saved_queries::list))
         .route("/api/saved-queries/{name}", put(saved_queries::save).delete(saved_queries::remove))
+        .route("/api/transactions", post(transactions::create))
+        .route("/api/transactions/{id}", delete(transactions::remove))
+        .route("/api/transactions/{id}/commit", post(transactions::finish))
         .route("/api/tables", tables())
         .route("/api/tables/{table}", table())
         .route("/api/tables/{table}/documents", get(listing::list))

@@ -13,3 +13,4 @@ mod slow_queries;
 mod socket;
 mod support;
 mod tls;
+mod transactions;
