@@ -29,6 +29,7 @@ mod rollups;
 mod search;
 mod stopping;
 mod tls;
+mod transactions;
 mod vectors;
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
