@@ -1,10 +1,12 @@
 //! The integration tests of `photondb-clients`.
 
+mod guide;
 mod job_queue;
 mod pandas;
 mod python;
 mod rethinkdbdash;
 mod search_guide;
+mod transactions_guide;
 mod typescript;
 
 /// The variable that selects the complete test suites, if it is `full`.

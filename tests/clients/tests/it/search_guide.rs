@@ -4,15 +4,15 @@ use std::process::Command;
 use std::time::Duration;
 
 use photondb_clients::file;
-use photondb_test_support::{JavascriptClient, PythonClient, Script, Server, target_root, workspace_root};
+use photondb_test_support::{JavascriptClient, PythonClient, target_root};
 
+use crate::guide::{self, DEFAULT_PORT, expected_lines, node_with, run_with_server};
 use crate::omits;
 use serde_json::Value;
 
 const QUERIES_TIMEOUT: Duration = Duration::from_secs(120);
 /// Includes the download of the model.
 const PROGRAM_TIMEOUT: Duration = Duration::from_secs(900);
-const DEFAULT_PORT: &str = "28015";
 
 #[test]
 fn queries_with_the_python_driver() {
@@ -63,10 +63,7 @@ fn semantic_search_in_javascript() {
 }
 
 fn node_with_driver(name: &str, version: &str) -> Command {
-    let mut node =
-        JavascriptClient::fetch_packages(&format!("{name}-{version}"), &[&format!("{name}@{version}")])
-            .expect("the driver can be fetched")
-            .command();
+    let mut node = node_with(name, version);
     node.arg(file("scripts/search_guide.js")).arg(name).arg(blocks("sh").concat());
     node
 }
@@ -87,23 +84,13 @@ fn check_queries(mut script: Command) {
 /// Runs the complete program in `language`. It must print the comments at the ends of its lines.
 fn check_program(mut interpreter: Command, language: &str, comment_marker: &str) {
     let code = block(language, DEFAULT_PORT);
-    let expected: Vec<_> = code.lines().filter_map(|line| line.split(comment_marker).nth(1)).collect();
-    assert!(!expected.is_empty(), "the program shows no results");
+    let expected = expected_lines(&code, comment_marker);
     let datasets = JavascriptClient::fetch().expect("the data sets can be fetched");
     let printed = run_with_server(PROGRAM_TIMEOUT, |port| {
         interpreter.arg(code.replace(DEFAULT_PORT, port)).current_dir(datasets.folder());
         interpreter
     });
     assert_eq!(printed.lines().collect::<Vec<_>>(), expected);
-}
-
-/// Starts a server, runs the command for its port, and returns the command's output.
-fn run_with_server(timeout: Duration, command: impl FnOnce(&str) -> Command) -> String {
-    let folder = tempfile::tempdir().expect("a temporary folder");
-    let server = Server::start(&folder.path().join("data")).expect("the server starts");
-    let output = Script::new(command(&server.port().to_string()), timeout).run().expect("the script starts");
-    assert!(output.success, "{}\n{}\nserver:\n{}", output.stdout, output.stderr, server.output());
-    output.stdout
 }
 
 /// Returns the first code block in `language` that contains `text`.
@@ -113,9 +100,5 @@ fn block(language: &str, text: &str) -> String {
 
 /// Returns the code blocks in `language` of both pages.
 fn blocks(language: &str) -> Vec<String> {
-    let read =
-        |name| std::fs::read_to_string(workspace_root().join("docs/guide").join(name)).expect("a page");
-    let pages = ["search.md", "vectors.md"].map(read).concat();
-    let opening = format!("{language}\n");
-    pages.split("```").filter_map(|part| part.strip_prefix(&opening)).map(str::to_owned).collect()
+    guide::blocks(&["search.md", "vectors.md"], language)
 }
