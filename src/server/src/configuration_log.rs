@@ -120,7 +120,8 @@ fn changed_index(table: &str, before: &Index, after: &Index, changes: &mut Chang
 /// The settings of a table besides its names, indexes and write hook.
 fn settings(table: &Table) -> impl PartialEq + '_ {
     let rollups: Vec<_> = table.rollups.iter().map(|rollup| &rollup.rule).collect();
-    (table.durability, table.write_acks, &table.shards, &table.expiry, rollups, &table.data)
+    let views: Vec<_> = table.views().map(|view| &view.rule).collect();
+    (table.durability, table.write_acks, &table.shards, &table.expiry, rollups, views, &table.data)
 }
 
 fn user(old: &State, before: Option<&User>, new: &State, after: Option<&User>, changes: &mut Changes) {

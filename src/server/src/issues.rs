@@ -9,6 +9,7 @@ use photondb_table::ReadOp;
 
 use crate::backups::{Finished, Outcome};
 use crate::system::Sources;
+use crate::system::table_views::ViewStatus;
 
 /// Free space in bytes below which a disk counts as nearly full.
 const DISK_AVAILABLE_BYTES_MIN: u64 = 5 << 30;
@@ -41,6 +42,7 @@ pub fn issues(sources: &Sources) -> Vec<Issue> {
     issues.extend(failed_indexes(sources));
     issues.extend(stopped_rollups(sources));
     issues.extend(empty_rollups(sources));
+    issues.extend(of_views(sources));
     issues.extend(sources.backups.as_ref().and_then(|backups| of_backups(&backups.last()?)));
     issues.sort_by_key(|issue| !issue.is_critical);
     issues
@@ -275,6 +277,33 @@ fn stopped_rollups(sources: &Sources) -> Vec<Issue> {
         Some(Issue { kind: "stopped_rollup", is_critical: false, description, info })
     });
     stopped.collect()
+}
+
+/// Views that cannot be updated, or that leave out documents.
+fn of_views(sources: &Sources) -> Vec<Issue> {
+    let state = sources.catalog.state();
+    let issues = state.unsettled_tables().filter_map(|table| {
+        let status = ViewStatus::read(sources, &state, table)?;
+        let (database, name) = (state.database_name(table), &table.name);
+        let (kind, problem, detail) = match (status.progress.error, status.skipped) {
+            (Some(error), _) => {
+                let cause = error.trim_end_matches('.');
+                let problem = format!("is not updated: {cause}. It catches up by itself when the cause is gone");
+                ("stopped_view", problem, ("error", Datum::string(error)))
+            }
+            (None, Some(skipped @ 1..)) => {
+                let problem = format!(
+                    "leaves out documents or groups for which its query fails ({skipped}). Run the query to see the error"
+                );
+                ("incomplete_view", problem, ("skipped", Datum::Number(skipped as f64)))
+            }
+            (None, _) => return None,
+        };
+        let description = format!("The view `{database}.{name}` {problem}.");
+        let info = vec![("db", Datum::String(database)), detail, ("table", Datum::String(name.clone()))];
+        Some(Issue { kind, is_critical: false, description, info })
+    });
+    issues.collect()
 }
 
 /// Rollups that leave out all documents.

@@ -25,6 +25,7 @@ use crate::rollup_targets;
 use crate::state::{ClusterMember, State};
 use crate::table_directory::DIRECTORY_TABLES_MIN;
 use crate::users::{self, Password};
+use crate::views;
 
 /// Lower tree numbers are reserved.
 pub(crate) const FIRST_TREE: u64 = 16;
@@ -220,6 +221,7 @@ impl Catalog {
         let old = self.state();
         let mut edit = Edit { state: (*old).clone(), batch: Batch::new(), engine: Arc::clone(&self.engine) };
         command.apply(&mut edit)?;
+        views::check(&old, &edit.state)?;
         let Edit { mut state, mut batch, .. } = edit;
         state.version = old.version + 1;
         codec::put_header(&mut batch, &state);

@@ -13,7 +13,7 @@ use photondb_base::{DatabaseId, IndexFlags, IndexId, IndexKind, LogPosition, Tab
 use photondb_datum::{Datum, DatumRef, Text, packed};
 use photondb_scram::ScramCredentials;
 use photondb_storage::{Batch, Snapshot};
-use photondb_table::{Durability, RollupSetup};
+use photondb_table::{Durability, RollupSetup, ViewLayout};
 
 use crate::error::CatalogError;
 use crate::expiry::{Expiry, TimeToLive};
@@ -26,6 +26,7 @@ use crate::record::{Fields, read_uuid, view};
 use crate::rollup::Rollup;
 use crate::server_record::read_tags;
 use crate::state::State;
+use crate::view::{DependentView, ViewRule};
 
 /// The tree with the metadata.
 pub(crate) const METADATA_TREE: TreeId = TreeId(0);
@@ -41,6 +42,8 @@ pub(crate) const FORMAT_VERSION_NAMED_KINDS: u64 = 2;
 pub(crate) const FORMAT_VERSION_SHARD_MAPS: u64 = 3;
 /// The version since which the rules of rollups are stored with their setups.
 pub(crate) const FORMAT_VERSION_ROLLUP_SETUPS: u64 = 4;
+/// The version since which tables can be views.
+pub(crate) const FORMAT_VERSION_VIEWS: u64 = 4;
 pub(crate) const HEADER: u8 = 0;
 pub(crate) const DATABASE: u8 = 1;
 pub(crate) const TABLE: u8 = 2;
@@ -108,7 +111,10 @@ pub(crate) fn put_table(batch: &mut Batch, table: &Table) {
     ];
     let rollups = (!table.rollups.is_empty())
         .then(|| ("rollups", Datum::array(table.rollups.iter().map(rollup_record))));
-    let record = Datum::object(fields.into_iter().chain(rollups));
+    let view = table.view.as_ref().map(|view| ("view", view.encode()));
+    let dependents = (!table.dependents.is_empty())
+        .then(|| ("views", Datum::array(table.dependents.iter().map(dependent_record))));
+    let record = Datum::object(fields.into_iter().chain(rollups).chain(view).chain(dependents));
     put(batch, id_key(TABLE, table.id.0), &record);
 }
 
@@ -186,6 +192,16 @@ fn rollup_record(rollup: &Rollup) -> Datum {
         ("ready", Datum::Bool(rollup.ready)),
     ];
     Datum::object(fields.into_iter().chain(rollup.target.map(|target| ("target", uuid(target.0)))))
+}
+
+fn dependent_record(view: &DependentView) -> Datum {
+    Datum::object([
+        ("into", Datum::String(view.rule.into.clone())),
+        ("query", Datum::String(view.rule.query.clone())),
+        ("target", uuid(view.target.0)),
+        ("notes", whole(view.notes.0)),
+        ("is_source", Datum::Bool(view.is_source)),
+    ])
 }
 
 fn shard_record(shard: &ShardConfig) -> Datum {
@@ -270,6 +286,16 @@ fn read_table(fields: &Fields<'_>) -> Result<Table> {
         write_acks: if fields.bool("single_ack")? { WriteAcks::Single } else { WriteAcks::Majority },
         durability: if fields.bool("soft")? { Durability::Soft } else { Durability::Hard },
         tree: TreeId(fields.whole("tree")?),
+        view: fields
+            .find("view")
+            .map(|view| ViewLayout::decode(&view.to_datum()).ok_or(CatalogError::Damaged("a view")))
+            .transpose()?,
+        dependents: match fields.find("views") {
+            None => Vec::new(),
+            Some(_) => {
+                fields.items("views")?.map(|item| read_dependent(&Fields::of(item))).collect::<Result<_>>()?
+            }
+        },
         write_hook: match fields.field("write_hook")? {
             DatumRef::Null => None,
             hook => {
@@ -344,6 +370,15 @@ fn read_rollup(fields: &Fields<'_>) -> Result<Rollup> {
         // Missing until the target exists, and in records of earlier versions.
         target: fields.find("target").map(|_| fields.uuid("target").map(TableId)).transpose()?,
         tree: TreeId(fields.whole("tree")?),
+    })
+}
+
+fn read_dependent(fields: &Fields<'_>) -> Result<DependentView> {
+    Ok(DependentView {
+        rule: ViewRule { into: fields.text("into")?, query: fields.text("query")? },
+        is_source: fields.bool("is_source")?,
+        notes: TreeId(fields.whole("notes")?),
+        target: TableId(fields.uuid("target")?),
     })
 }
 

@@ -128,6 +128,9 @@ pub enum CatalogError {
     /// A rollup that does not fit other rollups, or the cluster.
     #[error(transparent)]
     Rollup(#[from] photondb_table::RollupError),
+    /// A view that cannot be created, or that prevents a change.
+    #[error(transparent)]
+    View(#[from] crate::view::ViewRuleError),
     /// A rollup into the table that it aggregates.
     #[error("A rollup of the table `{0}` can't be written to the same table.")]
     RollupIntoItself(String),

@@ -24,6 +24,8 @@ pub(crate) const LEVEL_SHARD_MAPS: u64 = 1;
 const LEVEL_INDEX_CONVERSIONS: u64 = 2;
 /// The level since which servers know version 2 of rollups.
 pub(crate) const LEVEL_ROLLUP_SETUPS: u64 = 2;
+/// The level since which servers know views.
+pub(crate) const LEVEL_VIEWS: u64 = 2;
 
 impl Catalog {
     /// Raises the level of the cluster to that of this version, if all servers run it. Returns whether it was lower.

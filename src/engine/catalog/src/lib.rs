@@ -45,6 +45,8 @@ mod table_entry;
 mod table_set;
 mod tables;
 mod users;
+mod view;
+mod views;
 
 pub use absent_documents::{IncompleteTable, incomplete_tables, table_names};
 pub use catalog::{Applied, Catalog, CatalogEditor, CatalogOptions, StateObserver};
@@ -70,3 +72,4 @@ pub use server_record::{stored_server, stored_servers};
 pub use state::{ClusterMember, SYSTEM_DATABASE, SYSTEM_DATABASE_ID, State};
 pub use tables::{TableChange, TableEdit, TableOptions};
 pub use users::{ADMIN, ITERATIONS_MAX, Password, UserChange};
+pub use view::{DependentView, ViewDefinition, ViewRule, ViewRuleError};

@@ -129,7 +129,7 @@ fn read_entry(key: &[u8], record: Bytes) -> Result<TableEntry> {
     let is_ready = fields.pass(1).items("indexes")?.all(is_ready);
     let name = fields.read("name", |name| name.as_str())?;
     let has_rollups = fields.find("rollups").is_some_and(|rollups| !rollups.is_null());
-    let is_settled = is_ready && !expires && !has_rollups;
+    let is_settled = is_ready && !expires && !has_rollups && fields.find("view").is_none();
     let name =
         Text::from_utf8(record.slice_ref(name.as_bytes())).map_err(|_| CatalogError::Damaged("name"))?;
     let id = TableId(id.ok_or(CatalogError::Damaged("the key of a table"))?);

@@ -8,11 +8,12 @@ use bytes::Bytes;
 use photondb_base::{DatabaseId, IndexId, IndexKind, TableId, TreeId};
 use photondb_datum::{Datum, Text};
 use photondb_scram::ScramCredentials;
-use photondb_table::{Durability, IndexLayout, TableLayout};
+use photondb_table::{Durability, IndexLayout, TableLayout, ViewLayout};
 
 use crate::expiry::Expiry;
 use crate::permissions::Grants;
 use crate::rollup::Rollup;
+use crate::view::DependentView;
 
 /// Identifies a server for as long as its data directory exists.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
@@ -66,6 +67,10 @@ pub struct Table {
     pub expiry: Option<Expiry>,
     /// The tables with aggregates of this one.
     pub rollups: Vec<Rollup>,
+    /// The view that it contains.
+    pub view: Option<ViewLayout>,
+    /// The views that read it.
+    pub dependents: Vec<DependentView>,
     /// Arbitrary data that the user stores with the table's settings. Null unless set.
     pub data: Datum,
 }
@@ -76,18 +81,22 @@ impl Table {
         let indexes = self.indexes.values().map(|index| index.tree);
         let expiry = self.expiry.iter().map(|expiry| expiry.tree);
         let rollups = self.rollups.iter().map(|rollup| rollup.tree);
-        std::iter::once(self.tree).chain(indexes).chain(expiry).chain(rollups)
+        let views =
+            self.view.iter().map(|view| view.tree).chain(self.dependents.iter().map(|view| view.notes));
+        std::iter::once(self.tree).chain(indexes).chain(expiry).chain(rollups).chain(views)
     }
 
     /// The description of the table that is needed to open it.
     pub fn layout(&self) -> TableLayout {
         let indexes = self.indexes.values().map(|index| index.layout());
+        let notes = self.dependents.iter().map(|view| ViewLayout::notes_index(view.notes));
+        let views = notes.chain(self.view.iter().map(ViewLayout::state_index));
         TableLayout {
             id: self.id,
             primary_key: self.primary_key.clone(),
             tree: self.tree,
             durability: self.durability,
-            indexes: indexes.chain(self.rollups.iter().map(Rollup::layout)).collect(),
+            indexes: indexes.chain(self.rollups.iter().map(Rollup::layout)).chain(views).collect(),
             write_hook: self.write_hook.as_ref().map(|hook| hook.function.clone()),
             expiry: self.expiry.as_ref().map(Expiry::layout),
         }

@@ -100,7 +100,7 @@ pub(crate) fn create(
 
 /// Closes a target to the users who may not read its source. The permissions of the former target are gone, so dropping
 /// it would otherwise be a way to get at its contents.
-fn close_like_source(edit: &mut Edit, [source, target]: [Scope; 2]) {
+pub(crate) fn close_like_source(edit: &mut Edit, [source, target]: [Scope; 2]) {
     users::edit_grants(edit, |grants| {
         let is_exposed = grants.allows(Permission::Read, target) && !grants.allows(Permission::Read, source);
         if is_exposed {

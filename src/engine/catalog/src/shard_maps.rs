@@ -136,5 +136,5 @@ pub(crate) fn erase(
         renew(&mut expiry.id, &mut expiry.tree, &mut expiry.ready)?;
     }
     store(edit, table);
-    Ok(())
+    crate::views::restart(edit, id)
 }

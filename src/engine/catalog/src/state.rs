@@ -164,7 +164,7 @@ impl State {
         self.tables.all().filter_map(|entry| entry.table())
     }
 
-    /// The tables with unfinished indexes or expiring documents.
+    /// The views, and the tables with unfinished indexes, expiring documents or rollups.
     pub fn unsettled_tables(&self) -> impl Iterator<Item = &Arc<Table>> {
         self.tables.unsettled().filter_map(|entry| entry.table())
     }

@@ -19,8 +19,8 @@ pub(crate) struct TableEntry {
     pub(crate) id: TableId,
     pub(crate) database: DatabaseId,
     pub(crate) name: Text,
-    /// Whether all indexes are ready, no documents expire and there are no rollups, so that the table need
-    /// not be opened before its first use.
+    /// Whether all indexes are ready, no documents expire, there are no rollups and it is no view, so that the
+    /// table need not be opened before its first use.
     pub(crate) is_settled: bool,
     record: Record,
     /// The decoded table. `None` in the cell if the record is damaged.
@@ -47,6 +47,7 @@ impl TableEntry {
             name: table.name.clone(),
             is_settled: table.expiry.is_none()
                 && table.rollups.is_empty()
+                && table.view.is_none()
                 && table.indexes.values().all(|index| index.ready),
             record: Record::Made,
             table: OnceLock::from(Some(table)),

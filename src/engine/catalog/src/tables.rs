@@ -17,7 +17,8 @@ use crate::names::{NameKind, check_name};
 use crate::placement::{Replicas, check_shards, place};
 use crate::shard_maps::{self, Starts};
 use crate::state::{SYSTEM_DATABASE, State};
-use crate::{rollup, rollup_targets, users};
+use crate::view::ViewDefinition;
+use crate::{rollup, rollup_targets, users, views};
 
 /// The options of `tableCreate`.
 #[derive(Clone, Debug, PartialEq)]
@@ -42,6 +43,8 @@ pub struct TableOptions {
     pub ttl: Option<TimeToLive>,
     /// The tables with aggregates of this one.
     pub rollups: Vec<RollupRule>,
+    /// The views whose source it is.
+    pub views: Vec<ViewDefinition>,
 }
 
 impl Default for TableOptions {
@@ -57,6 +60,7 @@ impl Default for TableOptions {
             data: Datum::Null,
             ttl: None,
             rollups: Vec::new(),
+            views: Vec::new(),
         }
     }
 }
@@ -80,6 +84,8 @@ pub struct TableEdit {
     pub ttl: Option<Option<TimeToLive>>,
     /// The tables with aggregates of this one.
     pub rollups: Option<Vec<RollupRule>>,
+    /// The views whose source it is.
+    pub views: Option<Vec<ViewDefinition>>,
 }
 
 /// A table before and after a command.
@@ -228,16 +234,20 @@ pub(crate) fn create(
         write_hook: None,
         expiry,
         rollups: Vec::new(),
+        view: None,
+        dependents: Vec::new(),
         data: options.data,
     };
     rollup::set(edit, &mut table, options.rollups, rollups)?;
     rollup_targets::bind(&edit.state, None, &mut table)?;
     shard_maps::update(edit, &table, Starts::Kept)?;
     store(edit, table);
-    Ok(())
+    views::set(edit, id, options.views)
 }
 
 pub(crate) fn remove(edit: &mut Edit, choice: &TableChoice) -> Result<(), CatalogError> {
+    let table = choice.find(&edit.state)?;
+    views::detach(edit, &table)?;
     let table = choice.find(&edit.state)?;
     codec::delete_table(&mut edit.batch, &table);
     users::edit_grants(edit, |grants| grants.forget_table(table.id));
@@ -290,7 +300,7 @@ pub(crate) fn configure(
         users::edit_grants(edit, |grants| grants.move_table(id, old.database, table.database));
     }
     store(edit, table);
-    Ok(())
+    changes.views.map_or(Ok(()), |views| views::set(edit, id, views))
 }
 
 pub(crate) fn store(edit: &mut Edit, table: Table) {

@@ -34,6 +34,11 @@ pub enum TableError {
     /// The stored write hook cannot be loaded.
     #[error("the write hook of the table cannot be used: {0}")]
     WriteHookBroken(RowError),
+    /// A write to the table of a view.
+    #[error(
+        "Cannot write to a view. Change the tables that it reads, or remove it from the `views` of its source."
+    )]
+    ReadOnly,
     /// A value that cannot be used as a key. The message is RethinkDB's.
     #[error(transparent)]
     Key(#[from] DatumError),
@@ -91,7 +96,7 @@ impl TableError {
     pub fn is_unavailable(&self) -> bool {
         match self {
             Self::NoTable(_) | Self::NoIndex(_) | Self::IndexNotReady(_) | Self::IndexBroken { .. } => true,
-            Self::Conflict => true,
+            Self::Conflict | Self::ReadOnly => true,
             Self::Storage(error) => error.is_full() || self.is_shard_lost(),
             Self::Remote(error) => error.kind == RemoteErrorKind::Unavailable,
             Self::IndexQuery(_)

@@ -10,6 +10,7 @@ use photondb_datum::{Datum, DatumRef, FieldLookup};
 
 use crate::error::{ProgramError, RowError};
 use crate::index_method::IndexDefinition;
+use crate::view::ViewProgram;
 use crate::write::Verb;
 
 /// Loads stored functions. Provided by the crate that assembles the server.
@@ -30,6 +31,11 @@ pub trait Evaluator: Send + Sync {
 
     /// Loads the write hook of a table.
     fn write_hook(&self, stored: &[u8]) -> Result<Arc<dyn WriteHook>, RowError>;
+
+    /// Loads the query of a view.
+    fn view(&self, _query: &str) -> Result<Arc<dyn ViewProgram>, RowError> {
+        Err(RowError::new("This server has no views."))
+    }
 
     /// Loads a program that [`Program::encode`] has encoded, perhaps on another server.
     fn program(&self, _encoded: Bytes) -> Result<Arc<dyn Program>, RowError> {

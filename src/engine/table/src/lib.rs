@@ -16,6 +16,7 @@
 //!   is built.
 //! * Subscribers of a table receive each change once, in log order.
 //! * A [`Transaction`] is committed as one batch, and only if nothing that it has read has changed.
+//! * A batch that changes a table contains notes for all its views and rollups.
 //! * A function runs once per document and write. The log contains its effects.
 //!
 //! Does not know about: how a function is evaluated (the [`Evaluator`] is injected), names of
@@ -36,6 +37,7 @@ mod rollup;
 mod rollup_setup;
 mod shard_map;
 mod shards;
+mod view;
 mod write;
 
 pub use byte_form::{ByteForm, ByteFormError, ByteReader, ByteWriter};
@@ -65,5 +67,9 @@ pub use shard_map::{SHARD_MAPS, Shard, ShardMap};
 pub use shards::{
     IndexObserver, IndexProgress, KeyVisitor, RollupTargets, Shards, TableSizes, TableStatistics, Tables,
     WritePause,
+};
+pub use view::{
+    Aggregate, Contribution, GroupValue, ViewError, ViewInput, ViewLayout, ViewProgram, ViewTables,
+    single_group,
 };
 pub use write::{ChangePair, Conflict, ReturnChanges, Verb, WriteKind, WriteOp, WriteSummary};

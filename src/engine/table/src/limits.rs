@@ -42,6 +42,22 @@ pub const ROLLUP_PAUSE_MS: u64 = 250;
 pub const ROLLUP_WINDOWS_MAX: usize = 512;
 /// Maximum number of changes whose windows are updated together.
 pub const ROLLUP_CHANGES_MAX: usize = 16_384;
+/// Interval at which views are updated.
+pub const VIEW_PAUSE_MS: u64 = 100;
+/// Number of existing documents that a new view evaluates in one snapshot.
+pub const VIEW_FILL_ROWS_MAX: usize = 1024;
+/// Number of operations after which an update of a view's state begins another storage batch.
+pub const VIEW_STEP_OPERATIONS_MAX: usize = 4096;
+/// Size in bytes after which an update of a view's state begins another storage batch.
+pub const VIEW_STEP_BYTES_MAX: usize = 4 * 1024 * 1024;
+/// Maximum number of keys that an update of a view remembers, to avoid evaluating documents twice.
+pub const VIEW_SEEN_KEYS_MAX: usize = 262_144;
+/// Size of old and new rows in bytes up to which a view changes in one storage batch.
+pub const VIEW_PUBLISHED_BYTES_MAX: usize = 48 * 1024 * 1024;
+/// Maximum number of rows of a view that change in one storage batch.
+pub const VIEW_PUBLISHED_ROWS_MAX: usize = 250_000;
+/// Maximum number of documents that a view joins with one document of its source, and of the rows that result.
+pub const VIEW_ROWS_PER_DOCUMENT_MAX: usize = 100_000;
 /// Maximum length of the key of an index entry in bytes, without the primary key.
 pub const INDEX_KEY_BYTES_MAX: usize = photondb_base::limits::SECONDARY_KEY_BYTES_MAX;
 /// Number of matches that the first search of an index returns, because many queries need only a few.

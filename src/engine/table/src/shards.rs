@@ -79,7 +79,8 @@ pub trait Shards: Send + Sync {
     /// The newest state of all tables.
     fn snapshot(&self, table: TableId) -> Result<ReadSnapshot, TableError>;
 
-    /// The highest position of the log. Everything written so far is durable when this position is.
+    /// The highest position of the log. Everything written so far is durable when this position is. If the table is a
+    /// view, first waits until it includes all earlier writes.
     fn sync(&self, table: TableId) -> Result<LogPosition, TableError>;
 
     /// Whether tables can have indexes of this kind.
@@ -215,7 +216,7 @@ pub struct IndexProgress {
     /// Whether searches use the entries of an earlier version, because they have not been converted yet.
     pub outdated: bool,
     /// Why the index cannot be used: its function cannot be loaded, or its build has failed. If it is ready, why its
-    /// conversion has failed, or why the target of its rollup is not updated. It quotes no documents.
+    /// conversion has failed, or why its view or rollup is not updated. It quotes no documents.
     pub error: Option<String>,
     /// The error with the values and keys that have caused it. Only for users who may read the table.
     pub error_with_values: Option<String>,

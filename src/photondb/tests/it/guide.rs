@@ -144,6 +144,11 @@ fn the_command_line() {
 }
 
 #[test]
+fn views() {
+    assert!(read(&page("views.md")) >= 5);
+}
+
+#[test]
 fn files() {
     assert!(read(&page("import.md")) >= 5);
 }

@@ -218,6 +218,34 @@ fn later_work_needs_the_permissions_for_doing_it_now() {
 }
 
 #[test]
+fn views_need_the_permissions_for_their_queries() {
+    let (_fixture, mut admin, mut ann) = with_closed_table();
+    ask(&mut admin, "[r.tableCreate('open'), r.tableCreate('empty')]");
+    ask(&mut admin, "[r.db('test').grant('ann', {read: true}), r.table('t').grant('ann', {read: false})]");
+    let view = |source: &str, into: &str, rest: &str| {
+        let rule = format!("{{into: '{into}', query: `r.table('{source}'){rest}`}}");
+        format!("r.table('{source}').config().update({{views: [{rule}]}})")
+    };
+    let mut expect = |text: &str, wanted: &str| {
+        let found = ask(&mut ann, text);
+        assert!(found.contains(wanted), "{text}: {found}");
+    };
+    expect(&view("t", "copy", ""), "required `read` permission");
+    expect(&view("open", "copy", ".eqJoin('id', r.table('t'))"), "required `read` permission");
+    expect(&view("open", "copy", ".map(row => r.table('t').get(1))"), "required `read` permission");
+    expect(&view("open", "copy", ""), "required `write` permission");
+    expect(&view("open", "empty", ".count()"), "required `write` permission");
+    ask(&mut admin, "r.table('empty').grant('ann', {write: true})");
+    expect(&view("open", "empty", ".count()"), "\"replaced\":1");
+    // The view of another user is closed to those who may not read all of its tables.
+    ask(&mut admin, &view("open", "copy", ".eqJoin('id', r.table('t'))"));
+    expect("r.table('copy').count()", "required `read` permission");
+    expect(&view("open", "copy", ".eqJoin('other', r.table('t'))"), "required `read` permission");
+    ask(&mut admin, "r.table('copy').grant('ann', {read: true})");
+    expect("r.table('copy').count()", "[0]");
+}
+
+#[test]
 fn dropping_a_target_does_not_open_a_rollup() {
     let (_fixture, mut admin, mut ann) = with_closed_table();
     let wait_for_target = |admin: &mut Connection, rows: &str| {

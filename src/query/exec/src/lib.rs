@@ -40,6 +40,7 @@ mod tables;
 mod terms;
 mod transaction;
 mod value;
+mod view;
 
 pub use environment::TERMINATED_MESSAGE;
 pub use executor::Executor;
@@ -58,3 +59,4 @@ pub use request::{
 pub use sort::{NoSpill, SpillFile, SpillSpace};
 pub use stored_function::StoredFunctions;
 pub use transaction::{TransactionLimits, TransactionMetrics, TransactionStatus, Transactions};
+pub use view::{ViewQuery, ViewTable};

@@ -15,7 +15,7 @@ use photondb_reql::index_function::{
 use photondb_reql::{Args, Ast, Node, Optargs, TermId, TermType};
 use photondb_table::{
     ByteFormError, ByteReader, ConflictFunction, Evaluator, IndexDefinition, IndexFunction, IndexMethod,
-    Program, ProgramError, RowError, WriteFunction, WriteHook, WriteHookContext, no_index_kind,
+    Program, ProgramError, RowError, ViewProgram, WriteFunction, WriteHook, WriteHookContext, no_index_kind,
 };
 use photondb_text::TextMethod;
 use photondb_vector::VectorMethod;
@@ -28,6 +28,7 @@ use crate::named_index;
 use crate::row_expression::Fallback;
 use crate::terms::geometry;
 use crate::terms::write::{decode_conflict_function, decode_write_function};
+use crate::view::ViewQuery;
 
 /// Converts a closure to a separate tree. Captured variables become constants.
 pub(crate) fn standalone(template: &FunctionTemplate, captures: &[Datum]) -> Ast {
@@ -162,6 +163,11 @@ impl Evaluator for StoredFunctions {
     fn write_hook(&self, stored: &[u8]) -> std::result::Result<Arc<dyn WriteHook>, RowError> {
         let function = read_hook(stored).map_err(|error| RowError::new(error.to_string()))?;
         Ok(Arc::new(LoadedWriteHook { clock: Arc::clone(&self.clock), function: lowered(function)? }))
+    }
+
+    fn view(&self, query: &str) -> std::result::Result<Arc<dyn ViewProgram>, RowError> {
+        let query = ViewQuery::parse(query).map_err(|error| RowError::new(error.message))?;
+        Ok(query.into_program(Arc::clone(&self.clock)))
     }
 
     fn program(&self, encoded: Bytes) -> std::result::Result<Arc<dyn Program>, RowError> {

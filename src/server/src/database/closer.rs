@@ -17,7 +17,7 @@ pub struct Closer {
 }
 
 impl Closer {
-    /// Ends backups, changefeeds, index builds, expiry and rollups, and waits for their threads.
+    /// Ends backups, changefeeds, index builds, expiry, views and rollups, and waits for their threads.
     pub(crate) fn stop_background_work(&self) {
         if let Some(backups) = &self.backups {
             backups.shut_down();

@@ -1,5 +1,5 @@
-//! `jobs`: running queries, open transactions, index builds and backfills. Deleting the row of a query or a transaction
-//! ends it.
+//! `jobs`: running queries, open transactions, builds of indexes and views, and backfills. Deleting the row of a query or
+//! a transaction ends it.
 
 use std::sync::Arc;
 
@@ -10,6 +10,7 @@ use photondb_exec::{SystemWrite, TransactionStatus};
 use photondb_reql::{Query, ReqlError, decode_query};
 use uuid::Uuid;
 
+use super::table_views::ViewStatus;
 use super::{Sources, SystemTable, database_label, number, table_label};
 use crate::disclosure::{RecordedQuery, restrict};
 use crate::jobs::Job;
@@ -51,6 +52,8 @@ impl SystemTable for JobsTable {
         );
         let state = self.0.catalog.state();
         for table in state.unsettled_tables() {
+            let view = ViewStatus::read(&self.0, &state, table);
+            rows.extend(view.and_then(|view| view.job(&state, format, &servers)));
             for index in table.indexes.values().filter(|index| !index.ready) {
                 let Ok(progress) = self.0.shards.index_progress(table.id, index.id) else { continue };
                 // A failed index build is no job.

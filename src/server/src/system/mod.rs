@@ -21,6 +21,7 @@ mod stats_history;
 mod table_config;
 mod table_permissions;
 mod table_status;
+pub(crate) mod table_views;
 mod users;
 mod watchers;
 

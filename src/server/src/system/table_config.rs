@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use photondb_base::{IdentifierFormat, TableId};
 use photondb_catalog::{
-    Database, Permission, Scope, ShardConfig, State, Table, TableEdit, TableOptions, TimeToLive, WriteAcks,
+    Database, Permission, Scope, ShardConfig, State, Table, TableEdit, TableOptions, TimeToLive, ViewRule,
+    WriteAcks,
 };
 use photondb_datum::{Datum, Text};
 use photondb_exec::SystemWrite;
@@ -14,6 +15,7 @@ use photondb_table::{Durability, RollupRule};
 use super::fields::{self, Fields, within, wrong_format};
 use super::shards::ServerNames;
 use super::table_permissions::{check_move, check_rollups, require};
+use super::table_views::{Source, define_views};
 use super::{Sources, SystemTable, refused};
 
 pub(super) struct TableConfig(pub(super) Arc<Sources>);
@@ -30,6 +32,7 @@ struct Row {
     data: Datum,
     ttl: Option<TimeToLive>,
     rollups: Vec<RollupRule>,
+    views: Vec<ViewRule>,
 }
 
 impl SystemTable for TableConfig {
@@ -84,6 +87,8 @@ impl TableConfig {
         require(state, write, Permission::Config, Scope::Database(row.database.id))?;
         check_rollups(&self.0, state, write, row.database.id, None, &row.rollups)?;
         let defaults = TableOptions::default();
+        let source = Source { id, name: &row.name, database: &row.database };
+        let views = define_views(&self.0, state, write, &source, row.views)?;
         let shards = match row.shards {
             Some(shards) => shards,
             None => self.0.catalog.shards(None, defaults.shards, &defaults.replicas).map_err(|error| {
@@ -105,6 +110,7 @@ impl TableConfig {
             data: row.data,
             ttl: row.ttl,
             rollups: row.rollups,
+            views,
         };
         self.0
             .wait_until_durable(self.0.catalog.edit_as(write.principal).create_table(
@@ -130,6 +136,10 @@ impl TableConfig {
         }
         let has_rollups = row.rollups.iter().eq(table.rollups.iter().map(|rollup| &rollup.rule));
         check_rollups(&self.0, state, write, row.database.id, Some(table), &row.rollups)?;
+        let has_views = row.views.iter().eq(table.views().map(|view| &view.rule));
+        let source = Source { id: table.id, name: &row.name, database: &row.database };
+        let views =
+            (!has_views).then(|| define_views(&self.0, state, write, &source, row.views)).transpose()?;
         // Unchanged settings are left out, so that concurrent changes of them are not lost.
         let edit = TableEdit {
             name: (row.name != table.name).then_some(row.name),
@@ -140,6 +150,7 @@ impl TableConfig {
             data: (row.data != table.data).then_some(row.data),
             ttl: (row.ttl.as_ref() != ttl).then_some(row.ttl),
             rollups: (!has_rollups).then_some(row.rollups),
+            views,
         };
         self.0
             .wait_until_durable(self.0.catalog.edit_as(write.principal).configure_table(table.id, edit))
@@ -183,8 +194,10 @@ impl Row {
             .map_err(|error| ReqlError::op_failed(error.to_string()))?;
         let rollups = RollupRule::parse_all(&fields.take("rollups").unwrap_or(Datum::Null))
             .map_err(|error| ReqlError::op_failed(error.to_string()))?;
+        let views = ViewRule::parse_all(&fields.take("views").unwrap_or(Datum::Null))
+            .map_err(|error| ReqlError::op_failed(error.to_string()))?;
         fields.finish()?;
-        Ok(Self { name, database, primary_key, shards, write_acks, durability, data, ttl, rollups })
+        Ok(Self { name, database, primary_key, shards, write_acks, durability, data, ttl, rollups, views })
     }
 }
 

@@ -12,6 +12,7 @@ use photondb_datum::Datum;
 use photondb_reql::ReqlError;
 use photondb_storage::stub::has_stubs;
 
+use super::table_views::ViewStatus;
 use super::{Sources, SystemTable, database_label};
 use crate::issues::skipped_documents;
 use crate::peers::ShardState;
@@ -28,8 +29,8 @@ impl SystemTable for TableStatus {
     }
 
     fn changes_without_writes(&self) -> bool {
-        let has_rollups = || self.0.catalog.state().unsettled_tables().any(|table| !table.rollups.is_empty());
-        self.0.process.peers().is_some() || has_rollups()
+        let has_worker = |table: &Arc<Table>| !table.rollups.is_empty() || table.view.is_some();
+        self.0.process.peers().is_some() || self.0.catalog.state().unsettled_tables().any(has_worker)
     }
 
     fn rows(&self, format: IdentifierFormat) -> Result<Vec<Datum>, ReqlError> {
@@ -54,6 +55,9 @@ fn describe(sources: &Sources, state: &State, table: &Table, format: IdentifierF
     if !table.rollups.is_empty() {
         let rollups = table.rollups.iter().map(|rollup| describe_rollup(sources, state, table, rollup));
         fields.push(("rollups", Datum::array(rollups)));
+    }
+    if let Some(view) = ViewStatus::read(sources, state, table) {
+        fields.push(("view", view.describe(format)));
     }
     Datum::object(fields)
 }

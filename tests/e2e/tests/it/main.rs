@@ -31,6 +31,7 @@ mod stopping;
 mod tls;
 mod transactions;
 mod vectors;
+mod views;
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 

@@ -408,7 +408,7 @@ impl Build<'_> {
 }
 
 /// The first keys of a range, at least one if there is any.
-fn first_keys(
+pub(super) fn first_keys(
     engine: &dyn Engine,
     tree: TreeId,
     range: KeyRange,

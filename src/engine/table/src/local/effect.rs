@@ -98,7 +98,7 @@ impl Effect {
     }
 
     /// Adds the changes of the document's tree and of all indexes with different entries to a
-    /// batch, and notes the windows of rollups. `is_expired` is whether the document is deleted because it
+    /// batch, and the notes for views and rollups. `is_expired` is whether the document is deleted because it
     /// has expired. The entries must have been prepared. Returns the time at which the document expires.
     pub(crate) fn apply(
         &self,
@@ -114,6 +114,9 @@ impl Effect {
             None => batch.delete(state.layout.tree, &self.key),
         }
         for (index, sets) in state.indexes.iter().zip(&scratch.sets) {
+            if index.has_view_notes {
+                touched.note_document(index, &self.key);
+            }
             if index.changed.is_tracked() && self.old.is_some() && sets.old != sets.new {
                 index.changed.add(&self.key);
             }

@@ -74,7 +74,7 @@ impl Tables for LocalShards {
     }
 
     fn find_rollup_targets(&self, targets: Arc<dyn RollupTargets>) {
-        self.roller.set_targets(targets);
+        self.materializer.roller.set_targets(targets);
     }
 }
 
@@ -145,14 +145,14 @@ impl LocalShards {
         Ok((table, added))
     }
 
-    /// Starts building the indexes that are not ready, deleting expired documents, and updating rollups.
+    /// Starts building the indexes that are not ready, deleting expired documents, and updating views and rollups.
     fn build(&self, table: &Arc<OpenTable>, indexes: Vec<Arc<OpenIndex>>) {
         if indexes.iter().any(|index| index.expiry) {
             Watch::add(&self.expirer, table);
         }
-        if indexes.iter().any(|index| index.rollup.is_some()) {
+        if indexes.iter().any(|index| index.is_materialized()) {
             table.has_changed_windows.store(true, Ordering::Release);
-            Watch::add(&self.roller, table);
+            Watch::add(&self.materializer, table);
         }
         for index in indexes {
             match index.ready.load(Ordering::Acquire) {

@@ -16,6 +16,7 @@ mod keys;
 mod latch;
 mod listeners;
 mod matches;
+mod materializer;
 mod narrow;
 mod nearest;
 mod ordered;
@@ -36,6 +37,7 @@ mod table;
 mod transaction;
 mod unique;
 mod value_range;
+mod view;
 mod walk;
 mod watch;
 mod write;
@@ -55,10 +57,10 @@ pub(crate) use self::documents::{Documents, first};
 pub(crate) use self::entry::{FoundEntry, payload_of};
 use self::expiry::Expirer;
 pub(crate) use self::index_walk::malformed;
+use self::materializer::Materializer;
 use self::outdated::{Versions, is_current, is_previous};
 use self::position::Sweeper;
 pub use self::remote_scan::answer_scan;
-use self::rollup::Roller;
 pub use self::row::{check_replacement, duplicate_key, primary_key_of};
 use self::scan::Scan;
 use self::served::Served;
@@ -100,7 +102,7 @@ pub struct LocalShards {
     tables: Arc<Served>,
     builder: Arc<Builder>,
     expirer: Arc<Expirer>,
-    roller: Arc<Roller>,
+    materializer: Arc<Materializer>,
     /// The tables that may have subscribers, locked while changes of another server are applied. `None` if this
     /// server writes.
     following: Option<Mutex<Vec<Arc<OpenTable>>>>,
@@ -119,19 +121,20 @@ impl LocalShards {
         let sweeper = Arc::new(Sweeper::new(clock.clone(), snapshot_us_max));
         let expirer = Expirer::new(engine.clone(), clock.clone());
         let tables = Arc::new(Served::default());
-        let roller = Roller::new(engine.clone(), evaluator.clone(), tables.clone(), builder.clone());
+        let materializer =
+            Materializer::new(engine.clone(), evaluator.clone(), tables.clone(), builder.clone());
         let metadata = OnceLock::new();
         let context =
             StreamContext { engine, evaluator: evaluator.clone(), clock, snapshot_us_max, sweeper, metadata };
         let context = Arc::new(context);
-        Self { context, evaluator, tables, builder, expirer, roller, following: None }
+        Self { context, evaluator, tables, builder, expirer, materializer, following: None }
     }
 
     /// Ends subscriptions and all background work, and waits for its threads.
     pub fn shut_down(&self) {
         self.builder.stop();
         self.expirer.watch().stop();
-        self.roller.watch().stop();
+        self.materializer.watch().stop();
         self.context.sweeper.stop();
         for table in self.tables.opened() {
             table.listeners.close(CloseReason::Shutdown);
@@ -335,7 +338,10 @@ impl Shards for LocalShards {
     }
 
     fn sync(&self, table: TableId) -> Result<LogPosition, TableError> {
-        self.table(table)?;
+        let table = self.table(table)?;
+        if self.following.is_none() {
+            self.materializer.sync(&table)?;
+        }
         Ok(self.engine().applied())
     }
 
@@ -393,7 +399,9 @@ impl Shards for LocalShards {
             rows_processed: index.rows_processed.load(Ordering::Relaxed),
             rows_total: index.rows_total.load(Ordering::Relaxed),
             outdated,
-            error: error.or_else(|| index.rollup_problem()).or_else(|| index.conversion.error.lock().clone()),
+            error: error
+                .or_else(|| index.problem.lock().clone())
+                .or_else(|| index.conversion.error.lock().clone()),
             error_with_values: index.failure().and_then(|failure| failure.with_values.clone()),
         })
     }

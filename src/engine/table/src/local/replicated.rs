@@ -40,7 +40,7 @@ impl LocalShards {
     pub fn following(mut self) -> Self {
         self.builder.stop();
         self.expirer.watch().stop();
-        self.roller.watch().stop();
+        self.materializer.watch().stop();
         self.following = Some(Mutex::default());
         self
     }

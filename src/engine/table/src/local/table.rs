@@ -4,7 +4,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
-use parking_lot::RwLock;
+use parking_lot::{Mutex, RwLock};
 use photondb_base::{IndexId, IndexKind, LogPosition, TableId, TreeId};
 use photondb_datum::{Datum, FieldLookup, Text};
 
@@ -18,11 +18,13 @@ use super::ordered::Ordered;
 use super::outdated::Conversion;
 use super::rollup::RollupIndex;
 use super::size_estimate::SizeEstimate;
+use super::view::{NoEntries, OpenView};
 use crate::error::{RowError, TableError};
 use crate::function::{Evaluator, WriteHook};
 use crate::index_method::{IndexDefinition, IndexValue, PreviousVersion};
 use crate::layout::{ExpiryLayout, IndexLayout, TableLayout};
 use crate::rollup::RollupRule;
+use crate::view::ViewLayout;
 
 /// A table that is served.
 pub(crate) struct OpenTable {
@@ -37,7 +39,7 @@ pub(crate) struct OpenTable {
     pub(crate) due: AtomicU64,
     /// Whether rollups may have to be updated.
     pub(crate) has_changed_windows: AtomicBool,
-    /// Number of batches that have changed windows of rollups.
+    /// Number of batches with notes for views or rollups.
     pub(crate) window_changes: AtomicU64,
     pub(crate) listeners: Arc<Listeners>,
     closed: AtomicBool,
@@ -55,7 +57,7 @@ pub(crate) struct TableState {
     pub(crate) layout: TableLayout,
     /// Finds the primary key in documents.
     pub(crate) key_field: FieldLookup,
-    /// The indexes, including the hidden ones for expiry and rollups.
+    /// The indexes, including the hidden ones for expiry, views and rollups.
     pub(crate) indexes: Vec<Arc<OpenIndex>>,
     pub(crate) expiry: Option<Arc<Expiry>>,
     pub(crate) hook: Option<Arc<dyn WriteHook>>,
@@ -74,6 +76,12 @@ pub(crate) struct OpenIndex {
     pub(crate) expiry: bool,
     /// The rollup, if this is its hidden index.
     pub(crate) rollup: Option<Arc<RollupIndex>>,
+    /// The view that the table contains, if this index has its state.
+    pub(crate) view: Option<Box<OpenView>>,
+    /// Whether writes note the keys of their documents here, for a view that reads the table.
+    pub(crate) has_view_notes: bool,
+    /// Why the last update of the view or the rollup has failed.
+    pub(crate) problem: Mutex<Option<String>>,
     /// Only used in messages and the log, so renaming does not have to wait for writes.
     pub(crate) name: RwLock<Text>,
     stored: Bytes,
@@ -221,6 +229,16 @@ impl TableState {
         self.expiry.as_ref().map(|expiry| expiry.index.id)
     }
 
+    /// The view that the table contains, with its hidden index.
+    pub(crate) fn view(&self) -> Option<(&OpenIndex, &OpenView)> {
+        self.indexes.iter().find_map(|index| Some((index.as_ref(), index.view.as_deref()?)))
+    }
+
+    /// Fails if the table is a view, which only its own updates may write to.
+    pub(crate) fn check_writable(&self) -> Result<(), TableError> {
+        self.view().map_or(Ok(()), |_| Err(TableError::ReadOnly))
+    }
+
     /// Whether writes have to check for duplicate values.
     pub(crate) fn has_unique(&self) -> bool {
         self.indexes.iter().any(|index| index.unique)
@@ -259,6 +277,10 @@ impl OpenIndex {
         let rollup = rule.map(|(rule, setup)| Arc::new(RollupIndex::new(rule, setup)));
         let definition =
             rollup.clone().map(|rollup| IndexDefinition { function: rollup.clone(), method: rollup });
+        let view = ViewLayout::from_index(&layout).map(|view| Box::new(OpenView::new(view)));
+        let has_view_notes = ViewLayout::is_notes_index(&layout);
+        let no_entries = || IndexDefinition { function: Arc::new(NoEntries), method: Arc::new(NoEntries) };
+        let definition = definition.or_else(|| (view.is_some() || has_view_notes).then(no_entries));
         Self {
             id: layout.id,
             tree: layout.tree,
@@ -266,6 +288,9 @@ impl OpenIndex {
             kind: layout.kind,
             expiry: false,
             rollup,
+            view,
+            has_view_notes,
+            problem: Mutex::default(),
             ready: AtomicBool::new(layout.ready),
             seen_ready_at: OnceLock::new(),
             recorded: AtomicBool::new(layout.ready),
@@ -318,9 +343,9 @@ impl OpenIndex {
         self.failure().map(|failure| &failure.error).or_else(|| self.definition().err())
     }
 
-    /// Why the target is not updated, if this is the index of a rollup.
-    pub(crate) fn rollup_problem(&self) -> Option<String> {
-        self.rollup.as_ref()?.problem.lock().clone()
+    /// Whether it has the state of a view or a rollup.
+    pub(crate) fn is_materialized(&self) -> bool {
+        self.rollup.is_some() || self.view.is_some()
     }
 
     pub(crate) fn definition(&self) -> Result<&IndexDefinition, &RowError> {

@@ -200,6 +200,7 @@ impl<'a> Writer<'a> {
     fn rows(&mut self, tasks: &[Task<'_>]) -> Result<(), TableError> {
         self.table.check_open()?;
         let state = self.table.state();
+        state.check_writable()?;
         if let Some(error) = state.hook_error.as_ref().filter(|_| !self.op.ignore_write_hook) {
             return Err(TableError::WriteHookBroken(error.clone()));
         }
@@ -452,7 +453,7 @@ impl Committed {
             table.due.fetch_min(self.due, Ordering::AcqRel);
         }
         if self.changes_windows {
-            // Must follow the commit: see `Roller::work`.
+            // Must follow the commit: see `Materializer::update_rollups`.
             table.has_changed_windows.store(true, Ordering::Release);
         }
         table.rows_written.fetch_add(self.rows, Ordering::Relaxed);

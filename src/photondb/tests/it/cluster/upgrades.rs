@@ -153,8 +153,8 @@ fn servers_are_upgraded_with_the_leader_last() {
 }
 
 #[test]
-fn new_kinds_of_rollups_wait_for_the_end_of_the_upgrade() {
-    if photondb_sample::omits("new_kinds_of_rollups_wait_for_the_end_of_the_upgrade") {
+fn views_and_new_kinds_of_rollups_wait_for_the_end_of_the_upgrade() {
+    if photondb_sample::omits("views_and_new_kinds_of_rollups_wait_for_the_end_of_the_upgrade") {
         return;
     }
     let folder = TempDir::new().expect("a folder");
@@ -179,8 +179,13 @@ fn new_kinds_of_rollups_wait_for_the_end_of_the_upgrade() {
         servers.iter().for_each(|server| wait("the hours", || has_sum(server, "hourly", sum)));
     }
     assert!(configure(&servers[0], "hourly", daily).is_some_and(|error| error.contains("finish-upgrade")));
+    let view =
+        "r.table('scores').config().update({views: [{into: 'total', query: `r.table('scores').sum('t')`}]})";
+    let view = term(&format!("{view}('first_error').default('')"));
+    assert!(servers[0].run(&view).as_str().is_some_and(|error| error.contains("finish-upgrade")));
 
     wait("the end of the upgrade", || tool(&servers[0], &["finish-upgrade"]).status.success().then_some(()));
+    assert_eq!(servers[0].run(&view), Datum::from(""));
     assert_eq!(configure(&servers[0], "hourly", daily).as_deref(), Some(""));
     let skipped = term("r.table('scores').status()('rollups')(0)('skipped')");
     for server in &servers {

@@ -18,7 +18,6 @@
 //! gets the first byte [`EXPIRED`].
 
 use bytes::Bytes;
-use parking_lot::Mutex;
 use photondb_datum::{Datum, Text, pseudo};
 use photondb_storage::KeyRange;
 
@@ -51,13 +50,11 @@ const WINDOW_BYTES_MAX: usize = INDEX_KEY_BYTES_MAX - 1 - LENGTH_BYTES - CHANGE_
 pub(crate) struct RollupIndex {
     pub(crate) rule: RollupRule,
     pub(crate) setup: RollupSetup,
-    /// Why the last update of the target has failed.
-    pub(crate) problem: Mutex<Option<String>>,
 }
 
 impl RollupIndex {
     pub(crate) fn new(rule: RollupRule, setup: RollupSetup) -> Self {
-        Self { rule, setup, problem: Mutex::default() }
+        Self { rule, setup }
     }
 
     /// The payload of a document's entry. `None` if it should be the result of a rollup, but is not.

@@ -1,7 +1,7 @@
 //! Rollups: tables with aggregates of other tables.
 //!
 //! Each rollup has a hidden index with the numbers of the documents ([`index`]). A write notes the windows
-//! that it changes, in the same batch ([`touched`]). A thread adds new documents to the summaries of these
+//! that it changes, in the same batch ([`touched`]). The worker adds new documents to the summaries of these
 //! windows. If other documents have changed, it summarizes the window again from the index. It stores the
 //! results in the target, and then replaces the notes by the new summaries. After a crash in between, it does
 //! the same again, with the same result.
@@ -21,48 +21,34 @@ use bytes::Bytes;
 use parking_lot::RwLock;
 use photondb_base::{IndexId, TableId};
 use photondb_datum::key;
-use photondb_storage::{Batch, Direction, Durability, Engine, KeyRange, Snapshot};
+use photondb_storage::{Batch, Direction, Durability, KeyRange, Snapshot};
 
 use self::documents::WindowDocuments;
 use self::index::{CHANGED, DOCUMENT, EXPIRED, PROGRESS, TOTAL, key_of, time_of, window_of};
 use self::summary::Summary;
 use self::touched::{merges, put_entry};
-use super::build::Builder;
 use super::entry::{FoundEntry, payload_of};
 use super::keys;
-use super::served::Served;
+use super::materializer::{Materializer, TURN};
 use super::table::{OpenIndex, OpenTable};
-use super::watch::{Watch, Watcher};
+use super::watch::Watcher;
 use super::write;
 use crate::error::{RowError, TableError};
-use crate::function::Evaluator;
-use crate::limits::{ROLLUP_CHANGES_MAX, ROLLUP_PAUSE_MS, ROLLUP_WINDOWS_MAX};
+use crate::limits::{ROLLUP_CHANGES_MAX, ROLLUP_WINDOWS_MAX};
 use crate::shards::RollupTargets;
 use crate::write::{Conflict, ReturnChanges, Verb, WriteKind, WriteOp};
 
 pub(crate) use self::index::RollupIndex;
 pub(crate) use self::touched::Touched;
 
-/// The thread rests this many times as long as it has worked, because a window with many documents takes
-/// long to summarize.
-const REST_FACTOR: u32 = 4;
-
-/// After this time, other rollups have their turn.
-const TURN: Duration = Duration::from_secs(1);
-
 /// The time that a step should take at most. If one takes longer, the next has fewer windows.
 const STEP: Duration = Duration::from_millis(200);
 
-/// Keeps the targets of all rollups up to date.
+/// What the updates of all rollups share.
 pub(crate) struct Roller {
-    engine: Arc<dyn Engine>,
-    evaluator: Arc<dyn Evaluator>,
-    tables: Arc<Served>,
-    builder: Arc<Builder>,
     targets: RwLock<Option<Arc<dyn RollupTargets>>>,
     /// Maximum number of windows in the next step.
     windows_max: AtomicUsize,
-    watch: Watch,
 }
 
 /// How far the target of a rollup has been filled with the windows of existing documents.
@@ -73,70 +59,34 @@ struct Progress {
     filled: Option<Bytes>,
 }
 
-impl Watcher for Roller {
-    fn watch(&self) -> &Watch {
-        &self.watch
-    }
-
-    fn concerns(&self, table: &OpenTable) -> bool {
-        table.state().indexes.iter().any(|index| index.rollup.is_some())
-    }
-
-    fn work(&self, tables: Vec<Arc<OpenTable>>) -> Duration {
-        let start = Instant::now();
-        for table in tables {
-            if !table.has_changed_windows.swap(false, Ordering::AcqRel) {
-                continue;
-            }
-            for index in table.state().indexes.iter().filter(|index| index.rollup.is_some()) {
-                let result = self.roll_up(&table, index);
-                if !matches!(result, Ok(true)) {
-                    table.has_changed_windows.store(true, Ordering::Release);
-                }
-                report(&table, index, result.err());
-            }
-        }
-        Duration::from_millis(ROLLUP_PAUSE_MS).max(REST_FACTOR * start.elapsed())
+impl Default for Roller {
+    fn default() -> Self {
+        Self { targets: RwLock::default(), windows_max: AtomicUsize::new(ROLLUP_WINDOWS_MAX) }
     }
 }
 
 impl Roller {
-    pub(crate) fn new(
-        engine: Arc<dyn Engine>,
-        evaluator: Arc<dyn Evaluator>,
-        tables: Arc<Served>,
-        builder: Arc<Builder>,
-    ) -> Arc<Self> {
-        Arc::new(Self {
-            engine,
-            evaluator,
-            tables,
-            builder,
-            targets: RwLock::default(),
-            windows_max: AtomicUsize::new(ROLLUP_WINDOWS_MAX),
-            watch: Watch::new("rollups"),
-        })
-    }
-
     pub(crate) fn set_targets(&self, targets: Arc<dyn RollupTargets>) {
         *self.targets.write() = Some(targets);
     }
+}
 
+impl Materializer {
     /// Updates the target of a rollup. Returns `false` if it has to be continued later.
-    fn roll_up(&self, table: &OpenTable, index: &OpenIndex) -> Result<bool, TableError> {
+    pub(super) fn roll_up(&self, table: &OpenTable, index: &OpenIndex) -> Result<bool, TableError> {
         let Some(rollup) = &index.rollup else { return Ok(true) };
         if !index.ready.load(Ordering::Acquire) {
             return Ok(false);
         }
         let start = Instant::now();
-        while !self.watch.is_stopped() && start.elapsed() < TURN {
-            let windows_max = self.windows_max.load(Ordering::Relaxed);
+        while !self.watch().is_stopped() && start.elapsed() < TURN {
+            let windows_max = self.roller.windows_max.load(Ordering::Relaxed);
             let begun = Instant::now();
-            if !(Step { roller: self, table, index, rollup, windows_max }).run()? {
+            if !(Step { worker: self, table, index, rollup, windows_max }).run()? {
                 return Ok(true);
             }
             let next = if begun.elapsed() > STEP { windows_max / 2 } else { windows_max * 2 };
-            self.windows_max.store(next.clamp(1, ROLLUP_WINDOWS_MAX), Ordering::Relaxed);
+            self.roller.windows_max.store(next.clamp(1, ROLLUP_WINDOWS_MAX), Ordering::Relaxed);
         }
         Ok(false)
     }
@@ -148,15 +98,10 @@ impl Roller {
         rollup: IndexId,
         last: Option<TableId>,
     ) -> Result<Arc<OpenTable>, RowError> {
-        let targets = self.targets.read().clone();
+        let targets = self.roller.targets.read().clone();
         let targets = targets.ok_or_else(|| RowError::new("the catalog is not open"))?;
         let target = targets.target(source, rollup, last)?;
-        let (target, outdated) = self
-            .tables
-            .table(target, &self.evaluator, Some(self.builder.as_ref()))
-            .map_err(|error| RowError::new(error.to_string()))?;
-        outdated.into_iter().for_each(|index| self.builder.build(target.clone(), index));
-        Ok(target)
+        self.table(target).map_err(|error| RowError::new(error.to_string()))
     }
 
     fn write(&self, target: &Arc<OpenTable>, kind: WriteKind) -> Result<(), TableError> {
@@ -174,22 +119,6 @@ impl Roller {
             tracing::warn!(table = %target.id, detail = error, "a window of a rollup could not be stored");
         }
         Ok(())
-    }
-}
-
-/// Keeps the error of a rollup's last turn for `current_issues`, and logs it if it is new.
-fn report(table: &OpenTable, index: &OpenIndex, error: Option<TableError>) {
-    // A table or rollup that was dropped meanwhile is no problem.
-    let is_present = table.check_open().is_ok() && index.check_present().is_ok();
-    let Some(rollup) = index.rollup.as_ref().filter(|_| is_present) else { return };
-    let problem = error.map(|error| match error {
-        TableError::IndexBroken { source, .. } => source.message,
-        error => error.to_string(),
-    });
-    let before = std::mem::replace(&mut *rollup.problem.lock(), problem.clone());
-    if let Some(error) = problem.filter(|problem| before.as_ref() != Some(problem)) {
-        let name = index.name.read().clone();
-        tracing::warn!(table = %table.id, %name, error, "a rollup could not be updated");
     }
 }
 
@@ -215,7 +144,7 @@ impl Changes {
 
 /// One step of updating a target: some changed windows, and some that it does not contain yet.
 struct Step<'a> {
-    roller: &'a Roller,
+    worker: &'a Materializer,
     table: &'a OpenTable,
     index: &'a OpenIndex,
     rollup: &'a Arc<RollupIndex>,
@@ -225,7 +154,7 @@ struct Step<'a> {
 impl Step<'_> {
     /// Returns whether there was anything to do.
     fn run(&self) -> Result<bool, TableError> {
-        let snapshot = self.roller.engine.snapshot();
+        let snapshot = self.worker.engine.snapshot();
         let mut changes = self.changes(&snapshot)?;
         let progress = Progress::read(&snapshot, self.index)?;
         if changes.notes.is_empty() && progress.as_ref().is_some_and(|progress| progress.filled.is_none()) {
@@ -233,7 +162,7 @@ impl Step<'_> {
         }
         let unusable = |source| TableError::IndexBroken { index: self.index.id, source };
         let last = progress.as_ref().map(|progress| progress.target);
-        let target = self.roller.target(self.table.id, self.index.id, last).map_err(unusable)?;
+        let target = self.worker.target(self.table.id, self.index.id, last).map_err(unusable)?;
         // A new target has to be filled from the start.
         let before = progress.filter(|progress| progress.target == target.id);
         let mut next = before.clone().unwrap_or(Progress { target: target.id, filled: Some(Bytes::new()) });
@@ -247,7 +176,7 @@ impl Step<'_> {
         for (window, added) in &changes.windows {
             let Some(id) = keys::decode(window) else { continue };
             let summary = self.total(&snapshot, window, added.as_ref())?;
-            if self.roller.watch.is_stopped() {
+            if self.worker.watch().is_stopped() {
                 return Ok(false);
             }
             if summary.count == 0 {
@@ -261,7 +190,7 @@ impl Step<'_> {
         drop(snapshot);
         if !documents.is_empty() {
             let conflict = Conflict::Function(windows.clone());
-            self.roller.write(&target, WriteKind::Insert { documents, conflict })?;
+            self.worker.write(&target, WriteKind::Insert { documents, conflict })?;
         }
         if windows.has_met_foreign() {
             return Err(unusable(RowError::new(format!(
@@ -271,7 +200,7 @@ impl Step<'_> {
         }
         if !empty.is_empty() {
             let function = windows;
-            self.roller.write(&target, WriteKind::Replace { keys: empty, function, verb: Verb::Delete })?;
+            self.worker.write(&target, WriteKind::Replace { keys: empty, function, verb: Verb::Delete })?;
         }
         self.settle(&changes.notes, totals, (before.as_ref() != Some(&next)).then_some(&next))?;
         Ok(true)
@@ -363,7 +292,7 @@ impl Step<'_> {
         }
         let range = KeyRange::prefix(key_of(DOCUMENT, window));
         let mut cursor = snapshot.range(self.index.tree, range, Direction::Forward);
-        while !self.roller.watch.is_stopped()
+        while !self.worker.watch().is_stopped()
             && let Some((key, value)) = cursor.next()?
         {
             let Some(entry) = FoundEntry::parse(key, &value) else { continue };
@@ -382,7 +311,7 @@ impl Step<'_> {
         total: &mut Summary,
     ) -> Result<(), TableError> {
         let mut cursor = snapshot.range(self.index.tree, KeyRange::prefix(prefix), Direction::Forward);
-        while !self.roller.watch.is_stopped()
+        while !self.worker.watch().is_stopped()
             && let Some((_, value)) = cursor.next()?
         {
             if let Some(summary) = Summary::decode(&payload_of(&value)) {
@@ -414,7 +343,7 @@ impl Step<'_> {
         // Nothing may be stored in a tree that was dropped with its rollup.
         self.table.check_open()?;
         self.index.check_present()?;
-        self.roller.engine.commit(batch)?;
+        self.worker.engine.commit(batch)?;
         Ok(())
     }
 }

@@ -1,8 +1,9 @@
-//! Records which rollup windows a write affects. The records are stored in the same batch as its documents.
+//! The notes that a write leaves for views and rollups. They are stored in the same batch as its documents.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use bytes::Bytes;
 use photondb_base::{LogPosition, TreeId};
 use photondb_storage::{Batch, Snapshot};
 
@@ -12,8 +13,9 @@ use crate::error::TableError;
 use crate::index_method::IndexEntry;
 use crate::local::entry::{Entry, payload_of};
 use crate::local::table::OpenIndex;
+use crate::local::view::put_note;
 
-/// The windows that a batch changes.
+/// The windows of rollups and the inputs of views that a batch changes.
 #[derive(Default)]
 pub(crate) struct Touched {
     /// The tree of each index, with the key of each window, and the summary of new documents. `None` if
@@ -23,11 +25,21 @@ pub(crate) struct Touched {
     expired: BTreeMap<(TreeId, Vec<u8>), Summary>,
     /// The number of expired documents that each index has left out.
     skipped: BTreeMap<TreeId, u64>,
+    /// The tree with the notes for a view, and the key of a changed document.
+    documents: Vec<(TreeId, Bytes)>,
 }
 
 impl Touched {
     pub(crate) fn is_empty(&self) -> bool {
-        self.windows.is_empty() && self.expired.is_empty() && self.skipped.is_empty()
+        self.windows.is_empty()
+            && self.expired.is_empty()
+            && self.skipped.is_empty()
+            && self.documents.is_empty()
+    }
+
+    /// Notes a changed document for a view.
+    pub(crate) fn note_document(&mut self, index: &OpenIndex, key: &Bytes) {
+        self.documents.push((index.tree, key.clone()));
     }
 
     /// Notes an entry of a new document.
@@ -87,6 +99,9 @@ impl Touched {
         snapshot: &Arc<dyn Snapshot>,
         (position, number): (LogPosition, u64),
     ) -> Result<(), TableError> {
+        for (tree, key) in std::mem::take(&mut self.documents) {
+            put_note(batch, tree, (position, number), &key);
+        }
         for ((tree, window), added) in std::mem::take(&mut self.windows) {
             let mut key = key_of(CHANGED, &window);
             key.extend_from_slice(&position.0.to_be_bytes());

@@ -1,0 +1,119 @@
+//! What views contain.
+
+use super::{apply, open, set_views, synced};
+use crate::embedded::{answer, run, update_config, wait};
+
+#[test]
+fn sums_are_exact_and_empty_aggregates_have_a_row() {
+    let database = open(&["t"]);
+    let views = [
+        ("sum", "r.table('t').sum('n')"),
+        ("avg", "r.table('t').avg('n')"),
+        ("min", "r.table('t').min('n')('n')"),
+    ];
+    assert_eq!(set_views(&database, "t", &views), "");
+    let results = || views.map(|(view, _)| synced(&database, view, ".get('all')('reduction')"));
+    assert_eq!(results(), ["0", "null", "null"]);
+    apply(&database, "r.table('t').insert([{id: 1, n: 1.5}, {id: 2, n: 1e20}, {id: 3, n: 2}])");
+    assert_eq!(results()[2], "1.5");
+    apply(&database, "r.table('t').get(2).delete()");
+    assert_eq!(results(), ["3.5", "1.75", "1.5"]);
+    apply(&database, "r.table('t').delete()");
+    assert_eq!(results(), ["0", "null", "null"]);
+}
+
+#[test]
+fn failing_documents_and_groups_are_reported() {
+    let database = open(&["t"]);
+    apply(
+        &database,
+        "r.table('t').insert([{id: 1, g: 'a', n: 1}, {id: 2, g: 'a', n: 'secret'}, {id: 3, g: 'b', n: 1e308}, {id: 4, g: 'b', n: 1e308}])",
+    );
+    assert_eq!(
+        set_views(
+            &database,
+            "t",
+            &[("sums", "r.table('t').group('g').sum('n')"), ("numbers", "r.table('t')('n')")]
+        ),
+        ""
+    );
+    assert_eq!(synced(&database, "sums", ""), r#"[{"group":"a","id":"a","reduction":1}]"#);
+    assert_eq!(
+        answer(&database, "r.table('sums').status()('view')"),
+        r#"{"ready":true,"skipped":2,"source":"t"}"#
+    );
+    assert_eq!(synced(&database, "numbers", ".status()('view')('skipped')"), "4");
+    apply(&database, "r.tableDrop('numbers')");
+    let issues = "r.db('rethinkdb').table('current_issues').filter({type: 'incomplete_view'})('info')";
+    assert_eq!(answer(&database, issues), r#"[{"db":"test","skipped":2,"table":"sums"}]"#);
+    apply(&database, "r.table('t').getAll(2, 4).update({n: 0})");
+    assert_eq!(synced(&database, "sums", ".count()"), "2");
+    assert_eq!(answer(&database, issues), "[]");
+}
+
+#[test]
+fn views_have_indexes_and_feed_views_and_rollups() {
+    let database = open(&["t"]);
+    apply(
+        &database,
+        "r.table('t').insert(r.range(3000).map(i => ({id: i, g: i.mod(1500), ts: r.epochTime(i)})).coerceTo('array'))",
+    );
+    assert_eq!(
+        set_views(&database, "t", &[("even", "r.table('t').filter(row => row('g').mod(2).eq(0))")]),
+        ""
+    );
+    assert_eq!(set_views(&database, "even", &[("counts", "r.table('even').group('g').count()")]), "");
+    assert_eq!(update_config(&database, "even", "{rollups: [{into: 'hours', time: 'ts', every: 3600}]}"), "");
+    apply(&database, "r.table('counts').indexCreate('reduction')");
+    apply(&database, "r.table('counts').indexWait()");
+    assert_eq!(synced(&database, "counts", ".getAll(2, {index: 'reduction'}).count()"), "750");
+    apply(&database, "r.table('t').between(0, 100).delete()");
+    assert_eq!(synced(&database, "counts", ".getAll(1, {index: 'reduction'}).count()"), "50");
+    // Without `sync`, too.
+    apply(&database, "r.table('t').between(1500, 1600).delete()");
+    wait(&database, "r.table('counts').count()", "700");
+    wait(&database, "r.table('hours').sum('count')", "1400");
+    assert_eq!(answer(&database, "r.table('t').indexList()"), "[]");
+}
+
+#[test]
+fn only_changed_rows_are_written() {
+    let database = open(&["t", "u"]);
+    apply(&database, "r.table('t').insert(r.range(200).map(i => ({id: i, n: i})).coerceTo('array'))");
+    assert_eq!(
+        set_views(
+            &database,
+            "t",
+            &[("copy", "r.table('t').merge(row => ({u: r.table('u').get(row('n'))}))")]
+        ),
+        ""
+    );
+    assert_eq!(synced(&database, "copy", ".count()"), "200");
+    let written = "r.db('rethinkdb').table('stats').filter({table: 'copy'}).hasFields('server')(0)('query_engine')('written_docs_total')";
+    assert_eq!(answer(&database, written), "200");
+    apply(&database, "r.table('u').insert([{id: 7}, {id: 'other'}])");
+    assert_eq!(synced(&database, "copy", ".get(7)"), r#"{"_key":7,"id":7,"n":7,"u":{"id":7}}"#);
+    assert_eq!(answer(&database, written), "201");
+}
+
+#[test]
+fn expired_documents_leave_a_view() {
+    let database = open(&["t"]);
+    apply(&database, "r.table('t').insert([{until: r.epochTime(0)}, {}])");
+    assert_eq!(set_views(&database, "t", &[("n", "r.table('t').count()")]), "");
+    assert_eq!(synced(&database, "n", "('reduction')"), "[2]");
+    assert_eq!(update_config(&database, "t", "{ttl: {field: 'until'}}"), "");
+    wait(&database, "r.table('n')('reduction')", "[1]");
+}
+
+#[test]
+fn views_are_read_only() {
+    let database = open(&["t"]);
+    assert_eq!(set_views(&database, "t", &[("n", "r.table('t').count()")]), "");
+    let rows = synced(&database, "n", "");
+    for write in ["insert({})", "get('all').update({a: 1})", "get('all').replace({id: 'all'})", "delete()"] {
+        let error = run(&database, &format!("r.table('n').{write}")).expect_err(write);
+        assert!(error.contains("Cannot write to a view."), "{error}");
+    }
+    assert_eq!(synced(&database, "n", ""), rows);
+}
