@@ -27,6 +27,14 @@ impl RollupTargets for Targets {
         let catalog: Arc<Catalog> = self.0.upgrade().ok_or_else(|| RowError::new("the catalog is closed"))?;
         catalog.rollup_target(source, rollup, last).map_err(|error| RowError::new(error.to_string()))
     }
+
+    fn source(&self, target: TableId) -> Option<(TableId, IndexId)> {
+        let state = self.0.upgrade()?.state();
+        let table =
+            state.table_by_id(target).filter(|_| state.format_version >= FORMAT_VERSION_NAMED_KINDS)?;
+        writer_of(&state, table.database, Some(target), &table.name)
+            .map(|(source, rollup)| (source.id, rollup.id))
+    }
 }
 
 impl Catalog {

@@ -80,7 +80,7 @@ pub trait Shards: Send + Sync {
     fn snapshot(&self, table: TableId) -> Result<ReadSnapshot, TableError>;
 
     /// The highest position of the log. Everything written so far is durable when this position is. If the table is a
-    /// view, first waits until it includes all earlier writes.
+    /// view or the target of a rollup, first waits until it includes all earlier writes.
     fn sync(&self, table: TableId) -> Result<LogPosition, TableError>;
 
     /// Whether tables can have indexes of this kind.
@@ -172,6 +172,9 @@ pub trait RollupTargets: Send + Sync {
     /// The target of a rollup of `source`. Creates it if it does not exist. `last` is the table that the rollup has last
     /// been written to.
     fn target(&self, source: TableId, rollup: IndexId, last: Option<TableId>) -> Result<TableId, RowError>;
+
+    /// The table and the rollup that write to a table.
+    fn source(&self, target: TableId) -> Option<(TableId, IndexId)>;
 }
 
 /// Holds back writes until it is dropped. The default is no pause.

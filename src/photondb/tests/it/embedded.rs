@@ -4,12 +4,17 @@ use std::time::{Duration, Instant};
 
 use photondb::Database;
 use photondb_datum::{Datum, json};
-use photondb_reql::encode_query;
+use photondb_reql::encode;
 use photondb_reql::text::TextQuery;
 
 pub fn run(database: &Database, text: &str) -> Result<Datum, String> {
+    run_with(database, text, "{}")
+}
+
+/// Runs a query with global options in JSON.
+pub fn run_with(database: &Database, text: &str, options: &str) -> Result<Datum, String> {
     let query = TextQuery::parse(text).unwrap_or_else(|error| panic!("{}", error.render(text)));
-    let wire = encode_query(&query.ast, query.ast.root(), &[]);
+    let wire = [b"[1,", &encode(&query.ast, query.ast.root())[..], b",", options.as_bytes(), b"]"].concat();
     let rows = database.query(&wire).map_err(|error| error.to_string())?;
     let is_sequence = rows.is_sequence();
     let mut rows = rows.collect::<Result<Vec<Datum>, _>>().map_err(|error| error.to_string())?;

@@ -3,16 +3,17 @@
 //! Both have hidden indexes, in which writes leave notes ([`Touched`](super::rollup::Touched)). One thread on the leader
 //! turns the notes into rows.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
-use photondb_base::{TableId, inline_budget};
+use photondb_base::{IndexId, TableId, inline_budget};
 use photondb_storage::{Engine, StorageError};
 
 use super::build::Builder;
-use super::rollup::Roller;
+use super::rollup::{Backlog, Roller};
 use super::served::Served;
 use super::table::{OpenIndex, OpenTable};
 use super::view::{OpenView, Update};
@@ -91,33 +92,73 @@ impl Materializer {
         Ok(table)
     }
 
-    /// If a table is a view, makes it include all earlier writes, also those that reach it through other views.
+    /// If a table is a view or the target of a rollup, makes it include all earlier writes, also those that reach it through
+    /// other such tables.
     pub(crate) fn sync(&self, table: &Arc<OpenTable>) -> Result<(), TableError> {
-        let mut chain = vec![table.clone()];
-        while let Some(source) =
-            chain.last().and_then(|last| Some(last.state().view()?.1.layout.inputs[0].table))
-        {
+        let mut chain = Vec::new();
+        let mut target = table.clone();
+        // Earlier versions have allowed cycles of rollups.
+        let mut visited = BTreeSet::new();
+        while visited.insert(target.id) {
+            let view_source = target.state().view().map(|(_, view)| (view.layout.inputs[0].table, None));
+            let rollup_source =
+                || self.roller.source(target.id).map(|(source, rollup)| (source, Some(rollup)));
+            let Some((source, rollup)) = view_source.or_else(rollup_source) else { break };
             inline_budget::before_waiting().map_err(StorageError::from)?;
-            chain.push(self.table(source)?);
+            let source = self.table(source)?;
+            chain.push((std::mem::replace(&mut target, source.clone()), source, rollup));
         }
-        for table in chain.iter().rev() {
-            // The query may be replaced meanwhile.
-            while let Some((index, view)) = table.state().view() {
-                match self.update_view(table, index, view) {
-                    Ok(true) => break,
-                    Ok(false) => {}
-                    Err(TableError::IndexNotReady(_)) => std::thread::sleep(POLL),
-                    Err(TableError::NoIndex(id)) if id == index.id => std::thread::sleep(POLL),
+        chain.iter().rev().try_for_each(|(target, source, rollup)| match rollup {
+            None => self.sync_view(target),
+            Some(rollup) => self.sync_rollup(source, *rollup),
+        })
+    }
+
+    fn sync_view(&self, table: &Arc<OpenTable>) -> Result<(), TableError> {
+        // The query may be replaced meanwhile.
+        while let Some((index, view)) = table.state().view() {
+            match self.update_view(table, index, view) {
+                Ok(true) => break,
+                Ok(false) => {}
+                Err(TableError::IndexNotReady(_)) => std::thread::sleep(POLL),
+                Err(_) if index.check_present().is_err() => std::thread::sleep(POLL),
+                Err(error) => return Err(error),
+            }
+            self.check_wanted(table)?;
+        }
+        Ok(())
+    }
+
+    /// Does not wait for a rollup that is stopped, because users can write to its target, and must be able to sync that.
+    fn sync_rollup(&self, source: &OpenTable, rollup: IndexId) -> Result<(), TableError> {
+        let state = source.state();
+        let Ok(index) = state.index(rollup) else { return Ok(()) };
+        let mut backlog = Backlog::new(self.engine.snapshot().as_ref(), index)?;
+        while index.check_present().is_ok()
+            && index.error().is_none()
+            && !backlog.is_done(&self.engine.snapshot(), index)?
+        {
+            self.check_wanted(source)?;
+            if !index.ready.load(Ordering::Acquire) {
+                std::thread::sleep(POLL);
+            } else if let Some(_alone) = self.watch.try_exclude(POLL) {
+                match self.roll_up(source, index) {
+                    Ok(_) | Err(TableError::NoIndex(_)) => {}
+                    Err(TableError::IndexBroken { .. }) => break,
                     Err(error) => return Err(error),
-                }
-                table.check_open()?;
-                TableError::check_cancelled()?;
-                if self.watch.is_stopped() {
-                    return Err(TableError::NoTable(table.id));
                 }
             }
         }
         Ok(())
+    }
+
+    /// Fails if a table was dropped, the server stops, or the query that waits was cancelled.
+    pub(super) fn check_wanted(&self, table: &OpenTable) -> Result<(), TableError> {
+        table.check_open()?;
+        if self.watch.is_stopped() {
+            return Err(TableError::NoTable(table.id));
+        }
+        TableError::check_cancelled()
     }
 
     /// Makes a view include all earlier writes. Returns `false` if that has to be continued.
@@ -138,7 +179,7 @@ impl Materializer {
         let inputs = view.layout.inputs.iter().map(|input| self.table(input.table));
         let inputs = &inputs.collect::<Result<Vec<_>, _>>()?;
         let primary_key = &table.state().layout.primary_key.clone();
-        let update = Update { engine, watch: &self.watch, table, primary_key, index, view, program, inputs };
+        let update = Update { engine, worker: self, table, primary_key, index, view, program, inputs };
         let is_complete = update.run(Instant::now() + TURN)?;
         *idle_at = position.filter(|_| is_complete);
         self.builder.keep_up_table(table);

@@ -79,6 +79,11 @@ impl Watch {
         watcher.work(tables)
     }
 
+    /// Keeps the thread from working, if it ends its current work within `timeout`.
+    pub(crate) fn try_exclude(&self, timeout: Duration) -> Option<MutexGuard<'_, ()>> {
+        self.working.try_lock_for(timeout)
+    }
+
     /// Ends the thread for good, and waits for it.
     pub(crate) fn stop(&self) {
         self.stopped.store(true, Ordering::Release);

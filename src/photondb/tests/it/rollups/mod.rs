@@ -9,7 +9,6 @@ use std::time::{Duration, Instant};
 
 use photondb::{Database, DatabaseOptions};
 use photondb_base::{Random, SeededRandom};
-use photondb_datum::{Datum, json};
 
 use crate::embedded::{answer, run, update_config, wait};
 

@@ -1,13 +1,11 @@
 //! Views under random writes.
 
-use std::sync::atomic::{AtomicBool, Ordering};
-
 use photondb::{Database, DatabaseOptions};
 use photondb_base::{Random, SeededRandom};
 use photondb_datum::Datum;
 
 use super::{apply, open, set_views, synced};
-use crate::embedded::{answer, run};
+use crate::embedded::{answer, run, run_with};
 
 /// What a query returns.
 #[derive(Clone, Copy)]
@@ -121,6 +119,24 @@ fn write(random: &SeededRandom) -> String {
     }
 }
 
+fn transact(database: &Database, writes: &[String]) -> Result<Datum, String> {
+    run_with(
+        database,
+        &format!("r.expr([{}])", writes.join(", ")),
+        r#"{"read_mode":"serializable","durability":"soft"}"#,
+    )
+}
+
+/// Runs a plain write, a transaction, or one that is rolled back.
+fn change(database: &Database, random: &SeededRandom) {
+    let writes = [write(random), write(random), write(random)];
+    match random.below(6) {
+        0 | 1 => drop(transact(database, &writes).expect("commits")),
+        2 => drop(transact(database, &[write(random), "r.error('no')".to_owned()]).expect_err("fails")),
+        _ => apply(database, &writes[0]),
+    }
+}
+
 fn sorted(database: &Database, text: &str) -> Vec<Datum> {
     let rows = run(database, text).unwrap_or_else(|error| panic!("{text}: {error}"));
     let mut rows = rows.as_array().expect("an array").to_vec();
@@ -170,58 +186,47 @@ fn views_equal_their_queries() {
                 assert_equal(&database, view, shape, query);
             }
             // The last ones are left for the next start.
-            (0..=random.below(40)).for_each(|_| apply(&database, &write(&random)));
+            (0..=random.below(25)).for_each(|_| change(&database, &random));
         }
         database.close().expect("closed");
     }
 }
 
 #[test]
-fn concurrent_writes_count_once_and_never_in_part() {
-    let database = open(&["accounts"]);
-    apply(
-        &database,
-        "r.table('accounts').insert(r.range(400).map(i => ({id: i, bank: i.mod(7), sum: 10})).coerceTo('array'))",
-    );
-    let query = "r.table('accounts').group('bank').sum('sum')";
+fn views_never_show_half_a_transaction() {
+    let database = open(&["accounts", "loans"]);
+    for table in ["accounts", "loans"] {
+        let rows = "r.range(200).map(i => ({id: i, bank: i.mod(7), sum: 10})).coerceTo('array')";
+        apply(&database, &format!("r.table('{table}').insert({rows})"));
+    }
+    let query = "r.table('accounts').eqJoin('id', r.table('loans')).group(pair => pair('left')('bank'))
+        .sum(pair => pair('left')('sum').add(pair('right')('sum')))";
     assert_eq!(set_views(&database, "accounts", &[("banks", query)]), "");
+    let total = || answer(&database, "r.table('banks').sum('reduction')");
     assert_eq!(synced(&database, "banks", ".sum('reduction')"), "4000");
-    let has_ended = AtomicBool::new(false);
-    // An insert of few documents is one batch.
-    let transfer = |random: &SeededRandom, writer: u64| {
-        let (id, amount) = (100 * writer + 2 * random.below(50), random.below(1000));
-        let [first, second] = [0, 1].map(|_| random.below(7));
-        let rows = format!(
-            "{{id: {id}, bank: {first}, sum: {}}}, {{id: {}, bank: {second}, sum: {}}}",
-            10 + amount,
-            id + 1,
-            10 - amount as i64
-        );
-        apply(
-            &database,
-            &format!("r.table('accounts').insert([{rows}], {{conflict: 'replace', durability: 'soft'}})"),
-        );
-    };
-    let totals: Vec<String> = std::thread::scope(|scope| {
-        for writer in 0..3 {
-            let (has_ended, transfer) = (&has_ended, &transfer);
-            scope.spawn(move || {
-                let random = SeededRandom::new(writer);
-                (0..5000)
-                    .take_while(|_| !has_ended.load(Ordering::Relaxed))
-                    .for_each(|_| transfer(&random, writer));
-            });
-        }
-        let total = |_| {
-            [
-                synced(&database, "banks", ".sum('reduction')"),
-                answer(&database, "r.table('banks').sum('reduction')"),
-            ]
+    let transfer = |random: &SeededRandom| {
+        let (amount, bank) = (random.below(1000), random.below(7));
+        let update = |(table, operator)| {
+            let id = random.below(200);
+            format!(
+                "r.table('{table}').get({id}).update(row => ({{bank: {bank}, sum: row('sum').{operator}({amount})}}))"
+            )
         };
-        let totals = (0..25).flat_map(total).collect();
-        has_ended.store(true, Ordering::Relaxed);
-        totals
+        transact(&database, &[("accounts", "sub"), ("loans", "add")].map(update)).expect("commits");
+    };
+    std::thread::scope(|scope| {
+        let writers = [1, 2].map(|seed| {
+            scope.spawn(move || {
+                let random = SeededRandom::new(seed);
+                (0..300).for_each(|_| transfer(&random));
+            })
+        });
+        while !writers.iter().all(|writer| writer.is_finished()) {
+            assert_eq!(total(), "4000");
+            assert_eq!(synced(&database, "banks", ".sum('reduction')"), "4000");
+        }
     });
-    assert!(totals.iter().all(|total| total == "4000"), "{totals:?}");
     assert_equal(&database, "banks", Shape::Groups, query);
+    let refused = transact(&database, &["r.table('banks').delete()".to_owned()]).expect_err("is read-only");
+    assert!(refused.contains("Cannot write to a view"), "{refused}");
 }

@@ -73,6 +73,11 @@ fn views_have_indexes_and_feed_views_and_rollups() {
     apply(&database, "r.table('t').between(1500, 1600).delete()");
     wait(&database, "r.table('counts').count()", "700");
     wait(&database, "r.table('hours').sum('count')", "1400");
+    assert_eq!(set_views(&database, "hours", &[("all", "r.table('hours').sum('count')")]), "");
+    for (id, expected) in [(200, "[1399]"), (202, "[1398]")] {
+        apply(&database, &format!("r.table('t').get({id}).delete()"));
+        assert_eq!(synced(&database, "all", "('reduction')"), expected);
+    }
     assert_eq!(answer(&database, "r.table('t').indexList()"), "[]");
 }
 

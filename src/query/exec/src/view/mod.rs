@@ -62,7 +62,8 @@ impl ViewQuery {
     /// Parses a query. The error says why it cannot be a view.
     pub fn parse(text: &str) -> Parsed<Self> {
         let limits = TextLimits { budget: Some(&SmallTree), ..TextLimits::default() };
-        let ast = &TextQuery::parse_within(text, limits).map_err(|error| ReqlError::logic(error.message))?.ast;
+        let ast =
+            &TextQuery::parse_within(text, limits).map_err(|error| ReqlError::logic(error.message))?.ast;
         let (table, links) = chain(ast, ast.root(), |id| ast.term_type(id) == TermType::Table)
             .ok_or_else(|| ReqlError::logic("It must be a chain of terms that begins with `r.table`."))?;
         let mut names = Names::default();

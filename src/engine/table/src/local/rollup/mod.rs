@@ -21,7 +21,7 @@ use bytes::Bytes;
 use parking_lot::RwLock;
 use photondb_base::{IndexId, TableId};
 use photondb_datum::key;
-use photondb_storage::{Batch, Direction, Durability, KeyRange, Snapshot};
+use photondb_storage::{Batch, Cursor, Direction, Durability, KeyRange, Snapshot};
 
 use self::documents::WindowDocuments;
 use self::index::{CHANGED, DOCUMENT, EXPIRED, PROGRESS, TOTAL, key_of, time_of, window_of};
@@ -68,6 +68,11 @@ impl Default for Roller {
 impl Roller {
     pub(crate) fn set_targets(&self, targets: Arc<dyn RollupTargets>) {
         *self.targets.write() = Some(targets);
+    }
+
+    /// The table and the rollup that write to a table.
+    pub(super) fn source(&self, target: TableId) -> Option<(TableId, IndexId)> {
+        self.targets.read().clone()?.source(target)
     }
 }
 
@@ -119,6 +124,35 @@ impl Materializer {
             tracing::warn!(table = %target.id, detail = error, "a window of a rollup could not be stored");
         }
         Ok(())
+    }
+}
+
+/// The work that a rollup had to do at some time.
+pub(super) struct Backlog {
+    notes: Cursor,
+    /// The first note that may still exist.
+    next: Option<Bytes>,
+}
+
+impl Backlog {
+    pub(super) fn new(snapshot: &dyn Snapshot, index: &OpenIndex) -> Result<Self, TableError> {
+        let mut notes = snapshot.range(index.tree, KeyRange::prefix(vec![CHANGED]), Direction::Forward);
+        Ok(Self { next: notes.next_key()?, notes })
+    }
+
+    /// Whether the work is done in a later snapshot.
+    pub(super) fn is_done(
+        &mut self,
+        snapshot: &Arc<dyn Snapshot>,
+        index: &OpenIndex,
+    ) -> Result<bool, TableError> {
+        while let Some(note) = &self.next
+            && snapshot.get(index.tree, note)?.is_none()
+        {
+            self.next = self.notes.next_key()?;
+        }
+        Ok(self.next.is_none()
+            && Progress::read(snapshot, index)?.is_some_and(|progress| progress.filled.is_none()))
     }
 }
 

@@ -173,7 +173,7 @@ fn store(
 }
 
 impl TableChanges {
-    /// Adds documents, index entries and the notes for rollups to a batch, and the new unique values to `claims`.
+    /// Adds documents, index entries and the notes for views and rollups to a batch, and the new unique values to `claims`.
     fn add_to(
         &self,
         batch: &mut Batch,

@@ -32,8 +32,8 @@ use self::publish::Publisher;
 use self::refresh::Refresh;
 use self::state::{PENDING, PROGRESS, Progress, SKIPPED, key_of, put};
 use super::build::first_keys;
+use super::materializer::Materializer;
 use super::table::{OpenIndex, OpenTable};
-use super::watch::Watch;
 use super::{keys, row};
 use crate::error::{RowError, TableError};
 use crate::function::{Evaluator, IndexFunction};
@@ -91,7 +91,7 @@ impl OpenView {
 #[derive(Clone, Copy)]
 pub(crate) struct Update<'a> {
     pub(crate) engine: &'a dyn Engine,
-    pub(crate) watch: &'a Watch,
+    pub(crate) worker: &'a Materializer,
     pub(crate) table: &'a OpenTable,
     pub(crate) primary_key: &'a Text,
     pub(crate) index: &'a OpenIndex,
@@ -179,12 +179,8 @@ impl Update<'_> {
 
     /// Fails if the view was removed, the server stops, or the query that waits for the view was cancelled.
     fn check_running(&self) -> Result<(), TableError> {
-        self.table.check_open()?;
         self.index.check_present()?;
-        if self.watch.is_stopped() {
-            return Err(TableError::NoTable(self.table.id));
-        }
-        TableError::check_cancelled()
+        self.worker.check_wanted(self.table)
     }
 
     /// Stores changes of the state and of the notes. All their trees are dropped together, while the gate is paused.
