@@ -79,6 +79,12 @@ pub trait Shards: Send + Sync {
     /// The newest state of all tables.
     fn snapshot(&self, table: TableId) -> Result<ReadSnapshot, TableError>;
 
+    /// The newest state of all tables. Before it is returned, the subscribers of `table` and `others` have received all
+    /// changes that it contains. May wait for a commit.
+    fn delivered_snapshot(&self, table: TableId, _others: &[TableId]) -> Result<ReadSnapshot, TableError> {
+        self.snapshot(table)
+    }
+
     /// The highest position of the log. Everything written so far is durable when this position is. If the table is a
     /// view or the target of a rollup, first waits until it includes all earlier writes.
     fn sync(&self, table: TableId) -> Result<LogPosition, TableError>;

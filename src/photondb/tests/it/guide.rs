@@ -169,6 +169,11 @@ fn time_series() {
 }
 
 #[test]
+fn live_results() {
+    assert!(read(&page("live.md")) >= 3);
+}
+
+#[test]
 fn backups() {
     assert!(read(&page("backup.md")) >= 10);
 }

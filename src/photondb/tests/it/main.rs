@@ -13,6 +13,7 @@ mod exchange;
 mod explain;
 mod guide;
 mod http_term;
+mod live;
 mod many_tables;
 mod migrate;
 mod permissions;

@@ -21,6 +21,7 @@ use crate::kept::KeptValues;
 use crate::memory::{MemoryBudget, MemoryUse};
 use crate::profile::{Profiler, on_row};
 use crate::shared_plans::SharedPlan;
+use crate::tables::TableStore;
 use crate::transaction::QueryTransaction;
 
 pub(crate) use query_context::QueryContext;
@@ -195,6 +196,14 @@ impl Environment {
             observer: Observer::Explainer(explainer),
             ..self.lasting()
         })
+    }
+
+    /// A copy that reads other tables, such as those of an earlier time.
+    pub(crate) fn reading(&self, tables: TableStore) -> Result<Self> {
+        let query = self.query()?;
+        let services = Arc::new(QueryServices { tables, ..QueryServices::clone(&query.services) });
+        let surroundings = Surroundings::Query(QueryContext::new(services, query.principal.clone()));
+        Ok(Self { surroundings, cancel: self.cancel.clone(), ..self.lasting() })
     }
 
     /// A copy for evaluating an option of the query, which does not apply to itself.

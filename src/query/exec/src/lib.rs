@@ -24,6 +24,7 @@ mod fetch;
 mod frame;
 mod function;
 mod kept;
+mod live;
 mod memory;
 mod named_index;
 mod path;

@@ -160,6 +160,24 @@ impl Channel {
         wake_all(wake);
     }
 
+    /// Wakes a single reader that waits for rows, if there is one.
+    pub(crate) fn call_waiting(&self) {
+        let wake = {
+            let mut state = self.state.lock();
+            if state.called.is_none() { state.call_one() } else { None }
+        };
+        wake_all(wake);
+    }
+
+    /// Wakes another waiting reader instead of one that was woken but cannot read now.
+    pub(crate) fn pass_call(&self, id: ReaderId) {
+        let wake = {
+            let mut state = self.state.lock();
+            if state.called == Some(id) { state.call_one() } else { None }
+        };
+        wake_all(wake);
+    }
+
     /// Wakes all waiting readers, so that they learn when changes will be available.
     pub(crate) fn wake_waiting(&self) {
         let wakes = self.state.lock().call_all();

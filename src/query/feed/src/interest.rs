@@ -8,6 +8,7 @@ use bytes::Bytes;
 use photondb_base::IndexId;
 use photondb_datum::Datum;
 use photondb_datum::key::{KeyError, encode_primary, encode_primary_bound};
+use photondb_plan::feed::FeedScope;
 use photondb_reql::ReqlError;
 use photondb_table::{DatumRange, KeyRange};
 
@@ -27,6 +28,21 @@ pub(crate) enum Interest {
 }
 
 impl Interest {
+    /// The changes of the documents in a scope.
+    pub(crate) fn of(scope: &FeedScope) -> Result<Self, ReqlError> {
+        match scope {
+            FeedScope::Point { key } => Self::point(key),
+            FeedScope::Primary { range } | FeedScope::OrderLimit { index: None, range, .. } => {
+                Self::range(range)
+            }
+            FeedScope::PrimaryKeys { keys } => Self::keys(keys),
+            FeedScope::Index { index, ranges } => Ok(Self::Index { index: *index, ranges: ranges.clone() }),
+            FeedScope::OrderLimit { index: Some(index), range, .. } => {
+                Ok(Self::Index { index: *index, ranges: vec![range.clone()] })
+            }
+        }
+    }
+
     pub(crate) fn point(key: &Datum) -> Result<Self, ReqlError> {
         Ok(Self::Point(encode_primary(key).map_err(wrong_key)?))
     }

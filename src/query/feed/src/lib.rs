@@ -24,6 +24,8 @@ mod hub;
 mod initial;
 mod interest;
 pub mod limits;
+mod live;
+mod live_inputs;
 mod member;
 mod opener;
 mod order_limit;

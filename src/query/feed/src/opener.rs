@@ -5,6 +5,7 @@ use std::sync::Arc;
 use photondb_base::Clock;
 use photondb_datum::Datum;
 use photondb_plan::feed::{FeedKind, FeedOpener, FeedPlan, FeedScope, FeedStream, Squash};
+use photondb_plan::live::LivePlan;
 use photondb_reql::ReqlError;
 use photondb_table::{Shards, Source};
 
@@ -16,6 +17,7 @@ use crate::hub::{FeedRequest, Hubs};
 use crate::initial::Initial;
 use crate::interest::Interest;
 use crate::limits::{TOTAL_BYTES_DEFAULT, UNION_MEMBERS_MAX};
+use crate::live::LiveResults;
 use crate::member::Member;
 use crate::order_limit::Rankings;
 use crate::row::{RowFormat, RowFormats};
@@ -28,6 +30,7 @@ pub struct Feeds {
     context: Arc<FeedContext>,
     hubs: Hubs,
     rankings: Rankings,
+    results: LiveResults,
     formats: RowFormats,
     row_tables: Option<Arc<dyn RowTables>>,
 }
@@ -40,7 +43,7 @@ impl Feeds {
             Arc::new(FeedContext { shards, clock, gauge: Arc::new(Gauge::new(TOTAL_BYTES_DEFAULT)) });
         let hubs = Hubs::new(Arc::clone(&context));
         let (rankings, formats) = (Rankings::default(), RowFormats::default());
-        Self { context, hubs, rankings, formats, row_tables: None }
+        Self { context, hubs, rankings, results: LiveResults::default(), formats, row_tables: None }
     }
 
     /// Adds support for tables without a log, such as the system tables.
@@ -78,32 +81,22 @@ impl Feeds {
             ..
         } = plan;
         let squash = options.squash;
-        let request = |interest| {
+        let interest = Interest::of(&scope)?;
+        let request = {
             let (context, format) = (Arc::clone(&self.context), Arc::clone(format));
             let joins_hits = squash != Squash::Off;
             let expression = Expression { context, table, interest, transform, delivery, format, joins_hits };
             FeedRequest { expression, identity, squash, rows_max: options.queue_rows_max }
         };
-        let (request, start) = match scope {
+        let start = match scope {
             FeedScope::OrderLimit { index, range, direction, limit } => {
-                let interest = match index {
-                    None => Interest::range(&range)?,
-                    Some(index) => Interest::Index { index, ranges: vec![range.clone()] },
-                };
                 let order = Order { index, primary_key, range, direction, limit, squash, filter };
-                return Ok(Box::new(self.rankings.open(&self.hubs, table, request(interest), order)?));
+                return Ok(Box::new(self.rankings.open(&self.hubs, table, request, order)?));
             }
-            FeedScope::Point { key } => (request(Interest::point(&key)?), Start::Key(key)),
-            FeedScope::Primary { range } => {
-                (request(Interest::range(&range)?), Start::Source(Source::Primary(range)))
-            }
-            FeedScope::PrimaryKeys { keys } => {
-                (request(Interest::keys(&keys)?), Start::Source(Source::PrimaryKeys(keys)))
-            }
-            FeedScope::Index { index, ranges } => {
-                let interest = Interest::Index { index, ranges: ranges.clone() };
-                (request(interest), Start::Source(Source::Index { index, ranges }))
-            }
+            FeedScope::Point { key } => Start::Key(key),
+            FeedScope::Primary { range } => Start::Source(Source::Primary(range)),
+            FeedScope::PrimaryKeys { keys } => Start::Source(Source::PrimaryKeys(keys)),
+            FeedScope::Index { index, ranges } => Start::Source(Source::Index { index, ranges }),
         };
         let reader = self.hubs.join(table, request)?;
         let initial = match (options.include_initial, start) {
@@ -138,6 +131,15 @@ impl FeedOpener for Feeds {
         let members =
             plans.into_iter().map(|plan| self.member(plan, format)).collect::<Result<_, ReqlError>>()?;
         let (initial, states) = (options.include_initial, options.include_states);
+        Ok(Box::new(Feed::new(members, kind, Arc::clone(format), delivery, initial, states)))
+    }
+
+    fn open_live(&self, plan: LivePlan) -> Result<Box<dyn FeedStream>, ReqlError> {
+        let (kind, delivery) = (plan.kind, plan.delivery.clone());
+        let (initial, states) = (plan.options.include_initial, plan.options.include_states);
+        let format = self.formats.get(plan.options.include_types, false);
+        let member: Box<dyn Member> = Box::new(self.results.open(&self.hubs, &self.context, format, plan)?);
+        let members = std::iter::once(member).collect();
         Ok(Box::new(Feed::new(members, kind, Arc::clone(format), delivery, initial, states)))
     }
 }

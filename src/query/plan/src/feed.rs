@@ -9,6 +9,8 @@ use photondb_datum::{Datum, Text, json};
 use photondb_reql::ReqlError;
 use photondb_table::{Budget, DatumRange, Direction};
 
+use crate::live::LivePlan;
+
 /// The plan of a changefeed on a single table. A union consists of several.
 pub struct FeedPlan {
     /// The database of the table, to check permissions.
@@ -310,4 +312,9 @@ impl FeedKind {
 pub trait FeedOpener: Send + Sync {
     /// Opens a feed. A union has several plans.
     fn open(&self, plans: Vec<FeedPlan>) -> Result<Box<dyn FeedStream>, ReqlError>;
+
+    /// Opens the feed of an aggregate or a join.
+    fn open_live(&self, _plan: LivePlan) -> Result<Box<dyn FeedStream>, ReqlError> {
+        Err(ReqlError::op_failed("This server has no changefeeds on aggregates and joins."))
+    }
 }

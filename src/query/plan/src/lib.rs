@@ -16,6 +16,7 @@ mod explain;
 mod expression;
 pub mod feed;
 mod last_uses;
+pub mod live;
 mod lower;
 pub mod read;
 

@@ -60,6 +60,7 @@ fn clients_stay_connected_when_the_leader_fails() {
         let mut feed = rows(&session, "r.table('scores').changes()('new_val')('id')").await;
         value(&session, "r.table('scores').insert({id: 1})").await;
         assert_eq!(feed.next().await.expect("a change").as_deref(), Some("1"));
+        let mut sum = rows(&session, "r.table('scores').sum('id').changes()('new_val')").await;
         let mut range = rows(&session, "r.range(3000)").await;
         for expected in 0..3000 {
             assert_eq!(range.next().await.expect("a row"), Some(expected.to_string()));
@@ -70,6 +71,7 @@ fn clients_stay_connected_when_the_leader_fails() {
         let inserted = value(&session, "r.table('scores').insert({id: 2})('inserted')").await;
         assert_eq!(inserted, json!(1).to_string());
         assert_eq!(feed.next().await.expect("a change").as_deref(), Some("2"));
+        assert_eq!(sum.next().await.expect("a change").as_deref(), Some("3"));
         let error = session.run("r.table('none').count()").await.err().expect("an error").to_string();
         assert!(error.contains("`test.none` does not exist"), "{error}");
     };

@@ -15,6 +15,7 @@ mod hostile;
 mod http_guide;
 mod kill;
 mod kubernetes;
+mod live;
 mod memory;
 mod migrate;
 mod openapi;

@@ -137,6 +137,11 @@ impl Listeners {
         Ok(Subscription::new(snapshot, Source { listeners: Arc::downgrade(self), options }))
     }
 
+    /// Waits until the commit that is under way has delivered its changes.
+    pub(crate) fn wait_for_delivery(&self) {
+        drop(self.list.read());
+    }
+
     /// Reports to all subscribers that no changes will follow.
     pub(crate) fn close(&self, why: CloseReason) {
         let list = std::mem::take(&mut *self.list.write());

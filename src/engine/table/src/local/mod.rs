@@ -337,6 +337,16 @@ impl Shards for LocalShards {
         Ok(to_read_snapshot(self.engine().snapshot()))
     }
 
+    fn delivered_snapshot(&self, table: TableId, others: &[TableId]) -> Result<ReadSnapshot, TableError> {
+        let snapshot = self.context.snapshot();
+        // Changes are applied and delivered under these locks. Holding two of them could deadlock with a commit.
+        drop(self.following.as_ref().map(Mutex::lock));
+        for table in others.iter().chain([&table]) {
+            self.table(*table)?.listeners.wait_for_delivery();
+        }
+        Ok(to_read_snapshot(snapshot))
+    }
+
     fn sync(&self, table: TableId) -> Result<LogPosition, TableError> {
         let table = self.table(table)?;
         if self.following.is_none() {

@@ -2,14 +2,17 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc::{Sender, channel};
+use std::thread;
+use std::time::Duration;
 
 use parking_lot::Mutex;
 use photondb_base::{LogPosition, ManualClock, TableId};
 use photondb_datum::Datum;
 use photondb_storage::{Batch, Engine, MemoryEngine};
 use photondb_table::{
-    Budget, CloseReason, Conflict, DatumRange, IndexLayout, LocalShards, LocalShardsOptions, ReadMode,
-    ReadOp, Shards, Source, TableError, TableLayout, TableLayouts, Tables, Verb,
+    Budget, Change, CloseReason, Conflict, DatumRange, IndexLayout, LocalShards, LocalShardsOptions,
+    ReadMode, ReadOp, Shards, Source, Subscriber, TableError, TableLayout, TableLayouts, Tables, Verb,
 };
 
 use crate::support::{Fixture, Functions, Recorder, TABLE, drain, index, insert, layout, replace, row};
@@ -149,4 +152,39 @@ fn reads_know_the_metadata_of_their_snapshot() {
         assert!(matches!(attempt(), Err(TableError::NoTable(_))));
     }
     assert!(matches!(open.next_batch(Budget::default(), &mut Vec::new()), Err(TableError::NoTable(_))));
+}
+
+/// Takes long to receive a change, after announcing it.
+struct Slow {
+    started: Sender<()>,
+    has_received: AtomicBool,
+}
+
+impl Subscriber for Slow {
+    fn change(&self, _: &Arc<Change>) {
+        self.started.send(()).unwrap();
+        thread::sleep(Duration::from_millis(50));
+        self.has_received.store(true, Ordering::Release);
+    }
+
+    fn closed(&self, _: CloseReason) {}
+}
+
+#[test]
+fn a_delivered_snapshot_waits_for_the_changes_that_it_contains() {
+    let (writer, mut follower) = (Fixture::new(), Follower::new());
+    let check = |shards: &LocalShards, write: &mut (dyn FnMut() + Send)| {
+        let (started, has_started) = channel();
+        let slow = Arc::new(Slow { started, has_received: AtomicBool::new(false) });
+        let _subscription = shards.subscribe(TABLE, slow.clone()).unwrap();
+        thread::scope(|scope| {
+            scope.spawn(write);
+            has_started.recv().unwrap();
+            let snapshot = shards.delivered_snapshot(TABLE, &[]).unwrap();
+            assert!(slow.has_received.load(Ordering::Acquire));
+            assert!(shards.get(TABLE, &Datum::from(1), ReadMode::Single, Some(&snapshot)).unwrap().is_some());
+        });
+    };
+    check(&writer.shards, &mut || drop(writer.insert(vec![row(1, &[])])));
+    check(&follower.shards.clone(), &mut || follower.catch_up(&writer));
 }

@@ -20,6 +20,11 @@ pub(crate) struct SharedQuery {
 
 impl SharedQuery {
     pub(crate) fn of(env: &Environment) -> Option<Self> {
+        Self::following(env, &[])
+    }
+
+    /// The same for a query with arguments that read other documents, but whose changes the feed follows.
+    pub(crate) fn following(env: &Environment, followed: &[TermId]) -> Option<Self> {
         let mut values = Vec::new();
         if let Some(shared) = env.query().ok().and_then(|query| query.shared_plan.as_ref()) {
             for value in &env.bindings {
@@ -32,7 +37,12 @@ impl SharedQuery {
         let globals = || env.options.globals.iter();
         let is_settled = |expression: &Expression| expression.determinism.allows_sharing();
         let is_observed = env.options.profile || env.explainer().is_some();
-        if is_observed || !globals().all(|(_, value)| is_settled(value)) || !is_feed(ast, ast.root()) {
+        let uses_time = !followed.is_empty() && ast.has(TermType::Now);
+        if is_observed
+            || uses_time
+            || !globals().all(|(_, value)| is_settled(value))
+            || !is_feed_following(ast, ast.root(), followed)
+        {
             return None;
         }
         // Options of the query can affect its rows, so they are part of the identity.
@@ -57,7 +67,11 @@ impl SharedQuery {
 
 /// Whether a term is a chain from a table through `changes` that always has the same result.
 pub(crate) fn is_feed(ast: &Ast, id: TermId) -> bool {
-    let is_settled = |id: TermId| ast.determinism(id).allows_sharing();
+    is_feed_following(ast, id, &[])
+}
+
+fn is_feed_following(ast: &Ast, id: TermId, followed: &[TermId]) -> bool {
+    let is_settled = |id: TermId| ast.determinism(id).allows_sharing() || followed.contains(&id);
     let Node::Term { term, args, optargs } = ast.node(id) else { return true };
     let reads = matches!(term, TermType::Db | TermType::Table | TermType::Changes);
     let inputs = match term {
@@ -66,7 +80,7 @@ pub(crate) fn is_feed(ast: &Ast, id: TermId) -> bool {
     };
     let (inputs, others) = args.split_at(inputs);
     (reads || ast.own_determinism(id).allows_sharing())
-        && descend(ast.len(), || inputs.iter().all(|input| is_feed(ast, *input)))
+        && descend(ast.len(), || inputs.iter().all(|input| is_feed_following(ast, *input, followed)))
         && others.iter().all(|other| is_settled(*other))
         && optargs.iter().all(|(_, value)| is_settled(*value))
 }

@@ -92,7 +92,8 @@ impl FeedStream for MixedFeed {
     }
 
     fn may_block(&self) -> bool {
-        !self.streams.is_empty() || self.feeds.iter().any(|feed| feed.may_block())
+        // Ask all of them, because a feed keeps to its last answer.
+        self.feeds.iter().filter(|feed| feed.may_block()).count() > 0 || !self.streams.is_empty()
     }
 
     fn prepares_by_reading(&self) -> bool {

@@ -75,7 +75,8 @@ fn open_union(env: &Arc<Environment>, inputs: Vec<Sequence>) -> Result<Box<dyn F
     Ok(Box::new(mixed))
 }
 
-fn pipeline(env: &Arc<Environment>, stages: Vec<Stage>) -> Arc<Pipeline> {
+/// Stages that are applied to single rows.
+pub(crate) fn pipeline(env: &Arc<Environment>, stages: Vec<Stage>) -> Arc<Pipeline> {
     Arc::new(Pipeline {
         env: Arc::clone(env),
         stages,

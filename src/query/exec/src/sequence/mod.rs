@@ -53,7 +53,7 @@ pub(crate) use read::{IndexRef, TableRead, TableSource};
 pub(crate) use row_detacher::{Density, RowDetacher};
 pub(crate) use row_ref::{KeyRef, RowRef};
 pub(crate) use sources::Interleave;
-pub(crate) use terminal::{Terminal, TerminalAnswer, carried, empty};
+pub(crate) use terminal::{Partial, Terminal, TerminalAnswer, carried, empty, finite};
 
 /// A sequence of rows that has not been read.
 pub(crate) struct Sequence {
@@ -305,7 +305,7 @@ impl Sequence {
     pub(crate) fn feed_kind(&self) -> Option<FeedKind> {
         match &self.source {
             Source::Feed(plans) => {
-                plans.iter().fold(None, |kind, plan| FeedKind::joined(kind, Some(plan.scope().kind())))
+                plans.iter().fold(None, |kind, plan| FeedKind::joined(kind, Some(plan.kind())))
             }
             Source::Stream(stream) => stream.feed(),
             Source::Window { inner, .. } => inner.feed_kind(),

@@ -5,6 +5,7 @@
 //! module, so a rule about what a principal may see is applied here and nowhere else.
 
 mod feed;
+mod moment;
 mod reader;
 mod without_effects;
 mod writer;
@@ -23,7 +24,8 @@ use crate::error::{EvalError, Result};
 use crate::transaction::system_table as transactions;
 use crate::value::TableRef;
 
-pub(crate) use feed::TableFeed;
+pub(crate) use feed::{DocumentsFeed, TableFeed};
+pub(crate) use moment::{Moment, Undone};
 
 /// The documents of all tables. Its own methods only return metadata, which needs no permission.
 #[derive(Clone)]

@@ -15,24 +15,22 @@ use crate::error::{EvalError, Result};
 use crate::evaluate::Invocation;
 use crate::feeds::SharedQuery;
 use crate::function::{Function, is_true};
+use crate::live;
 use crate::sequence::{
     FilterDefault, IndexRef, Interleave, RowRef, RowTransform, Sequence, Source, Stage, TableRead,
     TableSource, keeps,
 };
-use crate::tables::{Read, TableFeed};
+use crate::tables::{DocumentsFeed, Read, TableFeed};
 use crate::terms::nearest;
 use crate::value::{Kind, Row, RowOrigin, TableRef, Value};
 
 pub(crate) fn changes(call: &Invocation<'_>) -> Result<Value> {
+    if let Some(feed) = live::changes(call)? {
+        return Ok(feed);
+    }
     // In RethinkDB's order, which determines the reported error if there are several.
     let value = call.value(0)?;
-    let mut options = options(call)?;
-    if let Some(size) = call.option("changefeed_queue_size")? {
-        let size = size.into_integer()?;
-        options.queue_rows_max = usize::try_from(size).ok().filter(|size| *size > 0).ok_or_else(|| {
-            EvalError::logic(format!("Illegal changefeed queue size `{size}`.  (Must be >= 1.)"))
-        })?;
-    }
+    let options = options(call)?;
     let query = SharedQuery::of(call.env);
     // If the feed is shared, it must not be cancelled with its first reader.
     let env = if query.is_some() { Arc::new(call.env.lasting()) } else { Arc::clone(call.env) };
@@ -70,12 +68,14 @@ pub(crate) fn changes(call: &Invocation<'_>) -> Result<Value> {
             plan.share(query.identity((call.site.index(), position), index));
         }
     }
+    let plans = plans.into_iter().map(|plan| TableFeed::Documents(Box::new(plan))).collect();
     // Errors about the feed of a row refer to the row.
     let sequence = Sequence::new(Source::Feed(plans), false, feed_site);
     Ok(Value::new(Kind::Sequence(Box::new(sequence)), call.site))
 }
 
-fn options(call: &Invocation<'_>) -> Result<FeedOptions> {
+/// The options of `changes`.
+pub(crate) fn options(call: &Invocation<'_>) -> Result<FeedOptions> {
     let squash = match call.option("squash")? {
         None => Squash::Off,
         Some(value) => {
@@ -84,14 +84,21 @@ fn options(call: &Invocation<'_>) -> Result<FeedOptions> {
         }
     };
     let flag = |name| -> Result<bool> { Ok(call.option_datum(name)?.is_some_and(|value| is_true(&value))) };
-    Ok(FeedOptions {
+    let mut options = FeedOptions {
         squash,
         include_states: flag("include_states")?,
         include_types: flag("include_types")?,
         include_initial: flag("include_initial")?,
         include_offsets: flag("include_offsets")?,
         ..FeedOptions::default()
-    })
+    };
+    if let Some(size) = call.option("changefeed_queue_size")? {
+        let size = size.into_integer()?;
+        options.queue_rows_max = usize::try_from(size).ok().filter(|size| *size > 0).ok_or_else(|| {
+            EvalError::logic(format!("Illegal changefeed queue size `{size}`.  (Must be >= 1.)"))
+        })?;
+    }
+    Ok(options)
 }
 
 fn squash(datum: &Datum) -> Result<Squash> {
@@ -107,11 +114,11 @@ fn squash(datum: &Datum) -> Result<Squash> {
     }
 }
 
-fn eager() -> EvalError {
+pub(crate) fn eager() -> EvalError {
     EvalError::logic("Cannot call `changes` on an eager stream.")
 }
 
-fn undetermined(site: TermId) -> EvalError {
+pub(crate) fn undetermined(site: TermId) -> EvalError {
     EvalError::logic("Cannot call `changes` after a non-deterministic function.").at(site)
 }
 
@@ -132,7 +139,7 @@ fn refuse_join(call: &Invocation<'_>) -> Result<()> {
 
 /// Refuses arguments of terms before `changes` that may have another value for each row. Functions
 /// are checked where they are called.
-fn check_arguments(ast: &Ast, id: TermId) -> Result<()> {
+pub(crate) fn check_arguments(ast: &Ast, id: TermId) -> Result<()> {
     let Node::Term { term, args, optargs } = ast.node(id) else { return Ok(()) };
     let is_applied = match term {
         TermType::Merge
@@ -169,7 +176,7 @@ fn check_arguments(ast: &Ast, id: TermId) -> Result<()> {
 struct Planner {
     env: Arc<Environment>,
     options: FeedOptions,
-    plans: Vec<TableFeed>,
+    plans: Vec<DocumentsFeed>,
     /// The index that each plan searches, if any.
     searched: Vec<Option<IndexId>>,
 }
@@ -253,18 +260,7 @@ impl Planner {
         };
         let shape = self.transform(inner.stages, None)?;
         let filter_after_limit = self.transform(filters, None)?;
-        let limit = usize::try_from(limit).unwrap_or(usize::MAX);
-        let limit_max = self.env.options.array_size_max;
-        if limit > limit_max {
-            return Err(EvalError::resource(format!(
-                "Array size limit `{limit_max}` exceeded.  (`.limit(X).changes()` is illegal if X is larger than the \
-                 array size limit.)"
-            )));
-        }
-        if read.order.is_none() {
-            return Err(EvalError::logic("Cannot get changes on the first elements of an unordered stream."));
-        }
-        let scope = first_rows(&read, limit)?;
+        let scope = limited_scope(&self.env, &read, limit)?;
         self.add(&read.table, scope, Transforms { shape, filter_after_limit, searched: None })
     }
 
@@ -296,33 +292,48 @@ impl Planner {
         if stages.is_empty() {
             return Ok(None);
         }
-        for stage in &stages {
-            match stage {
-                Stage::Map(function) => check_function(function)?,
-                Stage::Filter { predicate, default } => {
-                    check_function(predicate)?;
-                    if let FilterDefault::Value(function) = default {
-                        check_function(function)?;
-                    }
-                }
-                Stage::Apply(_) | Stage::Repeat(_) | Stage::Meter(..) => {}
-                Stage::ConcatMap(_) => {
-                    return Err(EvalError::logic("Cannot call `changes` after `concat_map`."));
-                }
-                Stage::Group(_) => return Err(EvalError::logic("Cannot call `changes` after `group`.")),
-            }
-        }
+        stages.iter().try_for_each(check_stage)?;
         Ok(Some(Arc::new(StageTransform { env: Arc::clone(&self.env), stages: stages.into(), searched })))
+    }
+}
+
+/// Refuses a stage that does not convert each row to at most one, or not always to the same.
+pub(crate) fn check_stage(stage: &Stage) -> Result<()> {
+    match stage {
+        Stage::Map(function) => check_function(function),
+        Stage::Filter { predicate, default: FilterDefault::Value(function) } => {
+            check_function(predicate).and_then(|()| check_function(function))
+        }
+        Stage::Filter { predicate, .. } => check_function(predicate),
+        Stage::Apply(_) | Stage::Repeat(_) | Stage::Meter(..) => Ok(()),
+        Stage::ConcatMap(_) => Err(EvalError::logic("Cannot call `changes` after `concat_map`.")),
+        Stage::Group(_) => Err(EvalError::logic("Cannot call `changes` after `group`.")),
     }
 }
 
 /// Changes are evaluated once for all readers, and the old document may be evaluated again later.
 /// Functions must have the same result each time.
-fn check_function(function: &Function) -> Result<()> {
+pub(crate) fn check_function(function: &Function) -> Result<()> {
     if !function.determinism().allows_folding() {
         return Err(undetermined(function.body_site()));
     }
     Ok(())
+}
+
+/// The scope for a read with a `limit`.
+pub(crate) fn limited_scope(env: &Environment, read: &TableRead, limit: u64) -> Result<FeedScope> {
+    let limit = usize::try_from(limit).unwrap_or(usize::MAX);
+    let limit_max = env.options.array_size_max;
+    if limit > limit_max {
+        return Err(EvalError::resource(format!(
+            "Array size limit `{limit_max}` exceeded.  (`.limit(X).changes()` is illegal if X is larger than the \
+             array size limit.)"
+        )));
+    }
+    if read.order.is_none() {
+        return Err(EvalError::logic("Cannot get changes on the first elements of an unordered stream."));
+    }
+    first_rows(read, limit)
 }
 
 /// The scope for the first rows in the order of an index.
@@ -355,24 +366,28 @@ fn is_empty(source: &TableSource) -> bool {
 }
 
 /// Selects the documents that a search of an index finds.
-struct Matching {
+pub(crate) struct Matching {
     table: TableId,
-    index: IndexId,
+    pub(crate) index: IndexId,
     query: Datum,
 }
 
 impl Matching {
-    fn new(env: &Arc<Environment>, table: TableId, index: IndexId, query: &Datum) -> Result<Self> {
+    pub(crate) fn new(env: &Arc<Environment>, table: TableId, index: IndexId, query: &Datum) -> Result<Self> {
         // Report a wrong query now.
         env.query()?.services.tables.index_method(table, index)?.matches(query, &Datum::Null)?;
         Ok(Self { table, index, query: query.clone() })
+    }
+
+    /// Whether the search finds a document.
+    pub(crate) fn finds(&self, env: &Environment, document: &Datum) -> Result<bool> {
+        env.query()?.services.tables.matches(self.table, self.index, &self.query, document)
     }
 }
 
 impl RowTransform for Matching {
     fn apply(&self, env: &Arc<Environment>, row: &Datum) -> Result<Option<Datum>> {
-        let matches = env.query()?.services.tables.matches(self.table, self.index, &self.query, row)?;
-        Ok(matches.then(|| row.clone()))
+        Ok(self.finds(env, row)?.then(|| row.clone()))
     }
 }
 

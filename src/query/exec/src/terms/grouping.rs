@@ -71,7 +71,8 @@ pub(crate) fn ungroup(call: &Invocation<'_>) -> Result<Value> {
     }
 }
 
-fn ungrouped(group: Datum, reduction: Datum) -> Datum {
+/// The row of `ungroup` for a group.
+pub(crate) fn ungrouped(group: Datum, reduction: Datum) -> Datum {
     let mut row = ObjectBuilder::new();
     row.insert(Text::from("group"), group);
     row.insert(Text::from("reduction"), reduction);

@@ -236,7 +236,7 @@ impl NativeFunction for RightSide {
 }
 
 /// The result for two rows, or for one without a partner.
-fn pair(left: Datum, right: Option<Datum>) -> Datum {
+pub(crate) fn pair(left: Datum, right: Option<Datum>) -> Datum {
     let mut builder = ObjectBuilder::with_capacity(2);
     builder.insert(Text::from_static("left"), left);
     if let Some(right) = right {

@@ -52,6 +52,13 @@ pub(crate) fn evaluate_rare(call: &Invocation<'_>) -> Result<Value> {
 
 fn evaluate_grouped(call: &Invocation<'_>) -> Result<Value> {
     let may_be_grouped = call.call.arguments.first().is_some_and(|first| first.grouped);
+    // The feed of an aggregate includes all its groups.
+    if call.call.term == T::Changes
+        && may_be_grouped
+        && let Some(feed) = crate::live::changes(call)?
+    {
+        return Ok(feed);
+    }
     match call.call.term.info().grouping {
         grouping @ (Grouping::EachGroup | Grouping::EachRow) if may_be_grouped => {
             grouping::apply(call, grouping)

@@ -36,7 +36,7 @@ fn a_feed_filters_after_its_limit() {
 }
 
 #[test]
-fn joins_can_follow_a_feed_but_not_precede_it() {
+fn terms_that_read_a_sequence_can_follow_a_feed() {
     let mut fixture = Fixture::start();
     let feed = "r.table('t').get(1).changes({includeInitial: true})('new_val')";
     let terms = [
@@ -50,7 +50,8 @@ fn joins_can_follow_a_feed_but_not_precede_it() {
     ];
     for (term, first) in &terms {
         assert_eq!(fixture.value(&format!("{feed}{term}.limit(1)")), json!([first]), "{term}");
-        fixture.assert_refused(&format!("r.table('t'){term}.changes()"), "on an eager stream");
+        let reason = if term.starts_with(".eqJoin") { "needs an index" } else { "on an eager stream" };
+        fixture.assert_refused(&format!("r.table('t'){term}.changes()"), reason);
     }
 }
 
