@@ -27,6 +27,7 @@
 pub mod byte_form;
 mod change;
 mod error;
+mod exact_sum;
 mod function;
 mod index_method;
 mod layout;
@@ -43,6 +44,7 @@ mod write;
 pub use byte_form::{ByteForm, ByteFormError, ByteReader, ByteWriter};
 pub use change::{Change, ChangeSource, CloseReason, IndexValues, Subscriber, Subscription};
 pub use error::{ProgramError, RemoteError, RemoteErrorKind, RowError, TableError};
+pub use exact_sum::ExactSum;
 pub use function::{
     ConflictFunction, Evaluator, Flow, IndexFunction, Program, Row, RowMachine, RowOrder, WriteFunction,
     WriteHook, WriteHookContext, no_index_kind,

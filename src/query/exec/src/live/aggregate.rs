@@ -6,10 +6,9 @@ use std::sync::Arc;
 use photondb_datum::Datum;
 use photondb_plan::live::{Difference, LiveQuery, LiveRows};
 use photondb_reql::ReqlError;
-use photondb_table::{Budget, Direction, ReadSnapshot};
+use photondb_table::{Budget, Direction, ExactSum, ReadSnapshot};
 
 use super::best_rows::{BestRows, Candidate, Place};
-use super::exact_sum::ExactSum;
 use super::flow::RunningFlow;
 use super::relation::{Affected, Relation};
 use super::selection::{Hit, Selection, copy};

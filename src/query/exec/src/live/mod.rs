@@ -7,7 +7,6 @@
 mod aggregate;
 mod best_rows;
 mod chain;
-mod exact_sum;
 mod flow;
 mod join;
 mod lookups;

@@ -13,7 +13,6 @@ mod order;
 mod publish;
 mod refresh;
 mod state;
-mod sum;
 
 use std::ops::Bound;
 use std::sync::atomic::Ordering;

@@ -16,8 +16,8 @@ use photondb_base::TreeId;
 use photondb_datum::{Datum, packed};
 use photondb_storage::{Batch, Snapshot};
 
-use super::sum::ExactSum;
 use crate::error::TableError;
+use crate::exact_sum::ExactSum;
 use crate::local::entry::payload_of;
 use crate::local::index_walk::malformed;
 

@@ -6,9 +6,9 @@ const WORDS: usize = 34;
 const LOWEST_EXPONENT: i32 = -1074;
 const FRACTION_BITS: u32 = 52;
 
-/// A fixed-point number in two's complement, with the least significant word first.
+/// A sum without rounding errors: a fixed-point number in two's complement, with the least significant word first.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) struct ExactSum([u64; WORDS]);
+pub struct ExactSum([u64; WORDS]);
 
 impl Default for ExactSum {
     fn default() -> Self {
@@ -18,7 +18,7 @@ impl Default for ExactSum {
 
 impl ExactSum {
     /// Adds a finite number.
-    pub(super) fn add(&mut self, number: f64) {
+    pub fn add(&mut self, number: f64) {
         let bits = number.abs().to_bits();
         let exponent = (bits >> FRACTION_BITS) as usize;
         let mantissa = bits & ((1 << FRACTION_BITS) - 1) | u64::from(exponent > 0) << FRACTION_BITS;
@@ -36,7 +36,7 @@ impl ExactSum {
     }
 
     /// The nearest double, which is infinite if the sum is too large.
-    pub(super) fn value(&self) -> f64 {
+    pub fn value(&self) -> f64 {
         let mut words = self.0;
         if self.is_negative() {
             let mut carry = true;
@@ -55,7 +55,7 @@ impl ExactSum {
     }
 
     /// The number of low words that are zero, the byte that fills the high ones, and the words between them.
-    pub(super) fn encode(&self) -> Vec<u8> {
+    pub(crate) fn encode(&self) -> Vec<u8> {
         let sign = if self.is_negative() { u64::MAX } else { 0 };
         let end = self.0.iter().rposition(|word| *word != sign).map_or(0, |last| last + 1);
         let start = self.0[..end].iter().position(|word| *word != 0).unwrap_or(end);
@@ -64,7 +64,7 @@ impl ExactSum {
     }
 
     /// The inverse of [`encode`](Self::encode). `None` for other bytes.
-    pub(super) fn decode(bytes: &[u8]) -> Option<Self> {
+    pub(crate) fn decode(bytes: &[u8]) -> Option<Self> {
         let ([start, sign], rest) = bytes.split_first_chunk()?;
         let (stored, []) = rest.as_chunks::<8>() else { return None };
         let mut sum = Self::default();
@@ -103,6 +103,7 @@ mod tests {
     fn only_the_result_is_rounded() {
         assert_eq!(sum(&[]), 0.0);
         assert_eq!(sum(&[0.1; 10]), 1.0);
+        assert_eq!(sum(&[1e16, 1.0, 1e-16]), 1e16 + 2.0);
         assert_eq!(sum(&[1.5, 1e20, -1e20]), 1.5);
         assert_eq!(sum(&[f64::MAX, f64::MAX, -5e-324, -f64::MAX, -f64::MAX]), -5e-324);
         assert_eq!(sum(&[f64::MAX, f64::MAX]), f64::INFINITY);
