@@ -2,7 +2,7 @@
   import { formatNumber } from "../lib/format";
   import type { Bar } from "./chart";
 
-  let { bars }: { bars: Bar[] } = $props();
+  let { bars }: { bars: readonly Bar[] } = $props();
   /** Negative bars extend to the left. */
   const low = $derived(Math.min(...bars.map(({ value }) => value), 0));
   const span = $derived(Math.max(...bars.map(({ value }) => value), 0) - low || 1);
@@ -10,7 +10,7 @@
 </script>
 
 <ul>
-  {#each bars as { label, value }, index (index)}
+  {#each bars as { key, label, value } (key)}
     <li>
       <span class="label" title={label}>{label || "(empty)"}</span>
       <span class="track"><span class="bar" class:negative={value < 0} style:margin-left={percent(Math.min(value, 0) - low)} style:width={percent(Math.abs(value))}></span></span>
@@ -50,6 +50,7 @@
     min-width: 1px;
     border-radius: 3px;
     background: var(--accent);
+    transition: width 200ms, margin-left 200ms;
   }
 
   .bar.negative {

@@ -25,8 +25,8 @@ describe("the choice of a chart", () => {
 
 it("counts or adds up what shares a name", () => {
   const table = tableOf([{ city: "a", n: 1 }, { city: "b", n: 5 }, { city: "a", n: 2 }, { n: 1 }]);
-  expect(barsOf(table, { kind: "bars", x: "city", y: null }).bars).toEqual([{ label: "a", value: 2 }, { label: "b", value: 1 }]);
-  expect(barsOf(table, { kind: "bars", x: "city", y: "n" }).bars).toEqual([{ label: "a", value: 3 }, { label: "b", value: 5 }]);
+  expect(barsOf(table, { kind: "bars", x: "city", y: null }).bars).toMatchObject([{ label: "a", value: 2 }, { label: "b", value: 1 }]);
+  expect(barsOf(table, { kind: "bars", x: "city", y: "n" }).bars).toMatchObject([{ label: "a", value: 3 }, { label: "b", value: 5 }]);
   const many = tableOf(Array.from({ length: 50 }, (_, id) => ({ name: `n${id}`, size: id })));
   const { bars, left_out } = barsOf(many, { kind: "bars", x: "name", y: "size" });
   expect([bars.length, bars[0]?.label, left_out]).toEqual([40, "n49", 10]);

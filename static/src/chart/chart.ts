@@ -82,6 +82,8 @@ export function suggest(table: readonly Document[], fields = fieldsOf(table)): C
 
 /** A bar: a name or a range, and its value. */
 export interface Bar {
+  /** Differs for different bars, even if their labels are the same. */
+  key: string;
   label: string;
   value: number;
 }
@@ -105,7 +107,7 @@ export function barsOf(table: readonly Document[], { x, y }: Chart): BarChart {
     const value = y === null ? 1 : fieldOf(row, y);
     if (name === undefined || typeof value !== "number") continue;
     const key = JSON.stringify(name);
-    const bar = sums.get(key) ?? { label: printShort(name), value: 0 };
+    const bar = sums.get(key) ?? { key, label: printShort(name), value: 0 };
     bar.value += value;
     sums.set(key, bar);
     rows += 1;

@@ -17,11 +17,15 @@
     format?: (value: number) => string;
     /** The value at the top of the axis if all others are smaller. */
     top?: number;
+    height_px?: number;
+    /** Whether each value holds until the next one. The axis then fits the values, which may be negative, and ignores `top`. */
+    stepped?: boolean;
   }
 
-  let { label, columns, lines, span_s, format = formatShort, top = 5 }: Props = $props();
+  let { label, columns, lines, span_s, format = formatShort, top = 5, height_px = 190, stepped = false }: Props = $props();
 
-  const HEIGHT_PX = 190;
+  /** The approximate width of a digit on an axis. */
+  const DIGIT_PX = 7;
   const LEAST_SPAN_S = 30;
   /** With a longer axis, times have no seconds. */
   const HOUR_S = 3600;
@@ -34,12 +38,14 @@
 
   const clock = (time_s: number): string => new Date(time_s * 1000).toLocaleTimeString("en-GB").slice(0, span_s > HOUR_S ? 5 : 8);
 
+  const widthOfLabels = (_: uPlot, labels: string[] | null): number => (Math.max(...(labels ?? []).map(({ length }) => length), 2) + 3) * DIGIT_PX;
+
   function attach(host: HTMLElement): () => void {
     // The canvas contains the colours, so a change of the theme needs a new plot.
     void theme.dark;
     const made = untrack(() => new uPlot(options(host), columns, host));
     plot = made;
-    const observer = new ResizeObserver(() => made.setSize({ width: host.clientWidth, height: HEIGHT_PX }));
+    const observer = new ResizeObserver(() => made.setSize({ width: host.clientWidth, height: height_px }));
     observer.observe(host);
     return () => {
       observer.disconnect();
@@ -61,16 +67,16 @@
     const axis = { stroke: colour("--ink-faint"), font, ticks: { show: false }, grid: { stroke: colour("--line"), width: 1 } };
     return {
       width: host.clientWidth,
-      height: HEIGHT_PX,
+      height: height_px,
       legend: { show: false },
       cursor: { y: false, points: { size: 7 } },
       hooks: { setCursor: [({ cursor }) => (pointed = cursor.idx ?? null)] },
       // Half of the last label extends beyond the axis.
       padding: [10, 28, 0, 0],
-      scales: { y: { range: (_, __, max) => [0, Math.max((max ?? 0) * 1.15, top)] } },
+      scales: { y: { range: (_, min, max) => (stepped ? uPlot.rangeNum(min ?? 0, max ?? 0, 0.1, true) : [0, Math.max((max ?? 0) * 1.15, top)]) } },
       axes: [
         { ...axis, ...(span_s > HOUR_S ? { incrs: MINUTES } : {}), size: 26, grid: { show: false }, values: (_, times) => times.map(clock), space: 90 },
-        { ...axis, size: format === formatShort ? 44 : 62, values: (_, values) => values.map(format) },
+        { ...axis, size: stepped ? widthOfLabels : format === formatShort ? 44 : 62, values: (_, values) => values.map(format) },
       ],
       series: [
         {},
@@ -78,6 +84,7 @@
           label: name,
           stroke: colour(property),
           fill: colour(`${property}-soft`),
+          ...(stepped ? { paths: uPlot.paths.stepped?.({ align: 1, alignGaps: 1 }) } : {}),
           width: 2,
           points: { show: false },
         })),
@@ -87,7 +94,7 @@
 </script>
 
 <div class="frame">
-  <div class="plot" role="img" aria-label={label} {@attach attach}></div>
+  <div class="plot" role="img" aria-label={label} style:height="{height_px}px" {@attach attach}></div>
   {#if pointed !== null && columns[0][pointed] !== undefined}
     <p class="pointed figures">
       {clock(columns[0][pointed] ?? 0)}
@@ -123,7 +130,6 @@
 
   .plot {
     min-width: 0;
-    height: 190px;
     overflow: hidden;
   }
 </style>

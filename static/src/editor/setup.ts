@@ -51,7 +51,7 @@ function extensionsFor(options: EditorOptions): Extension {
     // The first of several styles takes precedence.
     options.single ? singleLook : [],
     editorTheme,
-    EditorView.contentAttributes.of({ "aria-label": options.label, ...(options.readOnly ? { tabindex: "0" } : {}) }),
+    EditorView.contentAttributes.of({ "aria-label": options.label, tabindex: "0" }),
     EditorState.tabSize.of(2),
     indentUnit.of("  "),
     drawSelection(),

@@ -8,6 +8,7 @@
   import { untrack } from "svelte";
   import type { Json } from "../api/types";
   import ChartView from "../chart/ChartView.svelte";
+  import LiveChart from "../chart/LiveChart.svelte";
   import CodeEditor from "../components/CodeEditor.svelte";
   import Dialog from "../components/Dialog.svelte";
   import ExportMenu from "../components/ExportMenu.svelte";
@@ -21,6 +22,7 @@
   import { columnsOf, isDocument } from "../lib/values";
   import MapView from "../map/MapView.svelte";
   import { hasGeometry } from "../map/shapes";
+  import SaveAsView from "../views/SaveAsView.svelte";
   import Coverage from "./Coverage.svelte";
   import ErrorReport from "./ErrorReport.svelte";
   import Plan from "./Plan.svelte";
@@ -133,12 +135,13 @@
   {#if run.more && run.kind === "sequence" && run.rows.length < ROWS_MAX}
     <button class="button" type="button" onclick={() => run.fetchMore()}>More rows</button>
   {/if}
+  {#if run.status !== "running" && !run.error}<SaveAsView text={run.text} database={run.database} />{/if}
   {#if run.rows.length > 0}
     <ExportMenu what={exported} name="result" rows={() => run.everything()} />
   {/if}
 </div>
 
-<div class="body" role="tabpanel" aria-labelledby="view-{view}">
+<div class="body" class:column={view === "chart" && run.aggregate} role="tabpanel" aria-labelledby="view-{view}">
   {#if run.error}<ErrorReport error={run.error} text={run.text} />{/if}
   {#if run.gap}<p class="notice info">The connection was lost for too long: changes in between are missing.</p>{/if}
   {#if view === "plan"}
@@ -167,6 +170,8 @@
       onview={viewed}
       onopen={(index) => (opened = index)}
     />
+  {:else if view === "chart" && run.aggregate}
+    <LiveChart aggregate={run.aggregate} />
   {:else if view === "chart"}
     {#key run.text}
       <Coverage {run}>{#snippet children(missing)}<ChartView rows={table} {missing} />{/snippet}</Coverage>
@@ -213,6 +218,11 @@
     flex: 1;
     min-height: 0;
     overflow: hidden;
+  }
+
+  .column {
+    display: flex;
+    flex-direction: column;
   }
 
   .body > .notice {

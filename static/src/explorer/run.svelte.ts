@@ -2,6 +2,7 @@ import { run } from "../api/client";
 import { Query } from "../api/reql";
 import { LOST, socket, type RowsMessage, type Stream } from "../api/socket";
 import type { ErrorBody, Json, QueryOptions } from "../api/types";
+import { aggregateFeedOf, LiveAggregate } from "../chart/live";
 import { groupsOf } from "../lib/groups";
 
 /** `waiting` means that the connection of a changefeed was lost and is being restored. */
@@ -13,6 +14,8 @@ export const ROWS_MAX = 100_000;
 export const FEED_ROWS_MAX = 1_000;
 /** How long to wait before resuming a changefeed after a lost connection. */
 const RETRY_MS = 1_000;
+
+const now_s = (): number => Date.now() / 1000;
 
 /** A running query and its result. */
 export class QueryRun {
@@ -36,6 +39,10 @@ export class QueryRun {
   interrupted = $state(false);
   /** The text of the query. */
   text = $state("");
+  /** The default database of the query. */
+  database = $state("");
+  /** The result of a changefeed on an aggregate. It includes the messages that are no longer in `rows`. */
+  aggregate = $state.raw<LiveAggregate | null>(null);
   #options: QueryOptions = {};
   #stream: Stream | null = null;
   #fetching = false;
@@ -51,6 +58,9 @@ export class QueryRun {
     this.abort();
     this.status = "running";
     this.text = text;
+    this.database = String(options["db"] ?? "");
+    const feed = aggregateFeedOf(text);
+    this.aggregate = feed && new LiveAggregate(feed);
     this.rows = [];
     this.grouped = false;
     this.received = 0;
@@ -75,6 +85,7 @@ export class QueryRun {
         if (first) onEnd(this);
       },
       error: (error: ErrorBody) => {
+        this.aggregate?.stop(now_s());
         if (error.kind === LOST && this.#resume !== undefined) {
           this.status = "waiting";
           this.#retry = setTimeout(() => this.#open(text, options, onEnd), RETRY_MS);
@@ -89,6 +100,7 @@ export class QueryRun {
         if (first) onEnd(this);
       },
       done: () => {
+        this.aggregate?.stop(now_s());
         this.more = false;
         this.status = this.status === "failed" ? "failed" : "done";
         this.#stream = null;
@@ -155,6 +167,7 @@ export class QueryRun {
 
   abort(): void {
     clearTimeout(this.#retry);
+    this.aggregate?.stop(now_s());
     this.#stream?.cancel();
     this.#stream = null;
     if (this.active) this.status = "aborted";
@@ -165,11 +178,13 @@ export class QueryRun {
 
   pause(): void {
     this.held = [];
+    this.aggregate?.pause(now_s());
   }
 
   resume(): void {
     const held = this.held ?? [];
     this.held = null;
+    this.aggregate?.resume();
     this.rows = [...held, ...this.rows].slice(0, FEED_ROWS_MAX);
   }
 
@@ -180,6 +195,8 @@ export class QueryRun {
     this.kind = message.kind;
     this.time_ms ??= message.time_ms ?? null;
     this.profile ??= message.profile ?? null;
+    if (message.restarted) this.aggregate?.restart();
+    this.aggregate?.take(message.rows, now_s());
     if (message.kind === "feed") {
       this.#takeChanges(message.rows);
       return;

@@ -1,11 +1,12 @@
 <script lang="ts">
   import OctagonX from "@lucide/svelte/icons/octagon-x";
+  import Undo from "@lucide/svelte/icons/undo-2";
   import { run, write } from "../api/client";
   import { reql, SYSTEM_DATABASE, systemTable } from "../api/reql";
   import type { Json } from "../api/types";
   import Loading from "../components/Loading.svelte";
   import PollFailure from "../components/PollFailure.svelte";
-  import { formatBytes, formatSeconds } from "../lib/format";
+  import { formatBytes, formatSeconds, plural } from "../lib/format";
   import { Poll } from "../lib/poll.svelte";
   import { session } from "../lib/session.svelte";
   import { toasts } from "../lib/toasts.svelte";
@@ -17,8 +18,11 @@
     info: {
       query?: string;
       user?: string;
-      client_address?: string;
-      client_port?: number;
+      client_address?: string | null;
+      client_port?: number | null;
+      queries?: number;
+      changes?: number;
+      idle_sec?: number;
       memory_bytes?: number;
       db?: string;
       table?: string;
@@ -38,10 +42,13 @@
     return rows.filter((job) => !job.info.query?.includes(MARK));
   }, PERIOD_MS);
 
+  const stoppable = $derived(session.may("write", { database: SYSTEM_DATABASE, table: "jobs" }));
+
   async function kill(job: Job): Promise<void> {
     try {
-      await write(reql`${systemTable("jobs")}.get(${job.id as Json}).delete()`);
-      toasts.say("The query is being stopped.");
+      const { deleted } = await write(reql`${systemTable("jobs")}.get(${job.id as Json}).delete()`);
+      if (deleted === 0) toasts.say(`The ${job.type} had already ended.`);
+      else toasts.say(job.type === "query" ? "The query is being stopped." : "The transaction is being rolled back.");
       await jobs.refresh();
     } catch (error) {
       toasts.fail(error);
@@ -55,7 +62,7 @@
 {:else if jobs.value && !jobs.failure}
   <div class="card scroll-x">
     {#if jobs.value.length === 0}
-      <p class="empty soft">Nothing is running. Long queries, index builds and backfills appear here. You can stop queries.</p>
+      <p class="empty soft">Nothing is running. Long queries, open transactions, builds and backfills appear here. You can end queries and transactions.</p>
     {:else}
       <table class="table">
         <thead><tr><th>Job</th><th>User</th><th class="number">Memory</th><th class="number">Runs for</th><th><span class="unseen">Actions</span></th></tr></thead>
@@ -64,6 +71,11 @@
             <tr>
               <td class="what">
                 {#if job.type === "query"}<code>{job.info.query || "a query"}</code>
+                {:else if job.type === "transaction"}
+                  <p>Open transaction <code>{job.id[1]}</code></p>
+                  <p class="soft figures">{plural(job.info.queries ?? 0, "query", "queries")}, {plural(job.info.changes ?? 0, "uncommitted change")}, idle for {formatSeconds(job.info.idle_sec ?? 0)}</p>
+                {:else if job.type === "view_construction"}
+                  <p>Building view <strong>{job.info.db}.{job.info.table}</strong></p>
                 {:else if job.type === "backfill"}
                   <p>Copying <strong>{job.info.db}.{job.info.table}</strong> {#if job.info.source_server}from {job.info.source_server}{/if} to {job.info.destination_server}</p>
                 {:else if job.type === "index_construction"}
@@ -78,8 +90,10 @@
               <td class="number">{job.info.memory_bytes === undefined ? "" : formatBytes(job.info.memory_bytes)}</td>
               <td class="number">{job.duration_sec === null ? "" : formatSeconds(job.duration_sec)}</td>
               <td class="number">
-                {#if job.type === "query" && session.may("write", { database: SYSTEM_DATABASE, table: "jobs" })}
+                {#if stoppable && job.type === "query"}
                   <button class="button danger" type="button" onclick={() => kill(job)}><OctagonX />Stop</button>
+                {:else if stoppable && job.type === "transaction"}
+                  <button class="button danger" type="button" onclick={() => kill(job)}><Undo />Roll back</button>
                 {/if}
               </td>
             </tr>
@@ -104,7 +118,7 @@
     overflow-wrap: anywhere;
   }
 
-  .what code {
+  .what > code {
     display: -webkit-box;
     overflow: hidden;
     overflow-wrap: anywhere;

@@ -1,6 +1,7 @@
 import { isDenied, messageOf, run } from "../api/client";
 import { Query, reql, SYSTEM_DATABASE, systemTable, tableQuery } from "../api/reql";
 import type { Document } from "../api/types";
+import type { ViewRule } from "../views/views";
 import { session } from "./session.svelte";
 import { columnsOf } from "./values";
 
@@ -14,6 +15,10 @@ export interface TableInfo {
   indexes: string[];
   write_hook: { query: string } | null;
   ttl?: { field: string; seconds?: number };
+  /** The views whose queries begin with this table. */
+  views?: ViewRule[];
+  /** Present if this table is a view. The query is only known to users who may read the configuration of the source. */
+  view?: { source: string; query?: string };
 }
 
 type TableName = Pick<TableInfo, "db" | "name">;
@@ -103,7 +108,7 @@ class CatalogStore {
     })`;
     const answer = await run<{ databases: string[]; tables: TableInfo[]; system: string[] }>(query);
     this.databases = answer.databases.sort();
-    this.tables = answer.tables.sort(byName);
+    this.tables = markViews(answer.tables).sort(byName);
     this.systemTables = answer.system;
   }
 
@@ -117,7 +122,7 @@ class CatalogStore {
       .filter(({ db }) => db !== SYSTEM_DATABASE)
       .flatMap(({ db, tables }) => tables.map((name) => ({ db, name })))
       .filter(({ db, name }) => mayUse(db, name));
-    this.tables = (await describe(own)).sort(byName);
+    this.tables = markViews(await describe(own)).sort(byName);
     const usable = named.filter(({ db }) => db !== SYSTEM_DATABASE && (mayUse(db) || own.some((table) => table.db === db)));
     this.databases = usable.map(({ db }) => db).sort();
     this.systemTables = system.filter((name) => session.sees(name));
@@ -125,6 +130,17 @@ class CatalogStore {
 }
 
 const byName = (left: TableInfo, right: TableInfo): number => (left.name < right.name ? -1 : 1);
+
+/** Adds the source and the query to the tables that are views. */
+function markViews(tables: TableInfo[]): TableInfo[] {
+  const known = new Map(tables.flatMap(({ db, name, views = [] }) => views.map(({ into, query }) => [`${db}.${into}`, { source: name, query }] as const)));
+  return tables.map((table) => ({ ...table, view: known.get(`${table.db}.${table.name}`) ?? table.view }));
+}
+
+/** Whether the user may change the documents of a table. */
+export function isWritable({ db, name, view }: TableInfo): boolean {
+  return !view && session.may("write", { database: db, table: name });
+}
 
 function mayUse(database: string, table?: string): boolean {
   const scope = table === undefined ? { database } : { database, table };
@@ -155,7 +171,8 @@ function unlessGone(error: unknown): null {
 
 function description({ db, name }: TableName): Query {
   const table = tableQuery(db, name);
-  return session.may("config", { database: db, table: name }) ? reql`${table}.config()` : reql`${table}.info()`;
+  const settings = session.may("config", { database: db, table: name }) ? reql`${table}.config()` : reql`${table}.info()`;
+  return reql`${settings}.merge(${table}.status().pluck("view"))`;
 }
 
 /** Settings that `info` does not return. */

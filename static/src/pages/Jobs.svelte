@@ -5,7 +5,7 @@
   import { session } from "../lib/session.svelte";
 
   const TABS = [
-    { path: "#/jobs", label: "Running", table: "jobs", about: "Queries that are running, indexes that are being built, and shards that are being copied." },
+    { path: "#/jobs", label: "Running", table: "jobs", about: "Running queries, open transactions, indexes and views that are being built, and shards that are being copied." },
     { path: "#/jobs/slow", label: "Slow queries", table: "slow_queries", about: "Queries of the last day that took 0.1 seconds or longer. Those that differ only in their values are counted together." },
   ];
   const tabs = $derived(TABS.filter(({ table }) => session.sees(table)));

@@ -21,7 +21,7 @@
     primaryKey: string;
     /** The document; null for a new one. */
     document: Document | null;
-    /** Whether the user has no permission to write. */
+    /** Whether the table is a view, or the user has no permission to write. */
     readOnly?: boolean;
     /** The indexes of the table. One of vectors finds similar documents. */
     indexes?: IndexStatus[];

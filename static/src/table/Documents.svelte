@@ -13,10 +13,9 @@
   import Loading from "../components/Loading.svelte";
   import { reqlSupport } from "../editor/reql";
   import { knowledgeOf } from "../explorer/knowledge";
-  import { catalog, type TableInfo } from "../lib/catalog.svelte";
+  import { catalog, isWritable, type TableInfo } from "../lib/catalog.svelte";
   import { formatCount, plural } from "../lib/format";
   import { isCommand, isTyping } from "../lib/keys";
-  import { session } from "../lib/session.svelte";
   import { terms } from "../lib/terms.svelte";
   import { toasts } from "../lib/toasts.svelte";
   import DropArea from "../import/DropArea.svelte";
@@ -41,7 +40,7 @@
   /** Indexes that are searched have no order. */
   const ordered = $derived(indexes.filter(({ ready, geo, kind }) => ready && !geo && !kind));
   const sortable = $derived([info.primary_key, ...ordered.map(({ index }) => index)]);
-  const writable = $derived(session.may("write", place));
+  const writable = $derived(isWritable(info));
   const exported = $derived.by(() => {
     const isCounted = !rows.loading && !rows.failure && !rows.more;
     if (rows.filter) return isCounted ? `The ${plural(rows.count, "document")} found` : "All documents found";

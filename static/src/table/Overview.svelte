@@ -135,6 +135,7 @@
                     <td><code>{table.primary_key}</code></td>
                     <td class="indexes">{#if table.indexes.length > 0}<a class="soft" href={href(["tables", database, table.name, "indexes"])}>{plural(table.indexes.length, "index", "indexes")}</a>{/if}</td>
                     <td>
+                      {#if table.view}<span class="tag accent">view</span>{/if}
                       {#if table.ttl}<span class="tag">expires</span>{/if}
                       {#if table.write_hook}<span class="tag">write hook</span>{/if}
                       {#if table.durability === "soft"}<span class="tag warn">soft</span>{/if}

@@ -3,9 +3,8 @@
   import { reql, tableQuery } from "../api/reql";
   import type { Document } from "../api/types";
   import Loading from "../components/Loading.svelte";
-  import type { TableInfo } from "../lib/catalog.svelte";
+  import { isWritable, type TableInfo } from "../lib/catalog.svelte";
   import { formatCount } from "../lib/format";
-  import { session } from "../lib/session.svelte";
   import MapView from "../map/MapView.svelte";
   import DocumentPanel from "./DocumentPanel.svelte";
   import { editing } from "./editing.svelte";
@@ -59,7 +58,7 @@
   {/if}
 </div>
 {#if opened}
-  <DocumentPanel {place} primaryKey={info.primary_key} document={opened} readOnly={!session.may("write", place)} onclose={() => (opened = null)} />
+  <DocumentPanel {place} primaryKey={info.primary_key} document={opened} readOnly={!isWritable(info)} onclose={() => (opened = null)} />
 {/if}
 
 <style>

@@ -3,9 +3,8 @@
   import { messageOf, run } from "../api/client";
   import { reql, tableQuery } from "../api/reql";
   import type { Document } from "../api/types";
-  import type { TableInfo } from "../lib/catalog.svelte";
+  import { isWritable, type TableInfo } from "../lib/catalog.svelte";
   import { plural } from "../lib/format";
-  import { session } from "../lib/session.svelte";
   import { identityOf, printShort } from "../lib/values";
   import DocumentPanel from "./DocumentPanel.svelte";
   import { editing } from "./editing.svelte";
@@ -88,7 +87,7 @@
 </div>
 {#if opened}
   {#key opened}
-    <DocumentPanel {place} {indexes} primaryKey={info.primary_key} document={opened} readOnly={!session.may("write", place)} onclose={() => (opened = null)} onopen={(document) => (opened = document)} />
+    <DocumentPanel {place} {indexes} primaryKey={info.primary_key} document={opened} readOnly={!isWritable(info)} onclose={() => (opened = null)} onopen={(document) => (opened = document)} />
   {/key}
 {/if}
 

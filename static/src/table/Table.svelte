@@ -11,6 +11,8 @@
   import { href } from "../lib/route";
   import { session } from "../lib/session.svelte";
   import { hasGeometry } from "../map/shapes";
+  import ViewNotice from "../views/ViewNotice.svelte";
+  import Views from "../views/Views.svelte";
   import Changes from "./Changes.svelte";
   import Documents from "./Documents.svelte";
   import { editing } from "./editing.svelte";
@@ -35,6 +37,7 @@
     ["series", "Series", "read"],
     ["map", "Map", "read"],
     ["indexes", "Indexes", null],
+    ["views", "Views", "config"],
     ["shards", "Shards", null],
     ["changes", "Live changes", "read"],
     ["settings", "Settings", "config"],
@@ -139,6 +142,7 @@
       <span class="spacer"></span>
       <a class="button" href={href(["explorer"], { query })}><Terminal />Query</a>
     </div>
+    {#if info?.view}<ViewNotice {place} source={info.view.source} query={info.view.query} />{/if}
     <nav class="tabs" aria-label="Parts of the table" bind:this={bar}>
       {#each tabs as [name, label] (name)}
         <a href={href(["tables", database, table, name])} aria-current={tab === name ? "page" : undefined}>{label}</a>
@@ -148,7 +152,7 @@
   <div class="content">
     {#if info}
       {#if !allowed}
-        <div class="page"><p class="notice info">User {session.user} may not {tab === "settings" ? "configure" : "read"} this table.</p></div>
+        <div class="page"><p class="notice info">User {session.user} may not {tab === "settings" || tab === "views" ? "configure" : "read"} this table.</p></div>
       {:else if tab === "search"}
         {#if indexes}<Search {place} {info} {indexes} />{:else}{@render pending(indexFailure)}{/if}
       {:else if tab === "schema"}<Schema {place} {info} />
@@ -157,6 +161,7 @@
         {:else}{@render pending(sampleFailure ?? indexFailure ?? count.failure)}{/if}
       {:else if tab === "map"}<Places {place} {info} />
       {:else if tab === "indexes"}<Indexes {place} {info} />
+      {:else if tab === "views"}<Views {place} {info} sample={sampleFailure || !session.may("read", place) ? [] : sample} />
       {:else if tab === "shards"}<Shards {place} />
       {:else if tab === "changes"}<Changes {place} {info} />
       {:else if tab === "settings"}<TableSettings {place} {info} />

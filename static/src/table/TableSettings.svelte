@@ -94,7 +94,7 @@
         <span>Write acknowledgements</span>
         <select class="input" bind:value={acks}><option value="majority">majority</option><option value="single">single</option></select>
       </label>
-      <label class="check"><input type="checkbox" bind:checked={expires} />Documents expire</label>
+      {#if !info.view}<label class="check"><input type="checkbox" bind:checked={expires} />Documents expire</label>{/if}
       {#if expires}
         <div class="pair">
           <label class="field"><span>Field with a time</span><input class="input" bind:value={expiryField} required spellcheck="false" placeholder="expires" /></label>
@@ -109,26 +109,28 @@
       <div><button class="button primary" type="submit">Save</button></div>
     </div>
   </form>
-  <section class="card">
-    <header><h2>Write hook</h2></header>
-    <div class="stack body">
-      <p class="soft">A function that is called for each write. It returns the document to store, or an error that refuses the write.</p>
-      <div class="input area">
-        <CodeEditor
-          bind:value={hook}
-          label="Write hook"
-          language="reql"
-          placeholder={"(context, before, after) =>\n  after.merge({ modified: context(\"timestamp\") })"}
-          extensions={support}
-        />
+  {#if !info.view}
+    <section class="card">
+      <header><h2>Write hook</h2></header>
+      <div class="stack body">
+        <p class="soft">A function that is called for each write. It returns the document to store, or an error that refuses the write.</p>
+        <div class="input area">
+          <CodeEditor
+            bind:value={hook}
+            label="Write hook"
+            language="reql"
+            placeholder={"(context, before, after) =>\n  after.merge({ modified: context(\"timestamp\") })"}
+            extensions={support}
+          />
+        </div>
+        {#if hookFailure}<p class="notice" role="alert">{hookFailure}</p>{/if}
+        <div class="row">
+          <button class="button primary" type="button" onclick={saveHook}>Save the hook</button>
+          {#if info.write_hook}<button class="button danger" type="button" onclick={() => ((hook = ""), saveHook())}>Remove it</button>{/if}
+        </div>
       </div>
-      {#if hookFailure}<p class="notice" role="alert">{hookFailure}</p>{/if}
-      <div class="row">
-        <button class="button primary" type="button" onclick={saveHook}>Save the hook</button>
-        {#if info.write_hook}<button class="button danger" type="button" onclick={() => ((hook = ""), saveHook())}>Remove it</button>{/if}
-      </div>
-    </div>
-  </section>
+    </section>
+  {/if}
 </div>
 
 <style>

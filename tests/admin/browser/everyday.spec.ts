@@ -163,7 +163,7 @@ job("run a query, and keep it for the team", 4, async (page, ask) => {
   await type(page, "ReQL query", `${people}.group("city").count()`);
   await page.getByRole("button", { name: "Run", exact: true }).click();
   await expect(page.getByRole("status").filter({ hasText: "4 groups" })).toBeVisible();
-  await page.getByRole("button", { name: "Save" }).click();
+  await page.getByRole("button", { name: "Save", exact: true }).click();
   await page.getByRole("dialog").getByLabel("Name").fill("People of each city");
   await page.keyboard.press("Enter");
   await expect(page.getByText("Saved as “People of each city”.")).toBeVisible();

@@ -1,4 +1,4 @@
-import { expect, expectAccessible, expectFits, fillPeople, open, query, test } from "./support";
+import { createTable, expect, expectAccessible, expectFits, fillPeople, open, query, test } from "./support";
 
 const PEOPLE = 50_000;
 
@@ -110,11 +110,12 @@ test("a table with several shards lists them", async ({ page, request }) => {
   await expect(page.getByRole("link", { name: "Shards" })).toHaveCount(0);
 });
 
-test("backfills and index builds show their progress", async ({ page }) => {
+test("backfills and builds show their progress", async ({ page }) => {
   const table = { db: "test", table: "people" };
   const result = [
     { id: ["backfill", "1"], type: "backfill", duration_sec: 4, servers: ["ann", "bob"], info: { ...table, source_server: "ann", destination_server: "bob", progress: 0.25 } },
     { id: ["index_construction", "2"], type: "index_construction", duration_sec: 2, servers: ["ann"], info: { ...table, index: "age", progress: 0.5 } },
+    { id: ["view_construction", "3"], type: "view_construction", duration_sec: null, servers: ["ann"], info: { ...table, progress: 0.75 } },
   ];
   await page.route("**/api/query", (route) => {
     if (!route.request().postData()?.includes("photondb-admin-jobs")) return route.fallback();
@@ -125,7 +126,26 @@ test("backfills and index builds show their progress", async ({ page }) => {
   await expect(backfill.getByRole("progressbar")).toHaveJSProperty("value", 0.25);
   await expect(backfill.getByRole("button")).toHaveCount(0);
   await expect(page.getByRole("row", { name: "Building index age" }).getByRole("progressbar")).toHaveJSProperty("value", 0.5);
+  await expect(page.getByRole("row", { name: "Building view test.people" }).getByRole("progressbar")).toHaveJSProperty("value", 0.75);
   await expectAccessible(page, "backfills");
   await page.setViewportSize({ width: 360, height: 740 });
   await expectFits(page, "backfills at 360 px");
+});
+
+test("an open transaction is listed and rolled back", async ({ page, request }) => {
+  await createTable(request, "accounts", "[]");
+  await open(page, "jobs");
+  const id = await query(request, 'r.db("rethinkdb").table("transactions").insert({})("generated_keys")(0)');
+  const insert = { query: 'r.table("accounts").insert([{id: 1}, {id: 2}])', options: { read_mode: { transaction: id } } };
+  expect((await request.post("/api/query", { data: insert })).ok()).toBe(true);
+  const row = page.getByRole("row", { name: `Open transaction ${id}` });
+  await expect(row).toContainText(/1 query, 2 uncommitted changes, idle for .*admin\s+127\.0\.0\.1/s);
+  await expectAccessible(page, "transactions");
+  await page.setViewportSize({ width: 360, height: 740 });
+  await expectFits(page, "transactions at 360 px");
+  await row.getByRole("button", { name: "Roll back" }).click();
+  await expect(page.getByText("The transaction is being rolled back.")).toBeVisible();
+  await expect(row).toHaveCount(0);
+  expect((await request.post("/api/query", { data: insert })).ok()).toBe(false);
+  expect(await query(request, 'r.table("accounts").count()')).toBe(0);
 });

@@ -10,6 +10,7 @@ const PLACES: [string, string | RegExp][] = [
   ["tables/test/people", "Person 1"],
   ["tables/test/people/schema", "fields in"],
   ["tables/test/people/indexes", "primary key"],
+  ["tables/test/people/views", "No views read this table"],
   ["tables/test/people/changes", "Waiting for the first change"],
   ["tables/test/people/settings", "Write hook"],
   ["users", "Always has all permissions"],

@@ -45,6 +45,16 @@ fn charts_and_maps() {
 }
 
 #[test]
+fn live_charts() {
+    run("live.spec.ts");
+}
+
+#[test]
+fn views() {
+    run("views.spec.ts");
+}
+
+#[test]
 fn unsaved_edits() {
     run("unsaved.spec.ts");
 }
