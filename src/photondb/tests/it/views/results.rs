@@ -122,3 +122,19 @@ fn views_are_read_only() {
     }
     assert_eq!(synced(&database, "n", ""), rows);
 }
+
+#[test]
+fn an_update_beyond_one_batch_is_written_in_parts() {
+    let database = open(&["t"]);
+    let megabyte = "r.range(20).fold('x', (text, _) => text.add(text))";
+    let fill = format!(
+        "{megabyte}.do(text => r.range(60).forEach(id => r.table('t').insert({{id: id, text: text}})))"
+    );
+    apply(&database, &fill);
+    for (end, rows) in [(60, "60"), (1, "1")] {
+        let query = format!("r.table('t').filter(row => row('id').lt({end}))");
+        assert_eq!(set_views(&database, "t", &[("copy", &query)]), "");
+        assert_eq!(synced(&database, "copy", ".count()"), rows);
+        assert_eq!(answer(&database, "r.table('copy').status()('view')('ready')"), "true");
+    }
+}
