@@ -6,7 +6,10 @@ const ORDERS = '[{id: 1, city: "Oslo", total: 10}, {id: 2, city: "Rome", total: 
 /** Returns the height at which the line ends, from 0 at the bottom of its canvas to 1 at the top. */
 function heightOfEnd(plot: Locator): Promise<number> {
   return plot.locator("canvas").evaluate((canvas: HTMLCanvasElement) => {
-    const { data } = canvas.getContext("2d")!.getImageData(0, 0, canvas.width, canvas.height);
+    // Chromium warns when the pixels of one canvas are read repeatedly, so read a copy.
+    const copy = new OffscreenCanvas(canvas.width, canvas.height).getContext("2d")!;
+    copy.drawImage(canvas, 0, 0);
+    const { data } = copy.getImageData(0, 0, canvas.width, canvas.height);
     for (let x = canvas.width - 1; x >= 0; x -= 1) {
       for (let y = 0; y < canvas.height; y += 1) {
         const at = (y * canvas.width + x) * 4;
