@@ -52,6 +52,9 @@ impl Table {
 /// Sets the views of a stored table. Those that do not change keep their state.
 pub(crate) fn set(edit: &mut Edit, source: TableId, views: Vec<ViewDefinition>) -> Result<()> {
     let former: Vec<DependentView> = find(edit, source)?.views().cloned().collect();
+    let inputs_of =
+        |view: &DependentView| Some((view.target, edit.state.table_by_id(view.target)?.view.clone()?.inputs));
+    let former_inputs: Vec<_> = former.iter().filter_map(inputs_of).collect();
     let is_same =
         |old: &DependentView, new: &ViewDefinition| old.rule == new.rule && old.target == new.target;
     for old in former.iter().filter(|old| !views.iter().any(|new| is_same(old, new))) {
@@ -62,9 +65,14 @@ pub(crate) fn set(edit: &mut Edit, source: TableId, views: Vec<ViewDefinition>) 
             return Err(ViewRuleError::NotUpgraded.into());
         }
         match edit.state.table_by_id(new.target).cloned() {
-            None => create_target(edit, source, new)?,
+            None => {
+                create_target(edit, source, new)?;
+                close_like_new_inputs(edit, new, &[])?;
+            }
             Some(target) => {
-                check_target(edit, &target, new, former.iter().any(|old| old.target == target.id))?
+                let replaced = former_inputs.iter().find(|(old, _)| *old == target.id);
+                check_target(edit, &target, new, replaced.is_some())?;
+                replaced.map_or(Ok(()), |(_, known)| close_like_new_inputs(edit, new, known))?;
             }
         }
         add(edit, new)?;
@@ -82,8 +90,14 @@ fn create_target(edit: &mut Edit, source: TableId, view: &ViewDefinition) -> Res
     let options = TableOptions { primary_key: view.primary_key.clone(), ..TableOptions::default() };
     let database = edit.state.database_name(&source);
     tables::create(edit, view.target, &database, view.rule.into.clone(), options, IndexId(0), &[])?;
-    for (input, _) in &view.inputs {
-        close_like_source(edit, [*input, view.target].map(|table| Scope::Table(source.database, table)));
+    Ok(())
+}
+
+/// Closes a view to the users who may not read one of its tables. The `known` ones have been considered before.
+fn close_like_new_inputs(edit: &mut Edit, view: &ViewDefinition, known: &[ViewInput]) -> Result<()> {
+    let database = find(edit, view.target)?.database;
+    for (input, _) in view.inputs.iter().filter(|(input, _)| known.iter().all(|old| old.table != *input)) {
+        close_like_source(edit, [*input, view.target].map(|table| Scope::Table(database, table)));
     }
     Ok(())
 }

@@ -243,6 +243,13 @@ fn views_need_the_permissions_for_their_queries() {
     expect(&view("open", "copy", ".eqJoin('other', r.table('t'))"), "required `read` permission");
     ask(&mut admin, "r.table('copy').grant('ann', {read: true})");
     expect("r.table('copy').count()", "[0]");
+    // A new query closes the view again only if it adds a closed table.
+    ask(&mut admin, &view("open", "copy", ".eqJoin('other', r.table('t'))"));
+    expect("r.table('copy').count()", "[0]");
+    ask(&mut admin, &view("open", "copy", ".eqJoin('id', r.table('empty'))"));
+    expect("r.table('copy').count()", "[0]");
+    ask(&mut admin, &view("open", "copy", ".eqJoin('id', r.table('t'))"));
+    expect("r.table('copy').count()", "required `read` permission");
 }
 
 #[test]
