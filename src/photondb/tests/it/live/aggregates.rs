@@ -157,9 +157,35 @@ fn other_queries_are_refused() {
         ("ORDERS.orderBy('total').limit(3).count().changes()", "eager stream"),
         ("ORDERS.group('a').group('b').count().changes()", "on the output of `group`"),
         ("r.db('rethinkdb').table('jobs').count().changes()", "System tables"),
+        ("ORDERS.filter({a: CUSTOMERS.get(1)}).count().changes()", "cannot follow this subquery"),
+        ("ORDERS.getAll(CUSTOMERS.count()).eqJoin('a', CUSTOMERS).changes()", "cannot follow this subquery"),
+        (
+            "ORDERS.union(ORDERS.between(0, CUSTOMERS.count())).sum('a').changes()",
+            "cannot follow this subquery",
+        ),
+        ("ORDERS.between(0, r.now().toEpochTime()).count().changes()", "cannot follow `r.now`"),
+        ("ORDERS.sum('total').div(100).changes()", "right after"),
+        ("ORDERS.min('total')('total').changes()", "right after"),
+        ("ORDERS.group('a').max('total')('total').changes()", "right after"),
+        ("ORDERS.group('a').count().ungroup().orderBy('reduction').changes()", "right after"),
+        ("ORDERS.group('a').do(rows => ({n: rows.count()})).changes()", "right after"),
         ("r.expr([1]).count().changes()", "Cannot convert NUMBER to SEQUENCE"),
     ] {
         let error = shop.refusal(query);
         assert!(error.contains(reason), "{query}: {error}");
     }
+}
+
+#[test]
+fn values_that_are_not_followed_are_computed_first() {
+    let shop = Shop::new();
+    let mut feeds = [
+        "CUSTOMERS.count().do(n => ORDERS.filter({a: n}).count().changes())('new_val')",
+        "r.now().do(now => ORDERS.filter(order => now.year().gt(order('a'))).count().changes())('new_val')",
+        "r.branch(CUSTOMERS.count().eq(0), ORDERS, CUSTOMERS).changes()('new_val')('id')",
+        "ORDERS.max('a').changes()('new_val')('id')",
+    ]
+    .map(|query| shop.feed(query));
+    shop.run("[CUSTOMERS.insert({}), ORDERS.insert({id: 1, a: 0})]");
+    feeds.iter_mut().for_each(|feed| assert_eq!(pending(feed), json!([1])));
 }

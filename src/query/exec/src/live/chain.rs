@@ -98,6 +98,27 @@ impl<'a> Chain<'a> {
     }
 }
 
+/// Whether the argument of `changes` is computed from an aggregate of a selection, or from its groups by `do`.
+pub(super) fn transforms_aggregate(call: &Invocation<'_>) -> bool {
+    let Some(argument) = call.call.arguments.first().filter(|_| call.first.is_none()) else { return false };
+    let mut links = inputs(argument).skip(1).filter_map(Link::of);
+    match Link::of(argument) {
+        Some((link, _)) if link.call.term == T::Funcall => link.arguments().first().is_some_and(|groups| {
+            inputs(groups).any(|input| term_of(input) == Some(T::Group) && is_selection(input))
+        }),
+        _ => links.any(|(link, input)| link.is_aggregate(call.env, input) && inputs(input).any(is_selection)),
+    }
+}
+
+/// An expression, and the first arguments from which its value is computed.
+fn inputs(expression: &Expression) -> impl Iterator<Item = &Expression> {
+    std::iter::successors(Some(expression), |outer| {
+        let (link, input) = Link::of(outer)?;
+        // The first argument of these is a condition, a function or a name.
+        (!matches!(link.call.term, T::Branch | T::And | T::Or | T::Funcall | T::Table)).then_some(input)
+    })
+}
+
 /// Whether a term treats a single document like a row of a sequence.
 fn keeps_row(term: T) -> bool {
     matches!(term, T::Merge | T::Pluck | T::Without)
@@ -110,11 +131,7 @@ fn term_of(expression: &Expression) -> Option<T> {
 /// Whether an expression ends with a term that selects documents of tables.
 fn is_selection(expression: &Expression) -> bool {
     let Some(term) = term_of(expression) else { return false };
-    let reads_table = || {
-        let mut inputs =
-            std::iter::successors(Some(expression), |outer| Link::of(outer).map(|(_, input)| input));
-        inputs.any(|input| matches!(term_of(input), Some(T::Table | T::GetAll)))
-    };
+    let reads_table = || inputs(expression).any(|input| matches!(term_of(input), Some(T::Table | T::GetAll)));
     matches!(term, T::Table | T::GetAll | T::Between | T::GetIntersecting)
         || (matches!(term, T::OrderBy | T::Limit | T::Slice | T::Union | T::Group) && reads_table())
 }

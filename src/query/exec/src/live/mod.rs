@@ -11,6 +11,7 @@ mod flow;
 mod join;
 mod lookups;
 mod planner;
+mod refusals;
 mod relation;
 mod selection;
 
@@ -34,8 +35,11 @@ use relation::Relation;
 
 /// Evaluates `changes` if its argument is an aggregate or a join. Otherwise, nothing has been evaluated.
 pub(crate) fn changes(call: &Invocation<'_>) -> Result<Option<Value>> {
-    let Some(chain) = Chain::of(call) else { return Ok(None) };
+    let Some(chain) = Chain::of(call) else {
+        return if chain::transforms_aggregate(call) { Err(refusals::after_aggregate()) } else { Ok(None) };
+    };
     let Planned { mut relation, terminal, is_single, followed } = planner::plan(call, &chain)?;
+    refusals::check_all_followed(&call.env.ast, call.expression(0)?.site, &followed)?;
     let options = options(call)?;
     if options.include_offsets {
         return Err(EvalError::logic("Cannot include offsets for changefeeds on aggregates and joins."));

@@ -303,7 +303,7 @@ fn reverse(env: &Arc<Environment>, selection: &Selection, key: Option<KeyPath>) 
         Some(key) => Err(missing_index(table, &key)),
         None => Err(EvalError::logic(format!(
             "Cannot call `changes` on this join, because its key is not an unchanged field of the documents of `{}`.  \
-             Join before `map` or `zip`, or select the documents with `get`, `getAll` or `limit`.",
+             Join before `map` or `zip`, select the documents with `get`, `getAll` or `limit`, or create a view.",
             table.full_name()
         ))),
     }
