@@ -134,7 +134,8 @@ fn an_update_beyond_one_batch_is_written_in_parts() {
     for (end, rows) in [(60, "60"), (1, "1")] {
         let query = format!("r.table('t').filter(row => row('id').lt({end}))");
         assert_eq!(set_views(&database, "t", &[("copy", &query)]), "");
-        assert_eq!(synced(&database, "copy", ".count()"), rows);
+        apply(&database, "r.table('copy').wait()");
+        assert_eq!(answer(&database, "r.table('copy').count()"), rows);
         assert_eq!(answer(&database, "r.table('copy').status()('view')('ready')"), "true");
     }
 }

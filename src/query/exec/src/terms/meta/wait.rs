@@ -75,8 +75,9 @@ fn all_are(call: &Invocation<'_>, tables: &[Arc<Table>], condition: &str) -> Res
             .row("table_status", &id, IdentifierFormat::Name, &call.env.query()?.principal)
             .transpose()?;
         // A table that was dropped meanwhile has no status.
-        let state = row.and_then(|row| row.get("status")?.get(condition));
-        if state == Some(Datum::Bool(false)) {
+        let lacks =
+            |part, field| row.as_ref().and_then(|row| row.get(part)?.get(field)) == Some(Datum::Bool(false));
+        if lacks("status", condition) || (condition == ALL_READY && lacks("view", "ready")) {
             return Ok(false);
         }
     }
