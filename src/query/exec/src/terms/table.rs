@@ -88,9 +88,9 @@ fn options(call: &Invocation<'_>) -> Result<(ReadMode, IdentifierFormat)> {
             "single" | "_debug_direct" => ReadMode::Single,
             "majority" => ReadMode::Majority,
             "outdated" => ReadMode::Outdated,
-            SERIALIZABLE => {
+            other if other.eq_ignore_ascii_case(SERIALIZABLE) => {
                 return Err(EvalError::logic(
-                    "The read mode `serializable` applies to a whole query.  Pass it to `run`, as a plain string.",
+                    "The read mode `serializable` applies to a whole query.  Pass it to `run`, as a plain string in lower case.",
                 ));
             }
             other => {

@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 use photondb_base::inline_budget;
 use photondb_datum::Datum;
 use photondb_reql::{Ast, ErrorKind, ReqlError};
-use photondb_table::{Acknowledgement, Budget, Transaction};
+use photondb_table::{Acknowledgement, Budget, TableError, Transaction};
 
 use super::history::Chance;
 use super::{Caller, Start, before_waiting, conflict};
@@ -147,6 +147,9 @@ impl Attempt {
             return Err(ReqlError::op_failed(cancelled(caller.cancel).message()));
         }
         let acknowledgement = self.transaction.commit().map_err(|error| {
+            if matches!(error, TableError::NoTable(_)) {
+                return ReqlError::op_failed("A table of the transaction was dropped.  Nothing was written.");
+            }
             let error = EvalError::of_write(error);
             ReqlError::new(error.kind(), error.message())
         })?;
