@@ -124,20 +124,19 @@ impl LeaderPoller {
             let leader = members.iter().find(|member| member.is_leader);
             let addresses = members.iter().map(|member| (member.number, member.member.address.clone()));
             let asked = members.iter().find(|member| member.member.address == address);
-            let contact = asked.map(|member| member.number);
+            let follower = members.iter().find(|member| !member.is_leader && member.is_connected);
+            let instead = follower.filter(|_| asked.is_some_and(|member| member.is_leader));
+            let contact = instead.or(asked).map(|member| member.number);
             let leader_seen_at = leader.map(|_| Instant::now());
             *mesh.proxy_view.write() = ProxyView { addresses: addresses.collect(), contact, leader_seen_at };
             mesh.set_leader(leader.map_or(Leader::Unknown, |leader| Leader::Peer(leader.number)));
             self.note(&members);
             match leader {
-                Some(leader) => {
+                Some(_) => {
                     known_at = Instant::now();
                     // Another server notices sooner that the leader has failed.
-                    let other = members.iter().find(|member| !member.is_leader && member.is_connected);
-                    if leader.member.address == address
-                        && let Some(other) = other
-                    {
-                        self.ask_next(&other.member.address);
+                    if let Some(follower) = instead {
+                        self.ask_next(&follower.member.address);
                         return Ok(());
                     }
                 }
@@ -171,7 +170,7 @@ impl LeaderPoller {
 pub(crate) struct ProxyView {
     /// The addresses of the members by their numbers.
     pub(crate) addresses: BTreeMap<u64, String>,
-    /// The member that has answered last.
+    /// The member that has answered last, or a follower if that one leads.
     contact: Option<u64>,
     /// When it has named a leader.
     leader_seen_at: Option<Instant>,

@@ -126,9 +126,9 @@ fn results_stay_right_when_the_leader_is_killed() {
         (highest, format!("[{highest}]")),
     ];
     let open = |server: &Server| queries.each_ref().map(|(query, _)| Mirror::open(server, query));
-    // Two of them share their results.
+    // The proxy has only just found the cluster. Two others share their results.
     let mut mirrors =
-        vec![open(followers[0]), open(followers[0]), open(followers[1]), open(&proxy), open(&leader)];
+        vec![open(&proxy), open(followers[0]), open(followers[0]), open(followers[1]), open(&leader)];
     let mut leader = Some(leader);
     for round in 0..3 {
         thread::scope(|scope| {
