@@ -60,7 +60,7 @@ pub use request::{
     Answer, Failure, Outcome, Request, ResultStream, Script, ScriptFunction, ScriptLimits, Scripts, Services,
     SystemTables, SystemWrite, has_written, system_table_id,
 };
-pub use restricted::{LIMIT_REACHED, RestrictedLimits, limit_error};
+pub use restricted::{LIMIT_REACHED, RestrictedLimits, client_network, limit_error};
 pub use rules::{LookedUpTable, check_rules};
 pub use sort::{NoSpill, SpillFile, SpillSpace};
 pub use stored_function::StoredFunctions;

@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use photondb_catalog::Principal;
 use photondb_datum::Text;
-use photondb_exec::LIMIT_REACHED;
+use photondb_exec::{LIMIT_REACHED, client_network};
 use photondb_reql::{ErrorKind, ReqlError};
 use thiserror::Error;
 
@@ -26,7 +26,6 @@ pub use restricted::{message_bytes_max, request_too_large};
 use crate::auth::INTERNAL_CLIENT;
 use crate::listener::AllowedNetworks;
 use crate::metrics::Count;
-use crate::protocol::client_network;
 use options::{limit_of_address, limit_of_user};
 
 /// Unused counters are removed when there are at least this many.

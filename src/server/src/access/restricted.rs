@@ -8,14 +8,13 @@ use parking_lot::Mutex;
 use photondb_base::limits::QUERY_BYTES_MAX;
 use photondb_catalog::Principal;
 use photondb_datum::Datum;
-use photondb_exec::{RestrictedLimits, ResultStream, limit_error};
+use photondb_exec::{RestrictedLimits, ResultStream, client_network, limit_error};
 use photondb_reql::ReqlError;
 use photondb_table::Budget;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::{Access, ConnectionCount, Subject};
 use crate::limits::WORKERS_MAX;
-use crate::protocol::client_network;
 
 /// What follows [`photondb_exec::LIMIT_REACHED`] in a refusal that a client can simply repeat later.
 pub(super) const TOO_MANY_QUERIES: &str = "too many queries. ";

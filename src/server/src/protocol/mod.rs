@@ -33,6 +33,5 @@ pub use photondb_plan::feed::{FeedKind, FeedRow};
 pub use photondb_wire::{Cause, QueryError};
 pub use query::ClientQuery;
 pub use session::{ClientSession, QueryAnswer, QueryReply};
-pub(crate) use throttle::client_network;
 pub use throttle::{FAILURES_PER_CLIENT_MAX, FAILURES_PER_USER_MAX};
 pub use ticket::Ticket;

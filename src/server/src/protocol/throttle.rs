@@ -1,11 +1,12 @@
 //! Limits failed logins, so that passwords cannot be guessed quickly.
 
 use std::collections::HashMap;
-use std::net::{IpAddr, Ipv6Addr};
+use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use photondb_datum::Text;
+use photondb_exec::client_network;
 
 /// Maximum number of failed logins of a client as one user within a minute.
 pub const FAILURES_PER_USER_MAX: u32 = 10;
@@ -80,15 +81,6 @@ fn failure_keys(client: IpAddr, user: &str) -> [(FailureKey, u32); 2] {
         (FailureKey { network, user: Some(user.into()) }, FAILURES_PER_USER_MAX),
         (FailureKey { network, user: None }, FAILURES_PER_CLIENT_MAX),
     ]
-}
-
-/// Returns the address by which a client is counted. IPv6 clients usually control a whole /64
-/// network, so only its prefix counts.
-pub(crate) fn client_network(client: IpAddr) -> IpAddr {
-    match client.to_canonical() {
-        IpAddr::V6(address) => IpAddr::V6(Ipv6Addr::from_bits(address.to_bits() & !u128::from(u64::MAX))),
-        address => address,
-    }
 }
 
 #[cfg(test)]

@@ -9,6 +9,7 @@ use photondb_catalog::Principal;
 use photondb_datum::Text;
 
 use crate::error::{EvalError, Result};
+use crate::restricted::client_network;
 
 /// The users who have open feeds, with their numbers.
 #[derive(Debug, Default)]
@@ -37,7 +38,7 @@ impl FeedCounts {
         count: usize,
         count_max: usize,
     ) -> Result<CountedFeeds> {
-        let visitor = || Subject::Visitor(principal.client().map(|client| client.ip()));
+        let visitor = || Subject::Visitor(principal.client().map(|client| client_network(client.ip())));
         let subject = principal.uid().map_or_else(visitor, Subject::User);
         let mut counts = self.0.lock();
         let total = counts.get(&subject).copied().unwrap_or(0) + count;
@@ -58,5 +59,30 @@ impl Drop for CountedFeeds {
             Some(total) if *total > self.count => *total -= self.count,
             _ => drop(counts.remove(&self.subject)),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::SocketAddr;
+
+    use photondb_catalog::APP;
+    use photondb_datum::Datum;
+
+    use super::*;
+
+    fn visitor(address: &str) -> Principal {
+        let client = SocketAddr::new(address.parse().expect("an address"), 1);
+        Principal::remote(APP, client).with_auth(Datum::object([("uid", Datum::Null)]))
+    }
+
+    #[test]
+    fn visitors_of_one_network_share_their_limit() {
+        let counts = Arc::<FeedCounts>::default();
+        let first = counts.add(&visitor("2001:db8::1"), 2, 2).expect("within the limit");
+        assert!(counts.add(&visitor("2001:db8::2"), 1, 2).is_err());
+        assert!(counts.add(&visitor("2001:db8:0:1::1"), 2, 2).is_ok());
+        drop(first);
+        assert!(counts.add(&visitor("2001:db8::2"), 2, 2).is_ok());
     }
 }

@@ -1,5 +1,6 @@
 //! The limits of restricted users.
 
+use std::net::{IpAddr, Ipv6Addr};
 use std::time::Duration;
 
 use photondb_reql::{ReqlError, final_error};
@@ -54,6 +55,15 @@ impl Default for RestrictedLimits {
             feed_queue_bytes_max: MIB,
             feed_steps_max: 10_000,
         }
+    }
+}
+
+/// Returns the address by which a client is counted. IPv6 clients usually control a whole /64
+/// network, so only its prefix counts.
+pub fn client_network(client: IpAddr) -> IpAddr {
+    match client.to_canonical() {
+        IpAddr::V6(address) => IpAddr::V6(Ipv6Addr::from_bits(address.to_bits() & !u128::from(u64::MAX))),
+        address => address,
     }
 }
 

@@ -5,4 +5,4 @@ pub(crate) mod allow_list;
 pub(crate) mod allowance;
 mod limits;
 
-pub use limits::{LIMIT_REACHED, RestrictedLimits, limit_error};
+pub use limits::{LIMIT_REACHED, RestrictedLimits, client_network, limit_error};
