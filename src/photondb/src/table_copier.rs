@@ -10,7 +10,7 @@ use photondb_reql::{ReqlError, TermType};
 use photondb_server::backups::{TablePlace, TableRestore, TableRestorer};
 use photondb_server::database::{CacheSize, DatabaseOptions};
 use photondb_storage::Engine;
-use photondb_table::Budget;
+use photondb_table::{Budget, Declarations};
 
 use crate::database::Database;
 use crate::error::RunError;
@@ -46,7 +46,8 @@ struct Source {
     time_to_live: Option<Datum>,
     indexes: Datum,
     write_hook: Datum,
-    rules: Option<Datum>,
+    /// Its declarations and rules. Foreign keys are left out, because the other tables are not from the same time.
+    settings: Datum,
     documents: u64,
 }
 
@@ -133,7 +134,7 @@ impl Target<'_> {
     }
 
     /// Creates the indexes, and the write hook after all documents were inserted. Earlier, the hook
-    /// would process them a second time. Then the rules open the table.
+    /// would process them a second time. Then the declarations are set, and the rules open the table.
     fn finish(&self, table: &Term, source: &Source) -> Result<(), RunError> {
         for index in source.indexes.as_array().into_iter().flatten() {
             if let (Some(name), Some(function)) = (index.get("index"), index.get("function")) {
@@ -144,11 +145,8 @@ impl Target<'_> {
         if let Some(hook) = source.write_hook.get("function") {
             self.run(&Term::call(TermType::SetWriteHook, &[table.clone(), hook.into()], &[]))?;
         }
-        if let Some(rules) = &source.rules {
-            let config = Term::call(TermType::Config, std::slice::from_ref(table), &[]);
-            check_written(&self.run(&config.update(Term::object(&[("rules", rules.into())])))?)?;
-        }
-        Ok(())
+        let config = Term::call(TermType::Config, std::slice::from_ref(table), &[]);
+        check_written(&self.run(&config.update(Term::from(&source.settings)))?)
     }
 }
 
@@ -205,7 +203,8 @@ impl Source {
         let documents = one(table.count())?.as_number().unwrap_or_default() as u64;
         let primary_key = info.get("primary_key").unwrap_or_else(|| "id".into());
         let time_to_live = info.get("ttl").filter(|time_to_live| !time_to_live.is_null());
-        let rules = info.get("rules");
+        let names = Declarations::OWN_SETTINGS.into_iter().chain(["rules"]);
+        let settings = Datum::object(names.filter_map(|name| Some((name, info.get(name)?))));
         let has_long_keys = info.get("long_keys").is_some();
         Ok(Self {
             database,
@@ -215,7 +214,7 @@ impl Source {
             time_to_live,
             indexes,
             write_hook,
-            rules,
+            settings,
             documents,
         })
     }

@@ -23,6 +23,7 @@
 mod archive;
 mod backup;
 mod datum;
+mod declarations;
 mod files;
 mod fluxion;
 mod json_oracle;
@@ -59,10 +60,11 @@ pub struct Target {
 }
 
 /// All targets.
-pub const TARGETS: [Target; 18] = [
+pub const TARGETS: [Target; 19] = [
     Target { name: "archive", check: archive::check, input_bytes_max: 8192 },
     Target { name: "backup", check: backup::check, input_bytes_max: 2048 },
     Target { name: "datum", check: datum::check, input_bytes_max: 2048 },
+    Target { name: "declarations", check: declarations::check, input_bytes_max: 1024 },
     Target { name: "files", check: files::check, input_bytes_max: 2048 },
     Target { name: "fluxion", check: fluxion::check, input_bytes_max: 1024 },
     Target { name: "lua", check: lua::check, input_bytes_max: 512 },

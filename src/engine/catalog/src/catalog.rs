@@ -9,11 +9,14 @@ use photondb_base::{IndexId, LogPosition, Random, TableId, TreeId};
 use photondb_datum::Text;
 use photondb_scram::{ITERATIONS_DEFAULT, SALT_BYTES, ScramCredentials};
 use photondb_storage::{Batch, Engine, Purpose};
-use photondb_table::{IndexObserver, ShardMap, TableLayout, TableLayouts, Tables, WritePause};
+use photondb_table::{
+    IndexObserver, ShardMap, TableLayout, TableLayouts, Tables, WritePause, delete_sequences,
+};
 
 use crate::codec::{self, METADATA_TREE};
 use crate::command::{Command, Edit};
 use crate::databases::FIRST_DATABASE;
+use crate::declarations;
 use crate::directory_record;
 use crate::error::CatalogError;
 use crate::load;
@@ -227,14 +230,20 @@ impl Catalog {
         let user = command.user().cloned();
         command.apply(&mut edit)?;
         author.map_or(Ok(()), |author| old.check_author(&edit.state, author, user.as_deref()))?;
+        declarations::link(&old, &mut edit);
+        declarations::check(&old, &edit.state)?;
         views::check(&old, &edit.state)?;
         let Edit { mut state, mut batch, .. } = edit;
         state.version = old.version + 1;
         codec::put_header(&mut batch, &state);
         let changed = old.changed_tables(&state);
-        if state.format_version >= codec::FORMAT_VERSION_SHARD_MAPS {
-            let dropped = changed.iter().filter_map(|(old, new)| old.filter(|_| new.is_none()));
-            dropped.for_each(|table| ShardMap::delete(&mut batch, table.tree));
+        for dropped in changed.iter().filter_map(|(old, new)| old.filter(|_| new.is_none())) {
+            if state.format_version >= codec::FORMAT_VERSION_SHARD_MAPS {
+                ShardMap::delete(&mut batch, dropped.tree);
+            }
+            if state.format_version >= codec::FORMAT_VERSION_DECLARATIONS {
+                delete_sequences(&mut batch, dropped.tree);
+            }
         }
         let losing = changed.iter().filter(|(old, new)| loses_trees(*old, *new));
         let losing: Vec<TableId> = losing.filter_map(|(old, _)| Some(old.as_ref()?.id)).collect();

@@ -13,8 +13,9 @@ use photondb_base::{DatabaseId, IndexFlags, IndexId, IndexKind, LogPosition, Tab
 use photondb_datum::{Datum, DatumRef, Text, packed};
 use photondb_scram::ScramCredentials;
 use photondb_storage::{Batch, Snapshot};
-use photondb_table::{Durability, RollupSetup, ViewLayout};
+use photondb_table::{DeclarationLayout, Durability, RollupSetup, ViewLayout};
 
+use crate::declarations::Proposal;
 use crate::error::CatalogError;
 use crate::expiry::{Expiry, TimeToLive};
 use crate::model::{
@@ -50,6 +51,8 @@ pub(crate) const FORMAT_VERSION_VIEWS: u64 = 4;
 pub(crate) const FORMAT_VERSION_ACCESS: u64 = 4;
 /// The version since which tables can have long keys.
 pub(crate) const FORMAT_VERSION_LONG_KEYS: u64 = 4;
+/// The version since which tables can have declarations.
+pub(crate) const FORMAT_VERSION_DECLARATIONS: u64 = 4;
 pub(crate) const HEADER: u8 = 0;
 pub(crate) const DATABASE: u8 = 1;
 pub(crate) const TABLE: u8 = 2;
@@ -122,7 +125,9 @@ pub(crate) fn put_table(batch: &mut Batch, table: &Table) {
         .then(|| ("views", Datum::array(table.dependents.iter().map(dependent_record))));
     let rules = table.rules.as_ref().map(|rules| ("rules", rules.record()));
     let long_keys = table.long_keys.then_some(("long_keys", Datum::Bool(true)));
-    let optional = [long_keys, rollups, rules, view, dependents];
+    let declared = table.declared.as_ref().map(|declared| ("declared", declared.encode()));
+    let proposal = table.proposal.as_ref().map(|proposal| ("proposal", proposal.record()));
+    let optional = [declared, long_keys, proposal, rollups, rules, view, dependents];
     let record = Datum::object(fields.into_iter().chain(optional.into_iter().flatten()));
     put(batch, id_key(TABLE, table.id.0), &record);
 }
@@ -274,6 +279,7 @@ fn read_table(fields: &Fields<'_>) -> Result<Table> {
     Ok(Table {
         data: fields.field("data")?.to_datum(),
         database: DatabaseId(fields.uuid("database")?),
+        declared: fields.find("declared").map(read_declared).transpose()?,
         // Missing in data directories from before expiry was supported.
         expiry: match fields.find("expiry") {
             None | Some(DatumRef::Null) => None,
@@ -285,6 +291,7 @@ fn read_table(fields: &Fields<'_>) -> Result<Table> {
         long_keys: fields.find("long_keys").is_some_and(|long_keys| long_keys.as_bool() == Some(true)),
         name: fields.text("name")?,
         primary_key: fields.text("primary_key")?,
+        proposal: fields.find("proposal").map(Proposal::read).transpose()?,
         // Only present if there are any.
         rollups: match fields.find("rollups") {
             None => Vec::new(),
@@ -319,6 +326,10 @@ fn read_table(fields: &Fields<'_>) -> Result<Table> {
             }
         },
     })
+}
+
+fn read_declared(record: DatumRef<'_>) -> Result<Arc<DeclarationLayout>> {
+    DeclarationLayout::decode(&record.to_datum()).map(Arc::new).ok_or(CatalogError::Damaged("declarations"))
 }
 
 /// Converts a write hook to the format in which RethinkDB stores and returns it. Earlier versions

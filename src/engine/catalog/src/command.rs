@@ -8,6 +8,7 @@ use photondb_datum::Text;
 use photondb_scram::ScramCredentials;
 use photondb_storage::{Batch, Engine};
 
+use crate::declarations::{self, Definition};
 use crate::error::CatalogError;
 use crate::indexes::IndexOptions;
 use crate::model::{ClusterConfig, Server, ServerId, WriteHookConfig};
@@ -79,6 +80,22 @@ pub enum Command {
         expiry: IndexId,
         /// The ids of the indexes of new rollups.
         rollups: Vec<IndexId>,
+        /// The version of the verified proposal, if the declarations change.
+        proposal: u64,
+    },
+    /// Makes writes observe further declarations, until they are confirmed or withdrawn.
+    ProposeDeclarations {
+        /// The table.
+        table: TableId,
+        /// The declarations.
+        definition: Box<Definition>,
+    },
+    /// Withdraws proposed declarations.
+    WithdrawDeclarations {
+        /// The table.
+        table: TableId,
+        /// The version of the proposal.
+        version: u64,
     },
     /// Creates the table that a rollup is written to.
     CreateRollupTarget {
@@ -284,8 +301,15 @@ impl Command {
             Self::CreateTable { id, database, name, options, expiry, rollups } => {
                 tables::create(edit, id, &database, name, *options, expiry, &rollups)
             }
-            Self::ConfigureTable { id, edit: changes, expiry, rollups } => {
-                tables::configure(edit, id, *changes, expiry, &rollups)
+            Self::ConfigureTable { id, edit: changes, expiry, rollups, proposal } => {
+                tables::configure(edit, id, *changes, expiry, &rollups, proposal)
+            }
+            Self::ProposeDeclarations { table, definition } => {
+                declarations::propose(edit, table, *definition)
+            }
+            Self::WithdrawDeclarations { table, version } => {
+                declarations::withdraw(edit, table, version);
+                Ok(())
             }
             Self::CreateRollupTarget { source, rollup, target, is_replacement } => {
                 rollup_targets::create(edit, source, rollup, target, is_replacement)

@@ -55,6 +55,9 @@ impl State {
         if table.views().next().is_some() {
             fields.push(("views", Datum::array(table.views().map(|view| view.rule.describe()))));
         }
+        if table.declared.is_some() {
+            fields.extend(self.describe_declarations(table));
+        }
         Datum::object(fields)
     }
 

@@ -131,6 +131,14 @@ pub enum CatalogError {
     /// A view that cannot be created, or that prevents a change.
     #[error(transparent)]
     View(#[from] crate::view::ViewRuleError),
+    /// Declarations that documents violate, or that prevent a change.
+    #[error("{0}")]
+    Declarations(String),
+    /// A key whose name is that of another index.
+    #[error(
+        "Index `{0}` exists, but is not the one that the key `{0}` needs. Give the key another `name`, or drop the index."
+    )]
+    IndexOfKey(String),
     /// A rollup into the table that it aggregates.
     #[error("A rollup of the table `{0}` can't be written to the same table.")]
     RollupIntoItself(String),
@@ -314,6 +322,7 @@ impl CatalogError {
                 ErrorClass::Permission
             }
             Self::NewerFormat { .. } | Self::Damaged(_) => ErrorClass::Internal,
+            Self::Table(TableError::Cancelled) => ErrorClass::OpFailed,
             Self::Table(error) if !error.is_unavailable() => ErrorClass::Internal,
             Self::Storage(error) if !error.is_full() => ErrorClass::Internal,
             _ => ErrorClass::OpFailed,

@@ -9,7 +9,9 @@ use photondb_base::IndexKind;
 use photondb_storage::{Batch, Engine, Snapshot};
 
 use crate::catalog::{Applied, Catalog};
-use crate::codec::{FORMAT_VERSION_ACCESS, FORMAT_VERSION_LONG_KEYS, put_header};
+use crate::codec::{
+    FORMAT_VERSION_ACCESS, FORMAT_VERSION_DECLARATIONS, FORMAT_VERSION_LONG_KEYS, put_header,
+};
 use crate::command::{Command, Edit};
 use crate::error::CatalogError;
 use crate::load::header;
@@ -30,6 +32,8 @@ pub(crate) const LEVEL_VIEWS: u64 = 2;
 const LEVEL_ACCESS: u64 = 2;
 /// The level since which servers know long keys.
 const LEVEL_LONG_KEYS: u64 = 2;
+/// The level since which servers know declarations.
+const LEVEL_DECLARATIONS: u64 = 2;
 /// The level since which servers know the calls of procedures.
 const LEVEL_PROCEDURES: u64 = 2;
 
@@ -46,6 +50,13 @@ impl Edit {
     pub(crate) fn require_long_keys_level(&mut self) -> Result<(), CatalogError> {
         self.state.require_level(LEVEL_LONG_KEYS, "Long keys")?;
         self.state.require_format(FORMAT_VERSION_LONG_KEYS);
+        Ok(())
+    }
+
+    /// The same for declarations, which an earlier version would not enforce.
+    pub(crate) fn require_declarations_level(&mut self) -> Result<(), CatalogError> {
+        self.state.require_level(LEVEL_DECLARATIONS, "Declarations")?;
+        self.state.require_format(FORMAT_VERSION_DECLARATIONS);
         Ok(())
     }
 }

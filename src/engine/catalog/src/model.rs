@@ -8,8 +8,9 @@ use bytes::Bytes;
 use photondb_base::{DatabaseId, IndexId, IndexKind, TableId, TreeId};
 use photondb_datum::{Datum, Text};
 use photondb_scram::ScramCredentials;
-use photondb_table::{Durability, IndexLayout, TableLayout, ViewLayout};
+use photondb_table::{DeclarationLayout, Durability, IndexLayout, TableLayout, ViewLayout};
 
+use crate::declarations::Proposal;
 use crate::expiry::Expiry;
 use crate::permissions::Grants;
 use crate::role::Role;
@@ -77,6 +78,10 @@ pub struct Table {
     pub dependents: Vec<DependentView>,
     /// Which rows restricted users may read and write. Without rules, the table is closed to them.
     pub rules: Option<TableRules>,
+    /// Its declarations, and the foreign keys that refer to it. `None` if there are neither.
+    pub declared: Option<Arc<DeclarationLayout>>,
+    /// The change of its declarations that is being verified.
+    pub proposal: Option<Proposal>,
     /// Arbitrary data that the user stores with the table's settings. Null unless set.
     pub data: Datum,
 }
@@ -117,6 +122,7 @@ impl Table {
             indexes: indexes.chain(self.rollups.iter().map(Rollup::layout)).chain(views).collect(),
             write_hook: self.write_hook.as_ref().map(|hook| hook.function.clone()),
             expiry: self.expiry.as_ref().map(Expiry::layout),
+            declarations: self.declared.clone(),
         }
     }
 }

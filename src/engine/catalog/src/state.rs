@@ -163,7 +163,7 @@ impl State {
         self.tables.all().filter_map(|entry| entry.table())
     }
 
-    /// The views, and the tables with unfinished indexes, expiring documents or rollups.
+    /// The views, and the tables with unfinished indexes, expiring documents, rollups or proposals.
     pub fn unsettled_tables(&self) -> impl Iterator<Item = &Arc<Table>> {
         self.tables.unsettled().filter_map(|entry| entry.table())
     }

@@ -19,7 +19,7 @@ pub(crate) struct TableEntry {
     pub(crate) id: TableId,
     pub(crate) database: DatabaseId,
     pub(crate) name: Text,
-    /// Whether all indexes are ready, no documents expire, there are no rollups and it is no view, so that the
+    /// Whether all indexes are ready, no documents expire, there are no rollups or proposals and it is no view, so that the
     /// table need not be opened before its first use.
     pub(crate) is_settled: bool,
     record: Record,
@@ -48,6 +48,7 @@ impl TableEntry {
             is_settled: table.expiry.is_none()
                 && table.rollups.is_empty()
                 && table.view.is_none()
+                && table.proposal.is_none()
                 && table.rule_indexes().iter().all(|index| index.ready)
                 && table.indexes.values().all(|index| index.ready),
             record: Record::Made,

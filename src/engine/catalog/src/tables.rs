@@ -10,6 +10,7 @@ use photondb_table::{Durability, RollupRule};
 use crate::catalog::{Applied, Catalog, CatalogEditor, new_uuid};
 use crate::codec;
 use crate::command::{Command, Edit, TableChoice};
+use crate::declarations::{self, Definition};
 use crate::error::CatalogError;
 use crate::expiry::{Expiry, TimeToLive};
 use crate::model::{ShardConfig, Table, WriteAcks};
@@ -50,6 +51,8 @@ pub struct TableOptions {
     pub views: Vec<ViewDefinition>,
     /// Which rows restricted users may read and write.
     pub rules: Option<Rules>,
+    /// What it declares about its documents.
+    pub declarations: Definition,
 }
 
 impl Default for TableOptions {
@@ -68,6 +71,7 @@ impl Default for TableOptions {
             rollups: Vec::new(),
             views: Vec::new(),
             rules: None,
+            declarations: Definition::default(),
         }
     }
 }
@@ -97,6 +101,8 @@ pub struct TableEdit {
     pub views: Option<Vec<ViewDefinition>>,
     /// Which rows restricted users may read and write. The inner `None` closes the table to them.
     pub rules: Option<Option<Rules>>,
+    /// What it declares about its documents.
+    pub declarations: Option<Definition>,
 }
 
 /// A table before and after a command.
@@ -149,7 +155,7 @@ impl CatalogEditor<'_> {
             .try_map(|old, new| Ok(TableChange::new(old, new, choice.find(old)?.id)))
     }
 
-    /// Changes the settings of a table.
+    /// Changes the settings of a table. New declarations are verified first, which may take as long as reading the table.
     pub fn configure_table(
         &self,
         id: TableId,
@@ -160,7 +166,14 @@ impl CatalogEditor<'_> {
         }
         let expiry = IndexId(new_uuid(self.catalog.random.as_ref()));
         let rollups = self.rollup_ids(edit.rollups.as_deref());
-        let done = self.execute(Command::ConfigureTable { id, edit: Box::new(edit), expiry, rollups })?;
+        let definition = edit.declarations.clone();
+        let configure = |proposal| {
+            self.execute(Command::ConfigureTable { id, edit: Box::new(edit), expiry, rollups, proposal })
+        };
+        let done = match definition {
+            Some(definition) => self.with_proposal(id, definition, configure)?,
+            None => configure(0)?,
+        };
         Ok(done.map(|old, new| TableChange::new(old, new, id)))
     }
 
@@ -252,8 +265,11 @@ pub(crate) fn create(
         view: None,
         dependents: Vec::new(),
         rules: None,
+        declared: None,
+        proposal: None,
         data: options.data,
     };
+    declarations::set_initial(edit, &mut table, options.declarations)?;
     rules::set(edit, &mut table, options.rules, true)?;
     rollup::set(edit, &mut table, options.rollups, rollups)?;
     rollup_targets::bind(&edit.state, None, &mut table)?;
@@ -279,6 +295,7 @@ pub(crate) fn configure(
     changes: TableEdit,
     expiry: IndexId,
     rollups: &[IndexId],
+    proposal: u64,
 ) -> Result<(), CatalogError> {
     let old = edit.state.table_by_id(id).ok_or(CatalogError::TableGone)?.clone();
     let mut table = (*old).clone();
@@ -304,6 +321,9 @@ pub(crate) fn configure(
     }
     if let Some(rules) = changes.rules {
         rules::set(edit, &mut table, rules, false)?;
+    }
+    if let Some(definition) = changes.declarations {
+        declarations::confirm(edit, &mut table, definition, proposal)?;
     }
     if let Some(shards) = changes.shards {
         check_shards(&shards)?;

@@ -26,7 +26,7 @@ use crate::view::{DependentView, ViewDefinition, ViewRule, ViewRuleError};
 type Result<T> = std::result::Result<T, CatalogError>;
 
 impl Catalog {
-    /// An unused id for the table of a view.
+    /// An unused id for a table.
     pub fn new_table_id(&self) -> TableId {
         TableId(new_uuid(self.random.as_ref()))
     }

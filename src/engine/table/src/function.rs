@@ -33,6 +33,16 @@ pub trait Evaluator: Send + Sync {
     /// Loads the write hook of a table.
     fn write_hook(&self, stored: &[u8]) -> Result<Arc<dyn WriteHook>, RowError>;
 
+    /// Loads the function of a check.
+    fn check_function(&self, _text: &str) -> Result<Arc<dyn CheckFunction>, RowError> {
+        Err(no_declared_functions())
+    }
+
+    /// Loads the function for the default of a column.
+    fn default_function(&self, _text: &str) -> Result<Arc<dyn DefaultFunction>, RowError> {
+        Err(no_declared_functions())
+    }
+
     /// Loads the query of a view.
     fn view(&self, _query: &str) -> Result<Arc<dyn ViewProgram>, RowError> {
         Err(RowError::new("This server has no views."))
@@ -62,6 +72,10 @@ pub trait Evaluator: Send + Sync {
     fn decode_error(&self, encoded: Bytes) -> ProgramError {
         ProgramError::new(RowError::new(String::from_utf8_lossy(&encoded)))
     }
+}
+
+fn no_declared_functions() -> RowError {
+    RowError::new("This server cannot load functions of declarations.")
 }
 
 fn no_byte_form() -> RowError {
@@ -131,6 +145,18 @@ pub struct WriteHookContext<'a> {
 pub trait WriteHook: Send + Sync {
     /// Returns the row to store instead of `new`. Either row is null if it does not exist.
     fn apply(&self, context: &WriteHookContext<'_>, old: &Datum, new: &Datum) -> Result<Datum, RowError>;
+}
+
+/// The condition of a [`Check`](crate::Check).
+pub trait CheckFunction: Send + Sync {
+    /// Whether a row may be stored at this time. As in SQL, it may if the result is unknown, because a field is missing.
+    fn passes(&self, row: &Datum, now_seconds: f64) -> Result<bool, RowError>;
+}
+
+/// The function for the default of a column.
+pub trait DefaultFunction: Send + Sync {
+    /// Computes the value for a row that is written at this time.
+    fn value(&self, now_seconds: f64) -> Result<Datum, RowError>;
 }
 
 /// The part of a query that runs next to the data: maps, filters and aggregations.

@@ -1,9 +1,13 @@
 //! The parts of a table and where they are stored.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use photondb_base::{IndexId, IndexKind, TableId, TreeId};
 use photondb_datum::Text;
 use photondb_storage::Durability;
+
+use crate::declarations::DeclarationLayout;
 
 /// A table: where its documents and indexes are stored.
 #[derive(Clone, Debug, PartialEq)]
@@ -24,6 +28,8 @@ pub struct TableLayout {
     pub write_hook: Option<Bytes>,
     /// How documents expire, if they do.
     pub expiry: Option<ExpiryLayout>,
+    /// The declarations that concern its writes, if there are any.
+    pub declarations: Option<Arc<DeclarationLayout>>,
 }
 
 /// Provides the layouts of tables.

@@ -19,6 +19,7 @@
 //! * A batch that changes a table contains notes for all its views and rollups.
 //! * A [`ColumnBatch`] has exactly the values of the documents in the snapshot of its read.
 //! * A function runs once per document and write. The log contains its effects.
+//! * Every document meets the current [`Declarations`] of its table. A write that concerns a foreign key is a transaction.
 //! * [`WriteRules`] judge the stored row under its latch, before any function receives it.
 //!
 //! Does not know about: how a function is evaluated (the [`Evaluator`] is injected), names of
@@ -29,6 +30,7 @@
 pub mod byte_form;
 mod change;
 mod columns;
+mod declarations;
 mod error;
 mod exact_sum;
 mod function;
@@ -48,11 +50,16 @@ mod write_rules;
 pub use byte_form::{ByteForm, ByteFormError, ByteReader, ByteWriter};
 pub use change::{Change, ChangeSource, CloseReason, IndexValues, Subscriber, Subscription};
 pub use columns::{ColumnBatch, ColumnOptions, ColumnStatistics, FieldPath};
+pub use declarations::{
+    Check, Column, ColumnDefault, ColumnType, DeclarationError, DeclarationLayout, Declarations,
+    DeclaringTable, ForeignKey, KeyIndex, ReferencedTable, ReferentialAction, Referrer, ScalarType,
+    TableName, UniqueKey,
+};
 pub use error::{ProgramError, RemoteError, RemoteErrorKind, RowError, TableError};
 pub use exact_sum::ExactSum;
 pub use function::{
-    ConflictFunction, Evaluator, Flow, IndexFunction, Program, Row, RowMachine, RowOrder, WriteFunction,
-    WriteHook, WriteHookContext, no_index_kind,
+    CheckFunction, ConflictFunction, DefaultFunction, Evaluator, Flow, IndexFunction, Program, Row,
+    RowMachine, RowOrder, WriteFunction, WriteHook, WriteHookContext, no_index_kind,
 };
 pub use index_method::{
     DocumentFilter, DocumentValues, IndexDefinition, IndexEntries, IndexEntry, IndexMatch, IndexMethod,
@@ -61,7 +68,8 @@ pub use index_method::{
 pub use layout::{ExpiryLayout, IndexLayout, TableLayout, TableLayouts};
 pub use local::{
     IndexChange, IndexUpkeep, LocalShards, LocalShardsOptions, Savepoint, TableProblem, TableReport,
-    Transaction, answer_scan, check_replacement, check_table, duplicate_key, primary_key_of,
+    Transaction, answer_scan, check_replacement, check_table, delete_sequences, duplicate_key,
+    primary_key_of,
 };
 pub use photondb_storage::{Acknowledgement, Direction, Durability, KeyRange, MemoryLoan};
 pub use read::{

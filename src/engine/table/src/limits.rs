@@ -6,6 +6,20 @@ pub const WRITE_CHUNK_ROWS_MAX: usize = 512;
 pub const WRITE_CHUNK_BYTES_MAX: usize = 4 * 1024 * 1024;
 /// Maximum size of the documents and index entries that a transaction writes, in bytes.
 pub const TRANSACTION_BYTES_MAX: usize = 128 * 1024 * 1024;
+/// The number of the first attempt of a transaction during which other writers of its tables wait, so that it cannot starve.
+pub const TRANSACTION_FIRST_ATTEMPT_ALONE: usize = 3;
+/// Maximum number of attempts. Those that run alone only fail if they use further tables, or if indexes change.
+pub const TRANSACTION_ATTEMPTS_MAX: usize = 16;
+/// Maximum memory in bytes for the documents that the actions of foreign keys change for one write.
+pub const CASCADE_BYTES_MAX: usize = 256 * 1024 * 1024;
+/// Maximum number of columns of a table, and of each kind of its constraints.
+pub const DECLARATIONS_MAX: usize = 1600;
+/// Maximum number of columns of a key.
+pub const KEY_COLUMNS_MAX: usize = 32;
+/// Maximum nesting depth of a column's default value.
+pub const DEFAULT_DEPTH_MAX: usize = 32;
+/// How many numbers of an identity column are reserved at once. A restart skips the unused ones.
+pub const IDENTITY_BLOCK_NUMBERS: u64 = 1000;
 /// How long a stream keeps its snapshot before it continues with a newer one.
 pub const CURSOR_SNAPSHOT_MS_MAX: u64 = 60_000;
 /// Interval at which the snapshots of idle streams are checked.

@@ -159,6 +159,10 @@ pub trait Tables: Send + Sync {
     /// dropped. Called before trees of these tables are dropped. Ignores tables that are not served.
     fn pause_writes(&self, tables: &[TableId]) -> WritePause;
 
+    /// Waits for the indexes of a table's proposed declarations, and checks the existing documents against them. Returns the
+    /// first violation, which quotes documents. May take as long as reading the table.
+    fn verify_proposal(&self, table: TableId) -> Result<Option<RowError>, TableError>;
+
     /// Sets the observer of index builds. Called once, before tables are opened.
     fn observe_indexes(&self, observer: Arc<dyn IndexObserver>);
 

@@ -31,7 +31,7 @@ pub struct WriteOp {
 /// The kind of a write.
 #[derive(Clone, Debug)]
 pub enum WriteKind {
-    /// Inserts documents, which must include their primary keys. Invalid documents count as errors.
+    /// Inserts documents, which must include their primary keys unless declarations provide them. Invalid documents count as errors.
     Insert {
         /// The documents.
         documents: Vec<Datum>,
@@ -109,6 +109,8 @@ pub struct WriteSummary {
     pub warnings: Vec<String>,
     /// The log positions that must be reached before the write may be acknowledged.
     pub acknowledgement: Acknowledgement,
+    /// The primary keys that defaults of columns have provided, in the order of their documents.
+    pub generated_keys: Vec<Datum>,
 }
 
 impl WriteSummary {
@@ -124,6 +126,9 @@ impl WriteSummary {
             self.first_error = other.first_error;
         }
         self.changes.extend(other.changes);
+        if !other.generated_keys.is_empty() {
+            self.generated_keys.extend(other.generated_keys);
+        }
         for warning in other.warnings {
             if !self.warnings.contains(&warning) {
                 self.warnings.push(warning);

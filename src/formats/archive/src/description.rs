@@ -115,6 +115,12 @@ impl TableDescription {
         self.info.get("rules").filter(|rules| !rules.is_null())
     }
 
+    /// Those of some settings that the table has, for `table_config`. `None` if it has none of them.
+    pub fn settings(&self, names: &[&str]) -> Option<Datum> {
+        let settings: Vec<_> = names.iter().filter_map(|name| Some((*name, self.info.get(name)?))).collect();
+        (!settings.is_empty()).then(|| Datum::object(settings))
+    }
+
     /// The content for a `.info` file or member.
     pub fn write(&self) -> Result<Vec<u8>, ArchiveError> {
         let mut text = Vec::new();

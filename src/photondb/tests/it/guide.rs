@@ -154,6 +154,11 @@ fn views() {
 }
 
 #[test]
+fn declarations() {
+    assert!(read(&page("declarations.md")) >= 5);
+}
+
+#[test]
 fn row_rules() {
     assert!(read(&page("rules.md")) >= 5);
 }

@@ -7,6 +7,7 @@ mod beyond;
 mod cluster;
 mod command;
 mod config;
+mod declarations;
 mod driver_protocol;
 mod dump;
 mod embedded;

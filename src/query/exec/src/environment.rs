@@ -6,7 +6,7 @@ mod query_services;
 use std::sync::{Arc, OnceLock};
 
 use photondb_base::limits::{ARRAY_SIZE_DEFAULT_MAX, VALUE_BYTES_MAX};
-use photondb_base::{Cancel, Clock};
+use photondb_base::{Cancel, Clock, Random};
 use photondb_catalog::Principal;
 use photondb_datum::{Datum, Text, pseudo};
 use photondb_plan::Expression;
@@ -62,6 +62,8 @@ enum Surroundings {
     Query(QueryContext),
     /// In a table that stores the function.
     Table(Arc<dyn Clock>),
+    /// In the default of a column.
+    Default(Arc<dyn Random>),
     /// In a part of a query of another server.
     Elsewhere {
         /// Whether the server of the query can write groups to temporary files.
@@ -121,6 +123,7 @@ impl Surroundings {
         match self {
             Self::Query(query) => Self::Query(query.renewed()),
             Self::Table(clock) => Self::Table(Arc::clone(clock)),
+            Self::Default(random) => Self::Default(Arc::clone(random)),
             Self::Elsewhere { can_spill } => Self::Elsewhere { can_spill: *can_spill },
         }
     }
@@ -242,9 +245,15 @@ impl Environment {
         })
     }
 
-    /// The environment of the other functions in rules, which can only use their arguments and this time.
+    /// The environment of checks and of the other functions in rules, which can only use their arguments and this time.
     pub(crate) fn of_rules(now_seconds: f64) -> Arc<Self> {
         Arc::new(Self::elsewhere(Arc::new(Ast::new()), EvaluationOptions::default(), now_seconds, false))
+    }
+
+    /// The environment of the default of a column, which can use this time and chance.
+    pub(crate) fn of_default(now_seconds: f64, random: Arc<dyn Random>) -> Arc<Self> {
+        let env = Self::elsewhere(Arc::new(Ast::new()), EvaluationOptions::default(), now_seconds, false);
+        Arc::new(Self { surroundings: Surroundings::Default(random), ..env })
     }
 
     /// The environment of functions that are stored with a table.
@@ -292,7 +301,7 @@ impl Environment {
     pub(crate) fn query(&self) -> Result<&QueryContext> {
         match &self.surroundings {
             Surroundings::Query(query) => Ok(query),
-            Surroundings::Table(_) => {
+            Surroundings::Table(_) | Surroundings::Default(_) => {
                 Err(EvalError::logic("A function that is stored with a table can only use its arguments."))
             }
             Surroundings::Elsewhere { .. } => {
@@ -301,11 +310,19 @@ impl Environment {
         }
     }
 
+    /// The source of random numbers, if the evaluation has one.
+    pub(crate) fn random(&self) -> Result<&dyn Random> {
+        match &self.surroundings {
+            Surroundings::Default(random) => Ok(random.as_ref()),
+            _ => Ok(self.query()?.services.random.as_ref()),
+        }
+    }
+
     /// The transaction of the query, if it has one.
     pub(crate) fn transaction(&self) -> Option<&QueryTransaction> {
         match &self.surroundings {
             Surroundings::Query(query) => query.services.transaction.as_deref(),
-            Surroundings::Table(_) | Surroundings::Elsewhere { .. } => None,
+            Surroundings::Table(_) | Surroundings::Default(_) | Surroundings::Elsewhere { .. } => None,
         }
     }
 
@@ -313,7 +330,7 @@ impl Environment {
     pub(crate) fn can_spill(&self) -> bool {
         match &self.surroundings {
             Surroundings::Query(query) => query.services.spill.is_available(),
-            Surroundings::Table(_) => false,
+            Surroundings::Table(_) | Surroundings::Default(_) => false,
             Surroundings::Elsewhere { can_spill } => *can_spill,
         }
     }
@@ -374,7 +391,7 @@ impl Environment {
             let seconds = match &self.surroundings {
                 Surroundings::Query(query) => query.services.clock.now_seconds(),
                 Surroundings::Table(clock) => clock.now_seconds(),
-                Surroundings::Elsewhere { .. } => 0.0,
+                Surroundings::Default(_) | Surroundings::Elsewhere { .. } => 0.0,
             };
             (seconds * 1000.0).round() / 1000.0
         })

@@ -13,6 +13,7 @@
 mod after_writes;
 mod cheap;
 mod deadlines;
+mod declarations;
 mod deferred;
 mod encoding;
 mod environment;
@@ -43,10 +44,12 @@ mod sort;
 mod stored_function;
 mod tables;
 mod terms;
+mod text_function;
 mod transaction;
 mod value;
 mod view;
 
+pub use declarations::DeclarationTarget;
 pub use environment::TERMINATED_MESSAGE;
 pub use executor::Executor;
 pub use fetch::{

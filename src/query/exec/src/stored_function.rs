@@ -6,7 +6,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use photondb_base::{Clock, IndexKind};
+use photondb_base::{Clock, IndexKind, SystemRandom};
 use photondb_catalog::RuleField;
 use photondb_datum::{Datum, FieldLookup, ObjectBuilder, Text};
 use photondb_plan::{FunctionTemplate, lower_function};
@@ -15,12 +15,14 @@ use photondb_reql::index_function::{
 };
 use photondb_reql::{Args, Ast, Node, Optargs, TermId, TermType};
 use photondb_table::{
-    ByteFormError, ByteReader, ConflictFunction, Evaluator, IndexDefinition, IndexFunction, IndexMethod,
-    Program, ProgramError, RowError, ViewProgram, WriteFunction, WriteHook, WriteHookContext, no_index_kind,
+    ByteFormError, ByteReader, CheckFunction, ConflictFunction, DefaultFunction, Evaluator, IndexDefinition,
+    IndexFunction, IndexMethod, Program, ProgramError, RowError, ViewProgram, WriteFunction, WriteHook,
+    WriteHookContext, no_index_kind,
 };
 use photondb_text::TextMethod;
 use photondb_vector::VectorMethod;
 
+use crate::declarations::{LoadedCheck, LoadedDefault};
 use crate::encoding;
 use crate::environment::Environment;
 use crate::error::{EvalError, Result};
@@ -168,6 +170,14 @@ impl Evaluator for StoredFunctions {
     fn write_hook(&self, stored: &[u8]) -> std::result::Result<Arc<dyn WriteHook>, RowError> {
         let function = read_hook(stored).map_err(|error| RowError::new(error.to_string()))?;
         Ok(Arc::new(LoadedWriteHook { clock: Arc::clone(&self.clock), function: lowered(function)? }))
+    }
+
+    fn check_function(&self, text: &str) -> std::result::Result<Arc<dyn CheckFunction>, RowError> {
+        Ok(Arc::new(LoadedCheck::parse(text).map_err(RowError::new)?))
+    }
+
+    fn default_function(&self, text: &str) -> std::result::Result<Arc<dyn DefaultFunction>, RowError> {
+        Ok(Arc::new(LoadedDefault::parse(text, Arc::new(SystemRandom::default())).map_err(RowError::new)?))
     }
 
     fn view(&self, query: &str) -> std::result::Result<Arc<dyn ViewProgram>, RowError> {

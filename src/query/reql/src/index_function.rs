@@ -14,7 +14,7 @@ use photondb_datum::{Datum, Text, json};
 use smallvec::smallvec;
 
 use crate::lexer::{Kind, Lexer, Malformed};
-use crate::{Ast, Node, Optargs, ReqlError, TermId, TermType, Variable, decode_term};
+use crate::{Args, Ast, Node, Optargs, ReqlError, TermId, TermType, Variable, decode_term};
 
 /// Maximum nesting of terms in an index function.
 const BODY_DEPTH_MAX: usize = 500;
@@ -79,11 +79,23 @@ impl IndexFunction {
     /// The function of an index that was created without one: it returns the field with the index's
     /// name.
     pub fn of_field(name: &str, kind: IndexKind) -> Self {
+        Self::of_fields(&[Text::from(name)], kind)
+    }
+
+    /// A function that returns the only one of some fields, or an array with several.
+    pub fn of_fields(names: &[Text], kind: IndexKind) -> Self {
         let mut function = Ast::new();
-        let variable = function.add_constant(Datum::Number(FIELD_VARIABLE.0 as f64));
-        let variable = function.add_term(TermType::Var, smallvec![variable], Optargs::new());
-        let name = function.add_constant(Datum::string(name));
-        let body = function.add_term(TermType::GetField, smallvec![variable, name], Optargs::new());
+        let field = |name: &Text| {
+            let variable = function.add_constant(Datum::Number(FIELD_VARIABLE.0 as f64));
+            let variable = function.add_term(TermType::Var, smallvec![variable], Optargs::new());
+            let name = function.add_constant(Datum::String(name.clone()));
+            function.add_term(TermType::GetField, smallvec![variable, name], Optargs::new())
+        };
+        let fields: Args = names.iter().map(field).collect();
+        let body = match fields[..] {
+            [field] => field,
+            _ => function.add_term(TermType::MakeArray, fields, Optargs::new()),
+        };
         let parameters = function.add_constant(Datum::array([Datum::Number(FIELD_VARIABLE.0 as f64)]));
         let root = function.add_term(TermType::Func, smallvec![parameters, body], Optargs::new());
         function.set_root(root);
@@ -92,18 +104,29 @@ impl IndexFunction {
 
     /// The name of the field, if the function only returns a field.
     pub fn field(&self) -> Option<Text> {
+        self.field_at(*self.function.args(self.function.root()).get(1)?)
+    }
+
+    /// The names of the fields, if the function does the same as one of [`IndexFunction::of_fields`].
+    pub fn fields(&self) -> Option<Vec<Text>> {
         let tree = &self.function;
-        let [_, body] = *tree.args(tree.root()) else { return None };
-        let [row, name] = *tree.args(body) else { return None };
-        let reads_field = matches!(tree.term_type(body), TermType::GetField | TermType::Bracket);
+        let body = *tree.args(tree.root()).get(1)?;
+        match tree.args(body) {
+            fields @ [_, _, ..] if tree.term_type(body) == TermType::MakeArray => {
+                fields.iter().map(|field| self.field_at(*field)).collect()
+            }
+            _ => Some(vec![self.field_at(body)?]),
+        }
+    }
+
+    /// The name of the field of the document that a term returns.
+    fn field_at(&self, term: TermId) -> Option<Text> {
+        let tree = &self.function;
+        let [row, name] = *tree.args(term) else { return None };
+        let reads_field = matches!(tree.term_type(term), TermType::GetField | TermType::Bracket);
         let parameters = tree.parameters(tree.root())?;
-        if !reads_field || parameters != [tree.variable(row)?] {
-            return None;
-        }
-        match tree.constant(name)? {
-            Datum::String(name) => Some(name.clone()),
-            _ => None,
-        }
+        let is_document = tree.term_type(row) == TermType::ImplicitVar || parameters == [tree.variable(row)?];
+        tree.constant(name)?.as_text().filter(|_| reads_field && is_document).cloned()
     }
 
     /// Encodes the function. Fails if the tree is not a function without outside variables.

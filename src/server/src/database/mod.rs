@@ -133,6 +133,9 @@ impl DatabaseOwner {
         });
         let catalog =
             Catalog::open(Arc::clone(&engine), tables, Arc::clone(&random), catalog_options(options, role))?;
+        if !is_read_replica {
+            catalog.withdraw_proposals();
+        }
         catalog.observe(process.revocations.clone());
         catalog.observe(Arc::new(ConfigurationLog(Arc::clone(&process.audit))));
         catalog.observe(Arc::new(AuditObserver(Arc::clone(&process.audit))));

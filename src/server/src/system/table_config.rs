@@ -2,15 +2,15 @@
 
 use std::sync::Arc;
 
-use photondb_base::{IdentifierFormat, TableId};
+use photondb_base::{Clock, DatabaseId, IdentifierFormat, SystemClock, TableId};
 use photondb_catalog::{
-    Database, Permission, Scope, ShardConfig, State, Table, TableEdit, TableOptions, TimeToLive, ViewRule,
-    WriteAcks,
+    Database, Definition, Permission, Scope, ShardConfig, State, Table, TableEdit, TableOptions, TimeToLive,
+    ViewRule, WriteAcks,
 };
 use photondb_datum::{Datum, Text};
-use photondb_exec::SystemWrite;
+use photondb_exec::{DeclarationTarget, SystemWrite};
 use photondb_reql::ReqlError;
-use photondb_table::{Durability, RollupRule};
+use photondb_table::{Declarations, Durability, RollupRule};
 
 use super::fields::{self, Fields, within, wrong_format};
 use super::shards::ServerNames;
@@ -94,6 +94,7 @@ impl TableConfig {
         let views = define_views(&self.0, state, write, &source, row.views)?;
         let primary_key = row.primary_key.unwrap_or(defaults.primary_key);
         let rules = define_rules(state, write, None, &row.database, &primary_key, &row.rules)?;
+        let declarations = self.declare(state, write, (id, row.database.id), &row.name, &primary_key)?;
         let shards = match row.shards {
             Some(shards) => shards,
             None => self.0.catalog.shards(None, defaults.shards, &defaults.replicas).map_err(|error| {
@@ -118,6 +119,7 @@ impl TableConfig {
             rollups: row.rollups,
             views,
             rules,
+            declarations: declarations.unwrap_or_default(),
         };
         self.0
             .wait_until_durable(self.0.catalog.edit_as(write.principal).create_table(
@@ -155,6 +157,8 @@ impl TableConfig {
         let views =
             (!has_views).then(|| define_views(&self.0, state, write, &source, row.views)).transpose()?;
         let rules = define_rules(state, write, Some(table), &row.database, &table.primary_key, &row.rules)?;
+        let declarations =
+            self.declare(state, write, (table.id, table.database), &row.name, &table.primary_key)?;
         // Unchanged settings are left out, so that concurrent changes of them are not lost.
         let edit = TableEdit {
             name: (row.name != table.name).then_some(row.name),
@@ -168,10 +172,24 @@ impl TableConfig {
             rollups: (!has_rollups).then_some(row.rollups),
             views,
             rules: (rules.as_ref() != stored_rules(table)).then_some(rules),
+            declarations,
         };
         self.0
             .wait_until_durable(self.0.catalog.edit_as(write.principal).configure_table(table.id, edit))
             .map(drop)
+    }
+
+    /// The declarations in a row, if they change.
+    fn declare(
+        &self,
+        state: &State,
+        write: &SystemWrite<'_>,
+        (id, database): (TableId, DatabaseId),
+        name: &Text,
+        primary_key: &Text,
+    ) -> Result<Option<Definition>, ReqlError> {
+        let target = DeclarationTarget { state, principal: write.principal, id, database, name, primary_key };
+        target.define(write.new, SystemClock::default().now_seconds())
     }
 }
 
@@ -215,6 +233,7 @@ impl Row {
         let views = ViewRule::parse_all(&fields.take("views").unwrap_or(Datum::Null))
             .map_err(|error| ReqlError::op_failed(error.to_string()))?;
         let rules = fields.take("rules").unwrap_or(Datum::Null);
+        Declarations::SETTINGS.into_iter().for_each(|setting| drop(fields.take(setting)));
         fields.finish()?;
         Ok(Self {
             name,

@@ -7,6 +7,7 @@ mod cluster_redis;
 mod cluster_rpc;
 mod credentials;
 mod credentials_stored;
+mod declarations;
 mod disclosure;
 mod drivers;
 mod failover;

@@ -1,42 +1,16 @@
 //! Views of servers that are killed while they write, alone and in a cluster.
 
-use std::path::Path;
-use std::process::Command;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use photondb_base::{Random, SeededRandom};
-use photondb_test_support::{Cluster, Connection, Server, server_binary};
-use serde_json::{Value, json};
+use photondb_test_support::{Cluster, Connection, Server};
+use serde_json::json;
 
-use crate::reql::{Ask, term_of};
-
-/// Far longer than any step takes.
-const PATIENCE: Duration = Duration::from_secs(120);
+use crate::reql::{Ask, PATIENCE, ask, connect, photondb, term_of};
 
 const TOTALS: &str = "r.table('orders').eqJoin('customer', r.table('customers')).zip().group('city')
     .do(rows => ({n: rows.count(), sum: rows.sum('total'), top: rows.max('total')('total')}))";
 const BUYERS: &str = "r.table('orders').merge(o => ({buyer: r.table('customers').get(o('customer'))}))";
-
-fn connect(server: &Server) -> Connection {
-    let mut connection = server.connect().expect("a connection");
-    connection.timeout = PATIENCE;
-    connection
-}
-
-/// Repeats a query while the cluster has no leader. Repeating any of the writes does no harm.
-fn ask(connection: &mut Connection, text: &str) -> Value {
-    let end = Instant::now() + PATIENCE;
-    loop {
-        match connection.ask(text) {
-            Ok(value) => {
-                assert!(value.get("first_error").is_none(), "{text}: {value}");
-                return value;
-            }
-            Err(error) => assert!(Instant::now() < end, "{text}: {error}"),
-        }
-        std::thread::sleep(Duration::from_millis(50));
-    }
-}
 
 fn create(server: &Server) {
     let connection = &mut connect(server);
@@ -73,14 +47,6 @@ fn assert_equal(connection: &mut Connection) {
     assert_eq!(totals, ask(connection, &format!("{TOTALS}.ungroup()")));
     let buyers = ask(connection, "r.table('buyers').orderBy('id').without('_key')");
     assert_eq!(buyers, ask(connection, &format!("{BUYERS}.orderBy('id')")));
-}
-
-/// Runs a command of the binary, which must succeed.
-fn photondb(folder: &Path, server: &Server, arguments: &[&str]) {
-    let mut command = Command::new(server_binary());
-    command.current_dir(folder).env("PHOTONDB_CONNECT", format!("127.0.0.1:{}", server.port()));
-    let output = command.args(arguments).output().expect("it runs");
-    assert!(output.status.success(), "{arguments:?}: {output:?}");
 }
 
 #[test]

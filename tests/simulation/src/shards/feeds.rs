@@ -26,6 +26,7 @@ impl TableLayouts for Layout {
             id,
             primary_key: "id".into(),
             long_keys: false,
+            declarations: None,
             tree: DOCUMENTS,
             durability: Durability::Hard,
             indexes: Vec::new(),

@@ -3,14 +3,27 @@
 use std::sync::Arc;
 
 use photondb_base::IndexKind;
+use photondb_datum::Datum;
 
 use super::{ByteForm, ByteFormError, ByteReader, ByteWriter, byte_form_of_fields};
+use crate::declarations::DeclarationLayout;
 use crate::layout::{ExpiryLayout, IndexLayout, TableLayout};
 
 byte_form_of_fields! {
-    TableLayout { id, primary_key, long_keys, tree, durability, indexes, write_hook, expiry }
+    TableLayout { id, primary_key, long_keys, tree, durability, indexes, write_hook, expiry, declarations }
     IndexLayout { id, name, tree, kind, function, ready }
     ExpiryLayout { id, tree, field, after_seconds, ready }
+}
+
+impl ByteForm for Arc<DeclarationLayout> {
+    fn write(&self, out: &mut ByteWriter) -> Option<()> {
+        self.encode().write(out)
+    }
+
+    fn read(input: &mut ByteReader<'_>) -> Result<Self, ByteFormError> {
+        let layout = DeclarationLayout::decode(&Datum::read(input)?);
+        layout.map(Self::new).ok_or(ByteFormError::Malformed("invalid declarations"))
+    }
 }
 
 impl ByteForm for IndexKind {

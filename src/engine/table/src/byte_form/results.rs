@@ -12,6 +12,7 @@ byte_form_of_fields! {
     Acknowledgement { written, durable }
     WriteSummary {
         inserted, replaced, unchanged, deleted, skipped, errors, first_error, changes, warnings, acknowledgement,
+        generated_keys,
     }
     ChangePair { old, new, error }
     Change { table, log, position, key, old, new, index_values }

@@ -11,7 +11,7 @@ use super::outdated::{prepare_build, prepare_indexes};
 use super::table::{OpenIndex, OpenTable, TableState};
 use super::watch::Watch;
 use crate::change::CloseReason;
-use crate::error::TableError;
+use crate::error::{RowError, TableError};
 use crate::layout::{IndexLayout, TableLayout, TableLayouts};
 use crate::shards::{IndexObserver, RollupTargets, Tables, WritePause};
 
@@ -55,6 +55,10 @@ impl Tables for LocalShards {
         // A writer that finds a gate paused leaves all others before it waits, so this cannot deadlock.
         tables.iter().for_each(|table| table.gate.pause());
         WritePause::new(move || tables.iter().for_each(|table| table.gate.resume()))
+    }
+
+    fn verify_proposal(&self, table: TableId) -> Result<Option<RowError>, TableError> {
+        self.find_violation(table)
     }
 
     fn observe_indexes(&self, observer: Arc<dyn IndexObserver>) {
@@ -135,6 +139,9 @@ impl LocalShards {
             if state.layout.write_hook != layout.write_hook {
                 state.set_hook(layout.write_hook, &self.evaluator);
             }
+            if state.layout.declarations != layout.declarations {
+                state.set_declarations(layout.declarations, &self.evaluator);
+            }
             if state.expiry_id() != layout.expiry.as_ref().map(|expiry| expiry.id) {
                 state.set_expiry(layout.expiry, &self.evaluator);
                 added.extend(state.expiry.iter().map(|expiry| expiry.index.clone()));
@@ -207,6 +214,7 @@ impl TableState {
             && layout.indexes.iter().all(is_known)
             && self.expiry_id() == layout.expiry.as_ref().map(|expiry| expiry.id)
             && self.layout.write_hook == layout.write_hook
+            && self.layout.declarations == layout.declarations
             && self.layout.durability == layout.durability
             && self.layout.long_keys == layout.long_keys
     }

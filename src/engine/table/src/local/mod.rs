@@ -3,6 +3,7 @@
 mod build;
 mod cached_scan;
 mod check;
+mod declared;
 mod documents;
 mod effect;
 mod entry;
@@ -54,6 +55,7 @@ use photondb_storage::{Acknowledgement, Engine, KeyRange, Snapshot, StorageError
 use self::build::Builder;
 pub use self::build::{IndexChange, IndexUpkeep};
 pub use self::check::{TableProblem, TableReport, check_table};
+pub use self::declared::delete_sequences;
 pub(crate) use self::documents::{Documents, first};
 pub(crate) use self::entry::{FoundEntry, payload_of};
 use self::expiry::Expirer;
@@ -167,6 +169,19 @@ impl LocalShards {
     /// The figures of the column cache.
     pub fn column_statistics(&self) -> ColumnStatistics {
         self.context.columns.statistics()
+    }
+
+    /// Another handle to the same tables, for a transaction that a write begins.
+    fn share(&self) -> Arc<Self> {
+        Arc::new(Self {
+            context: Arc::clone(&self.context),
+            evaluator: Arc::clone(&self.evaluator),
+            tables: Arc::clone(&self.tables),
+            builder: Arc::clone(&self.builder),
+            expirer: Arc::clone(&self.expirer),
+            materializer: Arc::clone(&self.materializer),
+            following: self.following.as_ref().map(|_| Mutex::default()),
+        })
     }
 
     fn engine(&self) -> &dyn Engine {
@@ -328,7 +343,7 @@ impl Shards for LocalShards {
 
     fn write_in_parts(&self, op: WriteOp) -> Result<WriteSummary, (TableError, Acknowledgement)> {
         let table = self.table(op.table).map_err(|error| (error, Acknowledgement::default()))?;
-        let summary = write::write(self.engine(), Some(&self.context.sweeper), &table, &op);
+        let summary = write::write(self.engine(), Some(self), &table, &op);
         self.report_stale(&table);
         self.builder.keep_up_table(&table);
         summary

@@ -9,6 +9,7 @@ use photondb_base::{IndexId, IndexKind, LogPosition, TableId, TreeId};
 use photondb_datum::{Datum, FieldLookup, Text};
 
 use super::build::ChangedKeys;
+use super::declared::{OpenDeclarations, Sequences};
 use super::expiry::{Expiry, ExpiryRule};
 use super::gate::Gate;
 use super::keys;
@@ -19,6 +20,7 @@ use super::outdated::Conversion;
 use super::rollup::RollupIndex;
 use super::size_estimate::SizeEstimate;
 use super::view::{NoEntries, OpenView};
+use crate::declarations::DeclarationLayout;
 use crate::error::{RowError, TableError};
 use crate::function::{Evaluator, WriteHook};
 use crate::index_method::{IndexDefinition, IndexValue, PreviousVersion};
@@ -37,6 +39,7 @@ pub(crate) struct OpenTable {
     value_latches: OnceLock<Latches>,
     /// Latches for the owners of quotas. They are taken before those of keys.
     quota_latches: OnceLock<Latches>,
+    pub(crate) sequences: Sequences,
     /// No document expires before this time. Not valid while the index of expiry times is built.
     pub(crate) due: AtomicU64,
     /// Whether rollups may have to be updated.
@@ -65,6 +68,7 @@ pub(crate) struct TableState {
     pub(crate) hook: Option<Arc<dyn WriteHook>>,
     /// Why the write hook cannot be used, if it cannot.
     pub(crate) hook_error: Option<RowError>,
+    pub(crate) declarations: Option<Arc<OpenDeclarations>>,
 }
 
 /// An index that is ready or being built.
@@ -149,6 +153,7 @@ impl OpenTable {
             latches: Latches::new(),
             value_latches: OnceLock::new(),
             quota_latches: OnceLock::new(),
+            sequences: Sequences::default(),
             due: AtomicU64::new(0),
             has_changed_windows: AtomicBool::new(true),
             window_changes: AtomicU64::new(0),
@@ -205,15 +210,36 @@ impl TableState {
         let indexes = std::mem::take(&mut layout.indexes);
         let hook = layout.write_hook.take();
         let expiry = layout.expiry.take();
+        let declarations = layout.declarations.take();
         let key_field = FieldLookup::new(layout.primary_key.clone());
-        let mut state =
-            Self { layout, key_field, indexes: Vec::new(), expiry: None, hook: None, hook_error: None };
+        let mut state = Self {
+            layout,
+            key_field,
+            indexes: Vec::new(),
+            expiry: None,
+            hook: None,
+            hook_error: None,
+            declarations: None,
+        };
         for index in indexes {
             state.indexes.push(Arc::new(OpenIndex::new(index, evaluator)));
         }
         state.set_hook(hook, evaluator);
         state.set_expiry(expiry, evaluator);
+        state.set_declarations(declarations, evaluator);
         state
+    }
+
+    /// Sets the declarations, and loads their functions.
+    pub(crate) fn set_declarations(
+        &mut self,
+        layout: Option<Arc<DeclarationLayout>>,
+        evaluator: &Arc<dyn Evaluator>,
+    ) {
+        let open =
+            |layout| Arc::new(OpenDeclarations::new(layout, &self.layout.primary_key, evaluator.as_ref()));
+        self.declarations = layout.clone().map(open);
+        self.layout.declarations = layout;
     }
 
     /// Sets how documents expire.

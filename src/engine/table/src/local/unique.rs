@@ -199,7 +199,8 @@ pub(crate) fn shown_key(encoded: &[u8]) -> String {
     key::decode(encoded).map_or_else(|_| "?".to_owned(), |datum| shown(&datum))
 }
 
-fn shown(datum: &Datum) -> String {
+/// A value as JSON, shortened for a message.
+pub(crate) fn shown(datum: &Datum) -> String {
     let text = json::to_string(datum).unwrap_or_else(|_| datum.print());
     match text.char_indices().nth(SHOWN_CHARACTERS_MAX) {
         Some((end, _)) => format!("{}...", &text[..end]),

@@ -1,5 +1,8 @@
 //! Writes: evaluate each row once, and commit in batches.
 
+mod declared;
+mod foreign_keys;
+mod new_row;
 mod pending;
 mod rules;
 
@@ -8,35 +11,37 @@ use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 use photondb_base::inline_budget;
-use photondb_datum::{Datum, pseudo};
+use photondb_datum::Datum;
 use photondb_storage::{Acknowledgement, Durability, Engine, Purpose, StorageError};
 
+pub(super) use self::foreign_keys::write_for_foreign_key;
+pub(super) use self::new_row::Refusal;
 use self::pending::Pending;
+use super::LocalShards;
 use super::effect::Effect;
 use super::expiry::NEVER_DUE;
 use super::in_flight::StageLocks;
-use super::position::Sweeper;
 use super::row;
 use super::table::{OpenTable, TableState};
 use super::transaction::Transaction;
 use super::unique::{Latched, ValueLatches};
 use crate::error::{RowError, TableError};
-use crate::function::{WriteFunction, WriteHook, WriteHookContext};
+use crate::function::WriteFunction;
 use crate::limits::{RETURN_CHANGES_ROWS_MAX, WRITE_CHUNK_BYTES_MAX, WRITE_CHUNK_ROWS_MAX};
 use crate::write::{ChangePair, Conflict, ReturnChanges, Verb, WriteKind, WriteOp, WriteSummary};
 
 /// Number of rows from which the operations of a batch are sorted.
 pub(super) const SORTED_ROWS_MIN: usize = 16;
 
-/// Executes a write. `streams` give up their snapshots if it deletes on a full disk. An error comes with the log
-/// positions of the rows that were committed before it.
+/// Executes a write. `shards` are needed for foreign keys, and their streams give up their snapshots if it deletes on a
+/// full disk. An error comes with the log positions of the rows that were committed before it.
 pub(crate) fn write(
     engine: &dyn Engine,
-    streams: Option<&Sweeper>,
+    shards: Option<&LocalShards>,
     table: &Arc<OpenTable>,
     op: &WriteOp,
 ) -> Result<WriteSummary, (TableError, Acknowledgement)> {
-    run(Writer { streams, ..Writer::new(engine, table, op) })
+    run(Writer { shards, ..Writer::new(engine, table, op) })
 }
 
 /// Executes a write on the fork of a transaction.
@@ -83,15 +88,36 @@ enum TaskKind<'a> {
     Replace(&'a Arc<dyn WriteFunction>, Verb),
 }
 
+impl<'a> Task<'a> {
+    /// The insert of a document. `key` is the result of [`insert_key`].
+    fn insert(document: &'a Datum, conflict: &'a Conflict, key: Result<(Datum, Bytes), RowError>) -> Self {
+        let kind = TaskKind::Insert(document, conflict);
+        match key {
+            Ok((key_datum, key)) => Self { key: Ok(key), key_datum, kind },
+            Err(error) => Self { key: Err(error), key_datum: Datum::Null, kind },
+        }
+    }
+}
+
+/// What has become of some rows.
+#[derive(PartialEq, Eq)]
+enum Outcome {
+    Written,
+    /// Nothing was written, because they concern foreign keys.
+    NeedTransaction,
+}
+
 struct Writer<'a> {
     engine: &'a dyn Engine,
     /// The transaction whose fork is read and written instead of the engine.
     transaction: Option<&'a Transaction>,
-    streams: Option<&'a Sweeper>,
+    shards: Option<&'a LocalShards>,
     table: &'a Arc<OpenTable>,
     op: &'a WriteOp,
     /// Whether documents are deleted because they have expired.
     expires: bool,
+    /// Whether the caller enforces foreign keys after the write.
+    are_foreign_keys_enforced: bool,
     /// The locks of the row, if its change will be staged instead of appended.
     staged: Option<StageLocks<'a>>,
     summary: WriteSummary,
@@ -100,27 +126,35 @@ struct Writer<'a> {
 impl<'a> Writer<'a> {
     fn new(engine: &'a dyn Engine, table: &'a Arc<OpenTable>, op: &'a WriteOp) -> Self {
         let summary = WriteSummary::default();
-        Self { engine, transaction: None, streams: None, table, op, expires: false, staged: None, summary }
+        Self {
+            engine,
+            transaction: None,
+            shards: None,
+            table,
+            op,
+            expires: false,
+            are_foreign_keys_enforced: false,
+            staged: None,
+            summary,
+        }
     }
 
     fn insert(&mut self, documents: &'a [Datum], conflict: &'a Conflict) -> Result<(), TableError> {
         let state = self.table.state();
-        let tasks: Vec<Task<'_>> = documents
-            .iter()
-            .map(|document| {
-                let kind = TaskKind::Insert(document, conflict);
-                match insert_key(document, &state) {
-                    Ok((key_datum, key)) => Task { key: Ok(key), key_datum, kind },
-                    Err(error) => Task { key: Err(error), key_datum: Datum::Null, kind },
-                }
-            })
-            .collect();
+        if let Some(declared) = &state.declarations {
+            return self.insert_declared(&state, declared, documents, conflict);
+        }
+        let task = |document| Task::insert(document, conflict, insert_key(document, &state));
+        self.insert_tasks(&documents.iter().map(task).collect::<Vec<_>>())
+    }
+
+    fn insert_tasks(&mut self, tasks: &[Task<'_>]) -> Result<(), TableError> {
         // As in RethinkDB, all keys are checked before anything is written, and their errors are
         // reported first.
         let refused = tasks.iter().find_map(|task| task.key.as_ref().err());
         self.summary.first_error = refused.map(|error| error.message.clone());
         if tasks.iter().all(|task| task.key.is_err()) {
-            return self.nothing_valid(&tasks);
+            return self.nothing_valid(tasks);
         }
         tasks.chunks(WRITE_CHUNK_ROWS_MAX).try_for_each(|chunk| self.chunk(chunk))
     }
@@ -156,11 +190,16 @@ impl<'a> Writer<'a> {
         Ok(())
     }
 
-    /// Writes some rows while holding their latches.
+    /// Writes rows that fit into one batch, unless they are large.
     fn chunk(&mut self, tasks: &[Task<'_>]) -> Result<(), TableError> {
-        if tasks.is_empty() {
+        if tasks.is_empty() || self.latched_rows(tasks)? == Outcome::Written {
             return Ok(());
         }
+        self.chunk_with_foreign_keys(tasks)
+    }
+
+    /// Writes some rows while holding their latches.
+    fn latched_rows(&mut self, tasks: &[Task<'_>]) -> Result<Outcome, TableError> {
         if self.transaction.is_some() {
             // A fork has no other writers. Its commit takes the locks.
             return self.rows(tasks);
@@ -200,12 +239,19 @@ impl<'a> Writer<'a> {
     }
 
     /// Writes some rows whose latches are held.
-    fn rows(&mut self, tasks: &[Task<'_>]) -> Result<(), TableError> {
+    fn rows(&mut self, tasks: &[Task<'_>]) -> Result<Outcome, TableError> {
         self.table.check_open()?;
         let state = self.table.state();
         state.check_writable()?;
         if let Some(error) = state.hook_error.as_ref().filter(|_| !self.op.ignore_write_hook) {
             return Err(TableError::WriteHookBroken(error.clone()));
+        }
+        // Decided here, because the state only stays the same behind the gate.
+        if let Some(declared) = &state.declarations
+            && !self.are_foreign_keys_enforced
+            && declared.concerns_foreign_keys(&self.op.kind)
+        {
+            return Ok(Outcome::NeedTransaction);
         }
         let mut pending = Pending::new(self, &state, tasks);
         let operations_max = if tasks.len() > 1 { self.engine.headroom().operations_max } else { usize::MAX };
@@ -222,68 +268,14 @@ impl<'a> Writer<'a> {
                 Some(rules) => self.row_under_rules(rules, &mut pending, (task, key), old, tasks.len())?,
                 None => match self.new_row(&state, task, &old) {
                     Ok(new) => self.accepted(&mut pending, key, old, new)?,
-                    Err(error) => self.refused(&old, error)?,
+                    Err(refusal) => self.refused(&old, refusal.of_row()?)?,
                 },
             }
             if pending.batch.bytes() >= WRITE_CHUNK_BYTES_MAX || pending.batch.len() >= operations_max {
                 self.commit(&mut pending)?;
             }
         }
-        self.commit(&mut pending)
-    }
-
-    /// The row to store. Null if the row should be deleted.
-    fn new_row(&self, state: &TableState, task: &Task<'_>, old: &Datum) -> Result<Datum, RowError> {
-        let primary_key = state.layout.primary_key.as_str();
-        let (new, is_checked) = match task.kind {
-            // The key was read from the document, so it is correct.
-            TaskKind::Insert(document, _) if old.is_null() => (document.clone(), true),
-            TaskKind::Insert(document, conflict) => {
-                (resolve_conflict(conflict, primary_key, old, document)?, false)
-            }
-            TaskKind::Replace(_, Verb::Update | Verb::Delete) if old.is_null() => (Datum::Null, true),
-            TaskKind::Replace(function, _) => (function.new_row(old)?, false),
-        };
-        let new = match &self.op.rules {
-            Some(rules) if task.is_new_row(old) => rules.complete(new),
-            _ => new,
-        };
-        let hook = state.hook.as_ref().filter(|_| !self.op.ignore_write_hook);
-        let (new, is_checked) = match hook {
-            Some(hook) => (self.hooked(hook.as_ref(), primary_key, old, &new)?, false),
-            None => (new, is_checked),
-        };
-        if !is_checked {
-            row::check_replacement(old, &new, &task.key_datum, primary_key)?;
-        }
-        Ok(new)
-    }
-
-    /// Applies the write hook to a row.
-    fn hooked(
-        &self,
-        hook: &dyn WriteHook,
-        primary_key: &str,
-        old: &Datum,
-        new: &Datum,
-    ) -> Result<Datum, RowError> {
-        let keyed = if new.is_null() { old } else { new };
-        let key = match keyed {
-            Datum::Null => Datum::Null,
-            _ => row::field_of(keyed, primary_key)?.unwrap_or(Datum::Null),
-        };
-        let verb = match (old.is_null(), new.is_null()) {
-            (true, _) => Verb::Insert,
-            (_, true) => Verb::Delete,
-            _ => Verb::Replace,
-        };
-        let timestamp = &pseudo::time(self.op.now_seconds, "+00:00");
-        let context = WriteHookContext { primary_key: &key, timestamp, verb };
-        let hooked = hook
-            .apply(&context, old, new)
-            .map_err(|error| RowError::new(format!("Error in write hook: {}", error.message)))?;
-        check_hooked(new, &hooked)?;
-        Ok(hooked)
+        self.commit(&mut pending).map(|()| Outcome::Written)
     }
 
     /// Counts a changed row and adds its effect to the batch.
@@ -420,8 +412,8 @@ impl<'a> Writer<'a> {
         if effects.iter().all(|effect| effect.new.is_none()) {
             batch.set_purpose(Purpose::Freeing);
             // Snapshots keep the replaced pages from being reused, above all that of the stream that feeds a deletion.
-            if let Some(streams) = self.streams.filter(|_| self.engine.headroom().is_full) {
-                streams.release_all();
+            if let Some(shards) = self.shards.filter(|_| self.engine.headroom().is_full) {
+                shards.context.sweeper.release_all();
             }
         }
         if effects.len() >= SORTED_ROWS_MIN && !pending.state.indexes.is_empty() {
@@ -475,31 +467,6 @@ fn insert_key(document: &Datum, state: &TableState) -> Result<(Datum, Bytes), Ro
     let key_datum = row::find_primary_key(document, &state.key_field)?;
     let key = state.key(&key_datum)?;
     Ok((key_datum, key))
-}
-
-fn resolve_conflict(
-    conflict: &Conflict,
-    primary_key: &str,
-    old: &Datum,
-    new: &Datum,
-) -> Result<Datum, RowError> {
-    match conflict {
-        Conflict::Error => Err(row::duplicate_key(primary_key, old, new)),
-        Conflict::Replace => Ok(new.clone()),
-        Conflict::Function(function) => function.resolve(old, new),
-    }
-}
-
-fn check_hooked(new: &Datum, hooked: &Datum) -> Result<(), RowError> {
-    match (new.is_null(), hooked.is_null()) {
-        (true, false) => {
-            Err(RowError::new("A write hook function must not turn a deletion into a replace/insert."))
-        }
-        (false, true) => {
-            Err(RowError::new("A write hook function must not turn a replace/insert into a deletion."))
-        }
-        _ => Ok(()),
-    }
 }
 
 fn present(row: Datum) -> Option<Datum> {

@@ -185,6 +185,7 @@ fn layout() -> TableLayout {
         id: TABLE,
         primary_key: Text::from("id"),
         long_keys: false,
+        declarations: None,
         tree: TreeId(16),
         durability: Durability::Hard,
         indexes: kinds.map(index).collect(),
@@ -233,6 +234,7 @@ fn results_survive() {
         first_error: Some("first".into()),
         changes: vec![pair],
         warnings: vec!["w".into()],
+        generated_keys: vec![7.into()],
         acknowledgement: Acknowledgement { written: LogPosition(127), durable: LogPosition(128) },
     });
     returns(Change {

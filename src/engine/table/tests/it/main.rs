@@ -2,6 +2,7 @@
 
 mod byte_form;
 mod check;
+mod column_types;
 mod expiry;
 mod model;
 mod read;

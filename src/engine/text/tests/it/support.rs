@@ -143,6 +143,7 @@ impl Table {
             id: TABLE,
             primary_key: "id".into(),
             long_keys: false,
+            declarations: None,
             tree: TreeId(16),
             durability: Durability::Soft,
             indexes: is_ready.map(index).into_iter().collect(),

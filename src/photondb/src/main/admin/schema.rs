@@ -6,6 +6,7 @@ use clap::{Args, Subcommand};
 use photondb_client::Term;
 use photondb_datum::Datum;
 use photondb_reql::{ErrorKind, TermType};
+use photondb_table::Declarations;
 
 use crate::command_error::{self, CommandError};
 use crate::confirm::Confirmation;
@@ -212,5 +213,6 @@ fn print_info(session: &mut Session, name: &TableName, output: OutputArguments) 
     ];
     fields.extend(info.get("ttl").map(|time_to_live| ("ttl", time_to_live)));
     fields.extend(info.get("long_keys").map(|long_keys| ("long_keys", long_keys)));
+    fields.extend(Declarations::SETTINGS.into_iter().filter_map(|name| Some((name, info.get(name)?))));
     output.record(fields)
 }

@@ -8,6 +8,7 @@ use photondb_catalog::AUTH_DATABASE;
 use photondb_client::Term;
 use photondb_datum::Datum;
 use photondb_reql::TermType;
+use photondb_table::Declarations;
 
 use crate::command_error::CommandError;
 use crate::progress::Progress;
@@ -129,7 +130,8 @@ pub fn create(session: &mut Session, targets: &[Target], placement: &Placement) 
 }
 
 /// Creates indexes, if requested, and write hooks after all documents were inserted. Earlier, the
-/// hooks would process the documents a second time. Then rules open the tables. Returns the number of indexes.
+/// hooks would process the documents a second time. Then declarations are set, and rules open the tables. Foreign keys
+/// are last, because they need the keys of other tables. Returns the number of indexes.
 pub fn finish(
     session: &mut Session,
     targets: &[Target],
@@ -148,8 +150,15 @@ pub fn finish(
     }
     for target in targets {
         set_write_hook(session, target)?;
+        set_declarations(session, target, &Declarations::OWN_SETTINGS, "declarations")?;
         set_rules(session, target)?;
     }
+    // Each table gets its keys, even if those of another one refer to something that is missing.
+    let results: Vec<_> = targets
+        .iter()
+        .map(|target| set_declarations(session, target, &["foreign_keys"], "foreign keys"))
+        .collect();
+    results.into_iter().collect::<Result<(), _>>()?;
     Ok(indexes)
 }
 
@@ -184,16 +193,39 @@ fn set_write_hook(session: &mut Session, target: &Target) -> Result<(), CommandE
     Ok(())
 }
 
+/// Sets some declarations of a new table. An existing one keeps its own.
+fn set_declarations(
+    session: &mut Session,
+    target: &Target,
+    names: &[&str],
+    subject: &str,
+) -> Result<(), CommandError> {
+    let settings = target.description.as_ref().and_then(|description| description.settings(names));
+    let Some(settings) = settings.filter(|_| !target.existed) else { return Ok(()) };
+    configure(session, target, &settings, subject)
+}
+
 /// Sets the rules of a new table. An existing one keeps its own, because an old dump must not open it again.
 fn set_rules(session: &mut Session, target: &Target) -> Result<(), CommandError> {
     let rules = target.description.as_ref().and_then(TableDescription::rules);
     let Some(rules) = rules.filter(|_| !target.existed) else { return Ok(()) };
+    configure(session, target, &Datum::object([("rules", rules)]), "rules")
+}
+
+/// Changes some settings of a table. `subject` names them in the error.
+fn configure(
+    session: &mut Session,
+    target: &Target,
+    settings: &Datum,
+    subject: &str,
+) -> Result<(), CommandError> {
     let config = Term::call(TermType::Config, std::slice::from_ref(&target.term), &[]);
-    let summary = session.run(&config.update(Term::object(&[("rules", rules.into())])))?;
+    let summary = session.run(&config.update(Term::from(settings)))?;
     match summary.get("first_error").as_ref().and_then(Datum::as_str) {
-        Some(error) => {
-            Err(CommandError::Refused(format!("the rules of table {} were refused: {error}", target.name)))
-        }
+        Some(error) => Err(CommandError::Refused(format!(
+            "the {subject} of table {} were refused: {error} Its documents were written.",
+            target.name
+        ))),
         None => Ok(()),
     }
 }

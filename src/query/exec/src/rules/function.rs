@@ -4,14 +4,13 @@ use std::sync::Arc;
 
 use photondb_catalog::RulesError;
 use photondb_datum::{Datum, DatumRef};
-use photondb_plan::{FunctionTemplate, lower_function};
-use photondb_reql::text::{TextLimits, TextQuery};
+use photondb_plan::FunctionTemplate;
 use photondb_reql::{Ast, Effect, ErrorKind, TermType};
 
 use crate::environment::Environment;
 use crate::function::Function;
 use crate::row_expression::Fallback;
-use crate::view::{SmallTree, term_name};
+use crate::text_function;
 
 /// What a function may use besides its arguments.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -30,37 +29,16 @@ pub(super) fn parse(
     parameters: &[&str],
     uses: Uses,
 ) -> Result<Arc<FunctionTemplate>, RulesError> {
-    let invalid = |problem: String| RulesError::new(place, problem);
-    let limits = TextLimits { budget: Some(&SmallTree), ..TextLimits::default() };
-    let ast = TextQuery::parse_within(text, limits).map_err(|error| invalid(error.message))?.ast;
-    let root = ast.root();
-    let is_function = ast.term_type(root) == TermType::Func;
-    if !is_function || ast.parameters(root).is_none_or(|found| found.len() != parameters.len()) {
-        return Err(invalid(format!(
-            "Expected a function of the form `({}) => ...`.",
-            parameters.join(", ")
-        )));
-    }
-    if let Some(problem) = unusable_term(&ast, uses) {
-        return Err(invalid(problem));
-    }
-    lower_function(Arc::new(ast)).map_err(|error| invalid(error.message))
-}
-
-/// Why a function cannot be a rule, if one of its terms is the reason.
-fn unusable_term(ast: &Ast, uses: Uses) -> Option<String> {
-    ast.terms().find_map(|(id, term)| {
-        let reason = match term {
-            TermType::Db | TermType::Table if uses == Uses::Tables => return None,
-            TermType::Db | TermType::Table => "only the functions in `with` can read tables",
-            TermType::Now if uses == Uses::Time => return None,
-            TermType::Now => "changefeeds would not notice that time has passed",
-            _ if term.info().effect != Effect::Read => "rules can only read documents",
-            _ if ast.own_determinism(id).allows_sharing() => return None,
-            _ => "rules must be deterministic",
-        };
-        Some(format!("`{}` cannot be used here, because {reason}.", term_name(term)))
-    })
+    let objection = |ast: &Ast, id, term| match term {
+        TermType::Db | TermType::Table if uses == Uses::Tables => None,
+        TermType::Db | TermType::Table => Some("only the functions in `with` can read tables"),
+        TermType::Now if uses == Uses::Time => None,
+        TermType::Now => Some("changefeeds would not notice that time has passed"),
+        _ if term.info().effect != Effect::Read => Some("rules can only read documents"),
+        _ if ast.own_determinism(id).allows_sharing() => None,
+        _ => Some("rules must be deterministic"),
+    };
+    text_function::parse(text, parameters, objection).map_err(|problem| RulesError::new(place, problem))
 }
 
 /// Why a function has not allowed a row.

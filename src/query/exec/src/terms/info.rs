@@ -97,6 +97,9 @@ fn describe_table(call: &Invocation<'_>, table: &TableRef, set: &mut dyn FnMut(&
     if let Some(stored) = config.and_then(|config| config.rules.as_ref()) {
         set("rules", stored.rules.describe());
     }
+    for (name, value) in config.iter().flat_map(|config| state.describe_declarations(config)) {
+        set(name, value);
+    }
     set("doc_count_estimates", document_estimates(call, table)?);
     Ok(())
 }

@@ -12,7 +12,9 @@ use photondb_catalog::{
     SYSTEM_DATABASE_ID, Scope, State, Table, TableOptions, TimeToLive, check_name,
 };
 use photondb_datum::{Datum, Text};
+use photondb_table::Declarations;
 
+use crate::declarations::DeclarationTarget;
 use crate::error::{EvalError, Result};
 use crate::evaluate::Invocation;
 use crate::request::system_table_id;
@@ -151,10 +153,39 @@ pub(crate) fn table_create(call: &Invocation<'_>) -> Result<Value> {
         return Err(special("create new tables in it"));
     }
     call.env.query()?.check_permission(Permission::Config, Scope::Database(database.id))?;
+    declare(call, &database, &name, &mut options)?;
     let applied = call.env.query()?.edit_catalog().create_table(&database.name, &name, options)?;
     call.env.query()?.wrote(applied.position);
     let new = described_table(call, applied.outcome.new.as_ref())?;
     call.answer(one("tables_created", vec![change(Datum::Null, new)], None))
+}
+
+/// Adds the declarations in the options of `tableCreate`, if there are any.
+fn declare(
+    call: &Invocation<'_>,
+    database: &DatabaseRef,
+    name: &Text,
+    options: &mut TableOptions,
+) -> Result<()> {
+    let mut settings = Vec::new();
+    for setting in Declarations::SETTINGS {
+        settings.extend(call.option_datum(setting)?.map(|value| (setting, value)));
+    }
+    if settings.is_empty() {
+        return Ok(());
+    }
+    let query = call.env.query()?;
+    let target = DeclarationTarget {
+        state: &query.catalog(),
+        principal: &query.principal,
+        id: *options.id.insert(query.services.catalog.new_table_id()),
+        database: database.id,
+        name,
+        primary_key: &options.primary_key,
+    };
+    options.declarations =
+        target.define(&Datum::object(settings), call.env.now_seconds())?.unwrap_or_default();
+    Ok(())
 }
 
 fn described_table(call: &Invocation<'_>, table: Option<&Arc<Table>>) -> Result<Datum> {

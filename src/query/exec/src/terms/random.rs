@@ -23,7 +23,7 @@ pub(crate) fn random(call: &Invocation<'_>) -> Result<Value> {
     for position in 0..call.count() {
         bounds.push(call.value(position)?.into_number()?);
     }
-    let source = &*call.env.query()?.services.random;
+    let source = call.env.random()?;
     let number = if float { real(source, &bounds)? } else { integer(source, &bounds)? };
     call.answer(Datum::number(number)?)
 }
@@ -72,8 +72,7 @@ fn safe_integer(bound: f64, which: &str) -> Result<i64> {
 /// `r.uuid()`: a random UUID, or the UUID of a string.
 pub(crate) fn uuid(call: &Invocation<'_>) -> Result<Value> {
     let uuid = if call.count() == 0 {
-        uuid::Builder::from_random_bytes(call.env.query()?.services.random.next_u128().to_be_bytes())
-            .into_uuid()
+        uuid::Builder::from_random_bytes(call.env.random()?.next_u128().to_be_bytes()).into_uuid()
     } else {
         Uuid::new_v5(&NAMESPACE, call.value(0)?.into_text()?.as_bytes())
     };
@@ -90,7 +89,7 @@ pub(crate) fn sample(call: &Invocation<'_>) -> Result<Value> {
     call.env.check_array_size(size)?;
     let sequence = Sequence::from_value(value)?;
     let table = sequence.table.clone();
-    let source = &*call.env.query()?.services.random;
+    let source = call.env.random()?;
     let mut sample: Vec<Datum> = Vec::new();
     let mut memory = Reservation::new(Purpose::Rows);
     let mut seen = 0u64;

@@ -9,6 +9,7 @@ use photondb_base::{TableId, inline_budget};
 use photondb_catalog::Catalog;
 use photondb_datum::Datum;
 use photondb_reql::{Ast, ErrorKind, ReqlError};
+use photondb_table::limits::{TRANSACTION_ATTEMPTS_MAX, TRANSACTION_FIRST_ATTEMPT_ALONE};
 use photondb_table::{Acknowledgement, Budget, TableError, Transaction};
 
 use super::history::Chance;
@@ -17,11 +18,6 @@ use crate::environment::{QueryServices, cancelled};
 use crate::error::{EvalError, Result as EvalResult};
 use crate::memory::{MemoryBudget, Purpose, Reservation};
 use crate::request::{Answer, Outcome, ResultStream};
-
-/// The number of the first attempt during which other writers of its tables wait, so that it cannot starve.
-pub(crate) const FIRST_ATTEMPT_ALONE: usize = 3;
-/// Maximum number of attempts. Those that run alone only fail if they use further tables, or if indexes change.
-pub(crate) const ATTEMPTS_MAX: usize = 16;
 
 /// One attempt of a transaction, with its memory.
 #[derive(Clone)]
@@ -173,7 +169,7 @@ impl Attempt {
         services: &QueryServices,
         work: impl FnMut(&Self, bool) -> Result<T, ReqlError>,
     ) -> Result<T, ReqlError> {
-        self.repeat(services, FIRST_ATTEMPT_ALONE, work)
+        self.repeat(services, TRANSACTION_FIRST_ATTEMPT_ALONE, work)
     }
 
     /// The same for work after which the client goes on, and for that of restricted principals. Other writers never wait
@@ -194,7 +190,7 @@ impl Attempt {
     ) -> Result<T, ReqlError> {
         let metrics = &services.transactions.metrics;
         let mut result = work(self, false);
-        for number in 2..=ATTEMPTS_MAX {
+        for number in 2..=TRANSACTION_ATTEMPTS_MAX {
             if !self.has_conflict() {
                 break;
             }

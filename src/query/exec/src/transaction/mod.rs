@@ -21,7 +21,7 @@ use photondb_reql::{
 };
 use photondb_table::Acknowledgement;
 
-pub(crate) use self::attempt::{ATTEMPTS_MAX, FIRST_ATTEMPT_ALONE, QueryTransaction};
+pub(crate) use self::attempt::QueryTransaction;
 use self::attempt::{Attempt, Results};
 use self::history::Chance;
 pub use self::open::TransactionStatus;

@@ -49,6 +49,7 @@ impl Fixture {
             id: TABLE,
             primary_key: "id".into(),
             long_keys: false,
+            declarations: None,
             tree: TreeId(16),
             durability: Durability::Soft,
             indexes: vec![index],

@@ -1,9 +1,16 @@
 //! Queries in ReQL's text form for the test client, which only knows the wire form.
 
+use std::path::Path;
+use std::process::Command;
+use std::time::{Duration, Instant};
+
 use photondb_reql::encode;
 use photondb_reql::text::TextQuery;
-use photondb_test_support::{Connection, Failure};
+use photondb_test_support::{Connection, Failure, Server, server_binary};
 use serde_json::Value;
+
+/// Far longer than any step takes.
+pub const PATIENCE: Duration = Duration::from_secs(120);
 
 /// The wire form of a term.
 pub fn term_of(text: &str) -> String {
@@ -21,4 +28,34 @@ impl Ask for Connection {
     fn ask(&mut self, text: &str) -> Result<Value, Failure> {
         self.value(&term_of(text))
     }
+}
+
+/// A connection that waits as long as any step may take.
+pub fn connect(server: &Server) -> Connection {
+    let mut connection = server.connect().expect("a connection");
+    connection.timeout = PATIENCE;
+    connection
+}
+
+/// Repeats a query while the cluster has no leader. Repeating its writes must do no harm.
+pub fn ask(connection: &mut Connection, text: &str) -> Value {
+    let end = Instant::now() + PATIENCE;
+    loop {
+        match connection.ask(text) {
+            Ok(value) => {
+                assert!(value.get("first_error").is_none(), "{text}: {value}");
+                return value;
+            }
+            Err(error) => assert!(Instant::now() < end, "{text}: {error}"),
+        }
+        std::thread::sleep(Duration::from_millis(50));
+    }
+}
+
+/// Runs a command of the binary, which must succeed.
+pub fn photondb(folder: &Path, server: &Server, arguments: &[&str]) {
+    let mut command = Command::new(server_binary());
+    command.current_dir(folder).env("PHOTONDB_CONNECT", format!("127.0.0.1:{}", server.port()));
+    let output = command.args(arguments).output().expect("it runs");
+    assert!(output.status.success(), "{arguments:?}: {output:?}");
 }

@@ -4,6 +4,7 @@
 //! commit stores only the net change of each document, and only if nothing that was read has changed meanwhile.
 
 mod commit;
+mod defaults;
 mod reads;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -13,8 +14,9 @@ use std::sync::{Arc, OnceLock};
 use parking_lot::Mutex;
 use photondb_base::{LogPosition, TableId, inline_budget};
 use photondb_datum::Datum;
-use photondb_storage::{Batch, Durability, Fork, Snapshot, StorageError};
+use photondb_storage::{Batch, Durability, Engine, Fork, Snapshot, StorageError};
 
+use self::defaults::ComputedDefaults;
 use super::LocalShards;
 use super::effect::Effect;
 use super::latch::Latches;
@@ -34,6 +36,7 @@ pub struct Transaction {
     /// No other writer can see the values that the fork claims, so it does not need the latches of their tables.
     value_latches: OnceLock<Latches>,
     has_conflict: AtomicBool,
+    pub(super) defaults: ComputedDefaults,
 }
 
 /// What a transaction has done so far.
@@ -85,13 +88,18 @@ impl Transaction {
             closed: None,
             value_latches: OnceLock::new(),
             has_conflict: AtomicBool::new(false),
+            defaults: ComputedDefaults::default(),
         }
     }
 
     /// Begins the next attempt, on the newest state. This one releases its changes.
     pub fn restart(&self) -> Self {
         *self.progress.lock() = Progress::default();
-        Self { used: Mutex::new(self.used.lock().clone()), ..Self::begin(Arc::clone(&self.shards)) }
+        Self {
+            used: Mutex::new(self.used.lock().clone()),
+            defaults: self.defaults.take_for_restart(),
+            ..Self::begin(Arc::clone(&self.shards))
+        }
     }
 
     /// Runs the next attempt while other writers wait at all tables that the earlier ones have used. So it can only
@@ -141,7 +149,21 @@ impl Transaction {
         fork.memory_bytes() + totals.effect_bytes + totals.batch_bytes
     }
 
-    fn conflict(&self) -> TableError {
+    pub(super) fn engine(&self) -> &dyn Engine {
+        self.shards.engine()
+    }
+
+    /// Number of batches that the fork has applied.
+    pub(super) fn write_count(&self) -> usize {
+        self.progress.lock().writes.len()
+    }
+
+    /// The changes of one of these batches, with the state of their table.
+    pub(super) fn write_number(&self, number: usize) -> Option<(Arc<TableState>, Vec<Effect>)> {
+        self.progress.lock().writes.get(number).map(|write| (Arc::clone(&write.state), write.effects.clone()))
+    }
+
+    pub(super) fn conflict(&self) -> TableError {
         self.has_conflict.store(true, Ordering::Release);
         TableError::Conflict
     }
@@ -165,7 +187,7 @@ impl Transaction {
     }
 
     /// A table that this attempt is about to use.
-    fn table(&self, id: TableId) -> Result<Arc<OpenTable>, TableError> {
+    pub(super) fn table(&self, id: TableId) -> Result<Arc<OpenTable>, TableError> {
         let table = self.shards.table(id)?;
         self.used.lock().insert(id, Arc::clone(&table));
         // The trees of a table or an index that is being dropped may be missing from the fork.

@@ -40,11 +40,11 @@ impl<'a> Writer<'a> {
                 rules.check(&old, &new)?;
             }
             // Follows the rule, so that only those who may insert the row learn that its key is taken.
-            if is_hidden && !new.is_null() { Err(key_taken(pending.state)) } else { Ok(new) }
+            if is_hidden && !new.is_null() { Err(key_taken(pending.state).into()) } else { Ok(new) }
         });
         let new = match checked {
             Ok(new) => new,
-            Err(error) => return self.refused(&old, error),
+            Err(refusal) => return self.refused(&old, refusal.of_row()?),
         };
         let Some(quota) = self.quota() else { return self.accepted(pending, key, old, new) };
         let counts = |row: &Datum| !row.is_null() && quota.counts(row);

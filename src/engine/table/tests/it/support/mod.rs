@@ -168,6 +168,7 @@ pub fn layout() -> TableLayout {
         id: TABLE,
         primary_key: Text::from("id"),
         long_keys: false,
+        declarations: None,
         tree: TREE,
         durability: Durability::Hard,
         indexes: Vec::new(),

@@ -179,3 +179,12 @@ fn jget_returns_a_field_of_json_text() {
         ("JGET absent s", "$-1"),
     ]);
 }
+
+#[test]
+fn declarations_of_a_bucket_hold_for_commands() {
+    let (fixture, mut client) = with_documents("");
+    fixture.reql(&format!("{TABLE}.config().update({{columns: [{{name: 'value', type: 'varchar(3)'}}]}})"));
+    client.check(&[("SET k abc", OK)]);
+    assert_begins(client.ask("APPEND k d"), "-ERR Column `value` has the type varchar(3)");
+    client.check(&[("GET k", "$3 abc")]);
+}

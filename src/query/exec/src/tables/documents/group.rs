@@ -7,6 +7,7 @@ use bytes::Bytes;
 use photondb_base::inline_budget;
 use photondb_catalog::{Principal, State};
 use photondb_reql::ReqlError;
+use photondb_table::limits::{TRANSACTION_ATTEMPTS_MAX, TRANSACTION_FIRST_ATTEMPT_ALONE};
 use photondb_table::{Acknowledgement, Durability, TableError, Transaction};
 
 use super::journal::JournalState;
@@ -15,7 +16,6 @@ use super::writes::Writes;
 use super::{Access, Documents, Result, reql};
 use crate::error::EvalError;
 use crate::executor::Executor;
-use crate::transaction::{ATTEMPTS_MAX, FIRST_ATTEMPT_ALONE};
 
 /// Time after which a group takes no further call, in microseconds.
 const GROUP_DURATION_MAX_US: u64 = 50_000;
@@ -79,10 +79,13 @@ impl Executor {
         let mut attempts =
             Attempts { defers: true, creations: Creations::default(), conflicts: 0, previous: None };
         let (mut created, mut creations) = (Acknowledgement::default(), 0);
-        while attempts.conflicts < ATTEMPTS_MAX && creations < CREATIONS_MAX {
+        while attempts.conflicts < TRANSACTION_ATTEMPTS_MAX && creations < CREATIONS_MAX {
             // Before the transaction, so that it has the trees of all these tables.
             let state = services.catalog.state();
-            let previous = attempts.previous.take().filter(|_| attempts.conflicts + 1 >= FIRST_ATTEMPT_ALONE);
+            let previous = attempts
+                .previous
+                .take()
+                .filter(|_| attempts.conflicts + 1 >= TRANSACTION_FIRST_ATTEMPT_ALONE);
             let attempt = |transaction| self.attempt(transaction, state, principal, &mut attempts, &mut work);
             let committed = match previous {
                 Some(previous) => {

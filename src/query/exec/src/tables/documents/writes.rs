@@ -99,9 +99,12 @@ impl Writes {
     pub(super) fn write(&mut self, table: &DocumentTable, key: Datum, document: Option<Datum>) -> Result<()> {
         let encoded = table.encode(&key)?;
         let bytes = encoded.len() + document.as_ref().map_or(0, Datum::packed_bytes);
-        // Hooks and unique indexes must see every version.
-        let sees_versions =
-            || table.0.write_hook.is_some() || table.0.indexes.values().any(|index| index.kind.is_unique());
+        // Hooks, declarations and unique indexes must see every version.
+        let sees_versions = || {
+            table.0.write_hook.is_some()
+                || table.0.declared.is_some()
+                || table.0.indexes.values().any(|index| index.kind.is_unique())
+        };
         if !self.defers || sees_versions() {
             self.apply(table, std::iter::once((key, document)))?;
         } else {

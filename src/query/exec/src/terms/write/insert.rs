@@ -44,6 +44,7 @@ pub(crate) fn insert(call: &Invocation<'_>) -> Result<Value> {
         keys: KeyGenerator::default(),
         generated: Vec::new(),
         generated_count: 0,
+        omitted_declared_keys: 0,
         key_field: FieldLookup::new(table.primary_key.clone()),
     };
     let site = value.site;
@@ -156,6 +157,8 @@ struct Inserter<'a> {
     keys: KeyGenerator,
     generated: Vec<Uuid>,
     generated_count: usize,
+    /// Number of keys from the defaults of columns that the result has no room for.
+    omitted_declared_keys: usize,
     key_field: FieldLookup,
 }
 
@@ -172,7 +175,11 @@ impl Inserter<'_> {
             self.complete(document)?;
         }
         let kind = WriteKind::Insert { documents, conflict: self.conflict.clone() };
-        self.written.send(self.env, self.table, kind, &self.options)
+        self.written.send(self.env, self.table, kind, &self.options)?;
+        let declared_keys = &mut self.written.summary.generated_keys;
+        self.omitted_declared_keys += declared_keys.len().saturating_sub(self.env.options.array_size_max);
+        declared_keys.truncate(self.env.options.array_size_max);
+        Ok(())
     }
 
     /// Adds a primary key to a document without one. Returns whether it did.
@@ -188,8 +195,16 @@ impl Inserter<'_> {
             return Ok(false);
         }
         let query = self.env.query()?;
-        if self.generated_count == 0 && query.catalog().is_spread(self.table.id) {
-            self.keys = KeyGenerator::scattered();
+        if self.generated_count == 0 {
+            let state = query.catalog();
+            let declarations = state.table_by_id(self.table.id).map(|table| table.declarations());
+            // Then the table provides the key, or refuses the document.
+            if declarations.is_some_and(|declared| !declared.allows_generated_uuid(&self.table.primary_key)) {
+                return Ok(false);
+            }
+            if state.is_spread(self.table.id) {
+                self.keys = KeyGenerator::scattered();
+            }
         }
         let random = query.services.random.as_ref();
         let key = match self.table.is_transactions() {
@@ -222,14 +237,15 @@ impl Inserter<'_> {
     }
 
     fn finish(mut self, call: &Invocation<'_>) -> Result<Value> {
-        if self.generated_count > self.generated.len() {
-            self.written.summary.warnings.push(format!(
-                "Too many generated keys ({}), array truncated to {}.",
-                self.generated_count,
-                self.generated.len()
-            ));
+        let declared_keys = std::mem::take(&mut self.written.summary.generated_keys);
+        let count = self.generated_count + declared_keys.len() + self.omitted_declared_keys;
+        let returned = self.generated.len() + declared_keys.len();
+        if count > returned {
+            let warning = format!("Too many generated keys ({count}), array truncated to {returned}.");
+            self.written.summary.warnings.push(warning);
         }
         let keys = match self.key_owner() {
+            _ if !declared_keys.is_empty() => Some(Datum::array(declared_keys)),
             _ if self.generated.is_empty() => None,
             None => Some(array_of(&self.generated)?),
             Some((_, uid)) => {

@@ -1,0 +1,88 @@
+//! Everything that the writes of a table must observe, and its stored form.
+
+use photondb_base::TableId;
+use photondb_datum::{Datum, Text};
+
+use super::parse::{self, DeclaringTable, ReferencedTable};
+use super::{Declarations, ForeignKey, TableName};
+
+/// The declarations that concern the writes of a table.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct DeclarationLayout {
+    /// The declarations that all documents meet.
+    pub current: Declarations,
+    /// Those that replace them if the existing documents turn out to meet them. Meanwhile, writes must meet both.
+    pub proposed: Option<Declarations>,
+    /// The foreign keys that refer to the table, including its own and proposed ones.
+    pub referrers: Vec<Referrer>,
+}
+
+/// A foreign key, as the table that it refers to knows it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Referrer {
+    /// The table that declares it.
+    pub table: TableId,
+    /// The name of that table. Only used in messages.
+    pub table_name: Text,
+    /// The key.
+    pub key: ForeignKey,
+}
+
+impl DeclarationLayout {
+    /// The current declarations, and then the proposed ones.
+    pub fn in_force(&self) -> impl Iterator<Item = &Declarations> {
+        std::iter::once(&self.current).chain(&self.proposed)
+    }
+
+    /// The foreign keys that writes must observe. One that is current and proposed occurs twice.
+    pub fn foreign_keys(&self) -> impl Iterator<Item = &ForeignKey> {
+        self.in_force().flat_map(|declarations| &declarations.foreign_keys)
+    }
+
+    /// The stored form, in which ids stand for the names of tables.
+    pub fn encode(&self) -> Datum {
+        let declarations = |declarations: &Declarations| Datum::object(declarations.describe(&id_as_name));
+        let referrer = |referrer: &Referrer| {
+            Datum::object([
+                ("table", Datum::string(referrer.table.to_string())),
+                ("table_name", Datum::String(referrer.table_name.clone())),
+                ("key", referrer.key.describe(id_as_name(referrer.key.table))),
+            ])
+        };
+        Datum::object([
+            ("current", declarations(&self.current)),
+            ("proposed", self.proposed.as_ref().map_or(Datum::Null, declarations)),
+            ("referrers", Datum::array(self.referrers.iter().map(referrer))),
+        ])
+    }
+
+    /// Reads the result of [`DeclarationLayout::encode`].
+    pub fn decode(record: &Datum) -> Option<Self> {
+        let find = |name: &TableName| {
+            let id = TableId::parse(&name.table).ok_or_else(String::new)?;
+            Ok(ReferencedTable { id, primary_columns: Vec::new() })
+        };
+        // They were checked against their table when they were set.
+        let table = DeclaringTable { id: TableId(0), primary_key: Text::empty(), find: &find };
+        let declarations = |settings: Datum| Declarations::read(&settings, &table).ok();
+        let referrer = |record: Datum| {
+            Some(Referrer {
+                table: TableId::parse(record.get("table")?.as_str()?)?,
+                table_name: record.get("table_name")?.as_text()?.clone(),
+                key: parse::foreign_key(String::new(), &record.get("key")?, &table, &[]).ok()?,
+            })
+        };
+        Some(Self {
+            current: declarations(record.get("current")?)?,
+            proposed: match record.get("proposed")? {
+                Datum::Null => None,
+                proposed => Some(declarations(proposed)?),
+            },
+            referrers: record.get("referrers")?.as_array()?.iter().map(referrer).collect::<Option<_>>()?,
+        })
+    }
+}
+
+fn id_as_name(table: TableId) -> TableName {
+    TableName { database: None, table: table.to_string().into() }
+}

@@ -1,0 +1,152 @@
+//! The values of each type, and the one form in which each of them is stored. Equal values thus are equal keys.
+
+use photondb_datum::pseudo::{self, TIME_ZONE_UTC};
+use photondb_datum::{Datum, Object};
+use uuid::Uuid;
+
+use super::column_type::{ColumnType, ScalarType};
+use super::{decimal, duration};
+
+/// Up to this magnitude, numbers can represent every integer.
+pub(super) const EXACT_INTEGER_MAX: u64 = 1 << 53;
+/// Maximum number of digits of a decimal that a number represents faithfully.
+const NUMBER_DIGITS_MAX: u32 = 15;
+const DAY_SECONDS: f64 = 86_400.0;
+
+impl ColumnType {
+    /// The form in which a value of this type is stored. The error says what is expected instead.
+    pub fn stored_form(self, value: &Datum) -> Result<Datum, String> {
+        let scalar = self.scalar;
+        let stored = match value {
+            Datum::Array(elements) if self.is_array => {
+                let elements = elements.iter().map(|element| scalar.stored_form(&element));
+                elements.collect::<Option<Vec<_>>>().map(Datum::array)
+            }
+            _ if self.is_array => value.is_null().then_some(Datum::Null),
+            _ => scalar.stored_form(value),
+        };
+        let within = if self.is_array { "an array in which each element is " } else { "" };
+        stored.ok_or_else(|| format!("{within}{}", scalar.expectation()))
+    }
+}
+
+impl ScalarType {
+    fn stored_form(self, value: &Datum) -> Option<Datum> {
+        let unchanged = |fits: bool| fits.then(|| value.clone());
+        match (self, value) {
+            (_, Datum::Null)
+            | (Self::Json | Self::Jsonb, _)
+            | (Self::Boolean, Datum::Bool(_))
+            | (Self::Double, Datum::Number(_))
+            | (Self::Text | Self::VarChar(None), Datum::String(_))
+            | (Self::Bytea, Datum::Binary(_)) => unchanged(true),
+            (Self::SmallInt, Datum::Number(number)) => unchanged(f64::from(*number as i16) == *number),
+            (Self::Integer, Datum::Number(number)) => unchanged(f64::from(*number as i32) == *number),
+            (Self::BigInt, Datum::Number(number)) => {
+                unchanged(number.fract() == 0.0 && number.abs() <= EXACT_INTEGER_MAX as f64)
+            }
+            (Self::BigInt, Datum::String(text)) => text.parse().ok().map(big_integer),
+            (Self::Real, Datum::Number(number)) => single_precision(*number),
+            (Self::Numeric { precision, scale }, _) => numeric(value, precision, scale),
+            (Self::VarChar(Some(length)), Datum::String(text)) => unchanged(has_at_most(text, length)),
+            (Self::Char(length), Datum::String(text)) => {
+                let trimmed = text.slice(0..text.trim_end_matches(' ').len());
+                has_at_most(&trimmed, length).then_some(Datum::String(trimmed))
+            }
+            (Self::Date, _) => date(time(value, Some(TIME_ZONE_UTC))?.as_object()?),
+            (Self::Timestamp, _) => in_utc(time(value, Some(TIME_ZONE_UTC))?),
+            (Self::TimestampTz, _) => in_utc(time(value, None)?),
+            (Self::Time, Datum::String(text)) => duration::time_of_day(text).map(Datum::string),
+            (Self::Interval, Datum::String(text)) => duration::interval(text).map(Datum::string),
+            (Self::Uuid, Datum::String(text)) => {
+                Uuid::try_parse(text).ok().map(|uuid| uuid.to_string().into())
+            }
+            _ => None,
+        }
+    }
+
+    fn expectation(self) -> String {
+        let whole = |min: i64, max: i64| format!("a whole number from {min} to {max}");
+        match self {
+            Self::SmallInt => return whole(i16::MIN.into(), i16::MAX.into()),
+            Self::Integer => return whole(i32::MIN.into(), i32::MAX.into()),
+            Self::Numeric { precision, scale } => {
+                return format!(
+                    "a decimal number with at most {} digits before the point",
+                    precision - scale
+                );
+            }
+            Self::VarChar(Some(length)) | Self::Char(length) => {
+                return format!("a string of at most {length} characters");
+            }
+            Self::Boolean => "true or false",
+            Self::BigInt => "a whole number of 64 bits, as a string of digits if it is beyond ±2^53",
+            Self::Real => "a number in the range of 32 bits",
+            Self::Double => "a number",
+            Self::Text | Self::VarChar(None) => "a string",
+            Self::Bytea => "binary data",
+            Self::Json | Self::Jsonb => "any value",
+            Self::Date => "a time at midnight, or a string such as \"2030-01-31\"",
+            Self::Timestamp => "a time, or a string such as \"2030-01-31T12:00:00\"",
+            Self::TimestampTz => "a time, or a string with a zone such as \"2030-01-31T12:00:00Z\"",
+            Self::Time => "a string such as \"12:30:00\"",
+            Self::Interval => "a duration in ISO 8601, such as \"P1DT12H\"",
+            Self::Uuid => "a UUID as a string",
+        }
+        .to_owned()
+    }
+}
+
+/// Strings of one length sort like their numbers, or for negative ones in reverse.
+fn big_integer(integer: i64) -> Datum {
+    match integer.unsigned_abs() {
+        ..=EXACT_INTEGER_MAX => Datum::Number(integer as f64),
+        magnitude => format!("{}{magnitude:019}", if integer < 0 { "-" } else { "" }).into(),
+    }
+}
+
+/// The number with the fewest digits that has the same value in 32 bits, so that 0.1 stays 0.1.
+fn single_precision(number: f64) -> Option<Datum> {
+    let single = number as f32;
+    let is_in_range = single.is_finite() && (single != 0.0 || number == 0.0);
+    let shortest = single.to_string().parse::<f64>().ok().filter(|_| is_in_range)?;
+    // Rounding twice can lead to a neighbour.
+    Some(Datum::Number(if shortest as f32 == single { shortest } else { single.into() }))
+}
+
+fn numeric(value: &Datum, precision: u32, scale: u32) -> Option<Datum> {
+    let rounded = match value {
+        Datum::Number(number) => decimal::rounded(&number.to_string(), precision, scale)?,
+        _ => decimal::rounded(value.as_str()?, precision, scale)?,
+    };
+    if precision > NUMBER_DIGITS_MAX { Some(rounded.into()) } else { rounded.parse().ok().map(Datum::Number) }
+}
+
+fn has_at_most(text: &str, characters: u32) -> bool {
+    text.len() <= characters as usize || text.chars().count() <= characters as usize
+}
+
+/// A time as it is, or from a string that begins with `YYYY-MM-DD`.
+fn time(value: &Datum, default_zone: Option<&str>) -> Option<Datum> {
+    match value {
+        Datum::String(text) if matches!(text.as_bytes(), [_, _, _, _, b'-', _, _, b'-', _, _, ..]) => {
+            pseudo::parse_iso8601(&text.replacen(' ', "T", 1), default_zone).ok()
+        }
+        _ => value.is_time().then(|| value.clone()),
+    }
+}
+
+fn in_utc(time: Datum) -> Option<Datum> {
+    let object = time.as_object()?;
+    if pseudo::time_zone(object) == *TIME_ZONE_UTC {
+        return Some(time);
+    }
+    pseudo::in_time_zone(object, TIME_ZONE_UTC).ok()
+}
+
+/// Midnight in UTC of the day that begins at this time in its own zone.
+fn date(time: &Object) -> Option<Datum> {
+    let offset_seconds = pseudo::parse_time_zone(&pseudo::time_zone(time)).ok()?.offset_seconds();
+    let local_seconds = pseudo::epoch_time(time) + offset_seconds as f64;
+    (local_seconds % DAY_SECONDS == 0.0).then(|| pseudo::time(local_seconds, TIME_ZONE_UTC))
+}

@@ -1,0 +1,58 @@
+//! Enforcing the declarations of tables.
+
+mod key_search;
+mod references;
+mod sequences;
+mod validator;
+mod verification;
+
+use std::sync::Arc;
+
+use photondb_datum::Text;
+
+pub(super) use self::references::enforce_foreign_keys;
+pub(super) use self::sequences::Sequences;
+pub use self::sequences::delete_sequences;
+pub(super) use self::validator::{LoadedColumn, LoadedDefault, Validator};
+use crate::declarations::{DeclarationLayout, Referrer};
+use crate::function::Evaluator;
+use crate::write::{Conflict, Verb, WriteKind};
+
+/// The declarations of an open table.
+pub(crate) struct OpenDeclarations {
+    pub(crate) layout: Arc<DeclarationLayout>,
+    /// One for the current declarations, and one for the proposed ones if there are any.
+    pub(super) validators: Vec<Validator>,
+    has_foreign_keys: bool,
+    /// Whether a foreign key refers to columns that an update can change.
+    has_referenced_unique_key: bool,
+}
+
+impl OpenDeclarations {
+    pub(super) fn new(layout: Arc<DeclarationLayout>, primary_key: &Text, evaluator: &dyn Evaluator) -> Self {
+        let validators =
+            layout.in_force().map(|declarations| Validator::new(declarations, primary_key, evaluator));
+        let is_to_unique_key =
+            |referrer: &Referrer| !layout.current.is_primary(primary_key, &referrer.key.references);
+        Self {
+            validators: validators.collect(),
+            has_foreign_keys: layout.foreign_keys().next().is_some(),
+            has_referenced_unique_key: layout.referrers.iter().any(is_to_unique_key),
+            layout: Arc::clone(&layout),
+        }
+    }
+
+    /// Whether a write may violate a foreign key, or set off its actions.
+    pub(super) fn concerns_foreign_keys(&self, kind: &WriteKind) -> bool {
+        let (may_put, may_update, may_delete) = match kind {
+            WriteKind::Insert { conflict: Conflict::Error, .. } => (true, false, false),
+            WriteKind::Insert { conflict: Conflict::Replace, .. }
+            | WriteKind::Replace { verb: Verb::Update, .. } => (true, true, false),
+            WriteKind::Replace { verb: Verb::Delete, .. } => (false, false, true),
+            WriteKind::Insert { .. } | WriteKind::Replace { .. } => (true, true, true),
+        };
+        may_put && self.has_foreign_keys
+            || may_update && self.has_referenced_unique_key
+            || may_delete && !self.layout.referrers.is_empty()
+    }
+}

@@ -1,0 +1,208 @@
+//! Foreign keys: their actions and checks, after some writes of a transaction.
+//!
+//! Everything is read and written on the transaction's fork. Its commit fails if a referenced document has changed meanwhile,
+//! or if another writer has added a referring one.
+
+use std::sync::Arc;
+
+use photondb_base::TableId;
+use photondb_datum::{Datum, ObjectBuilder, Text};
+
+use super::key_search::KeySearch;
+use crate::declarations::{ForeignKey, ReferentialAction, Referrer, key_value, listed};
+use crate::error::{RowError, TableError};
+use crate::function::WriteFunction;
+use crate::limits::{CASCADE_BYTES_MAX, WRITE_CHUNK_ROWS_MAX};
+use crate::local::effect::Effect;
+use crate::local::transaction::Transaction;
+use crate::local::unique::shown;
+use crate::local::write::{Refusal, write_for_foreign_key};
+use crate::read::ReadMode;
+use crate::shards::Shards;
+use crate::write::{ReturnChanges, Verb, WriteKind, WriteOp};
+
+/// Carries out the actions that the writes of a transaction from number `first` on set off, and then checks all of these
+/// writes. So the documents of one write may refer to each other in any order. `cause` is the first of them.
+pub(crate) fn enforce_foreign_keys(
+    transaction: &Transaction,
+    first: usize,
+    cause: &WriteOp,
+) -> Result<(), Refusal> {
+    let enforcer = Enforcer { transaction, cause, memory_bytes_before: transaction.memory_bytes() };
+    let mut restricted = Vec::new();
+    // Actions add further writes.
+    for (state, effects) in (first..).map_while(|number| transaction.write_number(number)) {
+        let Some(declared) = &state.declarations else { continue };
+        for effect in &effects {
+            for referrer in &declared.layout.referrers {
+                let Some(value) = removed_value(effect, &referrer.key.references) else { continue };
+                if !enforcer.act(referrer, &value, effect.new.as_ref())? {
+                    restricted.push((referrer.clone(), value));
+                }
+            }
+        }
+    }
+    restricted.iter().try_for_each(|(referrer, value)| enforcer.check_unreferenced(referrer, value))?;
+    for (state, effects) in (first..).map_while(|number| transaction.write_number(number)) {
+        for key in state.declarations.iter().flat_map(|declared| declared.layout.foreign_keys()) {
+            let (table, primary_key) = (state.layout.id, &state.layout.primary_key);
+            effects
+                .iter()
+                .try_for_each(|effect| enforcer.check_reference(table, primary_key, key, effect))?;
+        }
+    }
+    Ok(())
+}
+
+/// The error for a document that refers to a value that the referenced table lacks.
+pub(super) fn dangling(key: &ForeignKey, value: &Datum) -> RowError {
+    RowError::new(format!(
+        "Foreign key `{}` refers to a missing document: the referenced table has none with `{}` in {}.",
+        key.name,
+        shown(value),
+        listed(&key.references)
+    ))
+}
+
+/// The value of a key that a document has had, and does not have any more.
+fn removed_value(effect: &Effect, columns: &[Text]) -> Option<Datum> {
+    lost_value(effect.old.as_ref()?, effect.new.as_ref(), columns)
+}
+
+/// The value of a key in one version of a document, unless the other one has it, too.
+fn lost_value(version: &Datum, other: Option<&Datum>, columns: &[Text]) -> Option<Datum> {
+    key_value(version, columns)
+        .filter(|value| other.and_then(|other| key_value(other, columns)).as_ref() != Some(value))
+}
+
+struct Enforcer<'a> {
+    transaction: &'a Transaction,
+    cause: &'a WriteOp,
+    memory_bytes_before: usize,
+}
+
+impl Enforcer<'_> {
+    /// Changes the documents that refer to a value, which is now missing or that of `new`. Returns `false` if the key has no
+    /// action for this.
+    fn act(&self, referrer: &Referrer, value: &Datum, new: Option<&Datum>) -> Result<bool, Refusal> {
+        let key = &referrer.key;
+        let assignment =
+            |values: Vec<Datum>| Action::Assign(key.columns.iter().cloned().zip(values).collect());
+        let action = match (if new.is_some() { key.on_update } else { key.on_delete }, new) {
+            (ReferentialAction::Restrict, _) => return Ok(false),
+            (ReferentialAction::SetNull, _) => assignment(vec![Datum::Null; key.columns.len()]),
+            (ReferentialAction::Cascade, None) => Action::Delete,
+            (ReferentialAction::Cascade, Some(new)) => assignment(
+                key.references.iter().map(|column| new.get(column).unwrap_or(Datum::Null)).collect(),
+            ),
+        };
+        let verb = if matches!(action, Action::Delete) { Verb::Delete } else { Verb::Update };
+        let function: Arc<dyn WriteFunction> = Arc::new(action);
+        loop {
+            let keys = self.search(referrer.table, &key.columns, value, WRITE_CHUNK_ROWS_MAX)?;
+            let count = keys.len() as u64;
+            if count == 0 {
+                return Ok(true);
+            }
+            let op = WriteOp {
+                table: referrer.table,
+                kind: WriteKind::Replace { keys, function: Arc::clone(&function), verb },
+                durability: self.cause.durability,
+                return_changes: ReturnChanges::No,
+                ignore_write_hook: false,
+                now_seconds: self.cause.now_seconds,
+                rules: None,
+            };
+            let summary = write_for_foreign_key(self.transaction, &op)?;
+            if summary.deleted + summary.replaced < count {
+                // The reason could quote a document that the writer may not read.
+                return Err(RowError::new(format!(
+                    "Foreign key `{}` of table `{}` has to change a document, which its declarations or its write hook \
+                     refuse.",
+                    key.name, referrer.table_name
+                ))
+                .into());
+            }
+            if self.transaction.memory_bytes().saturating_sub(self.memory_bytes_before) > CASCADE_BYTES_MAX {
+                let what = "MiB of documents that foreign keys change for one write";
+                return Err(TableError::Limit { what, max: CASCADE_BYTES_MAX >> 20 }.into());
+            }
+        }
+    }
+
+    /// Fails if a document still refers to a value, unless another one has taken it over.
+    fn check_unreferenced(&self, referrer: &Referrer, value: &Datum) -> Result<(), Refusal> {
+        let key = &referrer.key;
+        if !self.exists(referrer.table, &key.columns, value)?
+            || self.exists(key.table, &key.references, value)?
+        {
+            return Ok(());
+        }
+        Err(RowError::new(format!(
+            "Foreign key `{}` of table `{}` still refers to `{}` in {}.",
+            key.name,
+            referrer.table_name,
+            shown(value),
+            listed(&key.references)
+        ))
+        .into())
+    }
+
+    /// Fails if a change has made a document refer to a missing one, and no action has changed that again.
+    fn check_reference(
+        &self,
+        table: TableId,
+        primary_key: &Text,
+        key: &ForeignKey,
+        effect: &Effect,
+    ) -> Result<(), Refusal> {
+        let Some(new) = &effect.new else { return Ok(()) };
+        let Some(value) = lost_value(new, effect.old.as_ref(), &key.columns) else { return Ok(()) };
+        if self.exists(key.table, &key.references, &value)? {
+            return Ok(());
+        }
+        let id = new.get(primary_key).unwrap_or(Datum::Null);
+        let newest = self.transaction.get(table, &id, ReadMode::Single, None)?;
+        match newest.and_then(|newest| key_value(&newest, &key.columns)) {
+            Some(newest) if newest == value => Err(dangling(key, &value).into()),
+            _ => Ok(()),
+        }
+    }
+
+    fn exists(&self, table: TableId, columns: &[Text], value: &Datum) -> Result<bool, TableError> {
+        Ok(!self.search(table, columns, value, 1)?.is_empty())
+    }
+
+    fn search(
+        &self,
+        table: TableId,
+        columns: &[Text],
+        value: &Datum,
+        count: usize,
+    ) -> Result<Vec<Datum>, TableError> {
+        // The catalog is about to remove the key, or its table.
+        let table = self.transaction.table(table).map_err(|error| match error {
+            TableError::NoTable(_) => self.transaction.conflict(),
+            other => other,
+        })?;
+        let search = KeySearch { shards: self.transaction, snapshot: None, state: &table.state(), columns };
+        search.primary_keys(value, count)
+    }
+}
+
+/// What a foreign key does to a referring document.
+enum Action {
+    Delete,
+    Assign(Vec<(Text, Datum)>),
+}
+
+impl WriteFunction for Action {
+    fn new_row(&self, old: &Datum) -> Result<Datum, RowError> {
+        let Self::Assign(fields) = self else { return Ok(Datum::Null) };
+        let mut row = old.as_object().cloned().map_or_else(ObjectBuilder::new, |old| old.into_builder());
+        for (column, value) in fields {
+            row.insert(column.clone(), value.clone());
+        }
+        Ok(Datum::Object(row.build()))
+    }
+}

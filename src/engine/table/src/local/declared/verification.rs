@@ -1,0 +1,116 @@
+//! Verifying that the existing documents of a table meet proposed declarations.
+//!
+//! Writes already observe these declarations, so one snapshot from after the proposal decides.
+
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use photondb_base::{TableId, inline_budget};
+use photondb_datum::{Datum, Text};
+use photondb_storage::StorageError;
+
+use super::key_search::{KeySearch, visit_all};
+use super::references::dangling;
+use super::validator::Validator;
+use crate::declarations::{ColumnDefault, Declarations, ForeignKey, key_value};
+use crate::error::{RowError, TableError};
+use crate::function::Flow;
+use crate::local::LocalShards;
+use crate::local::table::OpenTable;
+use crate::local::unique::shown;
+use crate::read::{Budget, ReadOp, ReadSnapshot};
+use crate::shards::Shards;
+
+/// Interval at which the builds of indexes are checked.
+const WAIT_INTERVAL: Duration = Duration::from_millis(5);
+
+impl LocalShards {
+    /// See [`Tables::verify_proposal`](crate::Tables::verify_proposal).
+    pub(crate) fn find_violation(&self, id: TableId) -> Result<Option<RowError>, TableError> {
+        inline_budget::before_waiting().map_err(StorageError::from)?;
+        let table = self.table(id)?;
+        let Some(layout) = table.state().layout.declarations.clone() else { return Ok(None) };
+        let Some(proposed) = &layout.proposed else { return Ok(None) };
+        if let Some(failure) = wait_for_indexes(&table, proposed)? {
+            return Ok(Some(failure));
+        }
+        let added = Declarations { unique_keys: Vec::new(), ..proposed.beyond(&layout.current) };
+        if added.is_empty() { Ok(None) } else { self.scan_for_violation(&table, &added) }
+    }
+
+    /// Also moves new identities past the numbers that documents have.
+    fn scan_for_violation(
+        &self,
+        table: &OpenTable,
+        added: &Declarations,
+    ) -> Result<Option<RowError>, TableError> {
+        let state = table.state();
+        let validator = Validator::new(added, &state.layout.primary_key, self.evaluator.as_ref());
+        let identities = added
+            .columns
+            .iter()
+            .filter(|column| matches!(column.default, Some(ColumnDefault::Identity { .. })));
+        let mut starts: Vec<(&Text, u64)> = identities.map(|column| (&column.name, 0)).collect();
+        let (snapshot, now_seconds) = (self.snapshot(table.id)?, self.context.clock.now_seconds());
+        let mut violation = None;
+        let op = ReadOp { snapshot: Some(snapshot.clone()), ..ReadOp::all(table.id) };
+        visit_all(self, op, Budget::default().rows_max, |document| {
+            let invalid = document.as_object().and_then(|row| validator.verify(row, now_seconds).err());
+            let problem = match invalid {
+                None => self.find_dangling(&document, &added.foreign_keys, &snapshot)?,
+                invalid => invalid,
+            };
+            if let Some(problem) = problem {
+                let key = shown(&document.get(&state.layout.primary_key).unwrap_or(Datum::Null));
+                violation =
+                    Some(RowError::new(format!("In the document with the primary key `{key}`: {problem}")));
+                return Ok(Flow::Stop);
+            }
+            for (column, start) in &mut starts {
+                let number = document.get(column).and_then(|number| number.as_number());
+                *start = number.map_or(*start, |number| (number as u64 + 1).max(*start));
+            }
+            Ok(Flow::Continue)
+        })?;
+        for (column, start) in starts.into_iter().filter(|_| violation.is_none()) {
+            table.sequences.skip_to(self.engine(), state.layout.tree, column, start)?;
+        }
+        Ok(violation)
+    }
+
+    fn find_dangling(
+        &self,
+        document: &Datum,
+        keys: &[ForeignKey],
+        snapshot: &ReadSnapshot,
+    ) -> Result<Option<RowError>, TableError> {
+        for key in keys {
+            let Some(value) = key_value(document, &key.columns) else { continue };
+            let state = &self.table(key.table)?.state();
+            let search =
+                KeySearch { shards: self, snapshot: Some(snapshot), state, columns: &key.references };
+            if !search.exists(&value)? {
+                return Ok(Some(dangling(key, &value)));
+            }
+        }
+        Ok(None)
+    }
+}
+
+/// Waits until the indexes of all keys are ready. Returns why one cannot be built.
+fn wait_for_indexes(table: &OpenTable, declarations: &Declarations) -> Result<Option<RowError>, TableError> {
+    let state = table.state();
+    let indexes = declarations.indexes(&state.layout.primary_key);
+    for index in indexes.iter().filter_map(|index| state.named_index(index.name)) {
+        while !index.ready.load(Ordering::Acquire) {
+            TableError::check_cancelled()?;
+            index.check_present()?;
+            if let Some(error) = index.error() {
+                let with_values = index.failure().and_then(|failure| failure.with_values.clone());
+                return Ok(Some(with_values.map_or_else(|| error.clone(), RowError::new)));
+            }
+            std::thread::sleep(WAIT_INTERVAL);
+        }
+    }
+    Ok(None)
+}

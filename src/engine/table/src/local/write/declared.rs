@@ -1,0 +1,130 @@
+//! The rows of a table that has declarations: their defaults, and their validation.
+
+use photondb_datum::{Datum, Object};
+
+use super::{Refusal, Task, Writer, insert_key};
+use crate::error::{RowError, TableError};
+use crate::local::declared::{LoadedColumn, LoadedDefault, OpenDeclarations};
+use crate::local::table::TableState;
+use crate::write::Conflict;
+
+impl Writer<'_> {
+    #[inline(never)]
+    pub(super) fn insert_declared(
+        &mut self,
+        state: &TableState,
+        declared: &OpenDeclarations,
+        documents: &[Datum],
+        conflict: &Conflict,
+    ) -> Result<(), TableError> {
+        let mut completed = Vec::with_capacity(documents.len());
+        for document in documents {
+            completed.push(match self.with_key(state, declared, document) {
+                Ok(document) => Ok(document),
+                Err(refusal) => Err(refusal.of_row()?),
+            });
+        }
+        let tasks = completed.iter().zip(documents).map(|(completed, document)| match completed {
+            Ok(completed) => Task::insert(completed, conflict, insert_key(completed, state)),
+            Err(error) => Task::insert(document, conflict, Err(error.clone())),
+        });
+        self.insert_tasks(&tasks.collect::<Vec<_>>())
+    }
+
+    /// Completes the primary key of a document to insert, and converts it to its stored form. Other defaults have to wait
+    /// until it is known whether the document is new.
+    fn with_key(
+        &mut self,
+        state: &TableState,
+        declared: &OpenDeclarations,
+        document: &Datum,
+    ) -> Result<Datum, Refusal> {
+        let Some(mut row) = plain_object(document) else { return Ok(document.clone()) };
+        let primary_key = &state.layout.primary_key;
+        let mut is_generated = false;
+        for validator in &declared.validators {
+            for column in validator.columns.iter().filter(|column| column.is_key) {
+                if let Some(value) = self.default_value(state, column, &row)? {
+                    row = row.with(column.field.name().clone(), value);
+                    is_generated = true;
+                }
+                row = column.store_in(row)?;
+            }
+            if !validator.key_columns.is_empty() && !row.contains_key(primary_key) {
+                let key = validator.composite_key(&row)?;
+                row = row.with(primary_key.clone(), key);
+            }
+        }
+        if is_generated {
+            self.summary.generated_keys.extend(row.get(primary_key));
+        }
+        Ok(Datum::Object(row))
+    }
+
+    /// Adds the defaults of the columns that a new row lacks.
+    #[inline(never)]
+    pub(super) fn with_defaults(
+        &self,
+        state: &TableState,
+        declared: &OpenDeclarations,
+        row: Datum,
+    ) -> Result<Datum, Refusal> {
+        let Some(mut row) = plain_object(&row) else { return Ok(row) };
+        let columns = declared.validators.iter().flat_map(|validator| &validator.columns);
+        for column in columns.filter(|column| !column.is_key) {
+            if let Some(value) = self.default_value(state, column, &row)? {
+                row = row.with(column.field.name().clone(), value);
+            }
+        }
+        Ok(Datum::Object(row))
+    }
+
+    /// The row with its columns in their stored form, if it meets the declarations.
+    #[inline(never)]
+    pub(super) fn validated(&self, declared: &OpenDeclarations, row: Datum) -> Result<Datum, RowError> {
+        let Some(row) = plain_object(&row) else { return Ok(row) };
+        let mut validators = declared.validators.iter();
+        validators
+            .try_fold(row, |row, validator| validator.validate(row, self.op.now_seconds))
+            .map(Datum::Object)
+    }
+
+    /// The default of a column, if a row lacks it.
+    fn default_value(
+        &self,
+        state: &TableState,
+        column: &LoadedColumn,
+        row: &Object,
+    ) -> Result<Option<Datum>, Refusal> {
+        let name = column.field.name();
+        let Some(default) = column.default.as_ref().filter(|_| column.field.of(row.view()).is_none()) else {
+            return Ok(None);
+        };
+        let compute = || match default {
+            LoadedDefault::Value(value) => Ok(value.clone()),
+            LoadedDefault::Function(function) => {
+                let value = function
+                    .as_ref()
+                    .map_err(Clone::clone)
+                    .and_then(|loaded| loaded.value(self.op.now_seconds));
+                Ok(value.map_err(|error| {
+                    RowError::new(format!("Error in the default of column `{name}`: {error}"))
+                })?)
+            }
+            LoadedDefault::Identity { start } => {
+                let number = self.table.sequences.next(self.engine, state.layout.tree, name, *start)?;
+                Ok::<_, Refusal>(Datum::Number(number as f64))
+            }
+        };
+        match self.transaction.filter(|_| !matches!(default, LoadedDefault::Value(_))) {
+            Some(transaction) => transaction.defaults.repeat_or((self.table.id, name), compute),
+            None => compute(),
+        }
+        .map(Some)
+    }
+}
+
+/// The fields of a row. Other values are refused later, with RethinkDB's errors.
+fn plain_object(row: &Datum) -> Option<Object> {
+    row.as_object().filter(|_| row.is_plain_object()).cloned()
+}

@@ -1,0 +1,102 @@
+//! Rows that concern foreign keys. They are written in a transaction: that of their query, or one of their own.
+
+use photondb_base::inline_budget;
+use photondb_datum::Datum;
+use photondb_storage::StorageError;
+
+use super::{Task, Writer, run};
+use crate::error::TableError;
+use crate::limits::{TRANSACTION_ATTEMPTS_MAX, TRANSACTION_FIRST_ATTEMPT_ALONE};
+use crate::local::declared::enforce_foreign_keys;
+use crate::local::transaction::Transaction;
+use crate::write::{WriteOp, WriteSummary};
+
+/// Executes the action of a foreign key. The caller enforces the foreign keys that this concerns in turn.
+pub(crate) fn write_for_foreign_key(
+    transaction: &Transaction,
+    op: &WriteOp,
+) -> Result<WriteSummary, TableError> {
+    let table = transaction.table(op.table)?;
+    let writer = Writer::new(transaction.engine(), &table, op);
+    run(Writer { transaction: Some(transaction), are_foreign_keys_enforced: true, ..writer })
+        .map_err(|(error, _)| error)
+}
+
+impl Writer<'_> {
+    #[inline(never)]
+    pub(super) fn chunk_with_foreign_keys(&mut self, tasks: &[Task<'_>]) -> Result<(), TableError> {
+        let written = match self.transaction {
+            Some(transaction) => self.enforced_rows(transaction, tasks),
+            None => self.in_own_transaction(tasks),
+        };
+        match written {
+            Err(TableError::Limit { .. }) if self.transaction.is_none() && tasks.len() > 1 => {
+                halves(tasks).into_iter().try_for_each(|half| self.chunk_with_foreign_keys(half))
+            }
+            written => written.map(|summary| self.summary.absorb(summary)),
+        }
+    }
+
+    /// Writes some rows in a transaction, and repeats it after a conflict.
+    fn in_own_transaction(&self, tasks: &[Task<'_>]) -> Result<WriteSummary, TableError> {
+        let attempt = |transaction: &Transaction| {
+            transaction.table(self.table.id)?;
+            let mut summary = self.enforced_rows(transaction, tasks)?;
+            if transaction.changes() > 0 {
+                summary.acknowledgement = transaction.commit()?;
+            }
+            Ok(summary)
+        };
+        let mut transaction = Transaction::begin(self.shards.ok_or(TableError::ReadOnly)?.share());
+        let mut result = attempt(&transaction);
+        for number in 2..=TRANSACTION_ATTEMPTS_MAX {
+            if !matches!(result, Err(TableError::Conflict)) {
+                break;
+            }
+            let run = |next: Transaction| (attempt(&next), next);
+            (result, transaction) = if number < TRANSACTION_FIRST_ATTEMPT_ALONE {
+                run(transaction.restart())
+            } else {
+                inline_budget::before_waiting().map_err(StorageError::from)?;
+                transaction.restart_alone(run)
+            };
+        }
+        result
+    }
+
+    /// Writes some rows on a fork. If they violate a foreign key, each half is tried alone, until the rows are found that
+    /// have to be refused.
+    fn enforced_rows(
+        &self,
+        transaction: &Transaction,
+        tasks: &[Task<'_>],
+    ) -> Result<WriteSummary, TableError> {
+        let on_fork = || Writer {
+            transaction: Some(transaction),
+            are_foreign_keys_enforced: true,
+            ..Writer::new(self.engine, self.table, self.op)
+        };
+        let (savepoint, first) = (transaction.savepoint(), transaction.write_count());
+        let mut writer = on_fork();
+        writer.chunk(tasks)?;
+        let Err(refusal) = enforce_foreign_keys(transaction, first, self.op) else {
+            return Ok(writer.summary);
+        };
+        let error = refusal.of_row()?;
+        let old = transaction.write_number(first).and_then(|(_, effects)| effects.into_iter().next()?.old);
+        transaction.roll_back_to(savepoint);
+        let mut writer = on_fork();
+        if tasks.len() == 1 {
+            writer.refused(&old.unwrap_or(Datum::Null), error)?;
+        } else {
+            for half in halves(tasks) {
+                writer.summary.absorb(self.enforced_rows(transaction, half)?);
+            }
+        }
+        Ok(writer.summary)
+    }
+}
+
+fn halves<T>(items: &[T]) -> [&[T]; 2] {
+    items.split_at(items.len() / 2).into()
+}
