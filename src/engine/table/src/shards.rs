@@ -7,6 +7,7 @@ use photondb_datum::Datum;
 use photondb_storage::Acknowledgement;
 
 use crate::change::{Subscriber, Subscription};
+use crate::columns::ColumnStatistics;
 use crate::error::{RowError, TableError};
 use crate::function::Flow;
 use crate::index_method::IndexMethod;
@@ -123,6 +124,11 @@ pub trait Shards: Send + Sync {
 
     /// Figures for system tables and `info`.
     fn statistics(&self, table: TableId) -> Result<TableStatistics, TableError>;
+
+    /// The figures of the column cache.
+    fn column_statistics(&self) -> ColumnStatistics {
+        ColumnStatistics::default()
+    }
 
     /// The size of a table. Reads a sample of documents if many have changed since the last call.
     fn sizes(&self, table: TableId) -> Result<TableSizes, TableError>;

@@ -166,11 +166,6 @@ impl LocalShards {
         Watch::work_now(self.expirer.as_ref());
     }
 
-    /// The figures of the column cache.
-    pub fn column_statistics(&self) -> ColumnStatistics {
-        self.context.columns.statistics()
-    }
-
     /// Another handle to the same tables, for a transaction that a write begins.
     fn share(&self) -> Arc<Self> {
         Arc::new(Self {
@@ -469,6 +464,10 @@ impl Shards for LocalShards {
             rows_written: table.rows_written.load(Ordering::Relaxed),
             subscribers: table.listeners.len() as u64,
         })
+    }
+
+    fn column_statistics(&self) -> ColumnStatistics {
+        self.context.columns.statistics()
     }
 
     fn sizes(&self, table: TableId) -> Result<TableSizes, TableError> {

@@ -47,6 +47,7 @@ fn collect(shared: &Shared) -> Result<String, HttpError> {
     process::collect(context, &mut families);
     if let Some(database) = context.backend.database() {
         storage::engine(&database.engine.statistics(), &mut families);
+        storage::column_cache(&database, &mut families);
         storage::log(&database, &mut families);
         storage::tables(&database, &mut families);
         storage::backups(&database, &mut families);

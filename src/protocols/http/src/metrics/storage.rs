@@ -57,6 +57,23 @@ pub(super) fn engine(statistics: &EngineStatistics, families: &mut Families) {
     );
 }
 
+/// Adds the metrics of the column cache.
+pub(super) fn column_cache(database: &OpenDatabase, families: &mut Families) {
+    let statistics = database.sources.shards.column_statistics();
+    families.gauge(
+        "photondb_column_cache_bytes",
+        "Memory of the cached columns.",
+        &[],
+        statistics.bytes as f64,
+    );
+    families.counter(
+        "photondb_column_cache_rows_total",
+        "Rows that scans have processed without reading their documents.",
+        &[],
+        statistics.rows_served as f64,
+    );
+}
+
 /// Adds the metrics of the server's own backups.
 pub(super) fn backups(database: &OpenDatabase, families: &mut Families) {
     // Only the leader of a cluster takes backups.

@@ -41,6 +41,21 @@ async fn builds_of_indexes_are_reported() {
 }
 
 #[tokio::test]
+async fn the_column_cache_is_reported() {
+    let fixture = Fixture::start().await;
+    fixture.result("r.tableCreate('t')").await;
+    fixture.result("r.table('t').insert(r.range(10000).map(n => ({id: n, a: n})))").await;
+    let mut seen = Vec::new();
+    for _ in 0..3 {
+        fixture.result("r.table('t').sum('a')").await;
+        let values = values(&fixture).await;
+        seen.push((values["photondb_column_cache_bytes"] > 0.0, values["photondb_column_cache_rows_total"]));
+    }
+    assert_eq!(seen, [(false, 0.0), (true, 0.0), (true, 10_000.0)]);
+    fixture.stop().await;
+}
+
+#[tokio::test]
 async fn queries_and_rows_are_counted() {
     let fixture = Fixture::start().await;
     fixture.result("r.tableCreate('t')").await;

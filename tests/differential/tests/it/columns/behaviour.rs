@@ -2,7 +2,7 @@
 
 use photondb_datum::{Datum, json};
 use photondb_storage::Engine;
-use photondb_table::ColumnOptions;
+use photondb_table::{ColumnOptions, Shards};
 
 use super::begin;
 use super::subject::{ON, Subject, TINY, wire};

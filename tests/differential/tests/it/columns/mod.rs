@@ -11,6 +11,7 @@ use std::time::Duration;
 use photondb_differential::{Dice, World, query};
 use photondb_reql::{TermType, decode_term};
 use photondb_storage::Engine;
+use photondb_table::Shards;
 
 use crate::agreement::number;
 use subject::{OFF, ON, Subject, TINY, TINY_BYTES, shown, wire};

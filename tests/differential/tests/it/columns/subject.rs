@@ -7,7 +7,7 @@ use photondb_datum::{Datum, json};
 use photondb_reql::encode;
 use photondb_reql::text::TextQuery;
 use photondb_storage::{DiskEngine, OpenOptions, SimulatedDisk};
-use photondb_table::{ColumnOptions, LocalShards, LocalShardsOptions};
+use photondb_table::{ColumnOptions, LocalShards, LocalShardsOptions, Shards};
 
 pub const OFF: ColumnOptions = ColumnOptions { scan_rows_min: u64::MAX, bytes_max: None };
 pub const ON: ColumnOptions = ColumnOptions { scan_rows_min: 1, bytes_max: None };
