@@ -322,7 +322,6 @@ impl CatalogError {
                 ErrorClass::Permission
             }
             Self::NewerFormat { .. } | Self::Damaged(_) => ErrorClass::Internal,
-            Self::Table(TableError::Cancelled) => ErrorClass::OpFailed,
             Self::Table(error) if !error.is_unavailable() => ErrorClass::Internal,
             Self::Storage(error) if !error.is_full() => ErrorClass::Internal,
             _ => ErrorClass::OpFailed,

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use photondb_base::{IndexId, IndexKind, TableId};
 use photondb_datum::{Datum, DatumRef, Text};
-use photondb_table::{DeclarationLayout, Declarations, TableName};
+use photondb_table::{DeclarationLayout, Declarations, TableError, TableName};
 
 pub(crate) use self::links::{check, link};
 use crate::catalog::{Catalog, CatalogEditor};
@@ -99,6 +99,9 @@ impl CatalogEditor<'_> {
         let confirmed = match self.catalog.tables.verify_proposal(table) {
             Ok(None) => confirm(version),
             Ok(Some(violation)) => Err(invalid(format!("The declarations were not changed. {violation}"))),
+            Err(TableError::Cancelled) => Err(invalid(
+                "The declarations were not changed, because the query was terminated.".to_owned(),
+            )),
             Err(error) => Err(error.into()),
         };
         confirmed.inspect_err(|_| self.catalog.withdraw(table, version))

@@ -115,6 +115,13 @@ pub struct KeyIndex<'a> {
     pub is_unique: bool,
 }
 
+impl Column {
+    /// Whether a sequence numbers it.
+    pub fn is_identity(&self) -> bool {
+        matches!(self.default, Some(ColumnDefault::Identity { .. }))
+    }
+}
+
 impl ReferentialAction {
     const ALL: [Self; 3] = [Self::Restrict, Self::Cascade, Self::SetNull];
 
@@ -190,24 +197,26 @@ impl Declarations {
 
     /// The parts that documents may violate although they meet the `known` declarations.
     pub fn beyond(&self, known: &Self) -> Self {
-        let is_identity = |column: &Column| matches!(column.default, Some(ColumnDefault::Identity { .. }));
         let is_known = |column: &Column| {
             known.column(&column.name).is_some_and(|old| {
                 old.column_type == column.column_type
                     && (column.is_nullable || !old.is_nullable)
-                    && (is_identity(old) || !is_identity(column))
+                    && (old.is_identity() || !column.is_identity())
             })
         };
         let is_known_reference = |key: &ForeignKey| {
             let mut old_keys = known.foreign_keys.iter().filter(|old| old.table == key.table);
             old_keys.any(|old| old.columns == key.columns && old.references == key.references)
         };
+        let columns = without(&self.columns, is_known);
+        // Checks see these as numbers from now on.
+        let changes_rows = columns.iter().any(|column| column.column_type.stores_numbers_as_strings());
+        let is_known_check =
+            |check: &Check| !changes_rows && known.checks.iter().any(|old| old.function == check.function);
         Self {
-            columns: without(&self.columns, is_known),
+            columns,
             key_columns: without(&self.key_columns, |_| self.key_columns == known.key_columns),
-            checks: without(&self.checks, |check| {
-                known.checks.iter().any(|old| old.function == check.function)
-            }),
+            checks: without(&self.checks, is_known_check),
             unique_keys: without(&self.unique_keys, |key| known.unique_keys.contains(key)),
             foreign_keys: without(&self.foreign_keys, is_known_reference),
         }

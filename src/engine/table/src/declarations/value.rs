@@ -14,6 +14,14 @@ const NUMBER_DIGITS_MAX: u32 = 15;
 const DAY_SECONDS: f64 = 86_400.0;
 
 impl ColumnType {
+    /// Whether some or all of its numbers have too many digits for those of ReQL.
+    pub(crate) fn stores_numbers_as_strings(self) -> bool {
+        match self.scalar {
+            ScalarType::Numeric { precision, .. } => precision > NUMBER_DIGITS_MAX,
+            other => other == ScalarType::BigInt,
+        }
+    }
+
     /// The form in which a value of this type is stored. The error says what is expected instead.
     pub fn stored_form(self, value: &Datum) -> Result<Datum, String> {
         let scalar = self.scalar;

@@ -10,6 +10,8 @@ use crate::session::{Session, Ticket};
 
 /// The start of the error for a document whose key exists.
 pub const DUPLICATE: &str = "Duplicate primary key";
+const FOREIGN_KEY_HINT: &str =
+    " To write documents in any order, remove the table's `foreign_keys`, and set them again afterwards.";
 /// Maximum number of documents in an insert.
 pub const BATCH_ROWS_MAX: usize = 1_000;
 /// Size in bytes at which an insert is sent. A single document may be larger.
@@ -184,8 +186,9 @@ impl<'a> Loader<'a> {
                 // It is unknown whether the pending inserts are executed, so a continued import may
                 // insert their documents again.
                 let name = &self.name;
+                let hint = if error.starts_with("Foreign key") { FOREIGN_KEY_HINT } else { "" };
                 Err(CommandError::Refused(format!(
-                    "{name} {place}: the document cannot be inserted: {error}"
+                    "{name} {place}: the document cannot be inserted: {error}{hint}"
                 )))
             }
         }

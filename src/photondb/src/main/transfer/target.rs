@@ -150,13 +150,13 @@ pub fn finish(
     }
     for target in targets {
         set_write_hook(session, target)?;
-        set_declarations(session, target, &Declarations::OWN_SETTINGS, "declarations")?;
+        set_declarations(session, target, &Declarations::OWN_SETTINGS, "declarations", progress)?;
         set_rules(session, target)?;
     }
     // Each table gets its keys, even if those of another one refer to something that is missing.
     let results: Vec<_> = targets
         .iter()
-        .map(|target| set_declarations(session, target, &["foreign_keys"], "foreign keys"))
+        .map(|target| set_declarations(session, target, &["foreign_keys"], "foreign keys", progress))
         .collect();
     results.into_iter().collect::<Result<(), _>>()?;
     Ok(indexes)
@@ -199,10 +199,21 @@ fn set_declarations(
     target: &Target,
     names: &[&str],
     subject: &str,
+    progress: &Progress,
 ) -> Result<(), CommandError> {
     let settings = target.description.as_ref().and_then(|description| description.settings(names));
-    let Some(settings) = settings.filter(|_| !target.existed) else { return Ok(()) };
-    configure(session, target, &settings, subject)
+    let Some(settings) = settings else { return Ok(()) };
+    if !target.existed {
+        return configure(session, target, &settings, subject);
+    }
+    let info = session.run(&target.term.info())?;
+    if names.iter().any(|name| info.get(name) != settings.get(name)) {
+        let name = &target.name;
+        progress.note(&format!(
+            "note: table {name} existed, and keeps its own {subject} instead of the saved ones"
+        ));
+    }
+    Ok(())
 }
 
 /// Sets the rules of a new table. An existing one keeps its own, because an old dump must not open it again.

@@ -9,7 +9,7 @@ fn filled() -> Database {
     database(&[
         "[r.tableCreate('t'), r.tableCreate('groups')]",
         "r.table('groups').insert(r.range(10).map(n => ({id: n})))",
-        "r.table('t').insert(r.range(3000).map(n => ({id: n, n: n.div(2), group: n.mod(10), a: n.mod(2999)})))",
+        "r.table('t').insert(r.range(3000).map(n => ({id: n, n: n.div(2), group: n.mod(10), a: n.mod(2999), list: [null]})))",
     ])
 }
 
@@ -40,6 +40,7 @@ fn a_violation_names_its_document_and_changes_nothing() {
             "foreign_keys: [{columns: ['a'], table: 'groups'}]",
             "`10`: Foreign key `a` refers to a missing document",
         ),
+        ("unique_keys: [{columns: ['id', 'list']}]", "`0`: Column `list` belongs to the unique key"),
         ("key_columns: ['a', 'n']", "must be the array of `a`, `n`"),
     ] {
         let message = refusal(&database, &declare(&format!("durability: 'soft', {settings}")));

@@ -73,13 +73,10 @@ fn a_check_passes_if_its_result_is_unknown() {
         ("row('a').gt(0)", "{}", ""),
         ("row('a').gt(0)", "{a: null}", ""),
         ("row('a').add(1).gt(row('b'))", "{a: 1, b: null}", ""),
-        ("null", "{}", ""),
+        ("row('a').match('@')", "{}", ""),
+        ("row('a').match('@')", "{a: 'a@b'}", ""),
+        ("row('a').match('@')", "{a: 'ab'}", "The document fails the check `c`."),
         ("row('a').gt(0).default(false)", "{a: null}", "The document fails the check `c`."),
-        (
-            "row('a')",
-            "{a: 1}",
-            "The document fails the check `c`. It returned NUMBER instead of true or false.",
-        ),
         ("r.error('Too bad.')", "{}", "The document fails the check `c`. Too bad."),
     ] {
         let database = database(&[&format!(
@@ -91,6 +88,36 @@ fn a_check_passes_if_its_result_is_unknown() {
             "{function}"
         );
     }
+}
+
+#[test]
+fn checks_compare_long_numbers_as_numbers() {
+    let database = database(&[
+        "r.tableCreate('t', {columns: [{name: 'a', type: 'numeric'}, {name: 'b', type: 'bigint[]'}],
+            checks: [{name: 'a', function: 'row => row(\"a\").gt(0)'}, {name: 'b', function: 'row => row(\"b\").min().gt(0)'}]})",
+        "r.table('t').insert({a: 5, b: ['9223372036854775807']})",
+    ]);
+    refuse(
+        &database,
+        &[
+            ("r.table('t').insert({a: -5})", "fails the check `a`"),
+            ("r.table('t').insert({b: [1, '-9223372036854775807']})", "fails the check `b`"),
+        ],
+    );
+    accept(
+        &database,
+        "r.table('t').config().update({checks: [{name: 'c', function: 'row => row(\"a\").le(100)'}]})",
+    );
+}
+
+#[test]
+fn an_identity_never_replaces_a_document() {
+    let database = database(&[PEOPLE, "r.table('t').insert({id: 1, name: 'mine'})"]);
+    refuse(
+        &database,
+        &[("r.table('t').insert({name: 'new'}, {conflict: 'replace'})", "Duplicate primary key")],
+    );
+    expect(&database, "r.table('t')('name')", "['mine']");
 }
 
 #[test]
@@ -173,6 +200,8 @@ fn unique_keys_are_indexes_that_ignore_nulls() {
         &[
             ("r.table('t').insert({price: '01.499'})", "Duplicate value `\"1.50\"` of unique index `price`"),
             ("r.table('t').insert({a: 1, b: 2})", "Duplicate value `[1,2]` of unique index `pair`"),
+            ("r.table('t').insert({a: {}, b: 2})", "Column `a` belongs to the unique key `pair`"),
+            ("r.table('t').insert({a: 1, b: [null]})", "cannot contain objects, or arrays with null"),
             ("r.table('t').indexDrop('pair')", "Remove that from `unique_keys` first."),
             ("r.table('t').indexRename('price', 'other')", "belongs to a key of table `t`"),
             ("r.table('t').indexRename('price', 'pair', {overwrite: true})", "belongs to a key of table `t`"),

@@ -37,11 +37,8 @@ impl CheckFunction for LoadedCheck {
             _ => {}
         }
         match self.function.datum(&env, std::slice::from_ref(row)) {
-            Ok(Datum::Bool(passes)) => Ok(passes),
-            Ok(Datum::Null) => Ok(true),
-            Ok(other) => {
-                Err(RowError::new(format!("It returned {} instead of true or false.", other.type_name())))
-            }
+            // As in `filter`, so that `match` is a condition.
+            Ok(result) => Ok(result.is_truthy()),
             Err(error) if error.kind() == ErrorKind::NonExistence => Ok(true),
             Err(error) => Err(RowError::new(error.message())),
         }

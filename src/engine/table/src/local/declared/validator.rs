@@ -4,17 +4,22 @@ use std::sync::Arc;
 
 use photondb_datum::{Datum, FieldLookup, Object, Text};
 
-use crate::declarations::{Column, ColumnDefault, ColumnType, Declarations, key_value, listed};
+use crate::declarations::{Column, ColumnDefault, ColumnType, Declarations, UniqueKey, key_value, listed};
 use crate::error::RowError;
 use crate::function::{CheckFunction, DefaultFunction, Evaluator};
+use crate::local::keys;
 use crate::local::unique::shown;
 
-/// Declarations with their functions. One that cannot be loaded refuses the rows that need it.
+/// A function, or why it cannot be loaded. Then it refuses the rows that need it.
+type Loaded<F> = Result<Arc<F>, RowError>;
+
+/// Declarations with their functions.
 pub(crate) struct Validator {
     pub(crate) columns: Vec<LoadedColumn>,
     pub(crate) key_columns: Vec<Text>,
     primary_key: Text,
-    checks: Vec<(Text, Result<Arc<dyn CheckFunction>, RowError>)>,
+    unique_keys: Vec<UniqueKey>,
+    checks: Vec<(Text, Loaded<dyn CheckFunction>)>,
 }
 
 pub(crate) struct LoadedColumn {
@@ -28,7 +33,7 @@ pub(crate) struct LoadedColumn {
 
 pub(crate) enum LoadedDefault {
     Value(Datum),
-    Function(Result<Arc<dyn DefaultFunction>, RowError>),
+    Function(Loaded<dyn DefaultFunction>),
     Identity { start: u64 },
 }
 
@@ -50,6 +55,7 @@ impl Validator {
             columns: declarations.columns.iter().map(load).collect(),
             key_columns: declarations.key_columns.clone(),
             primary_key: primary_key.clone(),
+            unique_keys: declarations.unique_keys.clone(),
             checks: checks
                 .map(|check| (check.name.clone(), evaluator.check_function(&check.function)))
                 .collect(),
@@ -97,10 +103,11 @@ impl Validator {
                 listed(&self.key_columns)
             )));
         }
+        self.unique_keys.iter().try_for_each(|key| check_indexable(key, row))?;
         if self.checks.is_empty() {
             return Ok(());
         }
-        let row = without_nulls(row);
+        let row = self.for_checks(row);
         for (name, check) in &self.checks {
             let problem = match check
                 .as_ref()
@@ -114,6 +121,20 @@ impl Validator {
             return Err(RowError::new(format!("The document fails the check `{name}`.{problem}")));
         }
         Ok(())
+    }
+
+    /// The row as checks see it. ReQL would compare null, and numbers that are stored as strings, by their types.
+    fn for_checks(&self, row: &Object) -> Datum {
+        let mut seen = match row.view().iter().any(|(_, value)| value.is_null()) {
+            true => row.iter().filter(|(_, value)| !value.is_null()).collect(),
+            false => row.clone(),
+        };
+        for column in self.columns.iter().filter(|column| column.column_type.stores_numbers_as_strings()) {
+            if let Some(value) = row.find(&column.field).filter(|value| !value.is_null()) {
+                seen = seen.with(column.field.name().clone(), nearest_numbers(value));
+            }
+        }
+        Datum::Object(seen)
     }
 }
 
@@ -144,10 +165,24 @@ impl LoadedColumn {
     }
 }
 
-/// ReQL compares null like any other value. Checks treat it as missing instead.
-fn without_nulls(row: &Object) -> Datum {
-    if row.view().iter().any(|(_, value)| value.is_null()) {
-        return Datum::object(row.iter().filter(|(_, value)| !value.is_null()));
+/// Fails if the index of a unique key would omit a row that has all its columns, and so miss duplicates.
+fn check_indexable(key: &UniqueKey, row: &Object) -> Result<(), RowError> {
+    let is_indexable = |column: &&Text| match row.get(column) {
+        Some(value @ (Datum::Array(_) | Datum::Object(_))) => keys::secondary(&value).is_ok(),
+        _ => true,
+    };
+    key.columns.iter().find(|column| !is_indexable(column)).map_or(Ok(()), |column| {
+        Err(RowError::new(format!(
+            "Column `{column}` belongs to the unique key `{}`, so it cannot contain objects, or arrays with null.",
+            key.name
+        )))
+    })
+}
+
+/// Converts a string of digits, or each one in an array.
+fn nearest_numbers(value: Datum) -> Datum {
+    match &value {
+        Datum::Array(elements) => Datum::array(elements.iter().map(nearest_numbers)),
+        _ => value.as_str().and_then(|digits| digits.parse().ok()).map_or(value, Datum::Number),
     }
-    Datum::Object(row.clone())
 }

@@ -12,7 +12,7 @@ use photondb_storage::StorageError;
 use super::key_search::{KeySearch, visit_all};
 use super::references::dangling;
 use super::validator::Validator;
-use crate::declarations::{ColumnDefault, Declarations, ForeignKey, key_value};
+use crate::declarations::{Column, Declarations, ForeignKey, key_value};
 use crate::error::{RowError, TableError};
 use crate::function::Flow;
 use crate::local::LocalShards;
@@ -34,8 +34,16 @@ impl LocalShards {
         if let Some(failure) = wait_for_indexes(&table, proposed)? {
             return Ok(Some(failure));
         }
-        let added = Declarations { unique_keys: Vec::new(), ..proposed.beyond(&layout.current) };
-        if added.is_empty() { Ok(None) } else { self.scan_for_violation(&table, &added) }
+        let added = proposed.beyond(&layout.current);
+        if added.is_empty() {
+            return Ok(None);
+        }
+        // Checks depend on the types of all columns.
+        self.scan_for_violation(
+            &table,
+            &Declarations { columns: proposed.columns.clone(), ..added },
+            &layout.current,
+        )
     }
 
     /// Also moves new identities past the numbers that documents have.
@@ -43,18 +51,20 @@ impl LocalShards {
         &self,
         table: &OpenTable,
         added: &Declarations,
+        current: &Declarations,
     ) -> Result<Option<RowError>, TableError> {
         let state = table.state();
         let validator = Validator::new(added, &state.layout.primary_key, self.evaluator.as_ref());
-        let identities = added
-            .columns
-            .iter()
-            .filter(|column| matches!(column.default, Some(ColumnDefault::Identity { .. })));
+        let is_new_identity = |column: &&Column| {
+            column.is_identity() && !current.column(&column.name).is_some_and(Column::is_identity)
+        };
+        let identities = added.columns.iter().filter(is_new_identity);
         let mut starts: Vec<(&Text, u64)> = identities.map(|column| (&column.name, 0)).collect();
         let (snapshot, now_seconds) = (self.snapshot(table.id)?, self.context.clock.now_seconds());
         let mut violation = None;
         let op = ReadOp { snapshot: Some(snapshot.clone()), ..ReadOp::all(table.id) };
         visit_all(self, op, Budget::default().rows_max, |document| {
+            TableError::check_cancelled()?;
             let invalid = document.as_object().and_then(|row| validator.verify(row, now_seconds).err());
             let problem = match invalid {
                 None => self.find_dangling(&document, &added.foreign_keys, &snapshot)?,

@@ -8,6 +8,13 @@ use crate::local::declared::{LoadedColumn, LoadedDefault, OpenDeclarations};
 use crate::local::table::TableState;
 use crate::write::Conflict;
 
+/// A document to insert, with its primary key.
+struct Keyed {
+    document: Datum,
+    /// Whether an identity has provided the key, or a part of it.
+    is_numbered: bool,
+}
+
 impl Writer<'_> {
     #[inline(never)]
     pub(super) fn insert_declared(
@@ -20,12 +27,16 @@ impl Writer<'_> {
         let mut completed = Vec::with_capacity(documents.len());
         for document in documents {
             completed.push(match self.with_key(state, declared, document) {
-                Ok(document) => Ok(document),
+                Ok(keyed) => Ok(keyed),
                 Err(refusal) => Err(refusal.of_row()?),
             });
         }
         let tasks = completed.iter().zip(documents).map(|(completed, document)| match completed {
-            Ok(completed) => Task::insert(completed, conflict, insert_key(completed, state)),
+            Ok(Keyed { document, is_numbered }) => {
+                // A document that has got this number by hand is not the one that the writer means.
+                let conflict = if *is_numbered { &Conflict::Error } else { conflict };
+                Task::insert(document, conflict, insert_key(document, state))
+            }
             Err(error) => Task::insert(document, conflict, Err(error.clone())),
         });
         self.insert_tasks(&tasks.collect::<Vec<_>>())
@@ -38,15 +49,19 @@ impl Writer<'_> {
         state: &TableState,
         declared: &OpenDeclarations,
         document: &Datum,
-    ) -> Result<Datum, Refusal> {
-        let Some(mut row) = plain_object(document) else { return Ok(document.clone()) };
+    ) -> Result<Keyed, Refusal> {
+        let Some(mut row) = plain_object(document) else {
+            return Ok(Keyed { document: document.clone(), is_numbered: false });
+        };
         let primary_key = &state.layout.primary_key;
         let mut is_generated = false;
+        let mut is_numbered = false;
         for validator in &declared.validators {
             for column in validator.columns.iter().filter(|column| column.is_key) {
                 if let Some(value) = self.default_value(state, column, &row)? {
                     row = row.with(column.field.name().clone(), value);
                     is_generated = true;
+                    is_numbered |= matches!(column.default, Some(LoadedDefault::Identity { .. }));
                 }
                 row = column.store_in(row)?;
             }
@@ -58,7 +73,7 @@ impl Writer<'_> {
         if is_generated {
             self.summary.generated_keys.extend(row.get(primary_key));
         }
-        Ok(Datum::Object(row))
+        Ok(Keyed { document: Datum::Object(row), is_numbered })
     }
 
     /// Adds the defaults of the columns that a new row lacks.
