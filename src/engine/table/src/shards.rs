@@ -8,6 +8,7 @@ use photondb_storage::Acknowledgement;
 
 use crate::change::{Subscriber, Subscription};
 use crate::columns::ColumnStatistics;
+use crate::declarations::Declarations;
 use crate::error::{RowError, TableError};
 use crate::function::Flow;
 use crate::index_method::IndexMethod;
@@ -167,7 +168,11 @@ pub trait Tables: Send + Sync {
 
     /// Waits for the indexes of a table's proposed declarations, and checks the existing documents against them. Returns the
     /// first violation, which quotes documents. May take as long as reading the table.
-    fn verify_proposal(&self, table: TableId) -> Result<Option<RowError>, TableError>;
+    fn verify_proposal(
+        &self,
+        table: TableId,
+        proposed: &Declarations,
+    ) -> Result<Option<RowError>, TableError>;
 
     /// Sets the observer of index builds. Called once, before tables are opened.
     fn observe_indexes(&self, observer: Arc<dyn IndexObserver>);

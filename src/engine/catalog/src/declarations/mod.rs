@@ -93,10 +93,11 @@ impl CatalogEditor<'_> {
         definition: Definition,
         confirm: impl FnOnce(u64) -> Result<T>,
     ) -> Result<T> {
+        let declarations = definition.declarations.clone();
         let proposed =
             self.execute(Command::ProposeDeclarations { table, definition: Box::new(definition) })?;
         let version = proposed.map(|_, new| new.version).outcome;
-        let confirmed = match self.catalog.tables.verify_proposal(table) {
+        let confirmed = match self.catalog.tables.verify_proposal(table, &declarations) {
             Ok(None) => confirm(version),
             Ok(Some(violation)) => Err(invalid(format!("The declarations were not changed. {violation}"))),
             Err(TableError::Cancelled) => Err(invalid(

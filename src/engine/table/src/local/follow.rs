@@ -11,6 +11,7 @@ use super::outdated::{prepare_build, prepare_indexes};
 use super::table::{OpenIndex, OpenTable, TableState};
 use super::watch::Watch;
 use crate::change::CloseReason;
+use crate::declarations::Declarations;
 use crate::error::{RowError, TableError};
 use crate::layout::{IndexLayout, TableLayout, TableLayouts};
 use crate::shards::{IndexObserver, RollupTargets, Tables, WritePause};
@@ -57,8 +58,12 @@ impl Tables for LocalShards {
         WritePause::new(move || tables.iter().for_each(|table| table.gate.resume()))
     }
 
-    fn verify_proposal(&self, table: TableId) -> Result<Option<RowError>, TableError> {
-        self.find_violation(table)
+    fn verify_proposal(
+        &self,
+        table: TableId,
+        proposed: &Declarations,
+    ) -> Result<Option<RowError>, TableError> {
+        self.find_violation(table, proposed)
     }
 
     fn observe_indexes(&self, observer: Arc<dyn IndexObserver>) {

@@ -26,11 +26,14 @@ const WAIT_INTERVAL: Duration = Duration::from_millis(5);
 
 impl LocalShards {
     /// See [`Tables::verify_proposal`](crate::Tables::verify_proposal).
-    pub(crate) fn find_violation(&self, id: TableId) -> Result<Option<RowError>, TableError> {
+    pub(crate) fn find_violation(
+        &self,
+        id: TableId,
+        proposed: &Declarations,
+    ) -> Result<Option<RowError>, TableError> {
         inline_budget::before_waiting().map_err(StorageError::from)?;
         let table = self.table(id)?;
-        let Some(layout) = table.state().layout.declarations.clone() else { return Ok(None) };
-        let Some(proposed) = &layout.proposed else { return Ok(None) };
+        let layout = table.state().layout.declarations.clone().unwrap_or_default();
         if let Some(failure) = wait_for_indexes(&table, proposed)? {
             return Ok(Some(failure));
         }
