@@ -75,49 +75,84 @@ impl Eraser {
         due.map(|user| user.name.clone()).collect()
     }
 
+    /// One whose rows cannot be deleted stays, and does not hold up the others.
     fn run(&self) -> Result<(), ReqlError> {
         let due = time(self.due_ms as f64 / 1000.0, "+00:00");
         let state = self.database.catalog.state();
-        for user in self.due_users(&state) {
-            self.erase_data(std::slice::from_ref(&user))?;
+        let mut failures = Vec::new();
+        for user in self.erase_data(self.due_users(&state), &mut failures)? {
             let drop_user = "(name, due) => r.db('rethinkdb').table('users').get(name)\
                              .replace(user => r.branch(user('deleted_at').lt(due).default(false), null, user))";
-            self.query(drop_user, &[Datum::String(user), due.clone()])?;
+            self.query(drop_user, &[user, due.clone()])?;
         }
         let accounts = state.table(AUTH_DATABASE, ACCOUNTS).ok();
-        if !accounts.and_then(|table| table.indexes.get("deleted_at")).is_some_and(|index| index.ready) {
-            return Ok(());
+        if accounts.and_then(|table| table.indexes.get("deleted_at")).is_some_and(|index| index.ready) {
+            failures.extend(self.erase_accounts(&due)?);
         }
+        failures.into_iter().next().map_or(Ok(()), Err)
+    }
+
+    /// Returns an error for each account that stays.
+    fn erase_accounts(&self, due: &Datum) -> Result<Vec<ReqlError>, ReqlError> {
+        let mut failures = Vec::new();
         loop {
-            let find = "(due, limit) => r.table('accounts').between(r.epochTime(0), due, {index: 'deleted_at'})\
-                        .limit(limit)('id').coerceTo('array')";
-            let found = self.query(find, &[due.clone(), ACCOUNTS_PER_STEP.into()])?;
-            let ids = found.as_array().map(|ids| ids.to_vec()).unwrap_or_default();
+            let find = "(due, kept, limit) => r.table('accounts').between(r.epochTime(0), due, {index: 'deleted_at'})\
+                        .orderBy({index: 'deleted_at'}).skip(kept).limit(limit)('id').coerceTo('array')";
+            let found = self.query(
+                find,
+                &[due.clone(), Datum::Number(failures.len() as f64), ACCOUNTS_PER_STEP.into()],
+            )?;
+            let ids: Vec<Text> =
+                found.as_array().into_iter().flatten().filter_map(|id| id.as_text().cloned()).collect();
             if ids.is_empty() {
-                return Ok(());
+                return Ok(failures);
             }
-            self.erase_data(&ids.iter().filter_map(|id| id.as_text().cloned()).collect::<Vec<_>>())?;
+            let erased = self.erase_data(ids, &mut failures)?;
+            let count = erased.len();
             let delete = "(ids, due) => r.table('accounts').getAll(r.args(ids))\
                           .replace(row => r.branch(row('deleted_at').default(due).lt(due), null, row), {ignoreWriteHook: true})";
-            self.query(delete, &[found, due.clone()])?;
-            tracing::info!(count = ids.len(), "deleted accounts were erased");
+            if count > 0 {
+                self.query(delete, &[Datum::array(erased), due.clone()])?;
+                tracing::info!(count, "deleted accounts were erased");
+            }
         }
     }
 
-    /// Deletes the rows that these uids own, and the keys that act for them.
-    fn erase_data(&self, uids: &[Text]) -> Result<(), ReqlError> {
+    /// Deletes the rows that these uids own, and the keys that act for them. Returns the uids for which that is done, and
+    /// adds an error for each other one.
+    fn erase_data(&self, uids: Vec<Text>, failures: &mut Vec<ReqlError>) -> Result<Vec<Datum>, ReqlError> {
         let state = self.database.catalog.state();
-        // A view follows its tables.
-        for table in state.tables().filter(|table| table.view_definition().is_none()) {
-            if let Some(owner) = table.rules.as_ref().and_then(|rules| rules.rules.owner.as_ref()) {
-                uids.iter().try_for_each(|uid| self.erase_rows(&state, table, owner, uid))?;
+        let mut erased = Vec::new();
+        for uid in uids {
+            match self.erase_owned(&state, &uid) {
+                Ok(()) => erased.push(Datum::String(uid)),
+                Err(error) if self.cancel.is_cancelled() => return Err(error),
+                Err(error) => failures.push(error),
             }
         }
-        if state.table(AUTH_DATABASE, KEYS).is_ok() {
+        if !erased.is_empty() && state.table(AUTH_DATABASE, KEYS).is_ok() {
             let delete = "uids => r.table('keys').filter(key => uids.contains(key('auth')('uid'))).delete()";
-            self.query(delete, &[Datum::array(uids.iter().cloned().map(Datum::String))])?;
+            self.query(delete, &[Datum::array(erased.iter().cloned())])?;
         }
-        Ok(())
+        Ok(erased)
+    }
+
+    /// Deletes the rows of a uid in all tables. A foreign key may keep some until those of another table are gone, so
+    /// the tables that fail are tried again as long as they become fewer.
+    fn erase_owned(&self, state: &State, uid: &Text) -> Result<(), ReqlError> {
+        // A view follows its tables.
+        let tables = state.tables().filter(|table| table.view.is_none());
+        let mut left: Vec<_> =
+            tables.filter_map(|table| Some((table, table.rules.as_ref()?.rules.owner.as_ref()?))).collect();
+        loop {
+            let (before, mut failure) = (left.len(), None);
+            left.retain(|(table, owner)| {
+                self.erase_rows(state, table, owner, uid).map_err(|error| failure = Some(error)).is_err()
+            });
+            if left.is_empty() || left.len() == before {
+                return failure.map_or(Ok(()), Err);
+            }
+        }
     }
 
     fn erase_rows(
@@ -131,7 +166,7 @@ impl Eraser {
         let Some(source) = rows_of(table, owner, uid)? else { return Ok(()) };
         let mut stream = self.database.sources.shards.read(ReadOp::new(table.id, source)).map_err(failed)?;
         let path = Datum::array(owner.path().cloned().map(Datum::String));
-        let mut has_more = true;
+        let (mut has_more, mut outcome) = (true, Ok(()));
         while has_more {
             let mut rows = Vec::new();
             has_more = stream.next_batch(Budget::default(), &mut rows).map_err(failed)?;
@@ -144,10 +179,12 @@ impl Eraser {
             if !rows.is_empty() {
                 let names = [state.database_name(table), table.name.clone()].map(Datum::String);
                 let rows = Datum::array(rows.iter().filter_map(describe));
-                self.query(DELETE_ROWS, &[names, [path.clone(), rows]].concat())?;
+                // Later rows may be those that refer to these.
+                outcome =
+                    outcome.and(self.query(DELETE_ROWS, &[names, [path.clone(), rows]].concat()).map(drop));
             }
         }
-        Ok(())
+        outcome
     }
 
     fn query(&self, function: &str, arguments: &[Datum]) -> Result<Datum, ReqlError> {

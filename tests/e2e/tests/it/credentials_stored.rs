@@ -127,3 +127,35 @@ fn deleted_users_and_accounts_are_erased_with_their_rows_after_30_days() {
     }
     assert_eq!(run(&server, "r.table('shared').count()"), json!(4));
 }
+
+#[test]
+fn a_foreign_key_only_keeps_the_account_whose_rows_others_refer_to() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let server = Server::start_with(folder.path(), &with_http()).expect("it starts");
+    let settings = json!({ "user": "app", "scope": "readonly" });
+    assert_eq!(request(&server, "POST /api/auth/keys", None, &settings).0, 201);
+    let accounts = "r.db('photondb_auth').table('accounts')";
+    for (table, keys) in
+        [("a", "[]"), ("b", "[{columns: ['id'], table: 'a'}]"), ("c", "[{columns: ['id'], table: 'b'}]")]
+    {
+        run(&server, &format!("r.tableCreate('{table}', {{foreignKeys: {keys}}})"));
+        run(&server, &format!("r.table('{table}').config().update({{rules: {{owner: 'id'}}}})"));
+        run(&server, &format!("r.table('{table}').insert([{{id: 'held'}}, {{id: 'free'}}])"));
+    }
+    run(&server, "r.tableCreate('invoices', {foreignKeys: [{columns: ['of'], table: 'a'}]})");
+    run(&server, "r.table('invoices').insert({of: 'held'})");
+    for (id, days) in [("held", 32), ("free", 31)] {
+        run(
+            &server,
+            &format!("{accounts}.insert({{id: '{id}', deleted_at: r.now().sub({})}})", days * 86400),
+        );
+    }
+    assert!(server.stop("TERM").expect("it stops").success());
+    let server = Server::start(folder.path()).expect("it starts again");
+    let end = Instant::now() + Duration::from_secs(300);
+    while run(&server, &format!("{accounts}('id')")) != json!(["held"]) {
+        assert!(Instant::now() < end, "{}", server.output());
+        sleep(Duration::from_millis(50));
+    }
+    assert_eq!(run(&server, "r.union(r.table('a'), r.table('b'), r.table('c'))"), json!([{"id": "held"}]));
+}
