@@ -1,0 +1,260 @@
+//! Turns syntax trees into plans: finds tables, columns and functions, and infers the types of parameters.
+
+mod aggregates;
+mod calls;
+mod coercion;
+mod common_tables;
+mod comparisons;
+mod expressions;
+mod grouping;
+mod insert;
+mod joins;
+mod literals;
+mod ordering;
+mod queries;
+mod records;
+mod scope;
+mod search;
+mod select;
+mod select_list;
+mod table_functions;
+mod tables;
+mod target;
+mod write_plans;
+mod writes;
+
+use std::collections::HashMap;
+use std::ops::ControlFlow;
+use std::sync::Arc;
+
+use photondb_sql_value::{CastContext, Error, Kind, Result, SqlState, Type};
+use sqlparser::ast;
+use sqlparser::tokenizer::Span;
+
+use self::common_tables::CommonTable;
+use self::scope::{Clause, NamedValue, Namespace, Scope};
+use crate::expr::{Column, ColumnId, Expr, ExprKind};
+use crate::names::TableName;
+use crate::parser::{DEPTH_MAX, too_deep};
+use crate::plan::Field;
+use crate::schema::{Schema, Table};
+use crate::statement::{Action, BoundStatement, OutputColumn, Write};
+
+/// Expressions and columns of one statement. Views and `BETWEEN` can multiply those of its text.
+const NODES_MAX: usize = 2_000_000;
+const STACK_RESERVE_BYTES: usize = 256 << 10;
+const STACK_SEGMENT_BYTES: usize = 4 << 20;
+
+const BOOL: Type = Type::new(Kind::Bool);
+const INT4: Type = Type::new(Kind::Int4);
+const INT8: Type = Type::new(Kind::Int8);
+const TEXT: Type = Type::new(Kind::Text);
+const UNKNOWN: Type = Type::new(Kind::Unknown);
+
+/// Binds a query or a write. Parameters that are not listed, or have the type `unknown`, take that of their context.
+pub fn bind(statement: &ast::Statement, schema: &dyn Schema, parameters: &[Type]) -> Result<BoundStatement> {
+    let mut binder = Binder::new(Some(schema), Some(parameters.to_vec()));
+    let result = binder.statement(statement)?;
+    let is_provisional = binder.has_provisional_parameters;
+    let bound = binder.finish(result);
+    if is_provisional { bind(statement, schema, &bound.parameters) } else { Ok(bound) }
+}
+
+/// Binds a query without parameters.
+pub fn bind_query(query: &ast::Query, schema: &dyn Schema) -> Result<BoundStatement> {
+    let mut binder = Binder::new(Some(schema), None);
+    let result = binder.result_query(query)?;
+    Ok(binder.finish(result))
+}
+
+/// Binds the target of `COPY FROM`, as an insert without rows. No columns means all.
+pub fn bind_copy(table: &TableName, columns: &[String], schema: &dyn Schema) -> Result<Write> {
+    Binder::new(Some(schema), None).copy(table, columns)
+}
+
+/// Binds an expression of one row, in which `ColumnId(i)` is the table's column at position `i`. It is converted to
+/// `target` as in an assignment.
+pub fn bind_row_expression(expr: &ast::Expr, table: &Table, target: Option<Type>) -> Result<Expr> {
+    let mut binder = Binder::new(None, None);
+    let columns =
+        table.columns.iter().map(|column| NamedValue::new(&column.name, binder.column(column.ty).into()));
+    let namespace = Namespace::of_relation(table.name.clone(), columns.collect());
+    binder.scopes.push(Scope::new(namespace, Clause::Scalar("the definition of a table")));
+    let expr = binder.expr(expr)?;
+    match target {
+        Some(ty) => binder.coerce(expr, ty, CastContext::Assignment),
+        None => Ok(binder.typed(expr)),
+    }
+}
+
+/// The text of a query in which all tables have their schemas, so that it means the same in every search path.
+pub fn qualified_text(query: &ast::Query, schema: &dyn Schema) -> Result<String> {
+    let mut binder = Binder::new(Some(schema), None);
+    binder.query(query)?;
+    let mut query = deep_copy(query);
+    let ControlFlow::<std::convert::Infallible>::Continue(()) =
+        ast::visit_relations_mut(&mut query, |name| {
+            if let Some(last) = name.0.last().and_then(ast::ObjectNamePart::as_ident)
+                && let Some((_, table)) = binder.named_tables.iter().find(|(span, _)| *span == last.span)
+            {
+                *name = vec![ast::Ident::with_quote('"', &table.schema), last.clone()].into();
+            }
+            ControlFlow::Continue(())
+        });
+    Ok(query.to_string())
+}
+
+/// What a statement does, and the columns that it returns.
+type BoundAction = (Action, Option<Vec<OutputColumn>>);
+
+/// The state of binding one statement. After an error, it is not used again.
+#[derive(Default)]
+struct Binder<'a> {
+    /// Absent where subqueries are not allowed.
+    schema: Option<&'a dyn Schema>,
+    /// Absent where parameters are not allowed.
+    parameters: Option<Vec<Type>>,
+    /// Whether a parameter was used before its type was known, so that the statement must be bound again.
+    has_provisional_parameters: bool,
+    /// The enclosing queries, from the outermost on.
+    scopes: Vec<Scope>,
+    common_tables: Vec<CommonTable>,
+    tables: Vec<Arc<Table>>,
+    /// The tables that the text itself names, with the positions of their names.
+    named_tables: Vec<(Span, Arc<Table>)>,
+    scans: Vec<ScanColumns>,
+    /// The fields of columns of the type `record`, where they are known.
+    record_fields: HashMap<ColumnId, Vec<(String, Type)>>,
+    locks_rows: bool,
+    next_id: u32,
+    depth: usize,
+    nodes: usize,
+}
+
+/// The columns of a scan, which have consecutive ids: those of the table, the document and the key.
+struct ScanColumns {
+    table: Arc<Table>,
+    first_id: u32,
+}
+
+impl ScanColumns {
+    fn id(&self, position: usize) -> ColumnId {
+        ColumnId(self.first_id + position as u32)
+    }
+
+    fn key(&self) -> Column {
+        Column { id: self.id(self.table.columns.len() + 1), ty: tables::field_type(&self.table, Field::Key) }
+    }
+}
+
+impl<'a> Binder<'a> {
+    fn new(schema: Option<&'a dyn Schema>, parameters: Option<Vec<Type>>) -> Self {
+        Self { schema, parameters, ..Self::default() }
+    }
+
+    fn finish(self, (action, columns): BoundAction) -> BoundStatement {
+        let parameters =
+            self.parameters.into_iter().flatten().map(|ty| if ty == UNKNOWN { TEXT } else { ty });
+        BoundStatement {
+            action,
+            parameters: parameters.collect(),
+            columns,
+            tables: self.tables,
+            locks_rows: self.locks_rows,
+        }
+    }
+
+    fn statement(&mut self, statement: &ast::Statement) -> Result<BoundAction> {
+        match statement {
+            ast::Statement::Query(query) => match &*query.body {
+                ast::SetExpr::Insert(write) | ast::SetExpr::Update(write) | ast::SetExpr::Delete(write) => {
+                    self.write(write, query.with.as_ref())
+                }
+                _ => self.result_query(query),
+            },
+            write => self.write(write, None),
+        }
+    }
+
+    fn fresh_id(&mut self) -> u32 {
+        self.nodes += 1;
+        self.next_id += 1;
+        self.next_id - 1
+    }
+
+    fn column(&mut self, ty: Type) -> Column {
+        Column { id: ColumnId(self.fresh_id()), ty }
+    }
+
+    /// A new column for the values of an expression.
+    fn column_for(&mut self, expr: &Expr) -> Column {
+        let column = self.column(expr.ty);
+        if let Some(fields) = self.fields_of(expr) {
+            self.record_fields.insert(column.id, fields);
+        }
+        column
+    }
+
+    /// The scan and the position of the table's column that an expression is.
+    fn origin(&self, expr: &Expr) -> Option<(&ScanColumns, usize)> {
+        self.scan_of(expr).filter(|(scan, position)| *position < scan.table.columns.len())
+    }
+
+    /// Like [`Self::origin`], but also for the document and the key.
+    fn scan_of(&self, expr: &Expr) -> Option<(&ScanColumns, usize)> {
+        let ExprKind::Column(ColumnId(id)) = expr.kind else { return None };
+        let scan = self.scans[..self.scans.partition_point(|scan| scan.first_id <= id)].last()?;
+        let position = (id - scan.first_id) as usize;
+        (id <= scan.key().id.0).then_some((scan, position))
+    }
+
+    /// Binds a part that is some levels deeper in the result.
+    fn nested<T>(&mut self, levels: usize, bind: impl FnOnce(&mut Self) -> Result<T>) -> Result<T> {
+        self.depth += levels;
+        if self.depth > DEPTH_MAX {
+            return Err(too_deep());
+        }
+        self.count_nodes(1)?;
+        let result = stacker::maybe_grow(STACK_RESERVE_BYTES, STACK_SEGMENT_BYTES, || bind(self));
+        self.depth -= levels;
+        result
+    }
+
+    fn count_nodes(&mut self, count: usize) -> Result<()> {
+        self.nodes += count;
+        if self.nodes > NODES_MAX {
+            return fail(
+                SqlState::STATEMENT_TOO_COMPLEX,
+                format!("the statement has more than {NODES_MAX} expressions"),
+            );
+        }
+        Ok(())
+    }
+
+    /// Copies an expression, and counts the copy towards the size of the statement.
+    fn copy_of(&mut self, expr: &Expr) -> Result<Expr> {
+        let mut count = 0;
+        expr.visit(&mut |_| count += 1);
+        self.count_nodes(count)?;
+        Ok(expr.clone())
+    }
+}
+
+fn fail<T>(state: SqlState, message: impl Into<String>) -> Result<T> {
+    Err(Error::new(state, message))
+}
+
+/// Refuses the first of some features that a statement uses.
+fn refuse(features: &[(bool, &str)]) -> Result<()> {
+    features.iter().find(|(is_used, _)| *is_used).map_or(Ok(()), |(_, name)| Err(Error::unsupported(name)))
+}
+
+/// Refuses a piece of syntax by quoting its beginning.
+fn unsupported<T>(syntax: &impl ToString) -> Result<T> {
+    Err(Error::unsupported(format!("the syntax \"{:.60}\"", syntax.to_string().trim())))
+}
+
+/// Copies a syntax tree, which without optimization takes many kilobytes of stack for each level.
+fn deep_copy<T: Clone>(tree: &T) -> T {
+    stacker::grow(4 * STACK_SEGMENT_BYTES, || tree.clone())
+}

@@ -1,0 +1,35 @@
+//! Parses SQL, and resolves its names and types by PostgreSQL's rules.
+//!
+//! The result is a logical plan in which every column has an identity and every conversion is explicit. A clause is
+//! either part of that plan or refused; none is ignored. Depths and sizes are limited, so later steps may recurse.
+//!
+//! This crate does not know about documents, sessions, or how plans are run.
+
+mod binder;
+mod command;
+mod equivalence;
+mod expr;
+mod names;
+mod parser;
+mod plan;
+mod schema;
+mod statement;
+mod traversal;
+
+pub use binder::{bind, bind_copy, bind_query, bind_row_expression, qualified_text};
+pub use command::{Command, CopyOption, TransactionModes};
+pub use expr::{Column, ColumnId, Comparison, Expr, ExprKind, SubqueryKind};
+pub use names::{TableName, identifier, resolve_type, table_name};
+pub use parser::{Statement, Syntax, parse, parse_expression};
+pub use plan::{
+    AggregateCall, CommonTableId, Field, FrameBound, FrameUnit, Join, JoinKind, Limit, Plan, Recursive, Scan,
+    Search, SetCall, SetOperator, SortKey, WindowCall,
+};
+pub use schema::{
+    Check, ForeignKey, Identity, Index, IndexKind, ReferentialAction, Schema, Table, TableColumn, TableKind,
+};
+pub use sqlparser::ast;
+pub use statement::{
+    Action, Assignment, BoundStatement, Change, Insert, InsertSource, OnConflict, OutputColumn, Targets,
+    Write,
+};

@@ -1,0 +1,136 @@
+//! Turns text into statements. `sqlparser` reads queries, writes and definitions; commands are read from its tokens.
+
+mod commands;
+mod copy;
+mod cursor;
+mod depth;
+mod script;
+mod tokens;
+
+use photondb_sql_value::{Error, Result, SqlState};
+use sqlparser::ast::{self, VisitMut};
+use sqlparser::dialect::PostgreSqlDialect;
+use sqlparser::parser::{Parser, ParserError};
+use sqlparser::tokenizer::{Token, TokenWithSpan};
+
+use self::cursor::Cursor;
+use self::script::Source;
+use crate::command::Command;
+
+pub(crate) use depth::{DEPTH_MAX, too_deep};
+
+/// A parsed statement.
+#[derive(Clone, Debug)]
+pub struct Statement {
+    /// Its own text, without the semicolon.
+    pub text: String,
+    /// Its structure.
+    pub syntax: Syntax,
+}
+
+/// The kinds of statements.
+#[derive(Clone, Debug)]
+pub enum Syntax {
+    /// A query, `INSERT`, `UPDATE` or `DELETE`.
+    Data(Box<ast::Statement>),
+    /// `CREATE`, `ALTER`, `DROP`, `TRUNCATE`, `COMMENT`, `GRANT` or `REVOKE`.
+    Definition(Box<ast::Statement>),
+    /// Anything else.
+    Command(Command),
+}
+
+const DATA_WORDS: [&str; 7] = ["select", "insert", "update", "delete", "with", "values", "table"];
+const DEFINITION_WORDS: [&str; 7] = ["create", "alter", "drop", "truncate", "comment", "grant", "revoke"];
+/// Objects that cannot be defined. They are refused by name, because `sqlparser` does not know all of their syntax.
+const MISSING_OBJECTS: [&str; 21] = [
+    "aggregate",
+    "cast",
+    "collation",
+    "constraint",
+    "domain",
+    "event",
+    "external",
+    "foreign",
+    "function",
+    "language",
+    "operator",
+    "policy",
+    "procedure",
+    "publication",
+    "rule",
+    "server",
+    "statistics",
+    "subscription",
+    "system",
+    "tablespace",
+    "trigger",
+];
+
+/// Parses statements that are separated by semicolons. Empty ones are left out.
+pub fn parse(text: &str) -> Result<Vec<Statement>> {
+    let mut statements = Vec::new();
+    for source in script::split(text)? {
+        let tokens = tokens::tokenize(source)?;
+        if !tokens.is_empty() {
+            statements
+                .push(Statement { text: source.text.trim().to_owned(), syntax: syntax(source, tokens)? });
+        }
+    }
+    Ok(statements)
+}
+
+/// Parses one scalar expression.
+pub fn parse_expression(text: &str) -> Result<ast::Expr> {
+    let source = Source { text, offset: 0 };
+    parse_tokens(source, tokens::tokenize(source)?, |parser| parser.parse_expr())
+}
+
+fn syntax(source: Source<'_>, tokens: Vec<TokenWithSpan>) -> Result<Syntax> {
+    let mut cursor = Cursor::new(source, &tokens);
+    if cursor.is_at_data_statement() {
+        return data_syntax(source, tokens);
+    }
+    let Some(verb) = cursor.one_of(&DEFINITION_WORDS) else {
+        return commands::parse(cursor).map(Syntax::Command);
+    };
+    cursor.words("or replace");
+    if let Some(object) =
+        cursor.one_of(&MISSING_OBJECTS).filter(|_| matches!(verb, "create" | "alter" | "drop"))
+    {
+        return Err(Error::unsupported(format!("{verb} {object}").to_ascii_uppercase()));
+    }
+    Ok(Syntax::Definition(Box::new(parse_tokens(source, tokens, |parser| parser.parse_statement())?)))
+}
+
+fn data_syntax(source: Source<'_>, tokens: Vec<TokenWithSpan>) -> Result<Syntax> {
+    let tokens = tokens::for_data_statement(tokens);
+    Ok(Syntax::Data(Box::new(parse_tokens(source, tokens, |parser| parser.parse_statement())?)))
+}
+
+/// Applies a rule of `sqlparser` to all tokens, and limits the depth of the result.
+fn parse_tokens<T: VisitMut>(
+    source: Source<'_>,
+    tokens: Vec<TokenWithSpan>,
+    rule: impl FnOnce(&mut Parser<'_>) -> std::result::Result<T, ParserError>,
+) -> Result<T> {
+    depth::limited(tokens, |tokens| {
+        let parser = Parser::new(&PostgreSqlDialect {}).with_recursion_limit(DEPTH_MAX);
+        let mut parser = parser.with_tokens_with_locations(tokens);
+        match rule(&mut parser) {
+            Ok(tree) if parser.peek_token_ref().token == Token::EOF => Ok(tree),
+            Ok(_) => Err(source.syntax_error(Some(parser.peek_token_ref()))),
+            Err(ParserError::RecursionLimitExceeded) => Err(too_deep()),
+            Err(ParserError::ParserError(message) | ParserError::TokenizerError(message)) => {
+                let (reason, column) = message.rsplit_once(" at Line: 1, Column: ").unwrap_or((&message, ""));
+                let column = column.parse().ok();
+                if column.is_none() && !reason.ends_with("EOF") {
+                    return Err(Error::new(SqlState::SYNTAX_ERROR, format!("syntax error: {reason}")));
+                }
+                let mut tokens =
+                    (0..).map(|index| parser.token_at(index)).take_while(|next| next.token != Token::EOF);
+                let culprit = tokens.find(|token| Some(token.span.start.column) == column);
+                Err(source.syntax_error(culprit).with_detail(reason))
+            }
+        }
+    })
+}

@@ -1,0 +1,113 @@
+//! Splits a text into statements, and limits its size before any token takes memory.
+
+use photondb_sql_value::{Error, Result, SqlState};
+use sqlparser::tokenizer::TokenWithSpan;
+
+/// Words, literals, symbols and blanks in one text. Each takes up to 250 bytes while it is parsed.
+const TOKENS_MAX: usize = 2_000_000;
+
+/// A part of the text that a client has sent.
+#[derive(Clone, Copy)]
+pub(super) struct Source<'a> {
+    pub text: &'a str,
+    /// The number of characters before it.
+    pub offset: usize,
+}
+
+impl<'a> Source<'a> {
+    /// The part that some of its tokens cover.
+    pub fn part(self, first: &TokenWithSpan, last: &TokenWithSpan) -> Source<'a> {
+        let byte = |column: u64| {
+            let index = (column as usize).saturating_sub(self.offset + 1);
+            self.text.char_indices().nth(index).map_or(self.text.len(), |(byte, _)| byte)
+        };
+        let text =
+            self.text.get(byte(first.span.start.column)..byte(last.span.end.column)).unwrap_or_default();
+        Source { text, offset: (first.span.start.column as usize).saturating_sub(1) }
+    }
+
+    /// The error for an unexpected token, or for the end of the text.
+    pub fn syntax_error(self, token: Option<&TokenWithSpan>) -> Error {
+        let Some(token) = token else {
+            return Error::new(SqlState::SYNTAX_ERROR, "syntax error at end of input")
+                .with_position(self.offset + self.text.chars().count() + 1);
+        };
+        let part = self.part(token, token);
+        Error::new(SqlState::SYNTAX_ERROR, format!("syntax error at or near \"{:.100}\"", part.text))
+            .with_position(part.offset + 1)
+    }
+}
+
+/// Splits at the semicolons that are outside of literals, quoted names and comments.
+pub(super) fn split(text: &str) -> Result<Vec<Source<'_>>> {
+    let mut sources = Vec::new();
+    let mut start = if text.starts_with('\u{feff}') { '\u{feff}'.len_utf8() } else { 0 };
+    let mut offset = usize::from(start > 0);
+    let mut position = start;
+    for _ in 0..TOKENS_MAX {
+        if position >= text.len() {
+            sources.push(Source { text: &text[start..], offset });
+            return Ok(sources);
+        }
+        if text.as_bytes()[position] == b';' {
+            sources.push(Source { text: &text[start..position], offset });
+            offset += text[start..=position].chars().count();
+            start = position + 1;
+        }
+        position += token_length(&text[position..]);
+    }
+    Err(Error::new(SqlState::PROGRAM_LIMIT_EXCEEDED, format!("the text has more than {TOKENS_MAX} tokens"))
+        .with_hint("Send it in parts, or load the rows with COPY."))
+}
+
+/// The length of the first token in bytes. One that is not closed takes the whole text.
+fn token_length(text: &str) -> usize {
+    let is_letter = |byte: &u8| byte.is_ascii_alphabetic() || *byte == b'_' || !byte.is_ascii();
+    let is_word_part = |byte: &u8| is_letter(byte) || byte.is_ascii_digit();
+    let until =
+        |end: &str, from: usize| text[from..].find(end).map_or(text.len(), |found| from + found + end.len());
+    let bytes = text.as_bytes();
+    match bytes {
+        [b'\'' | b'"', ..] => until(&text[..1], 1),
+        [b'e' | b'E', b'\'', ..] => escaped_string_length(bytes),
+        [b'-', b'-', ..] => text.find(['\n', '\r']).unwrap_or(text.len()),
+        [b'/', b'*', ..] => comment_length(bytes),
+        [b'$', next, ..] if !next.is_ascii_digit() => {
+            let end = 1 + bytes[1..].iter().take_while(|byte| is_word_part(byte)).count();
+            if bytes.get(end) == Some(&b'$') { until(&text[..=end], end + 1) } else { end }
+        }
+        [first, ..] if is_letter(first) => {
+            bytes.iter().take_while(|byte| is_word_part(byte) || **byte == b'$').count()
+        }
+        _ => bytes.iter().take_while(|byte| byte.is_ascii_digit()).count().max(1),
+    }
+}
+
+fn escaped_string_length(bytes: &[u8]) -> usize {
+    let mut length = 2;
+    loop {
+        length += match bytes[length..] {
+            [] => return length,
+            [b'\\', _, ..] | [b'\'', b'\'', ..] => 2,
+            [b'\'', ..] => return length + 1,
+            _ => 1,
+        };
+    }
+}
+
+fn comment_length(bytes: &[u8]) -> usize {
+    let mut length = 2;
+    let mut depth = 1_usize;
+    while depth > 0 && length < bytes.len() {
+        match bytes[length..] {
+            [b'/', b'*', ..] => depth += 1,
+            [b'*', b'/', ..] => depth -= 1,
+            _ => {
+                length += 1;
+                continue;
+            }
+        }
+        length += 2;
+    }
+    length
+}

@@ -1,0 +1,58 @@
+use photondb_sql_plan::parse;
+use photondb_sql_value::SqlState;
+use proptest::prelude::*;
+
+use crate::bound;
+
+const SAMPLES: [&str; 8] = [
+    "SELECT DISTINCT a , count ( * ) FROM t WHERE b LIKE 'x' GROUP BY ROLLUP ( a ) ORDER BY 1 LIMIT $1",
+    "WITH RECURSIVE r ( n ) AS ( VALUES ( 1 ) UNION SELECT n + 1 FROM r ) SELECT * FROM r LEFT JOIN t ON a = n",
+    "SELECT sum ( a ) OVER ( ORDER BY c ROWS 1 PRECEDING ) , ( a , b ) IN ( SELECT a , b FROM t ) FROM t",
+    "INSERT INTO t ( a , b ) VALUES ( DEFAULT , NULL ) ON CONFLICT DO NOTHING RETURNING t . *",
+    "UPDATE t SET ( a , b ) = ( 1 , 'x' ) FROM unnest ( ARRAY [ 1 ] ) u WHERE a = u",
+    "COPY ( TABLE t ) TO STDOUT ( FORMAT csv , FORCE_QUOTE * ) ; SET LOCAL TIME ZONE - 2",
+    "PREPARE p ( int ) AS SELECT $1 :: text ; EXECUTE p ( 1 ) ; BEGIN READ ONLY",
+    "DECLARE c CURSOR FOR SELECT 'é' ; FETCH 2 FROM c ; EXPLAIN ( ANALYZE ) DELETE FROM t",
+];
+
+#[test]
+fn no_statement_reaches_files() {
+    for text in [
+        "COPY t FROM 'rows.csv'",
+        "COPY (SELECT 1) TO PROGRAM 'true'",
+        "CREATE EXTERNAL TABLE e (a int) LOCATION 'rows.csv'",
+        "LOAD 'library'",
+    ] {
+        assert_eq!(parse(text).unwrap_err().state(), SqlState::FEATURE_NOT_SUPPORTED, "{text}");
+    }
+}
+
+proptest! {
+    #[test]
+    fn semicolons_in_literals_names_and_comments_separate_nothing(text in r#"[;'"\\$aé -]{1,12}"#) {
+        let statements = [
+            format!("SELECT '{}'", text.replace('\'', "''")),
+            format!("SELECT E'{}'", text.replace('\\', "\\\\").replace('\'', "\\'")),
+            format!("SELECT 1 AS \"{}\"", text.replace('"', "\"\"")),
+            format!("SELECT $q${text}$q$"),
+            format!("SELECT /* /* {text} */ ; */ 1 -- {text}\n AS a$b$"),
+        ];
+        let parsed = parse(&format!("\u{feff};{} ; -- end", statements.join(";\r\n"))).unwrap();
+        prop_assert_eq!(parsed.into_iter().map(|statement| statement.text).collect::<Vec<_>>(), statements);
+    }
+
+    #[test]
+    fn mutated_statements_are_bound_or_refused(removed in 0..3_usize, place: prop::sample::Index, word: prop::sample::Index) {
+        let vocabulary: Vec<&str> = SAMPLES.iter().flat_map(|sample| sample.split(' ')).collect();
+        for sample in SAMPLES {
+            let mut words: Vec<&str> = sample.split(' ').collect();
+            let start = place.index(words.len() - removed + 1);
+            words.splice(start..start + removed, [*word.get(&vocabulary)]);
+            let text = words.join(" ");
+            if let Err(error) = bound(&text) {
+                prop_assert_ne!(error.state(), SqlState::INTERNAL_ERROR);
+                prop_assert!(error.position() <= Some(text.chars().count() + 1), "{text}: {error}");
+            }
+        }
+    }
+}
