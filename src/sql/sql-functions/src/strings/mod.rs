@@ -1,0 +1,6 @@
+//! Functions of character strings and binary strings.
+
+pub(crate) mod binary;
+pub(crate) mod quoting;
+pub(crate) mod slicing;
+pub(crate) mod text;

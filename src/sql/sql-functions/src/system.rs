@@ -1,0 +1,92 @@
+//! The signatures of the functions that describe the server, the session and the catalog.
+
+use photondb_sql_value::Kind;
+
+use crate::function::{Function, set, single_column, system};
+use crate::types::{BOOL, INT2, INT4, INT8, NAME, OID, TEXT, TypePattern, array_of, exact};
+
+const REGCLASS: TypePattern = exact(Kind::Regclass);
+
+pub(crate) static FUNCTIONS: &[Function] = &[
+    system("version", &[], TEXT),
+    system("current_user", &[], NAME),
+    system("current_role", &[], NAME),
+    system("session_user", &[], NAME),
+    system("current_database", &[], NAME),
+    system("current_schema", &[], NAME),
+    system("current_schemas", &[BOOL], array_of(Kind::Name)),
+    system("current_setting", &[TEXT, BOOL], TEXT).optional(1),
+    system("set_config", &[TEXT, TEXT, BOOL], TEXT).called_on_null().volatile(),
+    system("pg_backend_pid", &[], INT4),
+    system("pg_is_in_recovery", &[], BOOL),
+    system("pg_my_temp_schema", &[], OID),
+    system("pg_is_other_temp_schema", &[OID], BOOL),
+    system("pg_client_encoding", &[], NAME),
+    system("getdatabaseencoding", &[], NAME),
+    system("pg_encoding_to_char", &[INT4], NAME),
+    system("format_type", &[OID, INT4], TEXT).called_on_null(),
+    system("to_regclass", &[TEXT], REGCLASS),
+    system("to_regtype", &[TEXT], exact(Kind::Regtype)),
+    system("to_regproc", &[TEXT], exact(Kind::Regproc)),
+    system("to_regnamespace", &[TEXT], exact(Kind::Regnamespace)),
+    system("pg_get_userbyid", &[OID], NAME),
+    system("pg_get_expr", &[TEXT, OID, BOOL], TEXT).optional(1),
+    system("pg_get_indexdef", &[OID], TEXT),
+    system("pg_get_indexdef", &[OID, INT4, BOOL], TEXT),
+    system("pg_get_constraintdef", &[OID, BOOL], TEXT).optional(1),
+    system("pg_get_viewdef", &[OID, BOOL], TEXT).optional(1),
+    system("pg_get_viewdef", &[TEXT, BOOL], TEXT).optional(1),
+    system("pg_get_serial_sequence", &[TEXT, TEXT], TEXT),
+    system("pg_get_triggerdef", &[OID, BOOL], TEXT).optional(1),
+    system("pg_get_ruledef", &[OID, BOOL], TEXT).optional(1),
+    system("pg_get_partkeydef", &[OID], TEXT),
+    system("pg_get_functiondef", &[OID], TEXT),
+    system("pg_get_statisticsobjdef_columns", &[OID], TEXT),
+    system("pg_get_function_result", &[OID], TEXT),
+    system("pg_get_function_arguments", &[OID], TEXT),
+    system("pg_get_function_identity_arguments", &[OID], TEXT),
+    system("pg_tablespace_location", &[OID], TEXT),
+    system("pg_table_is_visible", &[OID], BOOL),
+    system("pg_type_is_visible", &[OID], BOOL),
+    system("pg_function_is_visible", &[OID], BOOL),
+    system("pg_collation_is_visible", &[OID], BOOL),
+    system("pg_relation_is_publishable", &[REGCLASS], BOOL),
+    system("obj_description", &[OID, NAME], TEXT).optional(1),
+    system("col_description", &[OID, INT4], TEXT),
+    system("shobj_description", &[OID, NAME], TEXT),
+    system("pg_table_size", &[REGCLASS], INT8),
+    system("pg_indexes_size", &[REGCLASS], INT8),
+    system("pg_relation_size", &[REGCLASS], INT8),
+    system("pg_total_relation_size", &[REGCLASS], INT8),
+    system("pg_database_size", &[NAME], INT8),
+    system("pg_database_size", &[OID], INT8),
+    // No table is a partition.
+    set("pg_partition_ancestors", &[REGCLASS], REGCLASS, |_| single_column(std::iter::empty()))
+        .with_columns(&[("relid", REGCLASS)]),
+];
+
+/// The overloads of functions that take an optional user, an object, further parameters, and a list of privileges. The
+/// user and the object are names or OIDs.
+macro_rules! privilege_functions {
+    ($($name:literal [$($further:expr),*]),*) => {
+        &[$(
+            system($name, &[TEXT, $($further,)* TEXT], BOOL),
+            system($name, &[OID, $($further,)* TEXT], BOOL),
+            system($name, &[NAME, TEXT, $($further,)* TEXT], BOOL),
+            system($name, &[NAME, OID, $($further,)* TEXT], BOOL),
+            system($name, &[OID, TEXT, $($further,)* TEXT], BOOL),
+            system($name, &[OID, OID, $($further,)* TEXT], BOOL),
+        )*]
+    };
+}
+
+pub(crate) static PRIVILEGE_FUNCTIONS: &[Function] = privilege_functions! {
+    "has_table_privilege" [],
+    "has_sequence_privilege" [],
+    "has_any_column_privilege" [],
+    "has_column_privilege" [TEXT],
+    "has_column_privilege" [INT2],
+    "has_schema_privilege" [],
+    "has_database_privilege" [],
+    "pg_has_role" []
+};
