@@ -1,0 +1,144 @@
+//! The memory, temporary files and settings of DataFusion's operators.
+
+use std::fmt;
+use std::path::Path;
+use std::sync::{Arc, LazyLock};
+
+use datafusion_common::{DataFusionError, Result as EngineResult};
+use datafusion_execution::config::SessionConfig;
+use datafusion_execution::disk_manager::DiskManagerMode;
+use datafusion_execution::memory_pool::{MemoryPool, MemoryReservation};
+use datafusion_execution::runtime_env::RuntimeEnv;
+use datafusion_execution::{DiskManager, SpillFile, TaskContext, TempFileFactory};
+use parking_lot::Mutex;
+use photondb_sql_value::Result;
+
+use super::from_engine;
+use crate::context::MemoryBudget;
+use crate::scope::Scope;
+use crate::stream::BATCH_ROWS;
+
+/// The most that one statement writes to temporary files.
+const SPILL_BYTES_MAX: u64 = 16 << 30;
+/// How many temporary files are merged at once.
+const OPEN_FILES_MAX: usize = 32;
+/// What a sort sets aside for merging before it spills.
+const MERGE_BYTES: usize = 256 << 10;
+
+/// The resources of an execution, which are made when its first operator needs them.
+pub(super) fn task(scope: &Scope) -> Result<Arc<TaskContext>> {
+    static DEFAULTS: LazyLock<RuntimeEnv> = LazyLock::new(RuntimeEnv::default);
+    static SETTINGS: LazyLock<SessionConfig> = LazyLock::new(|| {
+        SessionConfig::new()
+            .with_target_partitions(1)
+            .with_batch_size(BATCH_ROWS)
+            .with_sort_spill_reservation_bytes(MERGE_BYTES)
+    });
+
+    if let Some(task) = scope.execution.task.get() {
+        return Ok(Arc::clone(task));
+    }
+    let context = scope.context();
+    let mode = match context.spill_directory.clone() {
+        Some(path) => DiskManagerMode::Custom(Arc::new(SpillDirectory { path, files: Mutex::new(None) })),
+        None => DiskManagerMode::Disabled,
+    };
+    let files = DiskManager::builder()
+        .with_mode(mode)
+        .with_max_spill_merge_fan_in(OPEN_FILES_MAX)
+        .build()
+        .map_err(from_engine)?;
+    let pool = BudgetPool { budget: Arc::clone(&context.budget), usage: Mutex::default() };
+    let runtime =
+        RuntimeEnv { memory_pool: Arc::new(pool), disk_manager: Arc::new(files), ..DEFAULTS.clone() };
+    let task = TaskContext::new(
+        None,
+        String::new(),
+        SETTINGS.clone(),
+        [].into(),
+        [].into(),
+        [].into(),
+        [].into(),
+        Arc::new(runtime),
+    );
+    Ok(Arc::clone(scope.execution.task.get_or_init(|| Arc::new(task))))
+}
+
+/// Touches the disk only when the first file is needed. Files are removed when they are dropped.
+struct SpillDirectory {
+    path: Arc<Path>,
+    files: Mutex<Option<Arc<DiskManager>>>,
+}
+
+impl TempFileFactory for SpillDirectory {
+    fn create_temp_file(&self, description: &str) -> EngineResult<Arc<dyn SpillFile>> {
+        let mut files = self.files.lock();
+        if let Some(files) = &*files {
+            return files.create_tmp_file(description);
+        }
+        std::fs::create_dir_all(&self.path)?;
+        let mode = DiskManagerMode::Directories(vec![self.path.to_path_buf()]);
+        let manager =
+            DiskManager::builder().with_mode(mode).with_max_temp_directory_size(SPILL_BYTES_MAX).build()?;
+        files.insert(Arc::new(manager)).create_tmp_file(description)
+    }
+}
+
+struct BudgetPool {
+    budget: Arc<dyn MemoryBudget>,
+    usage: Mutex<Usage>,
+}
+
+/// Operators use more than was granted when they report memory that they have allocated already.
+#[derive(Default)]
+struct Usage {
+    used_bytes: usize,
+    granted_bytes: usize,
+}
+
+impl MemoryPool for BudgetPool {
+    fn name(&self) -> &str {
+        "statement"
+    }
+
+    fn grow(&self, reservation: &MemoryReservation, additional: usize) {
+        if self.try_grow(reservation, additional).is_err() {
+            self.usage.lock().used_bytes += additional;
+        }
+    }
+
+    fn shrink(&self, _: &MemoryReservation, bytes: usize) {
+        let mut usage = self.usage.lock();
+        usage.used_bytes -= bytes;
+        if usage.granted_bytes > usage.used_bytes {
+            self.budget.release(usage.granted_bytes - usage.used_bytes);
+            usage.granted_bytes = usage.used_bytes;
+        }
+    }
+
+    fn try_grow(&self, _: &MemoryReservation, additional: usize) -> EngineResult<()> {
+        let mut usage = self.usage.lock();
+        let total = usage.used_bytes + additional;
+        if !self.budget.try_reserve(total - usage.granted_bytes) {
+            return Err(DataFusionError::ResourcesExhausted("the memory limit is reached".into()));
+        }
+        *usage = Usage { used_bytes: total, granted_bytes: total };
+        Ok(())
+    }
+
+    fn reserved(&self) -> usize {
+        self.usage.lock().used_bytes
+    }
+}
+
+impl fmt::Display for BudgetPool {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str(self.name())
+    }
+}
+
+impl fmt::Debug for BudgetPool {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str(self.name())
+    }
+}

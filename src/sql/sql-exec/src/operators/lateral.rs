@@ -1,0 +1,91 @@
+//! Joins whose right side is run for each row of the left side.
+
+use std::sync::Arc;
+
+use photondb_sql_plan::{Join, JoinKind};
+use photondb_sql_value::{Error, Result, Value};
+
+use crate::compiler::{Compiler, Demand};
+use crate::expression::{Scalar, Subplan};
+use crate::node::{Hints, Node, Operator};
+use crate::optimizer::outer_columns;
+use crate::scope::Scope;
+use crate::stream::{Source, from_rows};
+
+struct NestedLoop {
+    keeps_unmatched: bool,
+    right: Subplan,
+    outer_values: Vec<Scalar>,
+    condition: Scalar,
+    /// The positions of the output among the columns of both sides.
+    kept: Vec<usize>,
+}
+
+impl Compiler<'_> {
+    pub fn lateral_join(&mut self, join: &Join, demand: &Demand) -> Result<Arc<Node>> {
+        if !matches!(join.kind, JoinKind::Inner | JoinKind::Left) {
+            return Err(Error::unsupported("LATERAL in this kind of join"));
+        }
+        let mut needed = Demand::new(demand.columns.clone()).with([&join.condition]);
+        needed.columns.extend(outer_columns(&join.right).iter().map(|column| column.id));
+        let left = self.node(&join.left, needed.clone())?;
+        let right = self.subplan(&join.right, needed.columns)?;
+        let outer_values = self.outer_values(&right, &left.columns)?;
+        let both = [&left.columns[..], &right.node.columns].concat();
+        let condition = self.scalar(&join.condition, &both)?;
+        let (kept, columns) = both.into_iter().enumerate().filter(|(_, column)| demand.needs(column)).unzip();
+        let inputs = vec![left, Arc::clone(&right.node)];
+        Ok(self.finish(
+            NestedLoop { keeps_unmatched: join.kind == JoinKind::Left, right, outer_values, condition, kept },
+            columns,
+            inputs,
+        ))
+    }
+}
+
+impl Operator for NestedLoop {
+    fn open(self: Arc<Self>, node: &Node, scope: &Scope, hints: Hints) -> Result<Source> {
+        let mut next_left =
+            node.inputs[0].open(scope, Hints { keys: hints.keys, ..Hints::default() })?.into_rows();
+        let left_width = node.inputs[0].columns.len();
+        let scope = scope.clone();
+        let mut partners = None;
+        let mut row = Vec::new();
+        let mut is_matched = false;
+        Ok(from_rows(move || {
+            loop {
+                let next_right = match &mut partners {
+                    Some(next) => next,
+                    None => {
+                        let Some(left) = next_left()? else { return Ok(None) };
+                        row = left;
+                        is_matched = false;
+                        let inner = scope.with_outer(scope.frame(&row).values(&self.outer_values)?);
+                        partners.insert(self.right.node.open(&inner, Hints::default())?.into_rows())
+                    }
+                };
+                row.truncate(left_width);
+                let is_returned = if let Some(right) = next_right()? {
+                    row.extend(right);
+                    scope.frame(&row).is_true(&self.condition)?
+                } else {
+                    partners = None;
+                    self.keeps_unmatched && !is_matched
+                };
+                if is_returned {
+                    is_matched = true;
+                    return Ok(Some(
+                        self.kept
+                            .iter()
+                            .map(|position| row.get(*position).cloned().unwrap_or(Value::Null))
+                            .collect(),
+                    ));
+                }
+            }
+        }))
+    }
+
+    fn describe(&self) -> String {
+        if self.keeps_unmatched { "Nested Loop Left Join" } else { "Nested Loop" }.into()
+    }
+}

@@ -1,0 +1,198 @@
+//! Orders rows: by reading an index in order, or with DataFusion's sort, which spills.
+
+use std::cmp::Ordering;
+use std::sync::Arc;
+
+use arrow::compute::SortOptions;
+use datafusion_physical_expr::{LexOrdering, PhysicalSortExpr};
+use datafusion_physical_plan::sorts::sort::SortExec;
+use photondb_sql_plan::{Column, Expr, Plan, SortKey};
+use photondb_sql_value::{Result, Value};
+
+use super::are_peers;
+use crate::Row;
+use crate::compiler::{Compiler, Demand};
+use crate::fusion;
+use crate::node::{Hints, Node, Operator};
+use crate::optimizer::Path;
+use crate::scope::Scope;
+use crate::stream::{Chunk, Source, Stream, from_rows, replay};
+
+/// Up to this limit, only the best rows are kept. That cannot spill.
+const TOP_ROWS_MAX: usize = 10_000;
+/// On the fast path, so few rows are sorted as values, which takes less time than starting DataFusion.
+const SMALL_ROWS_MAX: usize = 128;
+/// If a filter leaves too few of the nearest rows, the vector index is asked for these multiples of the limit.
+const NEAREST_FACTORS: [usize; 3] = [1, 8, 64];
+
+/// A column to sort by, and its direction.
+pub(super) type Order = (usize, SortOptions);
+
+struct Sort {
+    order: Vec<Order>,
+    has_vector_index: bool,
+}
+
+/// Keeps the first of the adjacent rows that are equal in these columns.
+struct Unique(Vec<usize>);
+
+impl Compiler<'_> {
+    pub fn sort(&mut self, input: &Plan, keys: &[SortKey], demand: Demand) -> Result<Arc<Node>> {
+        let path = self.optimizer.ordered_path(input, keys, demand.is_limited);
+        let has_vector_index = matches!(path, Some(Path::Nearest { .. }));
+        if path.is_some() && !has_vector_index {
+            return self.node(input, Demand { path, ..demand });
+        }
+        let needed =
+            Demand { path, ..Demand::new(demand.columns.clone()) }.with(keys.iter().map(|key| &key.expr));
+        let input = self.node(input, needed)?;
+        self.sorted(input, keys, &demand, has_vector_index).map(|(node, _)| node)
+    }
+
+    /// Sorts the needed columns of a node, and tells where the keys are in the result.
+    pub(super) fn sorted(
+        &mut self,
+        input: Arc<Node>,
+        keys: &[SortKey],
+        demand: &Demand,
+        has_vector_index: bool,
+    ) -> Result<(Arc<Node>, Vec<Order>)> {
+        let kept: Vec<Column> = input.columns.iter().copied().filter(|column| demand.needs(column)).collect();
+        let (input, positions) = self.extend(input, &kept, keys.iter().map(|key| &key.expr))?;
+        let order: Vec<Order> = positions.into_iter().zip(keys.iter().map(direction)).collect();
+        if order.is_empty() {
+            return Ok((input, order));
+        }
+        Ok((
+            self.finish(Sort { order: order.clone(), has_vector_index }, input.columns.clone(), vec![input]),
+            order,
+        ))
+    }
+
+    pub fn distinct(
+        &mut self,
+        input: &Plan,
+        keys: &[Expr],
+        order: &[SortKey],
+        demand: &Demand,
+    ) -> Result<Arc<Node>> {
+        if order.is_empty() && !keys.is_empty() {
+            return self.hash_distinct(input, keys, demand);
+        }
+        let all = grouped_order(keys, order);
+        let input =
+            self.node(input, Demand::new(demand.columns.clone()).with(all.iter().map(|key| &key.expr)))?;
+        let (input, order) = self.sorted(input, &all, demand, false)?;
+        let positions = order[..keys.len()].iter().map(|(position, _)| *position).collect();
+        Ok(self.finish(Unique(positions), input.columns.clone(), vec![input]))
+    }
+}
+
+/// An order in which rows with equal keys are adjacent, and sorted among themselves.
+pub(super) fn grouped_order(keys: &[Expr], order: &[SortKey]) -> Vec<SortKey> {
+    keys.iter()
+        .map(|key| SortKey { expr: key.clone(), is_descending: false, nulls_first: false })
+        .chain(order.iter().cloned())
+        .collect()
+}
+
+pub(super) fn direction(key: &SortKey) -> SortOptions {
+    SortOptions { descending: key.is_descending, nulls_first: key.nulls_first }
+}
+
+pub(super) fn compare_values(left: &Value, right: &Value, options: SortOptions) -> Ordering {
+    let is_reversed =
+        if left.is_null() || right.is_null() { options.nulls_first } else { options.descending };
+    if is_reversed { right.compare(left) } else { left.compare(right) }
+}
+
+pub(super) fn compare_rows(left: &[Value], right: &[Value], order: &[Order]) -> Ordering {
+    let mut results =
+        order.iter().map(|(position, options)| compare_values(&left[*position], &right[*position], *options));
+    results.find(|result| result.is_ne()).unwrap_or(Ordering::Equal)
+}
+
+impl Operator for Sort {
+    fn open(self: Arc<Self>, node: &Node, scope: &Scope, hints: Hints) -> Result<Source> {
+        let limit = hints.row_limit.filter(|limit| *limit <= TOP_ROWS_MAX);
+        if let Some(limit) = limit.filter(|_| self.has_vector_index) {
+            for count in NEAREST_FACTORS
+                .map(|factor| factor * limit)
+                .into_iter()
+                .filter(|count| *count <= TOP_ROWS_MAX)
+            {
+                let mut input =
+                    node.inputs[0].open(scope, Hints { nearest: Some(count), ..Hints::default() })?;
+                if input.peek(limit)? >= limit {
+                    return self.sort(input, node, Some(limit));
+                }
+            }
+        }
+        self.sort(node.inputs[0].open(scope, Hints::batches(hints.keys))?, node, limit)
+    }
+
+    fn describe(&self) -> String {
+        "Sort".into()
+    }
+}
+
+impl Sort {
+    fn sort(&self, mut input: Stream, node: &Node, limit: Option<usize>) -> Result<Source> {
+        let scope = input.scope.clone();
+        if scope.context().uses_fast_path && input.peek(SMALL_ROWS_MAX)? < SMALL_ROWS_MAX {
+            let mut rows = Vec::new();
+            while let Some(more) = input.next_rows(SMALL_ROWS_MAX)? {
+                rows.extend(more);
+            }
+            rows.sort_by(|left, right| compare_rows(left, right, &self.order));
+            return Ok(replay(vec![Chunk::Rows(rows)]));
+        }
+        let mut layouts = node.layouts();
+        let mut encoded = Vec::new();
+        let mut keys = Vec::new();
+        for &(mut position, options) in &self.order {
+            if !layouts[position].is_key() {
+                encoded.push(position);
+                layouts.push(layouts[position]);
+                position = layouts.len() - 1;
+            }
+            keys.push(PhysicalSortExpr::new(fusion::column(position), options));
+        }
+        let Some(ordering) = LexOrdering::new(keys) else { return Ok(input.into_source()) };
+        let input = fusion::input(&layouts, move || {
+            let Some(batch) = input.next_batch()? else { return Ok(None) };
+            let mut arrays = batch.compacted().to_arrays();
+            for position in &encoded {
+                arrays.push(batch.vectors[*position].keys()?);
+            }
+            Ok(Some(arrays))
+        })?;
+        fusion::run(
+            &SortExec::new(ordering, input).with_fetch(limit),
+            (0..node.columns.len()).collect(),
+            node.layouts(),
+            &scope,
+        )
+    }
+}
+
+impl Operator for Unique {
+    fn open(self: Arc<Self>, node: &Node, scope: &Scope, _: Hints) -> Result<Source> {
+        let mut next = node.inputs[0].open(scope, Hints::default())?.into_rows();
+        let mut previous: Option<Row> = None;
+        Ok(from_rows(move || {
+            while let Some(row) = next()? {
+                let key: Row = self.0.iter().map(|position| row[*position].clone()).collect();
+                if !previous.as_ref().is_some_and(|previous| are_peers(previous, &key)) {
+                    previous = Some(key);
+                    return Ok(Some(row));
+                }
+            }
+            Ok(None)
+        }))
+    }
+
+    fn describe(&self) -> String {
+        "Unique".into()
+    }
+}
