@@ -1,0 +1,112 @@
+//! Converts values to the fields of documents.
+
+use photondb_datum::pseudo::{REQL_TYPE, TIME_ZONE_UTC};
+use photondb_datum::{Datum, ObjectBuilder, Text};
+
+use super::{DEFAULT_NUMERIC, MAX_EXACT_INTEGER, MAX_EXACT_SECONDS, MAX_NUMBER_PRECISION};
+use crate::datetime::{IsoDuration, TimeText, is_finite_date, is_finite_timestamp};
+use crate::{Error, Json, Kind, Numeric, Result, SqlState, Type, Value};
+
+/// The form in which a column of this type stores a value. Decimals and distant times may lose digits.
+pub fn to_datum(value: &Value, column_type: Type) -> Result<Datum> {
+    Ok(match value {
+        Value::Null => Datum::Null,
+        Value::Bool(flag) => Datum::Bool(*flag),
+        Value::Int(integer) => big_integer(*integer),
+        Value::Float(number) if number.is_finite() && column_type.kind == Kind::Float4 => {
+            single(*number as f32)
+        }
+        Value::Float(number) if number.is_finite() => Datum::Number(*number),
+        Value::Numeric(number) => {
+            let (precision, scale) = column_type.precision_and_scale().unwrap_or(DEFAULT_NUMERIC);
+            let rounded = number.with_precision(precision, scale)?;
+            if precision > MAX_NUMBER_PRECISION {
+                rounded.to_string().into()
+            } else {
+                Datum::Number(rounded.to_f64())
+            }
+        }
+        Value::Text(text) if column_type.kind == Kind::Json => json_to_datum(&Json::parse(text)?)?,
+        Value::Text(text) => Datum::string(&**text),
+        Value::Bytes(bytes) => Datum::Binary(bytes.to_vec().into()),
+        Value::Date(days) if is_finite_date(*days) => time(f64::from(*days) * 86_400.0),
+        Value::Timestamp(micros) if is_finite_timestamp(*micros) => {
+            let seconds = *micros as f64 / 1e6;
+            time(if seconds.abs() < MAX_EXACT_SECONDS {
+                seconds
+            } else {
+                micros.div_euclid(1000) as f64 / 1e3
+            })
+        }
+        Value::Float(_) | Value::Date(_) | Value::Timestamp(_) => {
+            return Err(Error::unsupported("storing NaN or infinity"));
+        }
+        Value::Time(micros) => TimeText(*micros).to_string().into(),
+        Value::Interval(interval) => IsoDuration(*interval).to_string().into(),
+        Value::Uuid(bytes) => uuid::Uuid::from_bytes(*bytes).to_string().into(),
+        Value::Jsonb(json) => json_to_datum(json)?,
+        Value::Vector(numbers) => Datum::array(numbers.iter().copied().map(single)),
+        Value::Array(elements) => Datum::Array(
+            elements.iter().map(|element| to_datum(element, column_type.element())).collect::<Result<_>>()?,
+        ),
+        Value::Record(_) => return Err(Error::unsupported("storing a record")),
+    })
+}
+
+pub(super) fn big_integer(integer: i64) -> Datum {
+    match integer.unsigned_abs() {
+        ..=MAX_EXACT_INTEGER => Datum::Number(integer as f64),
+        magnitude => format!("{}{magnitude:019}", if integer < 0 { "-" } else { "" }).into(),
+    }
+}
+
+/// The double with the fewest digits that has this value in 32 bits.
+fn single(number: f32) -> Datum {
+    let shortest = number.to_string().parse::<f64>().ok().filter(|shortest| *shortest as f32 == number);
+    Datum::Number(shortest.unwrap_or(number.into()))
+}
+
+/// ReQL's own constructors round to milliseconds.
+fn time(epoch_seconds: f64) -> Datum {
+    let text = Text::from_static;
+    Datum::object([
+        (text(REQL_TYPE), text("TIME").into()),
+        (text("epoch_time"), Datum::Number(epoch_seconds)),
+        (text("timezone"), text(TIME_ZONE_UTC).into()),
+    ])
+}
+
+/// JSON as a document. Fractions are rounded to doubles, but an integer that would change is refused.
+pub fn json_to_datum(json: &Json) -> Result<Datum> {
+    Ok(match json {
+        Json::Null => Datum::Null,
+        Json::Bool(flag) => Datum::Bool(*flag),
+        Json::Number(number) => Datum::Number(double(number)?),
+        Json::String(text) => Datum::string(&**text),
+        Json::Array(elements) => Datum::Array(elements.iter().map(json_to_datum).collect::<Result<_>>()?),
+        Json::Object(fields) => {
+            let mut builder = ObjectBuilder::with_capacity(fields.len());
+            let mut in_order: Vec<_> = fields.iter().collect();
+            in_order.sort_unstable_by_key(|(name, _)| name);
+            for (name, value) in in_order {
+                builder.insert(Text::from(&**name), json_to_datum(value)?);
+            }
+            match builder.into_datum() {
+                Ok(object) if !object.is_literal() => object,
+                _ => return Err(Error::invalid_parameter(format!("the field {REQL_TYPE} is reserved"))),
+            }
+        }
+    })
+}
+
+fn double(number: &Numeric) -> Result<f64> {
+    let double = number.to_f64();
+    if double.abs() < MAX_EXACT_INTEGER as f64
+        || Numeric::from_f64_shortest(double).is_ok_and(|stored| stored.compare(number).is_eq())
+    {
+        return Ok(double);
+    }
+    let error =
+        Error::new(SqlState::NUMERIC_VALUE_OUT_OF_RANGE, "a number has too many digits to be stored in JSON");
+    Err(error.with_hint("Stored JSON has numbers of double precision. Write this one as a string."))
+}

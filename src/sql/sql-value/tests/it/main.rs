@@ -1,0 +1,5 @@
+//! Properties of values. Their agreement with PostgreSQL is tested in `tests/sql/logic`.
+
+mod forms;
+mod numeric;
+mod strategy;
