@@ -1,9 +1,11 @@
 //! The signatures of the functions that describe the server, the session and the catalog.
 
-use photondb_sql_value::Kind;
+use photondb_sql_value::{Kind, Result, Value};
 
-use crate::function::{Function, set, single_column, system};
-use crate::types::{BOOL, INT2, INT4, INT8, NAME, OID, TEXT, TypePattern, array_of, exact};
+use crate::call::Call;
+use crate::function::{Function, Rows, set, single_column, system};
+use crate::strings::quoting::KEYWORDS;
+use crate::types::{BOOL, INT2, INT4, INT8, NAME, OID, RECORD, TEXT, TypePattern, array_of, exact};
 
 const REGCLASS: TypePattern = exact(Kind::Regclass);
 
@@ -63,7 +65,19 @@ pub(crate) static FUNCTIONS: &[Function] = &[
     // No table is a partition.
     set("pg_partition_ancestors", &[REGCLASS], REGCLASS, |_| single_column(std::iter::empty()))
         .with_columns(&[("relid", REGCLASS)]),
+    set("pg_get_keywords", &[], RECORD, keywords).with_columns(&[
+        ("word", TEXT),
+        ("catcode", exact(Kind::Char)),
+        ("barelabel", BOOL),
+        ("catdesc", TEXT),
+    ]),
 ];
+
+/// The words that clients should quote in names.
+fn keywords(_: &Call<'_>) -> Result<Rows> {
+    let row = |word| vec![Value::text(word), Value::text("R"), Value::Bool(false), Value::text("reserved")];
+    Ok(Box::new(KEYWORDS.split(' ').map(row).map(Ok)))
+}
 
 /// The overloads of functions that take an optional user, an object, further parameters, and a list of privileges. The
 /// user and the object are names or OIDs.

@@ -1,0 +1,136 @@
+//! The catalog of one statement.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::sync::OnceLock;
+
+use photondb_sql_plan::Table;
+use photondb_sql_value::{Result, Value};
+
+use crate::objects::Objects;
+use crate::oids::{self, OidAllocator};
+use crate::source::Source;
+use crate::{functions, tables};
+
+pub(crate) const PG_CATALOG: &str = "pg_catalog";
+pub(crate) const INFORMATION_SCHEMA: &str = "information_schema";
+pub(crate) const PUBLIC: &str = "public";
+pub(crate) const OWNER: &str = "admin";
+
+/// Computes system tables and functions. It keeps what it has read from its source, so each statement needs its own.
+#[derive(Default)]
+pub struct Catalog {
+    databases: OnceLock<Box<Directory>>,
+    schemas: OnceLock<Box<Directory>>,
+    roles: OnceLock<Box<Directory>>,
+    superusers: OnceLock<BTreeSet<String>>,
+    objects: OnceLock<Result<Box<Objects>>>,
+}
+
+impl Catalog {
+    /// All rows of a table that [`system_table`](crate::system_table) has returned.
+    pub fn rows(&self, source: &dyn Source, table: &Table) -> Result<Vec<Vec<Value>>> {
+        tables::rows(Context { catalog: self, source }, table)
+    }
+
+    /// Runs a system function, or converts a name to an OID (`regclassin`) or back (`regclassout`).
+    pub fn call(&self, source: &dyn Source, name: &str, arguments: &[Value]) -> Result<Value> {
+        functions::call(Context { catalog: self, source }, name, arguments)
+    }
+}
+
+/// Names with their OIDs.
+#[derive(Default)]
+pub(crate) struct Directory {
+    oids: BTreeMap<String, u32>,
+    names: HashMap<u32, String>,
+}
+
+impl Directory {
+    fn new(fixed: &[(&str, u32)], mut others: Vec<String>) -> Box<Self> {
+        let mut oids: BTreeMap<_, _> = fixed.iter().map(|(name, oid)| ((*name).to_owned(), *oid)).collect();
+        let mut allocator = OidAllocator::default();
+        others.sort_unstable();
+        for name in others {
+            oids.entry(name).or_insert_with_key(|name| allocator.derive(0, name));
+        }
+        let names = oids.iter().map(|(name, oid)| (*oid, name.clone())).collect();
+        Box::new(Self { oids, names })
+    }
+
+    pub(crate) fn oid(&self, name: &str) -> Option<u32> {
+        self.oids.get(name).copied()
+    }
+
+    pub(crate) fn name(&self, oid: u32) -> Option<&str> {
+        self.names.get(&oid).map(String::as_str)
+    }
+
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (&str, u32)> {
+        self.oids.iter().map(|(name, oid)| (name.as_str(), *oid))
+    }
+}
+
+/// A catalog with its source.
+#[derive(Clone, Copy)]
+pub(crate) struct Context<'a> {
+    catalog: &'a Catalog,
+    pub(crate) source: &'a dyn Source,
+}
+
+impl<'a> Context<'a> {
+    pub(crate) fn databases(self) -> &'a Directory {
+        let read = || Directory::new(&[], [self.source.databases(), vec![self.source.database()]].concat());
+        self.catalog.databases.get_or_init(read)
+    }
+
+    pub(crate) fn schemas(self) -> &'a Directory {
+        self.catalog.schemas.get_or_init(|| {
+            let fixed = [
+                (PG_CATALOG, oids::CATALOG_SCHEMA),
+                (INFORMATION_SCHEMA, oids::INFORMATION_SCHEMA),
+                (PUBLIC, oids::PUBLIC_SCHEMA),
+            ];
+            let own = self.source.database();
+            Directory::new(&fixed, self.source.databases().into_iter().filter(|name| *name != own).collect())
+        })
+    }
+
+    pub(crate) fn roles(self) -> &'a Directory {
+        let names = || self.source.roles().into_iter().map(|role| role.name).collect();
+        self.catalog.roles.get_or_init(|| Directory::new(&[(OWNER, oids::OWNER)], names()))
+    }
+
+    pub(crate) fn is_superuser(self, user: &str) -> bool {
+        let read = || {
+            self.source.roles().into_iter().filter(|role| role.is_superuser).map(|role| role.name).collect()
+        };
+        user == OWNER || self.catalog.superusers.get_or_init(read).contains(user)
+    }
+
+    pub(crate) fn objects(self) -> Result<&'a Objects> {
+        self.catalog
+            .objects
+            .get_or_init(|| Objects::read(self).map(Box::new))
+            .as_deref()
+            .map_err(Clone::clone)
+    }
+
+    /// The OID of a schema. `public` also has the name of its database.
+    pub(crate) fn schema_oid(self, name: &str) -> Option<u32> {
+        self.schemas().oid(name).or_else(|| (name == self.source.database()).then_some(oids::PUBLIC_SCHEMA))
+    }
+
+    /// The OIDs of the schemas of the search path. `pg_catalog` is implicitly the first, unless the path names it.
+    pub(crate) fn search_path(self, with_implicit: bool) -> Vec<u32> {
+        let mut path = Vec::new();
+        for oid in self.source.search_path().iter().filter_map(|name| self.schema_oid(name)) {
+            if !path.contains(&oid) {
+                path.push(oid);
+            }
+        }
+        if with_implicit && !path.contains(&oids::CATALOG_SCHEMA) {
+            path.insert(0, oids::CATALOG_SCHEMA);
+        }
+        path
+    }
+}

@@ -1,0 +1,217 @@
+//! Indexes, constraints, defaults and views as SQL text.
+
+use std::ops::ControlFlow;
+
+use photondb_sql_plan::{
+    Identity, Index, IndexKind, ReferentialAction, Table, TableKind, ast, identifier, parse_expression,
+};
+use photondb_sql_value::{Kind, Type};
+
+use crate::catalog::Context;
+use crate::names::{qualified_name, quoted, type_name};
+use crate::objects::{Constraint, Part, Relation, Rule, column_position};
+
+/// The OIDs and names of the methods of ordered, text and vector indexes.
+pub(crate) const INDEX_METHODS: [(u32, &str); 3] = [(403, "btree"), (2742, "gin"), (16_002, "hnsw")];
+
+pub(crate) fn index_method(index: &Index) -> (u32, &'static str) {
+    let [ordered, text, vector] = INDEX_METHODS;
+    match index.kind {
+        IndexKind::Ordered | IndexKind::Opaque => ordered,
+        IndexKind::Text => text,
+        IndexKind::Vector(_) => vector,
+    }
+}
+
+/// A column or an expression of an index.
+pub(crate) struct IndexPart {
+    /// Its text without the order.
+    pub text: String,
+    /// The position of the column, unless it is an expression.
+    pub column: Option<usize>,
+    pub is_descending: bool,
+    pub has_nulls_first: bool,
+}
+
+impl IndexPart {
+    fn new(table: &Table, mut text: &str) -> Self {
+        let mut strip = |suffix: &str| text.strip_suffix(suffix).map(|rest| text = rest).is_some();
+        let names_first = strip(" NULLS FIRST");
+        let names_last = strip(" NULLS LAST");
+        let is_descending = !strip(" ASC") && strip(" DESC");
+        let column = match parse_expression(text) {
+            Ok(ast::Expr::Identifier(name)) => column_position(table, &identifier(&name)),
+            _ => None,
+        };
+        Self {
+            text: text.to_owned(),
+            column,
+            is_descending,
+            has_nulls_first: names_first || is_descending && !names_last,
+        }
+    }
+
+    fn text_with_order(&self) -> String {
+        self.text.clone()
+            + match (self.is_descending, self.has_nulls_first) {
+                (false, false) => "",
+                (false, true) => " NULLS FIRST",
+                (true, true) => " DESC",
+                (true, false) => " DESC NULLS LAST",
+            }
+    }
+}
+
+pub(crate) fn index_parts(table: &Table, index: &Index) -> Vec<IndexPart> {
+    let part = |text, column| IndexPart { text, column, is_descending: false, has_nulls_first: false };
+    if !index.expressions.is_empty() {
+        index.expressions.iter().map(|text| IndexPart::new(table, text)).collect()
+    } else if index.columns.is_empty() {
+        // Clients expect at least one part.
+        vec![part("reql_function(_doc)".to_owned(), None)]
+    } else {
+        index.columns.iter().map(|column| part(column_list(table, &[*column]), Some(*column))).collect()
+    }
+}
+
+pub(crate) fn index_definition(context: Context<'_>, relation: &Relation, is_pretty: bool) -> Option<String> {
+    let index = relation.index()?;
+    let table = context.objects().ok()?.relation(relation.table.oid)?;
+    let table_name = if is_pretty { context.shortest_name(table) } else { qualified_name(table) };
+    let parts: Vec<String> =
+        index_parts(&relation.table, index).iter().map(IndexPart::text_with_order).collect();
+    let class = match index.kind {
+        _ if !index.expressions.is_empty() => "",
+        IndexKind::Vector("<=>") => " vector_cosine_ops",
+        IndexKind::Vector("<->") => " vector_l2_ops",
+        IndexKind::Vector(_) => " vector_ip_ops",
+        _ => "",
+    };
+    let unique = if index.is_unique { "UNIQUE " } else { "" };
+    let filter = index.predicate.as_ref().map(|text| format!(" WHERE {}", condition(text, is_pretty)));
+    Some(format!(
+        "CREATE {unique}INDEX {} ON {table_name} USING {} ({}{class}){}",
+        quoted(&index.name),
+        index_method(index).1,
+        parts.join(", "),
+        filter.unwrap_or_default()
+    ))
+}
+
+/// A condition. Unless it is for people, PostgreSQL puts operators in parentheses.
+pub(crate) fn condition(text: &str, is_pretty: bool) -> String {
+    let is_bare = is_pretty
+        || matches!(
+            parse_expression(text),
+            Ok(ast::Expr::Identifier(_) | ast::Expr::Function(_) | ast::Expr::Nested(_))
+        );
+    if is_bare { text.to_owned() } else { format!("({text})") }
+}
+
+pub(crate) fn constraint_definition(
+    context: Context<'_>,
+    constraint: &Constraint,
+    is_pretty: bool,
+) -> Option<String> {
+    let table = &constraint.relation.table;
+    Some(match &constraint.rule {
+        Rule::Key(index, _) => {
+            format!("{} ({})", constraint_type(constraint).1, column_list(table, &index.columns))
+        }
+        Rule::Check(check) => format!("CHECK ({})", condition(&check.condition, is_pretty)),
+        Rule::Reference(_) => {
+            let (key, target) = context.objects().ok()?.reference(constraint)?;
+            let mut text = format!(
+                "FOREIGN KEY ({}) REFERENCES {}({})",
+                column_list(table, &key.columns),
+                context.shortest_name(target.relation),
+                column_list(&target.relation.table, &target.columns)
+            );
+            for (event, action) in [(" ON UPDATE ", key.on_update), (" ON DELETE ", key.on_delete)] {
+                if action != ReferentialAction::NoAction {
+                    text.extend([event, action_names(action).1]);
+                }
+            }
+            text
+        }
+    })
+}
+
+/// The letter and the keywords for the type of a constraint.
+pub(crate) fn constraint_type(constraint: &Constraint) -> (char, &'static str) {
+    match &constraint.rule {
+        Rule::Key(index, _) if index.is_primary => ('p', "PRIMARY KEY"),
+        Rule::Key(..) => ('u', "UNIQUE"),
+        Rule::Check(_) => ('c', "CHECK"),
+        Rule::Reference(_) => ('f', "FOREIGN KEY"),
+    }
+}
+
+/// The letter and the keywords for an action.
+pub(crate) fn action_names(action: ReferentialAction) -> (char, &'static str) {
+    match action {
+        ReferentialAction::NoAction => ('a', "NO ACTION"),
+        ReferentialAction::Restrict => ('r', "RESTRICT"),
+        ReferentialAction::Cascade => ('c', "CASCADE"),
+        ReferentialAction::SetNull => ('n', "SET NULL"),
+    }
+}
+
+/// The positions of the columns that a constraint restricts.
+pub(crate) fn constraint_columns(constraint: &Constraint) -> Vec<usize> {
+    let check = match &constraint.rule {
+        Rule::Key(index, _) => return index.columns.clone(),
+        Rule::Reference(key) => return key.columns.clone(),
+        Rule::Check(check) => parse_expression(&check.condition).ok(),
+    };
+    let mut columns = Vec::new();
+    let ControlFlow::<std::convert::Infallible>::Continue(()) = ast::visit_expressions(&check, |part| {
+        if let ast::Expr::Identifier(name) = part {
+            let column = column_position(&constraint.relation.table, &identifier(name));
+            columns.extend(column.filter(|column| !columns.contains(column)));
+        }
+        ControlFlow::Continue(())
+    });
+    columns
+}
+
+fn column_list(table: &Table, positions: &[usize]) -> String {
+    let columns = positions.iter().filter_map(|position| table.columns.get(*position));
+    columns.map(|column| quoted(&column.name)).collect::<Vec<_>>().join(", ")
+}
+
+/// The default of a column. Clients recognise `serial` by `nextval`, and strings by their casts.
+pub(crate) fn column_default(context: Context<'_>, table: &Table, position: usize) -> Option<String> {
+    let column = table.columns.get(position)?;
+    match column.identity {
+        Some(Identity::Serial) => {
+            let sequence = context.objects().ok()?.part(table, Part::Sequence(position))?;
+            Some(format!("nextval('{}'::regclass)", context.shortest_name(sequence).replace('\'', "''")))
+        }
+        Some(_) => None,
+        None => {
+            let text = column.default.as_ref()?;
+            match text.starts_with('\'') && matches!(parse_expression(text), Ok(ast::Expr::Value(_))) {
+                true => Some(format!("{text}::{}", type_name(column.ty.oid(), Some(-1))?)),
+                false => Some(text.clone()),
+            }
+        }
+    }
+}
+
+pub(crate) fn view_definition(relation: &Relation) -> Option<String> {
+    let query = match &relation.table.kind {
+        TableKind::View(query) => query,
+        _ => relation.table.definition.as_ref()?,
+    };
+    (relation.part == Part::Rows).then(|| format!(" {query};"))
+}
+
+/// The last value of the sequence of a column with this type.
+pub(crate) fn sequence_maximum(ty: Type) -> i64 {
+    match ty.kind {
+        Kind::Int2 => i16::MAX.into(),
+        Kind::Int4 => i32::MAX.into(),
+        _ => i64::MAX,
+    }
+}

@@ -1,0 +1,116 @@
+//! The functions that describe an object. They return null for the OID of none.
+
+use photondb_sql_functions::{Class, Function};
+use photondb_sql_plan::{ast, parse_expression};
+use photondb_sql_value::{Error, Result, SqlState, Value};
+
+use super::Arguments;
+use crate::catalog::Context;
+use crate::cell::Cell;
+use crate::definitions::{constraint_definition, index_definition, index_parts, view_definition};
+use crate::names::{missing, qualified_name, type_name};
+use crate::objects::{Part, Relation, column_position};
+use crate::oids;
+use crate::routines::ROUTINES;
+
+pub(super) fn call(context: Context<'_>, name: &str, arguments: Arguments<'_>) -> Result<Value> {
+    let oid = arguments.oid(0);
+    let function = || ROUTINES.by_oid.get(&oid)?.function;
+    Ok(match name {
+        "format_type" if arguments.integer(0).is_none() => Value::Null,
+        "format_type" => {
+            let name = type_name(oid, arguments.integer(1).map(|modifier| modifier as i32));
+            name.as_deref().unwrap_or(if oid == 0 { "-" } else { "???" }).value()
+        }
+        "pg_get_userbyid" => {
+            context.roles().name(oid).map_or_else(|| format!("unknown (OID={oid})"), str::to_owned).value()
+        }
+        "pg_get_expr" => match arguments.text(0).filter(|_| arguments.is_true(2)).map(parse_expression) {
+            Some(Ok(ast::Expr::Nested(inner))) => inner.to_string().value(),
+            _ => arguments.text(0).value(),
+        },
+        "pg_get_constraintdef" => {
+            let constraint = context.objects()?.constraint(oid);
+            constraint
+                .and_then(|constraint| constraint_definition(context, constraint, arguments.is_true(1)))
+                .value()
+        }
+        "pg_get_function_result" => function().and_then(result_text).value(),
+        "pg_get_function_arguments" | "pg_get_function_identity_arguments" => {
+            function().map(parameters_text).value()
+        }
+        "pg_type_is_visible" => type_name(oid, None).map(|_| true).value(),
+        "pg_function_is_visible" => ROUTINES.by_oid.get(&oid).map(|_| true).value(),
+        "pg_collation_is_visible" => {
+            [oids::DEFAULT_COLLATION, oids::C_COLLATION].contains(&oid).then_some(true).value()
+        }
+        "pg_tablespace_location" => "".value(),
+        // There are no such objects.
+        "pg_get_triggerdef"
+        | "pg_get_ruledef"
+        | "pg_get_partkeydef"
+        | "pg_get_functiondef"
+        | "pg_get_statisticsobjdef_columns"
+        | "shobj_description" => Value::Null,
+        // All tables share one file, and measuring a part of it means reading that part.
+        "pg_table_size"
+        | "pg_indexes_size"
+        | "pg_relation_size"
+        | "pg_total_relation_size"
+        | "pg_database_size" => Value::Null,
+        _ => match arguments.relation(context)? {
+            Some(relation) => describe_relation(context, name, relation, arguments)?,
+            None => Value::Null,
+        },
+    })
+}
+
+fn describe_relation(
+    context: Context<'_>,
+    name: &str,
+    relation: &Relation,
+    arguments: Arguments<'_>,
+) -> Result<Value> {
+    let table = &relation.table;
+    let number = arguments.integer(1).unwrap_or(0);
+    let position = usize::try_from(number - 1).unwrap_or(usize::MAX);
+    Ok(match name {
+        "pg_table_is_visible" => context.is_visible(relation).value(),
+        "pg_get_viewdef" => view_definition(relation).value(),
+        "pg_get_indexdef" if number == 0 => index_definition(context, relation, arguments.is_true(2)).value(),
+        "pg_get_indexdef" => {
+            let part = relation.index().map(|index| index_parts(table, index).into_iter().nth(position));
+            part.map(|part| part.map(|part| part.text).unwrap_or_default()).value()
+        }
+        "pg_get_serial_sequence" => {
+            let column = arguments.text(1).unwrap_or_default();
+            let position = column_position(table, column)
+                .ok_or_else(|| missing(SqlState::UNDEFINED_COLUMN, "column", column))?;
+            context.objects()?.part(table, Part::Sequence(position)).map(qualified_name).value()
+        }
+        "obj_description" | "col_description" => match number {
+            _ if relation.part != Part::Rows
+                || arguments.text(1).is_some_and(|class| class != "pg_class") =>
+            {
+                Value::Null
+            }
+            0 => table.comment.as_ref().value(),
+            _ => table.columns.get(position).and_then(|column| column.comment.as_ref()).value(),
+        },
+        _ => return Err(Error::unsupported(name)),
+    })
+}
+
+fn result_text(function: &Function) -> Option<String> {
+    let prefix = if function.class() == Class::Set { "SETOF " } else { "" };
+    Some(format!("{prefix}{}", type_name(function.result.oid(), None)?))
+}
+
+fn parameters_text(function: &Function) -> String {
+    let mut names: Vec<String> =
+        function.parameters.iter().filter_map(|parameter| type_name(parameter.oid(), None)).collect();
+    if let Some(last) = names.last_mut().filter(|_| function.is_variadic) {
+        last.insert_str(0, "VARIADIC ");
+    }
+    names.join(", ")
+}

@@ -1,0 +1,69 @@
+//! The conversions between names and `regclass`, `regtype`, `regproc` and `regnamespace`.
+
+use photondb_sql_value::{Error, Result, SqlState, Value};
+
+use super::Arguments;
+use crate::catalog::{Context, PG_CATALOG};
+use crate::cell::Cell;
+use crate::names::{missing, parse_type, quoted, split_name, type_name};
+use crate::routines::ROUTINES;
+
+/// The errors for which `to_regclass` and its relatives return null.
+const NOT_FOUND: [SqlState; 6] = [
+    SqlState::UNDEFINED_TABLE,
+    SqlState::UNDEFINED_OBJECT,
+    SqlState::UNDEFINED_FUNCTION,
+    SqlState::AMBIGUOUS_FUNCTION,
+    SqlState::INVALID_SCHEMA_NAME,
+    SqlState::FEATURE_NOT_SUPPORTED,
+];
+/// The text of the OID 0.
+const NO_OBJECT: &str = "-";
+
+pub(super) fn call(context: Context<'_>, function: &str, arguments: Arguments<'_>) -> Result<Value> {
+    let text = arguments.text(0).unwrap_or_default();
+    if let Some(kind) = function.strip_prefix("to_") {
+        return match find(context, kind, text) {
+            Err(error) if NOT_FOUND.contains(&error.state()) => Ok(Value::Null),
+            oid => oid.map(Cell::value),
+        };
+    }
+    if let Some(kind) = function.strip_suffix("in") {
+        let number = if text == NO_OBJECT { Ok(0) } else { text.parse::<u32>() };
+        return number.or_else(|_| find(context, kind, text)).map(Cell::value);
+    }
+    let oid = arguments.oid(0);
+    let name = match function {
+        _ if oid == 0 => Some(NO_OBJECT.to_owned()),
+        "regclassout" => context.objects()?.relation(oid).map(|relation| context.shortest_name(relation)),
+        "regtypeout" => type_name(oid, None),
+        "regprocout" => ROUTINES.by_oid.get(&oid).map(|routine| routine.name.clone()),
+        "regnamespaceout" => context.schemas().name(oid).map(quoted),
+        _ => return Err(Error::unsupported(function)),
+    };
+    Ok(name.unwrap_or_else(|| oid.to_string()).value())
+}
+
+fn find(context: Context<'_>, kind: &str, text: &str) -> Result<u32> {
+    match kind {
+        "regclass" => Ok(context.named_relation(text)?.oid),
+        "regtype" => Ok(parse_type(text)?.oid()),
+        "regnamespace" => match split_name(text)? {
+            (None, name) => context.existing_schema(&name),
+            _ => Err(Error::new(SqlState::INVALID_NAME, "invalid name syntax")),
+        },
+        "regproc" => {
+            let (schema, name) = split_name(text)?;
+            let is_built_in = schema.is_none_or(|schema| schema == PG_CATALOG);
+            match if is_built_in { ROUTINES.named(&name) } else { &[] } {
+                [oid] => Ok(*oid),
+                [] => Err(missing(SqlState::UNDEFINED_FUNCTION, "function", text)),
+                _ => Err(Error::new(
+                    SqlState::AMBIGUOUS_FUNCTION,
+                    format!("more than one function is named \"{text}\""),
+                )),
+            }
+        }
+        _ => Err(Error::unsupported(kind)),
+    }
+}

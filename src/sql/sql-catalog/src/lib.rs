@@ -1,0 +1,27 @@
+//! `pg_catalog`, `information_schema` and the functions that read them, as PostgreSQL 15 has them.
+//!
+//! Clients query these tables with ordinary SQL. Their rows are computed from a [`Source`] when a statement reads them.
+//!
+//! Invariants:
+//!
+//! * Only what the source lists appears in a row, in a result or in an error.
+//! * The connection's database is the schema `public`, and all other databases are schemas with their own names.
+//! * OIDs are derived from names and from the OIDs of tables, so they are the same after a restart and at every server.
+//! * A table takes time linear in the size of the catalog. After that, a function takes constant time.
+//!
+//! This crate does not know about documents, how permissions are stored, or how statements are run.
+
+mod catalog;
+mod cell;
+mod definitions;
+mod functions;
+mod names;
+mod objects;
+mod oids;
+mod routines;
+mod source;
+mod tables;
+
+pub use catalog::Catalog;
+pub use source::{Permission, Role, Scope, Setting, Source};
+pub use tables::system_table;

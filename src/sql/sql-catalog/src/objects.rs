@@ -1,0 +1,244 @@
+//! Relations and constraints, by their OIDs and names.
+
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+
+use photondb_sql_plan::{Check, ForeignKey, Index, Table, TableColumn, TableKind};
+use photondb_sql_value::Result;
+
+use crate::catalog::{Context, INFORMATION_SCHEMA, PG_CATALOG, PUBLIC};
+use crate::oids::OidAllocator;
+use crate::tables::system_tables;
+
+/// System tables from this OID on are views in PostgreSQL.
+const SYSTEM_VIEW_OID_MIN: u32 = 12_000;
+
+/// A row of `pg_class`.
+#[derive(Clone)]
+pub(crate) struct Relation {
+    pub oid: u32,
+    pub name: Arc<str>,
+    pub schema: Arc<str>,
+    pub schema_oid: u32,
+    /// The table that it is, or belongs to.
+    pub table: Arc<Table>,
+    pub part: Part,
+}
+
+/// Which part of its table a relation is.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+pub(crate) enum Part {
+    Rows,
+    /// The index at this position.
+    Index(usize),
+    /// The counter of the column at this position.
+    Sequence(usize),
+}
+
+impl Relation {
+    /// Its `relkind`.
+    pub(crate) fn kind(&self) -> char {
+        match (self.part, &self.table.kind) {
+            (Part::Index(_), _) => 'i',
+            (Part::Sequence(_), _) => 'S',
+            (Part::Rows, TableKind::View(_)) => 'v',
+            (Part::Rows, TableKind::System) if self.oid >= SYSTEM_VIEW_OID_MIN => 'v',
+            (Part::Rows, TableKind::MaterializedView) => 'm',
+            (Part::Rows, _) => 'r',
+        }
+    }
+
+    pub(crate) fn index(&self) -> Option<&Index> {
+        if let Part::Index(position) = self.part { self.table.indexes.get(position) } else { None }
+    }
+
+    /// Whether it describes the server.
+    pub(crate) fn is_system(&self) -> bool {
+        self.table.kind == TableKind::System
+    }
+}
+
+/// A row of `pg_constraint`.
+pub(crate) struct Constraint {
+    pub oid: u32,
+    pub name: String,
+    /// Its table.
+    pub relation: Relation,
+    pub rule: Rule,
+}
+
+/// What a constraint demands.
+pub(crate) enum Rule {
+    /// Distinct values in the index with this OID.
+    Key(Index, u32),
+    Check(Check),
+    Reference(ForeignKey),
+}
+
+/// The other side of a foreign key.
+pub(crate) struct Target<'a> {
+    pub relation: &'a Relation,
+    /// The positions of the referenced columns.
+    pub columns: Vec<usize>,
+    /// The unique index of these columns.
+    pub index: Option<&'a Relation>,
+}
+
+/// All relations and constraints that a user may see.
+#[derive(Default)]
+pub(crate) struct Objects {
+    pub relations: Vec<Relation>,
+    pub constraints: Vec<Constraint>,
+    /// The OIDs of the tables at either end of a foreign key.
+    pub linked_tables: HashSet<u32>,
+    relation_by_oid: HashMap<u32, usize>,
+    relation_by_name: HashMap<(u32, Arc<str>), usize>,
+    relation_by_part: HashMap<(u32, Part), usize>,
+    constraint_by_oid: HashMap<u32, usize>,
+    allocator: OidAllocator,
+}
+
+impl Objects {
+    pub(crate) fn read(context: Context<'_>) -> Result<Self> {
+        let own = context.source.database();
+        let mut tables = context.source.tables()?;
+        // SQL cannot name the databases that have these names.
+        tables.retain(|table| {
+            table.schema == own || ![PUBLIC, PG_CATALOG, INFORMATION_SCHEMA].contains(&table.schema.as_str())
+        });
+        tables.sort_by(|a, b| (&a.schema, &a.name).cmp(&(&b.schema, &b.name)));
+        let mut objects = Self::default();
+        for table in tables.into_iter().chain(system_tables()) {
+            let is_public = table.schema == own && table.kind != TableKind::System;
+            let schema: Arc<str> = if is_public { PUBLIC } else { &table.schema }.into();
+            if let Some(schema_oid) = context.schemas().oid(&schema) {
+                let name = table.name.as_str().into();
+                objects.add(Relation { oid: table.oid, name, schema, schema_oid, table, part: Part::Rows });
+            }
+        }
+        // Afterwards, so that a name means the table if an index has it too.
+        for relation in objects.relations.clone() {
+            objects.add_parts(&relation);
+        }
+        Ok(objects)
+    }
+
+    fn add_parts(&mut self, owner: &Relation) {
+        let table = &owner.table;
+        for (position, index) in table.indexes.iter().enumerate().filter(|(_, index)| !index.is_hidden) {
+            let oid = self.add_part(owner, &index.name, Part::Index(position));
+            if index.is_constraint || index.is_primary {
+                self.add_constraint(owner, &index.name, Rule::Key(index.clone(), oid));
+            }
+        }
+        for (position, column) in
+            table.columns.iter().enumerate().filter(|(_, column)| column.identity.is_some())
+        {
+            self.add_part(owner, &format!("{}_{}_seq", table.name, column.name), Part::Sequence(position));
+        }
+        for check in &table.checks {
+            self.add_constraint(owner, &check.name, Rule::Check(check.clone()));
+        }
+        for key in &table.foreign_keys {
+            // Its definition would reveal a table that the user may not see.
+            if self.relation(key.table_oid).is_some() {
+                self.linked_tables.extend([table.oid, key.table_oid]);
+                self.add_constraint(owner, &key.name, Rule::Reference(key.clone()));
+            }
+        }
+    }
+
+    fn add_part(&mut self, owner: &Relation, name: &str, part: Part) -> u32 {
+        let oid = self.allocator.derive(owner.oid, name);
+        self.add(Relation { oid, name: name.into(), part, ..owner.clone() });
+        oid
+    }
+
+    fn add(&mut self, relation: Relation) {
+        let position = self.relations.len();
+        self.relation_by_oid.insert(relation.oid, position);
+        self.relation_by_name.entry((relation.schema_oid, Arc::clone(&relation.name))).or_insert(position);
+        self.relation_by_part.insert((relation.table.oid, relation.part), position);
+        self.relations.push(relation);
+    }
+
+    fn add_constraint(&mut self, owner: &Relation, name: &str, rule: Rule) {
+        let oid = self.allocator.derive(owner.oid, &format!("constraint {name}"));
+        self.constraint_by_oid.insert(oid, self.constraints.len());
+        self.constraints.push(Constraint { oid, name: name.to_owned(), relation: owner.clone(), rule });
+    }
+
+    pub(crate) fn relation(&self, oid: u32) -> Option<&Relation> {
+        self.relations.get(*self.relation_by_oid.get(&oid)?)
+    }
+
+    /// The relation with a name in the first of some schemas that has one.
+    pub(crate) fn find(&self, schemas: &[u32], name: &str) -> Option<&Relation> {
+        self.relations
+            .get(*schemas.iter().find_map(|schema| self.relation_by_name.get(&(*schema, name.into())))?)
+    }
+
+    pub(crate) fn part(&self, table: &Table, part: Part) -> Option<&Relation> {
+        self.relations.get(*self.relation_by_part.get(&(table.oid, part))?)
+    }
+
+    pub(crate) fn constraint(&self, oid: u32) -> Option<&Constraint> {
+        self.constraints.get(*self.constraint_by_oid.get(&oid)?)
+    }
+
+    /// The relations whose `relkind` is one of these letters.
+    pub(crate) fn with_kinds(&self, kinds: &'static str) -> impl Iterator<Item = &Relation> {
+        self.relations.iter().filter(move |relation| kinds.contains(relation.kind()))
+    }
+
+    /// The columns of the tables whose `relkind` is one of these letters, with their positions.
+    pub(crate) fn columns(
+        &self,
+        kinds: &'static str,
+    ) -> impl Iterator<Item = (&Relation, usize, &TableColumn)> {
+        self.with_kinds(kinds).flat_map(|relation| {
+            relation
+                .table
+                .columns
+                .iter()
+                .enumerate()
+                .map(move |(position, column)| (relation, position, column))
+        })
+    }
+
+    pub(crate) fn indexes(&self) -> impl Iterator<Item = (&Relation, &Index)> {
+        self.relations.iter().filter_map(|relation| Some((relation, relation.index()?)))
+    }
+
+    /// The sequences, with the positions of the columns that they number, and these columns.
+    pub(crate) fn sequences(&self) -> impl Iterator<Item = (&Relation, usize, &TableColumn)> {
+        self.relations.iter().filter_map(|relation| match relation.part {
+            Part::Sequence(position) => Some((relation, position, relation.table.columns.get(position)?)),
+            _ => None,
+        })
+    }
+
+    /// The foreign key that a constraint is, and its other side.
+    pub(crate) fn reference<'a>(
+        &'a self,
+        constraint: &'a Constraint,
+    ) -> Option<(&'a ForeignKey, Target<'a>)> {
+        let Rule::Reference(key) = &constraint.rule else { return None };
+        let relation = self.relation(key.table_oid)?;
+        let table = &relation.table;
+        let columns: Vec<usize> =
+            key.references.iter().filter_map(|name| column_position(table, name)).collect();
+        let fits = |index: &Index| {
+            index.is_unique
+                && index.columns.len() == columns.len()
+                && columns.iter().all(|column| index.columns.contains(column))
+        };
+        let index =
+            table.indexes.iter().position(fits).and_then(|position| self.part(table, Part::Index(position)));
+        Some((key, Target { relation, columns, index }))
+    }
+}
+
+pub(crate) fn column_position(table: &Table, name: &str) -> Option<usize> {
+    table.columns.iter().position(|column| column.name == name)
+}

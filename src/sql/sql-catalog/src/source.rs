@@ -1,0 +1,92 @@
+//! The facts from which the system catalogs are computed.
+
+use std::sync::Arc;
+
+use photondb_sql_plan::Table;
+use photondb_sql_value::Result;
+
+/// The server as one user sees it in one session.
+pub trait Source {
+    /// The name of the session's user.
+    fn user(&self) -> String;
+
+    /// The database of the connection, which appears as the schema `public`.
+    fn database(&self) -> String;
+
+    /// The schemas in which names without a schema are looked up, in order. `public` and the name of the connection's
+    /// database mean the same. Names of no schema are ignored.
+    fn search_path(&self) -> Vec<String>;
+
+    /// The names of the databases that the user may see.
+    fn databases(&self) -> Vec<String>;
+
+    /// The tables and views of all databases that the user may see. A [`Catalog`](crate::Catalog) calls this at most
+    /// once, and only if it needs them.
+    fn tables(&self) -> Result<Vec<Arc<Table>>>;
+
+    /// The users that the user may see, including the user.
+    fn roles(&self) -> Vec<Role>;
+
+    /// Whether one of those users has a permission.
+    fn is_permitted(&self, user: &str, permission: Permission, scope: Scope<'_>) -> bool;
+
+    /// Whether rules restrict the rows of a table.
+    fn has_row_rules(&self, table: &Table) -> bool;
+
+    /// The approximate number of rows of a table, if that is cheap to find and the user may read all of them.
+    fn estimated_rows(&self, table: &Table) -> Option<u64>;
+
+    /// The settings that `SHOW ALL` lists.
+    fn settings(&self) -> Vec<Setting>;
+
+    /// The value of a setting, which may also be one that the application has invented.
+    fn setting(&self, name: &str) -> Result<String>;
+
+    /// Changes a setting as `SET` or `SET LOCAL` does, or resets it. Returns its new value.
+    fn set(&self, name: &str, value: Option<&str>, is_local: bool) -> Result<String>;
+
+    /// The number by which clients cancel the session's statements.
+    fn process_id(&self) -> i32;
+}
+
+/// A user.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Role {
+    /// The user's name.
+    pub name: String,
+    /// Whether the user may do everything.
+    pub is_superuser: bool,
+}
+
+/// A setting of a session.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Setting {
+    /// Its name, such as `TimeZone`.
+    pub name: String,
+    /// Its value, as `SHOW` prints it.
+    pub value: String,
+    /// Its meaning in one sentence.
+    pub description: String,
+}
+
+/// What a user may be allowed to do.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Permission {
+    /// Reading rows.
+    Read,
+    /// Inserting, changing and deleting rows.
+    Write,
+    /// Creating, altering and dropping.
+    Config,
+}
+
+/// Where a permission applies.
+#[derive(Clone, Copy, Debug)]
+pub enum Scope<'a> {
+    /// The whole server.
+    Global,
+    /// The database with this name.
+    Database(&'a str),
+    /// A table or a view.
+    Table(&'a Table),
+}

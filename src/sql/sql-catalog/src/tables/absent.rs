@@ -1,0 +1,138 @@
+//! The tables of the kinds of objects that PhotonDB does not have. Clients read them, and find no rows.
+
+use super::Definition;
+
+const fn empty(oid: u32, name: &'static str, columns: &'static str) -> Definition {
+    Definition { oid, name, columns, rows: |_, _| Ok(()) }
+}
+
+pub(super) static TABLES: &[Definition] = &[
+    empty(1261, "pg_auth_members", "roleid:oid member:oid grantor:oid admin_option:bool"),
+    empty(2964, "pg_db_role_setting", "setdatabase:oid setrole:oid setconfig:_text"),
+    empty(
+        826,
+        "pg_default_acl",
+        "oid:oid defaclrole:oid defaclnamespace:oid defaclobjtype:char defaclacl:_text",
+    ),
+    empty(3501, "pg_enum", "oid:oid enumtypid:oid enumsortorder:float4 enumlabel"),
+    empty(
+        3466,
+        "pg_event_trigger",
+        "oid:oid evtname evtevent evtowner:oid evtfoid:oid evtenabled:char evttags:_text",
+    ),
+    empty(
+        3079,
+        "pg_extension",
+        "oid:oid extname extowner:oid extnamespace:oid extrelocatable:bool extversion:text \
+            extconfig:_oid extcondition:_text",
+    ),
+    empty(
+        2328,
+        "pg_foreign_data_wrapper",
+        "oid:oid fdwname fdwowner:oid fdwhandler:oid fdwvalidator:oid fdwacl:_text \
+            fdwoptions:_text",
+    ),
+    empty(
+        1417,
+        "pg_foreign_server",
+        "oid:oid srvname srvowner:oid srvfdw:oid srvtype:text srvversion:text srvacl:_text \
+            srvoptions:_text",
+    ),
+    empty(3118, "pg_foreign_table", "ftrelid:oid ftserver:oid ftoptions:_text"),
+    empty(2611, "pg_inherits", "inhrelid:oid inhparent:oid inhseqno:int4 inhdetachpending:bool"),
+    empty(
+        3350,
+        "pg_partitioned_table",
+        "partrelid:oid partstrat:char partnatts:int2 partdefid:oid partattrs:int2vector \
+            partclass:oidvector partcollation:oidvector partexprs:text",
+    ),
+    empty(
+        3256,
+        "pg_policy",
+        "oid:oid polname polrelid:oid polcmd:char polpermissive:bool polroles:_oid polqual:text \
+            polwithcheck:text",
+    ),
+    empty(
+        6104,
+        "pg_publication",
+        "oid:oid pubname pubowner:oid puballtables:bool pubinsert:bool pubupdate:bool \
+            pubdelete:bool pubtruncate:bool pubviaroot:bool",
+    ),
+    empty(6237, "pg_publication_namespace", "oid:oid pnpubid:oid pnnspid:oid"),
+    empty(6106, "pg_publication_rel", "oid:oid prpubid:oid prrelid:oid prqual:text prattrs:int2vector"),
+    empty(
+        3541,
+        "pg_range",
+        "rngtypid:oid rngsubtype:oid rngmultitypid:oid rngcollation:oid rngsubopc:oid \
+            rngcanonical:regproc rngsubdiff:regproc",
+    ),
+    empty(
+        2618,
+        "pg_rewrite",
+        "oid:oid rulename ev_class:oid ev_type:char ev_enabled:char is_instead:bool ev_qual:text \
+            ev_action:text",
+    ),
+    empty(3596, "pg_seclabel", "objoid:oid classoid:oid objsubid:int4 provider:text label:text"),
+    empty(2396, "pg_shdescription", "objoid:oid classoid:oid description:text"),
+    empty(
+        3381,
+        "pg_statistic_ext",
+        "oid:oid stxrelid:oid stxname stxnamespace:oid stxowner:oid stxstattarget:int4 \
+            stxkeys:int2vector stxkind:_char stxexprs:text",
+    ),
+    empty(
+        2620,
+        "pg_trigger",
+        "oid:oid tgrelid:oid tgparentid:oid tgname tgfoid:oid tgtype:int2 tgenabled:char \
+            tgisinternal:bool tgconstrrelid:oid tgconstrindid:oid tgconstraint:oid tgdeferrable:bool \
+            tginitdeferred:bool tgnargs:int2 tgattr:int2vector tgargs:bytea tgqual:text tgoldtable \
+            tgnewtable",
+    ),
+    empty(12030, "pg_available_extensions", "name default_version:text installed_version:text comment:text"),
+    empty(12031, "pg_group", "groname grosysid:oid grolist:_oid"),
+    empty(
+        12032,
+        "pg_policies",
+        "schemaname tablename policyname permissive:text roles:_name cmd:text qual:text \
+            with_check:text",
+    ),
+    empty(12033, "pg_prepared_xacts", "transaction:oid gid:text prepared:timestamptz owner database"),
+    empty(12034, "pg_rules", "schemaname tablename rulename definition:text"),
+    empty(
+        12035,
+        "pg_stats",
+        "schemaname tablename attname inherited:bool null_frac:float4 avg_width:int4 \
+            n_distinct:float4 most_common_vals:_text most_common_freqs:_float4 \
+            histogram_bounds:_text correlation:float4",
+    ),
+    empty(
+        13040,
+        "domains",
+        "domain_catalog domain_schema domain_name data_type:varchar character_maximum_length:int4 \
+            numeric_precision:int4 numeric_scale:int4 domain_default:varchar udt_catalog udt_schema \
+            udt_name",
+    ),
+    empty(
+        13041,
+        "routines",
+        "specific_catalog specific_schema specific_name routine_catalog routine_schema \
+            routine_name routine_type:varchar data_type:varchar type_udt_schema type_udt_name \
+            routine_body:varchar routine_definition:varchar external_language:varchar \
+            is_deterministic:varchar security_type:varchar",
+    ),
+    empty(
+        13042,
+        "parameters",
+        "specific_catalog specific_schema specific_name ordinal_position:int4 \
+            parameter_mode:varchar parameter_name data_type:varchar udt_schema udt_name \
+            parameter_default:varchar",
+    ),
+    empty(
+        13043,
+        "triggers",
+        "trigger_catalog trigger_schema trigger_name event_manipulation:varchar \
+            event_object_catalog event_object_schema event_object_table action_order:int4 \
+            action_condition:varchar action_statement:varchar action_orientation:varchar \
+            action_timing:varchar",
+    ),
+];

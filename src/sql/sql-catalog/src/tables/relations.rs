@@ -1,0 +1,339 @@
+//! The tables of `pg_catalog` that describe tables, columns, indexes and sequences.
+
+use photondb_sql_plan::{Identity, Table, TableColumn, bind_row_expression, parse_expression};
+use photondb_sql_value::{Kind, Result, Type};
+
+use super::types::{alignment, collation, is_by_value, storage};
+use super::{Definition, Rows};
+use crate::catalog::Context;
+use crate::definitions::{
+    IndexPart, column_default, condition, index_definition, index_method, index_parts, sequence_maximum,
+    view_definition,
+};
+use crate::objects::{Part, Relation};
+use crate::oids::{self, OidAllocator};
+
+pub(super) static TABLES: &[Definition] = &[
+    Definition {
+        oid: 1259,
+        name: "pg_class",
+        columns: "oid:oid relname relnamespace:oid reltype:oid=0 reloftype:oid=0 relowner:oid=10 relam:oid \
+            relfilenode:oid=0 reltablespace:oid=0 relpages:int4=0 reltuples:float4 \
+            relallvisible:int4=0 reltoastrelid:oid=0 relhasindex:bool relisshared:bool=f \
+            relpersistence:char=p relkind:char relnatts:int2 relchecks:int2 relhasrules:bool=f \
+            relhastriggers:bool relhassubclass:bool=f relrowsecurity:bool relforcerowsecurity:bool=f \
+            relispopulated:bool=t relreplident:char relispartition:bool=f relrewrite:oid=0 \
+            relfrozenxid:oid=0 relminmxid:oid=0 relacl:_text reloptions:_text relpartbound:text",
+        rows: classes,
+    },
+    Definition {
+        oid: 1249,
+        name: "pg_attribute",
+        columns: "attrelid:oid attname atttypid:oid attstattarget:int4=-1 attlen:int2 attnum:int2 \
+            attndims:int4 attcacheoff:int4=-1 atttypmod:int4 attbyval:bool attalign:char \
+            attstorage:char attcompression:char= attnotnull:bool atthasdef:bool atthasmissing:bool=f \
+            attidentity:char attgenerated:char= attisdropped:bool=f attislocal:bool=t \
+            attinhcount:int4=0 attcollation:oid attacl:_text attoptions:_text attfdwoptions:_text \
+            attmissingval:_text",
+        rows: attributes,
+    },
+    Definition {
+        oid: 2604,
+        name: "pg_attrdef",
+        columns: "oid:oid adrelid:oid adnum:int2 adbin:text",
+        rows: defaults,
+    },
+    Definition {
+        oid: 2610,
+        name: "pg_index",
+        columns: "indexrelid:oid indrelid:oid indnatts:int2 indnkeyatts:int2 indisunique:bool \
+            indnullsnotdistinct:bool=f indisprimary:bool indisexclusion:bool=f indimmediate:bool=t \
+            indisclustered:bool=f indisvalid:bool=t indcheckxmin:bool=f indisready:bool=t \
+            indislive:bool=t indisreplident:bool=f indkey:int2vector indcollation:oidvector \
+            indclass:oidvector indoption:int2vector indexprs:text indpred:text",
+        rows: indexes,
+    },
+    Definition {
+        oid: 2609,
+        name: "pg_description",
+        columns: "objoid:oid classoid:oid=1259 objsubid:int4=0 description:text",
+        rows: descriptions,
+    },
+    Definition {
+        oid: 2224,
+        name: "pg_sequence",
+        columns: "seqrelid:oid seqtypid:oid seqstart:int8=1 seqincrement:int8=1 seqmax:int8 seqmin:int8=1 \
+            seqcache:int8=1 seqcycle:bool=f",
+        rows: sequences,
+    },
+    Definition {
+        oid: 2608,
+        name: "pg_depend",
+        columns: "classid:oid=1259 objid:oid objsubid:int4=0 refclassid:oid=1259 refobjid:oid \
+            refobjsubid:int4 deptype:char",
+        rows: sequence_owners,
+    },
+    Definition {
+        oid: 12010,
+        name: "pg_tables",
+        columns: "schemaname tablename tableowner=admin tablespace hasindexes:bool hasrules:bool=f \
+            hastriggers:bool rowsecurity:bool",
+        rows: table_list,
+    },
+    Definition {
+        oid: 12011,
+        name: "pg_views",
+        columns: "schemaname viewname viewowner=admin definition:text",
+        rows: view_list,
+    },
+    Definition {
+        oid: 12012,
+        name: "pg_matviews",
+        columns: "schemaname matviewname matviewowner=admin tablespace hasindexes:bool ispopulated:bool=t \
+            definition:text",
+        rows: materialized_view_list,
+    },
+    Definition {
+        oid: 12013,
+        name: "pg_indexes",
+        columns: "schemaname tablename indexname tablespace indexdef:text",
+        rows: index_list,
+    },
+    Definition {
+        oid: 12014,
+        name: "pg_sequences",
+        columns: "schemaname sequencename sequenceowner=admin data_type:regtype start_value:int8=1 \
+            min_value:int8=1 max_value:int8 increment_by:int8=1 cycle:bool=f cache_size:int8=1 \
+            last_value:int8",
+        rows: sequence_list,
+    },
+    Definition {
+        oid: 12015,
+        name: "pg_stat_user_tables",
+        columns: "relid:oid schemaname relname seq_scan:int8 seq_tup_read:int8 idx_scan:int8 \
+            idx_tup_fetch:int8 n_tup_ins:int8 n_tup_upd:int8 n_tup_del:int8 n_tup_hot_upd:int8 \
+            n_live_tup:int8 n_dead_tup:int8 last_vacuum:timestamptz last_autovacuum:timestamptz \
+            last_analyze:timestamptz last_autoanalyze:timestamptz",
+        rows: statistics,
+    },
+    Definition {
+        oid: 12016,
+        name: "pg_statio_all_tables",
+        columns: "relid:oid schemaname relname heap_blks_read:int8 heap_blks_hit:int8 idx_blks_read:int8 \
+            idx_blks_hit:int8",
+        rows: io_statistics,
+    },
+    Definition {
+        oid: 12017,
+        name: "pg_statio_user_tables",
+        columns: "relid:oid schemaname relname heap_blks_read:int8 heap_blks_hit:int8 idx_blks_read:int8 \
+            idx_blks_hit:int8",
+        rows: io_statistics,
+    },
+];
+
+/// Whether a relation has documents.
+fn is_stored(relation: &Relation) -> bool {
+    matches!(relation.kind(), 'r' | 'm') && !relation.is_system()
+}
+
+fn has_indexes(relation: &Relation) -> bool {
+    is_stored(relation) && relation.table.indexes.iter().any(|index| !index.is_hidden)
+}
+
+fn classes(context: Context<'_>, rows: &mut Rows<'_>) -> Result<()> {
+    let objects = context.objects()?;
+    for relation in &objects.relations {
+        let table = &relation.table;
+        let is_stored = is_stored(relation);
+        let (method, columns) = match relation.index() {
+            Some(index) => (index_method(index).0, index_parts(table, index).len()),
+            None if relation.part != Part::Rows => (0, 0),
+            None => (if is_stored { oids::HEAP } else { 0 }, table.columns.len()),
+        };
+        let estimate = is_stored.then(|| context.source.estimated_rows(table)).flatten();
+        add_row! { rows,
+            oid: relation.oid, relname: &relation.name, relnamespace: relation.schema_oid, relam: method,
+            reltuples: f64::from(estimate.map_or(-1.0, |count| count as f32)),
+            relhasindex: has_indexes(relation), relkind: relation.kind(), relnatts: columns,
+            relchecks: if is_stored { table.checks.len() } else { 0 },
+            // PostgreSQL enforces foreign keys with triggers, and psql looks for keys only if there are some.
+            relhastriggers: objects.linked_tables.contains(&relation.oid),
+            relrowsecurity: is_stored && context.source.has_row_rules(table),
+            relreplident: if is_stored { 'd' } else { 'n' },
+        }
+    }
+    Ok(())
+}
+
+fn attributes(context: Context<'_>, rows: &mut Rows<'_>) -> Result<()> {
+    let objects = context.objects()?;
+    for (relation, position, column) in objects.columns("rvm") {
+        add_attribute(rows, relation, position, column)?;
+    }
+    for (relation, index) in objects.indexes() {
+        for (position, part) in index_parts(&relation.table, index).iter().enumerate() {
+            add_attribute(rows, relation, position, &index_column(&relation.table, part))?;
+        }
+    }
+    Ok(())
+}
+
+fn add_attribute(
+    rows: &mut Rows<'_>,
+    relation: &Relation,
+    position: usize,
+    column: &TableColumn,
+) -> Result<()> {
+    let ty = column.ty;
+    let (identity, has_default) = match column.identity {
+        Some(Identity::Always) => ("a", false),
+        Some(Identity::ByDefault) => ("d", false),
+        Some(Identity::Serial) => ("", true),
+        None => ("", column.default.is_some()),
+    };
+    add_row! { rows,
+        attrelid: relation.oid, attname: &column.name, atttypid: ty.oid(), attlen: ty.size(),
+        attnum: position + 1, attndims: i32::from(ty.is_array), atttypmod: ty.modifier,
+        attbyval: is_by_value(ty), attalign: alignment(ty), attstorage: storage(ty),
+        attnotnull: column.is_required, atthasdef: has_default, attidentity: identity,
+        attcollation: collation(ty),
+    }
+    Ok(())
+}
+
+/// The name and the type of a part of an index. A function of ReQL may return any JSON value.
+fn index_column(table: &Table, part: &IndexPart) -> TableColumn {
+    if let Some(column) = part.column.and_then(|position| table.columns.get(position)) {
+        return TableColumn { name: column.name.clone(), ty: column.ty, ..TableColumn::default() };
+    }
+    let bound =
+        parse_expression(&part.text).and_then(|expression| bind_row_expression(&expression, table, None));
+    let function = part.text.split_once('(').map(|(name, _)| name).filter(|name| !name.is_empty());
+    let ty = bound.map_or(Type::new(Kind::Jsonb), |expression| expression.ty);
+    TableColumn { name: function.unwrap_or("expr").to_lowercase(), ty, ..TableColumn::default() }
+}
+
+fn defaults(context: Context<'_>, rows: &mut Rows<'_>) -> Result<()> {
+    let mut allocator = OidAllocator::default();
+    for (relation, position, column) in context.objects()?.columns("r") {
+        if let Some(text) = column_default(context, &relation.table, position) {
+            let oid = allocator.derive(relation.oid, &format!("default {}", column.name));
+            add_row! { rows, oid: oid, adrelid: relation.oid, adnum: position + 1, adbin: text }
+        }
+    }
+    Ok(())
+}
+
+fn indexes(context: Context<'_>, rows: &mut Rows<'_>) -> Result<()> {
+    for (relation, index) in context.objects()?.indexes() {
+        let parts = index_parts(&relation.table, index);
+        let each = |number: &dyn Fn(&IndexPart) -> u32| parts.iter().map(number).collect::<Vec<_>>();
+        let expressions: Vec<&str> =
+            parts.iter().filter(|part| part.column.is_none()).map(|part| part.text.as_str()).collect();
+        add_row! { rows,
+            indexrelid: relation.oid, indrelid: relation.table.oid, indnatts: parts.len(),
+            indnkeyatts: parts.len(), indisunique: index.is_unique, indisprimary: index.is_primary,
+            indkey: each(&|part| part.column.map_or(0, |position| position as u32 + 1)),
+            indcollation: each(&|part| collation(index_column(&relation.table, part).ty)),
+            indclass: each(&|_| index_method(index).0),
+            indoption: each(&|part| u32::from(part.is_descending) | u32::from(part.has_nulls_first) << 1),
+            indexprs: (!expressions.is_empty()).then(|| expressions.join(", ")),
+            indpred: index.predicate.as_ref().map(|text| condition(text, false)),
+        }
+    }
+    Ok(())
+}
+
+fn descriptions(context: Context<'_>, rows: &mut Rows<'_>) -> Result<()> {
+    for Relation { table, .. } in context.objects()?.with_kinds("rvm") {
+        let comments = [&table.comment].into_iter().chain(table.columns.iter().map(|column| &column.comment));
+        for (number, comment) in comments.enumerate().filter(|(_, comment)| comment.is_some()) {
+            add_row! { rows, objoid: table.oid, objsubid: number, description: comment.as_ref() }
+        }
+    }
+    Ok(())
+}
+
+fn sequences(context: Context<'_>, rows: &mut Rows<'_>) -> Result<()> {
+    for (relation, _, column) in context.objects()?.sequences() {
+        add_row! { rows, seqrelid: relation.oid, seqtypid: column.ty.oid(), seqmax: sequence_maximum(column.ty) }
+    }
+    Ok(())
+}
+
+fn sequence_owners(context: Context<'_>, rows: &mut Rows<'_>) -> Result<()> {
+    for (relation, position, column) in context.objects()?.sequences() {
+        add_row! { rows,
+            objid: relation.oid, refobjid: relation.table.oid, refobjsubid: position + 1,
+            deptype: if column.identity == Some(Identity::Serial) { 'a' } else { 'i' },
+        }
+    }
+    Ok(())
+}
+
+fn table_list(context: Context<'_>, rows: &mut Rows<'_>) -> Result<()> {
+    let objects = context.objects()?;
+    for relation in objects.with_kinds("r") {
+        add_row! { rows,
+            schemaname: &relation.schema, tablename: &relation.name, hasindexes: has_indexes(relation),
+            hastriggers: objects.linked_tables.contains(&relation.oid),
+            rowsecurity: is_stored(relation) && context.source.has_row_rules(&relation.table),
+        }
+    }
+    Ok(())
+}
+
+fn view_list(context: Context<'_>, rows: &mut Rows<'_>) -> Result<()> {
+    for view in context.objects()?.with_kinds("v") {
+        add_row! { rows, schemaname: &view.schema, viewname: &view.name, definition: view_definition(view) }
+    }
+    Ok(())
+}
+
+fn materialized_view_list(context: Context<'_>, rows: &mut Rows<'_>) -> Result<()> {
+    for view in context.objects()?.with_kinds("m") {
+        add_row! { rows,
+            schemaname: &view.schema, matviewname: &view.name, hasindexes: has_indexes(view),
+            definition: view_definition(view),
+        }
+    }
+    Ok(())
+}
+
+fn index_list(context: Context<'_>, rows: &mut Rows<'_>) -> Result<()> {
+    for index in context.objects()?.with_kinds("i") {
+        add_row! { rows,
+            schemaname: &index.schema, tablename: &index.table.name, indexname: &index.name,
+            indexdef: index_definition(context, index, false),
+        }
+    }
+    Ok(())
+}
+
+fn sequence_list(context: Context<'_>, rows: &mut Rows<'_>) -> Result<()> {
+    for (relation, _, column) in context.objects()?.sequences() {
+        add_row! { rows,
+            schemaname: &relation.schema, sequencename: &relation.name, data_type: column.ty.oid(),
+            max_value: sequence_maximum(column.ty),
+        }
+    }
+    Ok(())
+}
+
+fn statistics(context: Context<'_>, rows: &mut Rows<'_>) -> Result<()> {
+    for relation in context.objects()?.relations.iter().filter(|relation| is_stored(relation)) {
+        add_row! { rows,
+            relid: relation.oid, schemaname: &relation.schema, relname: &relation.name,
+            n_live_tup: context.source.estimated_rows(&relation.table).map(u64::cast_signed),
+        }
+    }
+    Ok(())
+}
+
+fn io_statistics(context: Context<'_>, rows: &mut Rows<'_>) -> Result<()> {
+    for relation in context.objects()?.relations.iter().filter(|relation| is_stored(relation)) {
+        add_row! { rows, relid: relation.oid, schemaname: &relation.schema, relname: &relation.name }
+    }
+    Ok(())
+}
