@@ -29,6 +29,7 @@ export default defineConfig(({ mode }) => {
       fs: { allow: [".", "../bindings/typescript/src"] },
       proxy: {
         "/api": { target: server, ws: true, changeOrigin: true },
+        "/v1": { target: server, changeOrigin: true },
         "/_metrics": { target: server, changeOrigin: true },
       },
     },

@@ -1,5 +1,6 @@
 //! An open database, as programs use it.
 
+use std::net::Ipv4Addr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,7 +15,9 @@ use photondb_server::database::{
     DatabaseOptions, DatabaseOwner, DatabaseRole, OpenError, Place, local_tables, open_engine,
 };
 use photondb_server::issues::{self, Issue};
-use photondb_server::{Capacity, ProcessState, ServerError};
+use photondb_server::protocol::Identity;
+use photondb_server::sql_text::{SqlChannel, open_channel};
+use photondb_server::{Capacity, Context, LocalBackend, ProcessState, ServerError};
 use photondb_storage::{Engine, ReservePolicy, StorageError};
 use photondb_table::{Budget, Evaluator, Shards, Tables};
 
@@ -74,6 +77,22 @@ impl Database {
             backups.set_restorer(Box::new(TableCopier::new(&core.executor, &core.engine)));
         }
         Self { core }
+    }
+
+    /// Where protocols register their procedures. See [`Server::open_protocol`](crate::Server::open_protocol).
+    #[doc(hidden)]
+    pub fn process(&self) -> &Arc<ProcessState> {
+        &self.core.sources.process
+    }
+
+    /// A channel for the SQL of `admin`, for the command line. Must be called within a Tokio runtime.
+    #[doc(hidden)]
+    pub fn sql_channel(&self) -> Option<Box<dyn SqlChannel>> {
+        let identity = Identity::current(&self.state(), Principal::embedded_admin().user())?;
+        let backend = Arc::new(LocalBackend(self.core.components()));
+        let cache_bytes = self.core.engine.statistics().cache_bytes_max;
+        let context = Context::new(Arc::clone(self.process()), backend, cache_bytes);
+        Some(open_channel(context, Arc::default(), identity, (Ipv4Addr::LOCALHOST, 0).into()))
     }
 
     /// Runs a term as `admin` and returns its rows, or its single value. Blocks until its writes

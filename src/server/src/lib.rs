@@ -49,12 +49,13 @@ pub mod records;
 mod server;
 mod slow_queries;
 mod sockets;
+pub mod sql_text;
 mod system;
 pub mod tls;
 mod workers;
 
 pub use audit::{AuditEvent, AuditLog};
-pub use backend::{Backend, ClusterAccess, HttpRelay, LocalBackend};
+pub use backend::{Backend, ClusterAccess, EnteredDatabase, HttpRelay, LocalBackend};
 pub use box_future::BoxFuture;
 pub use context::Context;
 pub use disclosure::RecordedQuery;

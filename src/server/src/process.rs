@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Instant, SystemTime};
 
 use parking_lot::{Mutex, RwLock};
@@ -27,6 +27,7 @@ use crate::log_book::LogBook;
 use crate::metrics::Metrics;
 use crate::peers::Peers;
 use crate::procedures::{ALL_REPORTS, AllReports, LeaderCall, Procedure, Registry, Report};
+use crate::sql_text::SqlService;
 
 /// Starts work of a protocol that every server does, whichever ports it opens. The future is dropped when the server stops.
 pub type ServerTask = dyn Fn(Arc<Context>) -> BoxFuture<'static, ()> + Send + Sync;
@@ -71,6 +72,8 @@ pub struct ProcessState {
     pub leader_calls: Registry<dyn LeaderCall>,
     /// The tasks of servers that are started from now on.
     pub tasks: Registry<ServerTask>,
+    /// Runs SQL for HTTP and the command line, if the build has it.
+    pub sql: OnceLock<SqlService>,
     /// The databases for which there are internal sessions.
     pub(crate) internal_databases: Arc<Registry<()>>,
     /// The leases of logins.
@@ -150,6 +153,7 @@ impl ProcessState {
             reports: Registry::default(),
             leader_calls: Registry::default(),
             tasks: Registry::default(),
+            sql: OnceLock::new(),
             internal_databases: Arc::default(),
             revocations: Arc::default(),
             log_waits: LogWaits::default(),

@@ -12,7 +12,8 @@
     what: string;
     /** The name of the file without its extension. */
     name: string;
-    rows: () => AsyncIterable<readonly Json[]>;
+    /** Documents in batches, or rows that write their own files. */
+    rows: (() => AsyncIterable<readonly Json[]>) | { count: number; file: (format: ExportFormat) => Blob };
     /** Whether the button has only an icon. */
     bare?: boolean;
   }
@@ -24,10 +25,10 @@
   let cancelled = false;
 
   async function start(format: ExportFormat): Promise<void> {
-    written = 0;
+    written = "count" in rows ? rows.count : 0;
     cancelled = false;
     try {
-      const file = await writeFile(untilCancelled(rows()), format, (count) => (written = count));
+      const file = "file" in rows ? rows.file(format) : await writeFile(untilCancelled(rows()), format, (count) => (written = count));
       if (cancelled) return;
       save(file, format, name);
       toasts.say(`Saved ${plural(written, "row")} as ${name}.${FORMATS[format].ending}.`);

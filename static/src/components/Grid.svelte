@@ -12,6 +12,8 @@
   interface Props {
     label: string;
     columns: string[];
+    /** For columns whose types are known. Their labels may repeat, and their numbers may be texts. */
+    headings?: ReadonlyMap<string, { label: string; type: string; isNumeric: boolean }>;
     count: number;
     /** Returns the row at a position, or undefined while it is being fetched. */
     row: (index: number) => Json | undefined;
@@ -32,7 +34,7 @@
   }
 
   let {
-    label, columns, count, row, onview, onopen, sortable = [], sorted = null, onsort, chosen, onchoose, onkeydown, active = -1,
+    label, columns, headings, count, row, onview, onopen, sortable = [], sorted = null, onsort, chosen, onchoose, onkeydown, active = -1,
   }: Props = $props();
 
   const ROW_PX = 30;
@@ -96,14 +98,18 @@
     const cells = (samples.get(name) ?? []).map((value) => {
       const text = printShort(value, 140);
       // The digits of numbers all have the width of a zero.
-      return textWidth(typeof value === "number" ? text.replaceAll(/\d/g, "0") : text, typeof value === "object" ? fonts.code : fonts.text);
+      return textWidth(isNumber(value, name) ? text.replaceAll(/\d/g, "0") : text, typeof value === "object" ? fonts.code : fonts.text);
     });
     return Math.min(Math.max(head_px, ...cells) + PADDING_PX, COLUMN_MAX_PX);
   }
 
+  function isNumber(value: Json | undefined, name: string): boolean {
+    return headings?.get(name)?.isNumeric ?? typeof value === "number";
+  }
+
   function isNumeric(name: string): boolean {
     const sample = samples.get(name) ?? [];
-    return sample.length > 0 && sample.every((value) => typeof value === "number");
+    return sample.length > 0 && sample.every((value) => isNumber(value, name));
   }
 
   function cellOf(value: Json | undefined, name: string): Json | undefined {
@@ -186,7 +192,7 @@
             <span class="name">{name}</span>
             {#if sorted?.column === name}{#if sorted.descending}<ArrowDown />{:else}<ArrowUp />{/if}{/if}
           </button>
-        {:else}<span class="name">{name}</span>{/if}
+        {:else}<span class="name" title={headings?.get(name)?.type}>{headings?.get(name)?.label ?? name}</span>{/if}
         <span class="handle" aria-hidden="true" onpointerdown={(event) => resize(event, name)}></span>
       </div>
     {/each}
@@ -225,10 +231,10 @@
             {@const cell = cellOf(value, name)}
             <span
               class="cell"
-              class:number={typeof cell === "number"}
+              class:number={isNumber(cell, name)}
               class:cursor={cursor.row === index && cursor.column === column}
               role="gridcell"
-              id={cellId(index, column)}>{#if value === undefined}<span class="waiting"></span>{:else}<Value value={cell} />{/if}</span
+              id={cellId(index, column)}>{#if value === undefined}<span class="waiting"></span>{:else}<Value value={cell} isNumber={isNumber(cell, name)} />{/if}</span
             >
           {/each}
         </div>

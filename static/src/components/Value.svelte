@@ -2,10 +2,10 @@
   import type { Json } from "../api/types";
   import { printShort, typeOf } from "../lib/values";
 
-  let { value, length_max = 200 }: { value: Json | undefined; length_max?: number } = $props();
+  let { value, length_max = 200, isNumber = false }: { value: Json | undefined; length_max?: number; isNumber?: boolean } = $props();
 </script>
 
-{#if value !== undefined}<span class="value {typeOf(value)}">{printShort(value, length_max)}</span>{/if}
+{#if value !== undefined}<span class="value {isNumber && value !== null ? 'number' : typeOf(value)}">{printShort(value, length_max)}</span>{/if}
 
 <style>
   .value.null,

@@ -1,4 +1,6 @@
 import { recall, remember } from "../lib/storage";
+import { SqlRun } from "../sql/run.svelte";
+import { languageOf, type Language } from "../sql/text";
 import { QueryRun } from "./run.svelte";
 import { mayContainPassword } from "./secrets";
 
@@ -25,6 +27,10 @@ const FIRST_TEXT = 'r.db("rethinkdb").table("server_status")';
 export class Tab {
   text = $state("");
   readonly run = new QueryRun();
+  readonly sqlRun = new SqlRun();
+  /** The language while the text does not show one. */
+  chosenLanguage = $state<Language>("ReQL");
+  readonly language = $derived(languageOf(this.text) ?? this.chosenLanguage);
   readonly title = $derived(titleOf(this.text));
 
   constructor(
@@ -77,9 +83,16 @@ class Notebook {
     this.keep();
   }
 
+  /** Continues in a language, in a new tab if the text is in the other one. */
+  choose(language: Language): void {
+    if ((languageOf(this.active.text) ?? language) !== language) this.open();
+    this.active.chosenLanguage = language;
+  }
+
   close(tab: Tab): void {
     const index = this.tabs.indexOf(tab);
     tab.run.abort();
+    tab.sqlRun.abort();
     // The history keeps the text of a closed tab, also if it was never run.
     if (tab.text.trim() !== "" && !this.history.some(({ text }) => text === tab.text)) {
       this.note({ text: tab.text, at_ms: Date.now(), time_ms: null, rows: null, draft: true });
@@ -113,7 +126,7 @@ class Notebook {
 /** Returns the title of a tab: the first comment, or the query without `r.` and the calls around names. */
 export function titleOf(text: string): string {
   const line = text.split("\n").find((part) => part.trim() !== "")?.trim() ?? "";
-  const comment = /^\/\/\s*(.+)/.exec(line)?.[1];
+  const comment = /^(?:\/\/|--)\s*(.+)/.exec(line)?.[1];
   const title = comment ?? line.replace(/^r\./, "").replaceAll(/(?:db|table)\(["'`]([^"'`]*)["'`]\)/g, "$1");
   return title.length > 32 ? `${title.slice(0, 31)}…` : title || "Untitled";
 }

@@ -31,7 +31,7 @@ export interface Listing {
 /** Maximum number of connections in a listing. */
 export const ROWS_MAX = 200;
 
-const LABELS: Readonly<Record<string, string>> = { driver: "ReQL driver", http: "HTTP", rpc: "RPC", resp: "Redis", fluxion: "FluxionDB", tree: "Firebase" };
+const LABELS: Readonly<Record<string, string>> = { driver: "ReQL driver", http: "HTTP", rpc: "RPC", postgres: "PostgreSQL", resp: "Redis", fluxion: "FluxionDB", tree: "Firebase" };
 
 /** Returns the name of a protocol for people. A program that embeds the server can add others. */
 export function labelOf(protocol: string): string {

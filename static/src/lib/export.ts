@@ -17,7 +17,7 @@ export const FORMATS: Record<ExportFormat, { label: string; type: string; ending
 };
 
 /** Without a byte-order mark, spreadsheet programs do not recognise UTF-8. */
-const BYTE_ORDER_MARK = "\uFEFF";
+export const BYTE_ORDER_MARK = "\uFEFF";
 
 /**
  * Writes rows into a file while they arrive. The browser keeps large files on disk, so the rows
@@ -71,10 +71,11 @@ function cellsOf(row: Json, columns: readonly string[] | null): (Json | undefine
 
 /** Formats a line as in RFC 4180, with quotes where necessary and CRLF at the end. */
 function csvLine(cells: readonly (Json | undefined)[], safe: boolean): string {
-  return `${cells.map((value) => cell(value, safe)).join(",")}\r\n`;
+  return `${cells.map((value) => csvCell(value, safe)).join(",")}\r\n`;
 }
 
-function cell(value: Json | undefined, safe: boolean): string {
+/** Formats a cell of CSV. With `safe`, spreadsheets do not read it as a formula. */
+export function csvCell(value: Json | undefined, safe: boolean): string {
   if (value === undefined || value === null) return "";
   const type = typeOf(value);
   const text = type === "string" ? (value as string) : type === "time" ? printShort(value) : JSON.stringify(value);

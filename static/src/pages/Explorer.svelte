@@ -1,19 +1,21 @@
 <script lang="ts">
-  import { EditorView } from "@codemirror/view";
+  import { Compartment } from "@codemirror/state";
+  import { EditorView, placeholder } from "@codemirror/view";
   import History from "@lucide/svelte/icons/history";
   import Play from "@lucide/svelte/icons/play";
   import Save from "@lucide/svelte/icons/save";
   import Square from "@lucide/svelte/icons/square";
   import UserRound from "@lucide/svelte/icons/user-round";
+  import { untrack } from "svelte";
   import CodeEditor from "../components/CodeEditor.svelte";
   import { markError, reqlSupport } from "../editor/reql";
+  import { sqlSupport } from "../editor/sql";
   import { writtenName } from "../explorer/completion";
   import { enclosingCall } from "../explorer/context";
   import { knowledgeOf } from "../explorer/knowledge";
   import { notebook } from "../explorer/notebook.svelte";
   import Notes from "../explorer/Notes.svelte";
   import Results, { type View } from "../explorer/Results.svelte";
-  import type { QueryRun } from "../explorer/run.svelte";
   import SaveQuery from "../explorer/SaveQuery.svelte";
   import TabBar from "../explorer/TabBar.svelte";
   import { catalog } from "../lib/catalog.svelte";
@@ -22,7 +24,9 @@
   import { session } from "../lib/session.svelte";
   import { recall, remember } from "../lib/storage";
   import { terms } from "../lib/terms.svelte";
+  import { toasts } from "../lib/toasts.svelte";
   import AuthInput from "../rules/AuthInput.svelte";
+  import SqlResults from "../sql/SqlResults.svelte";
 
   terms.load();
 
@@ -33,15 +37,21 @@
   let editor_px = $state(recall("editor", 220));
   let saving = $state(false);
   let helpFor = $state<string | null>(null);
-  let editor: EditorView | undefined;
+  let editor = $state.raw<EditorView>();
 
   const tab = $derived(notebook.active);
-  const run = $derived(tab.run);
+  const isSql = $derived(tab.language === "SQL");
+  const run = $derived(isSql ? tab.sqlRun : tab.run);
   const runAs = $derived(session.actsAsOthers ? notebook.runAs : null);
-  const help = $derived(helpFor ? terms.list.find((term) => writtenName(term) === helpFor) : undefined);
+  const help = $derived(helpFor && !isSql ? terms.list.find((term) => writtenName(term) === helpFor) : undefined);
 
+  const languages = {
+    ReQL: [reqlSupport(() => knowledgeOf(notebook.database)), placeholder('r.table("users").filter({ active: true })')],
+    SQL: [sqlSupport(() => notebook.database), placeholder("SELECT * FROM users WHERE active")],
+  };
+  const language = new Compartment();
   const support = [
-    reqlSupport(() => knowledgeOf(notebook.database)),
+    language.of([]),
     EditorView.updateListener.of((update) => {
       if (update.docChanged) notebook.keep();
       if (update.docChanged || update.selectionSet) {
@@ -70,6 +80,18 @@
     if (editor) markError(editor, run.text === tab.text ? error : null);
   });
 
+  // Changing the language hides a run, so it ends.
+  $effect(() => {
+    const hidden = isSql ? tab.run : tab.sqlRun;
+    untrack(() => hidden.abort());
+  });
+
+  $effect(() => {
+    // The language stays while the text is replaced.
+    tab.chosenLanguage = tab.language;
+    editor?.dispatch({ effects: language.reconfigure(languages[tab.language]) });
+  });
+
   $effect(() => remember("view", view));
   $effect(() => remember("notes", notesShown));
   $effect(() => remember("editor", editor_px));
@@ -80,13 +102,18 @@
     const text = (chosen ?? tab.text).trim() === "" ? "" : (chosen ?? tab.text);
     if (!text) return;
     const options = { db: notebook.database, ...(extra.profile || view === "profile" ? { profile: true } : {}) };
-    const onEnd = (ended: QueryRun): void => {
-      const rows = ended.status === "failed" ? null : ended.rows.length;
-      notebook.note({ text, at_ms: Date.now(), time_ms: ended.time_ms, rows, live: ended.kind === "feed" });
+    const onEnd = (time_ms: number | null, rows: number | null, live = false): void => {
+      notebook.note({ text, at_ms: Date.now(), time_ms, rows, live });
       // The query may have created or dropped tables.
-      if (/create|drop|config|rename/i.test(text)) void catalog.load();
+      if (/create|alter|truncate|drop|config|rename/i.test(text)) void catalog.load();
     };
-    run.start(text, options, onEnd, runAs ?? "");
+    if (!isSql) {
+      tab.run.start(text, options, ({ time_ms, status, rows, kind }) => onEnd(time_ms, status === "failed" ? null : rows.length, kind === "feed"), runAs ?? "");
+    } else if (runAs?.trim()) {
+      toasts.fail(new Error("Only ReQL can run as another user."));
+    } else {
+      void tab.sqlRun.start(text, notebook.database, (answer) => onEnd(answer?.took ?? null, answer?.results.at(-1)?.row_count ?? null));
+    }
   }
 
   /**
@@ -141,7 +168,6 @@
           bind:value={tab.text}
           label="ReQL query"
           language="reql"
-          placeholder={'r.table("users").filter({ active: true })'}
           extensions={support}
           autofocus
           onready={(made) => (editor = made)}
@@ -154,6 +180,11 @@
       {:else}
         <button class="button primary" type="button" title="Ctrl or ⌘ Enter" onclick={() => start()}><Play />Run</button>
       {/if}
+      <div class="segments" role="group" aria-label="Language">
+        {#each ["ReQL", "SQL"] as const as name (name)}
+          <button type="button" aria-pressed={tab.language === name} onclick={() => (notebook.choose(name), editor?.focus())}>{name}</button>
+        {/each}
+      </div>
       <label class="row database">
         <span class="soft">in</span>
         <select class="input" bind:value={notebook.database} onchange={() => notebook.keep()} aria-label="Default database">
@@ -197,7 +228,11 @@
         if (event.key === "ArrowUp") resize(editor_px - 20);
       }}
     ></div>
-    <Results {run} bind:view query={tab.text} database={notebook.database} onprofile={() => start({ profile: true })} />
+    {#if isSql}
+      <SqlResults run={tab.sqlRun} />
+    {:else}
+      <Results run={tab.run} bind:view query={tab.text} database={notebook.database} onprofile={() => start({ profile: true })} />
+    {/if}
   </section>
   {#if notesShown}<Notes onclose={() => (notesShown = false)} />{/if}
 </div>
@@ -289,6 +324,13 @@
 
     .help {
       visibility: hidden;
+    }
+  }
+
+  @media (width < 600px) {
+    /* The first word of a query selects its language, too. */
+    .segments {
+      display: none;
     }
   }
 

@@ -26,7 +26,7 @@ use crate::host::{HostGuard, Origin};
 use crate::late_flush::LateFlush;
 use crate::login::log_in;
 use crate::outbox::Outbox;
-use crate::session::Session;
+use crate::session::{Session, SqlClient};
 use crate::socket::DriverSocket;
 
 /// How long a connection whose login has ended waits for its running queries, and then for its client.
@@ -154,7 +154,8 @@ async fn read(client: Client, outbox: &Arc<Outbox>) -> io::Result<()> {
         protocol = protocol.with_query_bytes_max(message_bytes_max(&limits));
     }
     let lease = runner.lease.clone();
-    let session = OpenSession(Arc::new(Session::new(runner, client.origin(), Arc::clone(outbox))));
+    let sql = SqlClient::new(identity.clone(), client.address);
+    let session = OpenSession(Arc::new(Session::new(runner, client.origin(), Arc::clone(outbox), sql)));
     if client.gateway.is_some() {
         send(outbox, &Notice::LoggedIn(Ticket { identity, version }.encode().into()));
     }

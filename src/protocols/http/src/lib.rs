@@ -49,6 +49,7 @@ mod resources;
 mod route_access;
 mod router;
 mod sessions;
+mod sql;
 mod stack;
 mod terms;
 mod transaction_header;

@@ -8,6 +8,7 @@ use crate::error::HttpError;
 /// The routes that restricted principals may use. Each runs queries under row rules, or is about their own login.
 const RESTRICTED: &[(Method, &str)] = &[
     (Method::POST, "/api/query"),
+    (Method::POST, "/v1/api/sql"),
     (Method::GET, "/api/cursors/{id}"),
     (Method::DELETE, "/api/cursors/{id}"),
     (Method::GET, "/api/ws"),

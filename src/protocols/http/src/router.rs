@@ -32,7 +32,7 @@ use crate::origin::check_host;
 use crate::transaction_header::TRANSACTION_HEADER;
 use crate::{
     accounts, backups, bundle, forward, health, keys, live, login, metrics, openapi, query, resources,
-    route_access, terms,
+    route_access, sql, terms,
 };
 
 /// How long browsers cache the CORS settings.
@@ -41,6 +41,7 @@ const CORS_AGE: Duration = Duration::from_secs(3600);
 pub(crate) fn router(shared: Arc<Shared>, mounts: &[Mount]) -> Router {
     let api = Router::new()
         .route("/api/query", post(query::ask))
+        .route("/v1/api/sql", post(sql::run))
         .route("/api/cursors/{id}", get(query::next).delete(query::close))
         .route("/api/terms", get(terms::terms))
         .route("/api/session", get(login::session))

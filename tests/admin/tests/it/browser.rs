@@ -31,6 +31,11 @@ fn explorer() {
 }
 
 #[test]
+fn sql() {
+    run("sql.spec.ts");
+}
+
+#[test]
 fn tables() {
     run("tables.spec.ts");
 }

@@ -11,7 +11,7 @@ use photondb_datum::Datum;
 
 pub use cell::plain_text;
 pub use pretty::write_pretty;
-pub use row_writer::{CellStyle, RowWriter};
+pub use row_writer::{CellStyle, RowWriter, terminal_width};
 
 use crate::command_error::CommandError;
 

@@ -317,7 +317,7 @@ fn field(row: &Datum, column: &str) -> Option<Datum> {
 }
 
 /// Returns the width of the terminal in characters; `None` if the output does not go to one.
-fn terminal_width() -> Option<usize> {
+pub fn terminal_width() -> Option<usize> {
     let size = rustix::termios::tcgetwinsize(std::io::stdout()).ok()?;
     (size.ws_col > 0).then_some(usize::from(size.ws_col))
 }

@@ -20,7 +20,7 @@ use crate::command_error::CommandError;
 use crate::output::plain_text;
 
 /// Interval at which a waiting command checks whether to continue.
-const CHECK_INTERVAL: Duration = Duration::from_millis(100);
+pub const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// A session with a database. Several queries can run at the same time.
 pub enum Session {

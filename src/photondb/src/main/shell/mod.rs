@@ -4,3 +4,4 @@ pub mod acting;
 pub mod query;
 pub mod repl;
 pub mod shell_files;
+pub mod sql;

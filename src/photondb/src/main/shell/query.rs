@@ -1,8 +1,9 @@
-//! `photondb query`: runs a query in ReQL's text form and prints its result.
+//! `photondb query`: runs a query in ReQL's text form or in SQL, and prints its result.
 
 use std::io;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
+use std::sync::Arc;
 
 use clap::Args;
 use photondb_client::Term;
@@ -14,6 +15,8 @@ use crate::command_error::{self, CommandError};
 use crate::output::{OutputArguments, OutputFormat, RowWriter};
 use crate::session::{Rows, Session, SessionArguments};
 use crate::shell::acting::Acting;
+use crate::shell::sql::syntax::is_sql;
+use crate::shell::sql::{SqlClient, SqlScript};
 use crate::suggestion::suggest;
 use crate::transfer::import::source;
 
@@ -23,6 +26,8 @@ Examples:
   photondb query 'r.table(\"people\").filter(row => row(\"age\").gt(21)).limit(10)'
   photondb query 'r.table(\"people\").changes()' -o ndjson
       Print changes as they happen, one per line, until interrupted.
+  photondb query 'SELECT city, count(*) FROM people GROUP BY city' -o csv
+      Run SQL, which is recognised by its first word.
   photondb query -f query.txt -d shop
       Run a query from a file, with the default database `shop`. `-` is the standard input.
   photondb query --explain 'r.table(\"people\").filter({age: 33})'
@@ -36,7 +41,8 @@ Queries are written as in JavaScript, with methods instead of operators. On a te
 are shown as a table, and --all shows all of them. Otherwise, all rows are written. In JSON, times,
 binary data and geometries are objects with a field $reql_type$, as drivers receive them.
 
-Queries that are separated by `;` run one after the other, until one fails.";
+Queries that are separated by `;` run one after the other, until one fails. Statements of SQL are one
+transaction, unless they contain BEGIN and COMMIT.";
 
 /// Lines of the terminal that are reserved for the borders of the table and the next prompt.
 const PAGE_MARGIN_LINES: usize = 8;
@@ -85,6 +91,9 @@ pub fn run(arguments: &QueryArguments) -> ExitCode {
             (None, Some(text)) if text != FROM_INPUT => text.clone(),
             _ => read(Path::new(FROM_INPUT))?,
         };
+        if is_sql(&text) {
+            return run_sql(&text, arguments);
+        }
         let queries = TextQuery::parse_all(&text, &mut Definitions::default());
         let queries = queries.map_err(|error| CommandError::Query(error.render(&text)))?;
         if queries.is_empty() {
@@ -96,6 +105,21 @@ pub fn run(arguments: &QueryArguments) -> ExitCode {
                 .map_err(|error| explained(&mut session, error, query, &text))
         })
     })
+}
+
+fn run_sql(text: &str, arguments: &QueryArguments) -> Result<(), CommandError> {
+    let mut client = SqlClient::new(Arc::new(arguments.session.pool()?));
+    let script = SqlScript {
+        text,
+        database: &arguments.database,
+        acting: &arguments.acting,
+        prefix: if arguments.explain { "EXPLAIN " } else { "" },
+        format: arguments.output.format(),
+        page: Page::of_terminal().filter(|_| !arguments.all),
+        advice: "--all",
+    };
+    script.run(&mut client, &|| true)?;
+    client.check_idle("it is rolled back")
 }
 
 /// Reads a query from a file or the standard input, in any common encoding.
@@ -145,7 +169,7 @@ fn answer(session: &mut Session, query: &TextQuery, arguments: &QueryArguments) 
 /// Number of rows that are shown at once.
 #[derive(Clone, Copy, Debug)]
 pub struct Page {
-    rows: usize,
+    pub rows: usize,
 }
 
 impl Page {

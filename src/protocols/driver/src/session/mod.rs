@@ -7,6 +7,7 @@ mod compaction;
 mod feed;
 mod held;
 mod open_query;
+mod sql;
 mod staged;
 mod start;
 
@@ -33,6 +34,7 @@ use photondb_server::limits::{
     CONTINUES_PER_CURSOR_MAX, CURSORS_PER_CONNECTION_MAX, INLINE_QUERY_BYTES_MAX, QUERIES_PER_CONNECTION_MAX,
 };
 use photondb_server::query_runner::{QueryRunner, ReadyQuery, Start, decode_again};
+pub(crate) use sql::SqlClient;
 
 /// An authenticated client of the driver protocol.
 pub(crate) struct Session {
@@ -44,10 +46,11 @@ pub(crate) struct Session {
     held: HeldAnswers,
     permits: Arc<Semaphore>,
     fence: Arc<Fence>,
+    sql: SqlClient,
 }
 
 impl Session {
-    pub(crate) fn new(runner: QueryRunner, origin: Origin, outbox: Arc<Outbox>) -> Self {
+    pub(crate) fn new(runner: QueryRunner, origin: Origin, outbox: Arc<Outbox>, sql: SqlClient) -> Self {
         Self {
             runner,
             origin,
@@ -57,6 +60,7 @@ impl Session {
             held: HeldAnswers::default(),
             permits: Arc::new(Semaphore::new(QUERIES_PER_CONNECTION_MAX)),
             fence: Arc::new(Fence::default()),
+            sql,
         }
     }
 
@@ -99,7 +103,10 @@ impl Session {
             Ok(Query::ServerInfo) => self.send_server_info(token),
             Ok(Query::Backup(after)) => self.start_backup(token, after, body).await,
             Ok(Query::Compact) => self.start_compaction(token, body).await,
-            Ok(Query::Call { .. }) => self.start_call(token, body).await,
+            Ok(Query::Call { .. }) => match sql::request(&body) {
+                Some(request) => self.start_sql(token, request),
+                None => self.start_call(token, body).await,
+            },
             Err(error) => self.send_error(token, &error),
         }
         None
@@ -121,6 +128,7 @@ impl Session {
             query.stop();
         }
         self.dispatcher.close();
+        self.sql.close();
     }
 
     /// Starts a query. A short one that takes longer than expected starts again on a worker.

@@ -4,6 +4,7 @@ mod accounts;
 mod keys;
 mod operations;
 mod schemas;
+mod sql;
 
 use std::sync::OnceLock;
 
@@ -37,6 +38,7 @@ fn openapi() -> Value {
         .into_iter()
         .chain(keys::all())
         .chain(accounts::all())
+        .chain(sql::all())
         .map(|(name, schema)| (name.to_owned(), schema))
         .collect();
     json!({
@@ -44,7 +46,7 @@ fn openapi() -> Value {
         "info": {
             "title": "PhotonDB",
             "version": env!("CARGO_PKG_VERSION"),
-            "description": "ReQL over HTTP, and databases, tables and documents as resources.",
+            "description": "ReQL and SQL over HTTP, and databases, tables and documents as resources.",
         },
         "paths": paths,
         "components": {
@@ -134,6 +136,7 @@ mod tests {
             .into_iter()
             .chain(keys::all())
             .chain(accounts::all())
+            .chain(sql::all())
             .map(|(name, _)| name)
             .collect();
         for used in document.to_string().split("#/components/schemas/").skip(1) {

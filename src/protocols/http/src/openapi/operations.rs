@@ -81,6 +81,10 @@ pub(super) const QUERY_PARAMETERS: [QueryParameter; 34] = [
 const LINES: Payload = Payload::Text("application/x-ndjson");
 const ANSWER: &[(&str, &str, &[Payload])] =
     &[("200", "The result, or its first rows.", &[Payload::Json("Answer"), LINES])];
+const SQL_ANSWER: &[(&str, &str, &[Payload])] = &[
+    ("200", "The results of all statements.", &[Payload::Json("SqlAnswer")]),
+    ("400", "The error of a statement.", &[Payload::Json("SqlAnswer")]),
+];
 const BACKUP_TASK: &[(&str, &str, &[Payload])] =
     &[("202", "The task has started.", &[Payload::Json("BackupTask")])];
 const NOTHING: &[(&str, &str, &[Payload])] = &[("204", "The request was successful.", &[])];
@@ -151,6 +155,7 @@ macro_rules! operations {
 
 operations! {
     "post" "/api/query" "query" "queries" "Runs a query." [] [Payload::Json("Query"), Payload::Text("text/plain")] ANSWER;
+    "post" "/v1/api/sql" "sql" "queries" "Runs SQL statements." [] [Payload::Json("SqlRequest")] SQL_ANSWER;
     "get" "/api/cursors/{id}" "nextRows" "queries" "Returns the next rows of a cursor." [] [] ANSWER;
     "delete" "/api/cursors/{id}" "closeCursor" "queries" "Closes a cursor." [] [] NOTHING;
     "post" "/api/transactions" "beginTransaction" "transactions" "Begins a transaction." [] [] &[("201", "The new transaction.", &[Payload::Json("Transaction")])];

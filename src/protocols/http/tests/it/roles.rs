@@ -215,6 +215,7 @@ async fn restricted_users_reach_documents_under_rules_and_learn_nothing_of_close
 /// The operations that restricted users reach. Those of `/health` and `/api/terms` need no login.
 const OPEN: &[&str] = &[
     "post /api/query",
+    "post /v1/api/sql",
     "get /api/cursors/{id}",
     "delete /api/cursors/{id}",
     "get /api/changes",

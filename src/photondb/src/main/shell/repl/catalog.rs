@@ -8,6 +8,7 @@ use photondb_reql::TermType;
 
 use crate::command_error::CommandError;
 use crate::session::Session;
+use crate::shell::sql::SqlClient;
 
 /// Time for which names are cached.
 const AGE_MAX: Duration = Duration::from_secs(5);
@@ -25,19 +26,22 @@ pub enum NamesOf {
     Fields(String, String),
     /// The indexes of a table.
     Indexes(String, String),
+    /// The result of a query in SQL.
+    Sql(String),
 }
 
 /// The names of databases, tables, fields and indexes, requested in a separate session.
 pub struct SchemaNames {
     session: Session,
+    sql: SqlClient,
     database: String,
     known: HashMap<NamesOf, (Instant, Vec<String>)>,
 }
 
 impl SchemaNames {
     /// Creates the cache with a default database.
-    pub fn new(session: Session, database: &str) -> Self {
-        Self { session, database: database.to_owned(), known: HashMap::new() }
+    pub fn new(session: Session, sql: SqlClient, database: &str) -> Self {
+        Self { session, sql, database: database.to_owned(), known: HashMap::new() }
     }
 
     /// The default database of tables.
@@ -48,6 +52,8 @@ impl SchemaNames {
     /// Changes the default database.
     pub fn use_database(&mut self, name: &str) {
         self.database = name.to_owned();
+        self.known.clear();
+        self.sql.close();
     }
 
     /// Returns the names of a group. Empty after an error, because completion cannot report it.
@@ -65,6 +71,7 @@ impl SchemaNames {
     fn ask(&mut self, of: &NamesOf) -> Result<Vec<String>, CommandError> {
         match of {
             NamesOf::Databases => self.session.databases(),
+            NamesOf::Sql(query) => self.sql.names(query, &self.database),
             NamesOf::Tables(database) => self.session.names(&Term::db(database).table_list()),
             NamesOf::Indexes(database, table) => {
                 self.session.names(&Term::db(database).table_of(table).index_list())

@@ -1,5 +1,7 @@
 //! The commands of the shell, and how they are distinguished from queries.
 
+use crate::shell::sql::syntax::is_sql;
+
 /// Commands that can be written without a dot.
 const WORDS: [&str; 4] = ["exit", "quit", "help", "tables"];
 /// The same for a command with an argument.
@@ -42,6 +44,11 @@ pub enum Mode {
 }
 
 impl<'a> Command<'a> {
+    /// Whether it runs SQL.
+    pub fn is_sql(self) -> bool {
+        matches!(self, Self::Run(text, _) if is_sql(text))
+    }
+
     pub fn parse(text: &'a str) -> Self {
         let word = text.trim_end_matches([';', '(', ')']);
         let command = match text.strip_prefix('.') {

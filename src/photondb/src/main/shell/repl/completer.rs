@@ -7,17 +7,18 @@ use photondb_reql::text::{methods, option_names};
 use reedline::{Completer, CompletionResult, Span, Suggestion};
 
 use super::catalog::{NamesOf, SchemaNames};
-use super::command::COMMANDS;
+use super::command::{COMMANDS, Command};
+use crate::shell::sql::completion;
 
 /// Terms whose first argument is an index.
 const INDEX_TERMS: [&str; 4] = ["indexDrop", "indexRename", "indexStatus", "indexWait"];
 
-/// Completes terms, and the names of databases, tables, fields and indexes within strings.
-pub struct ReqlCompleter {
+/// Completes terms, and the names of databases, tables, fields and indexes within strings. Also completes SQL.
+pub struct QueryCompleter {
     names: Arc<Mutex<SchemaNames>>,
 }
 
-impl ReqlCompleter {
+impl QueryCompleter {
     /// Creates a completer.
     pub fn new(names: Arc<Mutex<SchemaNames>>) -> Self {
         Self { names }
@@ -43,9 +44,17 @@ enum Place<'a> {
     Nothing,
 }
 
-impl Completer for ReqlCompleter {
+impl Completer for QueryCompleter {
     fn complete(&mut self, line: &str, pos: usize) -> CompletionResult {
         let before = line.get(..pos).unwrap_or(line);
+        let may_begin_sql = before.len() > 1 && before.chars().all(char::is_alphabetic);
+        if may_begin_sql || Command::parse(line.trim_start()).is_sql() {
+            let query = |query| self.names.lock().get(&NamesOf::Sql(query));
+            let (begun, names) = completion::complete(line, before.len(), query);
+            let span = Span::new(before.len() - begun, before.len());
+            let suggestion = |value| Suggestion { value, span, ..Suggestion::default() };
+            return CompletionResult::fresh(names.into_iter().map(suggestion).collect::<Vec<_>>());
+        }
         let found: Vec<(String, Option<String>)> = match place(before) {
             Place::Command(begun) => COMMANDS
                 .iter()

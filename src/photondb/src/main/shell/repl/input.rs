@@ -14,7 +14,7 @@ use reedline::{
 };
 
 use super::catalog::SchemaNames;
-use super::completer::ReqlCompleter;
+use super::completer::QueryCompleter;
 use super::history::HistoryFile;
 use super::prompt::DatabasePrompt;
 use super::script::Script;
@@ -52,7 +52,7 @@ impl Input {
         let burst = Arc::<Burst>::default();
         let mut reedline = Reedline::create()
             .use_bracketed_paste(true)
-            .with_completer(Box::new(ReqlCompleter::new(names)))
+            .with_completer(Box::new(QueryCompleter::new(names)))
             .with_menu(ReedlineMenu::EngineCompleter(menu))
             .with_quick_completions(true)
             .with_partial_completions(true)

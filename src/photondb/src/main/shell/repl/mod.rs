@@ -28,6 +28,8 @@ use crate::printable::printable;
 use crate::session::{Session, SessionArguments};
 use crate::shell::acting::Acting;
 use crate::shell::query::{Page, explained, wire_form, write_rows};
+use crate::shell::sql::syntax::is_sql;
+use crate::shell::sql::{SqlClient, SqlScript};
 use crate::suggestion::nearest;
 use catalog::SchemaNames;
 use command::{COMMANDS, Command, Mode, continues_query};
@@ -47,11 +49,15 @@ block or a file, a line that begins with a method continues it, too. `const t = 
 a part of a query. Tab completes terms, databases, tables, fields and indexes. Ctrl-C stops a query or a
 changefeed; `exit` or Ctrl-D ends the session. `.help` lists the commands.
 
+SQL is recognised by its first word, and ends with a semicolon. Tab completes its keywords, tables and
+columns.
+
 Inputs that may contain a password, and those with syntax errors, are not written to the history file.";
 
 /// The text at the start of a session.
 const GREETING: &str = "\
 Queries are written as in JavaScript: r.table('people').limit(10)
+SQL ends with a semicolon: SELECT * FROM people LIMIT 10;
 Tab completes names, .help lists the commands, exit ends the session.";
 
 /// Arguments of `photondb repl`.
@@ -78,10 +84,11 @@ pub struct ReplArguments {
 /// Runs the command.
 pub fn run(arguments: &ReplArguments) -> ExitCode {
     command_error::run(|| {
-        let pool = arguments.session.pool()?;
-        let names = SchemaNames::new(pool.open()?, &arguments.database);
+        let pool = Arc::new(arguments.session.pool()?);
+        let names = SchemaNames::new(pool.open()?, SqlClient::new(Arc::clone(&pool)), &arguments.database);
         let mut shell = Shell {
             session: pool.open()?,
+            sql: SqlClient::new(pool),
             database: arguments.database.clone(),
             output: arguments.output,
             acting: arguments.acting.clone(),
@@ -99,10 +106,10 @@ pub fn run(arguments: &ReplArguments) -> ExitCode {
             shell.interrupt.forget();
             let is_harmless =
                 |all: &[String]| secrets::are_harmless(all, &shell.database, &shell.definitions);
-            let Some(statements) = input.read(&shell.database, is_harmless)? else { return Ok(()) };
+            let Some(statements) = input.read(&shell.database, is_harmless)? else { break };
             match shell.execute(&statements) {
                 Ok(true) => {}
-                Ok(false) => return Ok(()),
+                Ok(false) => break,
                 // Errors end the session, unless a user can correct them.
                 Err(error) if input.is_watched() && !error.is_fatal() => {
                     eprintln!("{}", printable(&error.to_string()));
@@ -110,12 +117,14 @@ pub fn run(arguments: &ReplArguments) -> ExitCode {
                 Err(error) => return Err(error),
             }
         }
+        shell.sql.check_idle("it is rolled back")
     })
 }
 
 /// The state of an interactive session.
 struct Shell {
     session: Session,
+    sql: SqlClient,
     database: String,
     output: OutputArguments,
     acting: Acting,
@@ -141,6 +150,7 @@ impl Shell {
                     self.output = self.output.with_format(format).map_err(CommandError::Usage)?;
                 }
                 Command::As(auth) => self.act_as(auth)?,
+                Command::Run(text, mode) if is_sql(text) => self.run_sql(text, mode)?,
                 Command::Run(text, mode) => self.queries(text, mode)?,
                 Command::Unknown(verb) => return Err(unknown(statement, verb)),
             }
@@ -158,6 +168,8 @@ impl Shell {
             let advice = near.map(|name| format!("; did you mean `{name}`?")).unwrap_or_default();
             return Err(CommandError::Refused(format!("there is no database `{name}`{advice}")));
         }
+        self.sql.check_idle("the database cannot change")?;
+        self.sql.close();
         self.database = name.to_owned();
         self.names.lock().use_database(name);
         Ok(())
@@ -171,6 +183,30 @@ impl Shell {
             Some(auth) => eprintln!("Queries run as {}, until `.as`.", plain_text(auth)),
             None => eprintln!("Queries run with your own permissions."),
         }
+        Ok(())
+    }
+
+    fn run_sql(&mut self, text: &str, mode: Mode) -> Result<(), CommandError> {
+        let script = SqlScript {
+            text,
+            database: &self.database,
+            acting: &self.acting,
+            prefix: match mode {
+                Mode::FirstPage | Mode::All => "",
+                Mode::Explain => "EXPLAIN ",
+                Mode::Profile => "EXPLAIN ANALYZE ",
+            },
+            format: self.output.format(),
+            page: Page::of_terminal().filter(|_| mode == Mode::FirstPage),
+            advice: "`.all QUERY`",
+        };
+        let started = Instant::now();
+        if !script.run(&mut self.sql, &|| !self.interrupt.is_interrupted())? {
+            // An error, so that a script does not go on without its transaction.
+            let text = "interrupted; an open transaction is rolled back, and the settings of SQL are reset";
+            return Err(CommandError::Refused(text.to_owned()));
+        }
+        eprintln!("{:.3} s", started.elapsed().as_secs_f64());
         Ok(())
     }
 
@@ -243,7 +279,8 @@ fn help() -> String {
     let lines = COMMANDS.iter().map(|(command, does)| format!("  {command:16} {does}\n"));
     format!(
         "Anything else is a query, written as in JavaScript:\n  r.table('people').filter(row => \
-         row('age').gt(21)).limit(10)\n  r.table('people').changes()\n\n{}",
+         row('age').gt(21)).limit(10)\n  r.table('people').changes()\nor SQL, which ends with a semicolon:\n  \
+         SELECT name FROM people WHERE age > 21;\n\n{}",
         lines.collect::<String>()
     )
 }

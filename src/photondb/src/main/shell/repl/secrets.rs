@@ -10,6 +10,7 @@ use photondb_server::RecordedQuery;
 
 use super::command::Command;
 use crate::shell::query::wire_form;
+use crate::shell::sql::syntax::is_sql;
 
 /// Parts of names that secrets have, in lower case.
 const MARKS: [&str; 12] = [
@@ -38,6 +39,7 @@ pub fn are_harmless(statements: &[String], database: &str, definitions: &Definit
         let words = statement.split_whitespace().count();
         !mentions_secret(statement)
             && match Command::parse(statement) {
+                Command::Run(text, _) if is_sql(text) => true,
                 Command::Run(text, _) => {
                     let is_harmless = |query: &TextQuery| is_harmless(query, database);
                     let queries = TextQuery::parse_all(text, &mut definitions);

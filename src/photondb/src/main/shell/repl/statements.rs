@@ -1,12 +1,15 @@
 //! Groups lines into statements: commands, and queries that may have several lines.
 
 use super::command::{Command, continues_query};
+use crate::shell::sql::syntax::SqlScanner;
 
 /// Collects lines until it is known where their statement ends.
 #[derive(Default)]
 pub struct Statements {
     text: String,
     scanner: Scanner,
+    /// Replaces `scanner` if the statement is SQL.
+    sql: Option<SqlScanner>,
     /// Whether the statement is a command that takes no query.
     is_command: bool,
 }
@@ -35,16 +38,20 @@ impl Statements {
         let previous = if continues { None } else { self.take() };
         if self.text.is_empty() {
             self.is_command = !continues_query(code) && !matches!(Command::parse(code), Command::Run(..));
+            self.sql = Command::parse(code).is_sql().then(SqlScanner::default);
         }
         self.text.push_str(line);
         self.text.push('\n');
-        self.scanner.scan(line);
+        match &mut self.sql {
+            Some(sql) => sql.scan(line),
+            None => self.scanner.scan(line),
+        }
         previous
     }
 
     /// Whether the statement cannot end here.
     pub fn is_open(&self) -> bool {
-        !self.is_command && self.scanner.is_open()
+        !self.is_command && self.sql.as_ref().map_or(self.scanner.is_open(), SqlScanner::is_open)
     }
 
     /// Whether the next line may belong to the statement.
@@ -54,8 +61,9 @@ impl Statements {
 
     /// Ends the statement. Returns `None` if it is empty.
     pub fn take(&mut self) -> Option<String> {
-        let text = std::mem::take(self).text;
-        Some(text.trim().to_owned()).filter(|text| !text.is_empty())
+        let Self { text, sql, .. } = std::mem::take(self);
+        let is_comment = sql.is_some_and(|sql| sql.statements == 0);
+        Some(text.trim().to_owned()).filter(|text| !text.is_empty() && !is_comment)
     }
 }
 
@@ -154,6 +162,7 @@ mod tests {
             &["r.table('a')\n  .filter({b: 1})\n\n  // all\n  .count()", "r.now()", "[1]"][..],
             &["r.now()", ".tables", ".use shop", ".explain r.table('a')\n.limit (1)", ".all (1)", "exit"],
             &["r.table('a').\nget(1)\n.delete", ".tabels", ".5"],
+            &["select 1,\n\n';\n';", "r.now()", ".all SELECT\n.5; -- half", "commit"],
             &["r.now();", ".year()"],
             &["// first", ".tables", ".count()"],
         ] {

@@ -1,0 +1,71 @@
+//! SQL for protocols that do not depend on its crates. Requests and answers are JSON, in the form of `POST /v1/api/sql`.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use bytes::Bytes;
+
+use crate::box_future::BoxFuture;
+use crate::context::Context;
+use crate::metrics::ProtocolMetrics;
+use crate::protocol::{ClientSession, Identity};
+
+const NO_SQL: &str =
+    "This server was built without SQL. Build it with `cargo build --release -p photondb --features sql`.";
+
+/// Opens a channel for a client. Builds with SQL store one in [`ProcessState::sql`](crate::ProcessState::sql).
+pub type SqlService = fn(ClientSession, SqlLifetime) -> Box<dyn SqlChannel>;
+
+/// Runs the SQL of one client. Dropping it cancels its statement, and rolls back its transaction.
+pub trait SqlChannel: Send {
+    /// Answers a request.
+    fn answer(&mut self, request: Bytes) -> BoxFuture<'_, SqlAnswer>;
+}
+
+/// How long settings, transactions and unread rows last.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SqlLifetime {
+    /// Until the request has been answered.
+    Request,
+    /// Until the channel is dropped.
+    Connection,
+}
+
+/// The results of a request, or its error.
+#[derive(Debug)]
+pub struct SqlAnswer {
+    /// The status for HTTP.
+    pub status: u16,
+    /// A JSON object.
+    pub json: Vec<u8>,
+}
+
+impl ClientSession {
+    /// Opens a channel for SQL. In a build without SQL, its answers say so.
+    pub fn into_sql_channel(self, lifetime: SqlLifetime) -> Box<dyn SqlChannel> {
+        match self.context().process.sql.get().copied() {
+            Some(service) => service(self, lifetime),
+            None => Box::new(NoSql),
+        }
+    }
+}
+
+/// Opens a channel for the connection of a client that has logged in without a [`ClientSession`].
+pub fn open_channel(
+    context: Arc<Context>,
+    metrics: Arc<ProtocolMetrics>,
+    identity: Identity,
+    client: SocketAddr,
+) -> Box<dyn SqlChannel> {
+    ClientSession::new(context, metrics, identity, client).into_sql_channel(SqlLifetime::Connection)
+}
+
+struct NoSql;
+
+impl SqlChannel for NoSql {
+    fn answer(&mut self, _request: Bytes) -> BoxFuture<'_, SqlAnswer> {
+        let error = serde_json::json!({ "kind": "SqlError", "code": "SQL_EXECUTION_ERROR", "sqlstate": "0A000", "message": NO_SQL });
+        let json = serde_json::json!({ "status": "error", "results": [], "took": 0, "error": error });
+        Box::pin(std::future::ready(SqlAnswer { status: 400, json: json.to_string().into_bytes() }))
+    }
+}

@@ -1,0 +1,201 @@
+//! Requests, values and errors as JSON.
+
+use photondb_sql_plan::OutputColumn;
+use photondb_sql_value::{Environment, Error, Json, Kind, SqlState, Type, Value, parse_text, to_text};
+use serde::de::Error as _;
+use serde::{Deserialize, Deserializer};
+use serde_json::json;
+use serde_json::value::RawValue;
+
+/// Maximum size of the parameters of a request, in bytes.
+const PARAMETERS_BYTES_MAX: usize = 4 << 20;
+/// Parsers of JSON round larger integers.
+const EXACT_INTEGER_MAX: u64 = 1 << 53;
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub(super) struct Request {
+    pub sql: String,
+    #[serde(deserialize_with = "limited_list")]
+    pub params: Vec<Box<RawValue>>,
+    pub namespace_id: Option<String>,
+    pub max_rows: Option<usize>,
+    pub as_text: bool,
+    /// Whether the client relies on the session of its earlier requests.
+    pub has_session: bool,
+    /// Whether it asks for the rest of its last request.
+    pub next: bool,
+}
+
+fn limited_list<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<Box<RawValue>>, D::Error> {
+    match Option::<&RawValue>::deserialize(deserializer)?.map(RawValue::get) {
+        Some(list) if list.len() > PARAMETERS_BYTES_MAX => {
+            Err(D::Error::custom(format!("`params` may have {} MiB", PARAMETERS_BYTES_MAX >> 20)))
+        }
+        list => serde_json::from_str(list.unwrap_or("[]")).map_err(D::Error::custom),
+    }
+}
+
+impl Request {
+    pub(super) fn decode(body: &[u8]) -> Result<Self, Error> {
+        serde_json::from_slice(body).map_err(invalid_request)
+    }
+}
+
+fn invalid_request(reason: impl std::fmt::Display) -> Error {
+    Error::new(SqlState::PROTOCOL_VIOLATION, format!("the request is invalid: {reason}"))
+}
+
+pub(super) fn parameters(
+    values: &[Box<RawValue>],
+    types: &[Type],
+    environment: &dyn Environment,
+) -> Result<Vec<Value>, Failure> {
+    if values.len() != types.len() {
+        return Err(invalid_request(format!(
+            "it has {} parameters, but the statement has {}",
+            values.len(),
+            types.len()
+        ))
+        .into());
+    }
+    let values = values.iter().zip(types).map(|(value, ty)| parameter(value.get(), *ty, environment));
+    values.collect::<Result<_, _>>().map_err(|error| Failure::new("INVALID_PARAMETER", error))
+}
+
+/// A string contains the text form of a value. Numbers, booleans and objects are their own text forms.
+fn parameter(json: &str, ty: Type, environment: &dyn Environment) -> Result<Value, Error> {
+    match json.as_bytes().first() {
+        Some(b'n') => Ok(Value::Null),
+        Some(b'"') => {
+            parse_text(&serde_json::from_str::<String>(json).map_err(invalid_request)?, ty, environment)
+        }
+        Some(b'[') if ty.is_array => {
+            let elements: Vec<&RawValue> = serde_json::from_str(json).map_err(invalid_request)?;
+            let elements = elements.iter().map(|element| parameter(element.get(), ty.element(), environment));
+            elements.collect::<Result<_, _>>().map(Value::Array)
+        }
+        _ => parse_text(json, ty, environment),
+    }
+}
+
+/// Writes an object that has some fields, and an array whose elements are JSON already.
+pub(super) fn write_with_array(fields: &serde_json::Value, name: &str, elements: &[u8], out: &mut Vec<u8>) {
+    out.extend(fields.to_string().as_bytes());
+    out.pop();
+    out.extend(format!(",\"{name}\":[").as_bytes());
+    out.extend(elements);
+    out.extend(b"]}");
+}
+
+pub(super) fn write_row(
+    row: &[Value],
+    columns: &[OutputColumn],
+    as_text: bool,
+    environment: &dyn Environment,
+    out: &mut Vec<u8>,
+) -> Result<(), Error> {
+    write_values(row.iter().zip(columns.iter().map(|column| column.ty)), as_text, environment, out)
+}
+
+fn write_values<'a>(
+    values: impl Iterator<Item = (&'a Value, Type)>,
+    as_text: bool,
+    environment: &dyn Environment,
+    out: &mut Vec<u8>,
+) -> Result<(), Error> {
+    out.push(b'[');
+    for (position, (value, ty)) in values.enumerate() {
+        out.extend((position > 0).then_some(b','));
+        write_value(value, ty, as_text, environment, out)?;
+    }
+    out.push(b']');
+    Ok(())
+}
+
+fn write_value(
+    value: &Value,
+    ty: Type,
+    as_text: bool,
+    environment: &dyn Environment,
+    out: &mut Vec<u8>,
+) -> Result<(), Error> {
+    let text = || to_text(value, ty, environment);
+    let json = match value {
+        Value::Null => "null".to_owned(),
+        _ if as_text => json!(text()?).to_string(),
+        Value::Array(elements) => {
+            return write_values(
+                elements.iter().map(|element| (element, ty.element())),
+                false,
+                environment,
+                out,
+            );
+        }
+        Value::Int(number)
+            if number.unsigned_abs() <= EXACT_INTEGER_MAX && (ty.kind.is_integer() || ty.is(Kind::Oid)) =>
+        {
+            number.to_string()
+        }
+        Value::Float(number) if number.is_finite() => text()?,
+        Value::Jsonb(_) | Value::Vector(_) => text()?,
+        Value::Text(json) if ty.is(Kind::Json) => json.replace(['\r', '\n'], " "),
+        Value::Bool(_) | Value::Timestamp(_) | Value::Record(_) => {
+            Json::from_value(value, ty, environment)?.to_string()
+        }
+        _ => json!(text()?).to_string(),
+    };
+    out.extend(json.as_bytes());
+    Ok(())
+}
+
+/// An error with its code for HTTP.
+pub(super) struct Failure {
+    code: &'static str,
+    error: Error,
+}
+
+impl Failure {
+    pub(super) fn new(code: &'static str, error: Error) -> Self {
+        Self { code, error }
+    }
+
+    pub(super) fn status(&self) -> u16 {
+        match self.code {
+            "PERMISSION_DENIED" => 403,
+            "RATE_LIMIT_EXCEEDED" => 429,
+            "INTERNAL_ERROR" => 500,
+            _ if self.error.state() == SqlState::CANNOT_CONNECT_NOW => 503,
+            _ => 400,
+        }
+    }
+
+    pub(super) fn to_json(&self) -> serde_json::Value {
+        let error = &self.error;
+        let mut fields = json!({
+            "kind": "SqlError", "code": self.code, "sqlstate": error.state().code(), "message": error.message(),
+            "detail": error.detail(), "hint": error.hint(), "position": error.position(),
+        });
+        if let Some(fields) = fields.as_object_mut() {
+            fields.retain(|_, value| !value.is_null());
+        }
+        fields
+    }
+}
+
+impl From<Error> for Failure {
+    fn from(error: Error) -> Self {
+        let code = match error.state() {
+            SqlState::SYNTAX_ERROR => "INVALID_SQL",
+            SqlState::PROTOCOL_VIOLATION | SqlState::UNDEFINED_PARAMETER => "INVALID_PARAMETER",
+            SqlState::UNDEFINED_TABLE => "TABLE_NOT_FOUND",
+            SqlState::INSUFFICIENT_PRIVILEGE | SqlState::INVALID_AUTHORIZATION_SPECIFICATION => {
+                "PERMISSION_DENIED"
+            }
+            SqlState::CONFIGURATION_LIMIT_EXCEEDED => "RATE_LIMIT_EXCEEDED",
+            SqlState::INTERNAL_ERROR => "INTERNAL_ERROR",
+            _ => "SQL_EXECUTION_ERROR",
+        };
+        Self { code, error }
+    }
+}
