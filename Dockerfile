@@ -12,7 +12,7 @@ WORKDIR /build
 COPY . .
 RUN --mount=type=cache,target=/usr/local/cargo/registry \
     --mount=type=cache,target=/build/target \
-    cargo build --profile published --locked --bin photondb \
+    cargo build --profile published --locked -p photondb --features sql \
  && install -D --strip target/published/photondb /out/photondb
 
 FROM debian:bookworm-slim

@@ -41,8 +41,8 @@ def build(sources: Path, architecture: Architecture) -> Path:
     os.environ.setdefault(f"CC_{architecture.target}", f"{architecture.tools}-gcc")
     os.environ.setdefault(f"CXX_{architecture.target}", f"{architecture.tools}-g++")
     target = PROJECT / "target" / "packaging"
-    options = ["--profile", "published", "--locked", "--bin", "photondb", "--target", architecture.target]
-    run("cargo", "build", *options, "--target-dir", target, folder=sources)
+    options = ["--profile", "published", "--locked", "--package", "photondb", "--features", "sql"]
+    run("cargo", "build", *options, "--target", architecture.target, "--target-dir", target, folder=sources)
     return target / architecture.target / "published" / "photondb"
 
 
