@@ -15,6 +15,7 @@ use crate::plan::{AggregateCall, FrameBound, FrameUnit, SortKey, WindowCall};
 
 /// The result of `GROUPING` has a bit for each argument.
 const GROUPING_ARGUMENTS_MAX: usize = 31;
+const AGGREGATE_ARGUMENTS: Clause = Clause::Scalar("the arguments of aggregates");
 
 /// Adds a call to those of a query, unless it is among them. Returns the column of its result.
 fn register<T: PartialEq>(calls: &mut Vec<(Column, T)>, column: Column, call: T) -> Result<Expr> {
@@ -55,7 +56,7 @@ impl Binder<'_> {
 
     fn aggregate(&mut self, bind: impl FnOnce(&mut Self) -> Result<(AggregateCall, Type)>) -> Result<Expr> {
         let references: Vec<usize> = self.scopes.iter().map(|scope| scope.references).collect();
-        let (call, ty) = self.in_clause(Clause::Scalar("the arguments of aggregates"), bind)?;
+        let (call, ty) = self.in_clause(AGGREGATE_ARGUMENTS, bind)?;
         // An aggregate belongs to the innermost query whose columns it reads.
         let level =
             self.scopes.iter().zip(&references).rposition(|(scope, before)| scope.references > *before);
@@ -117,7 +118,13 @@ impl Binder<'_> {
             arguments =
                 arguments.into_iter().map(|argument| self.comparable(argument)).collect::<Result<_>>()?;
         }
-        let filter = syntax.filter.as_ref().map(|filter| self.condition(filter, "FILTER")).transpose()?;
+        let filter = syntax
+            .filter
+            .as_ref()
+            .map(|filter| {
+                self.in_clause(Clause::Scalar("FILTER"), |binder| binder.condition(filter, "FILTER"))
+            })
+            .transpose()?;
         Ok((
             AggregateCall { function: resolution.function, arguments, is_distinct, filter, order },
             resolution.result,
@@ -140,10 +147,12 @@ impl Binder<'_> {
     ) -> Result<Expr> {
         let clause = self.scope().clause;
         if clause != Clause::Output {
-            return fail(
-                SqlState::WINDOWING_ERROR,
-                format!("window functions are not allowed in {}", clause.name()),
-            );
+            let state = if clause == AGGREGATE_ARGUMENTS {
+                SqlState::GROUPING_ERROR
+            } else {
+                SqlState::WINDOWING_ERROR
+            };
+            return fail(state, format!("window functions are not allowed in {}", clause.name()));
         }
         let specification = match window {
             ast::WindowType::NamedWindow(name) => self.named_window(name)?,

@@ -69,7 +69,10 @@ impl Binder<'_> {
             ast::Expr::UnaryOp { op, expr } => self.unary(*op, expr),
             ast::Expr::BinaryOp { left, op, right } => self.binary(left, op, right),
             ast::Expr::Case { operand, conditions, else_result, .. } => {
-                self.case(operand.as_deref(), conditions, else_result.as_deref())
+                let sets = self.scope().calls.sets.len();
+                let case = self.case(operand.as_deref(), conditions, else_result.as_deref())?;
+                refuse(&[(self.scope().calls.sets.len() > sets, "a set-returning function in CASE")])
+                    .map(|()| case)
             }
             ast::Expr::Array(array) => self.array(&array.elem, None),
             ast::Expr::Tuple(fields) => self.record(&fields.iter().collect::<Vec<_>>()),
@@ -230,6 +233,11 @@ impl Binder<'_> {
                 let combine = if *operator == BinaryOperator::And { ExprKind::And } else { ExprKind::Or };
                 Ok(Expr::predicate(combine(operands)))
             }
+            // PostgreSQL would apply the prefix to the whole sum, and `sqlparser` to its first term.
+            BinaryOperator::Plus | BinaryOperator::Minus if ends_with_loose_prefix(left) => {
+                Err(Error::unsupported("a sum after the prefix operator ~, @ or |/")
+                    .with_hint("Add parentheses."))
+            }
             BinaryOperator::AtAt => self.text_match(left, right),
             BinaryOperator::Overlaps => {
                 let arguments = [self.row(left)?, self.row(right)?].concat();
@@ -330,5 +338,15 @@ pub(super) fn trim_function(side: Option<ast::TrimWhereField>) -> &'static str {
         Some(ast::TrimWhereField::Leading) => "ltrim",
         Some(ast::TrimWhereField::Trailing) => "rtrim",
         _ => "btrim",
+    }
+}
+
+fn ends_with_loose_prefix(expr: &ast::Expr) -> bool {
+    match expr {
+        ast::Expr::BinaryOp { right: last, .. }
+        | ast::Expr::UnaryOp { op: UnaryOperator::Plus | UnaryOperator::Minus, expr: last } => {
+            ends_with_loose_prefix(last)
+        }
+        other => matches!(other, ast::Expr::UnaryOp { .. }),
     }
 }

@@ -103,7 +103,15 @@ impl Binder<'_> {
     }
 
     fn ordered_body(&mut self, query: &ast::Query) -> Result<BoundQuery> {
-        if let SetExpr::Select(select) = &*query.body {
+        let mut body = &*query.body;
+        while let SetExpr::Query(inner) = body
+            && inner.with.is_none()
+            && inner.locks.is_empty()
+            && !super::ordering::has_order_or_limit(inner)
+        {
+            body = &inner.body;
+        }
+        if let SetExpr::Select(select) = body {
             return self.select(select, Some(query));
         }
         let body = self.body(&query.body)?;

@@ -171,7 +171,7 @@ impl Binder<'_> {
             }
             Subscript::Slice { lower_bound, upper_bound, stride: None } => {
                 let mut arguments = vec![value];
-                for (bound, open) in [(lower_bound, 0), (upper_bound, i32::MAX.into())] {
+                for (bound, open) in [(lower_bound, i32::MIN.into()), (upper_bound, i32::MAX.into())] {
                     arguments.push(
                         bound
                             .as_ref()

@@ -45,6 +45,13 @@ impl Binder<'_> {
         let mut items = Vec::with_capacity(list.len());
         for written in list {
             match written {
+                SelectItem::UnnamedExpr(ast::Expr::CompoundFieldAccess { root, access_chain }) if matches!(&access_chain[..], [all] if all.to_string() == ".*") =>
+                {
+                    let record = self.expr(root)?;
+                    items.extend(
+                        self.fields(record)?.into_iter().map(|(name, expr)| Item { name: Some(name), expr }),
+                    );
+                }
                 SelectItem::UnnamedExpr(expr) => {
                     let bound = self.expr(expr)?;
                     items.push(Item { name: Some(column_name(expr)), expr: bound });

@@ -3,7 +3,9 @@
 mod commands;
 mod copy;
 mod cursor;
+mod definitions;
 mod depth;
+mod gaps;
 mod script;
 mod tokens;
 
@@ -99,12 +101,18 @@ fn syntax(source: Source<'_>, tokens: Vec<TokenWithSpan>) -> Result<Syntax> {
     {
         return Err(Error::unsupported(format!("{verb} {object}").to_ascii_uppercase()));
     }
+    let tokens = definitions::respell(Cursor::new(source, &tokens))?;
     Ok(Syntax::Definition(Box::new(parse_tokens(source, tokens, |parser| parser.parse_statement())?)))
 }
 
 fn data_syntax(source: Source<'_>, tokens: Vec<TokenWithSpan>) -> Result<Syntax> {
-    let tokens = tokens::for_data_statement(tokens);
-    Ok(Syntax::Data(Box::new(parse_tokens(source, tokens, |parser| parser.parse_statement())?)))
+    match parse_tokens(source, tokens::for_data_statement(tokens), |parser| parser.parse_statement()) {
+        Ok(statement) => Ok(Syntax::Data(Box::new(statement))),
+        Err(error) if error.state() == SqlState::SYNTAX_ERROR => {
+            Err(gaps::find(Cursor::new(source, &tokens::tokenize(source)?)).unwrap_or(error))
+        }
+        Err(error) => Err(error),
+    }
 }
 
 /// Applies a rule of `sqlparser` to all tokens, and limits the depth of the result.

@@ -36,7 +36,13 @@ pub(super) fn tokenize(source: Source<'_>) -> Result<Vec<TokenWithSpan>> {
     for mut token in tokens {
         token.span.start = Location::new(1, position(token.span.start) as u64);
         token.span.end = Location::new(1, position(token.span.end) as u64);
-        if token.token == Token::DoubleEq
+        let follows_number = |last: &TokenWithSpan| {
+            matches!(last.token, Token::Number(..)) && last.span.end == token.span.start
+        };
+        let is_junk = matches!(&token.token, Token::Word(word) if word.quote_style.is_none())
+            && respelled.last().is_some_and(follows_number);
+        if is_junk
+            || token.token == Token::DoubleEq
             || matches!(&token.token, Token::Word(word) if word.value.is_empty())
         {
             return Err(source.syntax_error(Some(&token)));
@@ -74,6 +80,18 @@ fn respell(tokens: &mut Vec<TokenWithSpan>, mut next: TokenWithSpan) {
             tokens.push(word("FOR"))
         }
         (Keyword::SHARE, _) if remove_last(tokens, &[Keyword::FOR, Keyword::KEY]) => tokens.push(word("FOR")),
+        // `(record).*` becomes a field with this name.
+        (_, Token::Mul)
+            if tokens.iter().rev().take(2).map(|last| &last.token).eq(&[Token::Period, Token::RParen]) =>
+        {
+            next.token = Token::make_word("*", None);
+        }
+        (Keyword::ONLY, _) if fetch_as_limit(tokens) => return,
+        // Only a query that begins with `SELECT` is recognized in `ANY`.
+        (Keyword::VALUES, _) if matches!(&tokens[..], [.., quantifier, last] if last.token == Token::LParen && matches!(keyword(quantifier), Keyword::ANY | Keyword::SOME)) =>
+        {
+            tokens.extend(["SELECT", "NULL", "WHERE", "FALSE", "UNION", "ALL"].map(word));
+        }
         (Keyword::ANY | Keyword::SOME | Keyword::ALL, _) => {
             let operators: [(&[Keyword], Token); 4] = [
                 (&[Keyword::NOT, Keyword::LIKE], Token::ExclamationMarkDoubleTilde),
@@ -94,6 +112,24 @@ fn respell(tokens: &mut Vec<TokenWithSpan>, mut next: TokenWithSpan) {
         _ => {}
     }
     tokens.push(next);
+}
+
+/// Turns a final `FETCH FIRST (count) ROWS` into `LIMIT (count)`, which accepts an expression.
+fn fetch_as_limit(tokens: &mut Vec<TokenWithSpan>) -> bool {
+    const COUNT_TOKENS_MAX: usize = 64;
+    if !matches!(&tokens[..], [.., end, rows] if end.token == Token::RParen && matches!(keyword(rows), Keyword::ROW | Keyword::ROWS))
+    {
+        return false;
+    }
+    let is_start = |start: &usize| {
+        keyword(&tokens[*start]) == Keyword::FETCH
+            && matches!(keyword(&tokens[start + 1]), Keyword::FIRST | Keyword::NEXT)
+    };
+    let Some(start) = (0..tokens.len() - 2).rev().take(COUNT_TOKENS_MAX).find(is_start) else { return false };
+    tokens.pop();
+    tokens.remove(start);
+    tokens[start].token = Token::make_keyword("LIMIT");
+    true
 }
 
 /// Applies the changes that are only right in queries and writes.

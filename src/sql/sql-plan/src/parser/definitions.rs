@@ -1,0 +1,188 @@
+//! Respells the definitions whose syntax `sqlparser` lacks, or refuses them.
+
+use photondb_sql_value::{Error, Result};
+use sqlparser::tokenizer::{Span, Token, TokenWithSpan};
+
+use super::cursor::Cursor;
+
+/// Beginnings of statements, and others that mean the same here.
+const SYNONYMS: [(&str, &str); 5] = [
+    ("alter database", "ALTER SCHEMA"),
+    ("alter materialized view", "ALTER TABLE"),
+    ("alter view", "ALTER TABLE"),
+    ("drop index concurrently", "DROP INDEX"),
+    ("create unlogged table", "CREATE TABLE"),
+];
+const MISSING_STATEMENTS: [&str; 12] = [
+    "alter default privileges",
+    "alter extension",
+    "alter role",
+    "alter sequence",
+    "alter type",
+    "alter user",
+    "comment on constraint",
+    "create recursive view",
+    "create role",
+    "create sequence",
+    "create type",
+    "create user",
+];
+const MISSING_CLAUSES: [&str; 9] = [
+    "alter constraint",
+    "cluster on",
+    "drop expression",
+    "set compression",
+    "set generated",
+    "set increment",
+    "set statistics",
+    "set storage",
+    "check option",
+];
+
+fn token(token: Token) -> TokenWithSpan {
+    TokenWithSpan::new(token, Span::empty())
+}
+
+fn keywords(text: &str) -> impl Iterator<Item = TokenWithSpan> {
+    text.split(' ').map(Token::make_keyword).map(token)
+}
+
+/// `clause (name operator 'value')`
+fn option(clause: &str, name: &str, operator: Option<Token>, value: &str) -> Vec<TokenWithSpan> {
+    let start = [Token::make_keyword(clause), Token::LParen, Token::make_word(name, None)];
+    start
+        .into_iter()
+        .chain(operator)
+        .chain([Token::SingleQuotedString(value.to_owned()), Token::RParen])
+        .map(token)
+        .collect()
+}
+
+/// Returns the tokens that `sqlparser` reads for a definition.
+pub(super) fn respell(mut cursor: Cursor<'_>) -> Result<Vec<TokenWithSpan>> {
+    if let Some(statement) = cursor.one_of(&MISSING_STATEMENTS) {
+        return Err(Error::unsupported(statement.to_ascii_uppercase()));
+    }
+    let synonym = SYNONYMS.into_iter().find(|(start, _)| cursor.words(start));
+    let tokens: Vec<_> = synonym
+        .into_iter()
+        .flat_map(|(_, start)| keywords(start))
+        .chain(cursor.rest.iter().cloned())
+        .collect();
+    let mut cursor = Cursor::new(cursor.source, &tokens);
+    if let Some(clause) = (0..tokens.len())
+        .find_map(|start| Cursor { rest: &tokens[start..], ..cursor }.one_of(&MISSING_CLAUSES))
+    {
+        return Err(Error::unsupported(clause.to_ascii_uppercase()));
+    }
+    let starts =
+        ["alter table", "create table", "create materialized view", "create database", "drop database"];
+    let Some(start) = cursor.one_of(&starts) else { return Ok(tokens) };
+    cursor.one_of(&["if exists", "if not exists"]);
+    cursor.words("only");
+    while cursor.name().is_ok() && cursor.symbol(&Token::Period) {}
+    let mut result = tokens[..tokens.len() - cursor.rest.len()].to_vec();
+    match start {
+        "alter table" => alter_table(cursor, &mut result)?,
+        "create table" => create_table(cursor, &mut result)?,
+        "create materialized view" => materialized_view(cursor, &mut result),
+        _ => check_database_options(cursor)?,
+    }
+    Ok(result)
+}
+
+/// `SET SCHEMA` becomes a rename to a qualified name, and changes of identities become options of their column.
+fn alter_table(mut cursor: Cursor<'_>, result: &mut Vec<TokenWithSpan>) -> Result<()> {
+    if cursor.words("set schema") {
+        let name = result.last().cloned();
+        result.extend(
+            keywords("RENAME TO")
+                .chain(cursor.rest.iter().cloned())
+                .chain([token(Token::Period)])
+                .chain(name),
+        );
+        return Ok(());
+    }
+    while !cursor.rest.is_empty() {
+        let before = cursor.rest;
+        if !cursor.words("alter") {
+            result.extend(cursor.rest.split_off_first().cloned());
+            continue;
+        }
+        cursor.words("column");
+        cursor.name()?;
+        result.extend_from_slice(&before[..before.len() - cursor.rest.len()]);
+        if cursor.words("drop identity") {
+            result.extend(option(
+                "OPTIONS",
+                "drop_identity",
+                None,
+                cursor.one_of(&["if exists"]).unwrap_or_default(),
+            ));
+        } else if cursor.words("restart") {
+            let has_number = cursor.words("with") || matches!(cursor.peek(), Token::Number(..));
+            let number = if has_number { cursor.value()? } else { String::new() };
+            result.extend(option("OPTIONS", "restart", None, &number));
+        }
+    }
+    Ok(())
+}
+
+/// The names in `CREATE TABLE t (a, b) AS` get the type `unknown`, and `(LIKE t INCLUDING x)` becomes
+/// `LIKE t WITH (including = 'x')`.
+fn create_table(mut cursor: Cursor<'_>, result: &mut Vec<TokenWithSpan>) -> Result<()> {
+    let mut after = cursor;
+    if let Some(mut inside) = after.parenthesized() {
+        let list = inside.rest;
+        if inside.words("like") {
+            inside.table_name()?;
+            result.extend_from_slice(&list[..list.len() - inside.rest.len()]);
+            let mut included = Vec::new();
+            while inside.words("including") {
+                included.push(inside.name()?);
+            }
+            if !inside.rest.is_empty() || !after.rest.is_empty() {
+                return Err(Error::unsupported("LIKE with anything but INCLUDING"));
+            }
+            result.extend(option("WITH", "including", Some(Token::Eq), &included.join(" ")));
+            return Ok(());
+        }
+        if { after }.words("as") {
+            for next in &cursor.rest[..list.len() + 2] {
+                result.push(next.clone());
+                result.extend(keywords("unknown").filter(|_| matches!(next.token, Token::Word(_))));
+            }
+            cursor = after;
+        }
+    }
+    result.extend_from_slice(cursor.rest);
+    Ok(())
+}
+
+/// Removes `WITH [NO] DATA`. A materialized view is always filled.
+fn materialized_view(cursor: Cursor<'_>, result: &mut Vec<TokenWithSpan>) {
+    let length = cursor.rest.len();
+    let is_ending = |start: &usize| {
+        let mut ending = Cursor { rest: &cursor.rest[*start..], ..cursor };
+        ending.one_of(&["with data", "with no data"]).is_some() && ending.rest.is_empty()
+    };
+    result.extend_from_slice(
+        &cursor.rest[..(length.saturating_sub(3)..length).find(is_ending).unwrap_or(length)],
+    );
+}
+
+/// Accepts the options that describe what happens anyway.
+fn check_database_options(mut cursor: Cursor<'_>) -> Result<()> {
+    cursor.words("with");
+    cursor.optional_list(|cursor| cursor.expect("force"))?;
+    while !cursor.rest.is_empty() {
+        let name = cursor.name()?;
+        cursor.symbol(&Token::Eq);
+        match (name.as_str(), cursor.value()?.to_ascii_lowercase().as_str()) {
+            ("encoding", "utf8" | "utf-8" | "unicode") | ("template", "template0" | "template1") => {}
+            ("lc_collate" | "lc_ctype" | "locale", "c" | "posix") => {}
+            (name, value) => return Err(Error::unsupported(format!("a database with {name} {value}"))),
+        }
+    }
+    Ok(())
+}
