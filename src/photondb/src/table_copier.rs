@@ -5,7 +5,7 @@ use std::sync::{Arc, Weak};
 
 use photondb_client::Term;
 use photondb_datum::Datum;
-use photondb_exec::{Executor, Principal};
+use photondb_exec::{ExactTimes, Executor, Principal};
 use photondb_reql::{ReqlError, TermType};
 use photondb_server::backups::{TablePlace, TableRestore, TableRestorer};
 use photondb_server::database::{CacheSize, DatabaseOptions};
@@ -48,6 +48,7 @@ struct Source {
     write_hook: Datum,
     /// Its declarations and rules. Foreign keys are left out, because the other tables are not from the same time.
     settings: Datum,
+    times: Option<ExactTimes>,
     documents: u64,
 }
 
@@ -86,6 +87,9 @@ impl Target<'_> {
         if source.has_long_keys {
             create = create.option("long_keys", true);
         }
+        for (name, value) in source.times.iter().flat_map(|times| &times.options) {
+            create = create.option(name, value);
+        }
         self.run(&create).map_err(text)?;
         let table = database.table_of(&restore.target.table);
         let copied = self.fill(&table, source, advance).and_then(|copied| {
@@ -108,7 +112,8 @@ impl Target<'_> {
         advance: &mut dyn FnMut(u64, u64) -> bool,
     ) -> Result<Option<u64>, RunError> {
         let (mut batch, mut batch_bytes, mut copied) = (Vec::new(), 0, 0);
-        let mut rows = source.database.query(&source.table.start())?;
+        let exact = source.times.as_ref().map(|times| times.query(source.table.wire()));
+        let mut rows = source.database.query(&exact.unwrap_or_else(|| source.table.start()))?;
         loop {
             let row = rows.next().transpose()?;
             let is_last = row.is_none();
@@ -215,6 +220,7 @@ impl Source {
             indexes,
             write_hook,
             settings,
+            times: ExactTimes::from_info(&info),
             documents,
         })
     }

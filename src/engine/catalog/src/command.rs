@@ -11,14 +11,18 @@ use photondb_storage::{Batch, Engine};
 use crate::declarations::{self, Definition};
 use crate::error::CatalogError;
 use crate::indexes::IndexOptions;
-use crate::model::{ClusterConfig, Server, ServerId, WriteHookConfig};
+use crate::model::{ClusterConfig, Server, ServerId, Table, WriteHookConfig};
 use crate::permissions::{PermissionsEdit, Scope};
 use crate::replica_moves::ReplicaMoves;
 use crate::role::Role;
 use crate::server::ServerEdit;
 use crate::state::State;
 use crate::tables::{TableEdit, TableOptions};
-use crate::{databases, indexes, levels, replica_moves, rollup_targets, server, shard_maps, tables, users};
+use crate::view::ViewDefinition;
+use crate::{
+    databases, indexes, levels, replica_moves, rollup_targets, server, shard_maps, staging, tables, users,
+    views,
+};
 
 /// A change of the metadata. It contains everything that is random, so that the same command turns
 /// the same data into the same next state, on every server.
@@ -97,6 +101,28 @@ pub enum Command {
         /// The version of the proposal.
         version: u64,
     },
+    /// Sets declarations that the documents are known to meet.
+    SetDeclarations {
+        /// The table.
+        table: TableId,
+        /// The declarations.
+        definition: Box<Definition>,
+    },
+    /// Fails if the name, the declarations or the indexes of a table differ from this earlier version of it.
+    ExpectTable(Arc<Table>),
+    /// Gives a staged table its name.
+    PublishTable {
+        /// The staged table.
+        id: TableId,
+        /// Its name.
+        name: Text,
+        /// The table of the same database that is dropped for it.
+        replaced: Option<TableId>,
+    },
+    /// Turns a table that the same sequence has created into a view.
+    StartView(Box<ViewDefinition>),
+    /// Executes all of these commands about tables, or none.
+    Sequence(Vec<Command>),
     /// Creates the table that a rollup is written to.
     CreateRollupTarget {
         /// The table that the rollup aggregates.
@@ -311,6 +337,11 @@ impl Command {
                 declarations::withdraw(edit, table, version);
                 Ok(())
             }
+            Self::SetDeclarations { table, definition } => declarations::set(edit, table, *definition),
+            Self::ExpectTable(table) => declarations::expect(&edit.state, &table),
+            Self::PublishTable { id, name, replaced } => staging::publish(edit, id, name, replaced),
+            Self::StartView(view) => views::start(edit, &view),
+            Self::Sequence(commands) => commands.into_iter().try_for_each(|command| command.apply(edit)),
             Self::CreateRollupTarget { source, rollup, target, is_replacement } => {
                 rollup_targets::create(edit, source, rollup, target, is_replacement)
             }

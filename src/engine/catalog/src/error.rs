@@ -134,6 +134,9 @@ pub enum CatalogError {
     /// Declarations that documents violate, or that prevent a change.
     #[error("{0}")]
     Declarations(String),
+    /// A table has changed since a change of its declarations has begun.
+    #[error("Another query has changed the declarations meanwhile.")]
+    Overtaken,
     /// A key whose name is that of another index.
     #[error(
         "Index `{0}` exists, but is not the one that the key `{0}` needs. Give the key another `name`, or drop the index."

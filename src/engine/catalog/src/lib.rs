@@ -43,6 +43,7 @@ mod rules;
 mod server;
 mod server_record;
 mod shard_maps;
+mod staging;
 mod state;
 mod stored_tables;
 mod table_directory;

@@ -129,7 +129,7 @@ fn read_entry(key: &[u8], record: Bytes) -> Result<TableEntry> {
     let is_ready = |index: DatumRef<'_>| index.get("ready").and_then(|ready| ready.as_bool()) == Some(true);
     let is_ready = fields.pass(1).items("indexes")?.all(is_ready);
     let name = fields.read("name", |name| name.as_str())?;
-    let is_ready = is_ready && fields.find("proposal").is_none();
+    let is_ready = is_ready && fields.find("proposal").is_none() && !crate::staging::is_staged(name);
     let has_rollups = fields.find("rollups").is_some_and(|rollups| !rollups.is_null());
     let is_ready = is_ready && !fields.find("rules").is_some_and(rules::has_unfinished_index);
     let is_settled = is_ready && !expires && !has_rollups && fields.find("view").is_none();

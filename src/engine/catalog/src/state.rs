@@ -9,6 +9,7 @@ use photondb_datum::Text;
 use crate::error::CatalogError;
 use crate::model::{ClusterConfig, Database, Index, Server, ServerId, Table, User};
 use crate::placement::Work;
+use crate::staging::is_staged;
 use crate::table_entry::TableEntry;
 use crate::table_set::TableSet;
 
@@ -150,12 +151,15 @@ impl State {
 
     /// The tables of a database in the order of their names.
     pub fn tables_of(&self, database: DatabaseId) -> impl Iterator<Item = &Arc<Table>> {
-        self.tables.of_database(database).filter_map(|entry| entry.table())
+        self.tables
+            .of_database(database)
+            .filter(|entry| !is_staged(&entry.name))
+            .filter_map(|entry| entry.table())
     }
 
     /// The names of the tables of a database, in order.
     pub fn table_names(&self, database: DatabaseId) -> impl Iterator<Item = Text> {
-        self.tables.names(database)
+        self.tables.names(database).filter(|name| !is_staged(name))
     }
 
     /// All tables, in the order of their ids.
@@ -189,9 +193,8 @@ impl State {
 
     /// Finds a table in a database.
     pub fn table_in(&self, database: &Database, name: &str) -> Result<&Arc<Table>, CatalogError> {
-        let entry = self.tables.find(database.id, name).ok_or_else(|| CatalogError::NoTable {
-            database: database.name.to_string(),
-            table: name.to_owned(),
+        let entry = self.tables.find(database.id, name).filter(|_| !is_staged(name)).ok_or_else(|| {
+            CatalogError::NoTable { database: database.name.to_string(), table: name.to_owned() }
         })?;
         entry.try_table()?.ok_or(CatalogError::Damaged("the record of a table"))
     }

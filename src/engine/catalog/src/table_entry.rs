@@ -10,6 +10,7 @@ use photondb_storage::{Engine, StorageError};
 use crate::codec;
 use crate::error::CatalogError;
 use crate::model::Table;
+use crate::staging::is_staged;
 use crate::table_directory::Listed;
 
 /// A table in a state. Loaded tables keep their encoded record until they are used, so a server
@@ -19,7 +20,7 @@ pub(crate) struct TableEntry {
     pub(crate) id: TableId,
     pub(crate) database: DatabaseId,
     pub(crate) name: Text,
-    /// Whether all indexes are ready, no documents expire, there are no rollups or proposals and it is no view, so that the
+    /// Whether all indexes are ready, no documents expire, there are no rollups or proposals and it is neither a view nor staged, so that the
     /// table need not be opened before its first use.
     pub(crate) is_settled: bool,
     record: Record,
@@ -49,6 +50,7 @@ impl TableEntry {
                 && table.rollups.is_empty()
                 && table.view.is_none()
                 && table.proposal.is_none()
+                && !is_staged(&table.name)
                 && table.rule_indexes().iter().all(|index| index.ready)
                 && table.indexes.values().all(|index| index.ready),
             record: Record::Made,

@@ -18,6 +18,7 @@ use crate::names::{NameKind, check_name};
 use crate::placement::{Replicas, check_shards, place};
 use crate::rules::{self, Rules};
 use crate::shard_maps::{self, Starts};
+use crate::staging::is_staged;
 use crate::state::{SYSTEM_DATABASE, State};
 use crate::view::ViewDefinition;
 use crate::{rollup, rollup_targets, users, views};
@@ -297,7 +298,12 @@ pub(crate) fn configure(
     rollups: &[IndexId],
     proposal: u64,
 ) -> Result<(), CatalogError> {
-    let old = edit.state.table_by_id(id).ok_or(CatalogError::TableGone)?.clone();
+    let old = edit
+        .state
+        .table_by_id(id)
+        .filter(|table| !is_staged(&table.name))
+        .ok_or(CatalogError::TableGone)?
+        .clone();
     let mut table = (*old).clone();
     table.name = changes.name.unwrap_or(table.name);
     table.database = changes.database.unwrap_or(table.database);
@@ -356,6 +362,6 @@ pub(crate) fn store(edit: &mut Edit, table: Table) {
     edit.state.tables.put(Arc::new(table));
 }
 
-fn exists(database: &str, table: &str) -> CatalogError {
+pub(crate) fn exists(database: &str, table: &str) -> CatalogError {
     CatalogError::TableExists { database: database.to_owned(), table: table.to_owned() }
 }

@@ -86,6 +86,16 @@ pub(crate) fn set(edit: &mut Edit, source: TableId, views: Vec<ViewDefinition>) 
     })
 }
 
+/// Turns a new table into a view, beside the others of its source.
+pub(crate) fn start(edit: &mut Edit, view: &ViewDefinition) -> Result<()> {
+    let source = find(edit, view.inputs.first().ok_or(CatalogError::TableGone)?.0)?;
+    // The setting must stay within its limits.
+    let rules = source.views().map(|known| &known.rule).chain([&view.rule]);
+    ViewRule::parse_all(&photondb_datum::Datum::array(rules.map(ViewRule::describe)))?;
+    close_like_new_inputs(edit, view, &[])?;
+    add(edit, view)
+}
+
 fn create_target(edit: &mut Edit, source: TableId, view: &ViewDefinition) -> Result<()> {
     let source = find(edit, source)?;
     let options = TableOptions { primary_key: view.primary_key.clone(), ..TableOptions::default() };
@@ -120,7 +130,7 @@ fn check_target(edit: &Edit, target: &Table, view: &ViewDefinition, is_replaced:
 }
 
 /// Turns an existing table into a view.
-fn add(edit: &mut Edit, view: &ViewDefinition) -> Result<()> {
+pub(crate) fn add(edit: &mut Edit, view: &ViewDefinition) -> Result<()> {
     let mut inputs = Vec::new();
     for (table, indexes) in &view.inputs {
         let input = find(edit, *table)?;
@@ -157,6 +167,16 @@ pub(crate) fn detach(edit: &mut Edit, table: &Table) -> Result<()> {
         return Err(in_use(&view.rule.into, "the table", &table.name));
     }
     table.views().map(|view| view.target).chain([table.id]).try_for_each(|target| remove(edit, target))
+}
+
+/// Removes the views that read a table, and returns their definitions. Their tables keep their rows.
+pub(crate) fn take_dependents(edit: &mut Edit, table: &Table) -> Result<Vec<ViewDefinition>> {
+    let mut views = Vec::new();
+    for dependent in &table.dependents {
+        views.extend(find(edit, dependent.target)?.view_definition());
+        remove(edit, dependent.target)?;
+    }
+    Ok(views)
 }
 
 /// Computes the views of a table from the start, after its documents have changed without notes.

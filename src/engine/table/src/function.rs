@@ -150,7 +150,8 @@ pub trait WriteHook: Send + Sync {
 /// The condition of a [`Check`](crate::Check).
 pub trait CheckFunction: Send + Sync {
     /// Whether a row may be stored at this time. As in SQL, it may if the result is unknown, because a field is missing.
-    fn passes(&self, row: &Datum, now_seconds: f64) -> Result<bool, RowError>;
+    /// `row` has no null fields and no numbers as strings, and `stored` is the row as it is.
+    fn passes(&self, row: &Datum, stored: &Datum, now_seconds: f64) -> Result<bool, RowError>;
 }
 
 /// The function for the default of a column.

@@ -67,8 +67,8 @@ pub use index_method::{
 };
 pub use layout::{ExpiryLayout, IndexLayout, TableLayout, TableLayouts};
 pub use local::{
-    IndexChange, IndexUpkeep, LocalShards, LocalShardsOptions, Savepoint, TableProblem, TableReport,
-    Transaction, answer_scan, check_replacement, check_table, delete_sequences, duplicate_key,
+    IndexChange, IndexUpkeep, LocalShards, LocalShardsOptions, Savepoint, StatementWrites, TableProblem,
+    TableReport, Transaction, answer_scan, check_replacement, check_table, delete_sequences, duplicate_key,
     primary_key_of,
 };
 pub use photondb_storage::{Acknowledgement, Direction, Durability, KeyRange, MemoryLoan};

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use photondb_base::{IndexId, IndexKind, LogPosition, TableId};
-use photondb_datum::Datum;
+use photondb_datum::{Datum, Text};
 use photondb_storage::Acknowledgement;
 
 use crate::change::{Subscriber, Subscription};
@@ -64,6 +64,11 @@ pub trait Shards: Send + Sync {
 
     /// Begins a transaction on the newest state. `None` if these shards have none.
     fn begin(self: Arc<Self>) -> Option<Transaction> {
+        None
+    }
+
+    /// The transaction whose tables these are, if any.
+    fn as_transaction(&self) -> Option<&Transaction> {
         None
     }
 
@@ -165,6 +170,13 @@ pub trait Tables: Send + Sync {
     /// Waits until no write runs in some tables, and holds back further ones until the result is
     /// dropped. Called before trees of these tables are dropped. Ignores tables that are not served.
     fn pause_writes(&self, tables: &[TableId]) -> WritePause;
+
+    /// Waits until no write runs in some tables, and makes further ones wait until the result is dropped. Reads and
+    /// changes of the metadata go on.
+    fn freeze(&self, tables: &[TableId]) -> Result<WritePause, TableError>;
+
+    /// Takes the next number of an identity column, which is at least `start`.
+    fn next_identity(&self, table: TableId, column: &Text, start: u64) -> Result<u64, TableError>;
 
     /// Waits for the indexes of a table's proposed declarations, and checks the existing documents against them. Returns the
     /// first violation, which quotes documents. May take as long as reading the table.

@@ -49,7 +49,7 @@ mod transaction;
 mod value;
 mod view;
 
-pub use declarations::DeclarationTarget;
+pub use declarations::{DeclarationTarget, ExactTimes};
 pub use environment::TERMINATED_MESSAGE;
 pub use executor::Executor;
 pub use fetch::{
@@ -68,6 +68,12 @@ pub use restricted::{LIMIT_REACHED, RestrictedLimits, client_network, limit_erro
 pub use rules::{LookedUpTable, check_rules};
 pub use sort::{NoSpill, SpillFile, SpillSpace};
 pub use stored_function::StoredFunctions;
-pub use tables::{DocumentTable, Documents, GroupCall, GroupOutcome, JournalState, TableSetup, WriteMark};
-pub use transaction::{TransactionLimits, TransactionMetrics, TransactionStatus, Transactions};
+pub use tables::{
+    AccessError, DocumentTable, Documents, GroupCall, GroupOutcome, JournalState, RowMemory, StatementTable,
+    StatementTables, StatementWriter, TableSetup, WriteMark,
+};
+pub use transaction::{
+    HeldMemory, StatementAllowance, StatementCaller, StatementChance, StatementTransaction, TransactionEntry,
+    TransactionLimits, TransactionMetrics, TransactionStatus, Transactions,
+};
 pub use view::{ViewQuery, ViewTable};

@@ -73,11 +73,12 @@ pub(crate) fn check(old: &State, new: &State) -> Result<()> {
         for rollup in &table.rollups {
             let target = named(new, table.database, &rollup.rule.into)?;
             target
-                .filter(|target| target.declared.is_some())
+                .filter(|target| target.declared.as_ref().is_some_and(|declared| declared.concerns_writes()))
                 .map_or(Ok(()), |target| Err(computed(target)))?;
         }
         let Some(declared) = &table.declared else { continue };
-        if table.view.is_some() || writer_of(new, table.database, None, &table.name).is_some() {
+        let is_computed = table.view.is_some() || writer_of(new, table.database, None, &table.name).is_some();
+        if is_computed && declared.concerns_writes() {
             return Err(computed(table));
         }
         if let Some(key) = declared.foreign_keys().find(|key| new.table_by_id(key.table).is_none()) {
@@ -91,7 +92,10 @@ pub(crate) fn check(old: &State, new: &State) -> Result<()> {
 
 fn check_dropped(state: &State, table: &Table) -> Result<()> {
     let mut referrers = table.declared.iter().flat_map(|declared| &declared.referrers);
-    match referrers.find(|referrer| state.table_by_id(referrer.table).is_some()) {
+    let still_refers = |referrer: &&Referrer| {
+        referrers_from(state.table_by_id(referrer.table)).iter().any(|other| other.key.table == table.id)
+    };
+    match referrers.find(still_refers) {
         Some(referrer) => Err(invalid(format!(
             "Table `{}` can't be dropped, because {} refers to it. Remove that key, or drop its table first.",
             table.name,
@@ -122,7 +126,7 @@ fn check_referrers(table: &Table, declared: &DeclarationLayout) -> Result<()> {
 
 /// Fails if a command about indexes has dropped or replaced that of a key.
 fn check_indexes(old: &Table, new: &Table, declared: &DeclarationLayout) -> Result<()> {
-    if old.proposal != new.proposal {
+    if old.proposal != new.proposal || old.declarations() != new.declarations() {
         return Ok(());
     }
     let function = |table: &Table, name| table.indexes.get(name).map(|index| index.function.clone());

@@ -20,7 +20,7 @@ use crate::indexes::IndexOptions;
 use crate::model::{Index, Table};
 use crate::record::Fields;
 use crate::state::State;
-use crate::tables;
+use crate::tables::{self, TableEdit};
 
 type Result<T> = std::result::Result<T, CatalogError>;
 
@@ -30,7 +30,7 @@ pub struct Definition {
     /// The declarations.
     pub declarations: Declarations,
     /// One for each of [`Declarations::indexes`]. An index that has its name and its function is used, even if it is unique
-    /// and need not be.
+    /// and need not be. Further ones are created together with the declarations.
     pub indexes: Vec<IndexOptions>,
 }
 
@@ -64,6 +64,12 @@ impl Table {
         self.declared.as_ref().map_or(&NONE, |declared| &declared.current)
     }
 
+    /// Its indexes, without those that were created for a proposal.
+    pub fn confirmed_indexes(&self) -> impl Iterator<Item = &Arc<Index>> {
+        let proposed = self.proposal.as_ref().map_or(&[][..], |proposal| &proposal.indexes);
+        self.indexes.values().filter(|index| !proposed.contains(&index.name))
+    }
+
     fn change_declared(&mut self, change: impl FnOnce(&mut DeclarationLayout)) {
         let mut layout = self.declared.take().map(Arc::unwrap_or_clone).unwrap_or_default();
         change(&mut layout);
@@ -85,6 +91,35 @@ impl State {
 }
 
 impl CatalogEditor<'_> {
+    /// Executes commands about tables together.
+    pub fn execute_all(&self, commands: Vec<Command>) -> Result<()> {
+        self.execute(Command::Sequence(commands)).map(drop)
+    }
+
+    /// Verifies declarations for a table that must not change meanwhile, and sets them together with the commands that
+    /// `complete` then returns. It can wait for further indexes of the definition.
+    pub fn declare(
+        &self,
+        table: &Arc<Table>,
+        definition: Definition,
+        complete: impl FnOnce() -> Result<Vec<Command>>,
+    ) -> Result<()> {
+        let edit = Box::new(TableEdit { declarations: Some(definition.clone()), ..TableEdit::default() });
+        self.with_proposal(table.id, definition, |proposal| {
+            self.execute_all(vec![
+                Command::ExpectTable(Arc::clone(table)),
+                Command::ConfigureTable {
+                    id: table.id,
+                    edit,
+                    expiry: IndexId(0),
+                    rollups: Vec::new(),
+                    proposal,
+                },
+                Command::Sequence(complete()?),
+            ])
+        })
+    }
+
     /// Proposes declarations, verifies them, and then calls `confirm` with the version of the proposal. If any of this
     /// fails, the proposal is withdrawn.
     pub(crate) fn with_proposal<T>(
@@ -111,7 +146,9 @@ impl CatalogEditor<'_> {
 
 impl Catalog {
     /// Withdraws the proposals that a stopped server or a former leader has left. Must be called before queries run.
+    /// Also drops their staged tables.
     pub fn withdraw_proposals(&self) {
+        self.drop_staged_tables();
         for table in self.state().unsettled_tables() {
             table.proposal.iter().for_each(|proposal| self.withdraw(table.id, proposal.version));
         }
@@ -147,6 +184,26 @@ pub(crate) fn propose(edit: &mut Edit, id: TableId, definition: Definition) -> R
     Ok(())
 }
 
+/// Sets declarations without verifying them.
+pub(crate) fn set(edit: &mut Edit, id: TableId, definition: Definition) -> Result<()> {
+    propose(edit, id, definition.clone())?;
+    let mut table = Table::clone(edit.state.table_by_id(id).ok_or(CatalogError::TableGone)?);
+    confirm(edit, &mut table, definition, edit.state.version + 1)?;
+    tables::store(edit, table);
+    Ok(())
+}
+
+/// Fails if a table has changed in a way that concerns its declarations. A proposal does not count.
+pub(crate) fn expect(state: &State, known: &Table) -> Result<()> {
+    let table = state.table_by_id(known.id).ok_or(CatalogError::Overtaken)?;
+    let identity = |index: &Arc<Index>| (index.id, index.name.clone());
+    let is_same = (table.database, &table.name, table.declarations())
+        == (known.database, &known.name, known.declarations())
+        && table.confirmed_indexes().map(identity).eq(known.confirmed_indexes().map(identity))
+        && table.rollups.len() == known.rollups.len();
+    if is_same { Ok(()) } else { Err(CatalogError::Overtaken) }
+}
+
 /// Withdraws a proposal. Does nothing if another one has replaced it, or if the table was dropped.
 pub(crate) fn withdraw(edit: &mut Edit, id: TableId, version: u64) {
     let Some(mut table) = edit.state.table_by_id(id).map(|table| Table::clone(table)) else { return };
@@ -164,8 +221,8 @@ pub(crate) fn confirm(
     definition: Definition,
     version: u64,
 ) -> Result<()> {
-    let overtaken = || invalid("Another query has changed the declarations meanwhile.".to_owned());
-    let proposal = table.proposal.take_if(|proposal| proposal.version == version).ok_or_else(overtaken)?;
+    let proposal =
+        table.proposal.take_if(|proposal| proposal.version == version).ok_or(CatalogError::Overtaken)?;
     let needed = |name: &Text| definition.indexes.iter().find(|index| index.name == *name);
     let former_keys = table.declarations().unique_keys.iter().map(|key| key.name.clone());
     let is_obsolete = |name: &Text| {

@@ -23,8 +23,9 @@ impl Declarations {
             Datum::array(self.checks.iter().map(Check::describe)),
             Datum::array(self.unique_keys.iter().map(UniqueKey::describe)),
             Datum::array(self.foreign_keys.iter().map(|key| key.describe(name_of(key.table)))),
+            self.sql.clone().unwrap_or_else(|| Datum::array([])),
         ];
-        let is_set = |(_, value): &(_, Datum)| value.as_array().is_some_and(|items| !items.is_empty());
+        let is_set = |(_, value): &(_, Datum)| value.as_array().is_none_or(|items| !items.is_empty());
         Self::SETTINGS.into_iter().zip(values).filter(is_set).collect()
     }
 }

@@ -3,7 +3,7 @@
 use photondb_base::TableId;
 use photondb_datum::{Datum, Text};
 
-use super::parse::{self, DeclaringTable, ReferencedTable};
+use super::parse::{self, DeclarationError, DeclaringTable, ReferencedTable};
 use super::{Declarations, ForeignKey, TableName};
 
 /// The declarations that concern the writes of a table.
@@ -39,6 +39,12 @@ impl DeclarationLayout {
         self.in_force().flat_map(|declarations| &declarations.foreign_keys)
     }
 
+    /// Whether it can refuse or change a write.
+    pub fn concerns_writes(&self) -> bool {
+        !self.referrers.is_empty()
+            || self.in_force().any(|known| !known.beyond(&Declarations::NONE).is_empty())
+    }
+
     /// The stored form, in which ids stand for the names of tables.
     pub fn encode(&self) -> Datum {
         let declarations = |declarations: &Declarations| Datum::object(declarations.describe(&id_as_name));
@@ -58,12 +64,8 @@ impl DeclarationLayout {
 
     /// Reads the result of [`DeclarationLayout::encode`].
     pub fn decode(record: &Datum) -> Option<Self> {
-        let find = |name: &TableName| {
-            let id = TableId::parse(&name.table).ok_or_else(String::new)?;
-            Ok(ReferencedTable { id, primary_columns: Vec::new() })
-        };
         // They were checked against their table when they were set.
-        let table = DeclaringTable { id: TableId(0), primary_key: Text::empty(), find: &find };
+        let table = DeclaringTable { id: TableId(0), primary_key: Text::empty(), find: &name_as_id };
         let declarations = |settings: Datum| Declarations::read(&settings, &table).ok();
         let referrer = |record: Datum| {
             Some(Referrer {
@@ -81,6 +83,19 @@ impl DeclarationLayout {
             referrers: record.get("referrers")?.as_array()?.iter().map(referrer).collect::<Option<_>>()?,
         })
     }
+}
+
+impl Declarations {
+    /// Checks declarations that were not [parsed](Self::parse) by the same rules.
+    pub fn checked(&self, id: TableId, primary_key: &Text) -> Result<Self, DeclarationError> {
+        let table = DeclaringTable { id, primary_key: primary_key.clone(), find: &name_as_id };
+        Self::parse(&Datum::object(self.describe(&id_as_name)), &table)
+    }
+}
+
+fn name_as_id(name: &TableName) -> Result<ReferencedTable, String> {
+    let id = TableId::parse(&name.table).ok_or_else(String::new)?;
+    Ok(ReferencedTable { id, primary_columns: Vec::new() })
 }
 
 fn id_as_name(table: TableId) -> TableName {

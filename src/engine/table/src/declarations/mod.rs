@@ -29,6 +29,8 @@ pub struct Declarations {
     pub unique_keys: Vec<UniqueKey>,
     /// Columns whose values are a key of some document.
     pub foreign_keys: Vec<ForeignKey>,
+    /// What only SQL needs to know about the table, such as comments. It has no effect on writes.
+    pub sql: Option<Datum>,
 }
 
 /// A field at the top of each document.
@@ -135,12 +137,12 @@ impl ReferentialAction {
 }
 
 impl Declarations {
-    /// The fields of `table_config`, and the options of `tableCreate`, that contain declarations.
-    pub const SETTINGS: [&'static str; 5] =
-        ["columns", "key_columns", "checks", "unique_keys", "foreign_keys"];
+    /// The fields of `table_config` that contain declarations. All but `sql` are also options of `tableCreate`.
+    pub const SETTINGS: [&'static str; 6] =
+        ["columns", "key_columns", "checks", "unique_keys", "foreign_keys", "sql"];
 
     /// The settings that concern no other table.
-    pub const OWN_SETTINGS: [&'static str; 4] = ["columns", "key_columns", "checks", "unique_keys"];
+    pub const OWN_SETTINGS: [&'static str; 5] = ["columns", "key_columns", "checks", "unique_keys", "sql"];
 
     /// Those of a table without any.
     pub const NONE: Self = Self {
@@ -149,6 +151,7 @@ impl Declarations {
         checks: Vec::new(),
         unique_keys: Vec::new(),
         foreign_keys: Vec::new(),
+        sql: None,
     };
 
     /// Whether nothing is declared.
@@ -219,6 +222,7 @@ impl Declarations {
             checks: without(&self.checks, is_known_check),
             unique_keys: without(&self.unique_keys, |key| known.unique_keys.contains(key)),
             foreign_keys: without(&self.foreign_keys, is_known_reference),
+            sql: None,
         }
     }
 }

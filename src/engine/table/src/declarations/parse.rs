@@ -68,6 +68,7 @@ impl Declarations {
         declarations.unique_keys = list(settings, "unique_keys", unique_key)?;
         declarations.foreign_keys =
             list(settings, "foreign_keys", |place, item| foreign_key(place, item, table, &primary))?;
+        declarations.sql = sql(settings)?;
         Ok(declarations)
     }
 
@@ -107,6 +108,17 @@ impl Declarations {
             }
         }
         Ok(())
+    }
+}
+
+fn sql(settings: &Datum) -> Result<Option<Datum>> {
+    match settings.get("sql") {
+        None | Some(Datum::Null) => Ok(None),
+        Some(notes) if notes.is_plain_object() && notes.depth() <= DEFAULT_DEPTH_MAX => {
+            notes.check_storable().map_err(|error| DeclarationError::new("sql", error.to_string()))?;
+            Ok(Some(notes.detached()))
+        }
+        Some(other) => Err(expected("sql", "the object that SQL has stored", &other)),
     }
 }
 

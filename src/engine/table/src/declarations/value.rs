@@ -138,10 +138,24 @@ fn has_at_most(text: &str, characters: u32) -> bool {
 fn time(value: &Datum, default_zone: Option<&str>) -> Option<Datum> {
     match value {
         Datum::String(text) if matches!(text.as_bytes(), [_, _, _, _, b'-', _, _, b'-', _, _, ..]) => {
-            pseudo::parse_iso8601(&text.replacen(' ', "T", 1), default_zone).ok()
+            parse_time(&text.replacen(' ', "T", 1), default_zone)
         }
         _ => value.is_time().then(|| value.clone()),
     }
+}
+
+/// Parses ISO 8601. Unlike `r.ISO8601`, this keeps microseconds.
+fn parse_time(text: &str, default_zone: Option<&str>) -> Option<Datum> {
+    let time = pseudo::parse_iso8601(text, default_zone).ok()?;
+    let Some((whole, rest)) = text.split_once('.') else { return Some(time) };
+    let (fraction, zone) = rest.split_at(rest.bytes().take_while(u8::is_ascii_digit).count());
+    let second = pseudo::parse_iso8601(&format!("{whole}{zone}"), default_zone).ok()?;
+    let fraction_us = (format!("0.{fraction}").parse::<f64>().ok()? * 1e6).round();
+    let epoch_us = pseudo::epoch_time(second.as_object()?) * 1e6 + fraction_us;
+    if epoch_us.abs() > EXACT_INTEGER_MAX as f64 {
+        return Some(time);
+    }
+    Some(Datum::Object(time.as_object()?.clone().with("epoch_time".into(), Datum::Number(epoch_us / 1e6))))
 }
 
 fn in_utc(time: Datum) -> Option<Datum> {
@@ -149,7 +163,7 @@ fn in_utc(time: Datum) -> Option<Datum> {
     if pseudo::time_zone(object) == *TIME_ZONE_UTC {
         return Some(time);
     }
-    pseudo::in_time_zone(object, TIME_ZONE_UTC).ok()
+    Some(Datum::Object(object.clone().with("timezone".into(), TIME_ZONE_UTC.into())))
 }
 
 /// Midnight in UTC of the day that begins at this time in its own zone.

@@ -4,9 +4,11 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use photondb_base::{TableId, TreeId};
+use photondb_datum::Text;
 use photondb_storage::{Batch, KeyRange};
 
 use super::LocalShards;
+use super::freeze::freeze;
 use super::outdated::{prepare_build, prepare_indexes};
 use super::table::{OpenIndex, OpenTable, TableState};
 use super::watch::Watch;
@@ -56,6 +58,15 @@ impl Tables for LocalShards {
         // A writer that finds a gate paused leaves all others before it waits, so this cannot deadlock.
         tables.iter().for_each(|table| table.gate.pause());
         WritePause::new(move || tables.iter().for_each(|table| table.gate.resume()))
+    }
+
+    fn freeze(&self, tables: &[TableId]) -> Result<WritePause, TableError> {
+        Ok(freeze(tables.iter().map(|table| self.table(*table)).collect::<Result<_, _>>()?))
+    }
+
+    fn next_identity(&self, table: TableId, column: &Text, start: u64) -> Result<u64, TableError> {
+        let table = self.table(table)?;
+        table.sequences.next(self.engine(), table.state().layout.tree, column, start)
     }
 
     fn verify_proposal(

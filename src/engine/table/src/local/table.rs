@@ -32,6 +32,8 @@ use crate::view::ViewLayout;
 pub(crate) struct OpenTable {
     pub(crate) id: TableId,
     pub(crate) gate: Gate,
+    /// Number of jobs that hold back its writes.
+    pub(super) freezes: AtomicU64,
     state: RwLock<Arc<TableState>>,
     pub(crate) latches: Latches,
     /// Latches for the values of unique indexes. Created when needed, because most tables have
@@ -149,6 +151,7 @@ impl OpenTable {
         Self {
             id: layout.id,
             gate: Gate::default(),
+            freezes: AtomicU64::new(0),
             state: RwLock::new(Arc::new(TableState::new(layout, evaluator))),
             latches: Latches::new(),
             value_latches: OnceLock::new(),

@@ -14,6 +14,7 @@ use photondb_base::inline_budget;
 use photondb_datum::Datum;
 use photondb_storage::{Acknowledgement, Durability, Engine, Purpose, StorageError};
 
+pub(super) use self::declared::DefaultSource;
 pub(super) use self::foreign_keys::write_for_foreign_key;
 pub(super) use self::new_row::Refusal;
 use self::pending::Pending;
@@ -51,8 +52,13 @@ pub(super) fn write_on_fork(
     table: &Arc<OpenTable>,
     op: &WriteOp,
 ) -> Result<WriteSummary, TableError> {
-    run(Writer { transaction: Some(transaction), ..Writer::new(engine, table, op) })
-        .map_err(|(error, _)| error)
+    let are_foreign_keys_enforced = transaction.defers_foreign_keys();
+    run(Writer {
+        transaction: Some(transaction),
+        are_foreign_keys_enforced,
+        ..Writer::new(engine, table, op)
+    })
+    .map_err(|(error, _)| error)
 }
 
 /// Executes a deletion of expired documents, which remain in rollups.
@@ -100,11 +106,12 @@ impl<'a> Task<'a> {
 }
 
 /// What has become of some rows.
-#[derive(PartialEq, Eq)]
 enum Outcome {
     Written,
     /// Nothing was written, because they concern foreign keys.
     NeedTransaction,
+    /// Nothing was written, because the table is being copied.
+    Frozen,
 }
 
 struct Writer<'a> {
@@ -192,10 +199,16 @@ impl<'a> Writer<'a> {
 
     /// Writes rows that fit into one batch, unless they are large.
     fn chunk(&mut self, tasks: &[Task<'_>]) -> Result<(), TableError> {
-        if tasks.is_empty() || self.latched_rows(tasks)? == Outcome::Written {
+        if tasks.is_empty() {
             return Ok(());
         }
-        self.chunk_with_foreign_keys(tasks)
+        loop {
+            match self.latched_rows(tasks)? {
+                Outcome::Written => return Ok(()),
+                Outcome::NeedTransaction => return self.chunk_with_foreign_keys(tasks),
+                Outcome::Frozen => self.table.wait_until_thawed()?,
+            }
+        }
     }
 
     /// Writes some rows while holding their latches.
@@ -240,6 +253,9 @@ impl<'a> Writer<'a> {
 
     /// Writes some rows whose latches are held.
     fn rows(&mut self, tasks: &[Task<'_>]) -> Result<Outcome, TableError> {
+        if self.table.is_frozen() && self.transaction.is_none() {
+            return Ok(Outcome::Frozen);
+        }
         self.table.check_open()?;
         let state = self.table.state();
         state.check_writable()?;

@@ -19,6 +19,7 @@ use crate::session::{Session, SessionPool};
 use crate::transfer::nameless_file::{NamelessFile, exists_already, folder_of};
 use crate::transfer::table_choice::{DatabaseOption, TableChoice, TableName, is_chosen, unmatched};
 use crate::transfer::table_reader::read_tables;
+use crate::transfer::target::exact_times;
 use crate::transfer::tool_arguments::ToolArguments;
 
 pub const EXAMPLES: &str = "\
@@ -149,8 +150,11 @@ fn add_tables<W: Write>(
     archive: &mut ArchiveWriter<W>,
 ) -> Result<u64, CommandError> {
     let folder = arguments.temp_dir.as_deref().unwrap_or_else(|| folder_of(path));
-    let queries: Vec<Vec<u8>> =
-        tables.iter().map(|table| in_order(table, arguments.read_outdated).start()).collect();
+    let query = |table| {
+        let documents = in_order(table, arguments.read_outdated);
+        exact_times(table).map_or_else(|| documents.start(), |times| times.query(documents.wire()))
+    };
+    let queries: Vec<Vec<u8>> = tables.iter().map(query).collect();
     let mut indexes = 0;
     read_tables(
         pool,

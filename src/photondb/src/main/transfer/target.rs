@@ -7,6 +7,7 @@ use photondb_archive::TableDescription;
 use photondb_catalog::AUTH_DATABASE;
 use photondb_client::Term;
 use photondb_datum::Datum;
+use photondb_exec::ExactTimes;
 use photondb_reql::TermType;
 use photondb_table::Declarations;
 
@@ -61,6 +62,11 @@ impl Target {
         let primary_key = description.as_ref().map_or(PRIMARY_KEY_DEFAULT, |known| &known.primary_key);
         Self { term: name.term(), primary_key: primary_key.to_owned(), name, description, existed: false }
     }
+}
+
+/// How the timestamps of a table keep their microseconds, if it declares any.
+pub fn exact_times(description: &TableDescription) -> Option<ExactTimes> {
+    ExactTimes::from_info(&description.settings(&ExactTimes::SETTINGS)?)
 }
 
 /// Checks which of the tables exist.
@@ -123,6 +129,10 @@ pub fn create(session: &mut Session, targets: &[Target], placement: &Placement) 
         }
         if target.description.as_ref().is_some_and(TableDescription::has_long_keys) {
             create = create.option("long_keys", true);
+        }
+        let times = target.description.as_ref().and_then(exact_times);
+        for (name, value) in times.iter().flat_map(|times| &times.options) {
+            create = create.option(name, value);
         }
         session.run(&create)?;
     }

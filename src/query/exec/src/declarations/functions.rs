@@ -14,29 +14,34 @@ use crate::text_function;
 
 pub(crate) struct LoadedCheck {
     function: Function,
+    parameter_count: usize,
     /// The environment of all calls, unless the function needs the time of each.
     shared: Option<Arc<Environment>>,
 }
 
 impl LoadedCheck {
     pub(crate) fn parse(text: &str) -> Result<Self, String> {
-        let template = text_function::parse(text, &["row"], |ast, id, term| {
-            needs_more(ast, id, term).then_some("a check can only use its document and `r.now`")
-        })?;
+        let parse = |parameters| {
+            text_function::parse(text, parameters, |ast, id, term| {
+                needs_more(ast, id, term).then_some("a check can only use its document and `r.now`")
+            })
+        };
+        let template = parse(&["row", "stored"]).or_else(|_| parse(&["row"]))?;
+        let parameter_count = template.parameters.len();
         let shared = (!template.ast.has(TermType::Now)).then(|| Environment::of_rules(0.0));
-        Ok(Self { function: Function::standalone(template), shared })
+        Ok(Self { function: Function::standalone(template), parameter_count, shared })
     }
 }
 
 impl CheckFunction for LoadedCheck {
-    fn passes(&self, row: &Datum, now_seconds: f64) -> Result<bool, RowError> {
+    fn passes(&self, row: &Datum, stored: &Datum, now_seconds: f64) -> Result<bool, RowError> {
         let env = self.shared.clone().unwrap_or_else(|| Environment::of_rules(now_seconds));
-        match self.function.answer(&env, &[row.view()]) {
+        match self.function.answer(&env, &[row.view(), stored.view()][..self.parameter_count]) {
             Ok(DatumRef::Bool(passes)) => return Ok(passes),
             Err(Fallback::Absent) => return Ok(true),
             _ => {}
         }
-        match self.function.datum(&env, std::slice::from_ref(row)) {
+        match self.function.datum(&env, &[row.clone(), stored.clone()][..self.parameter_count]) {
             // As in `filter`, so that `match` is a condition.
             Ok(result) => Ok(result.is_truthy()),
             Err(error) if error.kind() == ErrorKind::NonExistence => Ok(true),

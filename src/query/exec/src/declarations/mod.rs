@@ -1,5 +1,6 @@
 //! Checking the declarations that a user sets, and defining the indexes of their keys.
 
+mod exact_times;
 mod functions;
 
 use std::sync::Arc;
@@ -14,6 +15,7 @@ use photondb_table::{
     ReferencedTable, ReferentialAction, TableName,
 };
 
+pub use self::exact_times::ExactTimes;
 pub(crate) use self::functions::{LoadedCheck, LoadedDefault};
 use crate::error::EvalError;
 
@@ -41,16 +43,25 @@ impl DeclarationTarget<'_> {
         let find = |name: &TableName| self.find(name).map_err(|error| error.to_string());
         let table = DeclaringTable { id: self.id, primary_key: self.primary_key.clone(), find: &find };
         let declarations = Declarations::parse(settings, &table).map_err(invalid)?;
-        let none = Declarations::NONE;
-        let known = self.table().map_or(&none, |table| table.declarations());
-        if declarations == *known {
+        if declarations == *self.known() {
             return Ok(None);
         }
-        check_functions(&declarations, now_seconds).map_err(invalid)?;
-        self.check_permissions(&declarations, known).map_err(refused)?;
+        self.check(&declarations, now_seconds)?;
         let indexes = declarations.indexes(self.primary_key);
         let indexes = indexes.iter().map(|index| self.index(index)).collect::<Result<_, _>>()?;
         Ok(Some(Definition { declarations, indexes }))
+    }
+
+    /// Checks the functions of declarations, and the permissions of the principal.
+    pub fn check(&self, declarations: &Declarations, now_seconds: f64) -> Result<(), ReqlError> {
+        check_functions(declarations, now_seconds)
+            .map_err(|error| ReqlError::op_failed(error.to_string()))?;
+        self.check_permissions(declarations, self.known()).map_err(refused)
+    }
+
+    fn known(&self) -> &Declarations {
+        static NONE: Declarations = Declarations::NONE;
+        self.table().map_or(&NONE, Table::declarations)
     }
 
     fn table(&self) -> Option<&Table> {

@@ -64,11 +64,15 @@ pub(super) fn respell(mut cursor: Cursor<'_>) -> Result<Vec<TokenWithSpan>> {
         return Err(Error::unsupported(statement.to_ascii_uppercase()));
     }
     let synonym = SYNONYMS.into_iter().find(|(start, _)| cursor.words(start));
-    let tokens: Vec<_> = synonym
+    let mut tokens: Vec<_> = synonym
         .into_iter()
         .flat_map(|(_, start)| keywords(start))
         .chain(cursor.rest.iter().cloned())
         .collect();
+    if let Some(start) = query_start(Cursor::new(cursor.source, &tokens)) {
+        let query = tokens.split_off(start);
+        tokens.extend(super::tokens::for_data_statement(query));
+    }
     let mut cursor = Cursor::new(cursor.source, &tokens);
     if let Some(clause) = (0..tokens.len())
         .find_map(|start| Cursor { rest: &tokens[start..], ..cursor }.one_of(&MISSING_CLAUSES))
@@ -89,6 +93,20 @@ pub(super) fn respell(mut cursor: Cursor<'_>) -> Result<Vec<TokenWithSpan>> {
         _ => check_database_options(cursor)?,
     }
     Ok(result)
+}
+
+/// The position of the query in `CREATE ... AS`.
+fn query_start(mut cursor: Cursor<'_>) -> Option<usize> {
+    let length = cursor.rest.len();
+    cursor.one_of(&["create"])?;
+    while !cursor.words("as") {
+        if *cursor.peek() == Token::LParen {
+            cursor.parenthesized()?;
+        } else {
+            cursor.rest.split_off_first()?;
+        }
+    }
+    cursor.is_at_data_statement().then_some(length - cursor.rest.len())
 }
 
 /// `SET SCHEMA` becomes a rename to a qualified name, and changes of identities become options of their column.

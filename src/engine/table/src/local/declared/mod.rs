@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use photondb_datum::Text;
 
-pub(super) use self::references::enforce_foreign_keys;
+pub(super) use self::references::{Cause, enforce_foreign_keys};
 pub(super) use self::sequences::Sequences;
 pub use self::sequences::delete_sequences;
 pub(super) use self::validator::{LoadedColumn, LoadedDefault, Validator};

@@ -3,10 +3,12 @@
 //! Everything is read and written on the transaction's fork. Its commit fails if a referenced document has changed meanwhile,
 //! or if another writer has added a referring one.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use photondb_base::TableId;
 use photondb_datum::{Datum, ObjectBuilder, Text};
+use photondb_storage::Durability;
 
 use super::key_search::KeySearch;
 use crate::declarations::{ForeignKey, ReferentialAction, Referrer, key_value, listed};
@@ -21,18 +23,36 @@ use crate::read::ReadMode;
 use crate::shards::Shards;
 use crate::write::{ReturnChanges, Verb, WriteKind, WriteOp};
 
+/// The write or the statement that sets off actions.
+pub(crate) struct Cause {
+    pub(crate) durability: Option<Durability>,
+    pub(crate) now_seconds: f64,
+    /// Documents that have got another primary key, by the number of the write that has deleted the old one.
+    pub(crate) moved: BTreeMap<usize, Datum>,
+}
+
+impl From<&WriteOp> for Cause {
+    fn from(op: &WriteOp) -> Self {
+        Self { durability: op.durability, now_seconds: op.now_seconds, moved: BTreeMap::new() }
+    }
+}
+
 /// Carries out the actions that the writes of a transaction from number `first` on set off, and then checks all of these
-/// writes. So the documents of one write may refer to each other in any order. `cause` is the first of them.
+/// writes. So the documents of one write may refer to each other in any order.
 pub(crate) fn enforce_foreign_keys(
     transaction: &Transaction,
     first: usize,
-    cause: &WriteOp,
+    cause: &Cause,
 ) -> Result<(), Refusal> {
     let enforcer = Enforcer { transaction, cause, memory_bytes_before: transaction.memory_bytes() };
     let mut restricted = Vec::new();
     // Actions add further writes.
-    for (state, effects) in (first..).map_while(|number| transaction.write_number(number)) {
+    for number in first.. {
+        let Some((state, mut effects)) = transaction.write_number(number) else { break };
         let Some(declared) = &state.declarations else { continue };
+        if let (Some(moved), [deletion]) = (cause.moved.get(&number), effects.as_mut_slice()) {
+            deletion.new = Some(moved.clone());
+        }
         for effect in &effects {
             for referrer in &declared.layout.referrers {
                 let Some(value) = removed_value(effect, &referrer.key.references) else { continue };
@@ -77,7 +97,7 @@ fn lost_value(version: &Datum, other: Option<&Datum>, columns: &[Text]) -> Optio
 
 struct Enforcer<'a> {
     transaction: &'a Transaction,
-    cause: &'a WriteOp,
+    cause: &'a Cause,
     memory_bytes_before: usize,
 }
 

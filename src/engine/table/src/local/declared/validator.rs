@@ -107,12 +107,13 @@ impl Validator {
         if self.checks.is_empty() {
             return Ok(());
         }
+        let stored = Datum::Object(row.clone());
         let row = self.for_checks(row);
         for (name, check) in &self.checks {
             let problem = match check
                 .as_ref()
                 .map_err(Clone::clone)
-                .and_then(|check| check.passes(&row, now_seconds))
+                .and_then(|check| check.passes(&row, &stored, now_seconds))
             {
                 Ok(true) => continue,
                 Ok(false) => String::new(),

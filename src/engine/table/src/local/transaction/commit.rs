@@ -50,6 +50,13 @@ impl Transaction {
             // Waiting for another gate now would break the order of locks.
             Some(_) => return Err(self.conflict()),
         };
+        if let Some(frozen) = tables.iter().find(|table| table.is_frozen()) {
+            drop(gates);
+            if self.closed.is_none() {
+                frozen.wait_until_thawed()?;
+            }
+            return Err(self.conflict());
+        }
         for TableChanges { table, state, .. } in &changes {
             table.check_open()?;
             if !Arc::ptr_eq(state, &table.state()) {

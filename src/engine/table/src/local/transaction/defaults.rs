@@ -15,6 +15,8 @@ struct Values {
     all: Vec<Datum>,
     /// How many of them this attempt has used.
     used: usize,
+    /// How many it had used at the last mark.
+    marked: usize,
 }
 
 impl ComputedDefaults {
@@ -31,6 +33,14 @@ impl ComputedDefaults {
         }
         values.used += 1;
         Ok(values.all[values.used - 1].clone())
+    }
+
+    pub(super) fn mark(&self) {
+        self.0.lock().values_mut().for_each(|values| values.marked = values.used);
+    }
+
+    pub(super) fn rewind(&self) {
+        self.0.lock().values_mut().for_each(|values| values.used = values.marked);
     }
 
     /// Hands the values over to the next attempt.

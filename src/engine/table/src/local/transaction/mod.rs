@@ -6,6 +6,7 @@
 mod commit;
 mod defaults;
 mod reads;
+mod statement;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -17,6 +18,7 @@ use photondb_datum::Datum;
 use photondb_storage::{Batch, Durability, Engine, Fork, Snapshot, StorageError};
 
 use self::defaults::ComputedDefaults;
+pub use self::statement::StatementWrites;
 use super::LocalShards;
 use super::effect::Effect;
 use super::latch::Latches;
@@ -36,6 +38,7 @@ pub struct Transaction {
     /// No other writer can see the values that the fork claims, so it does not need the latches of their tables.
     value_latches: OnceLock<Latches>,
     has_conflict: AtomicBool,
+    defers_foreign_keys: AtomicBool,
     pub(super) defaults: ComputedDefaults,
 }
 
@@ -70,6 +73,7 @@ struct Write {
 }
 
 /// A point to which a transaction can return. What was read after it still has to be unchanged at the commit.
+#[derive(Clone)]
 pub struct Savepoint {
     fork: Fork,
     writes: usize,
@@ -88,6 +92,7 @@ impl Transaction {
             closed: None,
             value_latches: OnceLock::new(),
             has_conflict: AtomicBool::new(false),
+            defers_foreign_keys: AtomicBool::new(false),
             defaults: ComputedDefaults::default(),
         }
     }
@@ -126,6 +131,16 @@ impl Transaction {
         progress.writes.truncate(savepoint.writes);
         progress.fork = savepoint.fork;
         progress.totals = savepoint.totals;
+    }
+
+    /// Notes how many computed defaults, such as identities, have been handed out.
+    pub fn mark_defaults(&self) {
+        self.defaults.mark();
+    }
+
+    /// Hands out the defaults after the last mark again. Their writes must have been undone.
+    pub fn rewind_defaults(&self) {
+        self.defaults.rewind();
     }
 
     /// Whether this attempt has met a conflict. Then its results are void, even if the error was caught.

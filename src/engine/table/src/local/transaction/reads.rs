@@ -124,6 +124,10 @@ impl Shards for Transaction {
         scan.estimate(&self.base())
     }
 
+    fn as_transaction(&self) -> Option<&Transaction> {
+        Some(self)
+    }
+
     fn write(&self, op: WriteOp) -> Result<WriteSummary, TableError> {
         write::write_on_fork(self.shards.engine(), self, &self.table(op.table)?, &op)
     }

@@ -1,11 +1,13 @@
 //! The rows of a table that has declarations: their defaults, and their validation.
 
 use photondb_datum::{Datum, Object};
+use photondb_storage::Engine;
 
 use super::{Refusal, Task, Writer, insert_key};
 use crate::error::{RowError, TableError};
 use crate::local::declared::{LoadedColumn, LoadedDefault, OpenDeclarations};
-use crate::local::table::TableState;
+use crate::local::table::{OpenTable, TableState};
+use crate::local::transaction::Transaction;
 use crate::write::Conflict;
 
 /// A document to insert, with its primary key.
@@ -58,7 +60,7 @@ impl Writer<'_> {
         let mut is_numbered = false;
         for validator in &declared.validators {
             for column in validator.columns.iter().filter(|column| column.is_key) {
-                if let Some(value) = self.default_value(state, column, &row)? {
+                if let Some(value) = self.defaults().value(state, column, &row)? {
                     row = row.with(column.field.name().clone(), value);
                     is_generated = true;
                     is_numbered |= matches!(column.default, Some(LoadedDefault::Identity { .. }));
@@ -87,7 +89,7 @@ impl Writer<'_> {
         let Some(mut row) = plain_object(&row) else { return Ok(row) };
         let columns = declared.validators.iter().flat_map(|validator| &validator.columns);
         for column in columns.filter(|column| !column.is_key) {
-            if let Some(value) = self.default_value(state, column, &row)? {
+            if let Some(value) = self.defaults().value(state, column, &row)? {
                 row = row.with(column.field.name().clone(), value);
             }
         }
@@ -104,8 +106,23 @@ impl Writer<'_> {
             .map(Datum::Object)
     }
 
+    fn defaults(&self) -> DefaultSource<'_> {
+        let Self { engine, transaction, table, op, .. } = *self;
+        DefaultSource { engine, transaction, table, now_seconds: op.now_seconds }
+    }
+}
+
+/// Computes the defaults of a table's columns.
+pub(crate) struct DefaultSource<'a> {
+    pub(crate) engine: &'a dyn Engine,
+    pub(crate) transaction: Option<&'a Transaction>,
+    pub(crate) table: &'a OpenTable,
+    pub(crate) now_seconds: f64,
+}
+
+impl DefaultSource<'_> {
     /// The default of a column, if a row lacks it.
-    fn default_value(
+    pub(crate) fn value(
         &self,
         state: &TableState,
         column: &LoadedColumn,
@@ -118,10 +135,8 @@ impl Writer<'_> {
         let compute = || match default {
             LoadedDefault::Value(value) => Ok(value.clone()),
             LoadedDefault::Function(function) => {
-                let value = function
-                    .as_ref()
-                    .map_err(Clone::clone)
-                    .and_then(|loaded| loaded.value(self.op.now_seconds));
+                let value =
+                    function.as_ref().map_err(Clone::clone).and_then(|loaded| loaded.value(self.now_seconds));
                 Ok(value.map_err(|error| {
                     RowError::new(format!("Error in the default of column `{name}`: {error}"))
                 })?)

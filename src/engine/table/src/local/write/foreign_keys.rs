@@ -7,7 +7,7 @@ use photondb_storage::StorageError;
 use super::{Task, Writer, run};
 use crate::error::TableError;
 use crate::limits::{TRANSACTION_ATTEMPTS_MAX, TRANSACTION_FIRST_ATTEMPT_ALONE};
-use crate::local::declared::enforce_foreign_keys;
+use crate::local::declared::{Cause, enforce_foreign_keys};
 use crate::local::transaction::Transaction;
 use crate::write::{WriteOp, WriteSummary};
 
@@ -79,7 +79,7 @@ impl Writer<'_> {
         let (savepoint, first) = (transaction.savepoint(), transaction.write_count());
         let mut writer = on_fork();
         writer.chunk(tasks)?;
-        let Err(refusal) = enforce_foreign_keys(transaction, first, self.op) else {
+        let Err(refusal) = enforce_foreign_keys(transaction, first, &Cause::from(self.op)) else {
             return Ok(writer.summary);
         };
         let error = refusal.of_row()?;

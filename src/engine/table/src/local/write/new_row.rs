@@ -31,7 +31,7 @@ impl From<TableError> for Refusal {
 
 impl Refusal {
     /// The error of the row. Fails if the whole write does.
-    pub(super) fn of_row(self) -> Result<RowError, TableError> {
+    pub(crate) fn of_row(self) -> Result<RowError, TableError> {
         match self {
             Self::Row(error) => Ok(error),
             Self::Write(error) => Err(*error),

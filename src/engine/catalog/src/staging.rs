@@ -1,0 +1,101 @@
+//! Staged tables, which are filled before anyone can see them.
+//!
+//! A staged table has a name that no query can use. One command gives it its real name, perhaps in the place of another
+//! table. Until then nothing depends on it, so after a crash or a failover it is simply dropped.
+
+use photondb_base::{DatabaseId, IndexId, TableId};
+use photondb_datum::Text;
+use photondb_table::Tables;
+
+use crate::catalog::{Catalog, CatalogEditor};
+use crate::command::{Command, Edit, TableChoice};
+use crate::error::CatalogError;
+use crate::model::Table;
+use crate::names::{NameKind, check_name};
+use crate::permissions::Scope;
+use crate::rules::Rules;
+use crate::tables::{self, TableEdit, TableOptions};
+use crate::{users, views};
+
+type Result<T> = std::result::Result<T, CatalogError>;
+
+/// Begins the names of staged tables, and no valid name.
+const PREFIX: char = '~';
+
+pub(crate) fn is_staged(name: &str) -> bool {
+    name.starts_with(PREFIX)
+}
+
+impl CatalogEditor<'_> {
+    /// Creates a staged table. The caller must [publish](Command::PublishTable) or drop it.
+    pub fn stage_table(&self, id: TableId, database: &str, options: TableOptions) -> Result<()> {
+        let command = Command::CreateTable {
+            id,
+            database: database.into(),
+            name: format!("{PREFIX}{id}").into(),
+            options: Box::new(options),
+            expiry: IndexId(id.0),
+            rollups: Vec::new(),
+        };
+        self.execute(command).map(drop)
+    }
+}
+
+impl Catalog {
+    /// The open tables that follow this metadata.
+    pub fn tables(&self) -> &dyn Tables {
+        self.tables.as_ref()
+    }
+
+    /// Drops the staged tables that a stopped server or a former leader has left.
+    pub(crate) fn drop_staged_tables(&self) {
+        let state = self.state();
+        for entry in state.tables.unsettled().filter(|entry| is_staged(&entry.name)) {
+            if let Err(error) = self.edit().drop_table_by_id(entry.id) {
+                tracing::warn!(table = %entry.id, %error, "an unfinished copy of a table stays until a restart");
+            }
+        }
+    }
+}
+
+/// Gives a staged table its name. It inherits the grants, the rules, the write hook, the expiry and the views of the table
+/// that it replaces.
+pub(crate) fn publish(edit: &mut Edit, id: TableId, name: Text, replaced: Option<TableId>) -> Result<()> {
+    check_name(NameKind::Table, &name)?;
+    let find = |edit: &Edit, id| edit.state.table_by_id(id).cloned().ok_or(CatalogError::TableGone);
+    let mut table = Table { name, ..Table::clone(&*find(edit, id)?) };
+    let mut settings = TableEdit::default();
+    let mut dependents = Vec::new();
+    if let Some(old) = replaced.map(|old| find(edit, old)).transpose()? {
+        dependents = views::take_dependents(edit, &old)?;
+        copy_grants(edit, old.database, old.id, id);
+        tables::remove(edit, &TableChoice::Id(old.id))?;
+        table.write_hook.clone_from(&old.write_hook);
+        table.durability = old.durability;
+        table.write_acks = old.write_acks;
+        table.data = old.data.clone();
+        settings.ttl = Some(old.expiry.as_ref().map(|expiry| expiry.ttl.clone()));
+        let rules =
+            old.rules.as_ref().map(|stored| Rules::parse(&stored.rules.describe(), &table.primary_key));
+        settings.rules = rules.transpose().map_err(|error| CatalogError::Declarations(error.to_string()))?;
+    }
+    let database = edit.state.database_name(&table);
+    if edit.state.table(&database, &table.name).is_ok() {
+        return Err(tables::exists(&database, &table.name));
+    }
+    tables::store(edit, table);
+    tables::configure(edit, id, settings, IndexId(id.0), &[], 0)?;
+    for mut view in dependents {
+        view.inputs.iter_mut().filter(|input| Some(input.0) == replaced).for_each(|input| input.0 = id);
+        views::add(edit, &view)?;
+    }
+    Ok(())
+}
+
+fn copy_grants(edit: &mut Edit, database: DatabaseId, from: TableId, to: TableId) {
+    users::edit_grants(edit, |grants| {
+        let granted = grants.at(Scope::Table(database, from));
+        grants.set(Scope::Table(database, to), granted);
+        !granted.is_empty()
+    });
+}

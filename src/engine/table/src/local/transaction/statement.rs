@@ -1,0 +1,94 @@
+//! Several writes as one statement, whose foreign keys are enforced at its end.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::Ordering;
+
+use photondb_base::TableId;
+use photondb_datum::{Datum, Object};
+
+use super::Transaction;
+use crate::error::{RowError, TableError};
+use crate::local::declared::{Cause, enforce_foreign_keys};
+use crate::local::write::{DefaultSource, Refusal};
+
+/// While it exists, the writes of a transaction do not enforce foreign keys. Unless [`StatementWrites::finish`] accepts
+/// them, the caller must roll them back.
+pub struct StatementWrites<'a> {
+    transaction: &'a Transaction,
+    table: TableId,
+    now_seconds: f64,
+    first_write: usize,
+    moved: BTreeMap<usize, Datum>,
+}
+
+/// The outer error is that of the table, and the inner one refuses a row.
+type Checked<T> = Result<Result<T, RowError>, TableError>;
+
+impl Transaction {
+    /// Begins a statement that writes to one table.
+    pub fn begin_statement(&self, table: TableId, now_seconds: f64) -> StatementWrites<'_> {
+        self.defers_foreign_keys.store(true, Ordering::Relaxed);
+        let first_write = self.write_count();
+        StatementWrites { transaction: self, table, now_seconds, first_write, moved: BTreeMap::new() }
+    }
+
+    pub(crate) fn defers_foreign_keys(&self) -> bool {
+        self.defers_foreign_keys.load(Ordering::Relaxed)
+    }
+}
+
+impl StatementWrites<'_> {
+    /// Adds the defaults of those columns that a row lacks and `is_wanted` accepts.
+    pub fn with_defaults(&self, row: Object, is_wanted: &dyn Fn(&str) -> bool) -> Checked<Object> {
+        let table = self.transaction.table(self.table)?;
+        let state = table.state();
+        let source = DefaultSource {
+            engine: self.transaction.engine(),
+            transaction: Some(self.transaction),
+            table: &table,
+            now_seconds: self.now_seconds,
+        };
+        let validators = state.declarations.iter().flat_map(|declared| &declared.validators);
+        let columns = validators.flat_map(|validator| &validator.columns);
+        checked(columns.filter(|column| is_wanted(column.field.name())).try_fold(row, |row, column| {
+            Ok(match source.value(&state, column, &row)? {
+                Some(value) => column.store_in(row.with(column.field.name().clone(), value))?,
+                None => row,
+            })
+        }))
+    }
+
+    /// Checks a row against the columns and checks without writing it, unless a write hook may still change it.
+    pub fn validated(&self, row: Object) -> Checked<Object> {
+        let state = self.transaction.table(self.table)?.state();
+        let declared = state.declarations.iter().filter(|_| state.hook.is_none());
+        let mut validators = declared.flat_map(|declared| &declared.validators);
+        Ok(validators.try_fold(row, |row, validator| validator.validate(row, self.now_seconds)))
+    }
+
+    /// Declares that the last two writes have deleted one document and inserted it under another key. Foreign keys treat
+    /// this as an update.
+    pub fn note_move(&mut self) {
+        let Some(deletion) = self.transaction.write_count().checked_sub(2) else { return };
+        let inserted =
+            self.transaction.write_number(deletion + 1).and_then(|(_, mut effects)| effects.pop()?.new);
+        self.moved.extend(inserted.map(|document| (deletion, document)));
+    }
+
+    /// Carries out the actions of foreign keys, and checks the references.
+    pub fn finish(mut self) -> Checked<()> {
+        let moved = std::mem::take(&mut self.moved);
+        let cause = Cause { durability: None, now_seconds: self.now_seconds, moved };
+        checked(enforce_foreign_keys(self.transaction, self.first_write, &cause))
+    }
+}
+
+impl Drop for StatementWrites<'_> {
+    fn drop(&mut self) {
+        self.transaction.defers_foreign_keys.store(false, Ordering::Relaxed);
+    }
+}
+
+fn checked<T>(result: Result<T, Refusal>) -> Checked<T> {
+    result.map(Ok).or_else(|refusal| refusal.of_row().map(Err))
+}

@@ -1,0 +1,400 @@
+//! Storing a change.
+//!
+//! New constraints and indexes of a table are proposed and verified while its writes go on. If its documents change, they
+//! are written to a staged table, which then takes its place; meanwhile, its writes wait. In both cases the last command
+//! decides, so an error, a crash or a failover before it leaves everything as it was.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use photondb_base::{IndexId, TableId};
+use photondb_catalog::{
+    AUTH_DATABASE, CatalogEditor, CatalogError, Command, Definition, IndexOptions, Permission,
+    PermissionsEdit, Scope, Table, TableChoice, TableOptions, User,
+};
+use photondb_datum::{Datum, Text};
+use photondb_exec::DeclarationTarget;
+use photondb_reql::ErrorKind;
+use photondb_sql_value::{Error, Result};
+use photondb_table::{ColumnDefault, DeclarationLayout, TableError};
+
+use super::Change;
+use super::copy::{fill, now_seconds};
+use crate::describe::{describe_with_columns, table_oid};
+use crate::draft::{Content, Draft, Step};
+use crate::errors::{catalog_error, refused_write, reql_error, split_after_value, table_error};
+use crate::host::Host;
+
+/// Interval at which the builds of indexes are checked.
+const WAIT_INTERVAL: Duration = Duration::from_millis(2);
+/// Begins the error for a proposal that existing documents violate.
+const VIOLATED: &str = "The declarations were not changed. ";
+
+/// Drops staged tables, unless they were published.
+struct Staging<'a> {
+    editor: CatalogEditor<'a>,
+    tables: Vec<TableId>,
+}
+
+impl Drop for Staging<'_> {
+    fn drop(&mut self) {
+        for table in &self.tables {
+            // If this server cannot do it any more, the next start or the next leader does.
+            drop(self.editor.drop_table_by_id(*table));
+        }
+    }
+}
+
+impl Change<'_> {
+    /// Stores the change, and returns how many documents were written.
+    pub fn commit(mut self) -> Result<u64> {
+        let verified = self.prepare()?;
+        if self.drafts.values().any(Draft::is_staged) {
+            return self.commit_staged();
+        }
+        let editor = self.host.catalog().edit_as(self.host.principal());
+        let draft = verified.and_then(|id| self.drafts.remove(&id));
+        let mut commands = self.commands()?;
+        if let Some((old, mut draft)) = draft.and_then(|draft| Some((draft.old.clone()?, draft))) {
+            let definition = draft.definition()?;
+            let added: Vec<Text> = added_indexes(&old, &definition).map(|index| index.name.clone()).collect();
+            commands.extend(index_drops(&old, &definition));
+            match editor
+                .declare(&old, definition, || wait_for_indexes(self.host, old.id, &added).map(|()| commands))
+            {
+                Err(CatalogError::Declarations(text)) if text.starts_with(VIOLATED) => {
+                    return Err(draft.violation(&text[VIOLATED.len()..]));
+                }
+                Err(error) => {
+                    return self.host.environment().check_cancelled().and(Err(catalog_error(error)));
+                }
+                Ok(()) => {}
+            }
+        } else if !commands.is_empty() {
+            editor.execute_all(commands).map_err(catalog_error)?;
+        }
+        Ok(0)
+    }
+
+    /// Checks the permissions for all drafts, and returns the one whose documents have to be verified in place.
+    fn prepare(&mut self) -> Result<Option<TableId>> {
+        let lookup = self.lookup();
+        let loses_references = self.drafts.values().any(|draft| {
+            let count = draft.old.as_ref().map(|old| old.declarations().foreign_keys.len());
+            !draft.is_requested && count > Some(draft.declarations.foreign_keys.len())
+        });
+        let mut verified = None;
+        for draft in self.drafts.values_mut().filter(|draft| draft.is_requested) {
+            let definition = draft.definition()?;
+            draft.check(&definition)?;
+            let Some(old) = draft.old.clone() else { continue };
+            let added: Vec<_> = added_indexes(&old, &definition).collect();
+            if added.iter().any(|index| index.kind.is_unique()) {
+                lookup.require(&old, &[Permission::Read])?;
+            }
+            if !added.is_empty() || !definition.declarations.beyond(old.declarations()).is_empty() {
+                // A proposal is in force beside the current definition, so the two must not contradict each other.
+                let replaces_index =
+                    added.iter().any(|index| old.confirmed_indexes().any(|known| known.name == index.name));
+                if replaces_index || loses_references || verified.is_some() {
+                    draft.rewrite(None);
+                }
+                verified = Some(old.id);
+            }
+            if draft.is_staged() {
+                lookup.require(&old, &[Permission::Read, Permission::Write])?;
+            }
+        }
+        Ok(verified)
+    }
+
+    fn commit_staged(mut self) -> Result<u64> {
+        let catalog = self.host.catalog();
+        let replaced: Vec<_> = self
+            .drafts
+            .values()
+            .filter(|draft| draft.is_staged())
+            .filter_map(|draft| draft.old.clone())
+            .collect();
+        let are_values_changed =
+            self.drafts.values().flat_map(Draft::steps).any(|step| matches!(step, Step::Compute(..)));
+        let mut frozen: Vec<TableId> = replaced.iter().map(|table| table.id).collect();
+        for table in &replaced {
+            self.check_replaceable(table)?;
+            frozen.extend(self.adapt(table).declarations.foreign_keys.iter().map(|key| key.table));
+            for referrer in self.referrers(table) {
+                frozen.push(self.adapt(referrer).id);
+            }
+        }
+        let pause = catalog.tables().freeze(&frozen).map_err(table_error)?;
+        let successors: BTreeMap<TableId, TableId> =
+            replaced.iter().map(|table| (table.id, catalog.new_table_id())).collect();
+        self.drafts.values_mut().for_each(|draft| draft.follow_successors(&successors));
+        let mut staging = Staging { editor: catalog.edit(), tables: Vec::new() };
+        let mut count = 0;
+        for draft in self.drafts.values_mut().filter(|draft| draft.is_staged()) {
+            let mut options = draft.options()?;
+            // Rows may refer to later ones, and other kinds of indexes are built faster at once.
+            options.declarations.declarations.foreign_keys.clear();
+            options.declarations.indexes.retain(|index| index.kind.is_ordered());
+            staging.editor.stage_table(draft.id, &draft.table.schema, options).map_err(catalog_error)?;
+            staging.tables.push(draft.id);
+            count += fill(draft)?;
+        }
+        for draft in self.drafts.values_mut().filter(|draft| draft.is_staged() || are_values_changed) {
+            if let Some(violation) =
+                catalog.tables().verify_proposal(draft.id, &draft.declarations).map_err(table_error)?
+            {
+                return Err(draft.violation(&violation.message));
+            }
+        }
+        self.drafts.values_mut().try_for_each(Draft::inherit)?;
+        let commands = self.commands()?;
+        let published = std::mem::take(&mut staging.tables);
+        let result = catalog.edit_as(self.host.principal()).execute_all(commands);
+        // A command can take effect and still report an error.
+        let state = catalog.state();
+        let is_hidden = |id: &TableId| {
+            state
+                .table_by_id(*id)
+                .is_some_and(|table| state.table(&state.database_name(table), &table.name).is_err())
+        };
+        staging.tables = published.into_iter().filter(is_hidden).collect();
+        result.map_err(catalog_error)?;
+        drop(pause);
+        for draft in self.drafts.values().filter(|draft| draft.is_staged()) {
+            let names: Vec<Text> = draft.indexes.values().map(|index| index.name.clone()).collect();
+            if let Err(error) = wait_for_indexes(self.host, draft.id, &names) {
+                self.host.notice(format!("an index of \"{}\" is not ready: {error}", draft.table.name));
+            }
+        }
+        Ok(count)
+    }
+
+    fn check_replaceable(&self, table: &Table) -> Result<()> {
+        let mut rollups = self.state.tables_of(table.database).flat_map(|source| &source.rollups);
+        if !table.rollups.is_empty()
+            || rollups.any(|rollup| rollup.rule.into == table.name)
+            || table.view.is_some()
+        {
+            return Err(Error::unsupported(format!(
+                "rewriting \"{}\", which has rollups or is computed,",
+                table.name
+            )));
+        }
+        if self.state.database_name(table) == *AUTH_DATABASE {
+            return Err(Error::unsupported("rewriting a table with credentials"));
+        }
+        Ok(())
+    }
+
+    /// The commands for all drafts, whose documents are known to meet their declarations.
+    fn commands(&mut self) -> Result<Vec<Command>> {
+        let known = self.drafts.values().filter_map(|draft| draft.old.clone());
+        let mut commands: Vec<Command> = known.map(Command::ExpectTable).collect();
+        // A table cannot be dropped while a live view joins it.
+        self.dropped.sort_by_key(|table| table.view.is_none());
+        commands.extend(self.dropped.iter().map(|table| Command::DropTable(TableChoice::Id(table.id))));
+        for draft in self.drafts.values_mut() {
+            let id = draft.id;
+            let name = draft.table.name.as_str().into();
+            let definition = Box::new(draft.definition()?);
+            match &draft.old {
+                old if draft.is_staged() => {
+                    commands.push(Command::SetDeclarations { table: id, definition });
+                    commands.push(Command::PublishTable {
+                        id,
+                        name,
+                        replaced: old.as_ref().map(|old| old.id),
+                    });
+                    commands.extend(draft.denials()?);
+                }
+                Some(old) => {
+                    let drops = index_drops(old, &definition);
+                    commands.push(Command::SetDeclarations { table: id, definition });
+                    commands.extend(drops);
+                }
+                None => {
+                    let mut options = Box::new(draft.options()?);
+                    options.declarations.indexes.retain(|index| index.kind.is_ordered());
+                    let database = draft.table.schema.as_str().into();
+                    commands.push(Command::CreateTable {
+                        id,
+                        database,
+                        name,
+                        options,
+                        expiry: IndexId(0),
+                        rollups: Vec::new(),
+                    });
+                    commands.push(Command::SetDeclarations { table: id, definition });
+                }
+            }
+        }
+        commands.append(&mut self.commands);
+        Ok(commands)
+    }
+}
+
+impl Draft<'_> {
+    fn is_staged(&self) -> bool {
+        !matches!(self.content, Content::Unchanged)
+    }
+
+    fn options(&mut self) -> Result<TableOptions> {
+        Ok(TableOptions {
+            primary_key: self.primary_key.clone(),
+            long_keys: self.old.as_ref().is_none_or(|old| old.long_keys),
+            placement: self.old.as_ref().map(|old| old.shards.clone()),
+            declarations: self.definition()?,
+            ..TableOptions::default()
+        })
+    }
+
+    /// Closes a materialized view to the users who may not read its tables, unless it has been granted to them. Its rows
+    /// are read with the permissions of whoever refreshes it.
+    fn denials(&self) -> Result<Vec<Command>> {
+        let (Content::Query(query), Some(_)) = (&self.content, &self.notes.view) else {
+            return Ok(Vec::new());
+        };
+        let former = Scope::Table(self.database, self.old.as_ref().map_or(self.id, |old| old.id));
+        let is_exposed = |user: &&Arc<User>| {
+            let reads = |scope| self.state.allows(&user.name, Permission::Read, scope);
+            let mut sources =
+                query.tables.iter().filter_map(|table| self.state.table_by_id(TableId(table.id)));
+            reads(former)
+                && user.grants.at(former).get(Permission::Read).is_none()
+                && !sources.all(|table| reads(Scope::Table(table.database, table.id)))
+        };
+        let edit = PermissionsEdit::parse(&Datum::object([("read", Datum::Bool(false))]), former)
+            .map_err(|error| Error::internal(error.to_string()))?;
+        let denial = |user: &Arc<User>| Command::Grant {
+            name: user.name.clone(),
+            scope: Scope::Table(self.database, self.id),
+            edit,
+        };
+        Ok(self.state.users().filter(is_exposed).map(denial).collect())
+    }
+
+    /// Applies the checks that ReQL's declarations get.
+    fn check(&self, definition: &Definition) -> Result<()> {
+        let target = DeclarationTarget {
+            state: &self.state,
+            principal: self.host.principal(),
+            id: self.id,
+            database: self.database,
+            name: &self.table.name.as_str().into(),
+            primary_key: &self.primary_key,
+        };
+        target.check(&definition.declarations, now_seconds(self.host)).map_err(|error| match error.kind {
+            ErrorKind::Permission => reql_error(&error),
+            _ => Error::unsupported("this check or default").with_detail(error.message),
+        })
+    }
+
+    /// Uses the ids of the tables that replace others.
+    fn follow_successors(&mut self, successors: &BTreeMap<TableId, TableId>) {
+        for id in self.declarations.foreign_keys.iter_mut().map(|key| &mut key.table).chain([&mut self.id]) {
+            *id = successors.get(id).copied().unwrap_or(*id);
+        }
+    }
+
+    /// Gives a replacement the OID and the next identities of the old table. This uses numbers up, so it comes last.
+    fn inherit(&mut self) -> Result<()> {
+        let Some(old) = self.old.clone().filter(|old| old.id != self.id) else { return Ok(()) };
+        self.notes.oid = Some((self.id.to_string(), table_oid(&old)));
+        for former in old.declarations().columns.iter().filter(|column| column.is_identity()) {
+            let name = self.steps().iter().try_fold(former.name.clone(), |name, step| match step {
+                Step::Rename(from, to) if *from == name => Some(to.clone()),
+                Step::Remove(removed) if *removed == name => None,
+                _ => Some(name),
+            });
+            let name = name.filter(|name| !self.restarted.contains(name));
+            let column =
+                self.declarations.columns.iter_mut().find(|column| Some(&column.name) == name.as_ref());
+            if let Some(ColumnDefault::Identity { start }) = column.and_then(|column| column.default.as_mut())
+            {
+                *start = self
+                    .host
+                    .catalog()
+                    .tables()
+                    .next_identity(old.id, &former.name, *start)
+                    .map_err(table_error)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// The table as queries will see it.
+    pub(super) fn described(&mut self) -> Result<photondb_sql_plan::Table> {
+        let Definition { declarations: current, indexes } = self.definition()?;
+        let Some(old) = &self.old else { return Ok(self.table.clone()) };
+        let index = |IndexOptions { name, kind, function, query }| {
+            let index = photondb_catalog::Index {
+                id: IndexId(0),
+                name,
+                tree: old.tree,
+                kind,
+                function,
+                query,
+                ready: true,
+            };
+            (index.name.clone(), Arc::new(index))
+        };
+        let future = Table {
+            primary_key: self.primary_key.clone(),
+            indexes: indexes.into_iter().map(index).collect(),
+            declared: Some(Arc::new(DeclarationLayout { current, ..DeclarationLayout::default() })),
+            ..Table::clone(old)
+        };
+        Ok(describe_with_columns(&self.state, &future, &self.notes, self.table.columns.clone()))
+    }
+
+    /// The error for an existing document that violates the new definition.
+    pub(super) fn violation(&mut self, message: &str) -> Error {
+        let document = message.strip_prefix("In the document with the primary key `");
+        let problem =
+            document.and_then(|rest| split_after_value(rest, "`: ")).map_or(message, |(_, problem)| problem);
+        self.described().map_or_else(|error| error, |table| refused_write(&table, problem))
+    }
+}
+
+fn added_indexes<'a>(old: &'a Table, definition: &'a Definition) -> impl Iterator<Item = &'a IndexOptions> {
+    let is_known = |index: &IndexOptions| {
+        old.confirmed_indexes().any(|known| known.name == index.name && known.function == index.function)
+    };
+    definition.indexes.iter().filter(move |index| !is_known(index))
+}
+
+/// Drops the indexes that a definition lacks. Those of unique keys go with their declarations.
+fn index_drops(old: &Table, definition: &Definition) -> Vec<Command> {
+    let names = old.confirmed_indexes().map(|index| index.name.clone());
+    names
+        .filter(|name| definition.indexes.iter().all(|index| index.name != *name))
+        .filter(|name| old.declarations().unique_keys.iter().all(|key| key.name != *name))
+        .map(|name| Command::DropIndex { table: old.id, name })
+        .collect()
+}
+
+/// Waits until the catalog knows that some indexes are ready.
+fn wait_for_indexes(host: &dyn Host, table: TableId, names: &[Text]) -> Result<(), CatalogError> {
+    for name in names {
+        loop {
+            let state = host.catalog().state();
+            let index = state
+                .table_by_id(table)
+                .and_then(|table| table.indexes.get(name))
+                .ok_or(CatalogError::Overtaken)?;
+            if index.ready {
+                break;
+            }
+            let progress = host.shards().index_progress(table, index.id)?;
+            if let Some(error) = progress.error_with_values.or(progress.error) {
+                return Err(CatalogError::Declarations(format!("{VIOLATED}{error}")));
+            }
+            host.environment().check_cancelled().map_err(|_| TableError::Cancelled)?;
+            std::thread::sleep(WAIT_INTERVAL);
+        }
+    }
+    Ok(())
+}

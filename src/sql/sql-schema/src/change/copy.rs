@@ -1,0 +1,187 @@
+//! Filling a staged table, from the table that it replaces or from a query.
+
+use photondb_base::TableId;
+use photondb_catalog::Table;
+use photondb_datum::{Datum, Object, ObjectBuilder, Text};
+use photondb_sql_plan::{Column, ColumnId, Expr, ExprKind, TableColumn};
+use photondb_sql_value::{Error, Result, SqlState, Value, stored};
+use photondb_table::{Budget, Conflict, Durability, ReadOp, ReturnChanges, WriteKind, WriteOp};
+
+use crate::describe::{HIDDEN_KEY, key_columns};
+use crate::draft::{Content, Draft, Step};
+use crate::errors::{refused_write, table_error};
+use crate::host::{Host, RowFunction};
+
+/// Maximum number of documents in one write.
+const BATCH_ROWS_MAX: usize = 512;
+/// Size from which documents are written.
+const BATCH_BYTES_MAX: usize = 1 << 20;
+
+pub(super) fn now_seconds(host: &dyn Host) -> f64 {
+    host.environment().statement_time() as f64 / 1e6
+}
+
+/// Writes the documents of a staged table, and returns their number.
+pub(super) fn fill(draft: &mut Draft<'_>) -> Result<u64> {
+    let table = draft.described()?;
+    let mut writer = Writer { draft, table, batch: Vec::new(), batch_bytes: 0, count: 0 };
+    match (&draft.content, &draft.old) {
+        (Content::Copy(_), Some(old)) => copy(draft, old, &mut writer)?,
+        (Content::Query(query), _) => draft.host.run_query(query.as_ref().clone(), &mut |row| {
+            let mut document = ObjectBuilder::new();
+            for (column, value) in draft.table.columns.iter().zip(&row) {
+                document.insert(column.name.as_str().into(), stored::to_datum(value, column.ty)?);
+            }
+            writer.push(document)
+        })?,
+        _ => {}
+    }
+    writer.flush().map(|()| writer.count)
+}
+
+fn copy(draft: &Draft<'_>, old: &Table, writer: &mut Writer<'_>) -> Result<()> {
+    let prepare = |step: &Step| match step {
+        Step::Compute(.., expr) | Step::Complete(.., expr) => Computation::new(draft, expr).map(Some),
+        Step::Remove(_) | Step::Rename(..) => Ok(None),
+    };
+    let mut computations: Vec<_> = draft.steps().iter().map(prepare).collect::<Result<_>>()?;
+    let old_key = key_columns(old.declarations(), &old.primary_key);
+    let is_key_obsolete = old_key.len() > 1 || old_key.is_empty() && !draft.key_columns().is_empty();
+    let columns = draft.declarations.columns.iter();
+    let with_defaults: Vec<&Text> = columns
+        .filter(|column| column.default.is_some() && !column.is_identity())
+        .map(|column| &column.name)
+        .collect();
+    let mut stream = draft.host.shards().read(ReadOp::all(old.id)).map_err(table_error)?;
+    let mut documents = Vec::new();
+    loop {
+        let has_more = stream.next_batch(Budget::default(), &mut documents).map_err(table_error)?;
+        for original in documents.iter().filter_map(Datum::as_object) {
+            let mut document = original.clone().into_builder();
+            if is_key_obsolete {
+                document.remove(&old.primary_key);
+            }
+            for (step, computation) in draft.steps().iter().zip(&mut computations) {
+                apply(step, computation.as_mut(), original, &mut document)?;
+            }
+            // A missing field is NULL, and must not get the default now.
+            for name in &with_defaults {
+                if document.get(name).is_none() {
+                    document.insert((*name).clone(), Datum::Null);
+                }
+            }
+            writer.push(document)?;
+        }
+        documents.clear();
+        if !has_more {
+            return Ok(());
+        }
+    }
+}
+
+fn apply(
+    step: &Step,
+    computation: Option<&mut Computation<'_>>,
+    original: &Object,
+    document: &mut ObjectBuilder,
+) -> Result<()> {
+    match (step, computation) {
+        (Step::Remove(name), _) => drop(document.remove(name)),
+        (Step::Rename(_, new), _) if document.get(new).is_some_and(|value| !value.is_null()) => {
+            return Err(Error::new(
+                SqlState::DUPLICATE_COLUMN,
+                format!("a document has a field \"{new}\" already"),
+            ));
+        }
+        (Step::Rename(old, new), _) => {
+            drop(document.remove(old).and_then(|value| document.insert(new.clone(), value)))
+        }
+        (Step::Complete(name, ..), _) if document.get(name).is_some() => {}
+        (Step::Compute(name, ty, _) | Step::Complete(name, ty, _), computation) => {
+            let value = computation.map_or(Ok(Value::Null), |computation| computation.value(original))?;
+            document.insert(name.clone(), stored::to_datum(&value, *ty)?);
+        }
+    }
+    Ok(())
+}
+
+/// An expression over the old documents.
+struct Computation<'a> {
+    function: RowFunction<'a>,
+    inputs: Vec<&'a TableColumn>,
+}
+
+impl<'a> Computation<'a> {
+    fn new(draft: &'a Draft<'_>, expr: &Expr) -> Result<Self> {
+        let mut used = Vec::new();
+        expr.visit(&mut |part| {
+            if let ExprKind::Column(id) = part.kind {
+                used.push(id);
+            }
+        });
+        let inputs = (0..).map(ColumnId).zip(&draft.old_columns).filter(|(id, _)| used.contains(id));
+        let (columns, inputs): (Vec<_>, _) =
+            inputs.map(|(id, column)| (Column { id, ty: column.ty }, column)).unzip();
+        Ok(Self { function: draft.host.row_function(expr, &columns)?, inputs })
+    }
+
+    fn value(&mut self, document: &Object) -> Result<Value> {
+        // A query reads a value that does not fit as NULL. Here, that would destroy it.
+        let read = |column: &&TableColumn| {
+            stored::from_datum(&document.get(&column.name).unwrap_or(Datum::Null), column.ty).ok_or_else(
+                || {
+                    Error::new(
+                        SqlState::DATATYPE_MISMATCH,
+                        format!("a value in \"{}\" is not of type {}", column.name, column.ty),
+                    )
+                },
+            )
+        };
+        (self.function)(&self.inputs.iter().map(read).collect::<Result<Vec<_>>>()?)
+    }
+}
+
+/// Inserts documents in batches.
+struct Writer<'a> {
+    draft: &'a Draft<'a>,
+    table: photondb_sql_plan::Table,
+    batch: Vec<Datum>,
+    batch_bytes: usize,
+    count: u64,
+}
+
+impl Writer<'_> {
+    fn push(&mut self, mut document: ObjectBuilder) -> Result<()> {
+        self.count += 1;
+        if self.draft.key_columns().is_empty() && document.get(HIDDEN_KEY).is_none() {
+            // These UUIDs keep the order of the rows, and precede those that inserts generate.
+            document.insert(HIDDEN_KEY.into(), TableId(self.count.into()).to_string().into());
+        }
+        let document = Datum::Object(document.build());
+        self.batch_bytes += document.packed_bytes();
+        self.batch.push(document);
+        if self.batch.len() < BATCH_ROWS_MAX && self.batch_bytes < BATCH_BYTES_MAX {
+            Ok(())
+        } else {
+            self.flush()
+        }
+    }
+
+    fn flush(&mut self) -> Result<()> {
+        let host = self.draft.host;
+        host.environment().check_cancelled()?;
+        self.batch_bytes = 0;
+        let insert = WriteOp {
+            table: self.draft.id,
+            kind: WriteKind::Insert { documents: std::mem::take(&mut self.batch), conflict: Conflict::Error },
+            // The command that publishes the table follows in the same log.
+            durability: Some(Durability::Soft),
+            return_changes: ReturnChanges::No,
+            ignore_write_hook: true,
+            now_seconds: now_seconds(host),
+            rules: None,
+        };
+        let summary = host.shards().write(insert).map_err(table_error)?;
+        summary.first_error.map_or(Ok(()), |message| Err(refused_write(&self.table, &message)))
+    }
+}

@@ -1,0 +1,76 @@
+//! Everything that one statement changes. One command of the catalog stores all of it.
+
+mod commit;
+mod consequences;
+mod copy;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use photondb_base::TableId;
+use photondb_catalog::{Command, NameKind, Permission, State, Table, check_name};
+use photondb_sql_plan::TableName;
+use photondb_sql_value::Result;
+
+use crate::draft::Draft;
+use crate::errors::catalog_error;
+use crate::host::Host;
+use crate::lookup::{Lookup, skippable};
+
+/// The changes of a statement, relative to one state of the metadata.
+pub(crate) struct Change<'a> {
+    pub host: &'a dyn Host,
+    pub state: &'a Arc<State>,
+    /// By the ids that their tables have in that state.
+    drafts: BTreeMap<TableId, Draft<'a>>,
+    dropped: Vec<Arc<Table>>,
+    /// Further commands, which are executed last.
+    pub commands: Vec<Command>,
+}
+
+impl<'a> Change<'a> {
+    pub fn new(host: &'a dyn Host, state: &'a Arc<State>) -> Self {
+        Self { host, state, drafts: BTreeMap::new(), dropped: Vec::new(), commands: Vec::new() }
+    }
+
+    pub fn lookup(&self) -> Lookup<'a> {
+        Lookup { host: self.host, state: self.state }
+    }
+
+    /// Begins a new table. `None` if it exists and may be skipped.
+    pub fn create(&mut self, name: &TableName, if_not_exists: bool) -> Result<Option<&mut Draft<'a>>> {
+        let database = self.lookup().target_schema(name)?;
+        self.lookup().require_schema(&database)?;
+        check_name(NameKind::Table, &name.name).map_err(catalog_error)?;
+        let is_unused =
+            skippable(self.host, if_not_exists, self.lookup().check_unused(&database, &name.name))?;
+        let draft = is_unused.map(|()| Draft::new(self.host, self.state, &database, &name.name));
+        Ok(draft.map(|draft| self.drafts.entry(draft.id).or_insert(draft)))
+    }
+
+    /// The draft of a table that the principal wants to change.
+    pub fn alter(&mut self, table: &Arc<Table>) -> Result<&mut Draft<'a>> {
+        self.lookup().require(table, &[Permission::Config])?;
+        let draft = self.adapt(table);
+        if !std::mem::replace(&mut draft.is_requested, true) {
+            draft.infer_columns()?;
+        }
+        Ok(draft)
+    }
+
+    /// The draft of a table, without checking any permission.
+    pub fn adapt(&mut self, table: &Arc<Table>) -> &mut Draft<'a> {
+        self.drafts.entry(table.id).or_insert_with(|| Draft::from_table(self.host, self.state, table))
+    }
+
+    /// The tables with foreign keys that refer to a table, unless they are dropped.
+    pub fn referrers(&self, table: &Table) -> Vec<&'a Arc<Table>> {
+        let ids =
+            table.declared.iter().flat_map(|declared| &declared.referrers).map(|referrer| referrer.table);
+        ids.filter(|id| !self.is_dropped(*id)).filter_map(|id| self.state.table_by_id(id)).collect()
+    }
+
+    fn is_dropped(&self, id: TableId) -> bool {
+        self.dropped.iter().any(|table| table.id == id)
+    }
+}

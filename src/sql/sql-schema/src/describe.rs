@@ -1,0 +1,205 @@
+//! Describing the tables of the catalog as SQL sees them.
+
+use std::collections::BTreeMap;
+
+use photondb_catalog::{self as catalog, State};
+use photondb_datum::{Datum, Text};
+use photondb_sql_plan::{Check, ForeignKey, Identity, ReferentialAction, Table, TableColumn, TableKind};
+use photondb_sql_value::{FixedEnvironment, Kind, Type, stored, to_text};
+use photondb_table::{self as declared, Column, ColumnDefault};
+
+use crate::described_indexes::describe_indexes;
+use crate::notes::{Notes, default_as_reql};
+use crate::types::column_type;
+
+/// The primary key field of a table whose key has several columns or none. It is not a column.
+pub const HIDDEN_KEY: &str = "_key";
+/// Maximum number of columns of a table.
+pub(crate) const COLUMNS_MAX: usize = 1600;
+/// Lower OIDs belong to the system.
+const FIRST_OID: u32 = 16_384;
+/// Higher OIDs belong to indexes and constraints.
+const OID_END: u32 = 1 << 30;
+
+/// The OID of a table, which renaming and rewriting keep.
+pub fn table_oid(table: &catalog::Table) -> u32 {
+    let inherited = Notes::field(table, "oid").and_then(|note| {
+        let mut parts = note.as_array()?.iter();
+        parts.next().filter(|id| id.as_str() == Some(&table.id.to_string()))?;
+        Some(parts.next()?.as_number()? as u32)
+    });
+    // The numbers of trees are never used again.
+    let own = FIRST_OID + (table.tree.0 % u64::from(OID_END - FIRST_OID)) as u32;
+    inherited.filter(|oid| (FIRST_OID..own).contains(oid)).unwrap_or(own)
+}
+
+/// Whether some columns of a table are inferred from a sample of its documents.
+pub fn needs_sample(table: &catalog::Table) -> bool {
+    let declarations = table.declarations();
+    Notes::field(table, "infers_columns").and_then(|flag| flag.as_bool()).unwrap_or_else(|| {
+        declarations.columns.is_empty()
+            || key_columns(declarations, &table.primary_key)
+                .iter()
+                .any(|name| declarations.column(name).is_none())
+    })
+}
+
+/// The columns of the primary key. There are none if it is generated and hidden.
+pub(crate) fn key_columns<'a>(declarations: &'a declared::Declarations, field: &'a Text) -> &'a [Text] {
+    let is_hidden = *field == *HIDDEN_KEY && declarations.column(field).is_none();
+    if is_hidden { &declarations.key_columns } else { declarations.primary_columns(field) }
+}
+
+/// Describes a table. The sample is only used if it [needs one](needs_sample).
+pub fn describe(state: &State, table: &catalog::Table, sample: &[Datum]) -> Table {
+    let notes = Notes::read(table);
+    describe_with_columns(state, table, &notes, columns(table, &notes, sample))
+}
+
+pub(crate) fn describe_with_columns(
+    state: &State,
+    table: &catalog::Table,
+    notes: &Notes,
+    columns: Vec<TableColumn>,
+) -> Table {
+    let mut described = Table {
+        id: table.id.0,
+        oid: table_oid(table),
+        schema: state.database_name(table).to_string(),
+        name: table.name.to_string(),
+        columns,
+        comment: notes.comment.clone(),
+        ..Table::default()
+    };
+    if let Some(view) = notes.view.as_ref().filter(|view| !view.is_materialized) {
+        return Table { kind: TableKind::View(view.query.clone()), ..described };
+    }
+    if notes.view.is_some() || table.view.is_some() {
+        described.kind = TableKind::MaterializedView;
+        described.definition = notes.view.as_ref().map(|view| view.query.clone());
+    }
+    described.indexes = describe_indexes(table, notes, &described.columns);
+    let declarations = table.declarations();
+    let check = |check: &declared::Check| Check {
+        name: check.name.to_string(),
+        condition: notes.check_text(check).map_or_else(|| reql_call(&check.function), str::to_owned),
+    };
+    described.checks = declarations.checks.iter().map(check).collect();
+    let keys = declarations.foreign_keys.iter();
+    described.foreign_keys = keys.filter_map(|key| foreign_key(state, &described, notes, key)).collect();
+    described
+}
+
+fn columns(table: &catalog::Table, notes: &Notes, sample: &[Datum]) -> Vec<TableColumn> {
+    let mut columns: Vec<TableColumn> = match &notes.view {
+        Some(view) => {
+            let types = view
+                .columns
+                .iter()
+                .map(|(name, ty)| (name.clone(), ty.to_type().unwrap_or(Type::new(Kind::Jsonb))));
+            types.map(|(name, ty)| TableColumn { name, ty, ..TableColumn::default() }).collect()
+        }
+        None => table.declarations().columns.iter().map(|column| declared_column(column, notes)).collect(),
+    };
+    if needs_sample(table) {
+        add_inferred_columns(table, sample, &mut columns);
+    }
+    for column in &mut columns {
+        column.comment = notes.columns.get(&column.name).and_then(|note| note.comment.clone());
+    }
+    columns
+}
+
+fn declared_column(column: &Column, notes: &Notes) -> TableColumn {
+    let ty = column_type(column, notes);
+    let identity = match notes.columns.get(column.name.as_str()).and_then(|note| note.identity) {
+        None => Identity::Serial,
+        Some(note) if note.is_always => Identity::Always,
+        Some(_) => Identity::ByDefault,
+    };
+    let written = notes.default_text(column);
+    let reads_clock =
+        matches!(&column.default, Some(ColumnDefault::Function(text)) if text.contains("r.now()"));
+    TableColumn {
+        name: column.name.to_string(),
+        ty,
+        is_required: !column.is_nullable,
+        default: written.map(str::to_owned).or_else(|| default_text(column.default.as_ref()?, ty)),
+        identity: column.is_identity().then_some(identity),
+        has_clock_default: reads_clock && written.is_some(),
+        ..TableColumn::default()
+    }
+}
+
+/// Shows a default that was declared in ReQL.
+fn default_text(default: &ColumnDefault, ty: Type) -> Option<String> {
+    let ColumnDefault::Value(value) = default else { return Some(reql_call(&default_as_reql(default)?)) };
+    let text = to_text(&stored::from_datum(value, ty)?, ty, &FixedEnvironment::default()).ok()?;
+    Some(format!("{}::{}", string_literal(&text), ty.without_modifier()))
+}
+
+fn reql_call(function: &str) -> String {
+    format!("reql({})", string_literal(function))
+}
+
+fn string_literal(text: &str) -> String {
+    format!("'{}'", text.replace('\'', "''"))
+}
+
+/// Adds the undeclared fields: those of the primary key in front, and the others in the order of their names.
+fn add_inferred_columns(table: &catalog::Table, sample: &[Datum], columns: &mut Vec<TableColumn>) {
+    let declarations = table.declarations();
+    let key = key_columns(declarations, &table.primary_key);
+    let mut types: BTreeMap<Text, Option<Type>> = key.iter().map(|name| (name.clone(), None)).collect();
+    for (name, value) in sample.iter().filter_map(Datum::as_object).flat_map(|document| document.iter()) {
+        if types.len() + columns.len() < COLUMNS_MAX || types.contains_key(&name) {
+            let known = types.entry(name).or_default();
+            *known = known.iter().copied().chain(stored::infer_type(&value)).reduce(stored::merge_types);
+        }
+    }
+    types.retain(|name, _| {
+        declarations.column(name).is_none() && (*name != table.primary_key || key.contains(name))
+    });
+    let column = |(name, ty): (Text, Option<Type>)| TableColumn {
+        name: name.to_string(),
+        ty: ty.unwrap_or(Type::new(Kind::Jsonb)),
+        is_inferred: true,
+        ..TableColumn::default()
+    };
+    columns.splice(..0, key.iter().filter_map(|name| types.remove_entry(name)).map(column));
+    columns.extend(types.into_iter().map(column));
+}
+
+/// The positions of some columns, if all exist.
+pub(crate) fn positions(columns: &[TableColumn], names: &[Text]) -> Option<Vec<usize>> {
+    names.iter().map(|name| columns.iter().position(|column| column.name == name.as_str())).collect()
+}
+
+/// The name in SQL of a foreign key.
+pub(crate) fn foreign_key_name(table: &str, notes: &Notes, stored: &str) -> String {
+    if notes.foreign_keys.contains_key(stored) { stored.to_owned() } else { format!("{table}_{stored}_fkey") }
+}
+
+fn foreign_key(
+    state: &State,
+    table: &Table,
+    notes: &Notes,
+    key: &declared::ForeignKey,
+) -> Option<ForeignKey> {
+    let [restricts_delete, restricts_update] =
+        notes.foreign_keys.get(key.name.as_str()).copied().unwrap_or_default();
+    let action = |action, restricts| match action {
+        declared::ReferentialAction::Restrict if restricts => ReferentialAction::Restrict,
+        declared::ReferentialAction::Restrict => ReferentialAction::NoAction,
+        declared::ReferentialAction::Cascade => ReferentialAction::Cascade,
+        declared::ReferentialAction::SetNull => ReferentialAction::SetNull,
+    };
+    Some(ForeignKey {
+        name: foreign_key_name(&table.name, notes, &key.name),
+        columns: positions(&table.columns, &key.columns)?,
+        table_oid: table_oid(state.table_by_id(key.table)?),
+        references: key.references.iter().map(Text::to_string).collect(),
+        on_delete: action(key.on_delete, restricts_delete),
+        on_update: action(key.on_update, restricts_update),
+    })
+}

@@ -1,0 +1,59 @@
+//! Copying the definition of a table, for `LIKE`.
+
+use photondb_datum::Text;
+use photondb_sql_value::{Error, Result};
+use photondb_table::ColumnDefault;
+
+use super::Draft;
+use super::constraints::unique_constraint;
+use crate::notes::IndexNote;
+
+impl Draft<'_> {
+    /// Gives a new table the columns of a model, and the parts that `includes` accepts by their names in SQL.
+    pub fn imitate(&mut self, mut model: Draft<'_>, includes: impl Fn(&str) -> bool) -> Result<()> {
+        for column in &model.table.columns {
+            let name = &column.name;
+            self.add_field(name, column.ty)?;
+            self.set_required(name, column.is_required)?;
+            let note = model.notes.column(name).clone();
+            self.notes.column(name).comment = note.comment.filter(|_| includes("comments"));
+            if includes(if note.identity.is_some() { "identity" } else { "defaults" }) {
+                self.declare(name)?.default = match column.identity {
+                    Some(_) => Some(ColumnDefault::Identity {
+                        start: note.identity.map_or(1, |identity| identity.start),
+                    }),
+                    None => model.declarations.column(name).and_then(|declared| declared.default.clone()),
+                };
+                self.notes.column(name).default = note.default;
+                self.notes.column(name).identity = note.identity;
+            }
+        }
+        if model.notes.view.is_some() {
+            return Ok(());
+        }
+        if includes("constraints") {
+            self.declarations.checks.clone_from(&model.declarations.checks);
+            self.notes.checks.clone_from(&model.notes.checks);
+        }
+        if includes("indexes") { self.imitate_indexes(&model) } else { Ok(()) }
+    }
+
+    fn imitate_indexes(&mut self, model: &Draft<'_>) -> Result<()> {
+        if !model.key_columns().is_empty() {
+            self.add_primary_key(None, model.key_columns().to_vec())?;
+        }
+        for key in &model.declarations.unique_keys {
+            let is_constraint = model.is_constraint_index(&key.name);
+            let name = self.generated_name(&key.columns, if is_constraint { "key" } else { "idx" });
+            self.add_index(&name, IndexNote { is_constraint, ..unique_constraint(&key.columns) })?;
+        }
+        for index in model.indexes.values() {
+            let note = model
+                .index_note(index)
+                .ok_or_else(|| Error::unsupported("copying an index that was created in ReQL"))?;
+            let columns: Vec<Text> = note.columns.iter().map(|(name, _)| name.as_str().into()).collect();
+            self.add_index(&self.generated_name(&columns, "idx"), note)?;
+        }
+        Ok(())
+    }
+}

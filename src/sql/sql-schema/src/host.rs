@@ -1,0 +1,62 @@
+//! What definitions need from the session that runs them.
+
+use photondb_catalog::{Catalog, Principal};
+use photondb_datum::Datum;
+use photondb_reql::text::TextQuery;
+use photondb_reql::{Ast, ReqlError};
+use photondb_sql_plan::{BoundStatement, Column, Expr, Schema};
+use photondb_sql_value::{Environment, Error, Result, SqlState, Value};
+use photondb_table::Shards;
+
+use crate::errors::reql_error;
+
+/// Computes an expression for a row.
+pub type RowFunction<'a> = Box<dyn FnMut(&[Value]) -> Result<Value> + 'a>;
+
+/// A session at the leader, outside of any transaction, on a thread that may block.
+pub trait Host {
+    /// The metadata of the server.
+    fn catalog(&self) -> &Catalog;
+
+    /// The documents of all tables. Definitions check the permissions themselves.
+    fn shards(&self) -> &dyn Shards;
+
+    /// Who runs the statement.
+    fn principal(&self) -> &Principal;
+
+    /// The database of the connection, which is also called `public`.
+    fn database(&self) -> String;
+
+    /// The names of the databases in the search path. New tables go into the first one that exists.
+    fn search_path(&self) -> Vec<String>;
+
+    /// The tables as the queries of the session see them.
+    fn schema(&self) -> &dyn Schema;
+
+    /// The time, the zone and the cancellation of the statement.
+    fn environment(&self) -> &dyn Environment;
+
+    /// Runs a ReQL query whose result is a single value, with the permissions of the principal.
+    fn run_reql(&self, query: Ast) -> std::result::Result<Datum, ReqlError>;
+
+    /// Runs a query without parameters on a new snapshot, and passes each row to `visit`.
+    fn run_query(&self, query: BoundStatement, visit: &mut dyn FnMut(Vec<Value>) -> Result<()>)
+    -> Result<()>;
+
+    /// Prepares an expression without parameters and subqueries, for rows with these columns.
+    fn row_function(&self, expression: &Expr, columns: &[Column]) -> Result<RowFunction<'_>>;
+
+    /// Sends a notice to the client.
+    fn notice(&self, message: String);
+}
+
+/// Runs a ReQL query in which all text of users is quoted. A refused write is an error.
+pub(crate) fn run_reql(host: &dyn Host, text: &str) -> Result<Datum> {
+    let query =
+        TextQuery::parse(text).map_err(|error| Error::new(SqlState::STATEMENT_TOO_COMPLEX, error.message))?;
+    let result = host.run_reql(query.ast).map_err(|error| reql_error(&error))?;
+    match result.get("first_error").as_ref().and_then(Datum::as_str) {
+        Some(message) => Err(Error::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message)),
+        None => Ok(result),
+    }
+}

@@ -1,0 +1,181 @@
+//! Finding the objects that a statement names, and checking permissions on them.
+
+use std::sync::Arc;
+
+use photondb_catalog::{Database, Permission, SYSTEM_DATABASE, Scope, State, Table};
+use photondb_sql_plan::TableName;
+use photondb_sql_value::{Error, Result, SqlState};
+
+use crate::dependents::view_note;
+use crate::describe::key_columns;
+use crate::described_indexes::{index_name, primary_key_name};
+use crate::host::Host;
+use crate::notes::Notes;
+
+/// The schemas that the server provides.
+pub(crate) const SYSTEM_SCHEMAS: [&str; 3] = ["pg_catalog", "information_schema", SYSTEM_DATABASE];
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum RelationKind {
+    Table,
+    View,
+    MaterializedView,
+}
+
+impl RelationKind {
+    pub fn from_table(table: &Table) -> Self {
+        match view_note(table) {
+            Some(view) if !view.is_materialized => Self::View,
+            None if table.view.is_none() => Self::Table,
+            _ => Self::MaterializedView,
+        }
+    }
+
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Table => "table",
+            Self::View => "view",
+            Self::MaterializedView => "materialized view",
+        }
+    }
+
+    pub fn check(self, table: &Table) -> Result<()> {
+        if Self::from_table(table) == self {
+            return Ok(());
+        }
+        Err(Error::new(SqlState::WRONG_OBJECT_TYPE, format!("\"{}\" is not a {}", table.name, self.name())))
+    }
+}
+
+/// Resolves names for a session, in one state of the metadata.
+#[derive(Clone, Copy)]
+pub(crate) struct Lookup<'a> {
+    pub host: &'a dyn Host,
+    pub state: &'a State,
+}
+
+impl Lookup<'_> {
+    fn database_name(self, schema: &str) -> String {
+        if schema == "public" { self.host.database() } else { schema.to_owned() }
+    }
+
+    /// The names of the databases in which a name is searched.
+    pub fn schemas(self, name: &TableName) -> Vec<String> {
+        name.schema
+            .as_ref()
+            .map_or_else(|| self.host.search_path(), |schema| vec![self.database_name(schema)])
+    }
+
+    pub fn schema(self, name: &str) -> Result<Arc<Database>> {
+        if SYSTEM_SCHEMAS.contains(&name) {
+            return Err(denied("schema", name));
+        }
+        let missing =
+            |_| Error::new(SqlState::INVALID_SCHEMA_NAME, format!("schema \"{name}\" does not exist"));
+        self.state.database(&self.database_name(name)).cloned().map_err(missing)
+    }
+
+    fn databases(self, name: &TableName) -> Result<Vec<Arc<Database>>> {
+        match &name.schema {
+            Some(schema) => Ok(vec![self.schema(schema)?]),
+            None => {
+                Ok(self.host.search_path().iter().filter_map(|schema| self.schema(schema).ok()).collect())
+            }
+        }
+    }
+
+    /// The database in which an object is created.
+    pub fn target_schema(self, name: &TableName) -> Result<Arc<Database>> {
+        let missing =
+            || Error::new(SqlState::INVALID_SCHEMA_NAME, "the search path has no schema to create in");
+        self.databases(name)?.into_iter().next().ok_or_else(missing)
+    }
+
+    /// A table or a view.
+    pub fn any_relation(self, name: &TableName) -> Result<Arc<Table>> {
+        let found =
+            self.databases(name)?.iter().find_map(|database| self.state.table_in(database, &name.name).ok());
+        found.cloned().ok_or_else(|| {
+            Error::new(SqlState::UNDEFINED_TABLE, format!("relation \"{name}\" does not exist"))
+        })
+    }
+
+    pub fn relation(self, name: &TableName, kind: RelationKind) -> Result<Arc<Table>> {
+        let table = self.any_relation(name)?;
+        kind.check(&table).map(|()| table)
+    }
+
+    /// The table that has an index.
+    pub fn indexed_table(self, index: &TableName) -> Result<Arc<Table>> {
+        let mut tables =
+            self.databases(index)?.into_iter().flat_map(|database| self.state.tables_of(database.id));
+        tables.find(|table| has_index(table, &index.name)).cloned().ok_or_else(|| {
+            match self.any_relation(index) {
+                Ok(_) => Error::new(SqlState::WRONG_OBJECT_TYPE, format!("\"{index}\" is not an index")),
+                Err(_) => Error::new(SqlState::UNDEFINED_OBJECT, format!("index \"{index}\" does not exist")),
+            }
+        })
+    }
+
+    pub fn check_unused(self, database: &Database, name: &str) -> Result<()> {
+        let is_used =
+            self.state.tables_of(database.id).any(|table| table.name == *name || has_index(table, name));
+        if is_used { Err(relation_exists(name)) } else { Ok(()) }
+    }
+
+    pub fn require(self, table: &Table, permissions: &[Permission]) -> Result<()> {
+        let scope = Scope::Table(table.database, table.id);
+        permissions
+            .iter()
+            .try_for_each(|permission| self.require_in(scope, *permission, "table", &table.name))
+    }
+
+    pub fn require_schema(self, database: &Database) -> Result<()> {
+        self.require_in(Scope::Database(database.id), Permission::Config, "schema", &database.name)
+    }
+
+    pub fn require_in(self, scope: Scope, permission: Permission, kind: &str, name: &str) -> Result<()> {
+        let checked = self.state.check_access(self.host.principal(), permission, scope);
+        checked.map_err(|error| denied(kind, name).with_detail(error.to_string()))
+    }
+}
+
+/// Whether a table has an index with this name in SQL.
+pub(crate) fn has_index(table: &Table, name: &str) -> bool {
+    // Reading the notes of all tables would be slow.
+    let is_candidate = name.starts_with(table.name.as_str())
+        || table.indexes.contains_key(name)
+        || Notes::field(table, "primary_key").is_some_and(|key| key.as_str() == Some(name));
+    if !is_candidate {
+        return false;
+    }
+    let notes = Notes::read(table);
+    let has_key = notes.view.is_none() && !key_columns(table.declarations(), &table.primary_key).is_empty();
+    let mut indexes =
+        table.confirmed_indexes().filter(|index| !notes.foreign_keys.contains_key(index.name.as_str()));
+    has_key && primary_key_name(&table.name, &notes) == name
+        || indexes.any(|index| index_name(&table.name, &notes, &index.name, index.kind.is_unique()) == name)
+}
+
+/// With `IF EXISTS` or `IF NOT EXISTS`, turns the error about a missing or an existing object into a notice.
+pub(crate) fn skippable<T>(host: &dyn Host, may_skip: bool, result: Result<T>) -> Result<Option<T>> {
+    match result {
+        Err(error)
+            if may_skip
+                && ![SqlState::INSUFFICIENT_PRIVILEGE, SqlState::WRONG_OBJECT_TYPE]
+                    .contains(&error.state()) =>
+        {
+            host.notice(format!("{}, skipping", error.message()));
+            Ok(None)
+        }
+        other => other.map(Some),
+    }
+}
+
+pub(crate) fn relation_exists(name: &str) -> Error {
+    Error::new(SqlState::DUPLICATE_TABLE, format!("relation \"{name}\" already exists"))
+}
+
+fn denied(kind: &str, name: &str) -> Error {
+    Error::new(SqlState::INSUFFICIENT_PRIVILEGE, format!("permission denied for {kind} {name}"))
+}

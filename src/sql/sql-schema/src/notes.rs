@@ -1,0 +1,168 @@
+//! What SQL knows about a table beyond its declarations. It is stored in the setting `sql`.
+//!
+//! ReQL can change declarations and indexes without changing these notes. So a note about something compiled contains the
+//! result, and only counts while the table still has that.
+
+use std::collections::BTreeMap;
+
+use photondb_catalog::Table;
+use photondb_datum::{Datum, json};
+use photondb_sql_value::{Error, Result, Type};
+use photondb_table::{Check, Column, ColumnDefault};
+use serde::{Deserialize, Serialize};
+
+/// The notes of a table.
+#[derive(Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Notes {
+    /// Whether the fields in a sample are columns. By default, they are if none is declared.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub infers_columns: Option<bool>,
+    /// The id of the table, and the OID that it has inherited. A restored table has another id, and so its own OID.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub oid: Option<(String, u32)>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub comment: Option<String>,
+    /// The name of the constraint.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub primary_key: Option<String>,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub columns: BTreeMap<String, ColumnNote>,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub checks: BTreeMap<String, Translation>,
+    /// Whether `ON DELETE` and `ON UPDATE` are `RESTRICT` rather than `NO ACTION`.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub foreign_keys: BTreeMap<String, [bool; 2]>,
+    /// Whether each is a constraint rather than just an index.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub unique_keys: BTreeMap<String, bool>,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub indexes: BTreeMap<String, IndexNote>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub view: Option<ViewNote>,
+}
+
+#[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct ColumnNote {
+    /// Its type, if the declared one does not say everything.
+    #[serde(rename = "type", skip_serializing_if = "Option::is_none")]
+    pub ty: Option<TypeNote>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub default: Option<Translation>,
+    /// Absent for `serial`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub identity: Option<IdentityNote>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub comment: Option<String>,
+}
+
+/// The OID and the modifier of a type.
+#[derive(Clone, Copy, PartialEq, Serialize, Deserialize)]
+pub(crate) struct TypeNote(u32, i32);
+
+#[derive(Clone, Copy, PartialEq, Serialize, Deserialize)]
+pub(crate) struct IdentityNote {
+    pub is_always: bool,
+    pub start: u64,
+}
+
+/// An expression, and what it was compiled to.
+#[derive(Clone, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Translation {
+    pub sql: String,
+    pub reql: String,
+}
+
+/// The definition of an index that is no unique key.
+#[derive(Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct IndexNote {
+    /// Its expressions, each with what follows it, such as ` DESC`.
+    pub parts: Vec<(String, String)>,
+    pub predicate: Option<String>,
+    pub method: IndexMethod,
+    pub is_unique: bool,
+    pub is_constraint: bool,
+    pub are_nulls_equal: bool,
+    /// If it is ordered by plain columns: their names, and whether their values are wrapped.
+    pub columns: Vec<(String, bool)>,
+    pub reql: String,
+}
+
+#[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum IndexMethod {
+    #[default]
+    Ordered,
+    /// With its language.
+    Text(Option<String>),
+    /// With its metric.
+    Vector(String),
+    /// It has no entries.
+    Empty,
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct ViewNote {
+    /// The query, in which all tables have their schemas.
+    pub query: String,
+    pub is_materialized: bool,
+    pub columns: Vec<(String, TypeNote)>,
+}
+
+impl TypeNote {
+    pub fn new(ty: Type) -> Self {
+        Self(ty.oid(), ty.modifier)
+    }
+
+    pub fn to_type(self) -> Option<Type> {
+        Some(Type { modifier: self.1, ..Type::from_oid(self.0)? })
+    }
+}
+
+impl Notes {
+    /// Reads the notes of a table. Malformed ones count as missing.
+    pub fn read(table: &Table) -> Self {
+        let text = table.declarations().sql.as_ref().and_then(|notes| json::to_string(notes).ok());
+        text.and_then(|text| serde_json::from_str(&text).ok()).unwrap_or_default()
+    }
+
+    /// One field of a table's notes, without reading the others.
+    pub fn field(table: &Table, name: &str) -> Option<Datum> {
+        table.declarations().sql.as_ref()?.get(name)
+    }
+
+    /// The value of the setting. `None` if there is nothing to note.
+    pub fn encode(&mut self) -> Result<Option<Datum>> {
+        self.columns.retain(|_, note| *note != ColumnNote::default());
+        let text = serde_json::to_vec(self).map_err(|error| Error::internal(error.to_string()))?;
+        let notes = json::parse(&text, json::ParseLimits::default());
+        Ok(Some(notes.map_err(|error| Error::invalid_parameter(error.to_string()))?)
+            .filter(|_| text != b"{}"))
+    }
+
+    pub fn column(&mut self, name: &str) -> &mut ColumnNote {
+        self.columns.entry(name.to_owned()).or_default()
+    }
+
+    /// The text of a check that was written in SQL.
+    pub fn check_text(&self, check: &Check) -> Option<&str> {
+        let note = self.checks.get(check.name.as_str())?;
+        (note.reql == check.function.as_str()).then_some(&note.sql)
+    }
+
+    /// The text of a default that was written in SQL.
+    pub fn default_text(&self, column: &Column) -> Option<&str> {
+        let note = self.columns.get(column.name.as_str())?.default.as_ref()?;
+        (note.reql == default_as_reql(column.default.as_ref()?)?).then_some(&note.sql)
+    }
+}
+
+pub(crate) fn default_as_reql(default: &ColumnDefault) -> Option<String> {
+    match default {
+        ColumnDefault::Value(value) => json::to_string(value).ok(),
+        ColumnDefault::Function(text) => Some(text.to_string()),
+        ColumnDefault::Identity { .. } => None,
+    }
+}

@@ -1,0 +1,207 @@
+//! `ALTER TABLE`.
+
+use std::sync::Arc;
+
+use photondb_base::IndexId;
+use photondb_catalog::{Command, NameKind, Permission, Table, TableEdit, check_name};
+use photondb_sql_plan::ast::{
+    self, AlterColumnOperation, AlterTableOperation as Operation, DropBehavior, TableConstraint,
+};
+use photondb_sql_plan::{TableName, identifier, resolve_type, table_name};
+use photondb_sql_value::{Error, Result, SqlState};
+
+use super::check_storage_parameter;
+use crate::change::Change;
+use crate::draft::Draft;
+use crate::errors::catalog_error;
+use crate::lookup::{RelationKind, skippable};
+
+pub(super) fn alter(change: &mut Change<'_>, alter: &ast::AlterTable) -> Result<()> {
+    if alter.location.is_some() || alter.on_cluster.is_some() || alter.table_type.is_some() {
+        return Err(Error::unsupported("this form of ALTER TABLE"));
+    }
+    let found = change.lookup().any_relation(&table_name(&alter.name)?);
+    let Some(table) = &skippable(change.host, alter.if_exists, found)? else { return Ok(()) };
+    if let [Operation::RenameTable { table_name: ast::RenameTableNameKind::To(new) }] = &alter.operations[..]
+    {
+        return rename(change, table, &table_name(new)?);
+    }
+    change.alter(table)?;
+    RelationKind::Table.check(table)?;
+    if let [Operation::RenameColumn { old_column_name, new_column_name }] = &alter.operations[..] {
+        return rename_column(change, table, &identifier(old_column_name), &identifier(new_column_name));
+    }
+    let mut operations: Vec<&Operation> = alter.operations.iter().collect();
+    operations.sort_by_key(|operation| pass(operation));
+    let mut constraints = Vec::new();
+    let mut cascades = false;
+    for operation in operations {
+        constraints.extend(apply(change.adapt(table), operation)?);
+        if let Operation::DropColumn { drop_behavior, .. } | Operation::DropConstraint { drop_behavior, .. } =
+            operation
+        {
+            let is_cascade = *drop_behavior == Some(DropBehavior::Cascade);
+            change.follow_keys(table, &format!("a key of table {}", table.name), is_cascade)?;
+            cascades |= is_cascade;
+        }
+    }
+    change.adapt(table).add_constraints(constraints)?;
+    if alter.operations.iter().any(|operation| pass(operation) == Pass::Retype) {
+        change.follow_types(table)?;
+    }
+    change.follow_columns(table, cascades)
+}
+
+/// As in PostgreSQL, the parts of a statement take effect in this order. Constraints are added last.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum Pass {
+    Drop,
+    Retype,
+    AddColumn,
+    Other,
+}
+
+fn pass(operation: &Operation) -> Pass {
+    match operation {
+        Operation::DropColumn { .. }
+        | Operation::DropConstraint { .. }
+        | Operation::AlterColumn {
+            op: AlterColumnOperation::DropDefault | AlterColumnOperation::DropNotNull,
+            ..
+        } => Pass::Drop,
+        Operation::AlterColumn { op: AlterColumnOperation::SetDataType { .. }, .. } => Pass::Retype,
+        Operation::AddColumn { .. } => Pass::AddColumn,
+        _ => Pass::Other,
+    }
+}
+
+/// Applies one part of a statement, and returns the constraints that it adds.
+fn apply(draft: &mut Draft<'_>, operation: &Operation) -> Result<Vec<TableConstraint>> {
+    let host = draft.host;
+    match operation {
+        Operation::AddColumn { if_not_exists: true, column_def, .. }
+            if draft.position(&identifier(&column_def.name)).is_ok() =>
+        {
+            host.notice(format!("column \"{}\" already exists, skipping", identifier(&column_def.name)));
+        }
+        Operation::AddColumn { column_def, column_position: None, .. } => {
+            return draft.add_column(column_def);
+        }
+        Operation::AddConstraint { constraint, not_valid } => {
+            if *not_valid {
+                host.notice("the existing rows are verified at once, despite NOT VALID".to_owned());
+            }
+            return Ok(vec![constraint.clone()]);
+        }
+        Operation::DropColumn { column_names, if_exists, .. } => {
+            for name in column_names.iter().map(identifier) {
+                skippable(host, *if_exists, draft.position(&name))?
+                    .map_or(Ok(()), |_| draft.drop_column(&name))?;
+            }
+        }
+        Operation::DropConstraint { if_exists, name, .. } => {
+            skippable(host, *if_exists, draft.drop_constraint(&identifier(name)))?;
+        }
+        Operation::RenameConstraint { old_name, new_name } => {
+            draft.rename_constraint(&identifier(old_name), &identifier(new_name))?
+        }
+        Operation::ValidateConstraint { name } => drop(draft.existing_constraint(&identifier(name))?),
+        Operation::AlterColumn { column_name, op } => alter_column(draft, &identifier(column_name), op)?,
+        Operation::SetOptionsParens { options } => options.iter().try_for_each(check_storage_parameter)?,
+        Operation::ResetOptions { options } => options.iter().try_for_each(check_storage_parameter)?,
+        Operation::SetLogged => {}
+        Operation::RenameColumn { .. } | Operation::RenameTable { .. } => {
+            return Err(Error::new(SqlState::SYNTAX_ERROR, "RENAME cannot be combined with other changes"));
+        }
+        other => return Err(Error::unsupported(format!("ALTER TABLE ... {other}"))),
+    }
+    Ok(Vec::new())
+}
+
+fn alter_column(draft: &mut Draft<'_>, name: &str, operation: &AlterColumnOperation) -> Result<()> {
+    match operation {
+        AlterColumnOperation::SetNotNull => draft.set_required(name, true),
+        AlterColumnOperation::DropNotNull => draft.set_required(name, false),
+        AlterColumnOperation::SetDefault { value } => draft.set_default(name, Some(value)).map(drop),
+        AlterColumnOperation::DropDefault => draft.set_default(name, None).map(drop),
+        AlterColumnOperation::SetDataType { data_type, using, .. } => {
+            draft.set_type(name, resolve_type(data_type)?, using.as_ref())
+        }
+        AlterColumnOperation::AddGenerated { generated_as: Some(kind), sequence_options } => {
+            draft.add_identity(name, *kind, sequence_options.as_deref().unwrap_or_default())
+        }
+        AlterColumnOperation::GenericOptions { options } => match &options[..] {
+            [ast::AlterGenericOption::Add { option, .. }] => {
+                alter_identity(draft, name, &option.key.value, &option.value.value)
+            }
+            _ => Err(Error::unsupported("OPTIONS")),
+        },
+        other => Err(Error::unsupported(format!("ALTER COLUMN ... {other}"))),
+    }
+}
+
+/// `DROP IDENTITY [IF EXISTS]` and `RESTART [WITH number]`, which the parser has respelled as options.
+fn alter_identity(draft: &mut Draft<'_>, name: &str, action: &str, argument: &str) -> Result<()> {
+    draft.position(name)?;
+    match action {
+        "drop_identity" => {
+            // The numbers of `serial` are its default.
+            if draft.notes.column(name).identity.take().is_some() || argument.is_empty() {
+                draft.identity(name)?.default = None;
+            }
+            Ok(())
+        }
+        "restart" => {
+            let start = Some(argument).filter(|number| !number.is_empty()).map(str::parse).transpose();
+            draft.restart_identity(
+                name,
+                start.map_err(|_| {
+                    Error::invalid_parameter(format!("an identity cannot restart with {argument}"))
+                })?,
+            )
+        }
+        _ => Err(Error::unsupported("OPTIONS")),
+    }
+}
+
+fn rename_column(change: &mut Change<'_>, table: &Arc<Table>, old: &str, new: &str) -> Result<()> {
+    change.adapt(table).rename_column(old, new)?;
+    for referrer in change.referrers(table) {
+        let keys =
+            change.adapt(referrer).declarations.foreign_keys.iter_mut().filter(|key| key.table == table.id);
+        keys.flat_map(|key| &mut key.references)
+            .filter(|name| name.as_str() == old)
+            .for_each(|name| *name = new.into());
+    }
+    change.follow_columns(table, false)
+}
+
+/// Renames a table or a view. With a schema in its new name, it moves there.
+fn rename(change: &mut Change<'_>, table: &Arc<Table>, new: &TableName) -> Result<()> {
+    let lookup = change.lookup();
+    lookup.require(table, &[Permission::Config])?;
+    let database = lookup.schema(new.schema.as_deref().unwrap_or(&change.state.database_name(table)))?;
+    if database.id != table.database {
+        lookup.require_schema(&database)?;
+        // Otherwise, the permissions on the new schema could open it.
+        lookup.require(table, &[Permission::Read, Permission::Write])?;
+    }
+    check_name(NameKind::Table, &new.name).map_err(catalog_error)?;
+    lookup.check_unused(&database, &new.name)?;
+    if table.view.is_some() || !table.dependents.is_empty() {
+        return Err(Error::unsupported("renaming a live materialized view, or a table that one reads,"));
+    }
+    let edit = Box::new(TableEdit {
+        name: Some(new.name.as_str().into()),
+        database: Some(database.id),
+        ..TableEdit::default()
+    });
+    change.commands.push(Command::ConfigureTable {
+        id: table.id,
+        edit,
+        expiry: IndexId(0),
+        rollups: Vec::new(),
+        proposal: 0,
+    });
+    change.follow_name(table, [&database.name, &new.name])
+}

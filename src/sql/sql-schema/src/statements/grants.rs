@@ -1,0 +1,139 @@
+//! `GRANT` and `REVOKE`, as far as privileges correspond to permissions.
+
+use std::collections::BTreeMap;
+
+use photondb_catalog::{ADMIN, Permission, Scope};
+use photondb_sql_plan::ast::{self, Action, GrantObjects, Privileges};
+use photondb_sql_plan::table_name;
+use photondb_sql_value::{Error, Result, SqlState};
+
+use super::plain_name;
+use crate::change::Change;
+use crate::compile::quoted;
+use crate::host::run_reql;
+
+pub(super) fn grant(change: &Change<'_>, grant: &ast::Grant) -> Result<()> {
+    if grant.with_grant_option
+        || grant.as_grantor.is_some()
+        || grant.granted_by.is_some()
+        || grant.current_grants.is_some()
+    {
+        return Err(Error::unsupported("GRANT with a grant option or a grantor"));
+    }
+    set(change, &grant.privileges, grant.objects.as_ref(), &grant.grantees, true)
+}
+
+pub(super) fn revoke(change: &Change<'_>, revoke: &ast::Revoke) -> Result<()> {
+    if revoke.grant_option_for || revoke.granted_by.is_some() {
+        return Err(Error::unsupported("REVOKE with a grant option or a grantor"));
+    }
+    set(change, &revoke.privileges, revoke.objects.as_ref(), &revoke.grantees, false)
+}
+
+/// Checks everything first, and then runs ReQL's `grant`, which knows who may do that.
+fn set(
+    change: &Change<'_>,
+    privileges: &Privileges,
+    objects: Option<&GrantObjects>,
+    grantees: &[ast::Grantee],
+    is_granted: bool,
+) -> Result<()> {
+    let is_about_rows =
+        matches!(objects, Some(GrantObjects::Tables(_) | GrantObjects::AllTablesInSchema { .. }));
+    let permissions = permissions(privileges, is_about_rows, is_granted)?;
+    let scopes = scopes(change, objects)?;
+    let mut queries = Vec::new();
+    for user in grantees.iter().map(|grantee| user(change, grantee)) {
+        let user = user?;
+        for (scope, term) in scopes.iter().filter(|_| !permissions.is_empty()) {
+            let mut values: BTreeMap<_, _> =
+                permissions.iter().map(|permission| (permission.name(), is_granted)).collect();
+            // Otherwise, `write` would include it.
+            if is_granted
+                && permissions.contains(&Permission::Write)
+                && !change.state.allows(&user, Permission::Delete, *scope)
+            {
+                let was_granted =
+                    change.state.user(&user).and_then(|user| user.grants.at(*scope).get(Permission::Delete));
+                values.entry(Permission::Delete.name()).or_insert(was_granted.unwrap_or_default());
+            }
+            queries.push(format!("{term}.grant({}, {})", quoted(&user), serde_json::json!(values)));
+        }
+    }
+    queries.iter().try_for_each(|query| run_reql(change.host, query).map(drop))
+}
+
+fn permissions(privileges: &Privileges, is_about_rows: bool, is_granted: bool) -> Result<Vec<Permission>> {
+    let actions = match privileges {
+        Privileges::All { .. } if is_about_rows => {
+            return Ok(vec![Permission::Read, Permission::Write, Permission::Delete]);
+        }
+        Privileges::All { .. } => return Ok(vec![Permission::Config]),
+        Privileges::Actions(actions) => actions,
+    };
+    let writes = [Action::Insert { columns: None }, Action::Update { columns: None }];
+    let mut permissions = Vec::new();
+    for action in actions {
+        permissions.push(match (action, is_about_rows) {
+            (Action::Select { columns: None }, true) => Permission::Read,
+            (Action::Delete, true) => Permission::Delete,
+            (Action::Truncate, true) if actions.contains(&Action::Delete) => continue,
+            (_, true) if writes.contains(action) && writes.iter().all(|write| actions.contains(write)) => {
+                Permission::Write
+            }
+            (Action::Create { obj_type: None }, false) => Permission::Config,
+            // Every user has these.
+            (Action::Usage | Action::Connect, false) if is_granted => continue,
+            _ => {
+                let hint =
+                    "Tables have SELECT, DELETE, and INSERT together with UPDATE. Schemas have CREATE.";
+                return Err(Error::unsupported(format!("this use of the privilege {action}")).with_hint(hint));
+            }
+        });
+    }
+    Ok(permissions)
+}
+
+/// The objects of a statement, with their terms in ReQL.
+fn scopes(change: &Change<'_>, objects: Option<&GrantObjects>) -> Result<Vec<(Scope, String)>> {
+    let lookup = change.lookup();
+    let databases = |names: &[ast::ObjectName]| {
+        names.iter().map(|name| lookup.schema(&plain_name(name)?)).collect::<Result<Vec<_>>>()
+    };
+    let tables: Vec<_> = match objects {
+        Some(GrantObjects::Tables(names)) => {
+            names.iter().map(|name| lookup.any_relation(&table_name(name)?)).collect::<Result<_>>()?
+        }
+        Some(GrantObjects::AllTablesInSchema { schemas }) => databases(schemas)?
+            .iter()
+            .flat_map(|database| change.state.tables_of(database.id))
+            .cloned()
+            .collect(),
+        Some(GrantObjects::Schemas(names) | GrantObjects::Databases(names)) => {
+            let databases = databases(names)?.into_iter();
+            return Ok(databases
+                .map(|database| (Scope::Database(database.id), format!("r.db({})", quoted(&database.name))))
+                .collect());
+        }
+        _ => return Err(Error::unsupported("a privilege on anything but tables, schemas and databases")),
+    };
+    let scopes = tables.iter().map(|table| {
+        let term =
+            format!("r.db({}).table({})", quoted(&change.state.database_name(table)), quoted(&table.name));
+        (Scope::Table(table.database, table.id), term)
+    });
+    Ok(scopes.collect())
+}
+
+fn user(change: &Change<'_>, grantee: &ast::Grantee) -> Result<String> {
+    let Some(ast::GranteeName::ObjectName(name)) = &grantee.name else {
+        return Err(Error::unsupported("a privilege of PUBLIC"));
+    };
+    match plain_name(name)? {
+        name if name == ADMIN => {
+            Err(Error::new(SqlState::INVALID_GRANT_OPERATION, "the privileges of admin cannot be changed"))
+        }
+        name if change.state.user(&name).is_some() => Ok(name),
+        name => Err(Error::new(SqlState::UNDEFINED_OBJECT, format!("role \"{name}\" does not exist"))),
+    }
+}

@@ -1,0 +1,179 @@
+//! Running the statements that define objects.
+
+mod alter_table;
+mod grants;
+mod indexes;
+mod schemas;
+mod tables;
+mod views;
+
+use std::time::Duration;
+
+use photondb_sql_plan::ast::{self, ObjectType, Statement};
+use photondb_sql_plan::{TableName, identifier, table_name};
+use photondb_sql_value::{Error, Result, SqlState};
+
+use self::schemas::Container;
+use crate::change::Change;
+use crate::host::Host;
+use crate::lookup::{RelationKind, skippable};
+
+/// How often a statement is tried while others change the same tables.
+const ATTEMPTS_MAX: u32 = 10;
+
+/// Runs `CREATE`, `ALTER`, `DROP`, `TRUNCATE`, `COMMENT`, `GRANT` or `REVOKE`, and returns its command tag. The caller
+/// waits until the position of the catalog is durable.
+pub fn define(host: &dyn Host, statement: &Statement) -> Result<String> {
+    with_retries(host, |mut change| match statement {
+        Statement::CreateTable(create) if create.query.is_some() => tables::create_from_query(change, create),
+        Statement::CreateView(create) if create.materialized => views::create_materialized(change, create),
+        _ => {
+            let tag = plan(&mut change, statement)?;
+            change.commit().map(|_| tag)
+        }
+    })
+}
+
+/// Runs `REFRESH MATERIALIZED VIEW`.
+pub fn refresh(host: &dyn Host, name: &TableName) -> Result<()> {
+    with_retries(host, |change| views::refresh(change, name))
+}
+
+fn with_retries<T>(host: &dyn Host, attempt: impl Fn(Change<'_>) -> Result<T>) -> Result<T> {
+    // Errors would tell which tables exist.
+    if host.catalog().state().is_restricted(host.principal()) {
+        return Err(Error::new(
+            SqlState::INSUFFICIENT_PRIVILEGE,
+            "permission denied: a restricted user cannot define objects",
+        ));
+    }
+    let mut attempts = 1;
+    loop {
+        match attempt(Change::new(host, &host.catalog().state())) {
+            Err(error) if error.state() == SqlState::SERIALIZATION_FAILURE && attempts < ATTEMPTS_MAX => {
+                attempts += 1
+            }
+            result => return result,
+        }
+        std::thread::sleep(Duration::from_millis(host.environment().random() % (2 << attempts)));
+        host.environment().check_cancelled()?;
+    }
+}
+
+/// Adds the effects of a statement to a change, and returns its tag.
+fn plan(change: &mut Change<'_>, statement: &Statement) -> Result<String> {
+    let (result, tag) = match statement {
+        Statement::CreateTable(create) => (tables::create(change, create), "CREATE TABLE"),
+        Statement::AlterTable(alter) => (alter_table::alter(change, alter), "ALTER TABLE"),
+        Statement::Truncate(truncate) => (tables::truncate(change, truncate), "TRUNCATE TABLE"),
+        Statement::CreateIndex(create) => (indexes::create(change, create), "CREATE INDEX"),
+        Statement::AlterIndex { name, operation: ast::AlterIndexOperation::RenameIndex { index_name } } => {
+            (indexes::rename(change, &table_name(name)?, &plain_name(index_name)?), "ALTER INDEX")
+        }
+        Statement::CreateView(create) => (views::create(change, create), "CREATE VIEW"),
+        Statement::CreateSchema { schema_name: ast::SchemaName::Simple(name), if_not_exists, .. }
+            if ends_with(statement, name) =>
+        {
+            (Container::Schema.create(change, name, *if_not_exists), "CREATE SCHEMA")
+        }
+        Statement::CreateDatabase { db_name, if_not_exists, .. } if ends_with(statement, db_name) => {
+            (Container::Database.create(change, db_name, *if_not_exists), "CREATE DATABASE")
+        }
+        Statement::AlterSchema(alter) => (schemas::alter(change, alter), "ALTER SCHEMA"),
+        Statement::Drop {
+            object_type,
+            if_exists,
+            names,
+            cascade,
+            purge: false,
+            temporary: false,
+            table: None,
+            ..
+        } => {
+            return drop_objects(change, *object_type, names, *if_exists, *cascade)
+                .map(|()| format!("DROP {object_type}"));
+        }
+        Statement::Comment { object_type, object_name, comment, if_exists: false } => {
+            (tables::comment(change, *object_type, object_name, comment.clone()), "COMMENT")
+        }
+        Statement::Grant(grant) => (grants::grant(change, grant), "GRANT"),
+        Statement::Revoke(revoke) => (grants::revoke(change, revoke), "REVOKE"),
+        // Its type, operators and index are built in.
+        Statement::CreateExtension(create) if identifier(&create.name) == "vector" => {
+            (Ok(()), "CREATE EXTENSION")
+        }
+        Statement::CreateSchema { .. } | Statement::CreateDatabase { .. } => {
+            return Err(Error::unsupported(statement));
+        }
+        other => {
+            return Err(Error::unsupported(
+                other.to_string().split(' ').take(2).collect::<Vec<_>>().join(" "),
+            ));
+        }
+    };
+    result.map(|()| tag.to_owned())
+}
+
+fn drop_objects(
+    change: &mut Change<'_>,
+    kind: ObjectType,
+    names: &[ast::ObjectName],
+    if_exists: bool,
+    cascades: bool,
+) -> Result<()> {
+    let kind = match kind {
+        ObjectType::Table => RelationKind::Table,
+        ObjectType::View => RelationKind::View,
+        ObjectType::MaterializedView => RelationKind::MaterializedView,
+        ObjectType::Index => {
+            return names
+                .iter()
+                .try_for_each(|name| indexes::drop(change, &table_name(name)?, if_exists, cascades));
+        }
+        ObjectType::Schema => return Container::Schema.drop(change, names, if_exists, cascades),
+        ObjectType::Database => return Container::Database.drop(change, names, if_exists, cascades),
+        // None can be created, so none exists.
+        ObjectType::Type | ObjectType::Sequence if if_exists => return Ok(()),
+        other => return Err(Error::unsupported(format!("DROP {other}"))),
+    };
+    let mut tables = Vec::new();
+    for name in names {
+        tables.extend(skippable(change.host, if_exists, change.lookup().relation(&table_name(name)?, kind))?);
+    }
+    change.drop_tables(tables, cascades)
+}
+
+/// Whether no clause follows the name in a statement.
+fn ends_with(statement: &Statement, name: &ast::ObjectName) -> bool {
+    statement.to_string().ends_with(&format!(" {name}"))
+}
+
+/// A name that must not have a schema.
+fn plain_name(name: &ast::ObjectName) -> Result<String> {
+    match table_name(name)? {
+        TableName { schema: None, name } => Ok(name),
+        qualified => {
+            Err(Error::new(SqlState::SYNTAX_ERROR, format!("the name {qualified} must not be qualified")))
+        }
+    }
+}
+
+/// Accepts the parameters that only tune PostgreSQL's storage.
+fn check_storage_parameter(parameter: &impl std::fmt::Display) -> Result<()> {
+    const IGNORED: [&str; 6] =
+        ["fillfactor", "autovacuum_", "toast", "parallel_workers", "deduplicate_items", "oids = false"];
+    let text = parameter.to_string().to_ascii_lowercase();
+    if IGNORED.iter().any(|start| text.starts_with(start)) {
+        Ok(())
+    } else {
+        Err(Error::unsupported(format!("the parameter {text}")))
+    }
+}
+
+fn check_storage_parameters(options: &ast::CreateTableOptions) -> Result<()> {
+    match options {
+        ast::CreateTableOptions::None => Ok(()),
+        ast::CreateTableOptions::With(options) => options.iter().try_for_each(check_storage_parameter),
+        other => Err(Error::unsupported(other)),
+    }
+}

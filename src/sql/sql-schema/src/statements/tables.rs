@@ -1,0 +1,182 @@
+//! `CREATE TABLE`, `TRUNCATE` and `COMMENT`.
+
+use photondb_catalog::{Permission, Scope};
+use photondb_sql_plan::ast::helpers::stmt_create_table::CreateTableBuilder;
+use photondb_sql_plan::ast::{self, CommentObject};
+use photondb_sql_plan::{BoundStatement, bind_query, identifier, table_name};
+use photondb_sql_value::{Error, Result, SqlState};
+
+use super::check_storage_parameters;
+use crate::change::Change;
+use crate::draft::{Content, Draft};
+use crate::lookup::{Lookup, RelationKind};
+
+/// Fails if a statement has any clause but those that are implemented.
+fn check_clauses(create: &ast::CreateTable) -> Result<()> {
+    let plain = ast::CreateTable {
+        if_not_exists: create.if_not_exists,
+        columns: create.columns.clone(),
+        constraints: create.constraints.clone(),
+        table_options: create.table_options.clone(),
+        query: create.query.clone(),
+        with_data: create.with_data,
+        ..CreateTableBuilder::new(create.name.clone()).build()
+    };
+    let missing = [
+        (create.temporary, "a temporary table"),
+        (create.partition_by.is_some() || create.partition_of.is_some(), "partitioning"),
+        (create.inherits.is_some(), "INHERITS"),
+        (create.like.is_some(), "CREATE TABLE with LIKE"),
+        (plain.to_string() != create.to_string(), "this form of CREATE TABLE"),
+    ];
+    match missing.into_iter().find(|(is_used, _)| *is_used) {
+        Some((_, feature)) => Err(Error::unsupported(feature)),
+        None => check_storage_parameters(&create.table_options),
+    }
+}
+
+pub(super) fn create(change: &mut Change<'_>, create: &ast::CreateTable) -> Result<()> {
+    if let Some(ast::CreateTableLikeKind::Plain(like)) = &create.like {
+        return create_like(change, create, &like.name);
+    }
+    check_clauses(create)?;
+    let Some(draft) = change.create(&table_name(&create.name)?, create.if_not_exists)? else { return Ok(()) };
+    let mut constraints = Vec::new();
+    for column in &create.columns {
+        constraints.extend(draft.add_column(column)?);
+    }
+    constraints.extend(create.constraints.iter().cloned());
+    draft.add_constraints(constraints)
+}
+
+/// `CREATE TABLE t (LIKE model INCLUDING ...)`. The parser has put what is included into the only option.
+fn create_like(change: &mut Change<'_>, create: &ast::CreateTable, model: &ast::ObjectName) -> Result<()> {
+    let options = create.table_options.to_string();
+    let included = options.strip_prefix("WITH (including = '").and_then(|rest| rest.strip_suffix("')"));
+    let included =
+        included.ok_or_else(|| Error::new(SqlState::SYNTAX_ERROR, "LIKE must be in parentheses"))?;
+    let table = change.lookup().any_relation(&table_name(model)?)?;
+    change.lookup().require(&table, &[Permission::Read])?;
+    let mut model = Draft::from_table(change.host, change.state, &table);
+    model.infer_columns()?;
+    let Some(draft) = change.create(&table_name(&create.name)?, create.if_not_exists)? else { return Ok(()) };
+    draft.imitate(model, |part| included.split(' ').any(|name| name == part || name == "all"))
+}
+
+pub(super) fn create_from_query(mut change: Change<'_>, create: &ast::CreateTable) -> Result<String> {
+    const TAG: &str = "CREATE TABLE AS";
+    check_clauses(create)?;
+    let is_untyped = create.columns.iter().all(|column| column.data_type.to_string() == "unknown");
+    let Some(query) = create.query.as_ref().filter(|_| is_untyped && create.constraints.is_empty()) else {
+        return Err(Error::new(SqlState::SYNTAX_ERROR, "CREATE TABLE AS takes no types and constraints"));
+    };
+    let query = bind_query(query, change.host.schema())?;
+    let Some(draft) = change.create(&table_name(&create.name)?, create.if_not_exists)? else {
+        return Ok(TAG.to_owned());
+    };
+    for name in add_result_columns(draft, &query, create.columns.iter().map(|column| &column.name))? {
+        draft.declare(&name)?;
+    }
+    if create.with_data.is_some_and(|with| !with.data) {
+        return change.commit().map(|_| TAG.to_owned());
+    }
+    fill_new_table(draft, query)?;
+    Ok(format!("SELECT {}", change.commit()?))
+}
+
+/// Lets a new table begin with the rows of a query.
+pub(super) fn fill_new_table(draft: &mut Draft<'_>, query: BoundStatement) -> Result<()> {
+    let lookup = Lookup { host: draft.host, state: &draft.state };
+    lookup.require_in(Scope::Database(draft.database), Permission::Write, "schema", &draft.table.schema)?;
+    draft.content = Content::Query(Box::new(query));
+    Ok(())
+}
+
+/// Adds the columns of a query, the first of which get other names, and returns all names.
+pub(super) fn add_result_columns<'a>(
+    draft: &mut Draft<'_>,
+    query: &BoundStatement,
+    mut aliases: impl Iterator<Item = &'a ast::Ident>,
+) -> Result<Vec<String>> {
+    if !query.parameters.is_empty() {
+        return Err(Error::unsupported("a parameter in a definition"));
+    }
+    let mut names = Vec::new();
+    for column in query.columns.iter().flatten() {
+        let name = aliases.next().map_or_else(|| column.name.clone(), identifier);
+        draft.add_field(&name, column.ty)?;
+        names.push(name);
+    }
+    aliases.next().map_or(Ok(names), |_| {
+        Err(Error::new(SqlState::SYNTAX_ERROR, "there are more column names than columns"))
+    })
+}
+
+pub(super) fn truncate(change: &mut Change<'_>, truncate: &ast::Truncate) -> Result<()> {
+    if truncate.partitions.is_some() || truncate.on_cluster.is_some() || truncate.if_exists {
+        return Err(Error::unsupported("this form of TRUNCATE"));
+    }
+    let lookup = change.lookup();
+    let named = truncate
+        .table_names
+        .iter()
+        .map(|target| lookup.relation(&table_name(&target.name)?, RelationKind::Table));
+    let mut tables: Vec<_> = named.collect::<Result<_>>()?;
+    let mut next = 0;
+    while let Some(table) = tables.get(next).cloned() {
+        next += 1;
+        lookup.require(&table, &[Permission::Write, Permission::Delete])?;
+        // The hook does not see these deletions.
+        if table.write_hook.is_some() {
+            lookup.require(&table, &[Permission::Config])?;
+        }
+        for referrer in change.referrers(&table) {
+            if tables.iter().any(|known| known.id == referrer.id) {
+                continue;
+            }
+            if truncate.cascade != Some(ast::CascadeOption::Cascade) {
+                let message = format!(
+                    "cannot truncate table \"{}\", because table \"{}\" refers to it",
+                    table.name, referrer.name
+                );
+                return Err(Error::new(SqlState::FEATURE_NOT_SUPPORTED, message)
+                    .with_hint("Name both tables, or add CASCADE."));
+            }
+            change.host.notice(format!("truncate cascades to table \"{}\"", referrer.name));
+            tables.push(referrer.clone());
+        }
+        let draft = change.adapt(&table);
+        draft.content = Content::Empty;
+        if truncate.identity == Some(ast::TruncateIdentityOption::Restart) {
+            lookup.require(&table, &[Permission::Config])?;
+            let mut identities = table.declarations().columns.iter().filter(|column| column.is_identity());
+            identities.try_for_each(|column| draft.restart_identity(&column.name, None))?;
+        }
+    }
+    Ok(())
+}
+
+pub(super) fn comment(
+    change: &mut Change<'_>,
+    kind: CommentObject,
+    name: &ast::ObjectName,
+    text: Option<String>,
+) -> Result<()> {
+    let text = text.filter(|text| !text.is_empty());
+    let kind = match kind {
+        CommentObject::Table => RelationKind::Table,
+        CommentObject::View => RelationKind::View,
+        CommentObject::MaterializedView => RelationKind::MaterializedView,
+        CommentObject::Column => {
+            let mut name = name.clone();
+            let column = name.0.pop().and_then(|part| part.as_ident().map(identifier)).unwrap_or_default();
+            let draft = change.alter(&change.lookup().any_relation(&table_name(&name)?)?)?;
+            draft.position(&column)?;
+            draft.notes.column(&column).comment = text;
+            return Ok(());
+        }
+        other => return Err(Error::unsupported(format!("COMMENT ON {other}"))),
+    };
+    change.alter(&change.lookup().relation(&table_name(name)?, kind)?)?.notes.comment = text;
+    Ok(())
+}

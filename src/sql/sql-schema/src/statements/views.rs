@@ -1,0 +1,179 @@
+//! Views. A plain one is an empty table with a note, so it has a name, permissions and a place in dumps like any other.
+//!
+//! A materialized view is *live* if its query can be compiled, and the server then keeps it up to date. Any other one holds
+//! the rows of its last refresh.
+
+use photondb_base::TableId;
+use photondb_catalog::{CatalogError, Command, Permission, Scope, ViewDefinition, ViewRule};
+use photondb_exec::ViewQuery;
+use photondb_sql_plan::{Action, BoundStatement, TableName, ast, bind_query, qualified_text, table_name};
+use photondb_sql_value::{Error, Result, SqlState};
+use photondb_table::Check;
+
+use super::check_storage_parameters;
+use super::tables::{add_result_columns, fill_new_table};
+use crate::change::Change;
+use crate::compile::{LiveView, quoted};
+use crate::dependents::{parse_query, view_note};
+use crate::draft::{Content, Draft};
+use crate::errors::{catalog_error, table_error};
+use crate::host::{Host, run_reql};
+use crate::lookup::{Lookup, RelationKind};
+use crate::notes::{TypeNote, ViewNote};
+use crate::types::declared_type;
+
+/// Checks the clauses of a statement, and returns the text to store with what that means.
+fn bind(host: &dyn Host, create: &ast::CreateView) -> Result<(String, BoundStatement)> {
+    if create.temporary {
+        return Err(Error::unsupported("a temporary view"));
+    }
+    let has_flags = create.or_alter || create.secure || create.copy_grants || create.with_no_schema_binding;
+    if has_flags
+        || create.params.is_some()
+        || !create.cluster_by.is_empty()
+        || create.materialized && create.or_replace
+    {
+        return Err(Error::unsupported("this form of CREATE VIEW"));
+    }
+    check_storage_parameters(&create.options)?;
+    let text = qualified_text(&create.query, host.schema())?;
+    let bound = bind_query(&parse_query(&text)?, host.schema())?;
+    Ok((text, bound))
+}
+
+fn set_note(draft: &mut Draft<'_>, query: String, is_materialized: bool) {
+    let columns =
+        draft.table.columns.iter().map(|column| (column.name.clone(), TypeNote::new(column.ty))).collect();
+    draft.notes.view = Some(ViewNote { query, is_materialized, columns });
+}
+
+pub(super) fn create(change: &mut Change<'_>, create: &ast::CreateView) -> Result<()> {
+    let (text, query) = bind(change.host, create)?;
+    let name = table_name(&create.name)?;
+    let database = change.lookup().target_schema(&name)?;
+    let old = change.state.table_in(&database, &name.name).ok().filter(|_| create.or_replace);
+    let draft = match old {
+        Some(old) => RelationKind::View.check(old).and_then(|()| change.alter(old).map(Some))?,
+        None => change.create(&name, create.if_not_exists)?,
+    };
+    let Some(draft) = draft else { return Ok(()) };
+    if query.tables.iter().any(|table| table.id == draft.id.0) {
+        return Err(Error::new(
+            SqlState::INVALID_OBJECT_DEFINITION,
+            format!("view \"{name}\" would read itself"),
+        ));
+    }
+    draft.table.columns.clear();
+    add_result_columns(draft, &query, create.columns.iter().map(|column| &column.name))?;
+    let mut columns = draft.table.columns.iter();
+    if let Some(lost) = draft
+        .old_columns
+        .iter()
+        .find(|old| columns.next().is_none_or(|new| new.name != old.name || new.ty != old.ty))
+    {
+        let message = format!("cannot drop, rename or retype column \"{}\" of view \"{name}\"", lost.name);
+        return Err(Error::new(SqlState::INVALID_TABLE_DEFINITION, message));
+    }
+    let refusal = "row => r.error(\"The table stands for a view of SQL.\")";
+    draft.declarations.checks = vec![Check { name: "view".into(), function: refusal.into() }];
+    set_note(draft, text, false);
+    old.map_or(Ok(()), |old| change.follow_columns(old, false))
+}
+
+pub(super) fn create_materialized(mut change: Change<'_>, create: &ast::CreateView) -> Result<String> {
+    let host = change.host;
+    let (text, query) = bind(host, create)?;
+    let name = table_name(&create.name)?;
+    let Some(draft) = change.create(&name, create.if_not_exists)? else {
+        return Ok("CREATE MATERIALIZED VIEW".to_owned());
+    };
+    let names = add_result_columns(draft, &query, create.columns.iter().map(|column| &column.name))?;
+    draft.table.columns.iter().try_for_each(|column| declared_type(column.ty).map(drop))?;
+    let Action::Query(plan) = &query.action else {
+        return Err(Error::internal("a query was bound as a write"));
+    };
+    let live = match LiveView::compile(host, &draft.table.schema, plan, &names) {
+        Err(reason) if reason.state() == SqlState::FEATURE_NOT_SUPPORTED => {
+            host.notice(format!("only REFRESH updates materialized view \"{name}\": {}", reason.message()));
+            set_note(draft, text, true);
+            fill_new_table(draft, query)?;
+            return Ok(format!("SELECT {}", change.commit()?));
+        }
+        compiled => compiled?,
+    };
+    draft.table.columns.iter_mut().zip(&live.types).for_each(|(column, ty)| column.ty = *ty);
+    draft.primary_key = live.primary_key.into();
+    set_note(draft, text, true);
+    let id = draft.id;
+    let view = start(draft, &live)?;
+    change.commands.push(view);
+    change.commit()?;
+    let count = catch_up(host, id).inspect_err(|_| drop(host.catalog().edit().drop_table_by_id(id)))?;
+    Ok(format!("SELECT {count}"))
+}
+
+/// The command that makes a new table a live view. It needs the same permissions as in ReQL.
+fn start(draft: &Draft<'_>, live: &LiveView) -> Result<Command> {
+    let state = &draft.state;
+    let lookup = Lookup { host: draft.host, state };
+    lookup.require_in(Scope::Database(draft.database), Permission::Write, "schema", &draft.table.schema)?;
+    let query = ViewQuery::parse(&live.query)
+        .map_err(|error| Error::unsupported("this view").with_detail(error.message))?;
+    let mut inputs = Vec::new();
+    for input in query.tables() {
+        let table = state.table(&draft.table.schema, &input.name).map_err(catalog_error)?;
+        lookup.require(
+            table,
+            if inputs.is_empty() { &[Permission::Read, Permission::Config] } else { &[Permission::Read] },
+        )?;
+        inputs.push((table.id, input.indexes.clone()));
+    }
+    let rule = ViewRule { into: draft.table.name.as_str().into(), query: live.query.as_str().into() };
+    Ok(Command::StartView(Box::new(ViewDefinition {
+        rule,
+        target: draft.id,
+        primary_key: query.primary_key(),
+        inputs,
+    })))
+}
+
+/// Waits until a live view includes all earlier writes, and returns the number of its rows.
+fn catch_up(host: &dyn Host, view: TableId) -> Result<u64> {
+    host.shards().sync(view).map_err(table_error)?;
+    let state = host.catalog().state();
+    let table = state.table_by_id(view).ok_or_else(|| catalog_error(CatalogError::TableGone))?;
+    let status = format!(
+        "r.db({}).table({}).status()(\"view\")(\"skipped\").default(0)",
+        quoted(&state.database_name(table)),
+        quoted(&table.name)
+    );
+    if run_reql(host, &status).is_ok_and(|skipped| skipped.as_number() > Some(0.0)) {
+        let message = format!(
+            "materialized view \"{}\" lacks rows, because a value or a sum is too large for it",
+            table.name
+        );
+        return Err(Error::new(SqlState::NUMERIC_VALUE_OUT_OF_RANGE, message));
+    }
+    Ok(host.shards().statistics(view).map_err(table_error)?.rows)
+}
+
+pub(super) fn refresh(mut change: Change<'_>, name: &TableName) -> Result<()> {
+    let table = change.lookup().relation(name, RelationKind::MaterializedView)?;
+    change.lookup().require(&table, &[Permission::Write])?;
+    let Some(note) = view_note(&table).filter(|_| table.view.is_none()) else {
+        return catch_up(change.host, table.id).map(drop);
+    };
+    let query = bind_query(&parse_query(&note.query)?, change.host.schema())?;
+    let draft = change.alter(&table)?;
+    let types = query.columns.iter().flatten().map(|column| column.ty.without_modifier());
+    if !types.eq(draft.table.columns.iter().map(|column| column.ty.without_modifier())) {
+        return Err(Error::new(
+            SqlState::DATATYPE_MISMATCH,
+            format!("the query of \"{name}\" has other columns now"),
+        ));
+    }
+    // A live view that was restored from a dump has the key of its groups.
+    draft.primary_key = crate::HIDDEN_KEY.into();
+    draft.content = Content::Query(Box::new(query));
+    change.commit().map(drop)
+}
