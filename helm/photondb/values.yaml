@@ -26,6 +26,11 @@ cluster:
   # each other. By default, the chart creates one.
   existingSecret: ""
 
+# The port for SQL and the clients of PostgreSQL. They log in as `admin`, as another user, or with an API key.
+postgres:
+  enabled: false
+  port: 5432
+
 # The port for the clients of Redis. They log in with the password of `admin`, as another user, or with an API key.
 resp:
   enabled: false
@@ -118,7 +123,7 @@ resources:
 env: []
 
 networkPolicy:
-  # Allows connections between the servers, and of clients to the ports for drivers, HTTP, Redis, FluxionDB and trees.
+  # Allows connections between the servers, and of clients to the ports for drivers, HTTP, SQL, Redis, FluxionDB and trees.
   enabled: true
   # Only pods with these labels may connect as clients. All may if this and `from` are empty.
   clientLabels: {}

@@ -73,7 +73,7 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{- define "photondb.protocolPorts" -}}
 {{- $ports := dict }}
 {{- $taken := dict "28015" "the port for drivers" "8080" "the port for HTTP" }}
-{{- range $name, $default := dict "resp" 6379 "fluxion" 8081 "tree" 9000 }}
+{{- range $name, $default := dict "postgres" 5432 "resp" 6379 "fluxion" 8081 "tree" 9000 }}
 {{- $values := index $.Values $name | default dict }}
 {{- if $values.enabled }}
 {{- $port := $values.port | default $default | int | toString }}

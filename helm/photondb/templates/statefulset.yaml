@@ -111,6 +111,9 @@ spec:
             - {name: PHOTONDB_CLUSTER_SECRET_FILE, value: /secrets/cluster/secret}
             {{- end }}
             - {name: PHOTONDB_AUTO_REBALANCE, value: "{{ .Values.autoRebalance }}"}
+            {{- with $ports.postgres }}
+            - {name: PHOTONDB_POSTGRES_PORT, value: "{{ . }}"}
+            {{- end }}
             {{- with $ports.resp }}
             - {name: PHOTONDB_RESP_PORT, value: "{{ . }}"}
             {{- end }}

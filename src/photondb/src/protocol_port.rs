@@ -9,7 +9,7 @@ use photondb_firebase::{TREE, TreeOptions};
 use photondb_fluxion::FLUXION;
 use photondb_http::HttpOptions;
 use photondb_redis::RESP;
-use photondb_server::tls::TlsFiles;
+use photondb_server::tls::{TlsError, TlsFiles};
 use photondb_server::{Listener, ProcessState, ServerError};
 
 /// A port for the clients of another database.
@@ -28,7 +28,11 @@ enum Protocol {
     Resp,
     Fluxion { master_key: String },
     Tree(TreeOptions),
+    External { name: &'static str, clients: &'static str, listener: NewListener },
 }
+
+/// Creates a listener from its port and its certificate.
+type NewListener = fn(u16, Option<TlsFiles>) -> Result<Listener, TlsError>;
 
 impl ProtocolPort {
     /// A port for the clients of Redis; 0 selects a free one.
@@ -53,6 +57,12 @@ impl ProtocolPort {
         Self::new(Protocol::Tree(TreeOptions { is_emulator: true, host_names, cors_origins }), port)
     }
 
+    /// A port for a protocol that this library does not link. See [`Server::open_protocol`](crate::Server::open_protocol).
+    #[doc(hidden)]
+    pub fn external(name: &'static str, clients: &'static str, port: u16, listener: NewListener) -> Self {
+        Self::new(Protocol::External { name, clients, listener }, port)
+    }
+
     fn new(protocol: Protocol, requested: u16) -> Self {
         Self { protocol, requested, tls: None, opened: Arc::default() }
     }
@@ -69,6 +79,7 @@ impl ProtocolPort {
             Protocol::Resp => "Redis",
             Protocol::Fluxion { .. } => "FluxionDB",
             Protocol::Tree(_) => "Firebase",
+            Protocol::External { clients, .. } => clients,
         }
     }
 
@@ -87,6 +98,7 @@ impl ProtocolPort {
             Protocol::Resp => RESP,
             Protocol::Fluxion { .. } => FLUXION,
             Protocol::Tree(_) => TREE,
+            Protocol::External { name, .. } => name,
         }
     }
 
@@ -95,6 +107,7 @@ impl ProtocolPort {
         Ok(match &self.protocol {
             Protocol::Resp => photondb_redis::listener(port, tls)?,
             Protocol::Fluxion { master_key } => photondb_fluxion::listener(port, tls, master_key.clone())?,
+            Protocol::External { listener, .. } => listener(port, tls)?,
             Protocol::Tree(options) => {
                 if let Some(ip) = addresses.iter().find(|ip| options.is_emulator && !ip.is_loopback()) {
                     let source = io::Error::other("the emulator of Firebase needs loopback addresses");

@@ -29,11 +29,16 @@ mod fluxion;
 mod json_oracle;
 mod lua;
 mod pieces;
+mod postgres;
 mod query_path;
 mod reql;
 mod reql_text;
 mod resp;
 mod rules;
+mod sql_copy;
+mod sql_function;
+mod sql_text;
+mod sql_value;
 mod text_search;
 mod token;
 mod tree;
@@ -60,7 +65,7 @@ pub struct Target {
 }
 
 /// All targets.
-pub const TARGETS: [Target; 19] = [
+pub const TARGETS: [Target; 24] = [
     Target { name: "archive", check: archive::check, input_bytes_max: 8192 },
     Target { name: "backup", check: backup::check, input_bytes_max: 2048 },
     Target { name: "datum", check: datum::check, input_bytes_max: 2048 },
@@ -68,10 +73,15 @@ pub const TARGETS: [Target; 19] = [
     Target { name: "files", check: files::check, input_bytes_max: 2048 },
     Target { name: "fluxion", check: fluxion::check, input_bytes_max: 1024 },
     Target { name: "lua", check: lua::check, input_bytes_max: 512 },
+    Target { name: "postgres", check: postgres::check, input_bytes_max: 1024 },
     Target { name: "reql", check: reql::check, input_bytes_max: 4096 },
     Target { name: "reql_text", check: reql_text::check, input_bytes_max: 4096 },
     Target { name: "resp", check: resp::check, input_bytes_max: 20_000 },
     Target { name: "rules", check: rules::check, input_bytes_max: 1024 },
+    Target { name: "sql_copy", check: sql_copy::check, input_bytes_max: 512 },
+    Target { name: "sql_function", check: sql_function::check, input_bytes_max: 256 },
+    Target { name: "sql_text", check: sql_text::check, input_bytes_max: 2048 },
+    Target { name: "sql_value", check: sql_value::check, input_bytes_max: 256 },
     Target { name: "text_search", check: text_search::check, input_bytes_max: 1024 },
     Target { name: "token", check: token::check, input_bytes_max: 2048 },
     Target { name: "tree", check: tree::check, input_bytes_max: 2048 },

@@ -185,6 +185,11 @@ impl Server {
         self.proxy.as_ref().map_or(self.http_port, |proxy| proxy.http_port)
     }
 
+    /// The port for PostgreSQL clients of a server that was started with `--postgres-port`.
+    pub fn postgres_port(&self) -> Result<u16, SupportError> {
+        self.port_for("PostgreSQL")
+    }
+
     /// The port for Redis clients of a server that was started with `--resp-port`.
     pub fn resp_port(&self) -> Result<u16, SupportError> {
         self.port_for("Redis")

@@ -35,8 +35,8 @@ pub fn server_binary() -> &'static Path {
 
 /// Builds the binary if it is outdated.
 ///
-/// Selecting `photondb-full-features` gives the dependencies the same features as in `cargo test`. Otherwise, the
-/// server would be compiled a second time.
+/// Selecting `photondb-full-features` gives the dependencies the same features as in `cargo test`, and `tests/sql`
+/// enables `sql` there. Otherwise, the server would be compiled a second time.
 fn build() -> PathBuf {
     let profile_folder = profile_folder();
     let profile = match profile_folder.file_name().and_then(|name| name.to_str()) {
@@ -46,7 +46,7 @@ fn build() -> PathBuf {
     let output = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()))
         .current_dir(workspace_root())
         .args(["build", "--quiet", "-p", "photondb", "-p", "photondb-full-features", "--bin", "photondb"])
-        .args(["--profile", profile])
+        .args(["--features", "photondb/sql", "--profile", profile])
         .arg("--target-dir")
         .arg(target_root())
         .output()

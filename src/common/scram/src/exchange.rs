@@ -13,6 +13,8 @@ pub const NONCE_BYTES: usize = 18;
 pub const ITERATIONS_MAX: u32 = 10_000_000;
 /// `n,,` in base64: no channel binding, no authorization identity.
 const GS2_HEADER_BASE64: &str = "biws";
+/// `y,,` in base64: the client could bind the channel, but the server did not offer it.
+const GS2_HEADER_UNOFFERED_BASE64: &str = "eSws";
 
 /// Why an authentication failed, with RethinkDB's codes and texts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -62,12 +64,29 @@ pub struct ClientFirst {
     pub user: String,
     bare: String,
     nonce: String,
+    /// The header that the client's final message must repeat.
+    header_base64: &'static str,
 }
 
 impl ClientFirst {
     /// Parses `n,,n=USER,r=NONCE`.
     pub fn parse(message: &str) -> Result<Self, ScramError> {
         let rest = message.strip_prefix("n,").ok_or(ScramError::ChannelBindingNotSupported)?;
+        Self::parse_after_flag(rest, GS2_HEADER_BASE64)
+    }
+
+    /// Parses the first message of a SASL exchange whose protocol has named the `user` already, so
+    /// the name in the message is ignored. Also accepts `y,,`, which clients send over TLS to
+    /// servers that offer no channel binding.
+    pub fn parse_for_user(message: &str, user: &str) -> Result<Self, ScramError> {
+        let first = match message.strip_prefix("y,") {
+            Some(rest) => Self::parse_after_flag(rest, GS2_HEADER_UNOFFERED_BASE64)?,
+            None => Self::parse(message)?,
+        };
+        Ok(Self { user: user.to_owned(), ..first })
+    }
+
+    fn parse_after_flag(rest: &str, header_base64: &'static str) -> Result<Self, ScramError> {
         let (_authorization_identity, bare) = rest.split_once(',').ok_or(ScramError::InvalidEncoding)?;
         let (mut user, mut nonce) = (None, None);
         for attribute in Attributes(bare) {
@@ -79,7 +98,7 @@ impl ClientFirst {
             }
         }
         match (user, nonce) {
-            (Some(user), Some(nonce)) => Ok(Self { user, bare: bare.to_owned(), nonce }),
+            (Some(user), Some(nonce)) => Ok(Self { user, bare: bare.to_owned(), nonce, header_base64 }),
             _ => Err(ScramError::InvalidEncoding),
         }
     }
@@ -92,6 +111,7 @@ pub struct ServerExchange {
     client_first_bare: String,
     server_first: String,
     nonce: String,
+    header_base64: &'static str,
 }
 
 impl ServerExchange {
@@ -110,7 +130,8 @@ impl ServerExchange {
             }
         };
         let server_first = format!("r={nonce_text},s={salt},i={iterations}");
-        Self { credentials, client_first_bare: first.bare, server_first, nonce: nonce_text }
+        let header_base64 = first.header_base64;
+        Self { credentials, client_first_bare: first.bare, server_first, nonce: nonce_text, header_base64 }
     }
 
     /// The server's first message.
@@ -134,7 +155,7 @@ impl ServerExchange {
         let (Some(binding), Some(nonce), Some(proof)) = (binding, nonce, proof) else {
             return Err(ScramError::InvalidEncoding);
         };
-        if binding != GS2_HEADER_BASE64 {
+        if binding != self.header_base64 {
             return Err(ScramError::InvalidEncoding);
         }
         if nonce != self.nonce {
@@ -316,6 +337,22 @@ mod tests {
         assert_eq!(parse("n,,m=x,n=a,r=b"), Err(ScramError::ExtensionsNotSupported));
         assert_eq!(parse("n,,n=a=4,r=b"), Err(ScramError::InvalidUsernameEncoding));
         assert_eq!(parse("n,,n=\u{e9}=2C,r=\u{e9}"), Ok(()));
+    }
+
+    #[test]
+    fn the_final_message_repeats_the_header() {
+        let stored = ScramCredentials::derive("secret", [7; 16], 64);
+        let client = ClientExchange::begin("", "secret", &[1; NONCE_BYTES]);
+        for (flag, expected) in [("n", Ok(())), ("y", Err(ScramError::InvalidEncoding))] {
+            let message = client.client_first().replacen('n', flag, 1);
+            let first = ClientFirst::parse_for_user(&message, "ada").expect("valid");
+            assert_eq!(first.user, "ada");
+            let server = ServerExchange::begin(first, Some(stored.clone()), &[2; NONCE_BYTES]);
+            let (client_final, _) = client.finish(server.server_first()).expect("valid");
+            assert_eq!(server.finish(&client_final).map(drop), expected);
+        }
+        let bound = ClientFirst::parse_for_user("p=tls-server-end-point,,n=,r=b", "ada");
+        assert_eq!(bound, Err(ScramError::ChannelBindingNotSupported));
     }
 
     #[test]

@@ -13,6 +13,7 @@ pub mod protocol_arguments;
 pub mod proxy;
 pub mod restricted_arguments;
 pub mod service_manager;
+pub mod sql;
 pub mod stop_signal;
 pub mod tls_arguments;
 
@@ -62,6 +63,9 @@ pub enum ServeError {
     Port { port: u16, offset: u16 },
     #[error("--rpc-port needs a certificate and its key: --tls-cert and --tls-key")]
     RpcWithoutTls,
+    #[cfg(not(feature = "sql"))]
+    #[error("--postgres-port needs a server with SQL: cargo build --release -p photondb --features sql")]
+    BuiltWithoutSql,
     #[error("--fluxion-port needs a master key: --fluxion-secret-key or --fluxion-secret-key-file")]
     FluxionWithoutKey,
     #[error("--tree-emulator needs --tree-port")]
@@ -140,6 +144,7 @@ fn hint(error: &ServeError) -> Option<&'static str> {
 
 /// Applies the flags that are settings of an open database.
 fn configure(database: &Database, arguments: &ServeArguments) {
+    sql::register(database);
     database.set_http_term_public_only(arguments.http_term_public_only);
     database.set_access(arguments.access.options());
     database.set_trusted_proxies(&arguments.access.trusted_proxy);

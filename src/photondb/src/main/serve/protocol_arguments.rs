@@ -8,13 +8,18 @@ use clap::builder::FalseyValueParser;
 use photondb::{ProtocolPort, ServerOptions};
 
 use crate::secret::SecretError;
-use crate::serve::{Notices, ServeError, moved};
+use crate::serve::{Notices, ServeError, moved, sql};
 
 const SECRET_KEY: &str = "--fluxion-secret-key";
 
 /// Arguments of servers and proxies.
 #[derive(Debug, Args)]
 pub struct ProtocolArguments {
+    /// Port for SQL and the clients of PostgreSQL, with the certificate of the driver port if there is one; 0 selects a
+    /// free one; closed by default
+    #[arg(long, value_name = "PORT", env = "PHOTONDB_POSTGRES_PORT")]
+    postgres_port: Option<u16>,
+
     /// Port for the clients of Redis, with the certificate of the driver port if there is one; 0 selects a free one;
     /// closed by default
     #[arg(long, value_name = "PORT", env = "PHOTONDB_RESP_PORT")]
@@ -47,6 +52,9 @@ impl ProtocolArguments {
     /// The ports to open.
     pub fn ports(&self, server: &ServerOptions, offset: u16) -> Result<Vec<ProtocolPort>, ServeError> {
         let mut ports = Vec::new();
+        if let Some(port) = self.postgres_port {
+            ports.push(sql::port(moved(port, offset)?)?);
+        }
         if let Some(port) = self.resp_port {
             ports.push(ProtocolPort::resp(moved(port, offset)?));
         }

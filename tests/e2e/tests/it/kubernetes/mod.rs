@@ -23,7 +23,7 @@ const VERSIONS: RangeInclusive<u32> = 28..=37;
 const SETTINGS: [&[&str]; 13] = [
     &[],
     &["replicas=1"],
-    &["resp.enabled=true", "fluxion.enabled=true", "tree.enabled=true"],
+    &["postgres.enabled=true", "resp.enabled=true", "fluxion.enabled=true", "tree.enabled=true"],
     &["replicas=5", "tls.existingSecret=tls", "persistence.storageClass=fast"],
     &["tls.certManager.issuer=authority", "service.type=LoadBalancer", "env[0].name=A", "env[0].value=b"],
     &["tls.selfSigned=true", "networkPolicy.clientLabels.app=shop", "service.annotations.a=b"],
@@ -214,6 +214,22 @@ fn ports_for_redis_and_fluxiondb_are_opened_on_request() {
     // The server refuses a key beside a file.
     let own_variable = ["fluxion.enabled=true,env[0].name=PHOTONDB_FLUXION_SECRET_KEY,env[0].value=k"];
     assert!(!text(render(&own_variable)).contains("/secrets/fluxion"));
+}
+
+#[test]
+fn port_for_sql_is_opened_on_request() {
+    for settings in [&[][..], &["postgres=null"]] {
+        assert!(!text(render(settings)).to_lowercase().contains("postgres"));
+    }
+    let open = text(render(&["postgres.enabled=true"]));
+    for line in [
+        "{name: PHOTONDB_POSTGRES_PORT, value: \"5432\"}",
+        "{name: postgres, containerPort: 5432}",
+        "{name: postgres, port: 5432, targetPort: postgres}",
+        "{port: postgres}",
+    ] {
+        assert!(open.contains(line), "{line}");
+    }
 }
 
 #[test]

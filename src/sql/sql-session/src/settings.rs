@@ -1,0 +1,322 @@
+//! The settings of a session, which clients change with `SET` or at startup.
+//!
+//! A value that would change results is either honoured or refused. Hints for PostgreSQL's planner and storage are only
+//! remembered.
+
+mod definitions;
+mod values;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use photondb_sql_value::{Error, Result, SqlState, TimeZone};
+
+use self::definitions::{DEFINITIONS, Definition, MESSAGE_LEVELS, Rule};
+use self::values::{MEMORY_UNITS, TIME_UNITS, parse_names, parse_quantity, quote_name};
+
+/// Maximum size of the names and values that a session has set, in bytes.
+const SETTINGS_BYTES_MAX: usize = 256 << 10;
+/// Maximum number of settings that a session has set.
+const SETTINGS_MAX: usize = 1024;
+/// The settings of the current transaction, and those that they follow unless they are set.
+const TRANSACTION_SETTINGS: [(&str, &str); 3] = [
+    ("transaction_isolation", "default_transaction_isolation"),
+    ("transaction_read_only", "default_transaction_read_only"),
+    ("transaction_deferrable", "default_transaction_deferrable"),
+];
+const USER: &str = "session_authorization";
+
+/// Canonical values by canonical names.
+type Values = BTreeMap<String, String>;
+
+/// The settings of a session. Clones share their memory.
+#[derive(Clone)]
+pub struct Settings {
+    values: Arc<Values>,
+    /// The values to which `RESET` returns.
+    defaults: Arc<Values>,
+    parsed: Arc<ParsedSettings>,
+}
+
+/// The values that every statement reads.
+struct ParsedSettings {
+    time_zone: TimeZone,
+    search_path: Vec<String>,
+    statement_timeout: Option<Duration>,
+    idle_in_transaction_timeout: Option<Duration>,
+    memory_limit: Option<usize>,
+    is_atomic: bool,
+    uses_fast_path: bool,
+    is_read_only: bool,
+    is_read_committed: bool,
+}
+
+impl ParsedSettings {
+    fn new(values: &Values) -> Self {
+        let text = |name| look_up(values, name).unwrap_or_default();
+        let positive = |name, units| parse_quantity(text(name), units).filter(|amount| *amount > 0);
+        let duration = |name| positive(name, TIME_UNITS).map(|ms| Duration::from_millis(ms.unsigned_abs()));
+        Self {
+            time_zone: TimeZone::parse(text("TimeZone")).unwrap_or_default(),
+            search_path: parse_names(text("search_path")).unwrap_or_default(),
+            statement_timeout: duration("statement_timeout"),
+            idle_in_transaction_timeout: duration("idle_in_transaction_session_timeout"),
+            memory_limit: positive("photondb.memory_limit", MEMORY_UNITS)
+                .map(|kilobytes| (kilobytes as usize).saturating_mul(1024)),
+            is_atomic: text("photondb.atomic") == "on",
+            uses_fast_path: text("photondb.fast_path") == "on",
+            is_read_only: text("transaction_read_only") == "on",
+            is_read_committed: text("transaction_isolation").starts_with("read "),
+        }
+    }
+}
+
+fn look_up<'a>(values: &'a Values, name: &str) -> Option<&'a str> {
+    if let Some(value) = values.get(name) {
+        return Some(value);
+    }
+    match TRANSACTION_SETTINGS.iter().find(|(own, _)| *own == name) {
+        Some((_, default)) => look_up(values, default),
+        None => Definition::find(name).map(|definition| definition.default),
+    }
+}
+
+fn unknown(name: &str) -> Error {
+    Error::new(SqlState::UNDEFINED_OBJECT, format!("unrecognized configuration parameter \"{name}\""))
+}
+
+/// The canonical name of an application's own setting, such as `app.tenant`.
+fn custom_name(name: &str) -> Result<String> {
+    let canonical = name.to_ascii_lowercase();
+    if !name.contains('.') || canonical.starts_with("photondb.") {
+        return Err(unknown(name));
+    }
+    let is_identifier = |part: &str| {
+        part.starts_with(|first: char| !first.is_ascii_digit() && first != '$')
+            && part
+                .chars()
+                .all(|next| next.is_ascii_alphanumeric() || "_$".contains(next) || !next.is_ascii())
+    };
+    if !name.split('.').all(is_identifier) {
+        let message = format!("invalid configuration parameter name \"{name}\"");
+        return Err(Error::new(SqlState::INVALID_NAME, message));
+    }
+    Ok(canonical)
+}
+
+impl Settings {
+    /// The settings of a new session of a user.
+    pub fn new(user: &str) -> Self {
+        let mut values = Values::from([(USER.to_owned(), user.to_owned())]);
+        if user == "admin" {
+            values.insert("is_superuser".to_owned(), "on".to_owned());
+        }
+        let values = Arc::new(values);
+        Self { parsed: Arc::new(ParsedSettings::new(&values)), defaults: Arc::clone(&values), values }
+    }
+
+    /// Sets a value as `set_config` does, or resets it. After an error, nothing has changed.
+    pub fn set(&mut self, name: &str, value: Option<&str>) -> Result<()> {
+        let (name, value) = match (Definition::find(name), value) {
+            (Some(definition), None) if !matches!(definition.rule, Rule::Fixed) => {
+                (definition.name.to_owned(), self.defaults.get(definition.name).cloned())
+            }
+            (Some(definition), value) => {
+                let value = definition.canonical(value.unwrap_or_default(), self.text(USER))?;
+                (definition.name.to_owned(), Some(value))
+            }
+            (None, value) => {
+                let name = custom_name(name)?;
+                let value = value.or(self.defaults.get(&name).map(String::as_str)).unwrap_or_default();
+                (name, Some(value.to_owned()))
+            }
+        };
+        if self.values.get(&name) == value.as_ref() {
+            return Ok(());
+        }
+        let mut values = Values::clone(&self.values);
+        match value {
+            Some(value) => values.insert(name, value),
+            None => values.remove(&name),
+        };
+        let size_bytes: usize = values.iter().map(|(name, value)| name.len() + value.len()).sum();
+        if size_bytes > SETTINGS_BYTES_MAX || values.len() > SETTINGS_MAX {
+            let message =
+                format!("a session can have {SETTINGS_MAX} settings of {SETTINGS_BYTES_MAX} bytes in all");
+            return Err(Error::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message));
+        }
+        self.replace(values);
+        Ok(())
+    }
+
+    /// Sets the values of `SET name = first, second`, which are given without their quotes.
+    pub fn set_list(&mut self, name: &str, items: &[String]) -> Result<()> {
+        let value = match (Definition::find(name).map(|definition| definition.rule), items) {
+            (Some(Rule::Names), _) => {
+                items.iter().map(|item| quote_name(item)).collect::<Vec<_>>().join(", ")
+            }
+            (Some(Rule::DateStyle), _) | (_, [_]) => items.join(", "),
+            _ => {
+                let message = format!("SET {name} takes only one argument");
+                return Err(Error::new(SqlState::INVALID_PARAMETER_VALUE, message));
+            }
+        };
+        self.set(name, Some(&value))
+    }
+
+    fn replace(&mut self, values: Values) {
+        self.parsed = Arc::new(ParsedSettings::new(&values));
+        self.values = Arc::new(values);
+    }
+
+    /// Makes the current values those to which `RESET` returns.
+    pub fn make_defaults(&mut self) {
+        self.end_transaction();
+        self.defaults = Arc::clone(&self.values);
+    }
+
+    /// Resets everything but the modes of the current transaction. An application's own settings become empty.
+    pub fn reset_all(&mut self) {
+        let mut values = Values::clone(&self.defaults);
+        for (name, value) in self.values.iter() {
+            if is_transaction_mode(name) {
+                values.insert(name.clone(), value.clone());
+            } else if Definition::find(name).is_none() {
+                values.entry(name.clone()).or_default();
+            }
+        }
+        self.replace(values);
+    }
+
+    /// Lets the modes of the transaction follow their `default_` settings again.
+    pub fn end_transaction(&mut self) {
+        if TRANSACTION_SETTINGS.iter().any(|(name, _)| self.values.contains_key(*name)) {
+            let mut values = Values::clone(&self.values);
+            values.retain(|name, _| !is_transaction_mode(name));
+            self.replace(values);
+        }
+    }
+
+    fn text(&self, canonical_name: &str) -> &str {
+        look_up(&self.values, canonical_name).unwrap_or_default()
+    }
+
+    /// The canonical name of a setting, and its value.
+    pub fn show(&self, name: &str) -> Result<(String, String)> {
+        let canonical =
+            Definition::find(name).map_or_else(|| name.to_ascii_lowercase(), |known| known.name.into());
+        let value = look_up(&self.values, &canonical).ok_or_else(|| unknown(name))?.to_owned();
+        Ok((canonical, value))
+    }
+
+    /// The name, value and description of every built-in setting, in alphabetical order.
+    pub fn all(&self) -> Vec<(String, String, String)> {
+        let row =
+            |known: &Definition| (known.name.into(), self.text(known.name).into(), known.description.into());
+        DEFINITIONS.iter().map(row).collect()
+    }
+
+    /// The settings of which clients are told at startup and after each change, always in the same order.
+    pub fn reported(&self) -> Vec<(&'static str, String)> {
+        let reported = DEFINITIONS.iter().filter(|definition| definition.is_reported);
+        reported.map(|definition| (definition.name, self.text(definition.name).to_owned())).collect()
+    }
+
+    /// Appends the form in which the settings are sent to another server.
+    pub fn encode(&self, output: &mut Vec<u8>) {
+        for values in [&self.values, &self.defaults] {
+            output.extend((values.len() as u32).to_be_bytes());
+            for text in values.iter().flat_map(|(name, value)| [name, value]) {
+                output.extend((text.len() as u32).to_be_bytes());
+                output.extend(text.as_bytes());
+            }
+        }
+    }
+
+    /// Reads what [`Settings::encode`] has written. `None` if it is malformed.
+    pub fn decode(mut bytes: &[u8]) -> Option<Self> {
+        let values = Arc::new(decode_values(&mut bytes)?);
+        let defaults = Arc::new(decode_values(&mut bytes)?);
+        bytes.is_empty().then(|| Self { parsed: Arc::new(ParsedSettings::new(&values)), values, defaults })
+    }
+
+    /// The zone in which times are read and shown.
+    pub fn time_zone(&self) -> &TimeZone {
+        &self.parsed.time_zone
+    }
+
+    /// The schemas in which names are looked up. They may include `$user`, and need not exist.
+    pub fn search_path(&self) -> &[String] {
+        &self.parsed.search_path
+    }
+
+    /// The time after which a statement is cancelled.
+    pub fn statement_timeout(&self) -> Option<Duration> {
+        self.parsed.statement_timeout
+    }
+
+    /// The time after which a session is closed that is idle in a transaction.
+    pub fn idle_in_transaction_timeout(&self) -> Option<Duration> {
+        self.parsed.idle_in_transaction_timeout
+    }
+
+    /// The limit that the session has set for the memory of a statement, in bytes.
+    pub fn memory_limit(&self) -> Option<usize> {
+        self.parsed.memory_limit
+    }
+
+    /// Whether a large write fails instead of committing in parts.
+    pub fn is_atomic(&self) -> bool {
+        self.parsed.is_atomic
+    }
+
+    /// Whether simple plans run without DataFusion.
+    pub fn uses_fast_path(&self) -> bool {
+        self.parsed.uses_fast_path
+    }
+
+    /// Whether the current transaction refuses writes.
+    pub fn is_read_only(&self) -> bool {
+        self.parsed.is_read_only
+    }
+
+    /// Whether the current transaction asks for no more than `READ COMMITTED`.
+    pub fn is_read_committed(&self) -> bool {
+        self.parsed.is_read_committed
+    }
+
+    /// Whether `client_min_messages` lets a warning, or else a notice, reach the client.
+    pub fn wants_notice(&self, is_warning: bool) -> bool {
+        let rank = |level: &str| MESSAGE_LEVELS.iter().position(|known| *known == level);
+        rank(self.text("client_min_messages")) <= rank(if is_warning { "warning" } else { "notice" })
+    }
+}
+
+fn is_transaction_mode(name: &str) -> bool {
+    TRANSACTION_SETTINGS.iter().any(|(own, _)| *own == name)
+}
+
+fn decode_values(bytes: &mut &[u8]) -> Option<Values> {
+    fn length(bytes: &mut &[u8]) -> Option<usize> {
+        Some(u32::from_be_bytes(bytes.split_off(..4)?.try_into().ok()?) as usize)
+    }
+    fn text(bytes: &mut &[u8]) -> Option<String> {
+        let length = length(bytes)?;
+        str::from_utf8(bytes.split_off(..length)?).ok().map(str::to_owned)
+    }
+    (0..length(bytes)?).map(|_| Some((text(bytes)?, text(bytes)?))).collect()
+}
+
+/// Clones are compared in constant time.
+impl PartialEq for Settings {
+    fn eq(&self, other: &Self) -> bool {
+        Arc::ptr_eq(&self.values, &other.values) || self.values == other.values
+    }
+}
+
+impl std::fmt::Debug for Settings {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        self.values.fmt(f)
+    }
+}

@@ -1,0 +1,229 @@
+//! The port for PostgreSQL's clients, judged by its drivers and tools. The scripts are in `scripts/drivers`.
+
+use std::fs;
+use std::io::{self, Write};
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::Duration;
+
+use photondb_test_support::{Cluster, JavascriptClient, PythonClient, Script, Server, ServerOptions};
+use postgres::NoTls;
+use postgres::error::SqlState;
+use tempfile::TempDir;
+
+/// Long enough for a busy machine.
+const TIMEOUT: Duration = Duration::from_secs(600);
+const PASSWORD: &str = "secret";
+const JDBC_DRIVER: &str = "/usr/share/java/postgresql.jar";
+const PORT: [&str; 2] = ["--postgres-port", "0"];
+
+/// A server, and the folder in which its clients run.
+struct Site {
+    server: Server,
+    folder: TempDir,
+}
+
+impl Site {
+    fn start(uses_tls: bool, flags: &[&str]) -> Self {
+        Self::start_with(uses_tls, flags, |folder, options| {
+            Server::start_with(&folder.join("data"), &options).expect("a server")
+        })
+    }
+
+    /// A server that demands TLS and a password.
+    fn secured() -> Self {
+        Self::start(true, &["--initial-password", PASSWORD])
+    }
+
+    fn start_with(
+        uses_tls: bool,
+        flags: &[&str],
+        start: impl FnOnce(&Path, ServerOptions) -> Server,
+    ) -> Self {
+        let folder = tempfile::tempdir().expect("a folder");
+        let mut arguments: Vec<String> = PORT.iter().chain(flags).map(|flag| (*flag).to_owned()).collect();
+        if uses_tls {
+            let own = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).expect("a certificate");
+            for (name, text) in [("cert", own.cert.pem()), ("key", own.signing_key.serialize_pem())] {
+                let path = folder.path().join(name);
+                fs::write(&path, text).expect("written");
+                arguments.push(format!("--driver-tls-{name}={}", path.display()));
+            }
+        }
+        let server =
+            start(folder.path(), ServerOptions { arguments, http: true, ..ServerOptions::default() });
+        Self { server, folder }
+    }
+
+    fn port(&self) -> u16 {
+        self.server.postgres_port().expect("the port is open")
+    }
+
+    /// Runs a client, which must succeed, and returns its output.
+    fn run(&self, mut client: Command) -> String {
+        for (name, _) in std::env::vars_os().filter(|(name, _)| name.as_encoded_bytes().starts_with(b"PG")) {
+            client.env_remove(name);
+        }
+        client.current_dir(&self.folder).env("PGHOST", "127.0.0.1").env("PGPORT", self.port().to_string());
+        client.envs([("PGUSER", "admin"), ("PGPASSWORD", PASSWORD), ("PGDATABASE", "test")]);
+        let certificate = self.folder.path().join("cert");
+        if certificate.exists() {
+            client.env("PGSSLMODE", "verify-full").env("PGSSLROOTCERT", certificate);
+        }
+        let output = Script::new(client, TIMEOUT).run().expect("the client can be started");
+        let log = self.server.output();
+        assert!(output.success && !log.contains("panicked"), "{}\n{}\n{log}", output.stdout, output.stderr);
+        output.stdout
+    }
+
+    fn connect(&self) -> Result<postgres::Client, postgres::Error> {
+        postgres::Config::new().host("127.0.0.1").port(self.port()).user("admin").connect(NoTls)
+    }
+
+    fn check_logins(&self, leader: &Server) {
+        let mut client = python("logins.py");
+        client.env("HTTP_PORT", leader.http_port().expect("HTTP is on").to_string());
+        self.run(client);
+    }
+}
+
+fn script(name: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("scripts/drivers").join(name)
+}
+
+fn python(name: &str) -> Command {
+    let packages = ["psycopg[binary]==3.3.10", "asyncpg==0.32.0"];
+    let mut python = PythonClient::fetch_packages("psycopg-3.3.10-asyncpg-0.32.0", &packages)
+        .expect("the packages")
+        .command();
+    python.arg(script(name));
+    python
+}
+
+fn report_skipped(missing: &str) {
+    // The test harness would capture `eprintln!`.
+    drop(writeln!(io::stderr(), "skipped: {missing} is not installed; `.ci/run` installs it"));
+}
+
+/// Says so if a test must be skipped.
+fn is_missing(program: &str) -> bool {
+    let is_missing =
+        !Command::new(program).arg("--version").output().is_ok_and(|output| output.status.success());
+    if is_missing {
+        report_skipped(program);
+    }
+    is_missing
+}
+
+#[test]
+fn psycopg() {
+    Site::secured().run(python("psycopg_session.py"));
+}
+
+#[test]
+fn asyncpg() {
+    Site::secured().run(python("asyncpg_session.py"));
+}
+
+#[test]
+fn node_postgres() {
+    let packages = ["pg@8.23.1", "pg-cursor@2.22.1", "pg-copy-streams@7.0.0"];
+    let mut node = JavascriptClient::fetch_packages("pg-8.23.1-2.22.1-7.0.0", &packages)
+        .expect("the packages")
+        .command();
+    node.arg(script("node_session.js")).env("TZ", "America/New_York");
+    Site::secured().run(node);
+}
+
+#[test]
+fn jdbc() {
+    if is_missing("javac") || !Path::new(JDBC_DRIVER).exists() {
+        report_skipped("a JDK with the JDBC driver");
+        return;
+    }
+    let mut java = Command::new("java");
+    java.args(["-XX:TieredStopAtLevel=1", "-Duser.timezone=Asia/Kolkata", "-cp", JDBC_DRIVER]);
+    java.arg(script("JdbcSession.java"));
+    Site::secured().run(java);
+}
+
+#[test]
+fn psql_copies_and_sets() {
+    if is_missing("psql") {
+        return;
+    }
+    let site = Site::secured();
+    for name in ["copy.sql", "settings.sql"] {
+        let mut psql = Command::new("sh");
+        psql.args(["-c", "psql -XAt < \"$0\" 2>&1"]).arg(script(name));
+        assert_eq!(site.run(psql), fs::read_to_string(script(name).with_extension("out")).expect("recorded"));
+    }
+}
+
+#[test]
+fn pgbench() {
+    if is_missing("pgbench") {
+        return;
+    }
+    let site = Site::start(false, &[]);
+    let run = |arguments: &str| {
+        let mut pgbench = Command::new("pgbench");
+        pgbench.args(arguments.split(' '));
+        site.run(pgbench)
+    };
+    run("-i -q");
+    for script in ["tpcb-like", "simple-update", "select-only"] {
+        for mode in ["simple", "extended", "prepared"] {
+            let report = run(&format!("-n -c 3 -t 10 -b {script} -M {mode}"));
+            assert!(report.contains("actually processed: 30/30"), "{report}");
+        }
+    }
+    let totals = "select count(*), sum(delta) = (select sum(abalance) from pgbench_accounts)
+        and (select sum(bbalance) from pgbench_branches) = (select sum(tbalance) from pgbench_tellers)
+        from pgbench_history";
+    let row = site.connect().expect("it connects").query_one(totals, &[]).expect("the totals");
+    assert_eq!((row.get(0), row.get(1)), (180_i64, true));
+}
+
+#[test]
+fn unusual_and_malformed_messages() {
+    Site::start(false, &[]).run(python("messages.py"));
+}
+
+#[test]
+fn logins_at_a_single_server() {
+    let site = Site::start(true, &[]);
+    site.check_logins(&site.server);
+}
+
+#[test]
+fn logins_at_a_follower_and_a_proxy_while_the_leader_has_no_port() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let mut cluster = Cluster::start_with_http(folder.path(), |_| {}).expect("a cluster");
+    let leader = cluster.leader().expect("a leader");
+    let follower = Site::start_with(false, &[], |_, options| {
+        let member = &mut cluster.members[(leader + 1) % 3];
+        member.server.take().expect("it runs").kill().expect("killed");
+        member.arguments = options.arguments;
+        member.start().expect("it starts");
+        member.server.take().expect("it runs")
+    });
+    cluster.wait_until_ready(3).expect("all are ready");
+    let leader = &cluster.members[leader];
+    let proxy = Site::start_with(true, &[], |_, options| {
+        Server::start_proxy_with(&[leader.address()], options).expect("a proxy")
+    });
+    for site in [follower, proxy] {
+        site.check_logins(leader.server.as_ref().expect("it runs"));
+    }
+}
+
+#[test]
+fn networks_and_limits_of_connections_apply() {
+    let refusal = |site: &Site| site.connect().err().and_then(|error| error.code().cloned());
+    let closed = Site::start(false, &["--allow-from", "127.0.0.2"]);
+    assert_eq!(refusal(&closed), Some(SqlState::INVALID_AUTHORIZATION_SPECIFICATION));
+    let limited = Site::start(false, &["--connections-per-user", "admin=1"]);
+    let _first = limited.connect().expect("it connects");
+    assert_eq!(refusal(&limited), Some(SqlState::TOO_MANY_CONNECTIONS));
+}
