@@ -16,7 +16,18 @@ use crate::value::TableRef;
 impl TableHandle<'_, Read> {
     /// The document with a primary key.
     pub(crate) fn get(&self, key: &Datum, mode: ReadMode) -> Result<Option<Datum>, TableError> {
-        let found = self.shards().get(self.table.id, key, mode, None);
+        self.get_at(key, mode, None)
+    }
+
+    /// The document with a primary key in a snapshot, or else in the newest state.
+    #[inline]
+    pub(super) fn get_at(
+        &self,
+        key: &Datum,
+        mode: ReadMode,
+        snapshot: Option<&ReadSnapshot>,
+    ) -> Result<Option<Datum>, TableError> {
+        let found = self.shards().get(self.table.id, key, mode, snapshot);
         match self.view() {
             None => found,
             Some(view) => view.found(found?),

@@ -1,7 +1,7 @@
 //! Writes: `insert`, `update`, `replace`, `delete`, `sync`.
 
 mod answer;
-mod generated_key;
+pub(crate) mod generated_key;
 mod insert;
 mod modify;
 mod system;

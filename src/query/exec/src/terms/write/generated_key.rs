@@ -16,7 +16,7 @@ const STEP_BITS: u32 = 48;
 
 /// Generates the keys of one insert, in ascending order.
 #[derive(Default)]
-pub(super) struct KeyGenerator {
+pub(crate) struct KeyGenerator {
     /// The time in milliseconds and the random bits of the last key.
     last: u128,
     /// Whether keys are completely random instead.
@@ -25,12 +25,21 @@ pub(super) struct KeyGenerator {
 
 impl KeyGenerator {
     /// For a table whose shards are on several servers.
-    pub(super) fn scattered() -> Self {
+    pub(crate) fn scattered() -> Self {
         Self { last: 0, is_scattered: true }
     }
 
+    /// For keys that also follow those of earlier inserts in the same millisecond.
+    pub(crate) fn starting_at(now_seconds: f64, random: &dyn Random) -> Self {
+        let time = (now_seconds * f64::from(1000 << (RANDOM_BITS - LOW_BITS))) as u128;
+        Self {
+            last: (time << LOW_BITS) | (random.next_u128() >> (u128::BITS - LOW_BITS)),
+            is_scattered: false,
+        }
+    }
+
     /// The key for the next document, given the current time in seconds since 1970.
-    pub(super) fn next(&mut self, now_seconds: f64, random: &dyn Random) -> Uuid {
+    pub(crate) fn next(&mut self, now_seconds: f64, random: &dyn Random) -> Uuid {
         let bits = random.next_u128();
         if self.is_scattered {
             return uuid::Builder::from_random_bytes(bits.to_be_bytes()).into_uuid();

@@ -1,0 +1,206 @@
+//! Documents for the statements of SQL. Every access goes through a table handle, so permissions and row rules apply.
+
+mod reads;
+mod writes;
+
+use std::sync::{Arc, OnceLock};
+
+use parking_lot::Mutex;
+use photondb_base::{Cancel, IdentifierFormat, TableId};
+use photondb_catalog::{Principal, State, Table};
+use photondb_reql::{Ast, ReqlError};
+use photondb_table::{Acknowledgement, ReadSnapshot, RowError, TableError};
+
+pub use self::writes::StatementWriter;
+use super::{AccessMode, TableHandle};
+use crate::environment::{Environment, EvaluationOptions, QueryServices};
+use crate::error::EvalError;
+use crate::memory::{MemoryUse, Purpose, Reservation};
+use crate::terms::write::generated_key::KeyGenerator;
+use crate::value::{DatabaseRef, TableRef};
+
+type Result<T> = std::result::Result<T, AccessError>;
+
+/// Why a statement could not read or write documents.
+#[derive(Debug)]
+pub enum AccessError {
+    /// A declaration, a key, a write hook or a row rule has refused a row, with this message.
+    Refused(String),
+    /// The table is missing, the statement was cancelled, or a transaction has a conflict or is too large.
+    Table(TableError),
+    /// Any other error, as a query would report it.
+    Query(ReqlError),
+}
+
+impl From<EvalError> for AccessError {
+    fn from(error: EvalError) -> Self {
+        Self::Query(ReqlError::new(error.kind(), error.message()))
+    }
+}
+
+impl From<RowError> for AccessError {
+    fn from(error: RowError) -> Self {
+        Self::Refused(error.message)
+    }
+}
+
+impl From<TableError> for AccessError {
+    fn from(error: TableError) -> Self {
+        use TableError::{Cancelled, Conflict, Limit, NoTable, ReadOnly};
+        if error.is_full() || matches!(error, Cancelled | Conflict | Limit { .. } | NoTable(_) | ReadOnly) {
+            return Self::Table(error);
+        }
+        EvalError::from(error).into()
+    }
+}
+
+/// The tables as one statement sees them. All its reads share a snapshot, which lacks its own writes.
+#[derive(Clone)]
+pub struct StatementTables(Arc<Statement>);
+
+struct Statement {
+    env: Arc<Environment>,
+    /// Loaded before the snapshot, so that this has all entries of the indexes that are ready here.
+    catalog: OnceLock<Arc<State>>,
+    snapshot: OnceLock<ReadSnapshot>,
+    keys: Mutex<Option<KeyGenerator>>,
+}
+
+/// A table of a statement. Each method checks the permission that it needs.
+#[derive(Clone)]
+pub struct StatementTable {
+    statement: Arc<Statement>,
+    config: Arc<Table>,
+    reference: TableRef,
+}
+
+/// Memory for rows that a statement collects. It counts towards the statement's limit until it is dropped.
+pub struct RowMemory {
+    env: Arc<Environment>,
+    reservation: Reservation,
+}
+
+impl RowMemory {
+    /// Adds bytes, or fails at the limit.
+    pub fn grow(&mut self, bytes: usize) -> Result<()> {
+        Ok(self.reservation.grow(&self.env.memory, bytes)?)
+    }
+}
+
+impl StatementTables {
+    /// The tables for one run of a statement.
+    pub(crate) fn new(
+        services: Arc<QueryServices>,
+        options: Arc<EvaluationOptions>,
+        principal: Principal,
+        cancel: Cancel,
+        usage: Arc<MemoryUse>,
+    ) -> Self {
+        let env = Environment::new(services, Arc::new(Ast::new()), options, principal, cancel, usage);
+        Self::in_environment(Arc::new(env))
+    }
+
+    pub(crate) fn in_environment(env: Arc<Environment>) -> Self {
+        Self(Arc::new(Statement {
+            env,
+            catalog: OnceLock::new(),
+            snapshot: OnceLock::new(),
+            keys: Mutex::default(),
+        }))
+    }
+
+    /// Finds a table. Fails for a restricted principal unless its rules open it.
+    pub fn open(&self, id: TableId) -> Result<StatementTable> {
+        let env = &self.0.env;
+        let query = env.query()?;
+        let state = self.0.catalog.get_or_init(|| query.catalog());
+        let config = Arc::clone(state.table_by_id(id).ok_or(TableError::NoTable(id))?);
+        let database = DatabaseRef { id: config.database, name: state.database_name(&config) };
+        let opened =
+            query.views().map(|views| views.open(env, state, &database, &config.name)).transpose()?;
+        let reference = TableRef {
+            id,
+            database,
+            name: config.name.clone(),
+            primary_key: config.primary_key.clone(),
+            system: false,
+            identifiers: IdentifierFormat::Name,
+            configuration: false,
+            view: opened.map(|(_, view)| view),
+        };
+        Ok(StatementTable { statement: Arc::clone(&self.0), config, reference })
+    }
+
+    /// Takes the snapshot now, unless a read has done so. `table` is any table of the statement.
+    pub fn take_snapshot(&self, table: TableId) -> Result<()> {
+        if self.0.snapshot.get().is_none() {
+            self.open(table)?.snapshot()?;
+        }
+        Ok(())
+    }
+
+    /// Whether the statement runs in a transaction.
+    pub fn is_in_transaction(&self) -> bool {
+        self.0.env.transaction().is_some()
+    }
+
+    pub(crate) fn env(&self) -> &Arc<Environment> {
+        &self.0.env
+    }
+
+    /// What the log must reach before the writes outside of a transaction are acknowledged.
+    pub fn acknowledgement(&self) -> Acknowledgement {
+        self.env().acknowledgement()
+    }
+
+    /// The memory limit of the statement, in bytes.
+    pub fn memory_bytes_max(&self) -> usize {
+        self.env().memory.bytes_max()
+    }
+
+    /// Counts bytes towards the memory limit until they are released.
+    pub fn reserve(&self, bytes: usize) -> Result<()> {
+        Ok(self.env().memory.take(Purpose::Rows, bytes)?)
+    }
+
+    /// Releases reserved bytes.
+    pub fn release(&self, bytes: usize) {
+        self.env().memory.give_back(Purpose::Rows, bytes);
+    }
+
+    /// Begins to count the memory of some rows.
+    pub fn row_memory(&self) -> RowMemory {
+        RowMemory { env: Arc::clone(&self.0.env), reservation: Reservation::new(Purpose::Rows) }
+    }
+}
+
+impl StatementTable {
+    /// Its settings, declarations and indexes.
+    pub fn config(&self) -> &Table {
+        &self.config
+    }
+
+    /// Whether row rules apply to the principal.
+    pub fn has_row_rules(&self) -> bool {
+        self.reference.view.is_some()
+    }
+
+    fn handle<M: AccessMode>(&self) -> Result<TableHandle<'_, M>> {
+        self.handle_in(&self.statement.env)
+    }
+
+    fn handle_in<'a, M: AccessMode>(&'a self, env: &'a Environment) -> Result<TableHandle<'a, M>> {
+        if env.cancel.is_cancelled() {
+            return Err(TableError::Cancelled.into());
+        }
+        Ok(env.query()?.open_table(&self.reference)?)
+    }
+
+    fn snapshot(&self) -> Result<&ReadSnapshot> {
+        if let Some(snapshot) = self.statement.snapshot.get() {
+            return Ok(snapshot);
+        }
+        let snapshot = self.statement.env.query()?.services.tables.shards.snapshot(self.config.id)?;
+        Ok(self.statement.snapshot.get_or_init(|| snapshot))
+    }
+}

@@ -1,0 +1,194 @@
+//! The writes of a statement.
+
+use std::sync::Arc;
+
+use photondb_base::IndexId;
+use photondb_catalog::FieldKind;
+use photondb_datum::{Datum, Object};
+use photondb_table::limits::TRANSACTION_ATTEMPTS_MAX;
+use photondb_table::{
+    Budget, ReadOp, ReturnChanges, Source, StatementWrites, TableError, Verb, WriteKind, WriteOp, WriteRules,
+    WriteSummary,
+};
+
+use super::{AccessError, Result, StatementTable};
+use crate::environment::Environment;
+use crate::error::EvalError;
+use crate::tables::write_rules::PrincipalRules;
+use crate::tables::{Read, Write};
+use crate::terms::write::generated_key::KeyGenerator;
+
+/// Writes to one table within a transaction. Foreign keys are enforced after the last write.
+pub struct StatementWriter<'a> {
+    table: &'a StatementTable,
+    env: &'a Environment,
+    writes: StatementWrites<'a>,
+}
+
+impl StatementTable {
+    /// Fails unless the principal may make such writes.
+    pub fn check_write(&self, verb: Verb) -> Result<()> {
+        let handle = self.handle::<Write>()?;
+        if verb == Verb::Delete {
+            handle.check_delete()?;
+        }
+        Ok(())
+    }
+
+    /// Fails unless the principal may give a document another key. That is an update, and also a deletion and an insert.
+    pub fn check_move(&self, old: &Datum, new: &Datum) -> Result<()> {
+        self.check_write(Verb::Delete)?;
+        Ok(PrincipalRules::new(self.reference.view.as_ref(), None).check(old, new)?)
+    }
+
+    /// Executes one operation. It fails if a row is refused; without a transaction, its other rows stay written.
+    pub fn write(&self, kind: WriteKind, return_changes: ReturnChanges) -> Result<WriteSummary> {
+        self.write_in(&self.statement.env, kind, return_changes)
+    }
+
+    /// Runs writes in the statement's transaction, which must be rolled back after an error. Without one, they get a
+    /// transaction of their own, and run again after a conflict. The inner error is that of `work`.
+    pub fn write_together<T, E>(
+        &self,
+        mut work: impl FnMut(&mut StatementWriter<'_>) -> std::result::Result<T, E>,
+    ) -> Result<std::result::Result<T, E>> {
+        // Later reads must not see these writes.
+        self.snapshot()?;
+        let env = &self.statement.env;
+        if env.transaction().is_some() {
+            return self.write_on_fork(env, &mut work);
+        }
+        let tables = &env.query()?.services.tables;
+        let mut transaction = Arc::new(tables.begin().ok_or_else(no_transactions)?);
+        for _ in 0..TRANSACTION_ATTEMPTS_MAX {
+            let on_fork = env.reading(tables.in_transaction(Arc::clone(&transaction)))?;
+            let result = self.write_on_fork(&on_fork, &mut work).and_then(|result| {
+                if result.is_ok() {
+                    env.acknowledge_after(transaction.commit()?);
+                }
+                Ok(result)
+            });
+            if !transaction.has_conflict() {
+                return result;
+            }
+            transaction = Arc::new(transaction.restart());
+        }
+        Err(TableError::Conflict.into())
+    }
+
+    fn write_on_fork<T, E>(
+        &self,
+        env: &Environment,
+        work: &mut impl FnMut(&mut StatementWriter<'_>) -> std::result::Result<T, E>,
+    ) -> Result<std::result::Result<T, E>> {
+        let transaction = env.query()?.services.tables.shards.as_transaction().ok_or_else(no_transactions)?;
+        let writes = transaction.begin_statement(self.config.id, self.statement.env.now_seconds());
+        let mut writer = StatementWriter { table: self, env, writes };
+        let result = work(&mut writer);
+        if result.is_ok() {
+            writer.writes.finish()??;
+        }
+        Ok(result)
+    }
+
+    fn write_in(
+        &self,
+        env: &Environment,
+        kind: WriteKind,
+        return_changes: ReturnChanges,
+    ) -> Result<WriteSummary> {
+        let op = WriteOp {
+            table: self.config.id,
+            kind,
+            durability: None,
+            return_changes,
+            ignore_write_hook: false,
+            now_seconds: self.statement.env.now_seconds(),
+            rules: None,
+        };
+        let summary = self.handle_in::<Write>(env)?.write(op)?;
+        if let Some(message) = summary.first_error {
+            return Err(AccessError::Refused(message));
+        }
+        if let Some(transaction) = env.transaction() {
+            transaction.check_write(None)?;
+        }
+        Ok(summary)
+    }
+
+    /// Gives new documents the owner that row rules imply, and a primary key unless the declarations provide it.
+    pub fn complete(&self, documents: &mut [Datum]) -> Result<()> {
+        let view = self.reference.view.as_ref();
+        let owner = view.and_then(|view| view.owner()).map(|(field, uid)| (field.kind(), uid));
+        let name = &self.config.primary_key;
+        let generates_keys = self.config.declarations().allows_generated_uuid(name);
+        let query = self.statement.env.query()?;
+        let random = query.services.random.as_ref();
+        let mut keys = self.statement.keys.lock();
+        let mut generate = || {
+            let keys = keys.get_or_insert_with(|| match query.catalog().is_spread(self.config.id) {
+                true => KeyGenerator::scattered(),
+                false => KeyGenerator::starting_at(query.services.clock.now_seconds(), random),
+            });
+            Datum::from(keys.next(self.statement.env.now_seconds(), random).to_string())
+        };
+        for document in documents {
+            if owner.is_some() {
+                *document = PrincipalRules::new(view, None).complete(document.clone());
+            }
+            let Datum::Object(fields) = document else { continue };
+            let key = match &owner {
+                _ if fields.contains_key(name) => continue,
+                Some((FieldKind::PrimaryKey, uid)) => Datum::String(uid.clone()),
+                _ if !generates_keys => continue,
+                Some((FieldKind::KeyPrefix, uid)) => Datum::array([Datum::String(uid.clone()), generate()]),
+                _ => generate(),
+            };
+            *fields = std::mem::take(fields).with(name.clone(), key);
+        }
+        Ok(())
+    }
+}
+
+impl StatementWriter<'_> {
+    /// Executes an operation. It fails if a row is refused.
+    pub fn write(&self, kind: WriteKind, return_changes: ReturnChanges) -> Result<WriteSummary> {
+        self.table.write_in(self.env, kind, return_changes)
+    }
+
+    /// The first visible document of a source, with the writes so far.
+    pub fn find(&self, source: Source) -> Result<Option<Datum>> {
+        let op = ReadOp::new(self.table.config.id, source);
+        let mut stream = self.table.handle_in::<Read>(self.env)?.read(op)?;
+        let mut found = Vec::new();
+        while found.is_empty()
+            && stream.next_batch(Budget { rows_max: 1, ..Budget::default() }, &mut found)?
+        {}
+        Ok(found.pop())
+    }
+
+    /// The values that an index would have for a document.
+    pub fn index_values(&self, index: IndexId, document: &Datum) -> Result<Vec<Datum>> {
+        Ok(self.env.query()?.services.tables.shards.index_values(self.table.config.id, index, document)?)
+    }
+
+    /// Adds the defaults of those columns that a row lacks and `is_wanted` accepts.
+    pub fn with_defaults(&self, row: Object, is_wanted: &dyn Fn(&str) -> bool) -> Result<Object> {
+        self.table.check_write(Verb::Insert)?;
+        Ok(self.writes.with_defaults(row, is_wanted)??)
+    }
+
+    /// Checks a row against the columns and checks, without writing it.
+    pub fn validated(&self, row: Object) -> Result<Object> {
+        Ok(self.writes.validated(row)??)
+    }
+
+    /// Declares that the last two writes have deleted one document and inserted it under another key.
+    pub fn note_move(&mut self) {
+        self.writes.note_move();
+    }
+}
+
+fn no_transactions() -> EvalError {
+    EvalError::failed("The tables of this database have no transactions.")
+}

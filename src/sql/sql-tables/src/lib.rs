@@ -1,0 +1,19 @@
+//! The documents of tables as rows of SQL: reading them for plans, and running `INSERT`, `UPDATE` and `DELETE`.
+//!
+//! Invariants:
+//! * Documents are only reached through the statement's table handle, so permissions and row rules apply before any
+//!   expression sees a row.
+//! * A read through an index returns every row that it selects, in the order of SQL, however the values are stored.
+//! * The queries of a write never see its changes. Its foreign keys are enforced after its last row.
+//! * A write keeps the fields that it does not name.
+//!
+//! Does not know about: the text of statements, sessions, and when transactions begin and end.
+
+mod error;
+mod read;
+mod tables;
+mod write;
+
+pub use error::access_error;
+pub use tables::{SystemRows, Tables, sample};
+pub use write::{PreparedWrite, Written, insert_rows};

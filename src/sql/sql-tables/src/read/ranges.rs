@@ -1,0 +1,172 @@
+//! The ranges of stored keys in which an ordered index has some values.
+
+use std::ops::Bound::{self, Excluded, Included, Unbounded};
+
+use photondb_base::IndexId;
+use photondb_datum::Datum;
+use photondb_sql_plan::{Index, TableColumn};
+use photondb_sql_value::{Kind, Result, Value};
+use photondb_table::{DatumRange, Source};
+
+use super::cursor::Segment;
+use super::key_forms::{
+    EXACT_INTEGER_MAX, has_one_stored_form, has_zero_byte, is_always_indexed, is_stored_in_order,
+    stored_bound, stored_key,
+};
+use super::{Projection, index_id};
+
+/// The primary key or a secondary index.
+pub(super) struct OrderedIndex<'a> {
+    projection: &'a Projection,
+    index: &'a Index,
+    /// `None` for the primary key.
+    id: Option<IndexId>,
+}
+
+impl<'a> OrderedIndex<'a> {
+    pub(super) fn new(projection: &'a Projection, position: usize) -> Result<Self> {
+        let index = &projection.table.indexes[position];
+        let id = index.stored_name.is_some().then(|| index_id(&projection.stored, index)).transpose()?;
+        Ok(Self { projection, index, id })
+    }
+
+    /// At least the rows that begin with one of some keys, each of them once.
+    pub(super) fn keys(&self, keys: &[Vec<Value>]) -> Vec<Segment> {
+        let Some(first) = keys.first() else { return Vec::new() };
+        let length = first.len().min(self.searchable_columns());
+        if length == 0 {
+            return vec![Segment::all()];
+        }
+        let mut prefixes: Vec<_> = keys.iter().filter_map(|key| self.prefix(&key[..length])).collect();
+        // Different values can be rounded to the same key.
+        prefixes.sort_unstable();
+        prefixes.dedup();
+        if length < self.index.columns.len() {
+            return prefixes.iter().map(|prefix| self.segment(prefix, Unbounded, Unbounded)).collect();
+        }
+        let is_single = prefixes.len() == 1;
+        let keys = prefixes
+            .into_iter()
+            .map(|mut parts| if length == 1 { parts.swap_remove(0) } else { Datum::from(parts) });
+        vec![Segment::new(match self.id {
+            Some(index) => Source::Index { index, ranges: keys.map(DatumRange::point).collect() },
+            // The read of a single key tolerates an invalid one.
+            None => Source::PrimaryKeys(
+                keys.filter(|key| is_single || self.projection.stored.is_valid_key(key)).collect(),
+            ),
+        })]
+    }
+
+    /// At least the rows with a prefix whose next column is in a range, in ascending order.
+    pub(super) fn range(&self, prefix: &[Value], lower: Bound<&Value>, upper: Bound<&Value>) -> Vec<Segment> {
+        let next = prefix.len();
+        let column = self.column(next);
+        if next >= self.searchable_columns() || !is_stored_in_order(column) {
+            let segments = self.keys(&[prefix.to_vec()]).into_iter();
+            return segments.map(|segment| segment.sorted_by(&self.index.columns[next..])).collect();
+        }
+        let Some(prefix) = self.prefix(prefix) else { return Vec::new() };
+        match column.ty.kind {
+            Kind::Int8 => self.big_integer_range(&prefix, lower, upper),
+            _ => vec![self.between(&prefix, lower, upper)],
+        }
+    }
+
+    /// The index has the numbers, then the strings of negative values in descending order, then those of positive ones.
+    fn big_integer_range(
+        &self,
+        prefix: &[Datum],
+        lower: Bound<&Value>,
+        upper: Bound<&Value>,
+    ) -> Vec<Segment> {
+        let inclusive = |bound: Bound<&Value>, step: i64, extreme: i64| match bound {
+            Included(Value::Int(value)) => *value,
+            Excluded(Value::Int(value)) => value.saturating_add(step),
+            _ => extreme,
+        };
+        let low = inclusive(lower, 1, i64::MIN);
+        let high = inclusive(upper, -1, i64::MAX);
+        let within =
+            |min: i64, max: i64| Some((low.max(min), high.min(max))).filter(|(low, high)| low <= high);
+        let between =
+            |(first, last)| self.between(prefix, Included(&Value::Int(first)), Included(&Value::Int(last)));
+        let mut segments = Vec::new();
+        if let Some((low, high)) = within(i64::MIN, -EXACT_INTEGER_MAX - 1) {
+            let mut negative = between((high, low));
+            match &self.index.columns[prefix.len()..] {
+                [_] => negative.reverse(),
+                // Reading backwards would reverse the later columns, too.
+                columns => negative = negative.sorted_by(columns),
+            }
+            segments.push(negative);
+        }
+        segments.extend(within(-EXACT_INTEGER_MAX, EXACT_INTEGER_MAX).map(between));
+        segments.extend(within(EXACT_INTEGER_MAX + 1, i64::MAX).map(between));
+        if self.is_wrapped(prefix.len()) && matches!(upper, Unbounded) {
+            segments.push(self.segment(prefix, Included(Datum::array([Datum::Bool(true)])), Unbounded));
+        }
+        segments
+    }
+
+    fn between(&self, prefix: &[Datum], lower: Bound<&Value>, upper: Bound<&Value>) -> Segment {
+        let next = prefix.len();
+        let part = |bound| stored_bound(bound, self.column(next)).map(|key| self.wrapped(next, key));
+        self.segment(prefix, part(lower), part(upper))
+    }
+
+    /// The entries with a prefix whose next part is within bounds.
+    fn segment(&self, prefix: &[Datum], lower: Bound<Datum>, upper: Bound<Datum>) -> Segment {
+        let before = |part: Option<Datum>| Datum::array(prefix.iter().cloned().chain(part));
+        let after =
+            |part: Option<Datum>| Datum::array(prefix.iter().cloned().chain(part).chain([Datum::MaxVal]));
+        let range = if self.index.columns.len() == 1 {
+            DatumRange::new(lower, upper)
+        } else {
+            let start = match lower {
+                Included(part) => before(Some(part)),
+                Excluded(part) => after(Some(part)),
+                Unbounded => before(None),
+            };
+            let end = match upper {
+                Included(part) => after(Some(part)),
+                Excluded(part) => before(Some(part)),
+                Unbounded => after(None),
+            };
+            DatumRange::new(Included(start), Excluded(end))
+        };
+        Segment::new(match self.id {
+            Some(index) => Source::Index { index, ranges: vec![range] },
+            None => Source::Primary(range),
+        })
+    }
+
+    /// The stored parts for the values of the first columns. `None` if no row can have them.
+    fn prefix(&self, values: &[Value]) -> Option<Vec<Datum>> {
+        let part = |(position, value)| {
+            let key = stored_key(value, self.column(position))?;
+            (self.id.is_some() || !has_zero_byte(&key)).then(|| self.wrapped(position, key))
+        };
+        values.iter().enumerate().map(part).collect()
+    }
+
+    /// How many of the first columns can be searched. None can if the index may omit rows without nulls.
+    fn searchable_columns(&self) -> usize {
+        let columns = (0..self.index.columns.len()).map(|position| self.column(position));
+        if self.id.is_some() && !columns.clone().all(is_always_indexed) {
+            return 0;
+        }
+        columns.take_while(|column| has_one_stored_form(column)).count()
+    }
+
+    fn column(&self, position: usize) -> &'a TableColumn {
+        &self.projection.table.columns[self.index.columns[position]]
+    }
+
+    fn is_wrapped(&self, position: usize) -> bool {
+        self.index.wrapped_columns.contains(&self.index.columns[position])
+    }
+
+    fn wrapped(&self, position: usize, key: Datum) -> Datum {
+        if self.is_wrapped(position) { Datum::array([Datum::Bool(false), key]) } else { key }
+    }
+}

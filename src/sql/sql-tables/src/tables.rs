@@ -1,0 +1,108 @@
+//! The tables of one statement.
+
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use photondb_base::TableId;
+use photondb_datum::Datum;
+use photondb_exec::{StatementTable, StatementTables};
+use photondb_sql_exec::{Access, Cursor, Row, Statistics, TableReader};
+use photondb_sql_plan::{Field, Table, TableKind};
+use photondb_sql_value::{Error, Result};
+use photondb_table::{DatumRange, Source};
+
+use crate::error::access_error;
+use crate::read::{self, Projection};
+
+/// Number of documents from which the columns of a table without declarations are inferred.
+const SAMPLE_ROWS: usize = 1000;
+/// The estimate for system tables, and for those that the user cannot read.
+const UNKNOWN_ROWS: u64 = 100;
+
+/// Returns all rows of a system table, with all their columns.
+pub type SystemRows = Box<dyn Fn(&Table) -> Result<Vec<Row>> + Send + Sync>;
+
+/// The tables as one run of a statement sees them.
+pub struct Tables {
+    pub(crate) handle: StatementTables,
+    system_rows: SystemRows,
+    /// Joins open the same fields once for each row.
+    projections: Mutex<Vec<Arc<Projection>>>,
+}
+
+/// The visible documents from which the columns of a table are inferred.
+pub fn sample(handle: &StatementTables, table: TableId) -> Result<Vec<Datum>> {
+    handle.open(table).and_then(|table| table.sample(SAMPLE_ROWS)).map_err(access_error)
+}
+
+impl Tables {
+    /// The tables of a handle, and the system tables.
+    pub fn new(handle: StatementTables, system_rows: SystemRows) -> Self {
+        Self { handle, system_rows, projections: Mutex::default() }
+    }
+
+    /// One warning for each column in which a value was read as null, unless an earlier call has returned it.
+    pub fn take_warnings(&self) -> Vec<String> {
+        let mut warnings: Vec<_> =
+            self.projections.lock().iter().flat_map(|projection| projection.take_warnings()).collect();
+        warnings.sort();
+        warnings.dedup();
+        warnings
+    }
+
+    pub(crate) fn stored(&self, table: &Table) -> Result<StatementTable> {
+        self.handle.open(TableId(table.id)).map_err(access_error)
+    }
+
+    /// Prepares to read some fields. Fails unless the user may read the table.
+    pub(crate) fn projection(&self, table: &Arc<Table>, fields: &[Field]) -> Result<Arc<Projection>> {
+        let mut projections = self.projections.lock();
+        if let Some(known) = projections.iter().find(|known| known.is_for(table, fields)) {
+            return Ok(Arc::clone(known));
+        }
+        let stored = self.stored(table)?;
+        stored.check_read().map_err(access_error)?;
+        let projection = Arc::new(Projection::new(Arc::clone(table), stored, fields));
+        projections.push(Arc::clone(&projection));
+        Ok(projection)
+    }
+
+    fn open_system(&self, table: &Table, fields: &[Field]) -> Result<Box<dyn Cursor>> {
+        let project = |row: Row| {
+            let value = |field: &Field| match field {
+                Field::Column(position) => Ok(row[*position].clone()),
+                _ => Err(Error::unsupported("a hidden column of a system table")),
+            };
+            fields.iter().map(value).collect()
+        };
+        let rows = (self.system_rows)(table)?.into_iter().map(project).collect::<Result<Vec<Row>>>()?;
+        Ok(Box::new(rows.into_iter()))
+    }
+}
+
+impl Statistics for Tables {
+    fn estimated_rows(&self, table: &Table) -> u64 {
+        let stored = self.handle.open(TableId(table.id));
+        stored.and_then(|stored| stored.estimate(Source::Primary(DatumRange::all()))).unwrap_or(UNKNOWN_ROWS)
+    }
+
+    fn is_stored_in_order(&self, table: &Table, column: usize) -> bool {
+        read::is_stored_in_order(&table.columns[column])
+    }
+}
+
+impl TableReader for Tables {
+    fn count(&self, table: &Arc<Table>) -> Result<Option<u64>> {
+        if table.kind == TableKind::System {
+            return Ok(None);
+        }
+        self.stored(table)?.count(Source::Primary(DatumRange::all())).map(Some).map_err(access_error)
+    }
+
+    fn open(&self, table: &Arc<Table>, fields: &[Field], access: Access<'_>) -> Result<Box<dyn Cursor>> {
+        match table.kind {
+            TableKind::System => self.open_system(table, fields),
+            _ => read::open(&self.handle, self.projection(table, fields)?, access),
+        }
+    }
+}

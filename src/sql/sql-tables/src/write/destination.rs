@@ -1,0 +1,143 @@
+//! The table that a statement writes to, and the documents that it stores there.
+
+use std::sync::Arc;
+
+use photondb_datum::{Datum, Object, Text};
+use photondb_exec::{AccessError, StatementTable, StatementTables, StatementWriter};
+use photondb_sql_plan::Table;
+use photondb_sql_value::Result;
+use photondb_table::{Conflict, ReturnChanges, RowError, Source, Verb, WriteFunction, WriteKind};
+
+use super::assignments::Patch;
+use crate::Tables;
+use crate::error::write_error;
+
+/// A table that the user may write to.
+pub(super) struct Destination<'a> {
+    pub(super) handle: &'a StatementTables,
+    pub(super) stored: StatementTable,
+    table: &'a Table,
+}
+
+/// Stores the same document whatever was there. Null deletes.
+struct Replacement(Datum);
+
+impl WriteFunction for Replacement {
+    fn new_row(&self, _old: &Datum) -> Result<Datum, RowError> {
+        Ok(self.0.clone())
+    }
+}
+
+pub(super) fn deletion(keys: Vec<Datum>) -> WriteKind {
+    WriteKind::Replace { keys, function: Arc::new(Replacement(Datum::Null)), verb: Verb::Delete }
+}
+
+pub(super) fn insertion(documents: Vec<Datum>) -> WriteKind {
+    WriteKind::Insert { documents, conflict: Conflict::Error }
+}
+
+impl<'a> Destination<'a> {
+    pub(super) fn open(tables: &'a Tables, table: &'a Table, verb: Verb) -> Result<Self> {
+        let destination = Self { handle: &tables.handle, stored: tables.stored(table)?, table };
+        destination.checked(destination.stored.check_write(verb))?;
+        Ok(destination)
+    }
+
+    /// Gives the error of a write its SQLSTATE.
+    pub(super) fn checked<T>(&self, result: Result<T, AccessError>) -> Result<T> {
+        result.map_err(|error| write_error(self.table, error))
+    }
+
+    pub(super) fn key_field(&self) -> &Text {
+        &self.stored.config().primary_key
+    }
+
+    /// The documents for new rows. They still lack the columns that have defaults.
+    pub(super) fn new_documents(&self, rows: impl Iterator<Item = Result<Patch>>) -> Result<Vec<Datum>> {
+        let columns = &self.stored.config().declarations().columns;
+        let without_default = || columns.iter().filter(|column| column.default.is_none());
+        // A key that is declared NOT NULL gets no generated UUID. Row rules can provide it.
+        let required_key = without_default().find(|column| {
+            column.name == *self.key_field() && !column.is_nullable && !self.stored.has_row_rules()
+        });
+        let document =
+            |patch: Patch| with_nulls(patch.apply(&Datum::Null), required_key.iter().map(|key| &key.name));
+        let mut documents =
+            rows.map(|patch| patch.map(document).map(Datum::Object)).collect::<Result<Vec<_>>>()?;
+        self.checked(self.stored.complete(&mut documents))?;
+        for document in &mut documents {
+            if let Datum::Object(fields) = document {
+                *fields = with_nulls(std::mem::take(fields), without_default().map(|column| &column.name));
+            }
+        }
+        Ok(documents)
+    }
+
+    /// The document with the primary key that its columns form, if the key is composite.
+    pub(super) fn with_composite_key(&self, document: Object) -> Object {
+        let columns = &self.stored.config().declarations().key_columns;
+        if columns.is_empty() {
+            return document;
+        }
+        let key = Datum::array(columns.iter().map(|name| document.get(name).unwrap_or(Datum::Null)));
+        document.with(self.key_field().clone(), key)
+    }
+
+    /// The visible document with a primary key, after the writes so far.
+    pub(super) fn current(&self, writer: &StatementWriter<'_>, key: &Datum) -> Result<Option<Datum>> {
+        if !self.stored.is_valid_key(key) {
+            return Ok(None);
+        }
+        self.checked(writer.find(Source::PrimaryKeys(vec![key.clone()])))
+    }
+
+    /// Updates one document, whose key may change. Returns its new key, and the document unless row rules hide it.
+    pub(super) fn update(
+        &self,
+        writer: &mut StatementWriter<'_>,
+        old: &Datum,
+        patch: Patch,
+        defaults: &[Text],
+    ) -> Result<(Datum, Datum)> {
+        let old_key = old.get(self.key_field()).unwrap_or(Datum::Null);
+        let mut new = patch.apply(old);
+        if !new.contains_key(self.key_field()) {
+            new = new.with(self.key_field().clone(), old_key.clone());
+        }
+        if !defaults.is_empty() {
+            new = defaults.iter().fold(new, |new, name| new.without(name));
+            new = self
+                .checked(writer.with_defaults(new, &|name| defaults.iter().any(|wanted| *wanted == *name)))?;
+            new = with_nulls(new, defaults.iter());
+        }
+        let new = self.with_composite_key(new);
+        let key = new.get(self.key_field()).unwrap_or(Datum::Null);
+        if key == old_key {
+            let function = Arc::new(Replacement(Datum::Object(new)));
+            let kind = WriteKind::Replace { keys: vec![old_key], function, verb: Verb::Update };
+            return Ok((key, self.write_one(writer, kind)?));
+        }
+        // The insert must not add defaults.
+        let new =
+            with_nulls(new, self.stored.config().declarations().columns.iter().map(|column| &column.name));
+        let new = Datum::Object(new);
+        self.checked(self.stored.check_move(old, &new))?;
+        self.write_one(writer, deletion(vec![old_key]))?;
+        let stored = self.write_one(writer, insertion(vec![new]))?;
+        writer.note_move();
+        Ok((key, stored))
+    }
+
+    /// Writes one row. Returns the stored document, or null if there is no visible one.
+    pub(super) fn write_one(&self, writer: &StatementWriter<'_>, kind: WriteKind) -> Result<Datum> {
+        let mut summary = self.checked(writer.write(kind, ReturnChanges::Always))?;
+        Ok(summary.changes.pop().map_or(Datum::Null, |change| change.new))
+    }
+}
+
+/// Adds a null for each of some fields that a document lacks.
+fn with_nulls<'a>(document: Object, names: impl Iterator<Item = &'a Text>) -> Object {
+    let nulls: Vec<_> =
+        names.filter(|name| !document.contains_key(name)).map(|name| (name.clone(), Datum::Null)).collect();
+    if nulls.is_empty() { document } else { document.merged_shallow(&nulls.into_iter().collect()) }
+}

@@ -1,0 +1,160 @@
+//! `INSERT`, and the rows of `COPY`.
+
+use photondb_datum::Datum;
+use photondb_sql_exec::{Evaluator, PreparedExpressions, PreparedQuery, Row, Statistics};
+use photondb_sql_plan::{Field, Insert, InsertSource, Table, Write};
+use photondb_sql_value::Result;
+use photondb_table::{ReturnChanges, Verb, WriteSummary};
+
+use super::assignments::{Patch, Slot};
+use super::conflict::ConflictClause;
+use super::destination::{Destination, insertion};
+use super::parts::PART_ROWS_MAX;
+use super::returning::{Reporter, Returning};
+use super::{Execution, Written};
+use crate::Tables;
+
+pub(super) struct PreparedInsert {
+    slots: Vec<Slot>,
+    source: Source,
+    on_conflict: Option<ConflictClause>,
+    returning: Returning,
+}
+
+enum Source {
+    /// For each row and slot, the position of its expression, or `None` for `DEFAULT`.
+    Values(Vec<Vec<Option<usize>>>, PreparedExpressions),
+    Query(Box<PreparedQuery>),
+}
+
+/// Inserts rows whose values have the types of `fields`, and returns their number. Without a transaction, they are committed
+/// in parts.
+pub fn insert_rows(tables: &Tables, table: &Table, fields: &[Field], rows: &[Row]) -> Result<u64> {
+    let destination = Destination::open(tables, table, Verb::Insert)?;
+    let slots = slots(table, fields)?;
+    let batches = rows.chunks(PART_ROWS_MAX).map(|rows| documents(&destination, &slots, rows));
+    let written = destination.write_parts(batches, |writer, documents, part| {
+        part.written.count =
+            destination.checked(writer.write(insertion(documents.to_vec()), ReturnChanges::No))?.inserted;
+        Ok(())
+    })?;
+    Ok(written.count)
+}
+
+impl PreparedInsert {
+    pub(super) fn new(write: &Write, insert: &Insert, statistics: &dyn Statistics) -> Result<Self> {
+        let source = match &insert.source {
+            InsertSource::Query(plan) => {
+                Source::Query(Box::new(PreparedQuery::new(plan.clone(), statistics)?))
+            }
+            InsertSource::Values(rows) => {
+                let mut numbers = 0..;
+                let positions = rows
+                    .iter()
+                    .map(|row| row.iter().map(|value| value.as_ref().and_then(|_| numbers.next())).collect());
+                let expressions = rows.iter().flatten().flatten().cloned().collect();
+                Source::Values(positions.collect(), PreparedExpressions::new(expressions, &[], statistics)?)
+            }
+        };
+        let on_conflict =
+            insert.on_conflict.as_ref().map(|clause| ConflictClause::new(&write.table, clause, statistics));
+        Ok(Self {
+            slots: slots(&write.table, &insert.fields)?,
+            source,
+            on_conflict: on_conflict.transpose()?,
+            returning: Returning::new(write, &[], statistics)?,
+        })
+    }
+
+    pub(super) fn needs_transaction(&self) -> bool {
+        let is_one_row = matches!(&self.source, Source::Values(rows, values) if rows.len() == 1 && !values.has_subqueries());
+        !is_one_row || self.on_conflict.is_some() || self.returning.can_fail
+    }
+
+    pub(super) fn query(&self) -> Option<&PreparedQuery> {
+        match &self.source {
+            Source::Query(query) => Some(query),
+            Source::Values(..) => None,
+        }
+    }
+
+    pub(super) fn run(&self, execution: &Execution<'_>) -> Result<Written> {
+        let destination = &execution.destination;
+        let reporter = self.returning.start(execution)?;
+        match &self.source {
+            Source::Values(rows, expressions) => {
+                let evaluator = expressions.start(execution.context);
+                let documents = |rows: &[Vec<_>]| {
+                    destination.new_documents(rows.iter().map(|row| self.evaluate(&evaluator, row)))
+                };
+                if self.needs_transaction() {
+                    return self.write(execution, &reporter, rows.chunks(PART_ROWS_MAX).map(documents));
+                }
+                let summary = destination.stored.write(insertion(documents(rows)?), reporter.changes());
+                report(&destination.checked(summary)?, &reporter)
+            }
+            Source::Query(query) => {
+                let mut rows = query.run(execution.context)?;
+                let batches = std::iter::from_fn(|| rows.next_batch().transpose());
+                self.write(
+                    execution,
+                    &reporter,
+                    batches.map(|rows| documents(destination, &self.slots, &rows?)),
+                )
+            }
+        }
+    }
+
+    fn evaluate(&self, evaluator: &Evaluator, positions: &[Option<usize>]) -> Result<Patch> {
+        let mut patch = Patch::default();
+        for (slot, position) in self.slots.iter().zip(positions) {
+            if let Some(position) = position {
+                patch.set(slot, &evaluator.evaluate(*position, &[])?)?;
+            }
+        }
+        Ok(patch)
+    }
+
+    fn write(
+        &self,
+        execution: &Execution<'_>,
+        reporter: &Reporter,
+        batches: impl Iterator<Item = Result<Vec<Datum>>>,
+    ) -> Result<Written> {
+        let destination = &execution.destination;
+        let upsert = self.on_conflict.as_ref().map(|clause| clause.start(execution)).transpose()?;
+        destination.write_parts(batches, |writer, documents, part| {
+            let Some(upsert) = &upsert else {
+                let summary =
+                    destination.checked(writer.write(insertion(documents.to_vec()), reporter.changes()))?;
+                part.written = report(&summary, reporter)?;
+                return Ok(());
+            };
+            for document in documents.iter().filter_map(Datum::as_object) {
+                if let Some(stored) = upsert.write(writer, document.clone(), part)? {
+                    part.written.count += 1;
+                    reporter.report(&stored, &[], &mut part.written)?;
+                }
+            }
+            Ok(())
+        })
+    }
+}
+
+fn slots(table: &Table, fields: &[Field]) -> Result<Vec<Slot>> {
+    fields.iter().map(|field| Slot::new(table, *field)).collect()
+}
+
+fn documents(destination: &Destination<'_>, slots: &[Slot], rows: &[Row]) -> Result<Vec<Datum>> {
+    destination.new_documents(rows.iter().map(|row| {
+        let mut patch = Patch::default();
+        slots.iter().zip(row).try_for_each(|(slot, value)| patch.set(slot, value))?;
+        Ok(patch)
+    }))
+}
+
+fn report(summary: &WriteSummary, reporter: &Reporter) -> Result<Written> {
+    let mut written = Written { count: summary.inserted, rows: Vec::new() };
+    summary.changes.iter().try_for_each(|change| reporter.report(&change.new, &[], &mut written))?;
+    Ok(written)
+}
