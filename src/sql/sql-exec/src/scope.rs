@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
-use datafusion_execution::TaskContext;
+use datafusion_execution::runtime_env::RuntimeEnv;
 use parking_lot::Mutex;
 use photondb_sql_plan::CommonTableId;
 use photondb_sql_value::{Environment, Error, Result, Value};
@@ -20,7 +20,7 @@ pub(crate) struct Execution {
     pub constants: Box<[OnceLock<Value>]>,
     pub constant_memory: Mutex<Reservation>,
     pub subqueries: Mutex<SubqueryCache>,
-    pub task: OnceLock<Arc<TaskContext>>,
+    pub runtime: OnceLock<Arc<RuntimeEnv>>,
     next_version: AtomicU64,
 }
 
@@ -49,7 +49,7 @@ impl Scope {
             constants: (0..constant_count).map(|_| OnceLock::new()).collect(),
             constant_memory: Mutex::new(Reservation::new(&context.budget)),
             subqueries: Mutex::default(),
-            task: OnceLock::new(),
+            runtime: OnceLock::new(),
             next_version: AtomicU64::new(0),
         };
         Self { execution: Arc::new(execution), outer: None, tables: None }

@@ -124,9 +124,9 @@ impl Stream {
         }
     }
 
-    /// The next rows as arrays, of about [`CHUNK_BYTES`] at most.
-    pub fn next_batch(&mut self) -> Result<Option<Batch>> {
-        self.next_bounded(BATCH_ROWS)?.map(|chunk| self.batch(chunk)).transpose()
+    /// At most `wanted` rows as arrays, of about [`CHUNK_BYTES`] at most.
+    pub fn next_batch(&mut self, wanted: usize) -> Result<Option<Batch>> {
+        self.next_bounded(wanted)?.map(|chunk| self.batch(chunk)).transpose()
     }
 
     /// At most `wanted` rows as values.
@@ -154,6 +154,14 @@ impl Stream {
         }
         self.pending.extend(chunks.into_iter().rev());
         Ok(found)
+    }
+
+    /// About how many rows have this size together, to judge by the next ones.
+    pub fn rows_within(&mut self, bytes: usize) -> Result<usize> {
+        let Some(batch) = self.next_batch(BATCH_ROWS)? else { return Ok(BATCH_ROWS) };
+        let count = bytes * batch.len / batch.expanded_bytes().max(1);
+        self.pending.push(Chunk::Batch(batch));
+        Ok(count.clamp(1, BATCH_ROWS))
     }
 
     pub fn into_source(mut self) -> Source {

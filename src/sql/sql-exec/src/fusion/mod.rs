@@ -25,15 +25,19 @@ pub(crate) use adapters::{aggregate, column, condition, input, schema};
 /// While it waits for a file, a thread looks for cancellation this often.
 const WAIT_INTERVAL: Duration = Duration::from_millis(10);
 
+/// The size of the batches in temporary files. A merge needs memory for a few of them from each file.
+pub(crate) const SPILLED_BATCH_BYTES: usize = 128 << 10;
+
 /// Runs a plan, and returns the columns at some positions of its output.
 pub(crate) fn run(
     plan: &dyn ExecutionPlan,
     positions: Vec<usize>,
     layouts: Vec<Layout>,
+    batch_rows: usize,
     scope: &Scope,
 ) -> Result<Source> {
     let _runtime = enter_runtime()?;
-    let mut stream = plan.execute(0, resources::task(scope)?).map_err(from_engine)?;
+    let mut stream = plan.execute(0, resources::task(scope, batch_rows)?).map_err(from_engine)?;
     let scope = scope.clone();
     Ok(Box::new(move |_| {
         let Some(output) = block_on(stream.next(), &scope)?.transpose().map_err(from_engine)? else {

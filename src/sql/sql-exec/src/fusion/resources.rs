@@ -25,18 +25,40 @@ const OPEN_FILES_MAX: usize = 32;
 /// What a sort sets aside for merging before it spills.
 const MERGE_BYTES: usize = 256 << 10;
 
-/// The resources of an execution, which are made when its first operator needs them.
-pub(super) fn task(scope: &Scope) -> Result<Arc<TaskContext>> {
-    static DEFAULTS: LazyLock<RuntimeEnv> = LazyLock::new(RuntimeEnv::default);
+/// The context for one operator.
+pub(super) fn task(scope: &Scope, batch_rows: usize) -> Result<Arc<TaskContext>> {
     static SETTINGS: LazyLock<SessionConfig> = LazyLock::new(|| {
         SessionConfig::new()
             .with_target_partitions(1)
             .with_batch_size(BATCH_ROWS)
             .with_sort_spill_reservation_bytes(MERGE_BYTES)
+            // Sorting concatenated batches would count their shared bytes once for each batch of the result.
+            .with_sort_in_place_threshold_bytes(0)
     });
 
-    if let Some(task) = scope.execution.task.get() {
-        return Ok(Arc::clone(task));
+    let mut settings = SETTINGS.clone();
+    if batch_rows != BATCH_ROWS {
+        settings = settings.with_batch_size(batch_rows);
+    }
+    let task = TaskContext::new(
+        None,
+        String::new(),
+        settings,
+        [].into(),
+        [].into(),
+        [].into(),
+        [].into(),
+        runtime(scope)?,
+    );
+    Ok(Arc::new(task))
+}
+
+/// The resources of an execution, which are made when its first operator needs them.
+fn runtime(scope: &Scope) -> Result<Arc<RuntimeEnv>> {
+    static DEFAULTS: LazyLock<RuntimeEnv> = LazyLock::new(RuntimeEnv::default);
+
+    if let Some(runtime) = scope.execution.runtime.get() {
+        return Ok(Arc::clone(runtime));
     }
     let context = scope.context();
     let mode = match context.spill_directory.clone() {
@@ -51,17 +73,7 @@ pub(super) fn task(scope: &Scope) -> Result<Arc<TaskContext>> {
     let pool = BudgetPool { budget: Arc::clone(&context.budget), usage: Mutex::default() };
     let runtime =
         RuntimeEnv { memory_pool: Arc::new(pool), disk_manager: Arc::new(files), ..DEFAULTS.clone() };
-    let task = TaskContext::new(
-        None,
-        String::new(),
-        SETTINGS.clone(),
-        [].into(),
-        [].into(),
-        [].into(),
-        [].into(),
-        Arc::new(runtime),
-    );
-    Ok(Arc::clone(scope.execution.task.get_or_init(|| Arc::new(task))))
+    Ok(Arc::clone(scope.execution.runtime.get_or_init(|| Arc::new(runtime))))
 }
 
 /// Touches the disk only when the first file is needed. Files are removed when they are dropped.
@@ -116,12 +128,15 @@ impl MemoryPool for BudgetPool {
         }
     }
 
-    fn try_grow(&self, _: &MemoryReservation, additional: usize) -> EngineResult<()> {
+    fn try_grow(&self, reservation: &MemoryReservation, additional: usize) -> EngineResult<()> {
+        // An operator that can spill leaves a third of the memory to the operators that read from it.
+        let headroom = if reservation.consumer().can_spill() { reservation.size() / 2 } else { 0 };
         let mut usage = self.usage.lock();
         let total = usage.used_bytes + additional;
-        if !self.budget.try_reserve(total - usage.granted_bytes) {
+        if !self.budget.try_reserve(total - usage.granted_bytes + headroom) {
             return Err(DataFusionError::ResourcesExhausted("the memory limit is reached".into()));
         }
+        self.budget.release(headroom);
         *usage = Usage { used_bytes: total, granted_bytes: total };
         Ok(())
     }

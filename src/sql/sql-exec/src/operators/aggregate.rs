@@ -12,8 +12,9 @@ use crate::columnar::{Batch, Vector};
 use crate::compiler::{Compiler, Demand};
 use crate::fusion::{self, from_engine};
 use crate::node::{Hints, KeyHint, Node, Operator};
+use crate::optimizer::{is_ordered, is_volatile};
 use crate::scope::Scope;
-use crate::stream::{Chunk, Source, Stream, replay};
+use crate::stream::{BATCH_ROWS, Chunk, Source, Stream, replay};
 
 #[derive(Default)]
 struct Aggregation {
@@ -38,6 +39,9 @@ impl Compiler<'_> {
         demand: &Demand,
     ) -> Result<Arc<Node>> {
         let calls: Vec<_> = calls.iter().filter(|(column, _)| demand.needs(column)).collect();
+        if let Some(plan) = counts_of_distinct_rows(input, keys, &calls) {
+            return self.node(&plan, demand.clone());
+        }
         let mut aggregation = Aggregation::default();
         if let Plan::Scan(scan) = input
             && keys.is_empty()
@@ -47,10 +51,13 @@ impl Compiler<'_> {
             aggregation.counted_table = Some(Arc::clone(&scan.table));
         }
         let extremes = if keys.is_empty() { self.optimizer.extreme_rows(input, &calls) } else { None };
-        let aggregators = calls
+        let mut aggregators: Vec<_> = calls
             .iter()
             .map(|(column, call)| (*column, Aggregator::new(call, column.ty), call_inputs(call)))
             .collect();
+        if !keys.is_empty() && is_ordered(input) {
+            aggregators.iter_mut().for_each(|(_, aggregator, _)| aggregator.keep_input_order());
+        }
         self.aggregation(aggregation, extremes.as_ref().unwrap_or(input), keys, aggregators, demand)
     }
 
@@ -107,11 +114,29 @@ impl Compiler<'_> {
     }
 }
 
+/// Computes a lone `count(DISTINCT …)` in two steps, which can spill the values of one group.
+fn counts_of_distinct_rows(
+    input: &Plan,
+    keys: &[(Column, Expr)],
+    calls: &[&(Column, AggregateCall)],
+) -> Option<Plan> {
+    let [(column, call @ AggregateCall { is_distinct: true, filter: None, .. })] = calls else { return None };
+    let values: Vec<Expr> = keys.iter().map(|(_, key)| key).chain(&call.arguments).cloned().collect();
+    (call.function.name == "count" && !values.iter().any(is_volatile)).then(|| {
+        let rows = Plan::Distinct(Box::new(input.clone()), values, Vec::new());
+        Plan::Aggregate(
+            Box::new(rows),
+            keys.to_vec(),
+            vec![(*column, AggregateCall { is_distinct: false, ..call.clone() })],
+        )
+    })
+}
+
 /// The inputs that [`Aggregator::new`] expects. Nothing is evaluated for rows that the filter rejects.
 fn call_inputs(call: &AggregateCall) -> Vec<Expr> {
     let guard = |expr: &Expr| match (&call.filter, &expr.kind) {
         (None, _) | (_, ExprKind::Column(_) | ExprKind::Literal(_)) => expr.clone(),
-        (Some(filter), _) if crate::optimizer::is_volatile(filter) => expr.clone(),
+        (Some(filter), _) if is_volatile(filter) => expr.clone(),
         (Some(filter), _) => Expr {
             kind: ExprKind::Case(
                 vec![(filter.clone(), expr.clone())],
@@ -162,7 +187,7 @@ impl Aggregation {
             self.aggregators.iter().map(|(aggregator, _)| aggregator.start(scope)).collect();
         all.iter_mut().try_for_each(|states| states.resize(1))?;
         let mut memory = scope.reservation();
-        while let Some(batch) = input.next_batch()? {
+        while let Some(batch) = input.next_batch(BATCH_ROWS)? {
             let groups = vec![0; batch.len];
             for (states, (_, positions)) in all.iter_mut().zip(&self.aggregators) {
                 let vectors: Vec<Vector> =
@@ -182,8 +207,9 @@ impl Aggregation {
         let layouts: Vec<_> =
             self.keys.iter().chain(&arguments).map(|position| input_layouts[*position]).collect();
         let keys = self.keys.clone();
+        let batch_rows = input.rows_within(fusion::SPILLED_BATCH_BYTES)?;
         let input = fusion::input(&layouts, move || {
-            let Some(batch) = input.next_batch()? else { return Ok(None) };
+            let Some(batch) = input.next_batch(BATCH_ROWS)? else { return Ok(None) };
             let keys = keys.iter().map(|position| batch.vectors[*position].keys());
             keys.chain(arguments.iter().map(|position| Ok(batch.vectors[*position].to_array())))
                 .collect::<Result<_>>()
@@ -207,6 +233,6 @@ impl Aggregation {
         let filters = vec![None; aggregates.len()];
         let plan = AggregateExec::try_new(AggregateMode::Single, keys, aggregates, filters, input, schema)
             .map_err(from_engine)?;
-        fusion::run(&plan, self.projection.clone(), node.layouts(), scope)
+        fusion::run(&plan, self.projection.clone(), node.layouts(), batch_rows, scope)
     }
 }

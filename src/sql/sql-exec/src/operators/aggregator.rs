@@ -1,6 +1,7 @@
 //! Computes one aggregate for many groups.
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicI64;
 
 use arrow::array::Array;
 use datafusion_expr::EmitTo;
@@ -9,7 +10,7 @@ use photondb_sql_plan::AggregateCall;
 use photondb_sql_value::{Environment, Error, Kind, Result, Type, Value};
 
 use super::group_state::{Buffer, Count, ExactSum, First, GroupState};
-use super::sort::{Order, direction};
+use super::sort::{ASCENDING, Order, direction};
 use crate::columnar::{Builder, Layout, Vector};
 use crate::scope::Scope;
 
@@ -24,6 +25,8 @@ pub(crate) struct Aggregator {
     pub result: Type,
     pub is_distinct: bool,
     pub order: Vec<Order>,
+    /// Numbers the rows, if their order of arrival is the last sort key.
+    pub arrivals: Option<AtomicI64>,
     has_mask: bool,
 }
 
@@ -41,8 +44,17 @@ impl Aggregator {
             types,
             argument_count: call.arguments.len(),
             result,
+            arrivals: None,
             is_distinct: call.is_distinct,
             order: (call.arguments.len()..).zip(call.order.iter().map(direction)).collect(),
+        }
+    }
+
+    /// Makes `array_agg` and its like see rows in the order of the input, although spilled states merge in any order.
+    pub fn keep_input_order(&mut self) {
+        if !self.is_distinct && self.name().is_some_and(|name| name.ends_with("_agg")) {
+            self.order.push((self.types.len(), ASCENDING));
+            self.arrivals = Some(AtomicI64::new(0));
         }
     }
 

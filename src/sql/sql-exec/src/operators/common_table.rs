@@ -10,7 +10,7 @@ use crate::compiler::{Compiler, Demand};
 use crate::memory::Reservation;
 use crate::node::{Hints, Node, Operator};
 use crate::scope::Scope;
-use crate::stream::{Chunk, Source, Stream, replay};
+use crate::stream::{CHUNK_BYTES, Chunk, Source, Stream, replay};
 
 /// Rows that are kept for several readers.
 pub(crate) struct CommonTable {
@@ -131,7 +131,7 @@ impl Operator for Recursion {
             // Steps may have one row each, so a chunk holds the rows of several.
             let mut output = Vec::new();
             let mut output_bytes = 0;
-            while output.len() < wanted && output_bytes < crate::stream::CHUNK_BYTES {
+            while output.len() < wanted && output_bytes < CHUNK_BYTES {
                 let Some(candidates) = current.next_rows(wanted - output.len())? else {
                     if produced.chunks.is_empty() {
                         break;

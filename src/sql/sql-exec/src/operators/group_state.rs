@@ -1,10 +1,12 @@
 //! What an aggregate keeps for one group.
 
+use std::sync::atomic::Ordering;
+
 use photondb_sql_functions::Accumulator;
 use photondb_sql_value::{Environment, Error, Kind, Numeric, Result, Value};
 use smallvec::SmallVec;
 
-use super::sort::compare_rows;
+use super::sort::{ASCENDING, compare_rows};
 use super::{Aggregator, are_peers};
 use crate::Row;
 use crate::columnar::{Decimal, Vector};
@@ -228,6 +230,10 @@ pub(super) struct Buffer {
 }
 
 impl Buffer {
+    fn width(aggregator: &Aggregator) -> usize {
+        aggregator.types.len() + usize::from(aggregator.arrivals.is_some())
+    }
+
     fn push(&mut self, row: Row, aggregator: &Aggregator) {
         self.bytes += row_bytes(&row);
         self.rows.push(row);
@@ -238,8 +244,7 @@ impl Buffer {
 
     /// Also sorts the rows by their arguments, as PostgreSQL does.
     fn remove_duplicates(&mut self, argument_count: usize) {
-        let ascending = arrow::compute::SortOptions { descending: false, nulls_first: false };
-        let order: Vec<_> = (0..argument_count).map(|position| (position, ascending)).collect();
+        let order: Vec<_> = (0..argument_count).map(|position| (position, ASCENDING)).collect();
         self.rows.sort_by(|left, right| compare_rows(left, right, &order));
         self.rows.dedup_by(|next, previous| are_peers(&next[..argument_count], previous));
         self.distinct_count = self.rows.len();
@@ -259,10 +264,13 @@ impl GroupState for Buffer {
         aggregator: &Aggregator,
         _: &dyn Environment,
     ) -> Result<()> {
-        let mut values = Vec::with_capacity(inputs.len());
+        let mut values = Vec::with_capacity(Self::width(aggregator));
         for input in inputs {
             values.push(input.value(row)?);
         }
+        values.extend(
+            aggregator.arrivals.as_ref().map(|count| Value::Int(count.fetch_add(1, Ordering::Relaxed))),
+        );
         self.push(values, aggregator);
         Ok(())
     }
@@ -285,7 +293,7 @@ impl GroupState for Buffer {
     }
 
     fn absorb(&mut self, state: &[Value], aggregator: &Aggregator) -> Result<()> {
-        state.chunks(aggregator.types.len().max(1)).for_each(|row| self.push(row.to_vec(), aggregator));
+        state.chunks(Self::width(aggregator).max(1)).for_each(|row| self.push(row.to_vec(), aggregator));
         Ok(())
     }
 

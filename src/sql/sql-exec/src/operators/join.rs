@@ -21,7 +21,7 @@ use crate::fusion::{self, from_engine};
 use crate::node::{Hints, JoinKeys, KeyHint, Node, Operator};
 use crate::optimizer::{EquiJoin, conjunction, is_lateral, references};
 use crate::scope::Scope;
-use crate::stream::{Source, replay};
+use crate::stream::{BATCH_ROWS, Source, replay};
 
 /// The keys of a larger build side are not passed on.
 const HINT_ROWS_MAX: usize = 100_000;
@@ -179,7 +179,7 @@ impl Operator for HashJoin {
         let mut build = node.inputs[BUILD].open(scope, Hints::batches(hints.clone()))?;
         let mut memory = scope.reservation();
         let mut batches = Vec::new();
-        while let Some(batch) = build.next_batch()? {
+        while let Some(batch) = build.next_batch(BATCH_ROWS)? {
             memory.grow(batch.expanded_bytes())?;
             batches.push(batch.compacted());
         }
@@ -193,7 +193,7 @@ impl Operator for HashJoin {
         let mut batches = batches.into_iter();
         // DataFusion accounts for the batches that it takes.
         let build = self.input(BUILD, move || memory.resize(0).map(|()| batches.next()))?;
-        let probe = self.input(PROBE, move || probe.next_batch())?;
+        let probe = self.input(PROBE, move || probe.next_batch(BATCH_ROWS))?;
         let on = self.sides[BUILD]
             .keys
             .iter()
@@ -215,7 +215,13 @@ impl Operator for HashJoin {
             NullEquality::NullEqualsNothing,
             false,
         );
-        fusion::run(&plan.map_err(from_engine)?, (0..self.projection.len()).collect(), node.layouts(), scope)
+        fusion::run(
+            &plan.map_err(from_engine)?,
+            (0..self.projection.len()).collect(),
+            node.layouts(),
+            BATCH_ROWS,
+            scope,
+        )
     }
 
     fn describe(&self) -> String {

@@ -28,6 +28,8 @@ const COMBINED_KEYS_MAX: usize = 10_000;
 const EARLY_TEST_SELECTIVITY_MAX: f64 = 0.5;
 /// The first batch of a scan has room for so many rows, and later ones for as many as the previous one had.
 const FIRST_CAPACITY: usize = 16;
+/// A scan that is likely to be long asks for at least this many rows, which tells the reader to expect that.
+const LONG_SCAN_ROWS_MIN: usize = 64;
 
 struct TableScan {
     table: Arc<Table>,
@@ -94,10 +96,17 @@ impl Operator for TableScan {
             Some((index, length)) => self.look_up(index, length, &keys, scope)?,
             None => self.follow_path(hints.nearest, scope)?,
         };
+        let is_long = self.is_filtered
+            || (hints.prefers_batches && !self.is_path_required && hints.row_limit.is_none());
         Ok(match cursor {
             None => replay(Vec::new()),
             Some(cursor) if hints.prefers_batches || self.is_filtered || !scope.context().uses_fast_path => {
-                read_batches(cursor, node.layouts(), early_tests)
+                read_batches(
+                    cursor,
+                    node.layouts(),
+                    early_tests,
+                    if is_long { LONG_SCAN_ROWS_MIN } else { 1 },
+                )
             }
             Some(cursor) => read_rows(cursor, self.fields.len()),
         })
@@ -277,11 +286,12 @@ fn read_batches(
     mut cursor: Box<dyn Cursor>,
     layouts: Vec<Layout>,
     tests: Vec<(usize, Arc<JoinKeys>)>,
+    rows_min: usize,
 ) -> Source {
     let mut len = FIRST_CAPACITY;
     Box::new(move |wanted| {
         let mut builders: Vec<_> = layouts.iter().map(|layout| Builder::new(*layout, len)).collect();
-        len = cursor.read(wanted, &mut builders)?;
+        len = cursor.read(wanted.max(rows_min), &mut builders)?;
         if len == 0 {
             return Ok(None);
         }

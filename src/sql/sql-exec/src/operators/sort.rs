@@ -28,6 +28,8 @@ const NEAREST_FACTORS: [usize; 3] = [1, 8, 64];
 /// A column to sort by, and its direction.
 pub(super) type Order = (usize, SortOptions);
 
+pub(super) const ASCENDING: SortOptions = SortOptions { descending: false, nulls_first: false };
+
 struct Sort {
     order: Vec<Order>,
     has_vector_index: bool,
@@ -159,8 +161,9 @@ impl Sort {
             keys.push(PhysicalSortExpr::new(fusion::column(position), options));
         }
         let Some(ordering) = LexOrdering::new(keys) else { return Ok(input.into_source()) };
+        let batch_rows = input.rows_within(fusion::SPILLED_BATCH_BYTES)?;
         let input = fusion::input(&layouts, move || {
-            let Some(batch) = input.next_batch()? else { return Ok(None) };
+            let Some(batch) = input.next_batch(batch_rows)? else { return Ok(None) };
             let mut arrays = batch.compacted().to_arrays();
             for position in &encoded {
                 arrays.push(batch.vectors[*position].keys()?);
@@ -171,6 +174,7 @@ impl Sort {
             &SortExec::new(ordering, input).with_fetch(limit),
             (0..node.columns.len()).collect(),
             node.layouts(),
+            batch_rows,
             &scope,
         )
     }

@@ -146,3 +146,16 @@ pub(super) fn rejects_null(condition: &Expr, columns: &ColumnSet) -> bool {
         _ => propagates_null(condition, columns),
     }
 }
+
+/// Whether the order of a plan's rows may matter to the query. A join would lose it.
+pub(crate) fn is_ordered(plan: &Plan) -> bool {
+    match plan {
+        Plan::Sort(..) => true,
+        Plan::Filter(input, _)
+        | Plan::Project(input, _)
+        | Plan::Expand(input, ..)
+        | Plan::Limit(input, _)
+        | Plan::With(_, _, input) => is_ordered(input),
+        _ => false,
+    }
+}

@@ -5,7 +5,8 @@ use photondb_sql_value::{CastContext, Kind, Value, cast_context};
 
 use super::Optimizer;
 use super::analysis::{
-    ColumnSet, column_set, depends_on, has_subquery, is_volatile, is_volatile_plan, reads, references,
+    ColumnSet, column_set, depends_on, has_subquery, is_ordered, is_volatile, is_volatile_plan, reads,
+    references,
 };
 use super::conditions::{EquiJoin, conjunction, equality, filtered, join_key, split, substitute};
 
@@ -133,19 +134,6 @@ impl Optimizer<'_> {
         }
         correlation.plan = Plan::Aggregate(Box::new(correlation.plan), keys, calls);
         Some((correlation, substitute(&result, &definitions)?))
-    }
-}
-
-/// Whether the order of a plan's rows may matter to the query. A join would lose it.
-fn is_ordered(plan: &Plan) -> bool {
-    match plan {
-        Plan::Sort(..) => true,
-        Plan::Filter(input, _)
-        | Plan::Project(input, _)
-        | Plan::Expand(input, ..)
-        | Plan::Limit(input, _)
-        | Plan::With(_, _, input) => is_ordered(input),
-        _ => false,
     }
 }
 

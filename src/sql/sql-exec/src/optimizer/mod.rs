@@ -20,7 +20,7 @@ use rustc_hash::FxHashMap;
 
 use crate::reader::Statistics;
 pub(crate) use analysis::{
-    ColumnSet, as_column, is_lateral, is_volatile, is_volatile_plan, keeps_values, outer_columns,
+    ColumnSet, as_column, is_lateral, is_ordered, is_volatile, is_volatile_plan, keeps_values, outer_columns,
     outer_tables, references,
 };
 pub(crate) use conditions::{EquiJoin, conjunction, conjuncts};
