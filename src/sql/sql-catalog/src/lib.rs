@@ -24,4 +24,4 @@ mod tables;
 
 pub use catalog::Catalog;
 pub use source::{Permission, Role, Scope, Setting, Source};
-pub use tables::system_table;
+pub use tables::{check_supported, system_table};

@@ -36,6 +36,9 @@ pub trait Source {
     /// The approximate number of rows of a table, if that is cheap to find and the user may read all of them.
     fn estimated_rows(&self, table: &Table) -> Option<u64>;
 
+    /// The approximate size of the documents of a table, if the user may read all of them.
+    fn estimated_bytes(&self, table: &Table) -> Option<u64>;
+
     /// The settings that `SHOW ALL` lists.
     fn settings(&self) -> Vec<Setting>;
 

@@ -108,7 +108,7 @@ fn psql_lists_databases_and_users() {
         ("\\l", "billing|admin|UTF8|C|C||libc|\ntest|admin|UTF8|C|C||libc|\n"),
         ("\\dn", "billing|admin\npublic|admin\n"),
         ("\\du", "admin|Superuser, Create role, Create DB, Bypass RLS|{}\n"),
-        ("\\dt+ customers", "public|customers|table|admin|permanent|heap||People who buy\n"),
+        ("\\dt+ customers", "public|customers|table|admin|permanent|heap|0 bytes|People who buy\n"),
     ] {
         assert_eq!(
             run(psql(&["--no-align", "--tuples-only", "--command", command]), server.port()),
@@ -170,6 +170,18 @@ fn no_system_table_reveals_what_a_user_may_not_see() {
          has_table_privilege('orders', 'select'), has_table_privilege('orders', 'update'))::text"
     );
     assert_eq!(texts(&mut clerk, &functions), [format!("(,{oid},,t,f)")]);
+}
+
+#[test]
+fn sizes_are_estimated_and_missing_statistics_are_refused() {
+    let server = start();
+    let mut client = server.connect();
+    client.batch_execute("insert into customers (mail) values (repeat('x', 80))").expect("a row");
+    let sizes =
+        "select relname::text from pg_class where pg_table_size(oid) between 80 and pg_database_size('test')";
+    assert_eq!(texts(&mut client, sizes), ["customers"]);
+    let error = client.batch_execute("select * from pg_locks").expect_err("there is no such table");
+    assert_eq!(error.code().map(|state| state.code()), Some("0A000"));
 }
 
 #[test]

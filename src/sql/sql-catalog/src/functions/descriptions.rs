@@ -4,7 +4,7 @@ use photondb_sql_functions::{Class, Function};
 use photondb_sql_plan::{ast, parse_expression};
 use photondb_sql_value::{Error, Result, SqlState, Value};
 
-use super::Arguments;
+use super::{Arguments, entry};
 use crate::catalog::Context;
 use crate::cell::Cell;
 use crate::definitions::{constraint_definition, index_definition, index_parts, view_definition};
@@ -51,13 +51,12 @@ pub(super) fn call(context: Context<'_>, name: &str, arguments: Arguments<'_>) -
         | "pg_get_partkeydef"
         | "pg_get_functiondef"
         | "pg_get_statisticsobjdef_columns"
+        | "pg_get_function_sqlbody"
+        | "pg_statistics_obj_is_visible"
         | "shobj_description" => Value::Null,
-        // All tables share one file, and measuring a part of it means reading that part.
-        "pg_table_size"
-        | "pg_indexes_size"
-        | "pg_relation_size"
-        | "pg_total_relation_size"
-        | "pg_database_size" => Value::Null,
+        // The engine does not measure indexes.
+        "pg_indexes_size" => Value::Null,
+        "pg_database_size" => database_size(context, arguments)?.value(),
         _ => match arguments.relation(context)? {
             Some(relation) => describe_relation(context, name, relation, arguments)?,
             None => Value::Null,
@@ -76,6 +75,7 @@ fn describe_relation(
     let position = usize::try_from(number - 1).unwrap_or(usize::MAX);
     Ok(match name {
         "pg_table_is_visible" => context.is_visible(relation).value(),
+        "pg_table_size" | "pg_relation_size" | "pg_total_relation_size" => size(context, relation).value(),
         "pg_get_viewdef" => view_definition(relation).value(),
         "pg_get_indexdef" if number == 0 => index_definition(context, relation, arguments.is_true(2)).value(),
         "pg_get_indexdef" => {
@@ -99,6 +99,24 @@ fn describe_relation(
         },
         _ => return Err(Error::unsupported(name)),
     })
+}
+
+fn size(context: Context<'_>, relation: &Relation) -> Option<i64> {
+    match relation.part {
+        Part::Index(_) => None,
+        Part::Rows if !relation.is_system() => {
+            context.source.estimated_bytes(&relation.table).map(u64::cast_signed)
+        }
+        Part::Rows | Part::Sequence(_) => Some(0),
+    }
+}
+
+/// The size of those tables of a database that the user may read.
+fn database_size(context: Context<'_>, arguments: Arguments<'_>) -> Result<Option<i64>> {
+    let database = entry(context.databases(), arguments, SqlState::INVALID_CATALOG_NAME, "database")?;
+    let tables =
+        context.objects()?.with_kinds("rm").filter(|each| Some(each.table.schema.as_str()) == database);
+    Ok(database.map(|_| tables.filter_map(|table| size(context, table)).sum()))
 }
 
 fn result_text(function: &Function) -> Option<String> {

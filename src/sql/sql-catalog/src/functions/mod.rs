@@ -6,8 +6,9 @@ mod privileges;
 
 use photondb_sql_value::{Error, Result, SqlState, Value};
 
-use crate::catalog::Context;
+use crate::catalog::{Context, Directory};
 use crate::cell::Cell;
+use crate::names::missing;
 use crate::objects::Relation;
 pub(crate) use privileges::TABLE_PRIVILEGES;
 
@@ -92,4 +93,15 @@ pub(crate) fn call(context: Context<'_>, name: &str, arguments: &[Value]) -> Res
         }
         _ => descriptions::call(context, name, arguments)?,
     })
+}
+
+/// The entry that the first argument names. An unknown name is an error, but an unknown OID is not.
+fn entry<'a>(
+    directory: &'a Directory,
+    arguments: Arguments<'_>,
+    state: SqlState,
+    kind: &str,
+) -> Result<Option<&'a str>> {
+    let named = |name| directory.oid(name).ok_or_else(|| missing(state, kind, name));
+    Ok(directory.name(arguments.text(0).map_or(Ok(arguments.oid(0)), named)?))
 }

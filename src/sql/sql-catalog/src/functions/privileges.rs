@@ -2,8 +2,8 @@
 
 use photondb_sql_value::{Error, Result, SqlState};
 
-use super::Arguments;
-use crate::catalog::{Context, Directory, INFORMATION_SCHEMA, OWNER, PG_CATALOG, PUBLIC};
+use super::{Arguments, entry};
+use crate::catalog::{Context, INFORMATION_SCHEMA, OWNER, PG_CATALOG, PUBLIC};
 use crate::names::missing;
 use crate::objects::column_position;
 use crate::source::{Permission, Scope};
@@ -51,17 +51,6 @@ pub(super) fn call(context: Context<'_>, name: &str, mut arguments: Arguments<'_
 
 fn role<'a>(context: Context<'a>, arguments: Arguments<'_>) -> Result<Option<&'a str>> {
     entry(context.roles(), arguments, SqlState::UNDEFINED_OBJECT, "role")
-}
-
-/// The entry that the first argument names. An unknown name is an error, but an unknown OID is not.
-fn entry<'a>(
-    directory: &'a Directory,
-    arguments: Arguments<'_>,
-    state: SqlState,
-    kind: &str,
-) -> Result<Option<&'a str>> {
-    let named = |name| directory.oid(name).ok_or_else(|| missing(state, kind, name));
-    Ok(directory.name(arguments.text(0).map_or(Ok(arguments.oid(0)), named)?))
 }
 
 /// The question whether a user has one privilege on the object of the first argument.

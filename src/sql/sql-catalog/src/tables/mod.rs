@@ -87,6 +87,18 @@ pub fn system_table(schema: Option<&str>, name: &str) -> Option<Arc<Table>> {
     (table.schema == schema.unwrap_or(PG_CATALOG)).then(|| Arc::clone(table))
 }
 
+/// Fails for the tables of `pg_catalog` that are left out, because it would be wrong to show them empty.
+pub fn check_supported(schema: Option<&str>, name: &str) -> Result<()> {
+    const LEFT_OUT: &str = "pg_aggregate pg_authid pg_cast pg_cursors pg_locks pg_operator pg_prepared_statements \
+        pg_replication_slots pg_shadow pg_stat_activity pg_stat_all_indexes pg_stat_all_tables pg_stat_database \
+        pg_stat_replication pg_stat_user_indexes pg_timezone_abbrevs pg_timezone_names";
+    let is_system = name.starts_with("pg_") && schema.is_none_or(|schema| schema == PG_CATALOG);
+    match is_system && LEFT_OUT.split(' ').any(|other| other == name) {
+        true => Err(Error::unsupported(format!("the system table {name}"))),
+        false => Ok(()),
+    }
+}
+
 pub(crate) fn system_tables() -> impl Iterator<Item = Arc<Table>> {
     TABLES.values().map(|system| Arc::clone(&system.table))
 }

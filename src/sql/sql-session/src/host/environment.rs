@@ -1,0 +1,246 @@
+//! What the expressions and the system catalogs of a running statement can ask.
+
+use std::hash::{BuildHasher, RandomState};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use photondb_base::TableId;
+use photondb_catalog::{ADMIN, AUTH_DATABASE, Permission, SYSTEM_DATABASE_ID, Scope, Table as StoredTable};
+use photondb_sql_catalog::{self as catalogs, Catalog, Role, Setting, Source};
+use photondb_sql_exec::Row;
+use photondb_sql_plan::Table;
+use photondb_sql_value::{Environment, Result, TimeZone, Value};
+
+use super::descriptions::Tolerance;
+use super::names::{Names, Sampling};
+use crate::errors::{cancelled, require_worker};
+use crate::request::{ObjectName, Response, SettingChange};
+use crate::settings::Settings;
+
+/// A statement that computes for longer moves to a worker, at its next check for cancellation.
+const INLINE_TIME_MAX: Duration = Duration::from_millis(5);
+
+pub(super) struct StatementEnvironment {
+    pub(super) names: Names,
+    catalog: Catalog,
+    began: Instant,
+    /// The secret key of the random numbers, which a replay uses again.
+    seed: RandomState,
+    drawn: AtomicU64,
+    changes: Mutex<Changes>,
+}
+
+/// What the session has to learn with the next rows.
+#[derive(Default)]
+struct Changes {
+    /// The settings after calls of `set_config`.
+    settings: Option<Settings>,
+    setting_changes: Vec<SettingChange>,
+}
+
+impl StatementEnvironment {
+    pub(super) fn new(names: Names, seed: RandomState) -> Arc<Self> {
+        Arc::new(Self {
+            names,
+            catalog: Catalog::default(),
+            began: Instant::now(),
+            seed,
+            drawn: AtomicU64::new(0),
+            changes: Mutex::default(),
+        })
+    }
+
+    pub(super) fn system_rows(&self, table: &Table) -> Result<Vec<Row>> {
+        require_worker()?;
+        self.catalog.rows(self, table)
+    }
+
+    pub(super) fn report_changes(&self, response: &mut Response) {
+        response.setting_changes.append(&mut self.changes.lock().setting_changes);
+    }
+
+    /// Calls an output function, such as `regclassout`.
+    pub(super) fn object_name(&self, function: &str, oid: i64) -> Result<ObjectName> {
+        Ok(ObjectName {
+            function: function.to_owned(),
+            oid,
+            name: self.system_function(function, &[Value::Int(oid)])?,
+        })
+    }
+
+    fn current_settings(&self) -> Settings {
+        self.changes.lock().settings.clone().unwrap_or_else(|| self.names.facts.settings.clone())
+    }
+
+    fn stored(&self, table: &Table) -> Option<&Arc<StoredTable>> {
+        self.names.state.table_by_id(TableId(table.id))
+    }
+
+    fn sees_all_users(&self) -> bool {
+        self.names
+            .state
+            .check_access(
+                self.names.caller.principal(),
+                Permission::Read,
+                Scope::Database(SYSTEM_DATABASE_ID),
+            )
+            .is_ok()
+    }
+}
+
+impl Environment for StatementEnvironment {
+    fn time_zone(&self) -> &TimeZone {
+        self.names.facts.settings.time_zone()
+    }
+
+    fn writes_iso_intervals(&self) -> bool {
+        self.names.facts.settings.writes_iso_intervals()
+    }
+
+    fn transaction_time(&self) -> i64 {
+        self.names.facts.transaction_time_us
+    }
+
+    fn statement_time(&self) -> i64 {
+        self.names.facts.statement_time_us
+    }
+
+    fn random(&self) -> u64 {
+        self.seed.hash_one(self.drawn.fetch_add(1, Ordering::Relaxed))
+    }
+
+    fn check_cancelled(&self) -> Result<()> {
+        if self.began.elapsed() > INLINE_TIME_MAX {
+            require_worker()?;
+        }
+        if self.names.caller.cancel().is_cancelled() { Err(cancelled()) } else { Ok(()) }
+    }
+
+    fn system_function(&self, name: &str, arguments: &[Value]) -> Result<Value> {
+        self.catalog.call(self, name, arguments)
+    }
+}
+
+impl Source for StatementEnvironment {
+    fn user(&self) -> String {
+        self.names.caller.principal().user().to_string()
+    }
+
+    fn database(&self) -> String {
+        self.names.facts.database.to_string()
+    }
+
+    fn search_path(&self) -> Vec<String> {
+        self.names.search_path().map(str::to_owned).collect()
+    }
+
+    fn databases(&self) -> Vec<String> {
+        let Names { state, caller, facts, .. } = &self.names;
+        let visible = state.databases().filter(|database| {
+            database.name.as_str() == &*facts.database
+                || database.name.as_str() != AUTH_DATABASE
+                    && (caller.restricted_limits().is_none()
+                        || state.tables_of(database.id).any(|table| self.names.is_visible(table)))
+        });
+        visible.map(|database| database.name.to_string()).collect()
+    }
+
+    fn tables(&self) -> Result<Vec<Arc<Table>>> {
+        require_worker()?;
+        let state = &self.names.state;
+        let mut tables = Vec::new();
+        for database in self.databases().iter().filter_map(|name| state.database(name).ok()) {
+            for stored in state.tables_of(database.id).filter(|table| self.names.is_visible(table)) {
+                let described = self.names.describe(stored, Sampling::Committed(Tolerance::QUERIES));
+                self.check_cancelled()?;
+                // A table that cannot be read now must not hide the others.
+                tables.push(described.unwrap_or_else(|_| self.names.descriptions.declared(state, stored)));
+            }
+        }
+        Ok(tables)
+    }
+
+    fn roles(&self) -> Vec<Role> {
+        let role = |name: &str| Role { name: name.to_owned(), is_superuser: name == ADMIN };
+        if !self.sees_all_users() {
+            return vec![role(&self.user())];
+        }
+        self.names
+            .state
+            .users()
+            .filter(|user| user.deleted_at_ms.is_none())
+            .map(|user| role(&user.name))
+            .collect()
+    }
+
+    fn is_permitted(&self, user: &str, permission: catalogs::Permission, scope: catalogs::Scope<'_>) -> bool {
+        let Names { state, caller, .. } = &self.names;
+        let is_own = user == caller.principal().user().as_str();
+        let permission = match permission {
+            catalogs::Permission::Read => Permission::Read,
+            catalogs::Permission::Write => Permission::Write,
+            catalogs::Permission::Config => Permission::Config,
+        };
+        let scope = match scope {
+            catalogs::Scope::Global => Some(Scope::Global),
+            catalogs::Scope::Database(name) => {
+                state.database(name).ok().map(|database| Scope::Database(database.id))
+            }
+            catalogs::Scope::Table(table) => match self.stored(table) {
+                None => return permission == Permission::Read,
+                Some(stored) if is_own => return self.names.may(permission, stored),
+                Some(stored) => Some(Scope::Table(stored.database, stored.id)),
+            },
+        };
+        scope.is_some_and(|scope| match is_own {
+            true => state.check_access(caller.principal(), permission, scope).is_ok(),
+            false => self.sees_all_users() && state.allows(user, permission, scope),
+        })
+    }
+
+    fn has_row_rules(&self, table: &Table) -> bool {
+        self.stored(table).is_some_and(|stored| stored.rules.is_some())
+    }
+
+    fn estimated_rows(&self, table: &Table) -> Option<u64> {
+        let stored = self.stored(table).filter(|stored| {
+            self.names.caller.restricted_limits().is_none() && self.names.may(Permission::Read, stored)
+        })?;
+        Some(self.names.descriptions.sources.shards.statistics(stored.id).ok()?.rows)
+    }
+
+    fn estimated_bytes(&self, table: &Table) -> Option<u64> {
+        // It needs the same permissions.
+        self.estimated_rows(table)?;
+        Some(self.names.descriptions.sources.shards.sizes(TableId(table.id)).ok()?.document_bytes)
+    }
+
+    fn settings(&self) -> Vec<Setting> {
+        self.current_settings()
+            .all()
+            .into_iter()
+            .map(|(name, value, description)| Setting { name, value, description })
+            .collect()
+    }
+
+    fn setting(&self, name: &str) -> Result<String> {
+        self.current_settings().show(name).map(|(_, value)| value)
+    }
+
+    fn set(&self, name: &str, value: Option<&str>, is_local: bool) -> Result<String> {
+        let mut settings = self.current_settings();
+        settings.set(name, value)?;
+        let (name, shown) = settings.show(name)?;
+        let mut changes = self.changes.lock();
+        changes.settings = Some(settings);
+        changes.setting_changes.retain(|earlier| earlier.name != name || earlier.is_local != is_local);
+        changes.setting_changes.push(SettingChange { name, value: value.map(str::to_owned), is_local });
+        Ok(shown)
+    }
+
+    fn process_id(&self) -> i32 {
+        self.names.facts.process_id
+    }
+}

@@ -1,0 +1,166 @@
+//! Finding the tables that a statement names.
+
+use std::cell::RefCell;
+use std::sync::Arc;
+
+use photondb_catalog::{Permission, SYSTEM_DATABASE, Scope, State, Table as StoredTable};
+use photondb_exec::{StatementCaller, StatementTables};
+use photondb_sql_catalog::{check_supported, system_table};
+use photondb_sql_plan::{Schema, Table, TableKind};
+use photondb_sql_schema::{describe, needs_sample};
+use photondb_sql_tables::sample;
+use photondb_sql_value::{Error, Result, SqlState};
+
+use super::descriptions::{Descriptions, Tolerance};
+use crate::request::SessionFacts;
+
+/// The tables as one session sees them, in one state of the catalog.
+pub(super) struct Names {
+    pub(super) descriptions: Arc<Descriptions>,
+    pub(super) state: Arc<State>,
+    pub(super) caller: StatementCaller,
+    pub(super) facts: SessionFacts,
+}
+
+/// Where inferred columns come from.
+#[derive(Clone, Copy)]
+pub(super) enum Sampling<'a> {
+    Committed(Tolerance),
+    /// The documents as a transaction sees them.
+    Own(&'a StatementTables),
+}
+
+/// A table that a plan depends on.
+pub(super) struct UsedTable {
+    pub(super) stored: Arc<StoredTable>,
+    pub(super) table: Arc<Table>,
+}
+
+/// The schema for binding one statement.
+pub(super) struct Lookup<'a> {
+    names: &'a Names,
+    sampling: Sampling<'a>,
+    pub(super) used: RefCell<Vec<UsedTable>>,
+}
+
+impl Names {
+    pub(super) fn lookup<'a>(&'a self, sampling: Sampling<'a>) -> Lookup<'a> {
+        Lookup { names: self, sampling, used: RefCell::default() }
+    }
+
+    fn database_of<'a>(&'a self, schema: &'a str) -> &'a str {
+        if schema == "public" { &self.facts.database } else { schema }
+    }
+
+    /// The databases of the search path. `$user` is left out: a database with the user's name must not hide the
+    /// connection's own.
+    pub(super) fn search_path(&self) -> impl Iterator<Item = &str> {
+        self.facts
+            .settings
+            .search_path()
+            .iter()
+            .filter(|schema| *schema != "$user")
+            .map(|schema| self.database_of(schema))
+    }
+
+    /// Whether the principal has a permission for some rows of a table.
+    pub(super) fn may(&self, permission: Permission, table: &StoredTable) -> bool {
+        let principal = self.caller.principal();
+        let scope = Scope::Table(table.database, table.id);
+        match self.caller.restricted_limits() {
+            None => principal.is_admin() || self.state.check_access(principal, permission, scope).is_ok(),
+            Some(_) => {
+                table.rules.is_some()
+                    && self.state.check_access_under_rules(principal, permission, scope).is_ok()
+            }
+        }
+    }
+
+    pub(super) fn is_visible(&self, table: &StoredTable) -> bool {
+        [Permission::Read, Permission::Write, Permission::Config]
+            .into_iter()
+            .any(|permission| self.may(permission, table))
+    }
+
+    /// Describes a table that is visible.
+    pub(super) fn describe(&self, stored: &StoredTable, sampling: Sampling<'_>) -> Result<Arc<Table>> {
+        if !needs_sample(stored) || !self.may(Permission::Read, stored) {
+            return Ok(self.descriptions.declared(&self.state, stored));
+        }
+        let documents = match sampling {
+            Sampling::Own(tables) => sample(tables, stored.id)?,
+            Sampling::Committed(_) if self.caller.restricted_limits().is_some() => {
+                sample(&self.caller.tables(), stored.id)?
+            }
+            Sampling::Committed(tolerance) => {
+                return self.descriptions.inferred(&self.state, stored, tolerance, || self.caller.tables());
+            }
+        };
+        Ok(Arc::new(describe(&self.state, stored, &documents)))
+    }
+
+    /// Describes a table, unless the principal may not name it. Reads and writes check their own permissions.
+    fn open(&self, stored: &StoredTable, sampling: Sampling<'_>) -> Result<Arc<Table>> {
+        let table = self.is_visible(stored).then(|| self.describe(stored, sampling)).transpose()?;
+        table
+            .filter(|table| !matches!(table.kind, TableKind::View(_)) || self.may(Permission::Read, stored))
+            .ok_or_else(|| denied(stored))
+    }
+
+    pub(super) fn check_readable(&self, table: &StoredTable) -> Result<()> {
+        if self.may(Permission::Read, table) { Ok(()) } else { Err(denied(table)) }
+    }
+
+    /// Whether a table of a plan for this state of the catalog looks the same to this session.
+    pub(super) fn is_unchanged(&self, used: &UsedTable, sampling: Sampling<'_>) -> Result<bool> {
+        if !needs_sample(&used.stored) && self.may(Permission::Read, &used.stored) {
+            return Ok(true);
+        }
+        let table = self.open(&used.stored, sampling)?;
+        Ok(Arc::ptr_eq(&table, &used.table) || table == used.table)
+    }
+}
+
+fn denied(table: &StoredTable) -> Error {
+    Error::new(SqlState::INSUFFICIENT_PRIVILEGE, format!("permission denied for table {}", table.name))
+}
+
+impl Lookup<'_> {
+    fn find(&self, database: &str, name: &str) -> Result<Option<Arc<Table>>> {
+        if let Some(table) = system_table(Some(database), name) {
+            return Ok(Some(table));
+        }
+        let Ok(stored) = self.names.state.table(database, name) else { return Ok(None) };
+        if self.names.caller.restricted_limits().is_some() && !self.names.is_visible(stored) {
+            // Restricted users cannot tell a closed table from a missing one.
+            return Ok(None);
+        }
+        let mut used = self.used.borrow_mut();
+        if let Some(known) = used.iter().find(|known| known.stored.id == stored.id) {
+            return Ok(Some(Arc::clone(&known.table)));
+        }
+        let table = self.names.open(stored, self.sampling)?;
+        used.push(UsedTable { stored: Arc::clone(stored), table: Arc::clone(&table) });
+        Ok(Some(table))
+    }
+}
+
+impl Schema for Lookup<'_> {
+    fn table(&self, schema: Option<&str>, name: &str) -> Result<Option<Arc<Table>>> {
+        check_supported(schema, name)?;
+        match schema {
+            Some(SYSTEM_DATABASE) => {
+                Err(Error::unsupported(format!("using the tables of \"{SYSTEM_DATABASE}\" in SQL")))
+            }
+            Some(schema) => self.find(self.names.database_of(schema), name),
+            None => match system_table(None, name) {
+                Some(table) => Ok(Some(table)),
+                None => self
+                    .names
+                    .search_path()
+                    .find_map(|database| self.find(database, name).transpose())
+                    .transpose(),
+            },
+        }
+    }
+}
