@@ -246,6 +246,11 @@ impl Settings {
         &self.parsed.time_zone
     }
 
+    /// Whether intervals are shown as durations of ISO 8601.
+    pub fn writes_iso_intervals(&self) -> bool {
+        self.values.get("IntervalStyle").is_some_and(|style| style == "iso_8601")
+    }
+
     /// The schemas in which names are looked up. They may include `$user`, and need not exist.
     pub fn search_path(&self) -> &[String] {
         &self.parsed.search_path

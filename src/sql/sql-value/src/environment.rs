@@ -8,6 +8,10 @@ use crate::{Error, Result, TimeZone, Value};
 pub trait Environment: Send + Sync {
     /// The setting `TimeZone`.
     fn time_zone(&self) -> &TimeZone;
+    /// Whether the setting `IntervalStyle` is `iso_8601`.
+    fn writes_iso_intervals(&self) -> bool {
+        false
+    }
     /// The start of the transaction, in microseconds since 1970.
     fn transaction_time(&self) -> i64;
     /// The start of the statement, in microseconds since 1970.

@@ -68,7 +68,9 @@ class Session(unittest.IsolatedAsyncioTestCase):
         data = b'id,name\n1,"a,""b"""\n2,\n3,""\n'
         status = await self.connection.copy_to_table("items", source=io.BytesIO(data), format="csv", header=True)
         output = io.BytesIO()
-        await self.connection.copy_from_query("select * from items order by id", output=output, format="csv", header=True)
+        await self.connection.copy_from_query(
+            "select * from items order by id", output=output, format="csv", header=True
+        )
         self.assertEqual((status, output.getvalue()), ("COPY 3", data))
 
     async def test_pool_resets_its_connections(self) -> None:

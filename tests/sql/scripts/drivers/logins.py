@@ -37,7 +37,9 @@ class Logins(unittest.TestCase):
         return connection
 
     def refused(self, reason: str, user: str, password: str, **options: str) -> None:
-        self.assertRaisesRegex(psycopg.OperationalError, reason, psycopg.connect, user=user, password=password, **options)
+        self.assertRaisesRegex(
+            psycopg.OperationalError, reason, psycopg.connect, user=user, password=password, **options
+        )
 
     def test_passwords(self) -> None:
         connection = self.accepted(self.user, "pässword")

@@ -23,7 +23,9 @@ class Session(unittest.TestCase):
 
     def test_types(self) -> None:
         for name, values in SAMPLES.items():
-            self.execute(f"drop table if exists typed; create table typed (id int primary key, one {name}, many {name}[])")
+            self.execute(
+                f"drop table if exists typed; create table typed (id int primary key, one {name}, many {name}[])"
+            )
             for marker in ("%t", "%b"):
                 with self.subTest(name=name, marker=marker):
                     rows = [(index, value, [value, None]) for index, value in enumerate(values)] + [(9, None, [])]
@@ -31,7 +33,9 @@ class Session(unittest.TestCase):
                     for row in rows:
                         self.execute(f"insert into typed values (%s, {marker}, {marker if row[2] else '%t'})", row)
                     for binary in (False, True):
-                        self.assertEqual(self.execute("select * from typed order by id", binary=binary).fetchall(), rows)
+                        self.assertEqual(
+                            self.execute("select * from typed order by id", binary=binary).fetchall(), rows
+                        )
 
     def test_json(self) -> None:
         self.execute("drop table if exists typed; create table typed (a json, b jsonb)")

@@ -1,6 +1,6 @@
 """Values of every column type, as both Python drivers represent them."""
 
-from datetime import date, datetime, time, timedelta, timezone
+from datetime import UTC, date, datetime, time, timedelta
 from decimal import Decimal
 from uuid import UUID
 
@@ -20,7 +20,7 @@ SAMPLES: dict[str, list[object]] = {
     "date": [date(1969, 7, 20), date(2024, 2, 29)],
     "time": [time(0, 0), time(23, 59, 59, 999999)],
     "timestamp": [datetime.fromisoformat("1999-12-31 23:59:59.000001")],
-    "timestamptz": [datetime(2024, 3, 31, 1, 30, 0, 123456, timezone.utc)],
+    "timestamptz": [datetime(2024, 3, 31, 1, 30, 0, 123456, UTC)],
     "interval": [timedelta(0), timedelta(days=3, microseconds=7), timedelta(seconds=-90)],
     "uuid": [UUID("a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11")],
 }

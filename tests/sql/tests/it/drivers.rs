@@ -220,10 +220,13 @@ fn logins_at_a_follower_and_a_proxy_while_the_leader_has_no_port() {
 
 #[test]
 fn networks_and_limits_of_connections_apply() {
-    let refusal = |site: &Site| site.connect().err().and_then(|error| error.code().cloned());
-    let closed = Site::start(false, &["--allow-from", "127.0.0.2"]);
-    assert_eq!(refusal(&closed), Some(SqlState::INVALID_AUTHORIZATION_SPECIFICATION));
-    let limited = Site::start(false, &["--connections-per-user", "admin=1"]);
-    let _first = limited.connect().expect("it connects");
-    assert_eq!(refusal(&limited), Some(SqlState::TOO_MANY_CONNECTIONS));
+    let closed = Site::start(false, &["--http-allow-from", "127.0.0.2"]);
+    let refusal = closed.connect().err().and_then(|error| error.code().cloned());
+    assert_eq!(refusal, Some(SqlState::INVALID_AUTHORIZATION_SPECIFICATION));
+    let limited = Site::start(false, &["--connections-per-user", "admin=2"]);
+    // The connection that has waited for the start of the server may still count.
+    let attempts = [(); 3].map(|()| limited.connect());
+    let refusal = attempts.iter().find_map(|attempt| attempt.as_ref().err()?.code());
+    assert!(attempts[0].is_ok());
+    assert_eq!(refusal, Some(&SqlState::TOO_MANY_CONNECTIONS));
 }

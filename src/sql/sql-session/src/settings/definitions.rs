@@ -106,7 +106,7 @@ pub(super) static DEFINITIONS: &[Definition] = &[
     plain("idle_session_timeout", "0", Only(&["0"]), "Idle connections stay open."),
     reported("in_hot_standby", "off", Fixed, "Every server accepts writes."),
     reported("integer_datetimes", "on", Fixed, "Binary times are integers."),
-    reported("IntervalStyle", "postgres", Only(&["postgres"]), "The text form of intervals."),
+    reported("IntervalStyle", "postgres", Only(&["postgres", "iso_8601"]), "The text form of intervals."),
     reported("is_superuser", "off", Fixed, "The user is admin."),
     plain("jit", "off", Boolean, NO_EFFECT),
     plain("lc_collate", "C", Fixed, "Text is sorted by its bytes."),

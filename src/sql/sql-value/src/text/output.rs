@@ -4,7 +4,7 @@ use std::fmt::{Display, LowerExp};
 use std::io::Write;
 
 use super::composite::{write_array, write_record};
-use crate::datetime::{DateText, TimeText, TimestampStyle, TimestampText};
+use crate::datetime::{DateText, IsoDuration, TimeText, TimestampStyle, TimestampText};
 use crate::{Environment, Error, Kind, Result, Type, Value};
 
 /// The text of a value as a client receives it. NULL has none.
@@ -55,6 +55,9 @@ pub fn write_text(
         Value::Timestamp(micros) => {
             let zone = (kind == Kind::Timestamptz).then(|| environment.time_zone());
             display(TimestampText { micros: *micros, zone, style: TimestampStyle::Sql }, out)?;
+        }
+        Value::Interval(interval) if environment.writes_iso_intervals() => {
+            display(IsoDuration(*interval), out)?;
         }
         Value::Interval(interval) => display(interval, out)?,
         Value::Uuid(bytes) => display(uuid::Uuid::from_bytes(*bytes), out)?,
