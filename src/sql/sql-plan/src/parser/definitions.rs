@@ -1,5 +1,7 @@
 //! Respells the definitions whose syntax `sqlparser` lacks, or refuses them.
 
+use std::collections::BTreeSet;
+
 use photondb_sql_value::{Error, Result};
 use sqlparser::tokenizer::{Span, Token, TokenWithSpan};
 
@@ -68,6 +70,22 @@ pub(super) fn respell(mut cursor: Cursor<'_>) -> Result<Vec<TokenWithSpan>> {
         .into_iter()
         .flat_map(|(_, start)| keywords(start))
         .chain(cursor.rest.iter().cloned())
+        .collect();
+    // An identity has no sequence that could be named.
+    let is_sequence_name = |start: &usize| {
+        let mut found = Cursor::new(cursor.source, &tokens[*start..]);
+        found.words("identity")
+            && found.symbol(&Token::LParen)
+            && found.words("sequence name")
+            && found.name().is_ok()
+    };
+    let names: BTreeSet<usize> =
+        (0..tokens.len()).filter(is_sequence_name).flat_map(|start| start + 2..start + 5).collect();
+    tokens = tokens
+        .into_iter()
+        .enumerate()
+        .filter(|(position, _)| !names.contains(position))
+        .map(|(_, token)| token)
         .collect();
     if let Some(start) = query_start(Cursor::new(cursor.source, &tokens)) {
         let query = tokens.split_off(start);

@@ -90,6 +90,7 @@ pub(crate) fn quoted(text: &str) -> String {
 /// Whether all functions of an expression depend only on their arguments.
 pub(crate) fn is_immutable(expr: &Expr) -> bool {
     !matches!(&expr.kind, ExprKind::Call(function, _) if function.volatility != Volatility::Immutable)
+        && !times::is_cast_of_now(expr)
         && expr.operands().into_iter().all(is_immutable)
 }
 
@@ -161,6 +162,9 @@ impl<'a> Compiler<'a> {
         match &expr.kind {
             ExprKind::Column(id) => {
                 self.columns.get(id).cloned().ok_or_else(|| self.refusal("an undeclared column"))
+            }
+            _ if times::is_cast_of_now(expr) => {
+                Ok(Term::required(if expr.ty.kind == Kind::Date { "r.now().date()" } else { "r.now()" }))
             }
             ExprKind::Cast(operand, context) => self.cast(operand, expr.ty, *context),
             ExprKind::Call(function, arguments) => self.call(function.name, arguments, expr.ty),

@@ -27,6 +27,16 @@ pub(super) fn is_measurable(ty: Type) -> bool {
     is_instant(ty) || ty.is(Kind::Interval)
 }
 
+/// Whether an expression is `'now'::text` as a time, which reads the clock whenever it is evaluated.
+pub(super) fn is_cast_of_now(expr: &Expr) -> bool {
+    let ExprKind::Cast(operand, _) = &expr.kind else { return false };
+    let mut is_now = false;
+    if is_instant(expr.ty) && operand.ty.is(Kind::Text) && is_independent(operand) {
+        operand.visit(&mut |part| is_now |= part.kind == ExprKind::Literal(Value::text("now")));
+    }
+    is_now
+}
+
 impl Compiler<'_> {
     /// A time since 1970, or a duration. ReQL's own arithmetic on times would round to milliseconds.
     pub(super) fn microseconds(&mut self, expr: &Expr) -> Result<Term> {
