@@ -28,7 +28,7 @@ pub fn resolve_function(name: &str, types: &[Type]) -> Result<Resolution> {
     if let [function] = candidates[..] {
         return instantiate(function, types);
     }
-    unsupported::check(name)?;
+    unsupported::check(name, types)?;
     let names = type_names(types).join(", ");
     Err(with_cast_hint(match candidates.len() {
         0 if matches!(name, "greatest" | "least") => Error::new(
@@ -51,7 +51,7 @@ pub fn resolve_operator(symbol: &str, types: &[Type]) -> Result<Resolution> {
     if let [function] = candidates[..] {
         return instantiate(function, types);
     }
-    unsupported::check(symbol)?;
+    unsupported::check(symbol, types)?;
     let mut words = type_names(types);
     words.insert(types.len() / 2, symbol.to_owned());
     let usage = words.join(" ");

@@ -1,6 +1,6 @@
 //! Functions of PostgreSQL and its common extensions that are left out.
 
-use photondb_sql_value::{Error, Result};
+use photondb_sql_value::{Error, Kind, Result, Type};
 
 use crate::registry::overloads;
 
@@ -24,6 +24,13 @@ const GROUPS: &[(&str, &str)] = &[
         "json_populate_* jsonb_populate_* json_to_record* jsonb_to_record*",
         "Select the fields with ->> and cast them.",
     ),
+    ("nextval currval setval lastval", "Use an identity column, and read new values with RETURNING."),
+    (
+        "pg_cancel_backend pg_terminate_backend pg_stat_* txid_* pg_current_xact_id* inet_server_* \
+         inet_client_* pg_postmaster_start_time aclexplode acldefault",
+        "The system tables of ReQL show jobs, statistics and permissions.",
+    ),
+    ("current_time timeofday", "Use localtime, now() or clock_timestamp()."),
     ("pg_notify pg_listening_channels", "Use a changefeed to be notified of changes."),
     ("xml* xpath* query_to_xml* table_to_xml*", "There is no type xml."),
     (
@@ -42,11 +49,27 @@ const GROUPS: &[(&str, &str)] = &[
         "PostgreSQL's replication and backups do not apply to PhotonDB.",
     ),
     ("setseed hashtext hashtextextended hashint*", "Use md5 for a repeatable order or sample."),
-    ("convert to_ascii normalize is_normalized unistr", "Convert the text in the application."),
+    (
+        "convert set_bit parse_ident to_ascii normalize is_normalized unistr",
+        "Convert the string in the application.",
+    ),
 ];
 
 /// Fails if the function or operator is known but left out.
-pub(crate) fn check(name: &str) -> Result<()> {
+pub(crate) fn check(name: &str, types: &[Type]) -> Result<()> {
+    match (name, types) {
+        ("~~" | "!~~" | "like_escape" | "btrim" | "ltrim" | "rtrim" | "length", [first, _])
+            if first.is(Kind::Bytea) =>
+        {
+            Err(Error::unsupported(format!("this form of {name} for bytea"))
+                .with_hint("Convert it to text first."))
+        }
+        ("array_fill", [_, _, _]) => Err(Error::unsupported("array_fill with lower bounds")),
+        _ => check_name(name),
+    }
+}
+
+fn check_name(name: &str) -> Result<()> {
     let matches =
         |pattern: &str| pattern.strip_suffix('*').map_or(pattern == name, |prefix| name.starts_with(prefix));
     match GROUPS.iter().find(|(patterns, _)| patterns.split(' ').any(matches)) {

@@ -103,6 +103,7 @@ fn scalar_target() -> Error {
 fn edit_argument(call: &Call<'_>, edit: Edit<'_>) -> Result<Value> {
     match call.jsonb(0)? {
         Json::Array(elements) if elements.is_empty() && edit.addition().is_none() => call.value(0).cloned(),
+        Json::Object(fields) if fields.is_empty() && edit.addition().is_none() => call.value(0).cloned(),
         json @ (Json::Array(_) | Json::Object(_)) => checked(edit.apply(json, call.array(1)?)?),
         _ => Err(scalar_target()),
     }

@@ -22,6 +22,8 @@ pub(crate) static FUNCTIONS: &[Function] = &[
     scalar("^", TWO, NUMERIC, |call| binary(call, Numeric::power)),
     scalar("mod", TWO, NUMERIC, |call| binary(call, Numeric::rem)),
     scalar("div", TWO, NUMERIC, |call| binary(call, Numeric::div_truncate)),
+    scalar("gcd", TWO, NUMERIC, |call| Ok(common_divisor(call)?.into())),
+    scalar("lcm", TWO, NUMERIC, common_multiple),
     scalar("pow", TWO, NUMERIC, |call| binary(call, Numeric::power)),
     scalar("power", TWO, NUMERIC, |call| binary(call, Numeric::power)),
     scalar("log", TWO, NUMERIC, |call| binary(call, |base, number| number.log(base))),
@@ -55,6 +57,25 @@ fn binary(call: &Call<'_>, operation: fn(&Numeric, &Numeric) -> Result<Numeric>)
 
 fn to_scale(call: &Call<'_>, operation: fn(&Numeric, i32) -> Numeric) -> Result<Value> {
     Ok(operation(call.numeric(0)?, call.optional(1, Call::int)?.unwrap_or(0) as i32).into())
+}
+
+fn common_divisor(call: &Call<'_>) -> Result<Numeric> {
+    let mut left = call.numeric(0)?.abs();
+    let mut right = call.numeric(1)?.abs();
+    while !right.is_zero() {
+        call.environment.check_cancelled()?;
+        (right, left) = (left.rem(&right)?, right);
+    }
+    // The zero has the larger scale of the arguments, or `left` has.
+    left.add(&right)
+}
+
+fn common_multiple(call: &Call<'_>) -> Result<Value> {
+    let divisor = common_divisor(call)?;
+    if divisor.is_zero() {
+        return Ok(divisor.into());
+    }
+    Ok(call.numeric(0)?.mul(call.numeric(1)?)?.abs().div_to_scale(&divisor, divisor.scale())?.into())
 }
 
 fn factorial(call: &Call<'_>) -> Result<Value> {

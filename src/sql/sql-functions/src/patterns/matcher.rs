@@ -75,8 +75,9 @@ pub(super) struct Matcher {
     regex: Regex,
     group_names: Vec<String>,
     prefers_shortest: bool,
+    has_ambiguous_groups: bool,
     exhaustive: Option<ExhaustiveSearch>,
-    /// Shows whether the groups depend on the order of alternatives, which PostgreSQL ignores.
+    /// Shows whether the groups depend on the order of backtracking, which PostgreSQL ignores.
     mirrored: Option<ExhaustiveSearch>,
 }
 
@@ -123,6 +124,7 @@ impl Matcher {
             regex,
             group_names: (1..=groups).map(|number| format!("g{number}")).collect(),
             prefers_shortest: translation.preference == Some(Preference::Shortest),
+            has_ambiguous_groups: groups > 0 && translation.has_ambiguous_groups,
             exhaustive: None,
             mirrored: None,
         };
@@ -162,13 +164,12 @@ impl Matcher {
             }
             None => Some(Match { range: first.range(), groups: Vec::new() }),
         };
-        if needs_groups
-            && self.mirrored.as_ref().is_some_and(|search| self.to_match(&search.run(&input)) != found)
-        {
-            return Err(Error::unsupported(
-                "a regular expression whose groups depend on the choice among alternatives",
-            )
-            .with_hint("Write alternatives of which only one can match, such as (Mrs?) for (Mr|Mrs)."));
+        let disagrees = |search: &ExhaustiveSearch| self.to_match(&search.run(&input)) != found;
+        if needs_groups && (self.has_ambiguous_groups || self.mirrored.as_ref().is_some_and(disagrees)) {
+            return Err(Error::unsupported("reading groups that can divide a match in several ways")
+                .with_hint(
+                    "Avoid overlapping alternatives and nested repetition: write (Mrs?) for (Mr|Mrs).",
+                ));
         }
         Ok(found)
     }

@@ -156,12 +156,11 @@ fn replace(call: &Call<'_>, letters: &str, offset: usize, wanted: usize) -> Resu
     let text = call.text(0)?;
     let template = call.text(2)?;
     let matcher = compile(call, &letters.replace('g', ""))?;
+    let needs_groups = template.as_bytes().windows(2).any(|pair| matches!(pair, [b'\\', b'1'..=b'9']));
     let numbers = 1..=if wanted == 0 { usize::MAX } else { wanted };
     let mut result = String::new();
     let mut copied = 0;
-    for (number, found) in
-        numbers.zip(matcher.matches(text, offset, template.contains('\\'), call.environment))
-    {
+    for (number, found) in numbers.zip(matcher.matches(text, offset, needs_groups, call.environment)) {
         let found = found?;
         if number >= wanted {
             append(&mut result, &text[copied..found.range.start])?;

@@ -53,12 +53,17 @@ pub(super) enum Preference {
 #[derive(Default)]
 pub(super) struct Translation {
     pub pattern: String,
-    /// The pattern with all alternatives in reverse order.
+    /// The pattern with all alternatives in reverse order, and the opposite greediness inside repeated groups.
     pub mirrored: String,
     /// That of its first part that has one.
     pub preference: Option<Preference>,
     /// Whether the first match by backtracking may differ from the preferred one.
     pub has_choices: bool,
+    /// Whether PostgreSQL may fill the groups differently even if the mirrored pattern agrees.
+    pub has_ambiguous_groups: bool,
+    /// Whether it cannot match the empty string.
+    needs_text: bool,
+    has_lazy_parts: bool,
 }
 
 impl Translation {
@@ -71,6 +76,39 @@ impl Translation {
         self.mirrored += &part.mirrored;
         self.preference = self.preference.or(part.preference);
         self.has_choices |= part.has_choices;
+        self.has_ambiguous_groups |= part.has_ambiguous_groups;
+        self.needs_text |= part.needs_text;
+        self.has_lazy_parts |= part.has_lazy_parts;
+    }
+
+    /// Applies a quantifier to an atom.
+    fn repeat(&mut self, quantifier: &str, is_lazy: bool) {
+        let is_group = self.pattern.ends_with(')');
+        let swap_greediness = |pattern: &mut String| *pattern = format!("(?U:{pattern})");
+        if is_group && quantifier == "{1,1}" && is_lazy {
+            // This idiom makes a whole group match as little as it can.
+            swap_greediness(&mut self.pattern);
+            swap_greediness(&mut self.mirrored);
+        } else if is_group && quantifier != "{1,1}" {
+            let loops = quantifier != "?";
+            let has_laziness = is_lazy || self.has_lazy_parts;
+            let has_unclear_iterations =
+                if self.needs_text { loops && has_laziness } else { loops || has_laziness };
+            // An inner group that the last iteration skips would keep the text of an earlier one.
+            let has_stale_groups = loops && self.has_choices && self.pattern[1..].contains("(?<");
+            self.has_ambiguous_groups |=
+                has_stale_groups || (has_unclear_iterations && self.pattern.contains("(?<"));
+            if loops {
+                swap_greediness(&mut self.mirrored);
+            }
+        }
+        if !quantifier.starts_with('{') || quantifier.contains(',') {
+            self.preference = Some(if is_lazy { Preference::Shortest } else { Preference::Longest });
+        }
+        self.has_choices |= is_lazy || is_group;
+        self.has_lazy_parts |= is_lazy;
+        self.needs_text &= !quantifier.trim_start_matches('{').starts_with(['*', '?', '0']);
+        self.push(&Self::new(&format!("{quantifier}{}", if is_lazy { "?" } else { "" })));
     }
 }
 
@@ -209,6 +247,11 @@ impl<'a> Parser<'a> {
             mirrored: branches.iter().rev().map(|branch| &*branch.mirrored).collect::<Vec<_>>().join("|"),
             preference: Some(Preference::Longest),
             has_choices: true,
+            has_ambiguous_groups: branches
+                .iter()
+                .any(|branch| branch.has_ambiguous_groups || branch.has_lazy_parts),
+            has_lazy_parts: branches.iter().any(|branch| branch.has_lazy_parts),
+            needs_text: branches.iter().all(|branch| branch.needs_text),
         })
     }
 
@@ -249,14 +292,15 @@ impl<'a> Parser<'a> {
         if self.rest.starts_with(['*', '+', '?']) || self.is_at("{", char::is_ascii_digit) {
             return Err(invalid("a quantifier has nothing to repeat"));
         }
-        Ok(Translation::new(&match self.character()? {
+        let pattern = match self.character()? {
             '(' => return self.group(depth + 1),
             '[' => self.brackets()?,
             '\\' => self.escape()?.pattern(),
             '.' if self.flags.excludes_newline => ".".into(),
             '.' => r"\p{Any}".into(),
             character => literal(character),
-        }))
+        };
+        Ok(Translation { needs_text: true, ..Translation::new(&pattern) })
     }
 
     fn group(&mut self, depth: usize) -> Result<Translation> {
@@ -279,7 +323,7 @@ impl<'a> Parser<'a> {
     }
 
     fn quantifier(&mut self, atom: &mut Translation) -> Result<()> {
-        let mut quantifier = if self.rest.starts_with(['*', '+', '?']) {
+        let quantifier = if self.rest.starts_with(['*', '+', '?']) {
             self.character()?.to_string()
         } else if self.is_at("{", char::is_ascii_digit) {
             let bounds = &self.until("}")?[1..];
@@ -295,20 +339,7 @@ impl<'a> Parser<'a> {
         } else {
             return Ok(());
         };
-        let is_lazy = self.skip("?");
-        if !quantifier.starts_with('{') || quantifier.contains(',') {
-            atom.preference = Some(if is_lazy { Preference::Shortest } else { Preference::Longest });
-        }
-        atom.has_choices |= is_lazy || atom.pattern.ends_with(')');
-        if is_lazy && quantifier == "{1,1}" {
-            // This idiom makes a whole group match as little as it can.
-            atom.pattern.insert_str(0, "(?U:");
-            atom.mirrored.insert_str(0, "(?U:");
-            quantifier = ")".into();
-        } else if is_lazy {
-            quantifier.push('?');
-        }
-        atom.push(&Translation::new(&quantifier));
+        atom.repeat(&quantifier, self.skip("?"));
         Ok(())
     }
 

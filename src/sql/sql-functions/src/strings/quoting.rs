@@ -21,7 +21,7 @@ pub(crate) static FUNCTIONS: &[Function] = &[
 ];
 
 /// The keywords that cannot be a name everywhere.
-const KEYWORDS: &str = "\
+pub(crate) const KEYWORDS: &str = "\
     all analyse analyze and any array as asc asymmetric authorization between bigint binary bit boolean \
     both case cast char character check coalesce collate collation column concurrently constraint create \
     cross current_catalog current_date current_role current_schema current_time current_timestamp \

@@ -40,7 +40,8 @@ proptest! {
 
 #[test]
 fn expressions_that_would_match_differently_are_refused() {
-    for pattern in [r"(a)\1", "a(?=b)", "(?<!a)b", "(a|ab)(.*)"] {
+    for pattern in [r"(a)\1", "a(?=b)", "(?<!a)b", "(a|ab)(.*)", "(.+)+", "(a*)+", "(x|a.*?).*", "(?:(a)|b)+"]
+    {
         let error = evaluate("regexp_match", &["abc", pattern]).unwrap_err();
         assert_eq!(error.state(), SqlState::FEATURE_NOT_SUPPORTED, "{pattern}");
     }
