@@ -11,7 +11,9 @@ use photondb_wire::QueryError;
 use crate::box_future::BoxFuture;
 use crate::database::OpenDatabase;
 use crate::procedures::Call;
-use crate::protocol::{ClientQuery, ClientSession, Identity, LoginError, Password, QueryReply, Stream};
+use crate::protocol::{
+    ClientQuery, ClientSession, Identity, LoginError, Password, QueryReply, ScramClient, ScramLogin, Stream,
+};
 use crate::records::RecordChange;
 
 /// Runs the queries of all protocols. Only backends know which server leads a cluster.
@@ -32,6 +34,12 @@ pub trait Backend: Send + Sync {
     /// The database in which this server looks up users and tables, and whose figures it reports. It changes with
     /// elections. A proxy has none.
     fn database(&self) -> Option<Arc<OpenDatabase>>;
+
+    /// The database of this process for work that another evaluator does. It has all writes that were acknowledged before.
+    /// `None` if the work must be passed to the leader, with [`ClientSession::call`].
+    fn enter_database(&self, _writes: bool) -> BoxFuture<'_, Result<Option<EnteredDatabase>, QueryError>> {
+        Box::pin(ready(Ok(self.database().map(|database| EnteredDatabase { database, term_end: None }))))
+    }
 
     /// The database that runs changefeeds, with the latest tables that this server has received. It outlives elections.
     /// May block.
@@ -63,10 +71,28 @@ pub trait Backend: Send + Sync {
         Box::pin(ready(Err(LoginError::Unavailable)))
     }
 
+    /// Has a peer run a login with SCRAM, because this server has no database.
+    fn scram_at_peer<'a>(
+        &'a self,
+        _user: &'a str,
+        _address: SocketAddr,
+        _client: &'a mut dyn ScramClient,
+    ) -> BoxFuture<'a, Result<ScramLogin, LoginError>> {
+        Box::pin(ready(Err(LoginError::Unavailable)))
+    }
+
     /// The way to the other servers, if there is a cluster.
     fn cluster(&self) -> Option<&dyn ClusterAccess> {
         None
     }
+}
+
+/// A database on which work runs now.
+pub struct EnteredDatabase {
+    /// The database.
+    pub database: Arc<OpenDatabase>,
+    /// At a leader, ends with its term. A handover waits until this is dropped.
+    pub term_end: Option<BoxFuture<'static, ()>>,
 }
 
 /// What protocols need from a cluster apart from queries.

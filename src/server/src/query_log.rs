@@ -3,6 +3,7 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
 
+use bytes::Bytes;
 use photondb_exec::Failure;
 use photondb_reql::{Query, decode_query};
 
@@ -20,6 +21,18 @@ static IS_ON: AtomicBool = AtomicBool::new(false);
 /// Logs all queries from now on.
 pub fn turn_on() {
     IS_ON.store(true, Ordering::Relaxed);
+}
+
+/// Logs a SQL statement that has ended, if queries are logged. `statement` returns the result of
+/// [`RecordedQuery::encode_statement`], and `error` is a SQLSTATE.
+#[inline]
+pub fn log_statement(user: &str, began: Instant, error: Option<&str>, statement: impl FnOnce() -> Bytes) {
+    if IS_ON.load(Ordering::Relaxed)
+        && let Some(query) = RecordedQuery::of_statement(&statement(), TEXT_LENGTH_MAX)
+    {
+        let time = format!("{:.2}ms", began.elapsed().as_secs_f64() * 1000.0);
+        tracing::info!(target: TARGET, user, %time, error, "{}", query.text().replace(char::is_control, " "));
+    }
 }
 
 /// A running query that will be logged.

@@ -121,6 +121,9 @@ struct Described {
 impl Described {
     /// Returns `None` for backups and other requests that are not queries.
     fn new(wire: &[u8]) -> Option<Self> {
+        if let Some(query) = RecordedQuery::of_statement(wire, TEXT_LENGTH_MAX) {
+            return Some(Self { id: hash(query.outline.as_bytes()), query });
+        }
         if wire.len() > WIRE_BYTES_MAX {
             let query = RecordedQuery::large(wire);
             return wire.starts_with(b"[1,").then(|| Self { id: hash(b"large"), query });

@@ -14,12 +14,12 @@ use photondb_gateway::{
     needs_no_leader, serve_logged_in,
 };
 use photondb_mesh::{Attempt, Leader, Mesh};
-use photondb_reql::{ErrorKind, ReqlError};
+use photondb_reql::{ErrorKind, READING_CALL_QUERY_TYPE, ReqlError};
 use photondb_server::database::OpenDatabase;
 use photondb_server::procedures::Call;
 use photondb_server::protocol::{ClientQuery, ClientSession, QueryError, QueryReply, Stream, Ticket};
 use photondb_server::records::RecordChange;
-use photondb_server::{Backend, BoxFuture, ClusterAccess, HttpRelay};
+use photondb_server::{Backend, BoxFuture, ClusterAccess, EnteredDatabase, HttpRelay};
 use tokio::runtime::Handle;
 use tokio::task::{JoinSet, spawn_blocking};
 use tokio::time::timeout;
@@ -225,19 +225,27 @@ impl MemberBackend {
                     return Err(answer_lost(&call.empty_query()));
                 },
             }
-        } else if !call.needs_leader() && self.runs_reads() {
-            let is_current = tokio::select! {
-                biased;
-                waited = timeout(LEADER_TIMEOUT, self.wait_for_changes()) => {
-                    waited.map(|()| true).map_err(|_| self.outage().error(&call.empty_query()))?
-                }
-                () = self.standing.until_behind() => false,
-            };
-            if is_current {
-                return session.call_on(&self.replica_database()?, call).await;
-            }
+        } else if !call.needs_leader()
+            && let Some(database) = self.current_replica().await?
+        {
+            return session.call_on(&database, call).await;
         }
         session.forward_call(call, |client, ticket| self.connect_to_gateway(client, &ticket)).await
+    }
+
+    /// The read replica, once it has all acknowledged writes. `None` if the leader has to read.
+    async fn current_replica(&self) -> Result<Option<Arc<OpenDatabase>>, QueryError> {
+        if !self.runs_reads() {
+            return Ok(None);
+        }
+        tokio::select! {
+            biased;
+            waited = timeout(LEADER_TIMEOUT, self.wait_for_changes()) => {
+                waited.map_err(|_| self.outage().error(format!("[{READING_CALL_QUERY_TYPE}]").as_bytes()))?;
+                Ok(Some(self.replica_database()?))
+            }
+            () = self.standing.until_behind() => Ok(None),
+        }
     }
 
     fn connect_to_gateway(&self, client: SocketAddr, ticket: &Ticket) -> Box<dyn Stream> {
@@ -308,6 +316,24 @@ impl Backend for MemberBackend {
     fn database(&self) -> Option<Arc<OpenDatabase>> {
         let writable = self.leading().map(|leading| leading.database.components());
         writable.or_else(|| Some(self.read_replica.get()?.database.components()))
+    }
+
+    fn enter_database(&self, writes: bool) -> BoxFuture<'_, Result<Option<EnteredDatabase>, QueryError>> {
+        Box::pin(async move {
+            if let Some((leading, in_flight)) = self.enter_term() {
+                let database = leading.database.components();
+                let term_end = async move {
+                    leading.drivers.stopped().await;
+                    drop(in_flight);
+                };
+                return Ok(Some(EnteredDatabase { database, term_end: Some(Box::pin(term_end)) }));
+            }
+            // Without a quorum, the call fails at once.
+            if writes || (self.peers.minority.is_majority_lost() && self.mesh.leader() == Leader::Unknown) {
+                return Ok(None);
+            }
+            Ok(self.current_replica().await?.map(|database| EnteredDatabase { database, term_end: None }))
+        })
     }
 
     fn feed_database(&self) -> Option<Arc<OpenDatabase>> {

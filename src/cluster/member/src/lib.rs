@@ -31,6 +31,7 @@ mod peer_host;
 mod peer_login;
 mod peer_monitor;
 mod peer_request;
+mod peer_scram;
 mod placement;
 mod proxy;
 mod read_barrier;

@@ -14,8 +14,8 @@ use tokio::io::{AsyncWriteExt, copy_bidirectional};
 use uuid::Uuid;
 
 use crate::backend::MemberBackend;
-use crate::peer_login;
 use crate::peer_request::{NOT_STORED, PeerRequest, STORED};
+use crate::{peer_login, peer_scram};
 
 /// The name of the listener that serves relayed HTTP clients.
 const HTTP: &str = "http";
@@ -146,6 +146,9 @@ impl PeerHost {
 
 async fn serve_login(context: &Context, relay: IncomingRelay) -> io::Result<()> {
     let (client, request) = (relay.client, relay.credentials.clone());
+    if let Some(user) = peer_scram::requested_user(&request) {
+        return peer_scram::serve(context, user, client, Box::new(relay.accept().await?)).await;
+    }
     let password = peer_login::decode_request(&request).ok_or(io::ErrorKind::InvalidData)?;
     let mut stream = relay.accept().await?;
     stream.write_all(&peer_login::encode_answer(&log_in(context, password, client).await)).await

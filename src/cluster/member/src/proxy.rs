@@ -17,7 +17,8 @@ use photondb_mesh::{
 use photondb_server::database::{DatabaseOptions, OpenDatabase};
 use photondb_server::procedures::Call;
 use photondb_server::protocol::{
-    ClientQuery, ClientSession, Identity, LoginError, Password, QueryError, QueryReply, Stream, Ticket,
+    ClientQuery, ClientSession, Identity, LoginError, Password, QueryError, QueryReply, ScramClient,
+    ScramLogin, Stream, Ticket,
 };
 use photondb_server::records::RecordChange;
 use photondb_server::{
@@ -32,7 +33,7 @@ use uuid::Uuid;
 use crate::error::MemberError;
 use crate::links::{self, Halves, LEADER_TIMEOUT, task_stream};
 use crate::options::{ProxyOptions, REACH_TIMEOUT, shared_credentials};
-use crate::peer_login;
+use crate::{peer_login, peer_scram};
 
 /// Pause between two attempts to reach a cluster.
 const RETRY_PAUSE: Duration = Duration::from_millis(300);
@@ -178,6 +179,15 @@ impl Backend for ProxyBackend {
         let (mesh, request) = (Arc::clone(&self.mesh), peer_login::encode_request(password));
         let login = self.runtime.spawn(async move { log_in(&mesh, &request, client).await });
         Box::pin(async move { login.await.unwrap_or(Err(LoginError::Stopping)) })
+    }
+
+    fn scram_at_peer<'a>(
+        &'a self,
+        user: &'a str,
+        address: SocketAddr,
+        client: &'a mut dyn ScramClient,
+    ) -> BoxFuture<'a, Result<ScramLogin, LoginError>> {
+        Box::pin(peer_scram::log_in(&self.mesh, user, address, client))
     }
 
     fn cluster(&self) -> Option<&dyn ClusterAccess> {

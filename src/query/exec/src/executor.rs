@@ -142,11 +142,15 @@ impl Executor {
         cancel: Cancel,
         start: impl FnOnce(&Self) -> std::result::Result<Answer, Failure>,
     ) -> std::result::Result<Answer, Failure> {
-        let executor = self.restricted.get_or_init(|| {
+        let executor = self.for_restricted();
+        Allowance::new(limits, Arc::clone(&self.services.deadlines), cancel).start(|| start(executor))
+    }
+
+    pub(crate) fn for_restricted(&self) -> &Self {
+        self.restricted.get_or_init(|| {
             let executor = Self { services: Arc::new(self.services.for_restricted()), ..self.clone() };
             Arc::new(executor.with_parallelism(Parallelism { rows_min: u64::MAX, threads: 1 }))
-        });
-        Allowance::new(limits, Arc::clone(&self.services.deadlines), cancel).start(|| start(executor))
+        })
     }
 
     fn start(&self, request: Request) -> std::result::Result<Answer, Failure> {

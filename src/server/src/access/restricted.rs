@@ -88,6 +88,17 @@ impl Access {
         limits: &RestrictedLimits,
         stream: Box<dyn ResultStream>,
     ) -> Result<Box<dyn ResultStream>, ReqlError> {
+        let count = self.enter_cursor(principal, limits, stream.follows_writes())?;
+        Ok(Box::new(CountedCursor { stream, _count: count }))
+    }
+
+    /// Counts a cursor of any kind until the result is dropped. The error says whether its query `has_written`.
+    pub fn enter_cursor(
+        self: &Arc<Self>,
+        principal: &Principal,
+        limits: &RestrictedLimits,
+        has_written: bool,
+    ) -> Result<ConnectionCount, ReqlError> {
         let (subject, max) = (subject(principal), limits.cursors_max);
         let mut counters = self.usage.lock();
         let open = &mut counters.get(&subject, Instant::now()).connections;
@@ -95,10 +106,10 @@ impl Access {
             drop(counters);
             let limit =
                 format!("a user may have at most {max} open cursors. Read them to their end, or close them");
-            return Err(limit_error(&limit, stream.follows_writes()));
+            return Err(limit_error(&limit, has_written));
         }
         *open += 1;
-        Ok(Box::new(CountedCursor { stream, _count: ConnectionCount(Some((Arc::clone(self), subject))) }))
+        Ok(ConnectionCount(Some((Arc::clone(self), subject))))
     }
 
     fn join_queue(&self, subject: &Subject, limits: &RestrictedLimits) -> Result<Arc<Semaphore>, ReqlError> {

@@ -6,9 +6,10 @@ mod log_keep;
 mod options;
 mod query_memory;
 
+use std::any::Any;
 use std::io;
 use std::ops::Deref;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 
 use photondb_base::{Clock, Random, SystemClock, SystemRandom};
@@ -37,6 +38,8 @@ use query_memory::feed_bytes_max;
 
 /// The folder in the data directory with the server's own backups.
 const BACKUPS: &str = "backups";
+/// The folder in the data directory with the temporary files of SQL queries.
+const QUERY_SPILL: &str = "query-spill";
 
 /// Why a database cannot be opened.
 #[derive(Debug, Error)]
@@ -74,6 +77,10 @@ pub struct OpenDatabase {
     pub fetcher: Arc<HttpFetcher>,
     /// The clock.
     pub clock: Arc<dyn Clock>,
+    /// The directory for the temporary files of SQL, unless the database is in memory.
+    pub spill_directory: Option<Arc<Path>>,
+    /// The caches and sessions of SQL, which end with the database.
+    pub sql: OnceLock<Arc<dyn Any + Send + Sync>>,
     /// The calls of procedures that wait to write.
     pub(crate) call_queues: CallQueues,
 }
@@ -188,6 +195,8 @@ impl DatabaseOwner {
             system_tables,
             fetcher,
             clock,
+            spill_directory: spill_directory(&options.place, is_single || is_read_replica),
+            sql: OnceLock::new(),
             call_queues,
         };
         Ok(Self { database: Arc::new(database), closer })
@@ -276,4 +285,17 @@ fn spill_space(place: &Place) -> Arc<dyn SpillSpace> {
         Place::Memory => Arc::new(NoSpill),
         Place::Directory(directory) => Arc::new(TemporaryFiles { directory: directory.clone() }),
     }
+}
+
+/// The first database of a process removes the files that a killed one has left.
+fn spill_directory(place: &Place, is_first: bool) -> Option<Arc<Path>> {
+    let Place::Directory(directory) = place else { return None };
+    let path = directory.join(QUERY_SPILL);
+    if is_first
+        && let Err(error) = std::fs::remove_dir_all(&path)
+        && error.kind() != io::ErrorKind::NotFound
+    {
+        tracing::warn!(%error, "could not remove old temporary files");
+    }
+    Some(path.into())
 }

@@ -11,6 +11,7 @@
 
 mod arguments;
 mod query;
+mod statement;
 
 use photondb_catalog::ADMIN;
 use photondb_datum::{Datum, Text};

@@ -51,7 +51,7 @@ impl RecordedQuery {
     }
 }
 
-fn shortened(mut text: String, length_max: usize) -> String {
+pub(super) fn shortened(mut text: String, length_max: usize) -> String {
     if let Some((end, _)) = text.char_indices().nth(length_max) {
         text.truncate(end);
         text.push_str("...");
@@ -60,7 +60,7 @@ fn shortened(mut text: String, length_max: usize) -> String {
 }
 
 /// Applications keep the passwords of their own users in fields with such names, too.
-fn mentions_password(wire: &[u8]) -> bool {
+pub(super) fn mentions_password(wire: &[u8]) -> bool {
     PASSWORD_WORDS.iter().any(|word| wire.windows(word.len()).any(|part| part.eq_ignore_ascii_case(word)))
 }
 

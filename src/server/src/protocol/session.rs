@@ -121,6 +121,11 @@ impl ClientSession {
         &self.0.context
     }
 
+    /// The counters of the client's protocol.
+    pub fn metrics(&self) -> &Arc<ProtocolMetrics> {
+        &self.0.metrics
+    }
+
     /// Runs a query, and waits until its writes have the requested durability. Dropping the future
     /// cancels the query.
     pub async fn run(&self, query: ClientQuery) -> Result<QueryReply, QueryError> {

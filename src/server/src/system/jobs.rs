@@ -191,6 +191,6 @@ fn recorded_query(job: &Job) -> RecordedQuery {
         Ok(Query::Start(query)) => RecordedQuery::new(&query, &job.query, QUERY_TEXT_MAX),
         Ok(Query::Backup(_)) => RecordedQuery::described("backup"),
         Ok(Query::Compact) => RecordedQuery::described("compact"),
-        _ => RecordedQuery::default(),
+        _ => RecordedQuery::of_statement(&job.query, QUERY_TEXT_MAX).unwrap_or_default(),
     }
 }

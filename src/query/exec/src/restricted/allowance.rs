@@ -119,7 +119,7 @@ impl Allowance {
     }
 
     /// Runs a part of the query. Also returns the limit that it has exceeded.
-    fn spend<T>(&mut self, work: impl FnOnce() -> T) -> Result<(T, Option<String>), ReqlError> {
+    pub(crate) fn spend<T>(&mut self, work: impl FnOnce() -> T) -> Result<(T, Option<String>), ReqlError> {
         /// Restores the allowance of the thread, also after a panic.
         struct Restore(Option<RowsLeft>);
         impl Drop for Restore {
@@ -132,6 +132,11 @@ impl Allowance {
         self.time_left = self.time_left.saturating_sub(elapsed);
         self.rows_left = ROWS.get().unwrap_or(self.rows_left);
         Ok((result, self.exceeded_limit(is_late)))
+    }
+
+    /// The time limit, if no time is left.
+    pub(crate) fn exceeded_time(&self) -> Option<String> {
+        self.exceeded_limit(self.time_left.is_zero())
     }
 
     fn exceeded_limit(&self, is_late: bool) -> Option<String> {

@@ -22,7 +22,7 @@ use crate::request::{Answer, Outcome, ResultStream};
 /// One attempt of a transaction, with its memory.
 #[derive(Clone)]
 pub(super) struct Attempt {
-    transaction: Arc<Transaction>,
+    pub(super) transaction: Arc<Transaction>,
     budget: Arc<MemoryBudget>,
     memory: Arc<Mutex<Reservation>>,
 }
@@ -83,27 +83,11 @@ impl Attempt {
         start: Start<'_>,
     ) -> Result<Results, ReqlError> {
         let savepoint = self.transaction.savepoint();
-        let context = QueryTransaction {
-            attempt: self.clone(),
-            row_error: Mutex::default(),
-            failure: Mutex::default(),
-            rules: Mutex::default(),
-        };
-        let context = Arc::new(context);
         let catalog = services.catalog.as_ref();
-        let mut services = QueryServices {
-            tables: services.tables.in_transaction(Arc::clone(&self.transaction)),
-            transaction: Some(Arc::clone(&context)),
-            ..services.clone()
-        };
-        if let Some(chance) = chance {
-            services.clock = chance.clone();
-            services.random = chance.clone();
-        }
+        let (services, context) = self.services(services, chance);
         let answer = start(Arc::new(services)).map_err(|failure| failure.error);
         let results = answer.and_then(|answer| self.complete(answer, ast)).and_then(|results| {
-            let outcome = context.failure.lock().take().map_or_else(|| self.charge(), Err);
-            outcome.map_err(|error| error.into_reql(ast))?;
+            context.finish().map_err(|error| error.into_reql(ast))?;
             context.check_rules(catalog).map(|()| results)
         });
         results.map_err(|mut error| {
@@ -113,6 +97,36 @@ impl Attempt {
             }
             error
         })
+    }
+
+    /// The services for one query on the fork.
+    pub(super) fn services(
+        &self,
+        services: &QueryServices,
+        chance: Option<&Arc<Chance>>,
+    ) -> (QueryServices, Arc<QueryTransaction>) {
+        let context = QueryTransaction {
+            attempt: self.clone(),
+            row_error: Mutex::default(),
+            failure: Mutex::default(),
+            rules: Mutex::default(),
+        };
+        let context = Arc::new(context);
+        let mut services = QueryServices {
+            tables: services.tables.in_transaction(Arc::clone(&self.transaction)),
+            transaction: Some(Arc::clone(&context)),
+            ..services.clone()
+        };
+        if let Some(chance) = chance {
+            services.clock = chance.clone();
+            services.random = chance.clone();
+        }
+        (services, context)
+    }
+
+    /// Begins the next attempt.
+    pub(super) fn restart(&mut self) {
+        *self = Self::new(self.transaction.restart(), Arc::clone(&self.budget));
     }
 
     fn complete(&self, Answer { outcome, profile, .. }: Answer, ast: &Ast) -> Result<Results, ReqlError> {
@@ -165,7 +179,7 @@ impl Attempt {
 
     /// Runs `work`, which commits, and repeats it with a new attempt after each conflict. It learns whether it is repeated.
     pub(super) fn repeat_until_committed<T>(
-        mut self,
+        &mut self,
         services: &QueryServices,
         work: impl FnMut(&Self, bool) -> Result<T, ReqlError>,
     ) -> Result<T, ReqlError> {
@@ -226,8 +240,13 @@ impl QueryTransaction {
         self.rules.lock().entry(table).or_insert(version);
     }
 
+    /// Fails if a write of the query has failed, or the transaction has no memory for it.
+    pub(super) fn finish(&self) -> EvalResult<()> {
+        self.failure.lock().take().map_or_else(|| self.attempt.charge(), Err)
+    }
+
     /// Fails if the query has written under rules that have been replaced since.
-    fn check_rules(&self, catalog: &Catalog) -> Result<(), ReqlError> {
+    pub(super) fn check_rules(&self, catalog: &Catalog) -> Result<(), ReqlError> {
         let current = |table| Some(catalog.state().table_by_id(table)?.rules.as_ref()?.version);
         match self.rules.lock().iter().all(|(table, version)| current(*table) == Some(*version)) {
             true => Ok(()),

@@ -37,6 +37,11 @@ impl Chance {
         let (clock, random) = (Arc::clone(&services.clock), Arc::clone(&services.random));
         Arc::new(Self { now_seconds: clock.now_seconds(), clock, random, numbers: Mutex::default() })
     }
+
+    /// Begins a run, which gets the numbers of the earlier ones.
+    pub(super) fn rewind(&self) {
+        self.numbers.lock().used = 0;
+    }
 }
 
 impl Clock for Chance {
@@ -104,7 +109,7 @@ impl History {
     /// Runs all queries in a new attempt. Fails with a conflict if one of them has another answer there.
     pub(super) fn replay(&self, caller: Caller<'_>, attempt: &Attempt) -> Result<(), ReqlError> {
         for Exchange { statement, chance, answer } in &self.exchanges {
-            chance.numbers.lock().used = 0;
+            chance.rewind();
             let result = statement.run(caller, attempt, chance);
             match hash(&result) {
                 // The caller begins another attempt.

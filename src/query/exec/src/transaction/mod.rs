@@ -7,6 +7,7 @@ mod attempt;
 mod history;
 mod open;
 mod registry;
+mod statement;
 pub(crate) mod system_table;
 
 use std::sync::Arc;
@@ -26,6 +27,9 @@ use self::attempt::{Attempt, Results};
 use self::history::Chance;
 pub use self::open::TransactionStatus;
 pub use self::registry::Transactions;
+pub use self::statement::{
+    HeldMemory, StatementAllowance, StatementCaller, StatementChance, StatementTransaction, TransactionEntry,
+};
 use crate::deadlines::Timed;
 use crate::environment::{EvaluationOptions, QueryServices};
 use crate::error::EvalError;

@@ -26,7 +26,7 @@ pub(super) struct OpenTransaction {
     limits: TransactionLimits,
     clock: Arc<dyn Clock>,
     began_us: u64,
-    budget: Arc<MemoryBudget>,
+    pub(super) budget: Arc<MemoryBudget>,
     activity: Mutex<Activity>,
     /// Locked by the query whose turn it is.
     work: Mutex<Work>,
@@ -104,6 +104,22 @@ impl OpenTransaction {
         }
     }
 
+    pub(super) fn note_running(&self, cancel: &Cancel) {
+        self.activity.lock().running = Some(cancel.clone());
+    }
+
+    pub(super) fn note_progress(&self, queries: u64, changes: u64) {
+        let mut activity = self.activity.lock();
+        activity.queries = queries;
+        activity.changes = changes;
+    }
+
+    pub(super) fn note_idle(&self) {
+        let mut activity = self.activity.lock();
+        activity.running = None;
+        activity.last_used_us = self.clock.monotonic_us();
+    }
+
     /// Stops the query that is running.
     pub(super) fn interrupt(&self) {
         self.activity.lock().running.iter().for_each(Cancel::terminate);
@@ -113,7 +129,7 @@ impl OpenTransaction {
     pub(super) fn take_turn(&self, cancel: &Cancel) -> Result<Turn<'_>, ReqlError> {
         loop {
             if let Some(work) = self.work.try_lock_for(TURN_POLL) {
-                self.activity.lock().running = Some(cancel.clone());
+                self.note_running(cancel);
                 return Ok(Turn { transaction: self, work });
             }
             if cancel.is_cancelled() {
@@ -172,8 +188,6 @@ impl Turn<'_> {
 
 impl Drop for Turn<'_> {
     fn drop(&mut self) {
-        let mut activity = self.transaction.activity.lock();
-        activity.running = None;
-        activity.last_used_us = self.transaction.clock.monotonic_us();
+        self.transaction.note_idle();
     }
 }

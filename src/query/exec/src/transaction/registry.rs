@@ -141,9 +141,10 @@ impl Transactions {
         principal: &Principal,
         limits: TransactionLimits,
         budget: MemoryBudget,
-    ) -> Result<TransactionStatus, ReqlError> {
+    ) -> Result<Arc<OpenTransaction>, ReqlError> {
         let open = OpenTransaction::new(id, principal.clone(), limits, Arc::clone(&self.clock), budget);
-        let (status, mut state) = (open.status(), self.state.lock());
+        let open = Arc::new(open);
+        let mut state = self.state.lock();
         self.watch(&mut state)?;
         let count = state.by_user.entry(principal.user().clone()).or_default();
         if *count >= OPEN_PER_USER_MAX {
@@ -152,9 +153,9 @@ impl Transactions {
             )));
         }
         *count += 1;
-        state.open.insert(id, Arc::new(open));
+        state.open.insert(id, Arc::clone(&open));
         self.metrics.open.fetch_add(1, Ordering::Relaxed);
-        Ok(status)
+        Ok(open)
     }
 
     /// Starts the thread that rolls back expired transactions, unless it is running. It ends when none is left.
@@ -202,6 +203,20 @@ impl Transactions {
     /// `None` if the transaction has ended already.
     fn remove(&self, id: Uuid, ending: Ending) -> Option<Arc<OpenTransaction>> {
         let mut state = self.state.lock();
+        let open = self.take(&mut state, id)?;
+        if state.ended.len() == ENDED_MAX {
+            state.ended.pop_front();
+        }
+        state.ended.push_back((id, open.principal.user().clone(), ending));
+        Some(open)
+    }
+
+    /// Removes a transaction that no client will ask about.
+    pub(super) fn forget(&self, id: Uuid) {
+        self.take(&mut self.state.lock(), id);
+    }
+
+    fn take(&self, state: &mut State, id: Uuid) -> Option<Arc<OpenTransaction>> {
         let open = state.open.remove(&id)?;
         let user = open.principal.user();
         if state.by_user.get_mut(user).is_some_and(|count| {
@@ -210,10 +225,6 @@ impl Transactions {
         }) {
             state.by_user.remove(user);
         }
-        if state.ended.len() == ENDED_MAX {
-            state.ended.pop_front();
-        }
-        state.ended.push_back((id, user.clone(), ending));
         self.metrics.open.fetch_sub(1, Ordering::Relaxed);
         Some(open)
     }
@@ -228,6 +239,11 @@ impl Transactions {
 
     fn is_open(&self, id: Uuid) -> bool {
         self.state.lock().open.contains_key(&id)
+    }
+
+    /// Fails with the reason if a transaction has ended.
+    pub(super) fn check_open(&self, open: &OpenTransaction) -> Result<(), ReqlError> {
+        if self.is_open(open.id) { Ok(()) } else { Err(self.not_open(&open.id.to_string(), &open.principal)) }
     }
 
     /// An open transaction of a user, or the reason why there is none.
@@ -266,13 +282,11 @@ impl Transactions {
     ) -> Result<Answer, ReqlError> {
         let open = self.find(id, &statement.principal)?;
         let mut turn = open.take_turn(caller.cancel)?;
-        let check_open =
-            || if self.is_open(open.id) { Ok(()) } else { Err(self.not_open(id, &open.principal)) };
-        check_open()?;
+        self.check_open(&open)?;
         // Ends the transaction after a panic, too, because its earlier writes are lost then.
         let mut exit = Exit { transactions: self, id: open.id, ending: Some(Ending::Failed) };
         let end = turn.run(caller, statement);
-        check_open()?;
+        self.check_open(&open)?;
         exit.ending = match &end {
             QueryEnd::Broken(error) => Some(Ending::after(error)),
             // Its client cannot know that the transaction lacks this query.

@@ -124,7 +124,7 @@ fn begin(env: &Environment, id: Uuid, row: &Datum) -> Result<Datum> {
     }
     // The transaction has the memory limit of the query that begins it.
     let budget = MemoryBudget::new(Arc::clone(&services.memory), Arc::default(), env.memory.bytes_max());
-    Ok(describe(&services.transactions.begin(id, principal, limits, budget)?))
+    Ok(describe(&services.transactions.begin(id, principal, limits, budget)?.status()))
 }
 
 /// A limit that a transaction asks for, which may not be above that of the server.

@@ -1,0 +1,303 @@
+//! The limits and transactions of statements that another evaluator runs, as that of SQL.
+//!
+//! The evaluator keeps its own statements, and replays them after a conflict.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use photondb_base::{Cancel, inline_budget};
+use photondb_catalog::Principal;
+use photondb_reql::{ErrorKind, ReqlError};
+use photondb_table::{Acknowledgement, Savepoint};
+
+use super::Caller;
+use super::attempt::Attempt;
+use super::history::Chance;
+use super::open::OpenTransaction;
+use super::registry::Transactions;
+use crate::environment::{EvaluationOptions, QueryServices};
+use crate::error::EvalError;
+use crate::executor::Executor;
+use crate::memory::{MemoryBudget, MemoryUse, Purpose, QUERY_MEMORY_BYTES_MIN, Reservation};
+use crate::restricted::allowance::Allowance;
+use crate::restricted::{RestrictedLimits, limit_error};
+use crate::tables::StatementTables;
+
+type Result<T> = std::result::Result<T, ReqlError>;
+
+/// On whose behalf a statement runs, and within which limits.
+#[derive(Clone)]
+pub struct StatementCaller {
+    services: Arc<QueryServices>,
+    options: Arc<EvaluationOptions>,
+    principal: Principal,
+    limits: Option<RestrictedLimits>,
+    cancel: Cancel,
+    memory: Arc<MemoryUse>,
+}
+
+/// The time and the rows that a statement has left. Only restricted principals have such limits.
+pub struct StatementAllowance {
+    allowance: Option<Allowance>,
+    cancel: Cancel,
+}
+
+/// The time and the random numbers of a statement, which are the same in each replay.
+pub struct StatementChance(Arc<Chance>);
+
+/// Memory that counts towards a limit until this is dropped.
+pub struct HeldMemory {
+    budget: Arc<MemoryBudget>,
+    reservation: Reservation,
+}
+
+/// One attempt of a transaction. Dropping it rolls it back.
+pub struct StatementTransaction(Attempt);
+
+/// The entry of a transaction among the open ones, where administrators and time limits can end it.
+pub struct TransactionEntry {
+    transactions: Arc<Transactions>,
+    open: Arc<OpenTransaction>,
+}
+
+impl Executor {
+    /// Begins a statement. A `memory_limit` replaces the server's default, within the range that the server allows.
+    pub fn statement_caller(
+        &self,
+        principal: Principal,
+        cancel: Cancel,
+        memory_limit: Option<usize>,
+    ) -> StatementCaller {
+        let limits = self.restricted_limits(&principal);
+        let executor = if limits.is_some() { self.for_restricted() } else { self };
+        let services = executor.services();
+        let mut options = Arc::clone(executor.default_options());
+        if let Some(bytes) = memory_limit {
+            let allowed = bytes.max(QUERY_MEMORY_BYTES_MIN).min(services.memory.limits().query_bytes_max);
+            Arc::make_mut(&mut options).memory_bytes_max = Some(allowed);
+        }
+        StatementCaller { services, options, principal, limits, cancel, memory: Arc::default() }
+    }
+}
+
+impl StatementCaller {
+    /// On whose behalf the statement runs.
+    pub fn principal(&self) -> &Principal {
+        &self.principal
+    }
+
+    /// The limits of the principal, if it is restricted.
+    pub fn restricted_limits(&self) -> Option<RestrictedLimits> {
+        self.limits
+    }
+
+    /// Stops the statement.
+    pub fn cancel(&self) -> &Cancel {
+        &self.cancel
+    }
+
+    /// The memory that the statement uses.
+    pub fn memory(&self) -> &Arc<MemoryUse> {
+        &self.memory
+    }
+
+    /// The tables outside a transaction.
+    pub fn tables(&self) -> StatementTables {
+        self.tables_of(Arc::clone(&self.services))
+    }
+
+    fn tables_of(&self, services: Arc<QueryServices>) -> StatementTables {
+        let Self { options, principal, cancel, memory, .. } = self;
+        StatementTables::new(
+            services,
+            Arc::clone(options),
+            principal.clone(),
+            cancel.clone(),
+            Arc::clone(memory),
+        )
+    }
+
+    /// The allowance for one run of the statement.
+    pub fn allowance(&self) -> StatementAllowance {
+        let new = |limits| Allowance::new(limits, Arc::clone(&self.services.deadlines), self.cancel.clone());
+        StatementAllowance { allowance: self.limits.map(new), cancel: self.cancel.clone() }
+    }
+
+    /// The current time, and random numbers that are remembered.
+    pub fn chance(&self) -> StatementChance {
+        StatementChance(Chance::new(&self.services))
+    }
+
+    /// Memory for rows that the statement keeps.
+    pub fn hold_rows(&self) -> HeldMemory {
+        HeldMemory {
+            budget: Arc::new(self.budget(Arc::clone(&self.memory))),
+            reservation: Reservation::new(Purpose::Rows),
+        }
+    }
+
+    fn budget(&self, usage: Arc<MemoryUse>) -> MemoryBudget {
+        let bytes_max = self.options.memory_bytes_max.unwrap_or(self.services.memory.limits().query_bytes);
+        self.services.memory_budget(usage, bytes_max)
+    }
+
+    /// Begins a transaction of this statement alone.
+    pub fn begin(&self) -> Result<StatementTransaction> {
+        Attempt::begin(&self.services, Arc::new(self.budget(Arc::clone(&self.memory))))
+            .map(StatementTransaction)
+    }
+
+    /// Begins a transaction of several statements, with the memory limit of this one.
+    pub fn begin_open(&self) -> Result<(StatementTransaction, TransactionEntry)> {
+        let transactions = Arc::clone(&self.services.transactions);
+        let id = transactions.new_id(self.services.random.as_ref());
+        let limits = *transactions.limits.read();
+        let open = transactions.begin(id, &self.principal, limits, self.budget(Arc::default()))?;
+        let entry = TransactionEntry { transactions, open };
+        Ok((StatementTransaction(Attempt::begin(&self.services, Arc::clone(&entry.open.budget))?), entry))
+    }
+
+    /// Counts a transaction whose replay has given other answers.
+    pub fn count_conflict(&self) {
+        self.services.transactions.metrics.conflicts.fetch_add(1, Ordering::Relaxed);
+    }
+}
+
+impl StatementAllowance {
+    /// Runs a part of the statement. Fails if that exceeds a limit.
+    pub fn spend<T>(&mut self, work: impl FnOnce() -> T) -> Result<T> {
+        let Some(allowance) = &mut self.allowance else { return Ok(self.cancel.scope(work)) };
+        let (result, refusal) = allowance.spend(|| self.cancel.scope(work))?;
+        // Parts may be so short that no deadline is noticed while they run.
+        match refusal.or_else(|| allowance.exceeded_time()) {
+            Some(limit) => Err(limit_error(&limit, false)),
+            None => Ok(result),
+        }
+    }
+}
+
+impl HeldMemory {
+    /// Adds bytes, unless they exceed the limit.
+    pub fn grow(&mut self, bytes: usize) -> Result<()> {
+        self.reservation.grow(&self.budget, bytes).map_err(reql)
+    }
+}
+
+impl StatementTransaction {
+    /// Runs a statement. If it fails, or exceeds the budget of its thread, its writes are undone.
+    pub fn run<T, E>(
+        &self,
+        caller: &StatementCaller,
+        chance: Option<&StatementChance>,
+        work: impl FnOnce(StatementTables) -> std::result::Result<T, E>,
+    ) -> Result<std::result::Result<T, E>> {
+        let transaction = &self.0.transaction;
+        let savepoint = transaction.savepoint();
+        transaction.mark_defaults();
+        let chance = chance.map(|chance| &chance.0).inspect(|chance| chance.rewind());
+        let (services, context) = self.0.services(&caller.services, chance);
+        let result = match work(caller.tables_of(Arc::new(services))) {
+            Ok(_) if inline_budget::before_steps(1).is_err() => {
+                Err(ReqlError::internal(inline_budget::OverBudget.to_string()))
+            }
+            Ok(value) => context
+                .finish()
+                .map_err(reql)
+                .and_then(|()| context.check_rules(&caller.services.catalog))
+                .map(|()| Ok(value)),
+            failed => Ok(failed),
+        };
+        if !matches!(result, Ok(Ok(_))) {
+            transaction.roll_back_to(savepoint);
+        }
+        result
+    }
+
+    /// Hands out the identities of the last statement again, because that will be repeated.
+    pub fn rewind_defaults(&self) {
+        self.0.transaction.rewind_defaults();
+    }
+
+    /// The current point, to which [`StatementTransaction::roll_back_to`] returns.
+    pub fn savepoint(&self) -> Savepoint {
+        self.0.transaction.savepoint()
+    }
+
+    /// Undoes the writes after a savepoint of this attempt.
+    pub fn roll_back_to(&self, savepoint: Savepoint) {
+        self.0.transaction.roll_back_to(savepoint);
+    }
+
+    /// Whether this attempt has met a conflict, so that its results are void.
+    pub fn has_conflict(&self) -> bool {
+        self.0.has_conflict()
+    }
+
+    /// Number of changes of documents.
+    pub fn changes(&self) -> usize {
+        self.0.changes()
+    }
+
+    /// Begins the next attempt, on the newest state and without writes.
+    pub fn restart(&mut self) {
+        self.0.restart();
+    }
+
+    /// Stores the changes. It does not wait for the log. Afterwards, the transaction can only be restarted.
+    pub fn commit(&self, caller: &StatementCaller) -> Result<Acknowledgement> {
+        self.0.commit(Caller { services: &caller.services, cancel: &caller.cancel, memory: &caller.memory })
+    }
+
+    /// Runs `work`, and repeats it with a new attempt after each conflict. It learns whether it is repeated. If it
+    /// `commits`, other writers wait for its later attempts, unless the principal is restricted.
+    pub fn repeat<T>(
+        &mut self,
+        caller: &StatementCaller,
+        commits: bool,
+        mut work: impl FnMut(&Self, bool) -> T,
+    ) -> Result<T> {
+        let work = |attempt: &Attempt, is_repeated| Ok(work(&Self(attempt.clone()), is_repeated));
+        match commits && caller.limits.is_none() {
+            true => self.0.repeat_until_committed(&caller.services, work),
+            false => self.0.repeat_until_done(&caller.services, work),
+        }
+    }
+}
+
+impl TransactionEntry {
+    /// Fails with the reason if the transaction has been rolled back.
+    pub fn check(&self) -> Result<()> {
+        self.transactions.check_open(&self.open)
+    }
+
+    /// Notes that a statement begins, which `cancel` stops when the transaction is rolled back.
+    pub fn begin_statement(&self, cancel: &Cancel) {
+        self.open.note_running(cancel);
+    }
+
+    /// Notes that the statement has ended, and how many changes there are now.
+    pub fn end_statement(&self, statements: usize, changes: usize) {
+        self.open.note_progress(statements as u64, changes as u64);
+        self.open.note_idle();
+    }
+
+    /// Memory for the statements that the transaction keeps.
+    pub fn hold_statements(&self) -> HeldMemory {
+        HeldMemory {
+            budget: Arc::clone(&self.open.budget),
+            reservation: Reservation::new(Purpose::Transaction),
+        }
+    }
+}
+
+impl Drop for TransactionEntry {
+    fn drop(&mut self) {
+        self.transactions.forget(self.open.id);
+    }
+}
+
+/// Nothing is stored before the commit, so no outcome is unknown.
+fn reql(error: EvalError) -> ReqlError {
+    let kind = if error.kind() == ErrorKind::OpIndeterminate { ErrorKind::OpFailed } else { error.kind() };
+    ReqlError::new(kind, error.message())
+}
