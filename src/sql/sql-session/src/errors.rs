@@ -1,0 +1,69 @@
+//! The errors of sessions, and the SQLSTATEs for those of the server.
+
+use photondb_base::inline_budget;
+use photondb_reql::{ErrorKind, ReqlError, TRANSACTION_CONFLICT};
+use photondb_server::access::is_too_many_queries;
+use photondb_sql_value::{Error, Result, SqlState};
+
+/// Converts an error of the server.
+pub(crate) fn from_reql(error: ReqlError) -> Error {
+    match error.kind {
+        ErrorKind::OpIndeterminate => outcome_unknown().with_detail(error.message),
+        _ if error.message.starts_with(TRANSACTION_CONFLICT) => conflict().with_detail(error.message),
+        _ if is_too_many_queries(&error) => Error::new(SqlState::CONFIGURATION_LIMIT_EXCEEDED, error.message),
+        _ => photondb_sql_schema::reql_error(&error),
+    }
+}
+
+pub(crate) fn conflict() -> Error {
+    Error::new(SqlState::SERIALIZATION_FAILURE, "could not serialize access due to concurrent update")
+        .with_hint("Nothing was written. Run the transaction again.")
+}
+
+pub(crate) fn transaction_lost() -> Error {
+    Error::new(
+        SqlState::SERIALIZATION_FAILURE,
+        "the transaction was lost, because its server is no longer reachable as the leader",
+    )
+    .with_hint("Nothing was written. Run the transaction again.")
+}
+
+pub(crate) fn outcome_unknown() -> Error {
+    Error::new(SqlState::TRANSACTION_RESOLUTION_UNKNOWN, "the changes may or may not have been stored")
+        .with_hint("Check the rows before you repeat the changes.")
+}
+
+pub(crate) fn rows_lost() -> Error {
+    Error::new(SqlState::INVALID_CURSOR_STATE, "the remaining rows of the result are no longer available")
+}
+
+pub(crate) fn cancelled() -> Error {
+    Error::new(SqlState::QUERY_CANCELED, "canceling statement due to user request")
+}
+
+pub(crate) fn read_only(command: &str) -> Error {
+    Error::new(
+        SqlState::READ_ONLY_SQL_TRANSACTION,
+        format!("cannot execute {command} in a read-only transaction"),
+    )
+}
+
+pub(crate) fn too_many(what: &str, max: usize) -> Error {
+    Error::new(SqlState::PROGRAM_LIMIT_EXCEEDED, format!("a session can have at most {max} {what}"))
+}
+
+/// Whether a write may succeed if it commits in parts.
+pub(crate) fn is_too_large(error: &Error) -> bool {
+    error.state() == SqlState::OUT_OF_MEMORY
+        || error.state() == SqlState::PROGRAM_LIMIT_EXCEEDED && error.message().contains("transaction")
+}
+
+/// Fails on the thread of a connection. The work then begins again on a worker.
+pub(crate) fn require_worker() -> Result<()> {
+    inline_budget::before_waiting().map_err(|error| Error::internal(error.to_string()))
+}
+
+/// Fails if the work has exceeded the budget of its thread. Its results are void then, and must not be kept.
+pub(crate) fn check_inline_budget() -> Result<()> {
+    inline_budget::before_steps(1).map_err(|error| Error::internal(error.to_string()))
+}

@@ -1,0 +1,140 @@
+//! Running `CREATE`, `ALTER`, `DROP` and the other statements that change the catalog.
+
+use std::cell::RefCell;
+use std::sync::Arc;
+
+use photondb_catalog::{Catalog, Principal};
+use photondb_datum::Datum;
+use photondb_exec::{Outcome, Request};
+use photondb_reql::{Ast, GlobalOptions, ReqlError, StartQuery};
+use photondb_sql_exec::{PreparedExpressions, PreparedQuery};
+use photondb_sql_plan::{Action, BoundStatement, Column, Command, Expr, Schema, Syntax, Table};
+use photondb_sql_schema::{Host, RowFunction, define, refresh};
+use photondb_sql_value::{Environment, Error, Result, SqlState, Value};
+use photondb_table::{Acknowledgement, Durability, Shards};
+
+use super::Served;
+use super::descriptions::Tolerance;
+use super::execution::{Resources, Runner};
+use super::names::Sampling;
+use crate::errors::require_worker;
+use crate::reply::Notice;
+use crate::request::Response;
+use crate::statement::Statement;
+
+struct Definer<'a> {
+    runner: Runner<'a>,
+    resources: Resources,
+    notices: RefCell<Vec<Notice>>,
+}
+
+pub(super) fn run(
+    runner: Runner<'_>,
+    statement: &Statement,
+    acknowledgement: &mut Acknowledgement,
+) -> Result<Served> {
+    require_worker()?;
+    if runner.caller.restricted_limits().is_some() {
+        return Err(Error::new(
+            SqlState::INSUFFICIENT_PRIVILEGE,
+            "permission denied: users under row rules can only read and write rows",
+        ));
+    }
+    let definer = Definer { runner, resources: runner.new_resources(), notices: RefCell::default() };
+    let tag = runner.caller.cancel().scope(|| match statement.syntax() {
+        Syntax::Definition(tree) => define(&definer, tree),
+        Syntax::Command(Command::Refresh(view)) => {
+            refresh(&definer, view).map(|()| "REFRESH MATERIALIZED VIEW".to_owned())
+        }
+        _ => Err(Error::internal("this statement is no definition")),
+    });
+    *acknowledgement = Acknowledgement::of(runner.host.descriptions.position(), Durability::Hard);
+    Ok((Response { text: tag?, notices: definer.notices.take(), ..Response::default() }, None))
+}
+
+/// A definition sees the effects of its own earlier steps.
+impl Schema for Definer<'_> {
+    fn table(&self, schema: Option<&str>, name: &str) -> Result<Option<Arc<Table>>> {
+        self.runner.names().lookup(Sampling::Committed(Tolerance::NONE)).table(schema, name)
+    }
+}
+
+impl Host for Definer<'_> {
+    fn catalog(&self) -> &Catalog {
+        &self.runner.host.descriptions.catalog
+    }
+
+    fn shards(&self) -> &dyn Shards {
+        self.runner.host.descriptions.sources.shards.as_ref()
+    }
+
+    fn principal(&self) -> &Principal {
+        self.runner.caller.principal()
+    }
+
+    fn database(&self) -> String {
+        self.runner.facts.database.to_string()
+    }
+
+    fn search_path(&self) -> Vec<String> {
+        self.resources.environment.names.search_path().map(str::to_owned).collect()
+    }
+
+    fn schema(&self) -> &dyn Schema {
+        self
+    }
+
+    fn environment(&self) -> &dyn Environment {
+        self.resources.environment.as_ref()
+    }
+
+    fn run_reql(&self, ast: Ast) -> Result<Datum, ReqlError> {
+        let Runner { host, caller, .. } = self.runner;
+        let request = Request {
+            query: Box::new(StartQuery { ast, optargs: GlobalOptions::new(), explain: false }),
+            principal: caller.principal().clone(),
+            cancel: caller.cancel().clone(),
+            memory: Arc::clone(caller.memory()),
+        };
+        match host.executor.run(request).map_err(|failure| failure.error)?.outcome {
+            Outcome::Atom(value) => Ok(value),
+            Outcome::Stream(_) | Outcome::Feed(_) => {
+                Err(ReqlError::internal("The query of a definition has returned a stream."))
+            }
+        }
+    }
+
+    fn run_query(
+        &self,
+        query: BoundStatement,
+        visit: &mut dyn FnMut(Vec<Value>) -> Result<()>,
+    ) -> Result<()> {
+        let Action::Query(plan) = query.action else {
+            return Err(Error::unsupported("a write within a definition"));
+        };
+        if !query.parameters.is_empty() {
+            return Err(Error::unsupported("a parameter in a definition"));
+        }
+        let resources = self.runner.new_resources();
+        let mut rows = PreparedQuery::new(plan, resources.tables.as_ref())?
+            .run(&self.runner.context(&resources, Arc::default()))?;
+        while let Some(batch) = rows.next_batch()? {
+            batch.into_iter().try_for_each(&mut *visit)?;
+        }
+        let warnings =
+            resources.tables.take_warnings().into_iter().map(|text| Notice::warning(SqlState::WARNING, text));
+        self.notices.borrow_mut().extend(warnings);
+        Ok(())
+    }
+
+    fn row_function(&self, expression: &Expr, columns: &[Column]) -> Result<RowFunction<'_>> {
+        let prepared =
+            PreparedExpressions::new(vec![expression.clone()], columns, self.resources.tables.as_ref())?;
+        let evaluator = prepared.start(&self.runner.context(&self.resources, Arc::default()));
+        Ok(Box::new(move |row| evaluator.evaluate(0, row)))
+    }
+
+    fn notice(&self, message: String) {
+        self.notices.borrow_mut().push(Notice::plain(message));
+    }
+}

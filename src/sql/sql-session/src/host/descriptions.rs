@@ -1,0 +1,130 @@
+//! The tables of a database as SQL sees them, with a cache.
+//!
+//! Inferred columns reveal something about documents, so only users who may read all of those share them.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use photondb_base::{LogPosition, TableId};
+use photondb_catalog::{Catalog, State, Table as StoredTable};
+use photondb_exec::StatementTables;
+use photondb_server::Sources;
+use photondb_server::database::OpenDatabase;
+use photondb_sql_plan::Table;
+use photondb_sql_schema::describe;
+use photondb_sql_tables::sample;
+use photondb_sql_value::Result;
+use quick_cache::sync::Cache;
+
+use crate::errors::check_inline_budget;
+
+/// Maximum number of cached descriptions.
+const DESCRIPTIONS_MAX: usize = 10_000;
+/// How long a large sample is used after its table has changed.
+const SAMPLE_AGE_MAX: Duration = Duration::from_secs(1);
+
+pub(super) struct Descriptions {
+    pub(super) catalog: Arc<Catalog>,
+    pub(super) sources: Arc<Sources>,
+    /// By the table, and whether documents were sampled.
+    known: Cache<(TableId, bool), Known>,
+}
+
+#[derive(Clone)]
+struct Known {
+    table: Arc<Table>,
+    catalog_version: u64,
+    /// The result of [`Descriptions::change_count`] before the sample.
+    change_count: u64,
+    sampled_rows: usize,
+    sampled_at: Instant,
+}
+
+/// The number of documents from which a sample is not taken again after every write.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) struct Tolerance(usize);
+
+impl Tolerance {
+    /// Such a sample is only a part of its table anyway.
+    pub(super) const QUERIES: Self = Self(1000);
+    /// Each write would make the next one take a sample.
+    pub(super) const WRITES: Self = Self(100);
+    pub(super) const NONE: Self = Self(usize::MAX);
+}
+
+impl Descriptions {
+    pub(super) fn new(database: &OpenDatabase) -> Self {
+        Self {
+            catalog: Arc::clone(&database.catalog),
+            sources: Arc::clone(&database.sources),
+            known: Cache::new(DESCRIPTIONS_MAX),
+        }
+    }
+
+    /// The position of the newest state.
+    pub(super) fn position(&self) -> LogPosition {
+        self.sources.engine.applied()
+    }
+
+    /// A number that grows with each write to a table. Only a leader counts those of each table.
+    fn change_count(&self, id: TableId) -> u64 {
+        match self.sources.is_read_replica {
+            true => self.position().0,
+            false => self.sources.shards.statistics(id).map_or(0, |statistics| statistics.rows_written),
+        }
+    }
+
+    /// A table with its declared columns.
+    pub(super) fn declared(&self, state: &State, stored: &StoredTable) -> Arc<Table> {
+        if let Some(known) =
+            self.known.get(&(stored.id, false)).filter(|known| known.catalog_version == state.version())
+        {
+            return known.table;
+        }
+        let table = Arc::new(describe(state, stored, &[]));
+        let known = Known {
+            table: Arc::clone(&table),
+            catalog_version: state.version(),
+            change_count: 0,
+            sampled_rows: 0,
+            sampled_at: Instant::now(),
+        };
+        self.known.insert((stored.id, false), known);
+        table
+    }
+
+    /// A table with inferred columns. `tables` must show all committed documents, and no others.
+    pub(super) fn inferred(
+        &self,
+        state: &State,
+        stored: &StoredTable,
+        tolerance: Tolerance,
+        tables: impl FnOnce() -> StatementTables,
+    ) -> Result<Arc<Table>> {
+        let known =
+            self.known.get(&(stored.id, true)).filter(|known| known.catalog_version == state.version());
+        let is_current = |known: &&Known| {
+            known.sampled_rows >= tolerance.0 && known.sampled_at.elapsed() < SAMPLE_AGE_MAX
+                || known.change_count == self.change_count(stored.id)
+        };
+        if let Some(known) = known.as_ref().filter(is_current) {
+            return Ok(Arc::clone(&known.table));
+        }
+        let change_count = self.change_count(stored.id);
+        let documents = sample(&tables(), stored.id)?;
+        check_inline_budget()?;
+        let table = describe(state, stored, &documents);
+        // Plans recognize an unchanged table by its address.
+        let table =
+            known.map(|known| known.table).filter(|old| **old == table).unwrap_or_else(|| Arc::new(table));
+        let known = Known {
+            table: Arc::clone(&table),
+            catalog_version: state.version(),
+            change_count,
+            sampled_rows: documents.len(),
+            sampled_at: Instant::now(),
+        };
+        self.known.insert((stored.id, true), known);
+        Ok(table)
+    }
+}

@@ -1,0 +1,371 @@
+//! Running one query or write.
+
+use std::hash::RandomState;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use photondb_exec::{StatementAllowance, StatementCaller, StatementTables, has_written};
+use photondb_sql_exec::{Context, MemoryBudget, Row};
+use photondb_sql_tables::{Tables, insert_rows};
+use photondb_sql_value::{Environment, Error, Kind, Result, SqlState, Type, Value, parse_text};
+use photondb_table::Acknowledgement;
+
+use super::environment::StatementEnvironment;
+use super::names::Names;
+use super::plans::{Operation, Plan, Planner};
+use super::stream::RowStream;
+use super::{Host, Served};
+use crate::errors::{from_reql, require_worker};
+use crate::request::{Description, Execution, Output, Response, SessionFacts};
+use crate::statement::Statement;
+
+/// Maximum number of times that a statement begins again, because its tables were replaced.
+pub(super) const REPLANS_MAX: usize = 8;
+/// A table is closed just before the catalog shows the one that replaces it. A statement waits this long for that.
+const PUBLICATION_WAIT_MAX: Duration = Duration::from_secs(1);
+const PUBLICATION_POLL: Duration = Duration::from_millis(1);
+
+/// Runs the statements of one request.
+#[derive(Clone, Copy)]
+pub(super) struct Runner<'a> {
+    pub(super) host: &'a Host,
+    pub(super) caller: &'a StatementCaller,
+    pub(super) facts: &'a SessionFacts,
+}
+
+/// What one run of a statement works with.
+pub(super) struct Resources {
+    pub(super) environment: Arc<StatementEnvironment>,
+    pub(super) handle: StatementTables,
+    pub(super) tables: Arc<Tables>,
+    pub(super) allowance: StatementAllowance,
+}
+
+/// A plan with the values of its parameters.
+pub(super) struct ReadyPlan {
+    pub(super) plan: Arc<Plan>,
+    parameters: Arc<[Value]>,
+}
+
+struct Budget(StatementTables);
+
+impl MemoryBudget for Budget {
+    fn try_reserve(&self, bytes: usize) -> bool {
+        self.0.reserve(bytes).is_ok()
+    }
+
+    fn release(&self, bytes: usize) {
+        self.0.release(bytes);
+    }
+}
+
+impl Runner<'_> {
+    pub(super) fn names(self) -> Names {
+        let descriptions = Arc::clone(&self.host.descriptions);
+        Names {
+            state: descriptions.catalog.state(),
+            descriptions,
+            caller: self.caller.clone(),
+            facts: self.facts.clone(),
+        }
+    }
+
+    pub(super) fn resources(self, handle: StatementTables, seed: RandomState) -> Resources {
+        let environment = StatementEnvironment::new(self.names(), seed);
+        let catalogs = Arc::clone(&environment);
+        let tables =
+            Arc::new(Tables::new(handle.clone(), Box::new(move |table| catalogs.system_rows(table))));
+        Resources { environment, handle, tables, allowance: self.caller.allowance() }
+    }
+
+    /// The resources for the newest state, outside a transaction.
+    pub(super) fn new_resources(self) -> Resources {
+        self.resources(self.caller.tables(), RandomState::new())
+    }
+
+    pub(super) fn context(self, resources: &Resources, parameters: Arc<[Value]>) -> Context {
+        Context {
+            reader: resources.tables.clone(),
+            environment: resources.environment.clone(),
+            parameters,
+            budget: Arc::new(Budget(resources.handle.clone())),
+            spill_directory: self
+                .host
+                .spill_directory
+                .clone()
+                .filter(|_| self.caller.restricted_limits().is_none()),
+            uses_fast_path: self.facts.settings.uses_fast_path(),
+        }
+    }
+
+    pub(super) fn describe(
+        self,
+        statement: &Statement,
+        declared: &Arc<[Type]>,
+        own_tables: Option<&StatementTables>,
+    ) -> Result<Served> {
+        let plan = self.plan_with(&self.new_resources(), own_tables, statement, declared)?;
+        Ok((Response { description: Some(Arc::clone(&plan.description)), ..Response::default() }, None))
+    }
+
+    fn plan_with(
+        self,
+        resources: &Resources,
+        own_tables: Option<&StatementTables>,
+        statement: &Statement,
+        declared: &Arc<[Type]>,
+    ) -> Result<Arc<Plan>> {
+        let planner = Planner {
+            plans: &self.host.plans,
+            names: &resources.environment.names,
+            statistics: &resources.tables,
+            own_tables,
+        };
+        // Samples do not count towards the rows of the statement.
+        self.caller.allowance().spend(|| planner.plan(statement, declared)).map_err(from_reql)?
+    }
+
+    /// Finds a plan that fits what the client expects. With `samples_own`, columns are inferred within the transaction.
+    pub(super) fn plan(
+        self,
+        resources: &Resources,
+        execution: &Execution,
+        samples_own: bool,
+    ) -> Result<ReadyPlan> {
+        let ready = self
+            .shared_plan(resources, execution)
+            .map_or_else(|| self.own_plan(resources, execution, samples_own), Ok)?;
+        if matches!(ready.plan.operation, Operation::Query(_)) {
+            // A query may end before it opens a table.
+            ready
+                .plan
+                .used
+                .iter()
+                .try_for_each(|used| resources.environment.names.check_readable(&used.stored))?;
+        }
+        if !ready.plan.is_short() || !self.facts.settings.uses_fast_path() {
+            require_worker()?;
+        }
+        Ok(ready)
+    }
+
+    fn own_plan(self, resources: &Resources, execution: &Execution, samples_own: bool) -> Result<ReadyPlan> {
+        let Execution { statement, inputs } = execution;
+        let own_tables = samples_own.then_some(&resources.handle);
+        let mut plan = self.plan_with(resources, own_tables, statement, &inputs.declared)?;
+        if let Some(expected) = &inputs.expected {
+            if expected.parameters != plan.description.parameters {
+                plan = self.plan_with(resources, own_tables, statement, &expected.parameters)?;
+            }
+            expected.check_columns(&plan.description)?;
+        }
+        if inputs.parameters.len() < plan.description.parameters.len() {
+            return Err(Error::new(
+                SqlState::UNDEFINED_PARAMETER,
+                format!("there is no parameter ${}", inputs.parameters.len() + 1),
+            ));
+        }
+        let parameters =
+            resolve_names(&inputs.parameters, &plan.description.parameters, resources.environment.as_ref())?;
+        Ok(ReadyPlan { plan, parameters })
+    }
+
+    /// The plan that a statement shares with those that have other literals. Errors are left to its own plan.
+    fn shared_plan(
+        self,
+        resources: &Resources,
+        Execution { statement, inputs }: &Execution,
+    ) -> Option<ReadyPlan> {
+        let applies = inputs.expected.is_none()
+            && inputs.output == Output::Rows
+            && self.facts.settings.uses_fast_path();
+        let template = statement.template().filter(|_| applies)?;
+        let plan = self.plan_with(resources, None, &template.statement, &template.types).ok();
+        let plan =
+            plan.filter(|plan| plan.is_short() && !plan.used.is_empty() && !plan.has_inferred_columns())?;
+        let convert = |(value, ty): (&Value, &Type)| match value {
+            Value::Text(text) => parse_text(text, *ty, resources.environment.as_ref()).ok(),
+            number => Some(number.clone()),
+        };
+        let parameters = template
+            .values
+            .iter()
+            .zip(plan.description.parameters.iter())
+            .map(convert)
+            .collect::<Option<_>>()?;
+        Some(ReadyPlan { plan, parameters })
+    }
+
+    /// Runs a write, or opens a query.
+    pub(super) fn start(
+        self,
+        mut resources: Resources,
+        ReadyPlan { plan, parameters }: &ReadyPlan,
+        execution: &Execution,
+    ) -> Result<Box<RowStream>> {
+        let Execution { statement, inputs } = execution;
+        if matches!(inputs.output, Output::Plan | Output::TimedPlan)
+            && self.caller.restricted_limits().is_some()
+        {
+            // The order of joins depends on the number of hidden rows.
+            return Err(Error::new(
+                SqlState::INSUFFICIENT_PRIVILEGE,
+                "permission denied: users under row rules cannot use EXPLAIN",
+            ));
+        }
+        if inputs.output == Output::Plan {
+            return RowStream::new(resources, statement, Arc::new(Description::of_plan()))
+                .with_rows(lines(explain(plan)));
+        }
+        let began = (inputs.output == Output::TimedPlan).then(Instant::now);
+        let context = self.context(&resources, Arc::clone(parameters));
+        let Resources { allowance, tables, .. } = &mut resources;
+        let (count, rows, query) = allowance
+            .spend(|| match &plan.operation {
+                Operation::Query(query) => query.run(&context).map(|rows| (0, Vec::new(), Some(rows))),
+                Operation::Write(write) => {
+                    write.run(tables, &context).map(|written| (written.count, written.rows, None))
+                }
+                Operation::Copy(table, fields) => {
+                    insert_rows(tables, table, fields, &inputs.rows).map(|count| (count, Vec::new(), None))
+                }
+            })
+            .map_err(from_reql)??;
+        let mut stream =
+            RowStream::new(resources, statement, Arc::clone(&plan.description)).with_rows(rows)?;
+        stream.changed_rows = count;
+        stream.query = query;
+        stream.first_table = plan.used.first().map(|used| used.stored.id);
+        if inputs.output == Output::HeldRows && stream.is_in_transaction() {
+            stream.materialize()?;
+        }
+        let Some(began) = began else { return Ok(stream) };
+        let mut explanation = explain(plan);
+        explanation.push(format!("Rows: {}", stream.skip_all()?.max(count)));
+        explanation.push(format!("Peak Memory: {} kB", self.caller.memory().peak_bytes() >> 10));
+        explanation.push(format!("Execution Time: {:.3} ms", began.elapsed().as_secs_f64() * 1000.0));
+        stream.description = Arc::new(Description::of_plan());
+        stream.with_rows(lines(explanation))
+    }
+
+    /// Runs a statement that is its own transaction.
+    pub(super) fn execute_alone(
+        self,
+        execution: &Execution,
+        acknowledgement: &mut Acknowledgement,
+    ) -> Result<Served> {
+        let mut replans = 0;
+        loop {
+            let resources = self.new_resources();
+            let version = resources.environment.names.state.version();
+            match self.attempt_alone(resources, execution, acknowledgement) {
+                // `TRUNCATE` and `ALTER TABLE` replace a table by another one.
+                Err(error)
+                    if replans < REPLANS_MAX
+                        && !has_written(*acknowledgement)
+                        && self.may_follow_definition(&error, version) =>
+                {
+                    replans += 1
+                }
+                result => return result,
+            }
+        }
+    }
+
+    /// Whether an error may be caused by a change of the catalog after this version.
+    pub(super) fn may_follow_definition(self, error: &Error, version: u64) -> bool {
+        let has_changed = || self.host.descriptions.catalog.state().version() != version;
+        if !is_about_rows(error) && error.message().contains(" was dropped") && require_worker().is_ok() {
+            let began = Instant::now();
+            while !has_changed() && began.elapsed() < PUBLICATION_WAIT_MAX {
+                std::thread::sleep(PUBLICATION_POLL);
+            }
+        }
+        !matches!(
+            error.state(),
+            SqlState::TRANSACTION_RESOLUTION_UNKNOWN
+                | SqlState::STATEMENT_COMPLETION_UNKNOWN
+                | SqlState::OUT_OF_MEMORY
+                | SqlState::INTERNAL_ERROR
+        ) && !is_about_rows(error)
+            && !self.caller.cancel().is_cancelled()
+            && has_changed()
+    }
+
+    fn attempt_alone(
+        self,
+        resources: Resources,
+        execution: &Execution,
+        acknowledgement: &mut Acknowledgement,
+    ) -> Result<Served> {
+        let ready = self.plan(&resources, execution, false)?;
+        if !execution.writes() || ready.plan.is_point_write() || !self.facts.settings.is_atomic() {
+            let handle = resources.handle.clone();
+            let started = self.start(resources, &ready, execution);
+            *acknowledgement = handle.acknowledgement();
+            return started?.first_batch();
+        }
+        let mut transaction = self.caller.begin().map_err(from_reql)?;
+        let committed = transaction.repeat(self.caller, true, |attempt, _| {
+            let write = |handle| {
+                self.start(self.resources(handle, RandomState::new()), &ready, execution)?.first_batch()
+            };
+            let served = attempt.run(self.caller, None, write).map_err(from_reql)??;
+            *acknowledgement = attempt.commit(self.caller).map_err(from_reql)?;
+            Ok(served)
+        });
+        committed.map_err(from_reql)?
+    }
+}
+
+/// Whether an error tells its client something about rows, as a violated constraint does.
+pub(super) fn is_about_rows(error: &Error) -> bool {
+    ["21", "22", "23", "P0"].iter().any(|class| error.code.code().starts_with(class))
+}
+
+/// The function that names the values of a type such as `regclass`.
+pub(super) fn output_function(ty: Type) -> Option<&'static str> {
+    match ty.kind {
+        Kind::Regclass => Some("regclassout"),
+        Kind::Regtype => Some("regtypeout"),
+        Kind::Regproc => Some("regprocout"),
+        Kind::Regnamespace => Some("regnamespaceout"),
+        _ => None,
+    }
+}
+
+/// Looks up the parameters of such types, which arrive as names.
+fn resolve_names(
+    parameters: &Arc<[Value]>,
+    types: &[Type],
+    environment: &dyn Environment,
+) -> Result<Arc<[Value]>> {
+    fn resolve(value: &Value, ty: Type, environment: &dyn Environment) -> Result<Value> {
+        match value {
+            _ if output_function(ty).is_none() => Ok(value.clone()),
+            Value::Text(name) => parse_text(name, ty, environment),
+            Value::Array(items) => items
+                .iter()
+                .map(|item| resolve(item, ty.element(), environment))
+                .collect::<Result<_>>()
+                .map(Value::Array),
+            _ => Ok(value.clone()),
+        }
+    }
+    if types.iter().all(|ty| output_function(*ty).is_none()) {
+        return Ok(Arc::clone(parameters));
+    }
+    parameters.iter().zip(types).map(|(value, ty)| resolve(value, *ty, environment)).collect()
+}
+
+fn explain(plan: &Plan) -> Vec<String> {
+    match &plan.operation {
+        Operation::Query(query) => query.explain(),
+        Operation::Write(write) => write.explain(),
+        Operation::Copy(..) => Vec::new(),
+    }
+}
+
+fn lines(lines: Vec<String>) -> Vec<Row> {
+    lines.iter().map(|line| vec![Value::text(line)]).collect()
+}

@@ -1,0 +1,228 @@
+//! The plans of statements, with a cache.
+
+use std::hash::{BuildHasher, Hash, Hasher, RandomState};
+use std::sync::Arc;
+
+use photondb_datum::Text;
+use photondb_exec::StatementTables;
+use photondb_sql_exec::PreparedQuery;
+use photondb_sql_plan::{
+    Action, Change, Command, Field, OutputColumn, Syntax, Table, Write, bind, bind_copy,
+};
+use photondb_sql_schema::needs_sample;
+use photondb_sql_tables::{PreparedWrite, Tables};
+use photondb_sql_value::{Error, Kind, Result, Type};
+use quick_cache::Weighter;
+use quick_cache::sync::Cache;
+
+use super::descriptions::Tolerance;
+use super::names::{Lookup, Names, Sampling, UsedTable};
+use crate::errors::{check_inline_budget, require_worker};
+use crate::request::Description;
+use crate::statement::{
+    CACHE_BYTES_MAX, CACHE_ENTRIES, CACHED_TEXT_BYTES_MAX, INLINE_TEXT_BYTES_MAX, Statement,
+};
+
+/// Estimated memory that a plan needs for each column of its tables, in bytes.
+const COLUMN_BYTES: usize = 256;
+
+pub(super) struct Plans {
+    cache: Cache<Key, Arc<Plan>, PlanSize>,
+    hasher: RandomState,
+}
+
+/// A statement that is ready to run.
+pub(super) struct Plan {
+    pub(super) description: Arc<Description>,
+    pub(super) operation: Operation,
+    /// Its stored tables and views.
+    pub(super) used: Vec<UsedTable>,
+    catalog_version: u64,
+}
+
+pub(super) enum Operation {
+    Query(Box<PreparedQuery>),
+    Write(Box<PreparedWrite>),
+    /// Inserts rows of the client into these columns.
+    Copy(Arc<Table>, Vec<Field>),
+}
+
+/// What a statement is planned with.
+#[derive(Clone, Copy)]
+pub(super) struct Planner<'a> {
+    pub(super) plans: &'a Plans,
+    pub(super) names: &'a Names,
+    pub(super) statistics: &'a Tables,
+    /// The tables of a transaction that has written to a table with inferred columns.
+    pub(super) own_tables: Option<&'a StatementTables>,
+}
+
+#[derive(Clone)]
+struct Key {
+    statement: Statement,
+    declared: Arc<[Type]>,
+    user: Text,
+    database: Arc<str>,
+    search_path_hash: u64,
+}
+
+impl Key {
+    fn parts(&self) -> (&str, &[Type], &str, &str, u64) {
+        (self.statement.text(), &self.declared, &self.user, &self.database, self.search_path_hash)
+    }
+}
+
+impl PartialEq for Key {
+    fn eq(&self, other: &Self) -> bool {
+        self.parts() == other.parts()
+    }
+}
+
+impl Eq for Key {}
+
+impl Hash for Key {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        self.parts().hash(hasher);
+    }
+}
+
+#[derive(Clone)]
+struct PlanSize;
+
+impl Weighter<Key, Arc<Plan>> for PlanSize {
+    fn weight(&self, key: &Key, plan: &Arc<Plan>) -> u64 {
+        let columns: usize = plan.used.iter().map(|used| used.table.columns.len()).sum();
+        (2 * (key.statement.size_bytes() + size_of_val(&*plan.description.parameters))
+            + columns * COLUMN_BYTES) as u64
+    }
+}
+
+impl Plans {
+    pub(super) fn new() -> Self {
+        Self {
+            cache: Cache::with_weighter(CACHE_ENTRIES, CACHE_BYTES_MAX, PlanSize),
+            hasher: RandomState::new(),
+        }
+    }
+}
+
+impl Plan {
+    /// Whether it writes one row, with one operation.
+    pub(super) fn is_point_write(&self) -> bool {
+        matches!(&self.operation, Operation::Write(write) if !write.needs_transaction())
+    }
+
+    /// Whether it reads or writes a few rows by their keys.
+    pub(super) fn is_short(&self) -> bool {
+        self.is_point_write() || matches!(&self.operation, Operation::Query(query) if query.is_point_read())
+    }
+
+    pub(super) fn has_inferred_columns(&self) -> bool {
+        self.used.iter().any(|used| needs_sample(&used.stored))
+    }
+}
+
+impl Planner<'_> {
+    pub(super) fn plan(self, statement: &Statement, declared: &Arc<[Type]>) -> Result<Arc<Plan>> {
+        let newest = self.own_tables.map_or(Sampling::Committed(Tolerance::NONE), Sampling::Own);
+        let sampling = match statement.effects().write {
+            Some("INSERT") => Sampling::Committed(Tolerance::WRITES),
+            _ if self.own_tables.is_some() => newest,
+            Some(_) => Sampling::Committed(Tolerance::WRITES),
+            None => Sampling::Committed(Tolerance::QUERIES),
+        };
+        let Names { caller, facts, .. } = self.names;
+        let key = (statement.text().len() <= CACHED_TEXT_BYTES_MAX).then(|| Key {
+            statement: statement.clone(),
+            declared: Arc::clone(declared),
+            user: caller.principal().user().clone(),
+            database: Arc::clone(&facts.database),
+            search_path_hash: self.plans.hasher.hash_one(facts.settings.search_path()),
+        });
+        if let Some(plan) = key.as_ref().and_then(|key| self.plans.cache.get(key))
+            && self.is_valid(&plan, sampling)?
+        {
+            return Ok(plan);
+        }
+        if statement.text().len() > INLINE_TEXT_BYTES_MAX {
+            require_worker()?;
+        }
+        let lookup = self.names.lookup(sampling);
+        let plan = match self.build(statement, declared, &lookup) {
+            // The statement may name a field that is newer than the sample.
+            Err(_) if lookup.used.borrow().iter().any(|used| needs_sample(&used.stored)) => {
+                self.build(statement, declared, &self.names.lookup(newest))
+            }
+            built => built,
+        }?;
+        check_inline_budget()?;
+        if let Some(key) = key {
+            self.plans.cache.insert(key, Arc::clone(&plan));
+        }
+        Ok(plan)
+    }
+
+    fn is_valid(self, plan: &Plan, sampling: Sampling<'_>) -> Result<bool> {
+        if plan.catalog_version != self.names.state.version() {
+            return Ok(false);
+        }
+        for used in &plan.used {
+            if !self.names.is_unchanged(used, sampling)? {
+                return Ok(false);
+            }
+        }
+        Ok(match &plan.operation {
+            Operation::Query(query) => !query.is_stale(self.statistics),
+            Operation::Write(write) => !write.is_stale(self.statistics),
+            Operation::Copy(..) => true,
+        })
+    }
+
+    fn build(self, statement: &Statement, declared: &[Type], lookup: &Lookup<'_>) -> Result<Arc<Plan>> {
+        let exact = statement.template().map(|_| Statement::parse_tree(statement.text())).transpose()?;
+        let (description, operation) = match exact.iter().flatten().next().unwrap_or(statement).syntax() {
+            Syntax::Data(tree) => {
+                let bound = bind(tree, lookup, declared)?;
+                if bound.tables.len() > 1 {
+                    // Ordering joins takes time.
+                    require_worker()?;
+                }
+                let operation = match bound.action {
+                    Action::Query(plan) => {
+                        Operation::Query(Box::new(PreparedQuery::new(plan, self.statistics)?))
+                    }
+                    Action::Write(write) => {
+                        Operation::Write(Box::new(PreparedWrite::new(&write, self.statistics)?))
+                    }
+                };
+                (Description { parameters: bound.parameters.into(), columns: bound.columns }, operation)
+            }
+            Syntax::Command(Command::CopyFrom(table, columns, _)) => {
+                copy(bind_copy(table, columns, lookup)?)?
+            }
+            _ => return Err(Error::unsupported("planning anything but a query or a write")),
+        };
+        let catalog_version = self.names.state.version();
+        Ok(Arc::new(Plan {
+            description: Arc::new(description),
+            operation,
+            used: lookup.used.take(),
+            catalog_version,
+        }))
+    }
+}
+
+fn copy(Write { table, change, .. }: Write) -> Result<(Description, Operation)> {
+    let Change::Insert(insert) = change else { return Err(Error::internal("COPY was bound as no insert")) };
+    let column = |field: &Field| match field {
+        Field::Column(position) => OutputColumn {
+            name: table.columns[*position].name.clone(),
+            ty: table.columns[*position].ty,
+            origin: None,
+        },
+        _ => OutputColumn { name: "_doc".to_owned(), ty: Type::new(Kind::Jsonb), origin: None },
+    };
+    let description =
+        Description { parameters: Arc::default(), columns: Some(insert.fields.iter().map(column).collect()) };
+    Ok((description, Operation::Copy(table, insert.fields)))
+}

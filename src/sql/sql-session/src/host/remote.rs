@@ -1,0 +1,66 @@
+//! The requests that followers and proxies send to the leader.
+
+use bytes::Bytes;
+use photondb_base::Cancel;
+use photondb_catalog::Principal;
+use photondb_reql::ReqlError;
+use photondb_server::procedures::LeaderCall;
+use photondb_server::{BoxFuture, Context, guarded};
+use photondb_sql_value::Result;
+
+use super::Host;
+use super::handles::Held;
+use crate::errors::from_reql;
+use crate::request::Response;
+use crate::statement::INLINE_TEXT_BYTES_MAX;
+use crate::wire::{Answer, Message, Wire};
+
+/// Answers the calls of other servers.
+pub(crate) struct RemoteRequests;
+
+impl LeaderCall for RemoteRequests {
+    fn run<'a>(
+        &'a self,
+        context: &'a Context,
+        principal: &'a Principal,
+        message: Bytes,
+    ) -> BoxFuture<'a, Result<Bytes, ReqlError>> {
+        Box::pin(async move {
+            Ok(answer(context, principal, message).await.unwrap_or_else(Answer::Failed).to_bytes())
+        })
+    }
+}
+
+async fn answer(context: &Context, principal: &Principal, bytes: Bytes) -> Result<Answer> {
+    let _admitted = context.admission.admit(bytes.len(), async || ()).await;
+    let message = match bytes.len() {
+        ..=INLINE_TEXT_BYTES_MAX => guarded(|| Message::from_bytes(&bytes)),
+        _ => {
+            context
+                .on_worker(principal, context.restricted_limits(principal), move || {
+                    Message::from_bytes(&bytes)
+                })
+                .await
+        }
+    };
+    let Ok(Some(entered)) = context.backend.enter_database(true).await else { return Ok(Answer::NotLeader) };
+    let host = Host::of(&entered.database);
+    let (id, served) = match message.map_err(from_reql)?? {
+        Message::Run(id, request) => {
+            let cancel = Cancel::default();
+            host.handles.insert(id, principal, Held::Running(cancel.clone()));
+            (id, Host::serve(context, entered, principal, cancel, &request).await)
+        }
+        Message::Fetch(id) => (id, host.handles.take_rows(id, principal)?.fetch(context).await.map(Some)),
+        Message::Release(id) => {
+            host.release(id, principal);
+            return Ok(Answer::Done(Response::default()));
+        }
+    };
+    let is_wanted = host.handles.take(id, principal).is_some();
+    let Some((response, rest)) = served? else { return Ok(Answer::NotLeader) };
+    if let Some(rest) = rest.filter(|_| is_wanted) {
+        host.handles.insert(id, principal, Held::Rows(rest));
+    }
+    Ok(Answer::Done(response))
+}

@@ -1,0 +1,39 @@
+//! Runs the SQL statements of a client on the tables of PhotonDB.
+//!
+//! A [`SqlSession`] belongs to the server of its connection, and keeps settings, prepared statements, cursors and the state
+//! of `BEGIN`. It turns all work on tables into requests for a *host*: the database of its own process, or that of the leader.
+//!
+//! Invariants:
+//!
+//! * A statement reads one snapshot, and its writes are stored together or not at all, unless `photondb.atomic` is off.
+//! * A write is answered only when it has its durability. One whose outcome is unknown is never repeated.
+//! * A transaction lives at one host for one term. After a conflict it only commits if a replay gives the same answers.
+//! * Only work within the inline budget runs on the thread of a connection.
+//!
+//! Does not know about: the messages of protocols, how plans are run, how rows are stored, which server leads.
+
+mod errors;
+mod host;
+mod reply;
+mod request;
+mod session;
+mod settings;
+mod statement;
+mod template;
+mod text;
+mod wire;
+
+use std::sync::Arc;
+
+use photondb_server::ProcessState;
+
+pub use reply::{CopyIn, Notice, Prepared, Reply, Tag};
+pub use session::{Canceller, Rows, SqlSession, TransactionStatus};
+pub use settings::Settings;
+pub use statement::Statement;
+
+/// Lets a server run SQL, also for the clients of other servers. Every server needs this, whichever ports it opens.
+pub fn register(process: &ProcessState) {
+    process.leader_calls.register(wire::PROCEDURE, Arc::new(host::RemoteRequests));
+    process.sql.get_or_init(|| text::open_channel);
+}

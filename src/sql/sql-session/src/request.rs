@@ -1,0 +1,203 @@
+//! What a session asks of a host, and what that answers. A request has all that the host must know about its session.
+
+use std::sync::Arc;
+
+use photondb_sql_exec::Row;
+use photondb_sql_plan::OutputColumn;
+use photondb_sql_value::{Error, Kind, Result, SqlState, Type, Value};
+
+use crate::reply::Notice;
+use crate::settings::Settings;
+use crate::statement::Statement;
+
+/// Names a transaction or a request at a host. The session chooses it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) struct HandleId(pub(crate) u128);
+
+pub(crate) struct Request {
+    pub(crate) facts: SessionFacts,
+    pub(crate) work: Work,
+    pub(crate) transaction: Option<TransactionPart>,
+}
+
+/// What the results of a statement depend on, apart from tables and parameters.
+#[derive(Clone)]
+pub(crate) struct SessionFacts {
+    pub(crate) database: Arc<str>,
+    pub(crate) settings: Settings,
+    pub(crate) process_id: i32,
+    pub(crate) transaction_time_us: i64,
+    pub(crate) statement_time_us: i64,
+}
+
+#[derive(Clone)]
+pub(crate) enum Work {
+    /// Finds the database that the session has asked for.
+    Connect,
+    /// Finds the types of a query, a write or `COPY FROM`.
+    Describe(Statement, Arc<[Type]>),
+    Execute(Execution),
+    /// Runs a definition, or `REFRESH`.
+    Define(Statement),
+    Commit,
+}
+
+/// One run of a query or a write, or a part of `COPY FROM`.
+#[derive(Clone)]
+pub(crate) struct Execution {
+    pub(crate) statement: Statement,
+    pub(crate) inputs: Inputs,
+}
+
+/// Everything of an [`Execution`] but its statement.
+#[derive(Clone, Default)]
+pub(crate) struct Inputs {
+    /// The types of parameters that the client has named.
+    pub(crate) declared: Arc<[Type]>,
+    /// What the client was told about the statement.
+    pub(crate) expected: Option<Arc<Description>>,
+    pub(crate) parameters: Arc<[Value]>,
+    /// The rows of `COPY FROM`.
+    pub(crate) rows: Arc<[Row]>,
+    pub(crate) output: Output,
+}
+
+/// What an execution returns.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) enum Output {
+    /// Rows that are computed as they are fetched.
+    #[default]
+    Rows,
+    /// Rows that outlive their transaction.
+    HeldRows,
+    /// The plan, without running it.
+    Plan,
+    /// The plan, and how long it has run.
+    TimedPlan,
+}
+
+/// The place of a request in a transaction.
+pub(crate) struct TransactionPart {
+    pub(crate) id: HandleId,
+    /// Whether the request begins it.
+    pub(crate) begins: bool,
+    /// How many markers precede `markers`. After an error they are sent again, and the host skips those that it knows.
+    pub(crate) markers_before: usize,
+    pub(crate) markers: Vec<Marker>,
+}
+
+/// A change of the stack of savepoints. It travels with the next request.
+#[derive(Clone, Copy)]
+pub(crate) enum Marker {
+    Save,
+    /// Removes the savepoint at this position, and the later ones.
+    Release(usize),
+    /// Returns to the savepoint at this position, and removes the later ones.
+    RollBackTo(usize),
+}
+
+/// The types of a statement.
+#[derive(Debug, Default)]
+pub(crate) struct Description {
+    pub(crate) parameters: Arc<[Type]>,
+    pub(crate) columns: Option<Vec<OutputColumn>>,
+}
+
+#[derive(Default)]
+pub(crate) struct Response {
+    pub(crate) description: Option<Arc<Description>>,
+    /// The number of rows that were changed.
+    pub(crate) count: u64,
+    /// The name of the database, or the command tag of a definition.
+    pub(crate) text: String,
+    pub(crate) rows: Vec<Row>,
+    pub(crate) has_more: bool,
+    /// The names for values of `regclass` and similar types in the rows.
+    pub(crate) names: Vec<ObjectName>,
+    pub(crate) notices: Vec<Notice>,
+    /// The calls of `set_config`.
+    pub(crate) setting_changes: Vec<SettingChange>,
+}
+
+/// The result of an output function, such as `regclassout`.
+pub(crate) struct ObjectName {
+    pub(crate) function: String,
+    pub(crate) oid: i64,
+    pub(crate) name: Value,
+}
+
+pub(crate) struct SettingChange {
+    pub(crate) name: String,
+    pub(crate) value: Option<String>,
+    pub(crate) is_local: bool,
+}
+
+impl Request {
+    /// Whether it may store changes, so that its outcome can be unknown.
+    pub(crate) fn commits(&self) -> bool {
+        match &self.work {
+            Work::Connect | Work::Describe(..) => false,
+            Work::Execute(execution) => execution.writes() && self.transaction.is_none(),
+            Work::Define(_) | Work::Commit => true,
+        }
+    }
+
+    /// Whether it only runs at the leader, and at most once.
+    pub(crate) fn needs_leader(&self) -> bool {
+        self.transaction.is_some() || self.commits()
+    }
+}
+
+impl Work {
+    pub(crate) fn statement(&self) -> Option<&Statement> {
+        match self {
+            Self::Connect | Self::Commit => None,
+            Self::Describe(statement, _)
+            | Self::Define(statement)
+            | Self::Execute(Execution { statement, .. }) => Some(statement),
+        }
+    }
+}
+
+impl Execution {
+    pub(crate) fn writes(&self) -> bool {
+        self.inputs.output != Output::Plan
+            && (self.statement.effects().write.is_some() || !self.inputs.rows.is_empty())
+    }
+}
+
+impl Inputs {
+    pub(crate) fn size_bytes(&self) -> usize {
+        row_bytes(&self.parameters) + self.rows.iter().map(|row| row_bytes(row)).sum::<usize>()
+    }
+}
+
+impl Description {
+    /// A result with these columns of text.
+    pub(crate) fn of_texts(names: &[&str]) -> Self {
+        let ty = Type::new(Kind::Text);
+        let columns = names.iter().map(|name| OutputColumn { name: (*name).to_owned(), ty, origin: None });
+        Self { parameters: Arc::default(), columns: Some(columns.collect()) }
+    }
+
+    /// The result of `EXPLAIN`.
+    pub(crate) fn of_plan() -> Self {
+        Self::of_texts(&["QUERY PLAN"])
+    }
+
+    /// Fails unless a client that expects these columns can read those of `other`.
+    pub(crate) fn check_columns(&self, other: &Self) -> Result<()> {
+        fn columns(description: &Description) -> impl Iterator<Item = (&str, Type)> {
+            description.columns.iter().flatten().map(|column| (column.name.as_str(), column.ty))
+        }
+        if std::ptr::eq(self, other) || columns(self).eq(columns(other)) {
+            return Ok(());
+        }
+        Err(Error::new(SqlState::FEATURE_NOT_SUPPORTED, "cached plan must not change result type"))
+    }
+}
+
+/// The memory of a row.
+pub(crate) fn row_bytes(row: &[Value]) -> usize {
+    size_of::<Row>() + row.iter().map(Value::size_bytes).sum::<usize>()
+}

@@ -1,0 +1,143 @@
+//! The statements that a host runs: queries, writes, copies and definitions.
+
+use std::sync::Arc;
+
+use photondb_sql_plan::{Command, CopyOption, Syntax};
+use photondb_sql_value::{Result, Type, Value, parse_bool};
+
+use super::SqlSession;
+use super::link::Rest;
+use super::rows::{Completion, Rows};
+use crate::errors::{is_too_large, read_only};
+use crate::reply::{CopyIn, Reply, Tag};
+use crate::request::{Description, Execution, Inputs, Output, Response, Work};
+use crate::statement::Statement;
+
+impl SqlSession {
+    pub(super) async fn describe_data(
+        &mut self,
+        statement: Statement,
+        declared: &Arc<[Type]>,
+    ) -> Result<Arc<Description>> {
+        let (response, _) = self.send(Work::Describe(statement, Arc::clone(declared))).await?;
+        Ok(response.description.unwrap_or_default())
+    }
+
+    pub(super) async fn run_data(
+        &mut self,
+        statement: Statement,
+        inputs: Inputs,
+        is_last: bool,
+    ) -> Result<Reply> {
+        let write = statement.effects().write;
+        let is_plan = matches!(inputs.output, Output::Plan | Output::TimedPlan);
+        let (response, rest) = self.send_execution(Execution { statement, inputs }, is_last).await?;
+        let Response { description, count, rows, .. } = response;
+        let completion = match write {
+            _ if is_plan => Completion::Fixed(Tag { command: "EXPLAIN".into(), rows: None }),
+            Some(command) => Completion::Fixed(Tag::counted(command, count)),
+            None => Completion::Counted("SELECT"),
+        };
+        match description.filter(|description| description.columns.is_some()) {
+            Some(description) => Ok(Reply::Rows(Rows::new(description, rows, rest, completion))),
+            None => {
+                // A failed commit then takes the place of the tag. Rows are still written with the local settings.
+                if is_last {
+                    self.commit_implicit().await?;
+                }
+                Ok(Reply::Done(completion.tag(count)))
+            }
+        }
+    }
+
+    pub(super) async fn send_execution(
+        &mut self,
+        execution: Execution,
+        is_last: bool,
+    ) -> Result<(Response, Option<Rest>)> {
+        let effects = execution.statement.effects();
+        let writes = execution.writes();
+        let needs_fork = writes || effects.locks_rows && execution.inputs.output != Output::Plan;
+        if needs_fork && self.settings().is_read_only() {
+            return Err(read_only(effects.write.unwrap_or("SELECT FOR UPDATE")));
+        }
+        let may_split = writes
+            && (!self.settings().is_atomic()
+                || self.block().has_defined && is_frozen_copy(&execution.statement));
+        let block = self.block();
+        block.has_run = true;
+        let is_alone = !block.is_explicit && (is_last || writes && !self.settings().is_atomic());
+        if !is_alone && (needs_fork || !self.settings().is_read_committed()) {
+            self.host_block();
+        }
+        let again = (may_split && self.block().is_hosted()).then(|| execution.clone());
+        match (self.send(Work::Execute(execution)).await, again) {
+            (Err(error), Some(execution)) if is_too_large(&error) => {
+                self.commit_early("the write is too large for one transaction").await?;
+                self.send(Work::Execute(execution)).await
+            }
+            (Err(error), None) if writes && !may_split && is_too_large(&error) => Err(error
+                .with_hint("Write fewer rows at a time, or commit in parts with SET photondb.atomic = off.")),
+            (result, _) => result,
+        }
+    }
+
+    pub(super) async fn define(&mut self, statement: &Statement) -> Result<Reply> {
+        if self.settings().is_read_only() {
+            return Err(read_only("this statement"));
+        }
+        self.commit_early("this statement cannot be rolled back").await?;
+        self.block().has_defined = true;
+        let tag = self.send(Work::Define(statement.clone())).await?.0.text;
+        Ok(Reply::Done(match tag.strip_prefix("SELECT ").and_then(|rows| rows.parse().ok()) {
+            Some(rows) => Tag::counted("SELECT", rows),
+            None => Tag { command: tag.into(), rows: None },
+        }))
+    }
+
+    pub(super) async fn begin_copy(
+        &mut self,
+        statement: &Statement,
+        table: &str,
+        options: &[CopyOption],
+    ) -> Result<Reply> {
+        if self.settings().is_read_only() {
+            return Err(read_only("COPY FROM"));
+        }
+        let description = self.describe_data(statement.clone(), &Arc::default()).await?;
+        Ok(Reply::CopyIn(CopyIn {
+            statement: statement.clone(),
+            description,
+            table: table.to_owned(),
+            options: options.to_vec(),
+            count: 0,
+        }))
+    }
+
+    /// Inserts some rows of a copy. They should have a few megabytes at most.
+    pub async fn copy_rows(&mut self, copy: &mut CopyIn, rows: Vec<Vec<Value>>) -> Result<()> {
+        if rows.is_empty() {
+            return Ok(());
+        }
+        self.check_not_failed()?;
+        let inputs =
+            Inputs { expected: Some(Arc::clone(&copy.description)), rows: rows.into(), ..Inputs::default() };
+        let result =
+            self.send_execution(Execution { statement: copy.statement.clone(), inputs }, false).await;
+        copy.count += self.checked(result)?.0.count;
+        Ok(())
+    }
+
+    /// Ends a copy. Its rows are committed with the transaction, or by [`SqlSession::sync`].
+    pub fn finish_copy(&mut self, copy: CopyIn) -> Tag {
+        Tag::counted("COPY", copy.count)
+    }
+}
+
+/// `FREEZE` loads a table that the same transaction has created or truncated, which cannot be rolled back here anyway.
+fn is_frozen_copy(statement: &Statement) -> bool {
+    let freezes = |option: &CopyOption| {
+        option.name == "freeze" && option.values.iter().all(|value| parse_bool(value) == Some(true))
+    };
+    matches!(statement.syntax(), Syntax::Command(Command::CopyFrom(_, _, options)) if options.iter().any(freezes))
+}

@@ -1,0 +1,220 @@
+//! Parsed statements, and a cache of them by their text.
+
+use std::ops::ControlFlow;
+use std::sync::{Arc, LazyLock, OnceLock};
+
+use bytes::Bytes;
+use photondb_server::RecordedQuery;
+use photondb_sql_plan::Syntax;
+use photondb_sql_plan::ast::{self, Visit, Visitor};
+use photondb_sql_value::{Result, Type, Value};
+use quick_cache::Weighter;
+use quick_cache::sync::Cache;
+use sqlparser::dialect::PostgreSqlDialect;
+use sqlparser::tokenizer::{Token, Tokenizer, Whitespace};
+
+use crate::template::{self, TemplateText};
+
+/// Longer texts are parsed and planned on a worker.
+pub(crate) const INLINE_TEXT_BYTES_MAX: usize = 2048;
+/// Longer statements and their plans are not cached, and jobs show only their size.
+pub(crate) const CACHED_TEXT_BYTES_MAX: usize = 16 << 10;
+/// Estimated memory of the cached statements, and likewise of the cached plans of a database.
+pub(crate) const CACHE_BYTES_MAX: u64 = 32 << 20;
+/// Expected number of entries in these caches.
+pub(crate) const CACHE_ENTRIES: usize = 1024;
+
+static PARSED: LazyLock<Cache<String, Statement, TreeSize>> =
+    LazyLock::new(|| Cache::with_weighter(CACHE_ENTRIES, CACHE_BYTES_MAX, TreeSize));
+
+/// A parsed statement. Clones share it.
+#[derive(Clone, Debug)]
+pub struct Statement(Arc<Parsed>);
+
+#[derive(Debug)]
+struct Parsed {
+    text: String,
+    form: Form,
+    effects: Effects,
+    job: OnceLock<Bytes>,
+}
+
+#[derive(Debug)]
+enum Form {
+    Tree(Syntax),
+    Template(Template),
+}
+
+/// The statement that has parameters in place of the literals of another one, with their types and values.
+#[derive(Debug)]
+pub(crate) struct Template {
+    pub(crate) statement: Statement,
+    pub(crate) types: Arc<[Type]>,
+    pub(crate) values: Vec<Value>,
+}
+
+/// What a statement does to rows. It follows from the syntax, so a server without tables knows where to send it.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Effects {
+    /// `INSERT`, `UPDATE` or `DELETE`.
+    pub(crate) write: Option<&'static str>,
+    /// Whether PostgreSQL would lock rows that exist.
+    pub(crate) locks_rows: bool,
+    /// Whether the client also learns the values of those rows.
+    pub(crate) returns_locked_rows: bool,
+}
+
+impl Visitor for Effects {
+    type Break = ();
+
+    fn pre_visit_query(&mut self, query: &ast::Query) -> ControlFlow<()> {
+        self.locks_rows |= !query.locks.is_empty();
+        self.returns_locked_rows |= !query.locks.is_empty();
+        ControlFlow::Continue(())
+    }
+
+    fn pre_visit_statement(&mut self, statement: &ast::Statement) -> ControlFlow<()> {
+        let (command, locks_rows, returns) = match statement {
+            ast::Statement::Insert(insert) => ("INSERT", insert.on.is_some(), insert.returning.is_some()),
+            ast::Statement::Update(update) => ("UPDATE", true, update.returning.is_some()),
+            ast::Statement::Delete(delete) => ("DELETE", true, delete.returning.is_some()),
+            _ => return ControlFlow::Continue(()),
+        };
+        self.write = Some(command);
+        self.locks_rows |= locks_rows;
+        self.returns_locked_rows |= locks_rows && returns;
+        ControlFlow::Continue(())
+    }
+}
+
+impl From<photondb_sql_plan::Statement> for Statement {
+    fn from(statement: photondb_sql_plan::Statement) -> Self {
+        let mut effects = Effects::default();
+        if let Syntax::Data(tree) = &statement.syntax {
+            tree.visit(&mut effects).continue_value();
+        }
+        Self(Arc::new(Parsed {
+            text: statement.text,
+            form: Form::Tree(statement.syntax),
+            effects,
+            job: OnceLock::new(),
+        }))
+    }
+}
+
+impl Statement {
+    /// Parses statements that are separated by semicolons.
+    pub(crate) fn parse(text: &str) -> Result<Vec<Self>> {
+        Self::from_template(text).map_or_else(|| Self::parse_tree(text), |statement| Ok(vec![statement]))
+    }
+
+    fn from_template(text: &str) -> Option<Self> {
+        let own = (text.len() <= INLINE_TEXT_BYTES_MAX).then(|| text.trim_ascii().trim_end_matches(';'))?;
+        let TemplateText { text, types, values } = template::extract(own)?;
+        let statement = Self::parse_tree(&text)
+            .ok()?
+            .pop()
+            .filter(|statement| matches!(statement.syntax(), Syntax::Data(_)))?;
+        let effects = statement.effects();
+        let form = Form::Template(Template { statement, types: types.into(), values });
+        Some(Self(Arc::new(Parsed { text: own.to_owned(), form, effects, job: OnceLock::new() })))
+    }
+
+    /// The same with the literals in the syntax trees.
+    pub(crate) fn parse_tree(text: &str) -> Result<Vec<Self>> {
+        if let Some(known) = Self::cached(text) {
+            return Ok(vec![known]);
+        }
+        let statements: Vec<_> = photondb_sql_plan::parse(text)?.into_iter().map(Self::from).collect();
+        // Definitions are rarely repeated, and may contain passwords.
+        if let [only] = statements.as_slice()
+            && text.len() <= CACHED_TEXT_BYTES_MAX
+            && !matches!(only.syntax(), Syntax::Definition(_))
+        {
+            PARSED.insert(text.to_owned(), only.clone());
+        }
+        Ok(statements)
+    }
+
+    pub(crate) fn cached(text: &str) -> Option<Self> {
+        (text.len() <= CACHED_TEXT_BYTES_MAX).then(|| PARSED.get(text)).flatten()
+    }
+
+    /// Its text, without the semicolon.
+    pub fn text(&self) -> &str {
+        &self.0.text
+    }
+
+    /// Its structure. Literals may appear as parameters.
+    pub fn syntax(&self) -> &Syntax {
+        match &self.0.form {
+            Form::Tree(syntax) => syntax,
+            Form::Template(template) => template.statement.syntax(),
+        }
+    }
+
+    pub(crate) fn template(&self) -> Option<&Template> {
+        if let Form::Template(template) = &self.0.form { Some(template) } else { None }
+    }
+
+    pub(crate) fn effects(&self) -> Effects {
+        self.0.effects
+    }
+
+    /// Estimated memory of its syntax tree, whose nodes are large.
+    pub(crate) fn size_bytes(&self) -> usize {
+        tree_bytes(self.text())
+    }
+
+    /// The form in which jobs and logs get it.
+    pub(crate) fn job(&self) -> Bytes {
+        let encode = || match outline(self.text()) {
+            Some(outline) => RecordedQuery::encode_statement(&outline, self.text()),
+            None => {
+                let words = format!("(a SQL statement of {} kB)", self.text().len() / 1000);
+                RecordedQuery::encode_statement(&words, &words)
+            }
+        };
+        self.0.job.get_or_init(encode).clone()
+    }
+}
+
+fn tree_bytes(text: &str) -> usize {
+    (8 << 10) + text.len() * 48
+}
+
+/// The text without comments, and with `?` in place of every value.
+fn outline(text: &str) -> Option<String> {
+    if text.len() > CACHED_TEXT_BYTES_MAX {
+        return None;
+    }
+    let mut outline = String::new();
+    let mut is_secret = false;
+    for token in Tokenizer::new(&PostgreSqlDialect {}, text).tokenize().ok()? {
+        let written = token.to_string();
+        match &token {
+            Token::Whitespace(Whitespace::Space) if outline.ends_with(' ') => continue,
+            Token::Whitespace(_) => {
+                outline.push(' ');
+                continue;
+            }
+            Token::Word(word) if is_secret && word.quote_style.is_some() => outline.push('?'),
+            Token::Word(_) | Token::Placeholder(_) => outline.push_str(&written),
+            _ if written.bytes().all(|byte| byte.is_ascii_punctuation() && !b"'\"$".contains(&byte)) => {
+                outline.push_str(&written)
+            }
+            _ => outline.push('?'),
+        }
+        is_secret = written.eq_ignore_ascii_case("password");
+    }
+    Some(outline)
+}
+
+#[derive(Clone)]
+struct TreeSize;
+
+impl Weighter<String, Statement> for TreeSize {
+    fn weight(&self, text: &String, _statement: &Statement) -> u64 {
+        tree_bytes(text) as u64
+    }
+}

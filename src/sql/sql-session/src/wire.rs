@@ -1,0 +1,234 @@
+//! The form in which requests and responses pass between servers.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use photondb_sql_plan::OutputColumn;
+use photondb_sql_value::{Error, ErrorFields, Result, SqlState, Type, Value};
+
+use crate::reply::Notice;
+use crate::request::{
+    Description, Execution, HandleId, Inputs, Marker, ObjectName, Output, Request, Response, SessionFacts,
+    SettingChange, TransactionPart, Work,
+};
+use crate::settings::Settings;
+use crate::statement::Statement;
+
+/// The name under which servers call each other. Another form needs another name.
+pub(crate) const PROCEDURE: &str = "sql1";
+
+/// A call to the leader.
+pub(crate) enum Message {
+    /// The id names the request while it runs, and then the rest of its rows.
+    Run(HandleId, Arc<Request>),
+    Fetch(HandleId),
+    /// Cancels a request and drops its rows, or rolls a transaction back.
+    Release(HandleId),
+}
+
+pub(crate) enum Answer {
+    Done(Response),
+    Failed(Error),
+    /// The server does not lead any more, and has done nothing.
+    NotLeader,
+}
+
+/// A value that can be sent.
+pub(crate) trait Wire: Sized {
+    fn write(&self, output: &mut Vec<u8>);
+
+    /// Takes a value from the start of the input. `None` if that is malformed.
+    fn read(input: &mut &[u8]) -> Option<Self>;
+
+    fn to_bytes(&self) -> Bytes {
+        let mut output = Vec::new();
+        self.write(&mut output);
+        output.into()
+    }
+
+    fn from_bytes(mut input: &[u8]) -> Result<Self> {
+        let value = Self::read(&mut input).filter(|_| input.is_empty());
+        value.ok_or_else(|| Error::internal("another server has sent a message that this one cannot read"))
+    }
+}
+
+macro_rules! wire_numbers {
+    ($($number:ty),*) => {$(
+        impl Wire for $number {
+            fn write(&self, output: &mut Vec<u8>) {
+                output.extend(self.to_le_bytes());
+            }
+
+            fn read(input: &mut &[u8]) -> Option<Self> {
+                Some(Self::from_le_bytes(input.split_off(..size_of::<Self>())?.try_into().ok()?))
+            }
+        }
+    )*};
+}
+
+macro_rules! wire_structs {
+    ($($name:ident { $($field:tt),* })*) => {$(
+        impl Wire for $name {
+            fn write(&self, output: &mut Vec<u8>) {
+                $(self.$field.write(output);)*
+            }
+
+            fn read(input: &mut &[u8]) -> Option<Self> {
+                Some(Self { $($field: Wire::read(input)?),* })
+            }
+        }
+    )*};
+}
+
+macro_rules! wire_enums {
+    ($($name:ident { $($tag:literal $variant:ident $(($($field:ident),*))?),* })*) => {$(
+        impl Wire for $name {
+            fn write(&self, output: &mut Vec<u8>) {
+                match self {
+                    $(Self::$variant $(($($field),*))? => {
+                        output.push($tag);
+                        $($($field.write(output);)*)?
+                    })*
+                }
+            }
+
+            fn read(input: &mut &[u8]) -> Option<Self> {
+                match u8::read(input)? {
+                    $($tag => {
+                        $($(let $field = Wire::read(input)?;)*)?
+                        Some(Self::$variant $(($($field),*))?)
+                    })*
+                    _ => None,
+                }
+            }
+        }
+    )*};
+}
+
+/// Sends a type as another one, with the two conversions.
+macro_rules! wire_as {
+    ($name:ty, $form:ty, $to:expr, $from:expr) => {
+        impl Wire for $name {
+            fn write(&self, output: &mut Vec<u8>) {
+                let convert: fn(&Self) -> $form = $to;
+                convert(self).write(output);
+            }
+
+            fn read(input: &mut &[u8]) -> Option<Self> {
+                <$form as Wire>::read(input).and_then($from)
+            }
+        }
+    };
+}
+
+wire_numbers!(u8, i16, i32, u32, i64, u64, u128);
+
+wire_structs! {
+    HandleId { 0 }
+    Request { facts, work, transaction }
+    SessionFacts { database, settings, process_id, transaction_time_us, statement_time_us }
+    Execution { statement, inputs }
+    Inputs { declared, expected, parameters, rows, output }
+    TransactionPart { id, begins, markers_before, markers }
+    Description { parameters, columns }
+    OutputColumn { name, ty, origin }
+    Response { description, count, text, rows, has_more, names, notices, setting_changes }
+    ObjectName { function, oid, name }
+    Notice { is_warning, code, message }
+    SettingChange { name, value, is_local }
+    ErrorFields { code, message, detail, hint, position, constraint, table, schema, column }
+}
+
+wire_enums! {
+    Message { 0 Run(id, request), 1 Fetch(id), 2 Release(id) }
+    Answer { 0 Done(response), 1 Failed(error), 2 NotLeader }
+    Work { 0 Connect, 1 Describe(statement, types), 2 Execute(execution), 3 Define(statement), 4 Commit }
+    Output { 0 Rows, 1 HeldRows, 2 Plan, 3 TimedPlan }
+    Marker { 0 Save, 1 Release(position), 2 RollBackTo(position) }
+}
+
+wire_as!(bool, u8, |flag| u8::from(*flag), |byte| Some(byte != 0));
+wire_as!(usize, u64, |count| *count as u64, |count| count.try_into().ok());
+wire_as!(String, Vec<u8>, |text| text.as_bytes().to_vec(), |bytes| String::from_utf8(bytes).ok());
+wire_as!(Arc<str>, String, |text| text.to_string(), |text| Some(text.into()));
+wire_as!(SqlState, String, |state| state.code().to_owned(), |code| Self::from_code(&code));
+wire_as!(Error, ErrorFields, |error| ErrorFields::clone(error), |fields| Some(fields.into()));
+wire_as!(Statement, String, |statement| statement.text().to_owned(), |text| Self::parse(&text).ok()?.pop());
+wire_as!(Settings, Vec<u8>, settings_bytes, |bytes| Self::decode(&bytes));
+wire_as!(Type, (u32, i32), |ty| (ty.oid(), ty.modifier), |(oid, modifier)| Some(Self {
+    modifier,
+    ..Self::from_oid(oid)?
+}));
+
+pub(crate) fn settings_bytes(settings: &Settings) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    settings.encode(&mut bytes);
+    bytes
+}
+
+impl Wire for Value {
+    fn write(&self, output: &mut Vec<u8>) {
+        self.pack(output);
+    }
+
+    fn read(input: &mut &[u8]) -> Option<Self> {
+        Self::unpack(input).ok()
+    }
+}
+
+impl<A: Wire, B: Wire> Wire for (A, B) {
+    fn write(&self, output: &mut Vec<u8>) {
+        self.0.write(output);
+        self.1.write(output);
+    }
+
+    fn read(input: &mut &[u8]) -> Option<Self> {
+        Some((A::read(input)?, B::read(input)?))
+    }
+}
+
+impl<T: Wire> Wire for Option<T> {
+    fn write(&self, output: &mut Vec<u8>) {
+        self.is_some().write(output);
+        self.iter().for_each(|value| value.write(output));
+    }
+
+    fn read(input: &mut &[u8]) -> Option<Self> {
+        if bool::read(input)? { T::read(input).map(Some) } else { Some(None) }
+    }
+}
+
+fn write_all<T: Wire>(items: &[T], output: &mut Vec<u8>) {
+    (items.len() as u32).write(output);
+    items.iter().for_each(|item| item.write(output));
+}
+
+impl<T: Wire> Wire for Vec<T> {
+    fn write(&self, output: &mut Vec<u8>) {
+        write_all(self, output);
+    }
+
+    fn read(input: &mut &[u8]) -> Option<Self> {
+        (0..u32::read(input)?).map(|_| T::read(input)).collect()
+    }
+}
+
+impl<T: Wire> Wire for Arc<[T]> {
+    fn write(&self, output: &mut Vec<u8>) {
+        write_all(self, output);
+    }
+
+    fn read(input: &mut &[u8]) -> Option<Self> {
+        Vec::<T>::read(input).map(Self::from)
+    }
+}
+
+impl<T: Wire> Wire for Arc<T> {
+    fn write(&self, output: &mut Vec<u8>) {
+        T::write(self, output);
+    }
+
+    fn read(input: &mut &[u8]) -> Option<Self> {
+        T::read(input).map(Self::new)
+    }
+}

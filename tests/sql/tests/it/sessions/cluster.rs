@@ -1,0 +1,101 @@
+//! Sessions at followers and at a proxy, also while the leader is killed.
+
+use std::io::Write;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread::{scope, spawn};
+
+use photondb_test_support::{Cluster, Server};
+use postgres::Client;
+
+use super::{
+    ACCOUNTS, CONFLICT, assert_balanced, assert_fails, connect, options, reql, run, state, transfer,
+    wait_until,
+};
+
+const PORT: [&str; 2] = ["--postgres-port", "0"];
+
+#[test]
+fn sessions_work_everywhere_and_survive_a_failover() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let mut cluster = Cluster::start(directory.path(), None, &PORT, |_| {}).expect("a cluster");
+    let position = cluster.leader().expect("a leader");
+    let proxy =
+        Server::start_proxy_with(&[cluster.members[position].address()], options(&PORT)).expect("a proxy");
+    let [leader, follower, other] =
+        [0, 1, 2].map(|step| cluster.members[(position + step) % 3].server.take().expect("it runs"));
+    let mut observer = connect(&other);
+    for server in [&leader, &follower, &proxy] {
+        check_session(connect(server), &mut observer);
+        wait_until(|| reql(&leader, "r.db('rethinkdb').table('transactions').count()") == "0");
+    }
+
+    run(&mut observer, ACCOUNTS);
+    let mut idle = [&follower, &other, &proxy].map(connect);
+    idle.iter_mut().for_each(|client| drop(run(client, "BEGIN; UPDATE accounts SET sum = 0; SAVEPOINT a")));
+    let is_killed = &AtomicBool::new(false);
+    let acknowledged = scope(|scope| {
+        let threads = [&follower, &proxy]
+            .map(connect)
+            .map(|client| scope.spawn(|| transfer_through_failover(client, is_killed)));
+        let mut watcher = connect(&other);
+        let has_begun =
+            spawn(move || wait_until(|| run(&mut watcher, "SELECT count(*) > 10 FROM transfers") == "t"))
+                .join();
+        leader.kill().expect("the leader ends");
+        is_killed.store(true, Ordering::Relaxed);
+        assert!(has_begun.is_ok());
+        threads.map(|thread| thread.join().expect("only expected errors")).concat()
+    });
+    for client in &mut idle {
+        assert_fails(client, "SELECT * FROM accounts", CONFLICT);
+        assert_fails(client, "ROLLBACK TO a; COMMIT", CONFLICT);
+        assert_balanced(client, &acknowledged);
+    }
+}
+
+/// Ends with an open transaction.
+fn check_session(mut client: Client, observer: &mut Client) {
+    run(&mut client, "DROP TABLE IF EXISTS notes; CREATE TABLE notes (id int PRIMARY KEY, body text)");
+    run(&mut client, "SET TIME ZONE 'Asia/Tokyo'");
+    client.execute("INSERT INTO notes VALUES ($1, to_timestamp(0)::text)", &[&0]).expect("an insert");
+    assert_eq!(run(observer, "SELECT body FROM notes"), "1970-01-01 09:00:00+09");
+    let duplicate = client.batch_execute("INSERT INTO notes VALUES (0)").expect_err("a duplicate");
+    assert_eq!(duplicate.as_db_error().and_then(|error| error.constraint()), Some("notes_pkey"));
+    assert_eq!(
+        run(&mut client, "SELECT 'notes'::regclass, set_config('app.name', 'a', false); SHOW app.name"),
+        "notes a a"
+    );
+    assert_fails(&mut client, "SET statement_timeout = 100; SELECT pg_sleep(600)", "57014");
+
+    run(&mut client, "BEGIN");
+    let mut copy = client.copy_in("COPY notes FROM STDIN").expect("a copy");
+    (1..100).try_for_each(|id| writeln!(copy, "{id}\tx")).expect("rows are sent");
+    assert_eq!(copy.finish().expect("rows are stored"), 99);
+    assert_fails(&mut client, "SAVEPOINT a; DELETE FROM notes; SELECT 1 / 0", "22012");
+    run(&mut client, "ROLLBACK TO a");
+    assert_eq!(
+        client.query("SELECT repeat(right(body, 1), 15000) FROM notes", &[]).expect("several batches").len(),
+        100
+    );
+    assert_eq!(run(observer, "SELECT count(*) FROM notes"), "1");
+    run(&mut client, "COMMIT; BEGIN; DELETE FROM notes");
+    assert_eq!(run(observer, "SELECT count(*) FROM notes"), "100");
+}
+
+fn transfer_through_failover(mut client: Client, is_killed: &AtomicBool) -> Vec<String> {
+    let mut acknowledged = Vec::new();
+    let mut left = 5;
+    while left > 0 {
+        match transfer(&mut client) {
+            Ok(id) => {
+                acknowledged.push(id);
+                left -= usize::from(is_killed.load(Ordering::Relaxed));
+            }
+            Err(error) => {
+                assert!([CONFLICT, "08007", "57P03"].contains(&state(&error)), "{error:?}");
+                run(&mut client, "ROLLBACK");
+            }
+        }
+    }
+    acknowledged
+}

@@ -1,0 +1,130 @@
+//! Concurrent transactions, and a killed server.
+
+use std::thread::scope;
+
+use photondb_sql::PhotonDb;
+use photondb_test_support::Server;
+use postgres::Client;
+
+use super::{
+    ACCOUNTS, CONFLICT, assert_balanced, assert_fails, connect, options, run, state, transfer, try_run,
+    wait_until,
+};
+
+fn bank() -> (PhotonDb, Client, Client) {
+    let server = PhotonDb::start();
+    let [mut first, second] = [(); 2].map(|()| server.connect());
+    run(&mut first, ACCOUNTS);
+    (server, first, second)
+}
+
+#[test]
+fn a_replay_keeps_savepoints_identities_and_chance() {
+    let (_server, mut first, mut second) = bank();
+    run(&mut first, "BEGIN; UPDATE accounts SET sum = sum + 1 WHERE id = 1; SAVEPOINT a");
+    run(&mut first, "INSERT INTO transfers (source) VALUES (7); UPDATE accounts SET sum = 0 WHERE id = 2");
+    assert_fails(&mut first, "INSERT INTO accounts VALUES (1, 0)", "23505");
+    run(&mut first, "ROLLBACK TO a");
+    let inserted = run(
+        &mut first,
+        "INSERT INTO transfers (source, target) VALUES (random() * 1e9, extract(microseconds FROM now())) RETURNING *",
+    );
+    run(&mut second, "UPDATE accounts SET sum = sum + 10 WHERE id = 1; INSERT INTO transfers DEFAULT VALUES");
+    run(&mut first, "COMMIT");
+    assert_eq!(run(&mut second, "SELECT sum FROM accounts ORDER BY id"), "111 100 100 100");
+    assert_eq!(run(&mut second, "SELECT * FROM transfers WHERE source IS NOT NULL"), inserted);
+}
+
+#[test]
+fn a_changed_answer_is_a_conflict() {
+    let (_server, mut first, mut second) = bank();
+    for beginning in [
+        "BEGIN; SELECT sum FROM accounts WHERE id = 1 FOR UPDATE",
+        "BEGIN; UPDATE accounts SET sum = sum - 1 WHERE id = 1 RETURNING sum",
+        "BEGIN; UPDATE accounts SET sum = sum - 1 WHERE id = 1; SELECT sum FROM accounts WHERE id = 1",
+        "BEGIN; INSERT INTO transfers DEFAULT VALUES; SELECT sum FROM accounts WHERE id = 1",
+        "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT sum(sum) FROM accounts",
+        "BEGIN ISOLATION LEVEL SERIALIZABLE; DECLARE c CURSOR FOR SELECT sum FROM accounts, generate_series(1, 4000); MOVE ALL c",
+    ] {
+        run(&mut first, beginning);
+        run(&mut second, "UPDATE accounts SET sum = sum + 1 WHERE id = 1");
+        run(&mut first, "UPDATE accounts SET sum = 0 WHERE id = 2");
+        assert_fails(&mut first, "COMMIT", CONFLICT);
+    }
+    assert_eq!(run(&mut first, "SELECT sum FROM accounts ORDER BY id"), "106 100 100 100");
+
+    run(&mut first, "BEGIN; INSERT INTO accounts VALUES (5, 1)");
+    run(&mut second, "INSERT INTO accounts VALUES (5, 2)");
+    assert_fails(&mut first, "COMMIT", CONFLICT);
+    assert_eq!(run(&mut first, "SELECT sum FROM accounts WHERE id = 5"), "2");
+}
+
+#[test]
+fn a_transaction_follows_a_table_that_is_rewritten() {
+    let (_server, mut first, mut second) = bank();
+    run(&mut first, "BEGIN; UPDATE accounts SET sum = sum + 1 WHERE id = 1");
+    run(&mut second, "ALTER TABLE accounts ADD COLUMN note text DEFAULT 'new'");
+    assert_eq!(run(&mut first, "SELECT * FROM accounts WHERE id = 1"), "1 101 new");
+    run(&mut second, "CREATE INDEX ON accounts (sum)");
+    run(&mut first, "COMMIT");
+    assert_eq!(run(&mut second, "SELECT id FROM accounts WHERE sum = 101"), "1");
+}
+
+#[test]
+fn increments_with_for_update_are_never_lost() {
+    let (server, mut first, _) = bank();
+    let rounds = photondb_sample::size(15, 1000, "increments");
+    let increment = |client: &mut Client| {
+        let sum = try_run(client, "BEGIN; SELECT sum FROM accounts WHERE id = 1 FOR UPDATE")?;
+        client.batch_execute(&format!("UPDATE accounts SET sum = {sum} + 1 WHERE id = 1; COMMIT"))
+    };
+    let conflicts: usize = scope(|scope| {
+        let threads = [(); 4].map(|()| server.connect()).map(|mut client| {
+            scope.spawn(move || {
+                (0..rounds)
+                    .filter_map(|_| increment(&mut client).err())
+                    .inspect(|error| assert_eq!(state(error), CONFLICT))
+                    .count()
+            })
+        });
+        threads.into_iter().map(|thread| thread.join().expect("no panic")).sum()
+    });
+    assert_eq!(
+        run(&mut first, "SELECT sum - 100 FROM accounts WHERE id = 1"),
+        (4 * rounds - conflicts).to_string()
+    );
+    // The clients take turns, unless one of them stalls for seconds.
+    assert!(conflicts < rounds / 2, "{conflicts} conflicts");
+}
+
+#[test]
+fn concurrent_transfers_never_fail_and_survive_a_kill() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let start =
+        || Server::start_with(directory.path(), &options(&["--postgres-port", "0"])).expect("a server");
+    let server = start();
+    let mut observer = connect(&server);
+    run(&mut observer, ACCOUNTS);
+    let enough =
+        format!("SELECT count(*) >= {} FROM transfers", photondb_sample::size(100, 10_000, "transfers"));
+    let work = |mut client| {
+        let mut acknowledged = Vec::new();
+        loop {
+            match transfer(&mut client) {
+                Ok(id) => acknowledged.push(id),
+                Err(error) if error.code().is_none() => return acknowledged,
+                Err(error) => panic!("{error:?}"),
+            }
+        }
+    };
+    let acknowledged = scope(|scope| {
+        let threads = [(); 4].map(|()| connect(&server)).map(|client| scope.spawn(move || work(client)));
+        wait_until(|| {
+            assert_balanced(&mut observer, &[]);
+            run(&mut observer, &enough) == "t"
+        });
+        server.kill().expect("the server ends");
+        threads.map(|thread| thread.join().expect("no transfer fails")).concat()
+    });
+    assert_balanced(&mut connect(&start()), &acknowledged);
+}
