@@ -54,8 +54,16 @@ pub fn resolve_type(data_type: &DataType) -> Result<Type> {
             let name = table_name(name)?.name;
             let modifiers: Vec<i32> =
                 modifiers.iter().map(|written| modifier(&written.to_string())).collect::<Result<_>>()?;
-            // Only the bare keyword means `character(1)`.
-            Type::from_name(if name == "char" { "\"char\"" } else { &name }, &modifiers)
+            let name = match name.as_str() {
+                // Only the bare keyword means `character(1)`.
+                "char" => "\"char\"",
+                // The domains of `information_schema`.
+                "sql_identifier" => "name",
+                "character_data" | "yes_or_no" => "varchar",
+                "cardinal_number" => "int4",
+                other => other,
+            };
+            Type::from_name(name, &modifiers)
         }
         _ => {
             let text = data_type.to_string().to_ascii_lowercase();

@@ -132,6 +132,7 @@ impl Binder<'_> {
     /// Binds a scalar function, or syntax that looks like one.
     pub(super) fn scalar(&mut self, name: &str, written: &[FunctionArg]) -> Result<Expr> {
         match name {
+            "rollup" | "cube" => return Err(Error::unsupported("ROLLUP or CUBE within another grouping")),
             "make_interval" => return self.make_interval(written),
             "row" => {
                 return self.record(&positional(written).ok_or_else(|| Error::unsupported("ROW with *"))?);

@@ -238,6 +238,13 @@ impl Binder<'_> {
                 Err(Error::unsupported("a sum after the prefix operator ~, @ or |/")
                     .with_hint("Add parentheses."))
             }
+            // PostgreSQL would match first, and append to the result.
+            _ if symbol.contains('~')
+                && matches!(right, ast::Expr::BinaryOp { op: BinaryOperator::StringConcat, .. }) =>
+            {
+                Err(Error::unsupported(format!("|| after {symbol}"))
+                    .with_hint("Put the pattern in parentheses."))
+            }
             BinaryOperator::AtAt => self.text_match(left, right),
             BinaryOperator::Overlaps => {
                 let arguments = [self.row(left)?, self.row(right)?].concat();

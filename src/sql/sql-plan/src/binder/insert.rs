@@ -1,7 +1,5 @@
 //! `INSERT`, and the target of `COPY`.
 
-use std::collections::BTreeSet;
-
 use photondb_sql_value::{Error, Result, SqlState};
 use sqlparser::ast::{self, ConflictTarget, InsertOverriding, OnConflictAction};
 
@@ -13,11 +11,11 @@ use super::tables::field_name;
 use super::target::Target;
 use super::writes::{BoundWrite, used_columns};
 use super::{Binder, UNKNOWN, bind_row_expression, fail, refuse, unsupported};
-use crate::expr::Expr;
-use crate::names::{TableName, identifier, table_name};
-use crate::parser::parse_expression;
+use crate::expr::{Column, ColumnId, Expr};
+use crate::names::{TableName, table_name};
+use crate::parser::{embedded, parse_expression};
 use crate::plan::{Field, Plan};
-use crate::schema::Index;
+use crate::schema::{Index, Table};
 use crate::statement::{Change, Insert, InsertSource, OnConflict, Write};
 
 /// Values that are not yet converted. `None` stands for `DEFAULT`.
@@ -223,15 +221,9 @@ fn arbiters(target: &Target, written: Option<&ConflictTarget>) -> Result<Vec<usi
             (unique(&|index| index.name == name), SqlState::UNDEFINED_OBJECT, message)
         }
         Some(ConflictTarget::Columns { columns, predicate }) => {
-            let position = |name: String| {
-                table
-                    .columns
-                    .iter()
-                    .position(|column| column.name == name)
-                    .map_or_else(|| target.missing(&name), Ok)
-            };
-            let columns: BTreeSet<usize> =
-                columns.iter().map(identifier).map(position).collect::<Result<_>>()?;
+            let keys =
+                columns.iter().map(|name| bind_row_expression(&embedded::expression(name)?, table, None));
+            let keys: Vec<Expr> = keys.collect::<Result<_>>()?;
             let predicate = predicate
                 .as_ref()
                 .map(|predicate| bind_row_expression(predicate, table, None))
@@ -242,12 +234,29 @@ fn arbiters(target: &Target, written: Option<&ConflictTarget>) -> Result<Vec<usi
                     .is_ok_and(|own| Some(own) == predicate)
             };
             let matches = |index: &Index| {
-                index.columns.iter().copied().collect::<BTreeSet<_>>() == columns
-                    && index.predicate.as_deref().is_none_or(is_implied)
+                has_keys(table, index, &keys) && index.predicate.as_deref().is_none_or(is_implied)
             };
             let message = "there is no unique constraint matching the ON CONFLICT specification".to_owned();
             (unique(&matches), SqlState::INVALID_COLUMN_REFERENCE, message)
         }
     };
     if found.is_empty() { Err(Error::new(state, message)) } else { Ok(found) }
+}
+
+/// Whether the parts of an index are these expressions, in any order.
+fn has_keys(table: &Table, index: &Index, keys: &[Expr]) -> bool {
+    let column =
+        |position: &usize| Column { id: ColumnId(*position as u32), ty: table.columns[*position].ty }.into();
+    let parts: Result<Vec<Expr>> = if index.columns.is_empty() {
+        index
+            .expressions
+            .iter()
+            .map(|text| bind_row_expression(&parse_expression(text)?, table, None))
+            .collect()
+    } else {
+        Ok(index.columns.iter().map(column).collect())
+    };
+    parts.is_ok_and(|parts| {
+        parts.iter().all(|part| keys.contains(part)) && keys.iter().all(|key| parts.contains(key))
+    })
 }

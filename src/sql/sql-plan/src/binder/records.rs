@@ -147,6 +147,12 @@ impl Binder<'_> {
     }
 
     fn subscript(&mut self, value: Expr, subscript: &Subscript) -> Result<Expr> {
+        // The vectors of the catalog count from 0, also after a cast to an array.
+        if let (ExprKind::Cast(vector, _), true) = (&value.kind, value.ty.is_array)
+            && matches!(vector.ty.kind, Kind::Int2Vector | Kind::OidVector)
+        {
+            return self.subscript(Expr::clone(vector), subscript);
+        }
         let ty = value.ty;
         match subscript {
             Subscript::Index { index } if ty.is(Kind::Jsonb) => {

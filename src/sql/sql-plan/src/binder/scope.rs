@@ -256,6 +256,9 @@ impl Binder<'_> {
 }
 
 fn missing_column(written: &str, name: &str, columns: &[NamedValue]) -> Error {
+    if matches!(name, "ctid" | "xmin" | "xmax" | "cmin" | "cmax" | "tableoid") {
+        return Error::unsupported(format!("the system column {name}"));
+    }
     let error = Error::new(SqlState::UNDEFINED_COLUMN, format!("column {written} does not exist"));
     match columns.iter().find(|column| column.name.eq_ignore_ascii_case(name)) {
         Some(similar) => {

@@ -7,15 +7,15 @@ use sqlparser::ast::{self, AssignmentTarget, FromTable, TableFactor, UpdateTable
 
 use super::coercion::can_coerce;
 use super::expressions::without_parentheses;
-use super::records::row_constructor;
+use super::records::{idents, row_constructor};
 use super::scope::{Clause, Namespace, Scope};
 use super::tables::{Source, field_name, field_type, named_fields};
 use super::target::Target;
 use super::write_plans::is_volatile;
-use super::{Binder, BoundAction, UNKNOWN, fail, refuse, unsupported};
+use super::{Binder, BoundAction, INT4, UNKNOWN, fail, refuse, unsupported};
 use crate::expr::{Column, Expr, ExprKind, SubqueryKind};
 use crate::names::{identifier, table_name};
-use crate::parser::parse_expression;
+use crate::parser::{embedded, parse_expression};
 use crate::plan::{Field, Plan};
 use crate::schema::{Table, TableColumn};
 use crate::statement::{Action, Assignment, Change, OutputColumn, Targets, Write};
@@ -113,7 +113,7 @@ impl Binder<'_> {
                 }
             };
             for (name, value) in names.iter().zip(values) {
-                let field = target.written_field(name)?;
+                let (field, value) = self.assigned_field(target, name, value)?;
                 if assignments.iter().any(|(earlier, _)| *earlier == field) {
                     return fail(
                         SqlState::SYNTAX_ERROR,
@@ -128,6 +128,38 @@ impl Binder<'_> {
             }
         }
         Ok(assignments)
+    }
+
+    /// The field that an assignment changes, and its whole new value. The two differ in `SET array[position] = value`.
+    fn assigned_field(
+        &mut self,
+        target: &mut Target,
+        name: &ast::ObjectName,
+        value: Option<Expr>,
+    ) -> Result<(Field, Option<Expr>)> {
+        let written = idents(name).first().map(embedded::expression).transpose()?;
+        let Some(ast::Expr::CompoundFieldAccess { root, access_chain }) = &written else {
+            return Ok((target.written_field(name)?, value));
+        };
+        let refusal = || {
+            Error::unsupported("assigning to a part other than one element of an array")
+                .with_hint("For JSON, use jsonb_set.")
+        };
+        let (
+            ast::Expr::Identifier(column),
+            [ast::AccessExpr::Subscript(ast::Subscript::Index { index })],
+            Some(value),
+        ) = (&**root, &access_chain[..], value)
+        else {
+            return Err(refusal());
+        };
+        let array = self.column_reference(&[ast::Ident::with_quote('"', &target.name), column.clone()])?;
+        if !array.ty.is_array {
+            return Err(refusal());
+        }
+        let element = self.coerce(value, array.ty.element(), CastContext::Assignment)?;
+        let arguments = vec![array, self.argument(index, INT4, "a subscript")?, element];
+        Ok((target.field(&identifier(column))?, Some(self.call("array_set", arguments)?)))
     }
 
     /// Binds the right side of `SET (a, b) = …`.

@@ -5,12 +5,13 @@ use sqlparser::tokenizer::Token;
 
 use super::cursor::Cursor;
 
-const PHRASES: [&str; 10] = [
+const PHRASES: [&str; 11] = [
     "BETWEEN SYMMETRIC",
     "EXCLUDE CURRENT ROW",
     "EXCLUDE GROUP",
     "EXCLUDE TIES",
     "EXCLUDE NO OTHERS",
+    "GROUP BY DISTINCT",
     "ROWS FROM",
     "SEARCH BREADTH FIRST",
     "SEARCH DEPTH FIRST",
@@ -32,19 +33,9 @@ fn at_start(mut cursor: Cursor<'_>) -> Option<Error> {
     if let Some(phrase) = cursor.one_of(&PHRASES) {
         return Some(Error::unsupported(phrase));
     }
-    let keyword = cursor.one_of(&["set", "cycle", "on conflict"])?;
-    let is_listed = cursor.symbol(&Token::LParen);
-    while matches!(cursor.peek(), Token::Word(_)) && cursor.name().is_ok() && cursor.symbol(&Token::Comma) {}
-    match keyword {
-        "set" if cursor.symbol(&Token::LBracket) => Some(
-            Error::unsupported("assigning to a subscript")
-                .with_hint("Assign the result of array_set(array, position, value), or of jsonb_set."),
-        ),
-        "cycle" if cursor.words("set") => Some(Error::unsupported("CYCLE")),
-        "on conflict" if is_listed && cursor.symbol(&Token::LParen) => Some(
-            Error::unsupported("an expression in ON CONFLICT")
-                .with_hint("Name its index after ON CONFLICT ON CONSTRAINT."),
-        ),
-        _ => None,
+    if !cursor.words("cycle") {
+        return None;
     }
+    while matches!(cursor.peek(), Token::Word(_)) && cursor.name().is_ok() && cursor.symbol(&Token::Comma) {}
+    cursor.words("set").then(|| Error::unsupported("CYCLE"))
 }

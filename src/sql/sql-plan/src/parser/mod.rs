@@ -5,6 +5,7 @@ mod copy;
 mod cursor;
 mod definitions;
 mod depth;
+pub(crate) mod embedded;
 mod gaps;
 mod script;
 mod tokens;
@@ -105,7 +106,8 @@ fn syntax(source: Source<'_>, tokens: Vec<TokenWithSpan>) -> Result<Syntax> {
     Ok(Syntax::Definition(Box::new(parse_tokens(source, tokens, |parser| parser.parse_statement())?)))
 }
 
-fn data_syntax(source: Source<'_>, tokens: Vec<TokenWithSpan>) -> Result<Syntax> {
+fn data_syntax(source: Source<'_>, mut tokens: Vec<TokenWithSpan>) -> Result<Syntax> {
+    embedded::embed(source, &mut tokens);
     match parse_tokens(source, tokens::for_data_statement(tokens), |parser| parser.parse_statement()) {
         Ok(statement) => Ok(Syntax::Data(Box::new(statement))),
         Err(error) if error.state() == SqlState::SYNTAX_ERROR => {

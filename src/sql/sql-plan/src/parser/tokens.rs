@@ -80,6 +80,12 @@ fn respell(tokens: &mut Vec<TokenWithSpan>, mut next: TokenWithSpan) {
             tokens.push(word("FOR"))
         }
         (Keyword::SHARE, _) if remove_last(tokens, &[Keyword::FOR, Keyword::KEY]) => tokens.push(word("FOR")),
+        // An operator of these characters cannot end with a sign, so `list->-1` has two.
+        (_, Token::CustomBinaryOperator(text)) if matches!(text.as_str(), "->-" | "->>-") => {
+            tokens
+                .push(TokenWithSpan::new(if text == "->-" { Token::Arrow } else { Token::LongArrow }, span));
+            next.token = Token::Minus;
+        }
         // `(record).*` becomes a field with this name.
         (_, Token::Mul)
             if tokens.iter().rev().take(2).map(|last| &last.token).eq(&[Token::Period, Token::RParen]) =>
