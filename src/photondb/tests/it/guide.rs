@@ -1,6 +1,6 @@
 //! Runs the commands in `docs/guide` and compares their output with the pages.
 
-use std::io::{BufRead, BufReader};
+use std::io::{BufRead, BufReader, Write};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
@@ -45,6 +45,7 @@ struct Running {
     driver_port: String,
     http_port: Option<String>,
     tree_port: Option<String>,
+    postgres_port: Option<String>,
 }
 
 impl Drop for Reader {
@@ -72,30 +73,38 @@ impl Reader {
 
     /// Starts the server of a block on free ports.
     fn serve(&mut self, text: &str) {
-        let text = text.replace("--tree-port 9000", "--tree-port 0");
+        let text = text
+            .replace("--tree-port 9000", "--tree-port 0")
+            .replace("--postgres-port 5432", "--postgres-port 0");
         let mut command = self.bash(&format!("exec {text}"));
         command.env("PHOTONDB_DRIVER_PORT", "0").env("PHOTONDB_HTTP_PORT", "0");
         let mut child = command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().expect("starts");
         let lines = BufReader::new(child.stdout.take().expect("is piped")).lines();
         let (mut driver_port, mut http_port, mut tree_port) = (None, None, None);
+        let mut postgres_port = None;
         for line in lines.map(|line| line.expect("reads")) {
             let port = |start: &str| line.strip_prefix(start).map(str::to_owned);
             driver_port = driver_port.or_else(|| port("Listening for client driver connections on port "));
             http_port = http_port.or_else(|| port("Listening for administrative HTTP connections on port "));
             tree_port = tree_port.or_else(|| port("Listening for Firebase clients on port "));
+            postgres_port = postgres_port.or_else(|| port("Listening for PostgreSQL clients on port "));
             if line.starts_with("Server ready") {
                 break;
             }
         }
         let driver_port = driver_port.expect("a port");
-        self.server = Some(Running { process: child, driver_port, http_port, tree_port });
+        self.server = Some(Running { process: child, driver_port, http_port, tree_port, postgres_port });
     }
 
     fn run(&self, text: &str) -> Ran {
         let Some(server) = &self.server else { return ran(self.bash(text), "") };
         // Other servers may be running on this machine.
         let mut text = text.replace("$(pidof photondb)", &server.process.id().to_string());
-        for (usual, port) in [("localhost:8080", &server.http_port), ("localhost:9000", &server.tree_port)] {
+        for (usual, port) in [
+            ("localhost:8080", &server.http_port),
+            ("localhost:9000", &server.tree_port),
+            ("localhost:5432", &server.postgres_port),
+        ] {
             if let Some(port) = port {
                 text = text.replace(usual, &format!("localhost:{port}"));
             }
@@ -158,6 +167,16 @@ fn views() {
 #[test]
 fn declarations() {
     assert!(read(&page("declarations.md")) >= 5);
+}
+
+#[test]
+fn sql() {
+    if !cfg!(feature = "sql") || Command::new("psql").arg("--version").output().is_err() {
+        // Unlike `eprintln!`, this is shown when the test passes.
+        return writeln!(std::io::stderr(), "skipped: the guide to SQL needs psql and the feature `sql`")
+            .expect("writes");
+    }
+    assert!(read(&page("sql.md")) >= 7);
 }
 
 #[test]
