@@ -125,7 +125,7 @@ fn repeated_scans_use_the_column_cache_and_see_every_write() {
 fn cached_rows(server: &Server) -> f64 {
     let mut stream =
         TcpStream::connect(("127.0.0.1", server.http_port().expect("HTTP is on"))).expect("it connects");
-    stream.write_all(b"GET  HTTP/1.0\r\nHost: localhost\r\n\r\n").expect("it is sent");
+    stream.write_all(b"GET /_metrics HTTP/1.0\r\nHost: localhost\r\n\r\n").expect("it is sent");
     let mut text = String::new();
     stream.read_to_string(&mut text).expect("a response");
     text.lines()
