@@ -7,11 +7,12 @@ use datafusion_execution::runtime_env::RuntimeEnv;
 use parking_lot::Mutex;
 use photondb_sql_plan::CommonTableId;
 use photondb_sql_value::{Environment, Error, Result, Value};
+use rustc_hash::FxHashMap;
 
 use crate::context::Context;
 use crate::expression::{Frame, SubqueryCache};
 use crate::memory::Reservation;
-use crate::operators::CommonTable;
+use crate::operators::{CommonTable, TemporaryIndex};
 
 /// What all operators of one execution share.
 pub(crate) struct Execution {
@@ -20,6 +21,8 @@ pub(crate) struct Execution {
     pub constants: Box<[OnceLock<Value>]>,
     pub constant_memory: Mutex<Reservation>,
     pub subqueries: Mutex<SubqueryCache>,
+    /// By the addresses of their operators.
+    pub temporary_indexes: Mutex<FxHashMap<usize, TemporaryIndex>>,
     pub runtime: OnceLock<Arc<RuntimeEnv>>,
     next_version: AtomicU64,
 }
@@ -49,6 +52,7 @@ impl Scope {
             constants: (0..constant_count).map(|_| OnceLock::new()).collect(),
             constant_memory: Mutex::new(Reservation::new(&context.budget)),
             subqueries: Mutex::default(),
+            temporary_indexes: Mutex::default(),
             runtime: OnceLock::new(),
             next_version: AtomicU64::new(0),
         };

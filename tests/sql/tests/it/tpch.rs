@@ -26,10 +26,11 @@ fn answers(mut client: Client, tables: &[(&str, String)]) -> Vec<String> {
         }
         other => panic!("query {number}: {other:?}"),
     };
-    // At the small scale, the queries 20 and 21 find no suppliers in their usual nations.
+    // At the small scale, the queries 20 and 21 find no suppliers with their usual values.
     let queries = tpch::queries().into_iter();
     let queries = queries.map(|query| query.replace("CANADA", "GERMANY").replace("SAUDI ARABIA", "GERMANY"));
-    (1..).zip(queries).map(summarize).collect()
+    let color = if photondb_sample::is_long() { "forest" } else { "b" };
+    (1..).zip(queries.map(|query| query.replace("forest", color))).map(summarize).collect()
 }
 
 #[test]

@@ -24,6 +24,10 @@ impl Compiler<'_> {
         let conditions = conjuncts(condition);
         let demand = Demand { is_limited: false, ..demand }.with([condition]);
         let input = match input {
+            Plan::Scan(scan) if demand.path.is_none() => {
+                let input = self.scan(scan, &conditions, demand)?;
+                self.with_temporary_index(input, scan, &conditions)?
+            }
             Plan::Scan(scan) => self.scan(scan, &conditions, demand)?,
             _ => self.node(input, demand)?,
         };

@@ -14,11 +14,13 @@ mod projection;
 mod scan;
 mod set;
 mod sort;
+mod temporary_index;
 mod window;
 
 pub(crate) use aggregator::{Aggregator, GroupStates};
 pub(crate) use common_table::CommonTable;
 use photondb_sql_value::Value;
+pub(crate) use temporary_index::TemporaryIndex;
 
 /// Bytes that are equal for rows that are not distinct.
 fn row_key(row: &[Value]) -> Vec<u8> {

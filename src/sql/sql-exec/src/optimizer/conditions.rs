@@ -107,7 +107,7 @@ pub(super) fn substitute(expr: &Expr, definitions: &[(Column, Expr)]) -> Option<
 /// An equality between two sides: the left value, the right value, and whether null equals null.
 pub(super) type JoinKey<'a> = (&'a Expr, &'a Expr, bool);
 
-pub(super) fn join_key<'a>(condition: &'a Expr, left: &ColumnSet, right: &ColumnSet) -> Option<JoinKey<'a>> {
+pub(crate) fn join_key<'a>(condition: &'a Expr, left: &ColumnSet, right: &ColumnSet) -> Option<JoinKey<'a>> {
     let ExprKind::Compare(comparison @ (Comparison::Equal | Comparison::NotDistinct), first, second) =
         &condition.kind
     else {

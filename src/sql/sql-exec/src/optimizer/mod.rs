@@ -23,7 +23,7 @@ pub(crate) use analysis::{
     ColumnSet, as_column, is_lateral, is_ordered, is_volatile, is_volatile_plan, keeps_values, outer_columns,
     outer_tables, references,
 };
-pub(crate) use conditions::{EquiJoin, conjunction, conjuncts};
+pub(crate) use conditions::{EquiJoin, conjunction, conjuncts, join_key};
 pub(crate) use constraints::{Constraints, Test};
 pub use constraints::{SingleRow, single_row};
 pub(crate) use paths::{Path, is_usable};

@@ -72,6 +72,7 @@ fn subqueries_do_not_read_a_table_for_each_row() {
         1100,
     );
     check("SELECT max((SELECT name FROM users WHERE id = amount)) FROM orders", "user 6", 1007);
+    check("SELECT sum((SELECT id FROM users WHERE name = u.name)) FROM users u", "4950", 100 + 3 * 100);
     check("WITH u AS (SELECT id FROM users) SELECT count(*) FROM u, u v WHERE u.id < v.id", "4950", 100);
 }
 
