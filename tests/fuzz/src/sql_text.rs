@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use photondb_sql_plan::{Index, Schema, Syntax, Table, TableColumn, TableKind, bind, parse};
+use photondb_sql_plan::{Index, Schema, Syntax, Table, TableColumn, TableKind, bind, parse, template};
 use photondb_sql_value::{Kind, Result, SqlState, Type};
 
 struct Tables;
@@ -36,6 +36,9 @@ impl Schema for Tables {
 
 pub(crate) fn check(bytes: &[u8]) {
     let text = String::from_utf8_lossy(bytes);
+    if let Some(template) = template::extract(&text) {
+        assert!(template.text.contains(&format!("${}", template.values.len())), "{}", template.text);
+    }
     for statement in parse(&text).unwrap_or_default() {
         // The leader of a cluster parses the text of a statement again.
         assert_eq!(parse(&statement.text).map(|again| again.len()), Ok(1), "{}", statement.text);

@@ -1,9 +1,9 @@
 //! Parses SQL, and resolves its names and types by PostgreSQL's rules.
 //!
-//! The result is a logical plan in which every column has an identity and every conversion is explicit. A clause is
+//! Invariants: the result is a logical plan in which every column has an identity and every conversion is explicit. A clause is
 //! either part of that plan or refused; none is ignored. Depths and sizes are limited, so later steps may recurse.
 //!
-//! This crate does not know about documents, sessions, or how plans are run.
+//! Does not know about: documents, sessions, or how plans are run.
 
 mod binder;
 mod command;
@@ -14,6 +14,7 @@ mod parser;
 mod plan;
 mod schema;
 mod statement;
+pub mod template;
 mod traversal;
 
 pub use binder::{bind, bind_copy, bind_query, bind_row_expression, qualified_text};

@@ -19,7 +19,6 @@ mod request;
 mod session;
 mod settings;
 mod statement;
-mod template;
 mod text;
 mod wire;
 

@@ -7,13 +7,12 @@ use bytes::Bytes;
 use photondb_server::RecordedQuery;
 use photondb_sql_plan::Syntax;
 use photondb_sql_plan::ast::{self, Visit, Visitor};
+use photondb_sql_plan::template::{self, TemplateText};
 use photondb_sql_value::{Result, Type, Value};
 use quick_cache::Weighter;
 use quick_cache::sync::Cache;
 use sqlparser::dialect::PostgreSqlDialect;
 use sqlparser::tokenizer::{Token, Tokenizer, Whitespace};
-
-use crate::template::{self, TemplateText};
 
 /// Longer texts are parsed and planned on a worker.
 pub(crate) const INLINE_TEXT_BYTES_MAX: usize = 2048;

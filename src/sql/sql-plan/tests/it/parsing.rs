@@ -1,5 +1,5 @@
-use photondb_sql_plan::parse;
-use photondb_sql_value::SqlState;
+use photondb_sql_plan::{parse, template};
+use photondb_sql_value::{SqlState, Value};
 use proptest::prelude::*;
 
 use crate::bound;
@@ -28,6 +28,19 @@ fn no_statement_reaches_files() {
 }
 
 proptest! {
+    #[test]
+    fn templates_take_whole_literals_only(number: i64, text in "[a=1 ',)$é]{0,6}") {
+        let quoted = format!("'{}'", text.replace('\'', "''"));
+        let found = template::extract(&format!("UPDATE t SET b = {quoted} WHERE a = {number} AND a = 1 + 2 * 3")).unwrap();
+        let (rest, values) = if text.contains('\'') {
+            (format!("{quoted} WHERE a =  $1"), vec![Value::Int(number)])
+        } else {
+            (" $1 WHERE a =  $2".to_owned(), vec![Value::text(&text), Value::Int(number)])
+        };
+        prop_assert_eq!(found.text, format!("UPDATE t SET b = {rest} AND a = 1 + 2 * 3"));
+        prop_assert_eq!(found.values, values);
+    }
+
     #[test]
     fn semicolons_in_literals_names_and_comments_separate_nothing(text in r#"[;'"\\$aé -]{1,12}"#) {
         let statements = [

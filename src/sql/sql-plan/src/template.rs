@@ -9,15 +9,19 @@ const COMMANDS: [&str; 4] = ["select", "insert", "update", "delete"];
 const REFUSED_WORDS: [&str; 8] = ["group", "order", "distinct", "over", "join", "conflict", "case", "select"];
 
 /// A statement with parameters in place of literals.
-pub(crate) struct TemplateText {
-    pub(crate) text: String,
-    /// Strings have an unknown type.
-    pub(crate) types: Vec<Type>,
-    pub(crate) values: Vec<Value>,
+pub struct TemplateText {
+    /// Its text.
+    pub text: String,
+    /// The types of the parameters. Strings have an unknown type.
+    pub types: Vec<Type>,
+    /// The literals.
+    pub values: Vec<Value>,
 }
 
+/// Replaces the literals of a text.
+///
 /// `None` unless the text is one simple statement with literals, and without comments, escapes and parameters.
-pub(crate) fn extract(text: &str) -> Option<TemplateText> {
+pub fn extract(text: &str) -> Option<TemplateText> {
     let mut template =
         TemplateText { text: String::with_capacity(text.len()), types: Vec::new(), values: Vec::new() };
     let mut rest = text;
