@@ -10,7 +10,7 @@
 //! * Rows that an operator keeps count towards the memory budget. Above it, they spill or the query fails with 53200.
 //! * Cancellation is noticed between any two chunks.
 //!
-//! This crate knows no syntax, documents, permissions or transactions. It reads tables through [`TableReader`].
+//! Does not know about: syntax, documents, permissions or transactions. It reads tables through [`TableReader`].
 
 mod columnar;
 mod compiler;
