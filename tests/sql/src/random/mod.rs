@@ -18,12 +18,22 @@ struct Generator {
     random: fastrand::Rng,
     /// The tables and common table expressions that a query can read.
     relations: Vec<tables::Relation>,
+    /// Tables with enough rows for lookups by index, sliding frames and DataFusion's sort.
+    large_tables: Vec<tables::Relation>,
+    /// A statement reads at most one large table, which bounds the size of its joins.
+    reads_large_table: bool,
     alias_count: usize,
 }
 
 impl Generator {
     fn new(seed: u64) -> Self {
-        Self { random: fastrand::Rng::with_seed(seed), relations: Vec::new(), alias_count: 0 }
+        Self {
+            random: fastrand::Rng::with_seed(seed),
+            relations: Vec::new(),
+            large_tables: Vec::new(),
+            reads_large_table: false,
+            alias_count: 0,
+        }
     }
 
     fn chance(&mut self, percent: u32) -> bool {
@@ -47,6 +57,7 @@ pub fn script(seed: u64, queries: usize) -> String {
 }
 
 /// Runs queries on both servers, with the fast path on and off. Returns a minimized query for each difference.
+/// Even seeds also have large tables.
 pub fn compare(seed: u64, queries: usize, postgres: &Postgres) -> Vec<String> {
     postgres.reset();
     let server = PhotonDb::start();
@@ -55,7 +66,11 @@ pub fn compare(seed: u64, queries: usize, postgres: &Postgres) -> Vec<String> {
         clients: [true, false].map(|is_on| server.connect_with_fast_path(is_on)),
     };
     let mut generator = Generator::new(seed);
-    for statement in generator.tables() {
+    let mut statements = generator.tables();
+    if seed.is_multiple_of(2) {
+        statements.extend(generator.large_tables());
+    }
+    for statement in statements {
         comparison.reference.batch_execute(&statement).expect(&statement);
         comparison.clients[0].batch_execute(&statement).expect(&statement);
     }

@@ -8,6 +8,7 @@ use super::tree::{Node, sql};
 impl Generator {
     pub(super) fn statement(&mut self) -> Node {
         self.alias_count = 0;
+        self.reads_large_table = false;
         let types = self.row_types();
         let nesting = self.pick(&[0, 1, 1, 2]);
         if self.chance(20) {
@@ -16,7 +17,10 @@ impl Generator {
             return self.query(&types, &[], nesting);
         }
         let shared_types = self.row_types();
+        // The body may join it with itself, so it must be small.
+        self.reads_large_table = true;
         let shared = self.query(&shared_types, &[], 0);
+        self.reads_large_table = false;
         let table_count = self.relations.len();
         // Half of all choices then fall on it.
         self.relations.resize(
@@ -181,6 +185,10 @@ impl Generator {
     }
 
     fn relation(&mut self) -> Relation {
+        if !self.large_tables.is_empty() && !self.reads_large_table && self.chance(60) {
+            self.reads_large_table = true;
+            return self.large_tables[self.random.usize(..self.large_tables.len())].clone();
+        }
         let relation = self.relations[self.random.usize(..self.relations.len())].clone();
         // Empty results prove little.
         if relation.name == "tiny" && self.chance(80) { self.relation() } else { relation }

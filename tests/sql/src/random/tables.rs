@@ -1,6 +1,8 @@
-//! Small tables with many nulls and repeated values, and with all kinds of keys and indexes.
+//! Tables with many nulls and repeated values, and with all kinds of keys and indexes.
 
 use super::Generator;
+
+const INDEXES_MAX: usize = 5;
 
 #[derive(Clone, Copy, PartialEq)]
 pub(super) enum Type {
@@ -82,16 +84,32 @@ impl Generator {
         }
     }
 
-    /// The statements that create and fill the tables.
+    /// The statements that create and fill the small tables.
     pub(super) fn tables(&mut self) -> Vec<String> {
-        let mut statements = Vec::new();
         let leading = self.pick(&Type::LETTERS).0;
-        for (name, key, rows) in [
+        let shapes = [
             ("keyed", &["id"][..], 10),
             ("paired", &[leading, "id"], 8),
             ("heap", &[], 6),
             ("tiny", &["id"], self.random.usize(..3)),
-        ] {
+        ];
+        self.create(&shapes)
+    }
+
+    /// The statements that create and fill the large tables.
+    pub(super) fn large_tables(&mut self) -> Vec<String> {
+        let small_count = self.relations.len();
+        let leading = self.pick(&Type::LETTERS).0;
+        let statements =
+            self.create(&[("large_keyed", &["id"], 300), ("large_paired", &[leading, "id"], 200)]);
+        self.large_tables = self.relations.split_off(small_count);
+        statements
+    }
+
+    /// Adds tables, each with a name, a primary key and a number of rows.
+    fn create(&mut self, shapes: &[(&str, &[&str], usize)]) -> Vec<String> {
+        let mut statements = Vec::new();
+        for &(name, key, rows) in shapes {
             let columns: Vec<_> = [("id", Type::Integer)].into_iter().chain(Type::LETTERS).collect();
             let required: Vec<_> =
                 columns.iter().map(|(column, _)| key.contains(column) || self.chance(20)).collect();
@@ -105,7 +123,7 @@ impl Generator {
                 format!("PRIMARY KEY ({})", key.join(", "))
             });
             statements.push(format!("CREATE TABLE {name} ({})", parts.join(", ")));
-            for _ in 0..rows / 3 {
+            for _ in 0..INDEXES_MAX.min(rows / 3) {
                 let mut indexed = Type::LETTERS.map(|(column, _)| column);
                 self.random.shuffle(&mut indexed);
                 statements.push(format!(

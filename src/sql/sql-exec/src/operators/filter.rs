@@ -23,14 +23,12 @@ impl Compiler<'_> {
     pub fn filter(&mut self, input: &Plan, condition: &Expr, demand: Demand) -> Result<Arc<Node>> {
         let conditions = conjuncts(condition);
         let demand = Demand { is_limited: false, ..demand }.with([condition]);
-        let input = match input {
-            Plan::Scan(scan) if demand.path.is_none() => {
-                let input = self.scan(scan, &conditions, demand)?;
-                self.with_temporary_index(input, scan, &conditions)?
-            }
+        let has_path = demand.path.is_some();
+        let node = match input {
             Plan::Scan(scan) => self.scan(scan, &conditions, demand)?,
             _ => self.node(input, demand)?,
         };
+        let input = if has_path { node } else { self.with_temporary_index(node, input, &conditions)? };
         let mut gates = self.scalars(conditions, &input.columns)?;
         gates.sort_by_key(|condition| condition.variability);
         let conditions =

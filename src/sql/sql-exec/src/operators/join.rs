@@ -75,6 +75,9 @@ impl Compiler<'_> {
         let constant = Expr::boolean(true);
         let is_keyless = parts.keys.is_empty();
         if is_keyless {
+            if let Some(lateral) = self.optimizer.index_join(join) {
+                return self.lateral_join(&lateral, demand);
+            }
             parts.keys.push((&constant, &constant, false));
         }
         let keys: Vec<_> = parts

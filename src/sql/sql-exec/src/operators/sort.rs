@@ -3,6 +3,7 @@
 use std::cmp::Ordering;
 use std::sync::Arc;
 
+use arrow::array::Int64Array;
 use arrow::compute::SortOptions;
 use datafusion_physical_expr::{LexOrdering, PhysicalSortExpr};
 use datafusion_physical_plan::sorts::sort::SortExec;
@@ -11,10 +12,11 @@ use photondb_sql_value::{Result, Value};
 
 use super::are_peers;
 use crate::Row;
+use crate::columnar::Layout;
 use crate::compiler::{Compiler, Demand};
 use crate::fusion;
 use crate::node::{Hints, Node, Operator};
-use crate::optimizer::Path;
+use crate::optimizer::{Path, is_ordered};
 use crate::scope::Scope;
 use crate::stream::{Chunk, Source, Stream, from_rows, replay};
 
@@ -32,7 +34,26 @@ pub(super) const ASCENDING: SortOptions = SortOptions { descending: false, nulls
 
 struct Sort {
     order: Vec<Order>,
-    has_vector_index: bool,
+    input: SortInput,
+}
+
+/// How rows reach a sort.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum SortInput {
+    Unordered,
+    /// In the order of a subquery or a set-returning function, which ties keep.
+    Ordered,
+    VectorIndex,
+}
+
+impl SortInput {
+    pub fn new(plan: &Plan) -> Self {
+        match plan {
+            Plan::Project(input, _) | Plan::Filter(input, _) => Self::new(input),
+            _ if matches!(plan, Plan::Expand(..)) || is_ordered(plan) => Self::Ordered,
+            _ => Self::Unordered,
+        }
+    }
 }
 
 /// Keeps the first of the adjacent rows that are equal in these columns.
@@ -47,8 +68,9 @@ impl Compiler<'_> {
         }
         let needed =
             Demand { path, ..Demand::new(demand.columns.clone()) }.with(keys.iter().map(|key| &key.expr));
+        let arrival = if has_vector_index { SortInput::VectorIndex } else { SortInput::new(input) };
         let input = self.node(input, needed)?;
-        self.sorted(input, keys, &demand, has_vector_index).map(|(node, _)| node)
+        self.sorted(input, keys, &demand, arrival).map(|(node, _)| node)
     }
 
     /// Sorts the needed columns of a node, and tells where the keys are in the result.
@@ -57,7 +79,7 @@ impl Compiler<'_> {
         input: Arc<Node>,
         keys: &[SortKey],
         demand: &Demand,
-        has_vector_index: bool,
+        arrival: SortInput,
     ) -> Result<(Arc<Node>, Vec<Order>)> {
         let kept: Vec<Column> = input.columns.iter().copied().filter(|column| demand.needs(column)).collect();
         let (input, positions) = self.extend(input, &kept, keys.iter().map(|key| &key.expr))?;
@@ -66,7 +88,7 @@ impl Compiler<'_> {
             return Ok((input, order));
         }
         Ok((
-            self.finish(Sort { order: order.clone(), has_vector_index }, input.columns.clone(), vec![input]),
+            self.finish(Sort { order: order.clone(), input: arrival }, input.columns.clone(), vec![input]),
             order,
         ))
     }
@@ -82,9 +104,10 @@ impl Compiler<'_> {
             return self.hash_distinct(input, keys, demand);
         }
         let all = grouped_order(keys, order);
+        let arrival = SortInput::new(input);
         let input =
             self.node(input, Demand::new(demand.columns.clone()).with(all.iter().map(|key| &key.expr)))?;
-        let (input, order) = self.sorted(input, &all, demand, false)?;
+        let (input, order) = self.sorted(input, &all, demand, arrival)?;
         let positions = order[..keys.len()].iter().map(|(position, _)| *position).collect();
         Ok(self.finish(Unique(positions), input.columns.clone(), vec![input]))
     }
@@ -117,7 +140,7 @@ pub(super) fn compare_rows(left: &[Value], right: &[Value], order: &[Order]) -> 
 impl Operator for Sort {
     fn open(self: Arc<Self>, node: &Node, scope: &Scope, hints: Hints) -> Result<Source> {
         let limit = hints.row_limit.filter(|limit| *limit <= TOP_ROWS_MAX);
-        if let Some(limit) = limit.filter(|_| self.has_vector_index) {
+        if let Some(limit) = limit.filter(|_| self.input == SortInput::VectorIndex) {
             for count in NEAREST_FACTORS
                 .map(|factor| factor * limit)
                 .into_iter()
@@ -160,6 +183,11 @@ impl Sort {
             }
             keys.push(PhysicalSortExpr::new(fusion::column(position), options));
         }
+        let mut row_numbers = (self.input == SortInput::Ordered).then_some(0_i64..);
+        if row_numbers.is_some() {
+            keys.push(PhysicalSortExpr::new(fusion::column(layouts.len()), ASCENDING));
+            layouts.push(Layout::NUMBER);
+        }
         let Some(ordering) = LexOrdering::new(keys) else { return Ok(input.into_source()) };
         let batch_rows = input.rows_within(fusion::SPILLED_BATCH_BYTES)?;
         let input = fusion::input(&layouts, move || {
@@ -167,6 +195,9 @@ impl Sort {
             let mut arrays = batch.compacted().to_arrays();
             for position in &encoded {
                 arrays.push(batch.vectors[*position].keys()?);
+            }
+            if let Some(numbers) = &mut row_numbers {
+                arrays.push(Arc::new(Int64Array::from_iter_values(numbers.take(batch.len))));
             }
             Ok(Some(arrays))
         })?;

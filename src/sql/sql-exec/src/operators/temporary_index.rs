@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use photondb_sql_plan::{Expr, Scan};
+use photondb_sql_plan::{CommonTableId, Expr, Plan};
 use photondb_sql_value::Result;
 
 use super::row_key;
@@ -12,7 +12,7 @@ use crate::compiler::Compiler;
 use crate::expression::Scalar;
 use crate::memory::{ENTRY_BYTES, Reservation, row_bytes};
 use crate::node::{Hints, Node, Operator};
-use crate::optimizer::{Constraints, Path, as_column, join_key};
+use crate::optimizer::{Constraints, Path, has_subquery, join_key};
 use crate::scope::Scope;
 use crate::stream::{CHUNK_ROWS, Source, from_rows};
 
@@ -21,15 +21,18 @@ const SCANS_MAX: usize = 2;
 /// A larger table is scanned in each run.
 const INDEX_BYTES_MAX: usize = 16 << 20;
 
-/// Returns at least the rows of a scan in which a column has a value.
+/// Returns at least the rows of a scan in which some expressions have given values.
 struct Lookup {
-    position: usize,
-    value: Scalar,
+    keys: Vec<Scalar>,
+    values: Vec<Scalar>,
+    common_table: Option<CommonTableId>,
 }
 
 /// What one execution knows about a [`Lookup`].
 #[derive(Default)]
 pub(crate) struct TemporaryIndex {
+    /// The version of the common table.
+    version: Option<u64>,
     runs: usize,
     rows: Option<Arc<IndexedRows>>,
 }
@@ -40,37 +43,55 @@ struct IndexedRows {
 }
 
 impl Compiler<'_> {
-    /// Adds a lookup to a scan of all rows, if one of its columns must equal a column of an enclosing query.
+    /// Adds a lookup to a scan of all rows, if some of its values must equal those of an enclosing query.
     pub(super) fn with_temporary_index(
         &mut self,
         input: Arc<Node>,
-        scan: &Scan,
+        plan: &Plan,
         conditions: &[&Expr],
     ) -> Result<Arc<Node>> {
-        if self.outer.is_empty()
-            || !matches!(self.optimizer.best_path(scan, &Constraints::new(scan, conditions)), Path::All)
-        {
-            return Ok(input);
-        }
+        let common_table = match plan {
+            _ if self.outer.is_empty() => return Ok(input),
+            Plan::Scan(scan)
+                if matches!(
+                    self.optimizer.best_path(scan, &Constraints::new(scan, conditions)),
+                    Path::All
+                ) =>
+            {
+                None
+            }
+            Plan::CommonTable(id, _) => Some(*id),
+            _ => return Ok(input),
+        };
         let [own, outer] =
             [&input.columns, &self.outer].map(|columns| columns.iter().map(|column| column.id).collect());
-        let mut keys = conditions.iter().filter_map(|condition| join_key(condition, &own, &outer));
-        let Some((column, value)) =
-            keys.find_map(|(column, value, _)| as_column(value).and(as_column(column)).zip(Some(value)))
-        else {
+        let (keys, values): (Vec<_>, Vec<_>) = conditions
+            .iter()
+            .filter(|condition| !has_subquery(condition))
+            .filter_map(|condition| join_key(condition, &own, &outer))
+            .map(|(key, value, _)| (key, value))
+            .unzip();
+        if keys.is_empty() {
             return Ok(input);
+        }
+        let lookup = Lookup {
+            keys: self.scalars(keys, &input.columns)?,
+            values: self.scalars(values, &[])?,
+            common_table,
         };
-        let lookup = Lookup { position: input.position(column)?, value: self.scalar(value, &[])? };
         Ok(self.finish(lookup, input.columns.clone(), vec![input]))
     }
 }
 
 impl Operator for Lookup {
     fn open(self: Arc<Self>, node: &Node, scope: &Scope, hints: Hints) -> Result<Source> {
-        let Some(rows) = self.indexed_rows(&node.inputs[0], scope)? else {
+        // Other conditions may guard a key or a value that fails, so errors are left to the filter.
+        let (Some(rows), Ok(values)) =
+            (self.indexed_rows(&node.inputs[0], scope)?, scope.frame(&[]).values(&self.values))
+        else {
             return Ok(node.inputs[0].open(scope, hints)?.into_source());
         };
-        let key = row_key(&[scope.frame(&[]).value(&self.value)?]);
+        let key = row_key(&values);
         let mut positions = 0..;
         Ok(from_rows(move || {
             Ok(rows.by_key.get(&key).and_then(|rows| rows.get::<usize>(positions.next()?)).cloned())
@@ -84,14 +105,19 @@ impl Operator for Lookup {
 
 impl Lookup {
     fn indexed_rows(&self, scan: &Arc<Node>, scope: &Scope) -> Result<Option<Arc<IndexedRows>>> {
-        // A scan of all rows evaluates no subquery, so nothing else needs the lock meanwhile.
-        let mut indexes = scope.execution.temporary_indexes.lock();
-        let index = indexes.entry(std::ptr::from_ref(self).addr()).or_default();
+        let address = std::ptr::from_ref(self).addr();
+        let version = self.common_table.map(|id| scope.table(id).map(|table| table.version)).transpose()?;
+        let indexes = &scope.execution.temporary_indexes;
+        // Computing a common table may need the lock for other lookups.
+        let known = indexes.lock().remove(&address);
+        let mut index = known.filter(|index| index.version == version).unwrap_or_default();
         if index.runs == SCANS_MAX {
-            index.rows = self.build(scan, scope)?.map(Arc::new);
+            index.rows = self.build(scan, scope).ok().flatten().map(Arc::new);
         }
-        index.runs += 1;
-        Ok(index.rows.clone())
+        indexes
+            .lock()
+            .insert(address, TemporaryIndex { version, runs: index.runs + 1, rows: index.rows.clone() });
+        Ok(index.rows)
     }
 
     fn build(&self, scan: &Arc<Node>, scope: &Scope) -> Result<Option<IndexedRows>> {
@@ -99,7 +125,7 @@ impl Lookup {
         let mut index = IndexedRows { by_key: HashMap::new(), memory: scope.reservation() };
         while let Some(rows) = input.next_rows(CHUNK_ROWS)? {
             for row in rows {
-                let key = row_key(&row[self.position..=self.position]);
+                let key = row_key(&scope.frame(&row).values(&self.keys)?);
                 if index.memory.used_bytes() > INDEX_BYTES_MAX
                     || index.memory.grow(ENTRY_BYTES + key.len() + row_bytes(&row)).is_err()
                 {

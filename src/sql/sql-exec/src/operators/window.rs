@@ -8,7 +8,7 @@ use photondb_sql_value::{CastContext, Error, Kind, Result, SqlState, Type, Value
 
 use super::Aggregator;
 use super::partition::Partition;
-use super::sort::{Order, compare_rows, grouped_order};
+use super::sort::{Order, SortInput, compare_rows, grouped_order};
 use crate::Row;
 use crate::compiler::{Compiler, Demand};
 use crate::expression::Scalar;
@@ -71,7 +71,7 @@ impl Compiler<'_> {
         while let Some((_, first)) = calls.first().copied() {
             let wanted = grouped_order(&first.partition, &first.order);
             if !sorted_by.starts_with(&wanted) {
-                (node, keys) = self.sorted(node, &wanted, &needed, false)?;
+                (node, keys) = self.sorted(node, &wanted, &needed, SortInput::new(input))?;
                 sorted_by.clone_from(&wanted);
             }
             let (partition, order) = keys[..wanted.len()].split_at(first.partition.len());

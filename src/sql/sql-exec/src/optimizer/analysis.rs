@@ -49,7 +49,7 @@ pub(crate) fn is_volatile_plan(plan: &Plan) -> bool {
     is_found
 }
 
-pub(super) fn has_subquery(expr: &Expr) -> bool {
+pub(crate) fn has_subquery(expr: &Expr) -> bool {
     contains(expr, |part| matches!(part.kind, ExprKind::Subquery(..)))
 }
 

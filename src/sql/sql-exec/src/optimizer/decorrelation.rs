@@ -138,7 +138,7 @@ impl Optimizer<'_> {
 }
 
 /// Whether this node of an expression can fail for some rows.
-fn can_fail_for_a_row(expr: &Expr) -> bool {
+pub(super) fn can_fail_for_a_row(expr: &Expr) -> bool {
     let can_fail = match &expr.kind {
         ExprKind::Call(function, _) => !matches!(
             (function.name, expr.ty.kind),

@@ -8,6 +8,7 @@ use super::analysis::{
 };
 use super::conditions::{conjunction, equality, implied, split};
 use super::estimate::{DEFAULT_SELECTIVITY, Origin, key_selectivity};
+use super::postponement::{postpone_columns, with_columns};
 
 /// Only pairs among this many relations are compared at a time, which bounds the time for huge joins.
 const CANDIDATES_MAX: usize = 24;
@@ -39,6 +40,12 @@ impl Optimizer<'_> {
         let mut conditions = Vec::new();
         flatten(Plan::Join(Box::new(join)), &mut inputs, &mut conditions);
         conditions.extend(outer_conditions);
+        let needed = conditions.iter().flat_map(references).collect();
+        let mut postponed: Vec<Vec<_>> = Vec::new();
+        for steps in inputs.iter_mut().map(|input| postpone_columns(input, &needed)) {
+            postponed.resize(postponed.len().max(steps.len()), Vec::new());
+            postponed.iter_mut().zip(steps).for_each(|(all, step)| all.extend(step));
+        }
         let all: ColumnSet = inputs.iter().flat_map(column_set).collect();
         // Correlated subqueries are expensive, so they see only the rows that the joins leave.
         let is_late = |condition: &mut Expr| {
@@ -66,7 +73,7 @@ impl Optimizer<'_> {
             let joined = combine(relations.remove(first), second, rows, &mut links);
             relations.insert(first, joined);
         }
-        self.apply(relations.remove(0).plan, late)
+        postponed.into_iter().fold(self.apply(relations.remove(0).plan, late), with_columns)
     }
 
     /// Optimizes an input with the conditions that concern only it.

@@ -10,6 +10,7 @@ mod decorrelation;
 mod estimate;
 mod join_order;
 mod paths;
+mod postponement;
 mod pushdown;
 
 use std::sync::Arc;
@@ -20,8 +21,8 @@ use rustc_hash::FxHashMap;
 
 use crate::reader::Statistics;
 pub(crate) use analysis::{
-    ColumnSet, as_column, is_lateral, is_ordered, is_volatile, is_volatile_plan, keeps_values, outer_columns,
-    outer_tables, references,
+    ColumnSet, as_column, has_subquery, is_lateral, is_ordered, is_volatile, is_volatile_plan, keeps_values,
+    outer_columns, outer_tables, references,
 };
 pub(crate) use conditions::{EquiJoin, conjunction, conjuncts, join_key};
 pub(crate) use constraints::{Constraints, Test};

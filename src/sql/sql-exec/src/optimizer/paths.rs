@@ -1,7 +1,8 @@
 //! Chooses the index by which a table is read.
 
 use photondb_sql_plan::{
-    AggregateCall, Column, Expr, ExprKind, Index, IndexKind, Limit, Plan, Scan, SetOperator, SortKey, Table,
+    AggregateCall, Column, Expr, ExprKind, Index, IndexKind, Join, JoinKind, Limit, Plan, Scan, SetOperator,
+    SortKey, Table,
 };
 use photondb_sql_value::{Kind, Type, Value};
 
@@ -16,6 +17,8 @@ const KEY_SELECTIVITY: f64 = 0.01;
 const BOUND_SELECTIVITY: f64 = 0.3;
 /// The share of the rows that a list of unique keys is assumed to leave.
 const UNIQUE_SELECTIVITY: f64 = 1e-5;
+/// Testing all rows of a smaller table is faster than a lookup.
+const LOOKUP_ROWS_MIN: f64 = 200.0;
 const LOWER_BOUNDS: [Test; 2] = [Test::Above, Test::AtLeast];
 const UPPER_BOUNDS: [Test; 2] = [Test::Below, Test::AtMost];
 
@@ -134,6 +137,42 @@ impl Optimizer<'_> {
             }
         }
         narrowest(paths, &scan.table, constraints).unwrap_or(Path::All)
+    }
+
+    /// A lateral form of a join without keys, if an index finds the partners of a row by a list or by two bounds.
+    pub fn index_join(&self, join: &Join) -> Option<Join> {
+        let look_up = |outer: &Plan, inner: &Plan| {
+            let (scan, mut conditions) = match inner {
+                Plan::Scan(scan) => (scan, Vec::new()),
+                Plan::Filter(input, condition) if let Plan::Scan(scan) = &**input => {
+                    (scan, conjuncts(condition))
+                }
+                _ => return None,
+            };
+            let rate = |conditions: &[&Expr]| {
+                let constraints = Constraints::new(scan, conditions);
+                let path = self.best_path(scan, &constraints);
+                (path.selectivity(&scan.table, &constraints), matches!(path, Path::Range { .. }))
+            };
+            let (before, had_range) = rate(&conditions);
+            conditions.extend(conjuncts(&join.condition));
+            let (after, has_range) = rate(&conditions);
+            // The table's own bounds would take the place of those from the join.
+            let is_narrow = after < before.min(BOUND_SELECTIVITY) && !(had_range && has_range);
+            (is_narrow && self.known_rows(&scan.table) >= LOOKUP_ROWS_MIN && !is_volatile_plan(inner)).then(
+                || Join {
+                    kind: join.kind,
+                    left: outer.clone(),
+                    right: filtered(inner.clone(), vec![join.condition.clone()]),
+                    condition: Expr::boolean(true),
+                },
+            )
+        };
+        match join.kind {
+            JoinKind::Inner => look_up(&join.right, &join.left).or_else(|| look_up(&join.left, &join.right)),
+            JoinKind::Left => look_up(&join.left, &join.right),
+            _ => None,
+        }
     }
 
     /// A path for the scan below filters and projections that gives an order, or the candidates for its first rows.

@@ -133,3 +133,14 @@ fn joins_are_planned_again_when_tables_have_grown() {
     assert!(join.is_stale(&LargeTables));
     assert!(!database.prepare("SELECT name FROM users").is_stale(&LargeTables));
 }
+
+#[test]
+fn joins_look_up_lists_and_ranges() {
+    check("SELECT count(*) FROM users u JOIN orders o ON o.id IN (u.id, u.id + 500)", "200", 300);
+    check("SELECT count(*) FROM users u LEFT JOIN orders o ON o.id BETWEEN u.id AND u.id + 2", "300", 400);
+}
+
+#[test]
+fn not_in_for_rows_reads_its_table_a_few_times() {
+    check("SELECT count(*) FROM users WHERE (id + 7, 0) NOT IN (SELECT amount, 0 FROM orders)", "100", 4100);
+}

@@ -6,7 +6,7 @@ use sqlparser::ast::{self, FunctionArg, FunctionArgExpr, FunctionArgumentClause,
 
 use super::calls::class_of;
 use super::coercion::can_coerce;
-use super::ordering::sort_key;
+use super::ordering::{is_volatile, sort_key};
 use super::scope::Clause;
 use super::{Binder, INT4, INT8, fail, refuse, unsupported};
 use crate::expr::{Column, Expr};
@@ -17,14 +17,23 @@ use crate::plan::{AggregateCall, FrameBound, FrameUnit, SortKey, WindowCall};
 const GROUPING_ARGUMENTS_MAX: usize = 31;
 const AGGREGATE_ARGUMENTS: Clause = Clause::Scalar("the arguments of aggregates");
 
-/// Adds a call to those of a query, unless it is among them. Returns the column of its result.
-fn register<T: PartialEq>(calls: &mut Vec<(Column, T)>, column: Column, call: T) -> Result<Expr> {
-    if let Some((known, _)) = calls.iter().find(|(_, known)| *known == call) {
+/// Adds a call to those of a query, unless it can share one of them. Returns the column of its result.
+fn register<T: PartialEq>(
+    calls: &mut Vec<(Column, T)>,
+    column: Column,
+    call: T,
+    can_share: bool,
+) -> Result<Expr> {
+    if let Some((known, _)) = calls.iter().find(|(_, known)| can_share && *known == call) {
         return Ok((*known).into());
     }
     calls.push((column, call));
     super::select_list::check_width(calls.len())?;
     Ok(column.into())
+}
+
+fn is_repeatable(call: &AggregateCall) -> bool {
+    !call.arguments.iter().chain(&call.filter).chain(call.order.iter().map(|key| &key.expr)).any(is_volatile)
 }
 
 impl Binder<'_> {
@@ -68,7 +77,8 @@ impl Binder<'_> {
                 format!("aggregate functions are not allowed in {}", scope.clause.name()),
             );
         }
-        register(&mut scope.calls.aggregates, column, call)
+        let can_share = scope.calls.shares_volatile || is_repeatable(&call);
+        register(&mut scope.calls.aggregates, column, call, can_share)
     }
 
     pub(super) fn grouping(&mut self, arguments: Vec<Expr>) -> Result<Expr> {
@@ -86,7 +96,7 @@ impl Binder<'_> {
                 format!("grouping operations are not allowed in {}", scope.clause.name()),
             );
         }
-        register(&mut scope.calls.groupings, column, arguments)
+        register(&mut scope.calls.groupings, column, arguments, true)
     }
 
     fn aggregate_call(
@@ -180,7 +190,9 @@ impl Binder<'_> {
                 binder.frame(frame, &mut window)?;
             }
             let column = binder.column(ty);
-            register(&mut binder.scope().calls.windows, column, window)
+            let calls = &mut binder.scope().calls;
+            let can_share = calls.shares_volatile || is_repeatable(&window.call);
+            register(&mut calls.windows, column, window, can_share)
         })
     }
 

@@ -8,7 +8,7 @@ use super::queries::{BoundQuery, Output, keeps_duplicates};
 use super::tables::column_aliases;
 use super::{Binder, fail, refuse};
 use crate::names::identifier;
-use crate::plan::{CommonTableId, JoinKind, Plan, Recursive};
+use crate::plan::{CommonTableId, JoinKind, Limit, Plan, Recursive};
 
 /// A table of an enclosing `WITH`.
 pub(super) struct CommonTable {
@@ -49,7 +49,13 @@ impl Binder<'_> {
                 let query =
                     if with.recursive { binder.recursion(table)? } else { binder.query(&table.query)? };
                 binder.declare(table, Some(renamed(query.outputs, &table.alias)?));
-                plans.push(query.plan);
+                plans.push(match table.materialized {
+                    // The optimizer moves no condition below a limit.
+                    Some(ast::CteAsMaterialized::Materialized) => {
+                        Plan::Limit(Box::new(query.plan), Box::new(Limit { offset: None, count: None }))
+                    }
+                    _ => query.plan,
+                });
             }
             let result = bind(binder)?;
             let used =

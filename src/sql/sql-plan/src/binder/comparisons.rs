@@ -1,10 +1,11 @@
 //! Comparisons of values and rows, with `IN`, `ANY` and `ALL`.
 
-use photondb_sql_value::{Error, Kind, Result, SqlState, Type, Value, common_type};
+use photondb_sql_value::{Error, Kind, Result, SqlState, Type, common_type};
 use sqlparser::ast::{self, BinaryOperator};
 
 use super::expressions::without_parentheses;
 use super::literals::null;
+use super::ordering::is_volatile;
 use super::records::row_constructor;
 use super::{BOOL, Binder, TEXT, UNKNOWN, fail};
 use crate::expr::{Comparison, Expr, ExprKind, SubqueryKind};
@@ -66,6 +67,34 @@ pub(super) fn filter(plan: Plan, mut condition: Expr) -> Plan {
         }
     }
     Plan::Filter(Box::new(plan), condition)
+}
+
+fn exists(plan: Plan, condition: Expr) -> Expr {
+    Expr::predicate(ExprKind::Subquery(SubqueryKind::Exists, Box::new(filter(plan, condition))))
+}
+
+fn is_null(value: Expr) -> Expr {
+    Expr::predicate(ExprKind::IsNull(Box::new(value)))
+}
+
+fn has_null(values: Vec<Expr>) -> Expr {
+    Expr::predicate(ExprKind::Or(values.into_iter().map(is_null).collect()))
+}
+
+/// True if the first condition holds, null if only the second does, and otherwise false.
+fn three_valued(is_true: Expr, is_unknown: Expr) -> Expr {
+    let branches = vec![(is_true, Expr::boolean(true)), (is_unknown, null(BOOL))];
+    Expr::predicate(ExprKind::Case(branches, Box::new(Expr::boolean(false))))
+}
+
+/// The left and the right fields in an equality of rows.
+fn sides(equality: &Expr) -> [Vec<Expr>; 2] {
+    [0, 1].map(|side| equality.operands().into_iter().map(|pair| pair.operands()[side].clone()).collect())
+}
+
+fn unnamed_record(fields: Vec<Expr>) -> Expr {
+    let fields = fields.into_iter().map(|field| (String::new(), field)).collect();
+    Expr { kind: ExprKind::Record(fields), ty: Type::new(Kind::Record) }
 }
 
 /// Whether values of two types are compared without a cast.
@@ -244,23 +273,39 @@ impl Binder<'_> {
             (Some(comparison), Candidates::Rows(query)) if row_constructor(value).is_none() => {
                 self.any_row(comparison, value, query)?
             }
+            (Some(Comparison::Equal), Candidates::Rows(_)) => self.row_in_query(value, candidates)?,
             _ => {
-                // It is true if a test is true, and otherwise unknown if one is.
-                let mut branches = Vec::new();
-                for result in [Value::Bool(true), Value::Null] {
-                    let (plan, test) = self.candidate_test(value, symbol, candidates)?;
-                    let test = if result.is_null() {
-                        Expr::predicate(ExprKind::IsNull(Box::new(test)))
-                    } else {
-                        negate_if(is_all, test)
-                    };
-                    let exists = ExprKind::Subquery(SubqueryKind::Exists, Box::new(filter(plan, test)));
-                    branches.push((Expr::predicate(exists), Expr::literal(result, BOOL)));
-                }
-                Expr::predicate(ExprKind::Case(branches, Box::new(Expr::boolean(false))))
+                let (plan, test) = self.candidate_test(value, symbol, candidates)?;
+                let is_true = exists(plan, negate_if(is_all, test));
+                let (plan, test) = self.candidate_test(value, symbol, candidates)?;
+                three_valued(is_true, exists(plan, is_null(test)))
             }
         };
         Ok(negate_if(is_all, any))
+    }
+
+    /// Binds `(a, b) IN (SELECT …)`.
+    fn row_in_query(&mut self, row: &ast::Expr, candidates: Candidates<'_>) -> Result<Expr> {
+        let (plan, test) = self.candidate_test(row, "=", candidates)?;
+        let mut is_true = exists(plan, test);
+        if is_volatile(&is_true) {
+            // `EXISTS` would evaluate each side again for each row of the other.
+            let (plan, test) = self.candidate_test(row, "=", candidates)?;
+            let [fields, columns] = sides(&test);
+            let complete = filter(plan, negate_if(true, has_null(columns.clone())));
+            let kind = SubqueryKind::Any(Comparison::Equal, Box::new(unnamed_record(fields)));
+            is_true = Expr::predicate(ExprKind::Subquery(
+                kind,
+                self.project_one(complete, unnamed_record(columns)),
+            ));
+        }
+        // The search for an unknown result reads all candidates, so it only runs if either side has a null.
+        let (plan, test) = self.candidate_test(row, "=", candidates)?;
+        let [in_row, in_candidate] = sides(&test).map(has_null);
+        let can_be_unknown = Expr::predicate(ExprKind::Or(vec![in_row, exists(plan, in_candidate)]));
+        let (plan, test) = self.candidate_test(row, "=", candidates)?;
+        let is_unknown = Expr::predicate(ExprKind::And(vec![can_be_unknown, exists(plan, is_null(test))]));
+        Ok(three_valued(is_true, is_unknown))
     }
 
     fn any_row(&mut self, comparison: Comparison, value: &ast::Expr, query: &ast::Query) -> Result<Expr> {

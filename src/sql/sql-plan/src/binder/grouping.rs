@@ -141,7 +141,9 @@ impl Binder<'_> {
                 .chain(&mut window.partition)
                 .chain(order)
         });
-        for expr in outputs.into_iter().chain(set_arguments).chain(window_inputs) {
+        for expr in
+            outputs.into_iter().chain(set_arguments.chain(window_inputs).filter(|input| can_be_key(input)))
+        {
             rewriter.rewrite(self, expr)?;
         }
         let columns = rewriter.columns;
@@ -254,6 +256,11 @@ fn grouping_bits(groups: &Groups, arguments: &[Expr], number: Column) -> Result<
     Ok(Expr { kind: ExprKind::Switch(Box::new(number.into()), branches, Box::new(null(INT4))), ty: INT4 })
 }
 
+/// A literal operand keeps its value, even if an equal key is null in some grouping sets.
+fn can_be_key(operand: &Expr) -> bool {
+    !matches!(operand.kind, ExprKind::Literal(_))
+}
+
 impl KeyRewriter<'_> {
     fn rewrite(&mut self, binder: &mut Binder<'_>, expr: &mut Expr) -> Result<()> {
         if let Some(position) = self.groups.keys.iter().position(|key| key.is_equivalent(expr)) {
@@ -265,7 +272,10 @@ impl KeyRewriter<'_> {
             ExprKind::Subquery(_, plan) => self.rewrite_subquery(binder, plan)?,
             _ => {}
         }
-        expr.operands_mut().into_iter().try_for_each(|operand| self.rewrite(binder, operand))
+        expr.operands_mut()
+            .into_iter()
+            .filter(|operand| can_be_key(operand))
+            .try_for_each(|operand| self.rewrite(binder, operand))
     }
 
     fn rewrite_subquery(&mut self, binder: &mut Binder<'_>, plan: &mut Plan) -> Result<()> {

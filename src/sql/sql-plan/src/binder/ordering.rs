@@ -70,12 +70,14 @@ pub(super) fn referenced_item(items: &[Item], key: &ast::Expr, clause: &str) -> 
     }
 }
 
+/// Whether evaluating an expression twice could give another result.
+pub(super) fn is_volatile(expr: &Expr) -> bool {
+    expr.contains(&|part| matches!(part.kind, ExprKind::Call(function, _) if function.volatility == Volatility::Volatile))
+}
+
 /// Whether evaluating an expression twice would be slow, or give another result.
 fn needs_one_evaluation(expr: &Expr) -> bool {
-    expr.contains(&|part| match &part.kind {
-        ExprKind::Call(function, _) => function.volatility == Volatility::Volatile,
-        other => matches!(other, ExprKind::Subquery(..)),
-    })
+    is_volatile(expr) || expr.contains(&|part| matches!(part.kind, ExprKind::Subquery(..)))
 }
 
 impl Binder<'_> {

@@ -100,6 +100,8 @@ impl Clause {
 /// The calls in a query's expressions that become nodes of its plan. The expressions read their columns.
 #[derive(Default)]
 pub(super) struct Calls {
+    /// Whether a volatile call means an equal earlier one, as it does in `ORDER BY`.
+    pub shares_volatile: bool,
     pub aggregates: Vec<(Column, AggregateCall)>,
     pub groupings: Vec<(Column, Vec<Expr>)>,
     pub windows: Vec<(Column, WindowCall)>,

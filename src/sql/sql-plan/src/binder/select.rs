@@ -52,6 +52,7 @@ impl Binder<'_> {
         let mut having = self.in_clause(Clause::Grouped("HAVING"), |binder| {
             select.having.as_ref().map(|condition| binder.condition(condition, "HAVING")).transpose()
         })?;
+        self.scope().calls.shares_volatile = true;
         let ordering = self.ordering(&mut items, query, select.distinct.as_ref())?;
         let groups = self.in_clause(Clause::Expanded("GROUP BY"), |binder| {
             binder.group_by(&select.group_by, &mut items)
