@@ -32,6 +32,9 @@ impl State {
 
     /// Whether a user's grants give a permission, or else the role does.
     pub(crate) fn grants(&self, user: &User, permission: Permission, scope: Scope) -> bool {
+        if let Some(owner) = self.temporary_owner(scope) {
+            return user.name.as_str() == owner || user.role == Some(Role::System);
+        }
         let area = self.area(scope);
         let is_about_rows = matches!(permission, Permission::Read | Permission::Write | Permission::Delete);
         let by_role = match (user.role, area) {

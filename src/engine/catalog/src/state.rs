@@ -12,6 +12,7 @@ use crate::placement::Work;
 use crate::staging::is_staged;
 use crate::table_entry::TableEntry;
 use crate::table_set::TableSet;
+use crate::temporary::is_temporary_database;
 
 /// The database of the system tables, which are not stored on disk.
 pub const SYSTEM_DATABASE: &str = "rethinkdb";
@@ -130,9 +131,10 @@ impl State {
         self.databases.values()
     }
 
-    /// The result of `dbList`: the sorted names, including the system database.
+    /// The result of `dbList`: the sorted names, with the system database and without temporary ones.
     pub fn database_names(&self) -> Vec<Text> {
-        let mut names: Vec<Text> = self.databases.keys().cloned().collect();
+        let mut names: Vec<Text> =
+            self.databases.keys().filter(|name| !is_temporary_database(name)).cloned().collect();
         let system = Text::from(SYSTEM_DATABASE);
         let at = names.partition_point(|name| *name < system);
         names.insert(at, system);

@@ -67,9 +67,9 @@ pub use index_method::{
 };
 pub use layout::{ExpiryLayout, IndexLayout, TableLayout, TableLayouts};
 pub use local::{
-    IndexChange, IndexUpkeep, LocalShards, LocalShardsOptions, Savepoint, StatementWrites, TableProblem,
-    TableReport, Transaction, answer_scan, check_replacement, check_table, delete_sequences, duplicate_key,
-    primary_key_of,
+    DrawnIdentity, IndexChange, IndexUpkeep, LocalShards, LocalShardsOptions, Savepoint, StatementWrites,
+    TableProblem, TableReport, Transaction, answer_scan, check_replacement, check_table, delete_sequences,
+    duplicate_key, observe_identities, primary_key_of,
 };
 pub use photondb_storage::{Acknowledgement, Direction, Durability, KeyRange, MemoryLoan};
 pub use read::{

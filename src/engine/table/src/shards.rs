@@ -175,8 +175,11 @@ pub trait Tables: Send + Sync {
     /// changes of the metadata go on.
     fn freeze(&self, tables: &[TableId]) -> Result<WritePause, TableError>;
 
-    /// Takes the next number of an identity column, which is at least `start`.
+    /// Takes the next number of an identity column, which is at least `start` unless it was set lower.
     fn next_identity(&self, table: TableId, column: &Text, start: u64) -> Result<u64, TableError>;
+
+    /// Lets an identity column continue with `next`, even if that is below its declared `start`. Does not wait for the log.
+    fn set_identity(&self, table: TableId, column: &Text, start: u64, next: u64) -> Result<(), TableError>;
 
     /// Waits for the indexes of a table's proposed declarations, and checks the existing documents against them. Returns the
     /// first violation, which quotes documents. May take as long as reading the table.

@@ -1,12 +1,12 @@
 //! The catalog of one statement.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
-use std::sync::OnceLock;
+use std::sync::{Arc, OnceLock};
 
 use photondb_sql_plan::Table;
-use photondb_sql_value::{Result, Value};
+use photondb_sql_value::{Error, Result, SqlState, Value};
 
-use crate::objects::Objects;
+use crate::objects::{Objects, Part, Relation};
 use crate::oids::{self, OidAllocator};
 use crate::source::Source;
 use crate::{functions, tables};
@@ -30,6 +30,19 @@ impl Catalog {
     /// All rows of a table that [`system_table`](crate::system_table) has returned.
     pub fn rows(&self, source: &dyn Source, table: &Table) -> Result<Vec<Vec<Value>>> {
         tables::rows(Context { catalog: self, source }, table)
+    }
+
+    /// The table and the position of the column that the sequence with an OID numbers.
+    pub fn sequence(&self, source: &dyn Source, oid: u32) -> Result<(Arc<Table>, usize)> {
+        match (Context { catalog: self, source }).objects()?.relation(oid) {
+            Some(Relation { table, part: Part::Sequence(position), .. }) => {
+                Ok((Arc::clone(table), *position))
+            }
+            Some(other) => {
+                Err(Error::new(SqlState::WRONG_OBJECT_TYPE, format!("\"{}\" is not a sequence", other.name)))
+            }
+            None => Err(Error::new(SqlState::UNDEFINED_TABLE, format!("no relation has the OID {oid}"))),
+        }
     }
 
     /// Runs a system function, or converts a name to an OID (`regclassin`) or back (`regclassout`).
@@ -91,7 +104,8 @@ impl<'a> Context<'a> {
                 (PUBLIC, oids::PUBLIC_SCHEMA),
             ];
             let own = self.source.database();
-            Directory::new(&fixed, self.source.databases().into_iter().filter(|name| *name != own).collect())
+            let others = self.source.databases().into_iter().filter(|name| *name != own);
+            Directory::new(&fixed, others.chain(self.source.temporary_schema().map(str::to_owned)).collect())
         })
     }
 
@@ -117,19 +131,27 @@ impl<'a> Context<'a> {
 
     /// The OID of a schema. `public` also has the name of its database.
     pub(crate) fn schema_oid(self, name: &str) -> Option<u32> {
+        if name == "pg_temp" {
+            return self.temporary_schema();
+        }
         self.schemas().oid(name).or_else(|| (name == self.source.database()).then_some(oids::PUBLIC_SCHEMA))
     }
 
-    /// The OIDs of the schemas of the search path. `pg_catalog` is implicitly the first, unless the path names it.
+    pub(crate) fn temporary_schema(self) -> Option<u32> {
+        self.schemas().oid(self.source.temporary_schema()?)
+    }
+
+    /// The OIDs of the schemas of the search path. The temporary one is implicit, and so is `pg_catalog` unless it is named.
     pub(crate) fn search_path(self, with_implicit: bool) -> Vec<u32> {
         let mut path = Vec::new();
         for oid in self.source.search_path().iter().filter_map(|name| self.schema_oid(name)) {
-            if !path.contains(&oid) {
+            if !path.contains(&oid) && (with_implicit || Some(oid) != self.temporary_schema()) {
                 path.push(oid);
             }
         }
         if with_implicit && !path.contains(&oids::CATALOG_SCHEMA) {
-            path.insert(0, oids::CATALOG_SCHEMA);
+            let position = path.iter().take_while(|oid| Some(**oid) == self.temporary_schema()).count();
+            path.insert(position, oids::CATALOG_SCHEMA);
         }
         path
     }

@@ -9,7 +9,7 @@
 //! * OIDs are derived from names and from the OIDs of tables, so they are the same after a restart and at every server.
 //! * A table takes time linear in the size of the catalog. After that, a function takes constant time.
 //!
-//! This crate does not know about documents, how permissions are stored, or how statements are run.
+//! Does not know about: documents, how permissions are stored, or how statements are run.
 
 mod catalog;
 mod cell;

@@ -17,6 +17,9 @@ pub trait Source {
     /// database mean the same. Names of no schema are ignored.
     fn search_path(&self) -> Vec<String>;
 
+    /// The schema of the session's temporary tables, once it has one. It is in the search path, but is no database.
+    fn temporary_schema(&self) -> Option<&str>;
+
     /// The names of the databases that the user may see.
     fn databases(&self) -> Vec<String>;
 

@@ -8,7 +8,7 @@
 //! * Arguments have the types of the [`Resolution`]. Others cause an internal error, never a panic.
 //! * A result that can be much larger than its arguments is checked against a size limit while it is built.
 //!
-//! This crate knows no syntax, tables or sessions. It reaches the clock and the catalog through `Environment`.
+//! Does not know about: syntax, tables or sessions. It reaches the clock and the catalog through `Environment`.
 
 mod aggregates;
 mod arrays;

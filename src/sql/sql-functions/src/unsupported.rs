@@ -24,7 +24,6 @@ const GROUPS: &[(&str, &str)] = &[
         "json_populate_* jsonb_populate_* json_to_record* jsonb_to_record*",
         "Select the fields with ->> and cast them.",
     ),
-    ("nextval currval setval lastval", "Use an identity column, and read new values with RETURNING."),
     (
         "pg_cancel_backend pg_terminate_backend pg_stat_* txid_* pg_current_xact_id* inet_server_* \
          inet_client_* pg_postmaster_start_time aclexplode acldefault",

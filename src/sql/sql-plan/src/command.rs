@@ -46,6 +46,10 @@ pub enum Command {
     Deallocate(Option<String>),
     /// `DISCARD ALL`
     DiscardAll,
+    /// `DISCARD SEQUENCES`
+    DiscardSequences,
+    /// `DISCARD TEMP`
+    DiscardTemporary,
     /// `DECLARE name CURSOR FOR query`
     Declare {
         /// The cursor.

@@ -69,6 +69,8 @@ pub struct TableColumn {
     /// Whether the default reads the clock. A statement then evaluates its text, with the time and the zone of its
     /// session. The table applies all other defaults.
     pub has_clock_default: bool,
+    /// How many decimal places the values of a `numeric` without a modifier have at least. Their own scales are not stored.
+    pub scale_min: u32,
     /// The text of `COMMENT ON`.
     pub comment: Option<String>,
 }

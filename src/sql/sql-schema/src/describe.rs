@@ -105,7 +105,10 @@ fn columns(table: &catalog::Table, notes: &Notes, sample: &[Datum]) -> Vec<Table
         add_inferred_columns(table, sample, &mut columns);
     }
     for column in &mut columns {
-        column.comment = notes.columns.get(&column.name).and_then(|note| note.comment.clone());
+        let Some(note) = notes.columns.get(&column.name) else { continue };
+        column.comment.clone_from(&note.comment);
+        column.scale_min =
+            note.scale_min.filter(|_| column.ty == Type::new(Kind::Numeric)).unwrap_or_default();
     }
     columns
 }

@@ -189,7 +189,8 @@ fn cancelled() -> Error {
 }
 
 /// The error of a command. Statements check names beforehand, so a missing or taken one means a concurrent change.
-pub(crate) fn catalog_error(error: CatalogError) -> Error {
+/// Converts an error of the catalog.
+pub fn catalog_error(error: CatalogError) -> Error {
     let state = match error {
         CatalogError::Table(error) => return table_error(error),
         CatalogError::Storage(error) => return table_error(error.into()),

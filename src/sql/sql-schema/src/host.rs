@@ -1,6 +1,6 @@
 //! What definitions need from the session that runs them.
 
-use photondb_catalog::{Catalog, Principal};
+use photondb_catalog::{Catalog, Principal, Table};
 use photondb_datum::Datum;
 use photondb_reql::text::TextQuery;
 use photondb_reql::{Ast, ReqlError};
@@ -27,7 +27,10 @@ pub trait Host {
     /// The database of the connection, which is also called `public`.
     fn database(&self) -> String;
 
-    /// The names of the databases in the search path. New tables go into the first one that exists.
+    /// The database of the session's temporary tables, once it has one.
+    fn temporary_schema(&self) -> Option<&str>;
+
+    /// The names of the databases in the search path. New tables go into the first permanent one that exists.
     fn search_path(&self) -> Vec<String>;
 
     /// The tables as the queries of the session see them.
@@ -42,6 +45,10 @@ pub trait Host {
     /// Runs a query without parameters on a new snapshot, and passes each row to `visit`.
     fn run_query(&self, query: BoundStatement, visit: &mut dyn FnMut(Vec<Value>) -> Result<()>)
     -> Result<()>;
+
+    /// Deletes all rows of some tables in one transaction. Returns false, and deletes none, if that gets too large or
+    /// violates a constraint.
+    fn delete_rows(&self, tables: &[&Table]) -> Result<bool>;
 
     /// Prepares an expression without parameters and subqueries, for rows with these columns.
     fn row_function(&self, expression: &Expr, columns: &[Column]) -> Result<RowFunction<'_>>;

@@ -1,10 +1,12 @@
 //! Shows the tables of the catalog to SQL, and runs the statements that define them.
 //!
+//! Invariants:
+//!
 //! Constraints and defaults become declarations, which hold for every protocol. An expression is either compiled to a ReQL
 //! function with the same results, or refused. A statement needs the permissions that the same change needs in ReQL, and
 //! changes tables with one command of the catalog, so it takes effect completely or not at all.
 //!
-//! This crate does not know about connections, transactions, or how queries are run.
+//! Does not know about: connections, transactions, or how queries are run.
 
 mod change;
 mod compile;
@@ -16,10 +18,13 @@ mod errors;
 mod host;
 mod lookup;
 mod notes;
+mod sequence;
 mod statements;
 mod types;
 
 pub use describe::{HIDDEN_KEY, describe, needs_sample, table_oid};
-pub use errors::{refused_write, reql_error};
+pub use errors::{catalog_error, refused_write, reql_error};
 pub use host::{Host, RowFunction};
-pub use statements::{define, refresh};
+pub use lookup::TEMPORARY_SCHEMA;
+pub use sequence::Sequence;
+pub use statements::{check_complete, define, drop_committed_tables, refresh};

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use photondb_catalog::{Database, Permission, SYSTEM_DATABASE, Scope, State, Table};
+use photondb_catalog::{Database, Permission, SYSTEM_DATABASE, Scope, State, Table, is_temporary_database};
 use photondb_sql_plan::TableName;
 use photondb_sql_value::{Error, Result, SqlState};
 
@@ -12,6 +12,8 @@ use crate::described_indexes::{index_name, primary_key_name};
 use crate::host::Host;
 use crate::notes::Notes;
 
+/// The name by which each session knows the schema of its temporary tables.
+pub const TEMPORARY_SCHEMA: &str = "pg_temp";
 /// The schemas that the server provides.
 pub(crate) const SYSTEM_SCHEMAS: [&str; 3] = ["pg_catalog", "information_schema", SYSTEM_DATABASE];
 
@@ -56,7 +58,11 @@ pub(crate) struct Lookup<'a> {
 
 impl Lookup<'_> {
     fn database_name(self, schema: &str) -> String {
-        if schema == "public" { self.host.database() } else { schema.to_owned() }
+        match schema {
+            "public" => self.host.database(),
+            TEMPORARY_SCHEMA => self.host.temporary_schema().unwrap_or(schema).to_owned(),
+            _ => schema.to_owned(),
+        }
     }
 
     /// The names of the databases in which a name is searched.
@@ -67,7 +73,9 @@ impl Lookup<'_> {
     }
 
     pub fn schema(self, name: &str) -> Result<Arc<Database>> {
-        if SYSTEM_SCHEMAS.contains(&name) {
+        if SYSTEM_SCHEMAS.contains(&name)
+            || is_temporary_database(name) && self.host.temporary_schema() != Some(name)
+        {
             return Err(denied("schema", name));
         }
         let missing =
@@ -75,7 +83,7 @@ impl Lookup<'_> {
         self.state.database(&self.database_name(name)).cloned().map_err(missing)
     }
 
-    fn databases(self, name: &TableName) -> Result<Vec<Arc<Database>>> {
+    pub fn databases(self, name: &TableName) -> Result<Vec<Arc<Database>>> {
         match &name.schema {
             Some(schema) => Ok(vec![self.schema(schema)?]),
             None => {
@@ -88,7 +96,9 @@ impl Lookup<'_> {
     pub fn target_schema(self, name: &TableName) -> Result<Arc<Database>> {
         let missing =
             || Error::new(SqlState::INVALID_SCHEMA_NAME, "the search path has no schema to create in");
-        self.databases(name)?.into_iter().next().ok_or_else(missing)
+        let is_eligible =
+            |database: &Arc<Database>| name.schema.is_some() || !is_temporary_database(&database.name);
+        self.databases(name)?.into_iter().find(is_eligible).ok_or_else(missing)
     }
 
     /// A table or a view.

@@ -40,6 +40,9 @@ pub(crate) struct Notes {
     pub indexes: BTreeMap<String, IndexNote>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub view: Option<ViewNote>,
+    /// Whether a temporary table has `ON COMMIT DROP`.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub drops_on_commit: bool,
 }
 
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -53,6 +56,9 @@ pub(crate) struct ColumnNote {
     /// Absent for `serial`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub identity: Option<IdentityNote>,
+    /// The smallest scale among the decimals of the query that has filled it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub scale_min: Option<u32>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub comment: Option<String>,
 }

@@ -33,6 +33,11 @@ pub(crate) fn outcome_unknown() -> Error {
         .with_hint("Check the rows before you repeat the changes.")
 }
 
+pub(crate) fn temporary_tables_lost() -> Error {
+    Error::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, "the temporary tables of this session were lost")
+        .with_hint("They end when the leader changes. This statement has not run.")
+}
+
 pub(crate) fn rows_lost() -> Error {
     Error::new(SqlState::INVALID_CURSOR_STATE, "the remaining rows of the result are no longer available")
 }

@@ -28,6 +28,32 @@ pub(crate) struct SessionFacts {
     pub(crate) process_id: i32,
     pub(crate) transaction_time_us: i64,
     pub(crate) statement_time_us: i64,
+    /// The database of the temporary tables, once there is one.
+    pub(crate) temporary_schema: Option<Arc<str>>,
+    /// The numbers for `currval`, if the statement reads them.
+    pub(crate) sequence_values: Vec<SequenceValue>,
+}
+
+/// The number that a sequence has last given to a session.
+#[derive(Clone)]
+pub(crate) struct SequenceValue {
+    pub(crate) table_oid: u32,
+    pub(crate) column: String,
+    pub(crate) number: i64,
+    /// Whether this sequence was the last one to be drawn from.
+    pub(crate) is_latest: bool,
+}
+
+impl SequenceValue {
+    /// Puts it into a list, in the place of an earlier value of its sequence.
+    pub(crate) fn merge_into(self, values: &mut Vec<Self>) {
+        values.iter_mut().for_each(|value| value.is_latest &= !self.is_latest);
+        match values.iter_mut().find(|value| value.table_oid == self.table_oid && value.column == self.column)
+        {
+            Some(value) => *value = Self { is_latest: self.is_latest || value.is_latest, ..self },
+            None => values.push(self),
+        }
+    }
 }
 
 #[derive(Clone)]
@@ -39,6 +65,10 @@ pub(crate) enum Work {
     Execute(Execution),
     /// Runs a definition, or `REFRESH`.
     Define(Statement),
+    /// Creates the temporary schema, which lasts as long as this handle.
+    CreateTemporarySchema(HandleId),
+    /// Drops the tables that have `ON COMMIT DROP`.
+    DropCommittedTables,
     Commit,
 }
 
@@ -117,6 +147,8 @@ pub(crate) struct Response {
     pub(crate) notices: Vec<Notice>,
     /// The calls of `set_config`.
     pub(crate) setting_changes: Vec<SettingChange>,
+    /// The new numbers for `currval`.
+    pub(crate) sequence_values: Vec<SequenceValue>,
 }
 
 /// The result of an output function, such as `regclassout`.
@@ -138,20 +170,26 @@ impl Request {
         match &self.work {
             Work::Connect | Work::Describe(..) => false,
             Work::Execute(execution) => execution.writes() && self.transaction.is_none(),
-            Work::Define(_) | Work::Commit => true,
+            Work::Define(_) | Work::CreateTemporarySchema(_) | Work::DropCommittedTables | Work::Commit => {
+                true
+            }
         }
     }
 
     /// Whether it only runs at the leader, and at most once.
     pub(crate) fn needs_leader(&self) -> bool {
-        self.transaction.is_some() || self.commits()
+        self.transaction.is_some() || self.commits() || self.work.changes_sequences()
     }
 }
 
 impl Work {
+    pub(crate) fn changes_sequences(&self) -> bool {
+        matches!(self, Self::Execute(execution) if execution.statement.effects().changes_sequences)
+    }
+
     pub(crate) fn statement(&self) -> Option<&Statement> {
         match self {
-            Self::Connect | Self::Commit => None,
+            Self::Connect | Self::CreateTemporarySchema(_) | Self::DropCommittedTables | Self::Commit => None,
             Self::Describe(statement, _)
             | Self::Define(statement)
             | Self::Execute(Execution { statement, .. }) => Some(statement),

@@ -5,9 +5,9 @@ use std::sync::{Arc, LazyLock, OnceLock};
 
 use bytes::Bytes;
 use photondb_server::RecordedQuery;
-use photondb_sql_plan::Syntax;
 use photondb_sql_plan::ast::{self, Visit, Visitor};
 use photondb_sql_plan::template::{self, TemplateText};
+use photondb_sql_plan::{Syntax, table_name};
 use photondb_sql_value::{Result, Type, Value};
 use quick_cache::Weighter;
 use quick_cache::sync::Cache;
@@ -61,10 +61,38 @@ pub(crate) struct Effects {
     pub(crate) locks_rows: bool,
     /// Whether the client also learns the values of those rows.
     pub(crate) returns_locked_rows: bool,
+    /// Whether it calls `currval` or `lastval`.
+    pub(crate) reads_sequences: bool,
+    /// Whether it calls `nextval` or `setval`.
+    pub(crate) changes_sequences: bool,
+}
+
+impl Effects {
+    fn add_call(&mut self, function: &ast::ObjectName) {
+        let Ok(function) = table_name(function) else { return };
+        self.reads_sequences |= matches!(function.name.as_str(), "currval" | "lastval");
+        self.changes_sequences |= matches!(function.name.as_str(), "nextval" | "setval");
+    }
 }
 
 impl Visitor for Effects {
     type Break = ();
+
+    fn pre_visit_expr(&mut self, expression: &ast::Expr) -> ControlFlow<()> {
+        if let ast::Expr::Function(function) = expression {
+            self.add_call(&function.name);
+        }
+        ControlFlow::Continue(())
+    }
+
+    fn pre_visit_table_factor(&mut self, factor: &ast::TableFactor) -> ControlFlow<()> {
+        if let ast::TableFactor::Table { name, args: Some(_), .. } | ast::TableFactor::Function { name, .. } =
+            factor
+        {
+            self.add_call(name);
+        }
+        ControlFlow::Continue(())
+    }
 
     fn pre_visit_query(&mut self, query: &ast::Query) -> ControlFlow<()> {
         self.locks_rows |= !query.locks.is_empty();

@@ -8,8 +8,8 @@ use photondb_sql_value::{Error, ErrorFields, Result, SqlState, Type, Value};
 
 use crate::reply::Notice;
 use crate::request::{
-    Description, Execution, HandleId, Inputs, Marker, ObjectName, Output, Request, Response, SessionFacts,
-    SettingChange, TransactionPart, Work,
+    Description, Execution, HandleId, Inputs, Marker, ObjectName, Output, Request, Response, SequenceValue,
+    SessionFacts, SettingChange, TransactionPart, Work,
 };
 use crate::settings::Settings;
 use crate::statement::Statement;
@@ -24,6 +24,8 @@ pub(crate) enum Message {
     Fetch(HandleId),
     /// Cancels a request and drops its rows, or rolls a transaction back.
     Release(HandleId),
+    /// Keeps a temporary schema from expiring.
+    Renew(HandleId),
 }
 
 pub(crate) enum Answer {
@@ -126,13 +128,16 @@ wire_numbers!(u8, i16, i32, u32, i64, u64, u128);
 wire_structs! {
     HandleId { 0 }
     Request { facts, work, transaction }
-    SessionFacts { database, settings, process_id, transaction_time_us, statement_time_us }
+    SessionFacts {
+        database, settings, process_id, transaction_time_us, statement_time_us, temporary_schema, sequence_values
+    }
+    SequenceValue { table_oid, column, number, is_latest }
     Execution { statement, inputs }
     Inputs { declared, expected, parameters, rows, output }
     TransactionPart { id, begins, markers_before, markers }
     Description { parameters, columns }
     OutputColumn { name, ty, origin }
-    Response { description, count, text, rows, has_more, names, notices, setting_changes }
+    Response { description, count, text, rows, has_more, names, notices, setting_changes, sequence_values }
     ObjectName { function, oid, name }
     Notice { is_warning, code, message }
     SettingChange { name, value, is_local }
@@ -140,9 +145,12 @@ wire_structs! {
 }
 
 wire_enums! {
-    Message { 0 Run(id, request), 1 Fetch(id), 2 Release(id) }
+    Message { 0 Run(id, request), 1 Fetch(id), 2 Release(id), 3 Renew(id) }
     Answer { 0 Done(response), 1 Failed(error), 2 NotLeader }
-    Work { 0 Connect, 1 Describe(statement, types), 2 Execute(execution), 3 Define(statement), 4 Commit }
+    Work {
+        0 Connect, 1 Describe(statement, types), 2 Execute(execution), 3 Define(statement), 4 Commit,
+        5 CreateTemporarySchema(id), 6 DropCommittedTables
+    }
     Output { 0 Rows, 1 HeldRows, 2 Plan, 3 TimedPlan }
     Marker { 0 Save, 1 Release(position), 2 RollBackTo(position) }
 }

@@ -1,10 +1,14 @@
 //! PostgreSQL's types and values: their order, their text and binary forms, casts, and their stored forms.
 //!
-//! A [`Value`] does not carry its [`Type`]: callers know it from the plan and pass both. Values are always in the
-//! range of their type, decimals are finite, arrays have one dimension, and strings are ordered by their bytes.
-//! Bad input gives an [`Error`] with PostgreSQL's SQLSTATE.
+//! A [`Value`] does not carry its [`Type`]: callers know it from the plan and pass both.
 //!
-//! This crate knows nothing of statements, tables or connections.
+//! Invariants:
+//!
+//! * Values are in the range of their type, decimals are finite, and arrays have one dimension.
+//! * Strings are ordered by their bytes.
+//! * Bad input gives an [`Error`] with PostgreSQL's SQLSTATE.
+//!
+//! Does not know about: statements, tables or connections.
 
 mod binary;
 mod cast;

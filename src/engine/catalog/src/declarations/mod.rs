@@ -146,9 +146,10 @@ impl CatalogEditor<'_> {
 
 impl Catalog {
     /// Withdraws the proposals that a stopped server or a former leader has left. Must be called before queries run.
-    /// Also drops their staged tables.
+    /// Also drops their staged and temporary tables.
     pub fn withdraw_proposals(&self) {
         self.drop_staged_tables();
+        self.drop_temporary_databases();
         for table in self.state().unsettled_tables() {
             table.proposal.iter().for_each(|proposal| self.withdraw(table.id, proposal.version));
         }

@@ -56,7 +56,7 @@ use photondb_storage::{Acknowledgement, Engine, KeyRange, Snapshot, StorageError
 use self::build::Builder;
 pub use self::build::{IndexChange, IndexUpkeep};
 pub use self::check::{TableProblem, TableReport, check_table};
-pub use self::declared::delete_sequences;
+pub use self::declared::{DrawnIdentity, delete_sequences, observe_identities};
 pub(crate) use self::documents::{Documents, first};
 pub(crate) use self::entry::{FoundEntry, payload_of};
 use self::expiry::Expirer;

@@ -80,7 +80,7 @@ pub(crate) fn call(context: Context<'_>, name: &str, arguments: &[Value]) -> Res
         }
         "pg_backend_pid" => source.process_id().value(),
         "pg_is_in_recovery" | "pg_is_other_temp_schema" | "pg_relation_is_publishable" => false.value(),
-        "pg_my_temp_schema" => Value::Int(0),
+        "pg_my_temp_schema" => context.temporary_schema().unwrap_or_default().value(),
         "pg_encoding_to_char" if arguments.integer(0) != Some(UTF8) => {
             return Err(Error::unsupported("an encoding other than UTF8"));
         }

@@ -91,7 +91,11 @@ impl Request<'_> {
             entry(self.context.databases(), self.arguments, SqlState::INVALID_CATALOG_NAME, "database")?;
         let has = match self.privilege {
             "CONNECT" => true,
-            "TEMP" | "TEMPORARY" => false,
+            "TEMP" | "TEMPORARY" => database.is_some_and(|name| {
+                [Permission::Write, Permission::Config]
+                    .into_iter()
+                    .any(|permission| self.is_permitted(permission, Scope::Database(name)))
+            }),
             "CREATE" => self.is_permitted(Permission::Config, Scope::Global),
             _ => return Err(self.unknown_privilege()),
         };

@@ -95,7 +95,11 @@ fn tables(context: Context<'_>, rows: &mut Rows<'_>) -> Result<()> {
         let is_table = relation.kind() == 'r';
         add_row! { rows,
             table_catalog: &database, table_schema: &relation.schema, table_name: &relation.name,
-            table_type: if is_table { "BASE TABLE" } else { "VIEW" },
+            table_type: match is_table {
+                _ if context.temporary_schema() == Some(relation.schema_oid) => "LOCAL TEMPORARY",
+                true => "BASE TABLE",
+                false => "VIEW",
+            },
             is_insertable_into: yes_or_no(is_table && !relation.is_system()),
         }
     }

@@ -20,7 +20,7 @@ pub(super) static TABLES: &[Definition] = &[
         columns: "oid:oid relname relnamespace:oid reltype:oid=0 reloftype:oid=0 relowner:oid=10 relam:oid \
             relfilenode:oid=0 reltablespace:oid=0 relpages:int4=0 reltuples:float4 \
             relallvisible:int4=0 reltoastrelid:oid=0 relhasindex:bool relisshared:bool=f \
-            relpersistence:char=p relkind:char relnatts:int2 relchecks:int2 relhasrules:bool=f \
+            relpersistence:char relkind:char relnatts:int2 relchecks:int2 relhasrules:bool=f \
             relhastriggers:bool relhassubclass:bool=f relrowsecurity:bool relforcerowsecurity:bool=f \
             relispopulated:bool=t relreplident:char relispartition:bool=f relrewrite:oid=0 \
             relfrozenxid:oid=0 relminmxid:oid=0 relacl:_text reloptions:_text relpartbound:text",
@@ -155,7 +155,9 @@ fn classes(context: Context<'_>, rows: &mut Rows<'_>) -> Result<()> {
         add_row! { rows,
             oid: relation.oid, relname: &relation.name, relnamespace: relation.schema_oid, relam: method,
             reltuples: f64::from(estimate.map_or(-1.0, |count| count as f32)),
-            relhasindex: has_indexes(relation), relkind: relation.kind(), relnatts: columns,
+            relhasindex: has_indexes(relation),
+            relpersistence: if context.temporary_schema() == Some(relation.schema_oid) { 't' } else { 'p' },
+            relkind: relation.kind(), relnatts: columns,
             relchecks: if is_stored { table.checks.len() } else { 0 },
             // PostgreSQL enforces foreign keys with triggers, and psql looks for keys only if there are some.
             relhastriggers: objects.linked_tables.contains(&relation.oid),

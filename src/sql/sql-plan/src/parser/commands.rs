@@ -10,16 +10,7 @@ use crate::command::{Command, TransactionModes};
 use crate::names::resolve_type;
 
 /// Statements for which there is nothing to do, as their command tags.
-const IGNORED: [&str; 8] = [
-    "VACUUM",
-    "ANALYZE",
-    "ANALYSE",
-    "CHECKPOINT",
-    "UNLISTEN",
-    "DISCARD PLANS",
-    "DISCARD SEQUENCES",
-    "DISCARD TEMP",
-];
+const IGNORED: [&str; 6] = ["VACUUM", "ANALYZE", "ANALYSE", "CHECKPOINT", "UNLISTEN", "DISCARD PLANS"];
 const REFUSED: [&str; 16] = [
     "CALL",
     "CLUSTER",
@@ -80,6 +71,8 @@ pub(super) fn parse(mut cursor: Cursor<'_>) -> Result<Command> {
             Command::Deallocate(cursor.name_or_all()?)
         }
         "discard" if cursor.words("all") => Command::DiscardAll,
+        "discard" if cursor.words("sequences") => Command::DiscardSequences,
+        "discard" if cursor.one_of(&["temp", "temporary"]).is_some() => Command::DiscardTemporary,
         "declare" => declare(cursor)?,
         "fetch" => fetch(cursor, false)?,
         "move" => fetch(cursor, true)?,

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use photondb_sql_value::{Error, Result};
+use photondb_sql_value::{Error, Result, SqlState};
 use sqlparser::tokenizer::{Span, Token, TokenWithSpan};
 
 use super::cursor::Cursor;
@@ -15,11 +15,10 @@ const SYNONYMS: [(&str, &str); 5] = [
     ("drop index concurrently", "DROP INDEX"),
     ("create unlogged table", "CREATE TABLE"),
 ];
-const MISSING_STATEMENTS: [&str; 12] = [
+const MISSING_STATEMENTS: [&str; 11] = [
     "alter default privileges",
     "alter extension",
     "alter role",
-    "alter sequence",
     "alter type",
     "alter user",
     "comment on constraint",
@@ -64,6 +63,12 @@ fn option(clause: &str, name: &str, operator: Option<Token>, value: &str) -> Vec
 pub(super) fn respell(mut cursor: Cursor<'_>) -> Result<Vec<TokenWithSpan>> {
     if let Some(statement) = cursor.one_of(&MISSING_STATEMENTS) {
         return Err(Error::unsupported(statement.to_ascii_uppercase()));
+    }
+    if cursor.words("alter sequence") {
+        return alter_sequence(cursor);
+    }
+    if let Some(tokens) = in_temporary_schema(cursor)? {
+        return respell(Cursor::new(cursor.source, &tokens));
     }
     let synonym = SYNONYMS.into_iter().find(|(start, _)| cursor.words(start));
     let mut tokens: Vec<_> = synonym
@@ -113,6 +118,85 @@ pub(super) fn respell(mut cursor: Cursor<'_>) -> Result<Vec<TokenWithSpan>> {
     Ok(result)
 }
 
+/// The tokens that a cursor has passed since it was at `start`.
+fn passed<'a>(start: Cursor<'a>, cursor: Cursor<'a>) -> &'a [TokenWithSpan] {
+    &start.rest[..start.rest.len() - cursor.rest.len()]
+}
+
+/// `SELECT ... INTO t` becomes `CREATE TABLE t AS SELECT ...`. `None` for other statements.
+pub(super) fn select_into(start: Cursor<'_>) -> Result<Option<Vec<TokenWithSpan>>> {
+    let mut cursor = start;
+    if cursor.one_of(&["select", "with"]).is_none() {
+        return Ok(None);
+    }
+    while !{ cursor }.words("into") {
+        if cursor.rest.is_empty() || cursor.one_of(&["from", "insert into", "merge into"]).is_some() {
+            return Ok(None);
+        }
+        if *cursor.peek() == Token::LParen {
+            let Some(_) = cursor.parenthesized() else { return Ok(None) };
+        } else if cursor.symbol(&Token::Period) || cursor.words("as") || cursor.words("distinct") {
+            cursor.one_of(&["into", "from"]);
+        } else {
+            cursor.rest.split_off_first();
+        }
+    }
+    let selection = passed(start, cursor);
+    cursor.expect("into")?;
+    let kind = cursor.one_of(&["temp", "temporary", "unlogged"]);
+    cursor.words("table");
+    let name = cursor;
+    cursor.table_name()?;
+    let mut tokens: Vec<_> = ["CREATE"].into_iter().chain(kind).chain(["TABLE"]).flat_map(keywords).collect();
+    tokens.extend_from_slice(passed(name, cursor));
+    tokens.extend(keywords("AS").chain(selection.iter().chain(cursor.rest).cloned()));
+    Ok(Some(tokens))
+}
+
+/// `CREATE TEMP TABLE t` becomes `CREATE TABLE pg_temp.t`, and likewise for a view. `None` for other statements.
+fn in_temporary_schema(start: Cursor<'_>) -> Result<Option<Vec<TokenWithSpan>>> {
+    let mut cursor = start;
+    let creates = cursor.one_of(&["create or replace", "create"]).is_some();
+    let verb = passed(start, cursor);
+    cursor.one_of(&["global", "local"]);
+    if !creates || cursor.one_of(&["temp", "temporary"]).is_none() {
+        return Ok(None);
+    }
+    let kind = cursor;
+    cursor.one_of(&["table", "view"]).ok_or_else(|| Error::unsupported("this kind of temporary object"))?;
+    cursor.words("if not exists");
+    let schema = match { cursor }.table_name()?.schema.as_deref() {
+        None => vec![token(Token::make_word("pg_temp", None)), token(Token::Period)],
+        Some("pg_temp") => Vec::new(),
+        Some(schema) => {
+            let message = format!("a temporary relation cannot be in schema \"{schema}\"");
+            return Err(Error::new(SqlState::INVALID_TABLE_DEFINITION, message));
+        }
+    };
+    Ok(Some([verb, passed(kind, cursor), &schema, cursor.rest].concat()))
+}
+
+/// `ALTER SEQUENCE s RESTART 5` becomes `ALTER TABLE s ALTER last_value OPTIONS (restart_sequence '5')`.
+fn alter_sequence(start: Cursor<'_>) -> Result<Vec<TokenWithSpan>> {
+    let mut cursor = start;
+    cursor.words("if exists");
+    cursor.table_name()?;
+    let name = passed(start, cursor).iter().cloned();
+    let number = restart(&mut cursor)?.filter(|_| cursor.rest.is_empty());
+    let number = number.ok_or_else(|| Error::unsupported("any change of a sequence but RESTART"))?;
+    let action = keywords("ALTER last_value").chain(option("OPTIONS", "restart_sequence", None, &number));
+    Ok(keywords("ALTER TABLE").chain(name).chain(action).collect())
+}
+
+/// Reads `RESTART [[WITH] number]`. A missing number is empty.
+fn restart(cursor: &mut Cursor<'_>) -> Result<Option<String>> {
+    if !cursor.words("restart") {
+        return Ok(None);
+    }
+    let has_number = cursor.words("with") || matches!(cursor.peek(), Token::Number(..));
+    Ok(Some(if has_number { cursor.value()? } else { String::new() }))
+}
+
 /// The position of the query in `CREATE ... AS`.
 fn query_start(mut cursor: Cursor<'_>) -> Option<usize> {
     let length = cursor.rest.len();
@@ -155,9 +239,7 @@ fn alter_table(mut cursor: Cursor<'_>, result: &mut Vec<TokenWithSpan>) -> Resul
                 None,
                 cursor.one_of(&["if exists"]).unwrap_or_default(),
             ));
-        } else if cursor.words("restart") {
-            let has_number = cursor.words("with") || matches!(cursor.peek(), Token::Number(..));
-            let number = if has_number { cursor.value()? } else { String::new() };
+        } else if let Some(number) = restart(&mut cursor)? {
             result.extend(option("OPTIONS", "restart", None, &number));
         }
     }
@@ -177,13 +259,16 @@ fn create_table(mut cursor: Cursor<'_>, result: &mut Vec<TokenWithSpan>) -> Resu
             while inside.words("including") {
                 included.push(inside.name()?);
             }
+            let ending = after.rest;
+            after.one_of(&["on commit drop", "on commit preserve rows"]);
             if !inside.rest.is_empty() || !after.rest.is_empty() {
                 return Err(Error::unsupported("LIKE with anything but INCLUDING"));
             }
             result.extend(option("WITH", "including", Some(Token::Eq), &included.join(" ")));
+            result.extend_from_slice(ending);
             return Ok(());
         }
-        if { after }.words("as") {
+        if { after }.one_of(&["as", "on commit drop as", "on commit preserve rows as"]).is_some() {
             for next in &cursor.rest[..list.len() + 2] {
                 result.push(next.clone());
                 result.extend(keywords("unknown").filter(|_| matches!(next.token, Token::Word(_))));

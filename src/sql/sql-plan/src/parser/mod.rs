@@ -91,7 +91,10 @@ pub fn parse_expression(text: &str) -> Result<ast::Expr> {
 fn syntax(source: Source<'_>, tokens: Vec<TokenWithSpan>) -> Result<Syntax> {
     let mut cursor = Cursor::new(source, &tokens);
     if cursor.is_at_data_statement() {
-        return data_syntax(source, tokens);
+        return match definitions::select_into(cursor)? {
+            Some(creation) => syntax(source, creation),
+            None => data_syntax(source, tokens),
+        };
     }
     let Some(verb) = cursor.one_of(&DEFINITION_WORDS) else {
         return commands::parse(cursor).map(Syntax::Command);

@@ -1,5 +1,7 @@
 //! Filling a staged table, from the table that it replaces or from a query.
 
+use std::collections::BTreeMap;
+
 use photondb_base::TableId;
 use photondb_catalog::Table;
 use photondb_datum::{Datum, Object, ObjectBuilder, Text};
@@ -25,18 +27,32 @@ pub(super) fn now_seconds(host: &dyn Host) -> f64 {
 pub(super) fn fill(draft: &mut Draft<'_>) -> Result<u64> {
     let table = draft.described()?;
     let mut writer = Writer { draft, table, batch: Vec::new(), batch_bytes: 0, count: 0 };
+    let mut scales = BTreeMap::<usize, u32>::new();
     match (&draft.content, &draft.old) {
         (Content::Copy(_), Some(old)) => copy(draft, old, &mut writer)?,
         (Content::Query(query), _) => draft.host.run_query(query.as_ref().clone(), &mut |row| {
             let mut document = ObjectBuilder::new();
-            for (column, value) in draft.table.columns.iter().zip(&row) {
+            for (position, (column, value)) in draft.table.columns.iter().zip(&row).enumerate() {
+                // A zero often stands in for null, without the scale of the other values.
+                if let Value::Numeric(number) = value
+                    && column.ty.modifier < 0
+                    && !number.is_zero()
+                {
+                    let scale = scales.entry(position).or_insert(u32::MAX);
+                    *scale = number.scale().min(*scale);
+                }
                 document.insert(column.name.as_str().into(), stored::to_datum(value, column.ty)?);
             }
             writer.push(document)
         })?,
         _ => {}
     }
-    writer.flush().map(|()| writer.count)
+    let count = writer.flush().map(|()| writer.count)?;
+    for (position, scale) in scales {
+        let is_stored = (1..=stored::DEFAULT_NUMERIC.1).contains(&scale);
+        draft.notes.column(&draft.table.columns[position].name).scale_min = is_stored.then_some(scale);
+    }
+    Ok(count)
 }
 
 fn copy(draft: &Draft<'_>, old: &Table, writer: &mut Writer<'_>) -> Result<()> {

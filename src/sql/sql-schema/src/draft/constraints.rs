@@ -1,5 +1,6 @@
 //! Adding, renaming and removing constraints.
 
+use photondb_catalog::is_temporary_database;
 use photondb_datum::Text;
 use photondb_sql_plan::ast::{self, TableConstraint};
 use photondb_sql_plan::{bind_row_expression, identifier, parse_expression, table_name};
@@ -242,6 +243,12 @@ impl Draft<'_> {
                 .infer_columns()?;
         }
         let referenced = other.as_ref().unwrap_or(self);
+        if is_temporary_database(&referenced.table.schema) != is_temporary_database(&self.table.schema) {
+            return Err(Error::new(
+                SqlState::INVALID_TABLE_DEFINITION,
+                "a foreign key cannot link a temporary and a permanent table",
+            ));
+        }
         let (references, columns) = referenced.referenced_key(&key.referred_columns, &columns)?;
         let [on_delete, on_update] = [action(key.on_delete)?, action(key.on_update)?];
         let declared = ForeignKey {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use photondb_base::IndexId;
-use photondb_catalog::{Command, NameKind, Permission, Table, TableEdit, check_name};
+use photondb_catalog::{Command, NameKind, Permission, Table, TableEdit, check_name, is_temporary_database};
 use photondb_sql_plan::ast::{
     self, AlterColumnOperation, AlterTableOperation as Operation, DropBehavior, TableConstraint,
 };
@@ -182,6 +182,10 @@ fn rename(change: &mut Change<'_>, table: &Arc<Table>, new: &TableName) -> Resul
     lookup.require(table, &[Permission::Config])?;
     let database = lookup.schema(new.schema.as_deref().unwrap_or(&change.state.database_name(table)))?;
     if database.id != table.database {
+        if is_temporary_database(&database.name) || is_temporary_database(&change.state.database_name(table))
+        {
+            return Err(Error::unsupported("moving a table into or out of the temporary schema"));
+        }
         lookup.require_schema(&database)?;
         // Otherwise, the permissions on the new schema could open it.
         lookup.require(table, &[Permission::Read, Permission::Write])?;

@@ -4,6 +4,7 @@ mod alter_table;
 mod grants;
 mod indexes;
 mod schemas;
+mod sequences;
 mod tables;
 mod views;
 
@@ -14,9 +15,11 @@ use photondb_sql_plan::{TableName, identifier, table_name};
 use photondb_sql_value::{Error, Result, SqlState};
 
 use self::schemas::Container;
+pub use self::views::check_complete;
 use crate::change::Change;
 use crate::host::Host;
-use crate::lookup::{RelationKind, skippable};
+use crate::lookup::{RelationKind, TEMPORARY_SCHEMA, skippable};
+use crate::notes::Notes;
 
 /// How often a statement is tried while others change the same tables.
 const ATTEMPTS_MAX: u32 = 10;
@@ -37,6 +40,18 @@ pub fn define(host: &dyn Host, statement: &Statement) -> Result<String> {
 /// Runs `REFRESH MATERIALIZED VIEW`.
 pub fn refresh(host: &dyn Host, name: &TableName) -> Result<()> {
     with_retries(host, |change| views::refresh(change, name))
+}
+
+/// Drops the temporary tables of the session that have `ON COMMIT DROP`.
+pub fn drop_committed_tables(host: &dyn Host) -> Result<()> {
+    with_retries(host, |mut change| {
+        let tables = change.state.tables_of(change.lookup().schema(TEMPORARY_SCHEMA)?.id);
+        change.drop_tables(
+            tables.filter(|table| Notes::read(table).drops_on_commit).cloned().collect(),
+            true,
+        )?;
+        change.commit().map(drop)
+    })
 }
 
 fn with_retries<T>(host: &dyn Host, attempt: impl Fn(Change<'_>) -> Result<T>) -> Result<T> {
@@ -64,7 +79,10 @@ fn with_retries<T>(host: &dyn Host, attempt: impl Fn(Change<'_>) -> Result<T>) -
 fn plan(change: &mut Change<'_>, statement: &Statement) -> Result<String> {
     let (result, tag) = match statement {
         Statement::CreateTable(create) => (tables::create(change, create), "CREATE TABLE"),
-        Statement::AlterTable(alter) => (alter_table::alter(change, alter), "ALTER TABLE"),
+        Statement::AlterTable(alter) => match sequences::restart(change.lookup(), alter)? {
+            Some(tag) => (Ok(()), tag),
+            None => (alter_table::alter(change, alter), "ALTER TABLE"),
+        },
         Statement::Truncate(truncate) => (tables::truncate(change, truncate), "TRUNCATE TABLE"),
         Statement::CreateIndex(create) => (indexes::create(change, create), "CREATE INDEX"),
         Statement::AlterIndex { name, operation: ast::AlterIndexOperation::RenameIndex { index_name } } => {
@@ -98,9 +116,8 @@ fn plan(change: &mut Change<'_>, statement: &Statement) -> Result<String> {
         }
         Statement::Grant(grant) => (grants::grant(change, grant), "GRANT"),
         Statement::Revoke(revoke) => (grants::revoke(change, revoke), "REVOKE"),
-        // Its type, operators and index are built in.
-        Statement::CreateExtension(create) if identifier(&create.name) == "vector" => {
-            (Ok(()), "CREATE EXTENSION")
+        Statement::CreateExtension(create) => {
+            (create_extension(change.host, &identifier(&create.name)), "CREATE EXTENSION")
         }
         Statement::CreateSchema { .. } | Statement::CreateDatabase { .. } => {
             return Err(Error::unsupported(statement));
@@ -112,6 +129,18 @@ fn plan(change: &mut Change<'_>, statement: &Statement) -> Result<String> {
         }
     };
     result.map(|()| tag.to_owned())
+}
+
+/// Accepts the extensions whose most used parts are built in.
+fn create_extension(host: &dyn Host, name: &str) -> Result<()> {
+    let function = match name {
+        "vector" => return Ok(()),
+        "uuid-ossp" => "uuid_generate_v4",
+        "pgcrypto" => "gen_random_uuid",
+        _ => return Err(Error::unsupported(format!("the extension \"{name}\""))),
+    };
+    host.notice(format!("{function}() is built in; the other functions of \"{name}\" are not supported"));
+    Ok(())
 }
 
 fn drop_objects(

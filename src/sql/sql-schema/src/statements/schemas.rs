@@ -1,7 +1,9 @@
 //! Schemas and databases, which are the same thing under two names.
 
 use photondb_base::DatabaseId;
-use photondb_catalog::{Command, DatabaseChoice, NameKind, Permission, Scope, check_name};
+use photondb_catalog::{
+    Command, Database, DatabaseChoice, NameKind, Permission, Scope, check_name, is_temporary_database,
+};
 use photondb_sql_plan::ast;
 use photondb_sql_value::{Error, Result, SqlState};
 
@@ -58,7 +60,7 @@ impl Container {
                 _ => error,
             });
             let Some(database) = skippable(change.host, if_exists, found)? else { continue };
-            change.lookup().require_schema(&database)?;
+            check_changeable(change, &database)?;
             if self == Self::Database && database.name == *change.host.database() {
                 return Err(Error::new(
                     SqlState::OBJECT_IN_USE,
@@ -75,6 +77,13 @@ impl Container {
         }
         change.drop_tables(tables, cascades)
     }
+}
+
+fn check_changeable(change: &Change<'_>, database: &Database) -> Result<()> {
+    if is_temporary_database(&database.name) {
+        return Err(Error::unsupported("dropping or renaming the temporary schema"));
+    }
+    change.lookup().require_schema(database)
 }
 
 /// Checks that the principal may give a database a name, and returns the one to store.
@@ -95,7 +104,7 @@ pub(super) fn alter(change: &mut Change<'_>, alter: &ast::AlterSchema) -> Result
         return Err(Error::unsupported("any change of a schema or a database but RENAME"));
     };
     let database = change.lookup().schema(&plain_name(&alter.name)?)?;
-    change.lookup().require_schema(&database)?;
+    check_changeable(change, &database)?;
     let name = new_name(change, plain_name(name)?)?;
     Container::Schema.check_unused(change, &name)?;
     for table in change.state.tables_of(database.id) {

@@ -1,6 +1,9 @@
 //! `CREATE TABLE`, `TRUNCATE` and `COMMENT`.
 
-use photondb_catalog::{Permission, Scope};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use photondb_catalog::{Permission, Scope, Table, is_temporary_database};
 use photondb_sql_plan::ast::helpers::stmt_create_table::CreateTableBuilder;
 use photondb_sql_plan::ast::{self, CommentObject};
 use photondb_sql_plan::{BoundStatement, bind_query, identifier, table_name};
@@ -9,7 +12,11 @@ use photondb_sql_value::{Error, Result, SqlState};
 use super::check_storage_parameters;
 use crate::change::Change;
 use crate::draft::{Content, Draft};
-use crate::lookup::{Lookup, RelationKind};
+use crate::lookup::{Lookup, RelationKind, TEMPORARY_SCHEMA};
+use crate::sequence::Sequence;
+
+/// `TRUNCATE` does not try to delete more rows than this in a transaction.
+const DELETED_ROWS_MAX: u64 = 1_000_000;
 
 /// Fails if a statement has any clause but those that are implemented.
 fn check_clauses(create: &ast::CreateTable) -> Result<()> {
@@ -20,10 +27,11 @@ fn check_clauses(create: &ast::CreateTable) -> Result<()> {
         table_options: create.table_options.clone(),
         query: create.query.clone(),
         with_data: create.with_data,
+        on_commit: create.on_commit,
         ..CreateTableBuilder::new(create.name.clone()).build()
     };
     let missing = [
-        (create.temporary, "a temporary table"),
+        (create.on_commit == Some(ast::OnCommit::DeleteRows), "ON COMMIT DELETE ROWS"),
         (create.partition_by.is_some() || create.partition_of.is_some(), "partitioning"),
         (create.inherits.is_some(), "INHERITS"),
         (create.like.is_some(), "CREATE TABLE with LIKE"),
@@ -35,12 +43,23 @@ fn check_clauses(create: &ast::CreateTable) -> Result<()> {
     }
 }
 
+/// Begins the table of a statement. `None` if it exists and may be skipped.
+fn begin<'a, 'b>(change: &'b mut Change<'a>, create: &ast::CreateTable) -> Result<Option<&'b mut Draft<'a>>> {
+    let name = table_name(&create.name)?;
+    if create.on_commit.is_some() && name.schema.as_deref() != Some(TEMPORARY_SCHEMA) {
+        return Err(Error::new(SqlState::INVALID_TABLE_DEFINITION, "ON COMMIT needs a temporary table"));
+    }
+    let Some(draft) = change.create(&name, create.if_not_exists)? else { return Ok(None) };
+    draft.notes.drops_on_commit = create.on_commit == Some(ast::OnCommit::Drop);
+    Ok(Some(draft))
+}
+
 pub(super) fn create(change: &mut Change<'_>, create: &ast::CreateTable) -> Result<()> {
     if let Some(ast::CreateTableLikeKind::Plain(like)) = &create.like {
         return create_like(change, create, &like.name);
     }
     check_clauses(create)?;
-    let Some(draft) = change.create(&table_name(&create.name)?, create.if_not_exists)? else { return Ok(()) };
+    let Some(draft) = begin(change, create)? else { return Ok(()) };
     let mut constraints = Vec::new();
     for column in &create.columns {
         constraints.extend(draft.add_column(column)?);
@@ -59,7 +78,7 @@ fn create_like(change: &mut Change<'_>, create: &ast::CreateTable, model: &ast::
     change.lookup().require(&table, &[Permission::Read])?;
     let mut model = Draft::from_table(change.host, change.state, &table);
     model.infer_columns()?;
-    let Some(draft) = change.create(&table_name(&create.name)?, create.if_not_exists)? else { return Ok(()) };
+    let Some(draft) = begin(change, create)? else { return Ok(()) };
     draft.imitate(model, |part| included.split(' ').any(|name| name == part || name == "all"))
 }
 
@@ -71,7 +90,7 @@ pub(super) fn create_from_query(mut change: Change<'_>, create: &ast::CreateTabl
         return Err(Error::new(SqlState::SYNTAX_ERROR, "CREATE TABLE AS takes no types and constraints"));
     };
     let query = bind_query(query, change.host.schema())?;
-    let Some(draft) = change.create(&table_name(&create.name)?, create.if_not_exists)? else {
+    let Some(draft) = begin(&mut change, create)? else {
         return Ok(TAG.to_owned());
     };
     for name in add_result_columns(draft, &query, create.columns.iter().map(|column| &column.name))? {
@@ -145,15 +164,48 @@ pub(super) fn truncate(change: &mut Change<'_>, truncate: &ast::Truncate) -> Res
             change.host.notice(format!("truncate cascades to table \"{}\"", referrer.name));
             tables.push(referrer.clone());
         }
+    }
+    let restarts = truncate.identity == Some(ast::TruncateIdentityOption::Restart)
+        && tables.iter().any(|table| Sequence::all(table).next().is_some());
+    if !restarts && delete_rows(change, &tables)? {
+        return Ok(());
+    }
+    for table in tables {
+        if !is_temporary_database(&change.state.database_name(&table)) {
+            change.host.notice(format!("table \"{}\" is replaced, which ends its changefeeds", table.name));
+        }
         let draft = change.adapt(&table);
         draft.content = Content::Empty;
-        if truncate.identity == Some(ast::TruncateIdentityOption::Restart) {
+        if restarts {
             lookup.require(&table, &[Permission::Config])?;
             let mut identities = table.declarations().columns.iter().filter(|column| column.is_identity());
             identities.try_for_each(|column| draft.restart_identity(&column.name, None))?;
         }
     }
     Ok(())
+}
+
+/// Empties tables with a transaction, so that their changefeeds see the deletions. Returns whether that was possible.
+fn delete_rows(change: &Change<'_>, tables: &[Arc<Table>]) -> Result<bool> {
+    let statistics = tables.iter().filter_map(|table| change.host.shards().statistics(table.id).ok());
+    if statistics.map(|table| table.rows).sum::<u64>() > DELETED_ROWS_MAX
+        || tables.iter().any(|table| table.write_hook.is_some())
+    {
+        return Ok(false);
+    }
+    // Each table comes after those that refer to it, except in a cycle.
+    let mut ordered = Vec::new();
+    let mut seen = BTreeSet::new();
+    let mut pending: Vec<_> = tables.iter().map(|table| (table, false)).collect();
+    while let Some((table, is_ready)) = pending.pop() {
+        if is_ready {
+            ordered.push(table.as_ref());
+        } else if seen.insert(table.id) {
+            pending.push((table, true));
+            pending.extend(change.referrers(table).into_iter().map(|referrer| (referrer, false)));
+        }
+    }
+    change.host.delete_rows(&ordered)
 }
 
 pub(super) fn comment(

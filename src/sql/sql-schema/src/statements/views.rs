@@ -4,31 +4,31 @@
 //! the rows of its last refresh.
 
 use photondb_base::TableId;
-use photondb_catalog::{CatalogError, Command, Permission, Scope, ViewDefinition, ViewRule};
+use photondb_catalog::{
+    CatalogError, Command, Permission, Scope, Table, ViewDefinition, ViewRule, is_temporary_database,
+};
 use photondb_exec::ViewQuery;
 use photondb_sql_plan::{Action, BoundStatement, TableName, ast, bind_query, qualified_text, table_name};
 use photondb_sql_value::{Error, Result, SqlState};
-use photondb_table::Check;
+use photondb_table::{Check, Shards, ViewLayout};
 
 use super::check_storage_parameters;
 use super::tables::{add_result_columns, fill_new_table};
 use crate::change::Change;
-use crate::compile::{LiveView, quoted};
+use crate::compile::LiveView;
 use crate::dependents::{parse_query, view_note};
 use crate::draft::{Content, Draft};
 use crate::errors::{catalog_error, table_error};
-use crate::host::{Host, run_reql};
-use crate::lookup::{Lookup, RelationKind};
+use crate::host::Host;
+use crate::lookup::{Lookup, RelationKind, TEMPORARY_SCHEMA};
 use crate::notes::{TypeNote, ViewNote};
 use crate::types::declared_type;
 
 /// Checks the clauses of a statement, and returns the text to store with what that means.
 fn bind(host: &dyn Host, create: &ast::CreateView) -> Result<(String, BoundStatement)> {
-    if create.temporary {
-        return Err(Error::unsupported("a temporary view"));
-    }
     let has_flags = create.or_alter || create.secure || create.copy_grants || create.with_no_schema_binding;
     if has_flags
+        || create.temporary
         || create.params.is_some()
         || !create.cluster_by.is_empty()
         || create.materialized && create.or_replace
@@ -41,6 +41,28 @@ fn bind(host: &dyn Host, create: &ast::CreateView) -> Result<(String, BoundState
     Ok((text, bound))
 }
 
+/// The name of a new view. One that reads a temporary table is temporary, too.
+fn view_name(create: &ast::CreateView, query: &BoundStatement) -> Result<TableName> {
+    let name = table_name(&create.name)?;
+    let is_temporary = name
+        .schema
+        .as_deref()
+        .is_some_and(|schema| schema == TEMPORARY_SCHEMA || is_temporary_database(schema));
+    if !is_temporary && !query.tables.iter().any(|table| is_temporary_database(&table.schema)) {
+        return Ok(name);
+    }
+    if create.materialized {
+        return Err(Error::unsupported("a materialized view that is temporary, or reads a temporary table,"));
+    }
+    if !is_temporary && name.schema.is_some() {
+        return Err(Error::new(
+            SqlState::INVALID_TABLE_DEFINITION,
+            "a permanent view cannot read a temporary table",
+        ));
+    }
+    Ok(TableName { schema: Some(TEMPORARY_SCHEMA.to_owned()), ..name })
+}
+
 fn set_note(draft: &mut Draft<'_>, query: String, is_materialized: bool) {
     let columns =
         draft.table.columns.iter().map(|column| (column.name.clone(), TypeNote::new(column.ty))).collect();
@@ -49,7 +71,7 @@ fn set_note(draft: &mut Draft<'_>, query: String, is_materialized: bool) {
 
 pub(super) fn create(change: &mut Change<'_>, create: &ast::CreateView) -> Result<()> {
     let (text, query) = bind(change.host, create)?;
-    let name = table_name(&create.name)?;
+    let name = view_name(create, &query)?;
     let database = change.lookup().target_schema(&name)?;
     let old = change.state.table_in(&database, &name.name).ok().filter(|_| create.or_replace);
     let draft = match old {
@@ -83,7 +105,7 @@ pub(super) fn create(change: &mut Change<'_>, create: &ast::CreateView) -> Resul
 pub(super) fn create_materialized(mut change: Change<'_>, create: &ast::CreateView) -> Result<String> {
     let host = change.host;
     let (text, query) = bind(host, create)?;
-    let name = table_name(&create.name)?;
+    let name = view_name(create, &query)?;
     let Some(draft) = change.create(&name, create.if_not_exists)? else {
         return Ok("CREATE MATERIALIZED VIEW".to_owned());
     };
@@ -142,19 +164,23 @@ fn catch_up(host: &dyn Host, view: TableId) -> Result<u64> {
     host.shards().sync(view).map_err(table_error)?;
     let state = host.catalog().state();
     let table = state.table_by_id(view).ok_or_else(|| catalog_error(CatalogError::TableGone))?;
-    let status = format!(
-        "r.db({}).table({}).status()(\"view\")(\"skipped\").default(0)",
-        quoted(&state.database_name(table)),
-        quoted(&table.name)
-    );
-    if run_reql(host, &status).is_ok_and(|skipped| skipped.as_number() > Some(0.0)) {
-        let message = format!(
-            "materialized view \"{}\" lacks rows, because a value or a sum is too large for it",
-            table.name
-        );
-        return Err(Error::new(SqlState::NUMERIC_VALUE_OUT_OF_RANGE, message));
-    }
+    check_complete(host.shards(), table)?;
     Ok(host.shards().statistics(view).map_err(table_error)?.rows)
+}
+
+/// Fails if a table is a live view of SQL that lacks rows.
+pub fn check_complete(shards: &dyn Shards, table: &Table) -> Result<()> {
+    let Some(view) = &table.view else { return Ok(()) };
+    let skipped = shards.index_skipped(table.id, ViewLayout::index_id(view.tree)).map_err(table_error)?;
+    if skipped.unwrap_or_default() == 0 || view_note(table).is_none() {
+        return Ok(());
+    }
+    let message = format!(
+        "materialized view \"{}\" lacks rows, because a value or a sum is too large for it",
+        table.name
+    );
+    Err(Error::new(SqlState::NUMERIC_VALUE_OUT_OF_RANGE, message)
+        .with_hint("The sums of a live view have at most 15 digits. Query its tables instead."))
 }
 
 pub(super) fn refresh(mut change: Change<'_>, name: &TableName) -> Result<()> {

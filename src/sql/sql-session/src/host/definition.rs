@@ -1,25 +1,27 @@
 //! Running `CREATE`, `ALTER`, `DROP` and the other statements that change the catalog.
 
 use std::cell::RefCell;
+use std::hash::RandomState;
 use std::sync::Arc;
 
-use photondb_catalog::{Catalog, Principal};
+use photondb_base::TableId;
+use photondb_catalog::{Catalog, Principal, Table as StoredTable};
 use photondb_datum::Datum;
-use photondb_exec::{Outcome, Request};
+use photondb_exec::{Outcome, Request, StatementTables};
 use photondb_reql::{Ast, GlobalOptions, ReqlError, StartQuery};
 use photondb_sql_exec::{PreparedExpressions, PreparedQuery};
-use photondb_sql_plan::{Action, BoundStatement, Column, Command, Expr, Schema, Syntax, Table};
-use photondb_sql_schema::{Host, RowFunction, define, refresh};
+use photondb_sql_plan::{Action, BoundStatement, Column, Command, Expr, Schema, Syntax, Table, ast};
+use photondb_sql_schema::{Host, RowFunction, check_complete, define, drop_committed_tables, refresh};
 use photondb_sql_value::{Environment, Error, Result, SqlState, Value};
 use photondb_table::{Acknowledgement, Durability, Shards};
 
 use super::Served;
 use super::descriptions::Tolerance;
-use super::execution::{Resources, Runner};
+use super::execution::{Resources, Runner, is_about_rows};
 use super::names::Sampling;
-use crate::errors::require_worker;
+use crate::errors::{conflict, from_reql, is_too_large, require_worker};
 use crate::reply::Notice;
-use crate::request::Response;
+use crate::request::{Execution, Inputs, Response};
 use crate::statement::Statement;
 
 struct Definer<'a> {
@@ -52,6 +54,31 @@ pub(super) fn run(
     Ok((Response { text: tag?, notices: definer.notices.take(), ..Response::default() }, None))
 }
 
+/// Drops the tables that have `ON COMMIT DROP`.
+pub(super) fn drop_committed(runner: Runner<'_>) -> Result<Served> {
+    require_worker()?;
+    drop_committed_tables(&Definer {
+        runner,
+        resources: runner.new_resources(),
+        notices: RefCell::default(),
+    })?;
+    Ok((Response::default(), None))
+}
+
+fn delete_all(runner: Runner<'_>, handle: &StatementTables, table: &StoredTable) -> Result<()> {
+    let schema = ast::Ident::with_quote('"', runner.names().state.database_name(table).as_str());
+    for statement in Statement::parse_tree(&format!("DELETE FROM {schema}.\"{}\"", table.name))? {
+        let execution = Execution { statement, inputs: Inputs::default() };
+        let resources = runner.resources(handle.clone(), RandomState::new());
+        let ready = runner.plan(&resources, &execution, false)?;
+        if ready.plan.used.iter().any(|used| used.stored.id != table.id) {
+            return Err(conflict());
+        }
+        runner.start(resources, &ready, &execution)?;
+    }
+    Ok(())
+}
+
 /// A definition sees the effects of its own earlier steps.
 impl Schema for Definer<'_> {
     fn table(&self, schema: Option<&str>, name: &str) -> Result<Option<Arc<Table>>> {
@@ -74,6 +101,10 @@ impl Host for Definer<'_> {
 
     fn database(&self) -> String {
         self.runner.facts.database.to_string()
+    }
+
+    fn temporary_schema(&self) -> Option<&str> {
+        self.runner.facts.temporary_schema.as_deref()
     }
 
     fn search_path(&self) -> Vec<String> {
@@ -116,6 +147,9 @@ impl Host for Definer<'_> {
             return Err(Error::unsupported("a parameter in a definition"));
         }
         let resources = self.runner.new_resources();
+        let state = &resources.environment.names.state;
+        let mut tables = query.tables.iter().filter_map(|table| state.table_by_id(TableId(table.id)));
+        tables.try_for_each(|table| check_complete(self.shards(), table))?;
         let mut rows = PreparedQuery::new(plan, resources.tables.as_ref())?
             .run(&self.runner.context(&resources, Arc::default()))?;
         while let Some(batch) = rows.next_batch()? {
@@ -125,6 +159,22 @@ impl Host for Definer<'_> {
             resources.tables.take_warnings().into_iter().map(|text| Notice::warning(SqlState::WARNING, text));
         self.notices.borrow_mut().extend(warnings);
         Ok(())
+    }
+
+    fn delete_rows(&self, tables: &[&StoredTable]) -> Result<bool> {
+        let caller = self.runner.caller;
+        let version = self.catalog().state().version();
+        let delete = |handle| tables.iter().try_for_each(|table| delete_all(self.runner, &handle, table));
+        let committed = caller.begin().map_err(from_reql)?.repeat(caller, true, |attempt, _| {
+            attempt.run(caller, None, delete).map_err(from_reql)??;
+            attempt.commit(caller).map_err(from_reql)
+        });
+        match committed.map_err(from_reql).flatten() {
+            Err(error) if is_too_large(&error) || is_about_rows(&error) => Ok(false),
+            // The definition then begins again.
+            Err(error) if self.runner.may_follow_definition(&error, version) => Err(conflict()),
+            result => result.map(|_| true),
+        }
     }
 
     fn row_function(&self, expression: &Expr, columns: &[Column]) -> Result<RowFunction<'_>> {

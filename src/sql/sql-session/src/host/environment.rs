@@ -7,7 +7,9 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use photondb_base::TableId;
-use photondb_catalog::{ADMIN, AUTH_DATABASE, Permission, SYSTEM_DATABASE_ID, Scope, Table as StoredTable};
+use photondb_catalog::{
+    ADMIN, AUTH_DATABASE, Permission, SYSTEM_DATABASE_ID, Scope, Table as StoredTable, is_temporary_database,
+};
 use photondb_sql_catalog::{self as catalogs, Catalog, Role, Setting, Source};
 use photondb_sql_exec::Row;
 use photondb_sql_plan::Table;
@@ -15,6 +17,7 @@ use photondb_sql_value::{Environment, Result, TimeZone, Value};
 
 use super::descriptions::Tolerance;
 use super::names::{Names, Sampling};
+use super::sequences::SequenceCalls;
 use crate::errors::{cancelled, require_worker};
 use crate::request::{ObjectName, Response, SettingChange};
 use crate::settings::Settings;
@@ -30,6 +33,7 @@ pub(super) struct StatementEnvironment {
     seed: RandomState,
     drawn: AtomicU64,
     changes: Mutex<Changes>,
+    pub(super) sequences: Mutex<SequenceCalls>,
 }
 
 /// What the session has to learn with the next rows.
@@ -49,6 +53,7 @@ impl StatementEnvironment {
             seed,
             drawn: AtomicU64::new(0),
             changes: Mutex::default(),
+            sequences: Mutex::default(),
         })
     }
 
@@ -59,6 +64,7 @@ impl StatementEnvironment {
 
     pub(super) fn report_changes(&self, response: &mut Response) {
         response.setting_changes.append(&mut self.changes.lock().setting_changes);
+        response.sequence_values = std::mem::take(&mut self.sequences.lock().values);
     }
 
     /// Calls an output function, such as `regclassout`.
@@ -119,7 +125,16 @@ impl Environment for StatementEnvironment {
     }
 
     fn system_function(&self, name: &str, arguments: &[Value]) -> Result<Value> {
-        self.catalog.call(self, name, arguments)
+        let column = |oid: &i64| self.catalog.sequence(self, *oid as u32);
+        let number = match (name, arguments) {
+            ("nextval" | "setval", [Value::Int(oid), rest @ ..]) => {
+                self.sequences.lock().change(&self.names, column(oid)?, rest)
+            }
+            ("currval", [Value::Int(oid)]) => self.sequences.lock().current(&self.names, Some(column(oid)?)),
+            ("lastval", []) => self.sequences.lock().current(&self.names, None),
+            _ => return self.catalog.call(self, name, arguments),
+        };
+        number.map(Value::Int)
     }
 }
 
@@ -136,11 +151,16 @@ impl Source for StatementEnvironment {
         self.names.search_path().map(str::to_owned).collect()
     }
 
+    fn temporary_schema(&self) -> Option<&str> {
+        self.names.facts.temporary_schema.as_deref()
+    }
+
     fn databases(&self) -> Vec<String> {
         let Names { state, caller, facts, .. } = &self.names;
         let visible = state.databases().filter(|database| {
             database.name.as_str() == &*facts.database
                 || database.name.as_str() != AUTH_DATABASE
+                    && !is_temporary_database(&database.name)
                     && (caller.restricted_limits().is_none()
                         || state.tables_of(database.id).any(|table| self.names.is_visible(table)))
         });
@@ -151,7 +171,8 @@ impl Source for StatementEnvironment {
         require_worker()?;
         let state = &self.names.state;
         let mut tables = Vec::new();
-        for database in self.databases().iter().filter_map(|name| state.database(name).ok()) {
+        let schemas = self.databases().into_iter().chain(self.temporary_schema().map(str::to_owned));
+        for database in schemas.filter_map(|name| state.database(&name).ok()) {
             for stored in state.tables_of(database.id).filter(|table| self.names.is_visible(table)) {
                 let described = self.names.describe(stored, Sampling::Committed(Tolerance::QUERIES));
                 self.check_cancelled()?;

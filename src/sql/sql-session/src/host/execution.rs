@@ -4,15 +4,19 @@ use std::hash::RandomState;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use photondb_exec::{StatementAllowance, StatementCaller, StatementTables, has_written};
 use photondb_sql_exec::{Context, MemoryBudget, Row};
-use photondb_sql_tables::{Tables, insert_rows};
+use photondb_sql_schema::check_complete;
+use photondb_sql_tables::Tables;
 use photondb_sql_value::{Environment, Error, Kind, Result, SqlState, Type, Value, parse_text};
-use photondb_table::Acknowledgement;
+use photondb_table::{Acknowledgement, observe_identities};
 
+use super::copy::copy_rows;
 use super::environment::StatementEnvironment;
 use super::names::Names;
 use super::plans::{Operation, Plan, Planner};
+use super::sequences::SequenceLog;
 use super::stream::RowStream;
 use super::{Host, Served};
 use crate::errors::{from_reql, require_worker};
@@ -39,6 +43,14 @@ pub(super) struct Resources {
     pub(super) handle: StatementTables,
     pub(super) tables: Arc<Tables>,
     pub(super) allowance: StatementAllowance,
+}
+
+impl Resources {
+    /// Lets this run share the results of `nextval` and `setval` with other runs of the statement.
+    pub(super) fn with_sequence_log(self, log: Option<Arc<Mutex<SequenceLog>>>) -> Self {
+        self.environment.sequences.lock().log = log;
+        self
+    }
 }
 
 /// A plan with the values of its parameters.
@@ -143,6 +155,8 @@ impl Runner<'_> {
                 .iter()
                 .try_for_each(|used| resources.environment.names.check_readable(&used.stored))?;
         }
+        let shards = self.host.descriptions.sources.shards.as_ref();
+        ready.plan.used.iter().try_for_each(|used| check_complete(shards, &used.stored))?;
         if !ready.plan.is_short() || !self.facts.settings.uses_fast_path() {
             require_worker()?;
         }
@@ -219,24 +233,28 @@ impl Runner<'_> {
         }
         let began = (inputs.output == Output::TimedPlan).then(Instant::now);
         let context = self.context(&resources, Arc::clone(parameters));
-        let Resources { allowance, tables, .. } = &mut resources;
-        let (count, rows, query) = allowance
-            .spend(|| match &plan.operation {
-                Operation::Query(query) => query.run(&context).map(|rows| (0, Vec::new(), Some(rows))),
-                Operation::Write(write) => {
-                    write.run(tables, &context).map(|written| (written.count, written.rows, None))
-                }
-                Operation::Copy(table, fields) => {
-                    insert_rows(tables, table, fields, &inputs.rows).map(|count| (count, Vec::new(), None))
-                }
-            })
-            .map_err(from_reql)??;
+        let Resources { allowance, tables, environment, .. } = &mut resources;
+        environment.sequences.lock().effects = statement.effects();
+        let operation = || match &plan.operation {
+            Operation::Query(query) => query.run(&context).map(|rows| (0, Vec::new(), Some(rows))),
+            Operation::Write(write) => {
+                write.run(tables, &context).map(|written| (written.count, written.rows, None))
+            }
+            Operation::Copy(table, fields) => copy_rows(tables, &context, table, fields, &inputs.rows)
+                .map(|count| (count, Vec::new(), None)),
+        };
+        let (result, drawn) = observe_identities(|| allowance.spend(operation));
+        let (count, rows, query) = result.map_err(from_reql)??;
+        environment.sequences.lock().add_drawn(&environment.names, drawn)?;
         let mut stream =
             RowStream::new(resources, statement, Arc::clone(&plan.description)).with_rows(rows)?;
         stream.changed_rows = count;
         stream.query = query;
         stream.first_table = plan.used.first().map(|used| used.stored.id);
-        if inputs.output == Output::HeldRows && stream.is_in_transaction() {
+        // Only the first batch waits for the log, which must have the changes of sequences by then.
+        if inputs.output == Output::HeldRows && stream.is_in_transaction()
+            || statement.effects().changes_sequences
+        {
             stream.materialize()?;
         }
         let Some(began) = began else { return Ok(stream) };
@@ -299,16 +317,21 @@ impl Runner<'_> {
         acknowledgement: &mut Acknowledgement,
     ) -> Result<Served> {
         let ready = self.plan(&resources, execution, false)?;
-        if !execution.writes() || ready.plan.is_point_write() || !self.facts.settings.is_atomic() {
+        // A use of `currval` can be refused after the rows are written.
+        let writes_directly = (ready.plan.is_point_write() || !self.facts.settings.is_atomic())
+            && !execution.statement.effects().reads_sequences;
+        if !execution.writes() || writes_directly {
             let handle = resources.handle.clone();
             let started = self.start(resources, &ready, execution);
             *acknowledgement = handle.acknowledgement();
             return started?.first_batch();
         }
         let mut transaction = self.caller.begin().map_err(from_reql)?;
+        let log = SequenceLog::new(self.caller, execution.statement.effects());
         let committed = transaction.repeat(self.caller, true, |attempt, _| {
             let write = |handle| {
-                self.start(self.resources(handle, RandomState::new()), &ready, execution)?.first_batch()
+                let resources = self.resources(handle, RandomState::new()).with_sequence_log(log.clone());
+                self.start(resources, &ready, execution)?.first_batch()
             };
             let served = attempt.run(self.caller, None, write).map_err(from_reql)??;
             *acknowledgement = attempt.commit(self.caller).map_err(from_reql)?;

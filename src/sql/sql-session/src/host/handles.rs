@@ -1,4 +1,4 @@
-//! What a host keeps between the requests of sessions: transactions, and the results for other servers.
+//! What a host keeps between the requests of sessions: transactions, temporary schemas, and the results for other servers.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Weak};
@@ -8,17 +8,20 @@ use parking_lot::Mutex;
 use photondb_base::Cancel;
 use photondb_catalog::Principal;
 use photondb_exec::StatementCaller;
+use photondb_server::Context;
 use photondb_sql_value::{Error, Result};
 
 use super::descriptions::Descriptions;
 use super::stream::RowStream;
+use super::temporary::TemporarySchema;
 use super::transaction::OpenTransaction;
 use crate::errors::{rows_lost, transaction_lost};
 use crate::request::{HandleId, TransactionPart};
 
 /// Interval at which abandoned handles are removed.
 const SWEEP_PAUSE: Duration = Duration::from_secs(1);
-/// How long unread rows and the errors of ended transactions are kept. The server of their session may be gone.
+/// How long unread rows, the errors of ended transactions and schemas that are not renewed are kept. The server of
+/// their session may be gone.
 const UNUSED_MAX: Duration = Duration::from_secs(600);
 
 #[derive(Default)]
@@ -43,6 +46,7 @@ pub(super) enum Held {
     /// A request of another server that is running.
     Running(Cancel),
     Rows(Box<RowStream>),
+    Temporary(TemporarySchema),
 }
 
 impl State {
@@ -67,20 +71,29 @@ impl Handles {
     }
 
     pub(super) fn release(&self, id: HandleId, principal: &Principal) {
-        if let Some(Held::Running(cancel)) = self.take(id, principal) {
-            cancel.cancel();
+        match self.take(id, principal) {
+            Some(Held::Running(cancel)) => cancel.cancel(),
+            Some(Held::Temporary(schema)) => schema.remove(),
+            _ => {}
+        }
+    }
+
+    pub(super) fn renew(&self, id: HandleId, principal: &Principal) {
+        if let Some(entry) = self.0.lock().own(id, principal) {
+            entry.since = Instant::now();
         }
     }
 
     /// Finds the transaction of a request, or begins it.
     pub(super) fn transaction(
         self: &Arc<Self>,
+        context: &Context,
         descriptions: &Descriptions,
         caller: &StatementCaller,
         part: &TransactionPart,
     ) -> Result<Arc<OpenTransaction>> {
         if part.begins {
-            let transaction = Arc::new(OpenTransaction::begin(descriptions, caller)?);
+            let transaction = Arc::new(OpenTransaction::begin(context, descriptions, caller)?);
             self.insert(part.id, caller.principal(), Held::Transaction(Arc::clone(&transaction)));
             return Ok(transaction);
         }
@@ -115,7 +128,11 @@ async fn sweep(handles: Weak<Handles>) {
                 }
                 true
             }
-            Held::Running(_) => true,
+            Held::Temporary(schema) if entry.since.elapsed() >= UNUSED_MAX => {
+                schema.remove();
+                false
+            }
+            Held::Temporary(_) | Held::Running(_) => true,
             Held::Ended(_) | Held::Rows(_) => entry.since.elapsed() < UNUSED_MAX,
         });
         state.is_swept = !state.entries.is_empty();

@@ -14,6 +14,7 @@ use photondb_table::Savepoint;
 use twox_hash::XxHash3_128;
 
 use super::execution::{Runner, is_about_rows};
+use super::sequences::SequenceLog;
 use crate::errors::{check_inline_budget, conflict, from_reql, require_worker};
 use crate::request::{Execution, Inputs, Marker, SessionFacts};
 use crate::settings::Settings;
@@ -60,6 +61,7 @@ struct Exchange {
 pub(super) struct Conditions {
     pub(super) chance: StatementChance,
     pub(super) seed: RandomState,
+    pub(super) sequences: Option<Arc<Mutex<SequenceLog>>>,
     /// Whether columns are inferred within the transaction.
     pub(super) samples_own: bool,
 }
@@ -238,7 +240,9 @@ impl Exchange {
             }
         };
         let execution = Execution { statement, inputs: self.inputs.clone() };
-        let resources = runner.resources(handle, self.conditions.seed.clone());
+        let resources = runner
+            .resources(handle, self.conditions.seed.clone())
+            .with_sequence_log(self.conditions.sequences.clone());
         let plan = runner.plan(&resources, &execution, self.conditions.samples_own)?;
         let mut stream = runner.start(resources, &plan, &execution)?;
         let rows_max =

@@ -1,5 +1,6 @@
 //! Runs the requests of sessions on a database of this process.
 
+mod copy;
 mod definition;
 mod descriptions;
 mod environment;
@@ -9,7 +10,9 @@ mod history;
 mod names;
 mod plans;
 mod remote;
+mod sequences;
 mod stream;
+mod temporary;
 mod transaction;
 mod turns;
 
@@ -18,7 +21,7 @@ use std::sync::Arc;
 
 use photondb_base::Cancel;
 use photondb_base::inline_budget::run_inline;
-use photondb_catalog::Principal;
+use photondb_catalog::{Principal, is_temporary_database};
 use photondb_exec::{Executor, StatementCaller, has_written};
 use photondb_reql::ReqlError;
 use photondb_server::access::request_too_large;
@@ -27,7 +30,7 @@ use photondb_server::durability::wait_for_log;
 use photondb_server::limits::{INLINE_BUDGET, INLINE_QUERY_BYTES_MAX};
 use photondb_server::{Context, EnteredDatabase, RecordedQuery, guarded};
 use photondb_sql_value::{Error, Result, SqlState};
-use photondb_table::Acknowledgement;
+use photondb_table::{Acknowledgement, Durability};
 
 use self::descriptions::Descriptions;
 use self::execution::Runner;
@@ -128,10 +131,19 @@ impl Host {
         let input_bytes =
             if let Work::Execute(execution) = &request.work { execution.inputs.size_bytes() } else { 0 };
         admit(context, &caller, &request.work, input_bytes)?;
+        self.check_temporary_schema(&request.facts)?;
+        if let Work::CreateTemporarySchema(id) = request.work {
+            return Box::pin(self.create_temporary_schema(
+                id,
+                caller.principal().clone(),
+                &request.facts.database,
+            ))
+            .await;
+        }
         let transaction = request
             .transaction
             .as_ref()
-            .map(|part| self.handles.transaction(&self.descriptions, &caller, part))
+            .map(|part| self.handles.transaction(context, &self.descriptions, &caller, part))
             .transpose()?;
         if let (Some(transaction), Work::Execute(execution)) = (&transaction, &request.work)
             && execution.statement.effects().returns_locked_rows
@@ -168,9 +180,9 @@ impl Host {
 
     fn connect(&self, name: &str) -> Result<Served> {
         let name = match self.descriptions.catalog.state().database(name) {
-            Ok(_) => name,
+            Ok(_) if !is_temporary_database(name) => name,
             Err(_) if name == "postgres" => DEFAULT_DATABASE,
-            Err(_) => {
+            _ => {
                 return Err(Error::new(
                     SqlState::INVALID_CATALOG_NAME,
                     format!("database \"{name}\" does not exist"),
@@ -215,8 +227,13 @@ impl Task {
             (None, Work::Describe(statement, declared)) => runner.describe(statement, declared, None),
             (None, Work::Execute(execution)) => runner.execute_alone(execution, &mut acknowledgement),
             (None, Work::Define(statement)) => definition::run(runner, statement, &mut acknowledgement),
+            (None, Work::DropCommittedTables) => definition::drop_committed(runner),
+            (None, Work::CreateTemporarySchema(_)) => Err(Error::internal("this request is no task")),
             (None, Work::Commit) => Err(transaction_lost()),
         };
+        if request.work.changes_sequences() && result.is_ok() {
+            acknowledgement = Acknowledgement::of(host.descriptions.position(), Durability::Hard);
+        }
         (result.map_err(|error| final_error(error, caller.cancel())), acknowledgement)
     }
 

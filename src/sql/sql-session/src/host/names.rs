@@ -3,11 +3,13 @@
 use std::cell::RefCell;
 use std::sync::Arc;
 
-use photondb_catalog::{Permission, SYSTEM_DATABASE, Scope, State, Table as StoredTable};
+use photondb_catalog::{
+    Permission, SYSTEM_DATABASE, Scope, State, Table as StoredTable, is_temporary_database,
+};
 use photondb_exec::{StatementCaller, StatementTables};
 use photondb_sql_catalog::{check_supported, system_table};
 use photondb_sql_plan::{Schema, Table, TableKind};
-use photondb_sql_schema::{describe, needs_sample};
+use photondb_sql_schema::{TEMPORARY_SCHEMA, describe, needs_sample};
 use photondb_sql_tables::sample;
 use photondb_sql_value::{Error, Result, SqlState};
 
@@ -49,18 +51,24 @@ impl Names {
     }
 
     fn database_of<'a>(&'a self, schema: &'a str) -> &'a str {
-        if schema == "public" { &self.facts.database } else { schema }
+        match schema {
+            "public" => &self.facts.database,
+            TEMPORARY_SCHEMA => self.facts.temporary_schema.as_deref().unwrap_or(schema),
+            _ => schema,
+        }
     }
 
     /// The databases of the search path. `$user` is left out: a database with the user's name must not hide the
-    /// connection's own.
+    /// connection's own. The temporary schema comes first, unless the path names it.
     pub(super) fn search_path(&self) -> impl Iterator<Item = &str> {
-        self.facts
-            .settings
-            .search_path()
-            .iter()
-            .filter(|schema| *schema != "$user")
-            .map(|schema| self.database_of(schema))
+        let path = self.facts.settings.search_path();
+        let implicit = self
+            .facts
+            .temporary_schema
+            .as_deref()
+            .filter(|_| path.iter().all(|schema| schema != TEMPORARY_SCHEMA));
+        let named = path.iter().filter(|schema| *schema != "$user").map(|schema| self.database_of(schema));
+        implicit.into_iter().chain(named)
     }
 
     /// Whether the principal has a permission for some rows of a table.
@@ -129,6 +137,9 @@ impl Lookup<'_> {
     fn find(&self, database: &str, name: &str) -> Result<Option<Arc<Table>>> {
         if let Some(table) = system_table(Some(database), name) {
             return Ok(Some(table));
+        }
+        if is_temporary_database(database) && self.names.facts.temporary_schema.as_deref() != Some(database) {
+            return Ok(None);
         }
         let Ok(stored) = self.names.state.table(database, name) else { return Ok(None) };
         if self.names.caller.restricted_limits().is_some() && !self.names.is_visible(stored) {

@@ -137,7 +137,10 @@ impl Planner<'_> {
             declared: Arc::clone(declared),
             user: caller.principal().user().clone(),
             database: Arc::clone(&facts.database),
-            search_path_hash: self.plans.hasher.hash_one(facts.settings.search_path()),
+            search_path_hash: self
+                .plans
+                .hasher
+                .hash_one((facts.settings.search_path(), &facts.temporary_schema)),
         });
         if let Some(plan) = key.as_ref().and_then(|key| self.plans.cache.get(key))
             && self.is_valid(&plan, sampling)?

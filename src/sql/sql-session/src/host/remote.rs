@@ -52,6 +52,10 @@ async fn answer(context: &Context, principal: &Principal, bytes: Bytes) -> Resul
             (id, Host::serve(context, entered, principal, cancel, &request).await)
         }
         Message::Fetch(id) => (id, host.handles.take_rows(id, principal)?.fetch(context).await.map(Some)),
+        Message::Renew(id) => {
+            host.renew(id, principal);
+            return Ok(Answer::Done(Response::default()));
+        }
         Message::Release(id) => {
             host.release(id, principal);
             return Ok(Answer::Done(Response::default()));

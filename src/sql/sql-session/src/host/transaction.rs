@@ -8,6 +8,8 @@ use parking_lot::Mutex;
 use photondb_base::{Cancel, LogPosition};
 use photondb_catalog::State;
 use photondb_exec::{StatementCaller, StatementTransaction, TransactionEntry};
+use photondb_server::Context;
+use photondb_server::access::ConnectionCount;
 use photondb_sql_value::{Error, Result, SqlState};
 use photondb_table::Acknowledgement;
 
@@ -16,6 +18,7 @@ use super::descriptions::Descriptions;
 use super::execution::{REPLANS_MAX, Runner, is_about_rows};
 use super::history::{Conditions, Digest, History, SHORT_STEPS_MAX};
 use super::plans::Plan;
+use super::sequences::SequenceLog;
 use super::turns::HeldTurns;
 use crate::errors::{check_inline_budget, conflict, from_reql, require_worker};
 use crate::request::{Execution, Output, Request, Response, Work};
@@ -32,6 +35,8 @@ pub(super) struct OpenTransaction {
     entry: TransactionEntry,
     pub(super) turns: HeldTurns,
     progress: Mutex<Progress>,
+    /// Its place among the cursors of a restricted user, so that one account cannot take all transactions of its role.
+    _count: Option<ConnectionCount>,
 }
 
 struct Progress {
@@ -59,7 +64,13 @@ struct Findings {
 }
 
 impl OpenTransaction {
-    pub(super) fn begin(descriptions: &Descriptions, caller: &StatementCaller) -> Result<Self> {
+    pub(super) fn begin(
+        context: &Context,
+        descriptions: &Descriptions,
+        caller: &StatementCaller,
+    ) -> Result<Self> {
+        let enter = |limits| context.access.enter_cursor(caller.principal(), &limits, false);
+        let count = caller.restricted_limits().map(enter).transpose().map_err(from_reql)?;
         let catalog = descriptions.catalog.state();
         let position = descriptions.position();
         let (attempt, entry) = caller.begin_open().map_err(from_reql)?;
@@ -74,7 +85,7 @@ impl OpenTransaction {
             refreshed_steps: 0,
             busy: Duration::ZERO,
         };
-        Ok(Self { entry, turns: HeldTurns::default(), progress: Mutex::new(progress) })
+        Ok(Self { entry, turns: HeldTurns::default(), progress: Mutex::new(progress), _count: count })
     }
 
     /// Fails if a time limit or an administrator has ended it.
@@ -142,7 +153,7 @@ impl Progress {
                 *acknowledgement = self.commit(runner)?;
                 Ok((Response::default(), None))
             }
-            Work::Connect | Work::Define(_) => {
+            Work::Connect | Work::CreateTemporarySchema(_) | Work::DropCommittedTables | Work::Define(_) => {
                 Err(Error::internal("this request cannot be a part of a transaction"))
             }
         }
@@ -176,6 +187,7 @@ impl Progress {
         let conditions = Conditions {
             chance: runner.caller.chance(),
             seed: RandomState::new(),
+            sequences: SequenceLog::new(runner.caller, execution.statement.effects()),
             samples_own: self.samples_own,
         };
         let mut is_behind = self.is_behind(runner);
@@ -214,7 +226,9 @@ impl Progress {
         findings: &mut Findings,
     ) -> Result<Result<Served>> {
         let mut statement = |handle| {
-            let resources = runner.resources(handle, conditions.seed.clone());
+            let resources = runner
+                .resources(handle, conditions.seed.clone())
+                .with_sequence_log(conditions.sequences.clone());
             let ready = runner.plan(&resources, execution, conditions.samples_own)?;
             let plan = findings.plan.insert(Arc::clone(&ready.plan));
             let is_replayable = plan.is_point_write() && !execution.statement.effects().returns_locked_rows

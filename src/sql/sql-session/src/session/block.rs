@@ -8,7 +8,8 @@ use photondb_sql_value::{Error, Result, SqlState};
 
 use super::SqlSession;
 use super::link::{Handle, Rest};
-use crate::errors::{too_many, transaction_lost};
+use super::temporary::TemporaryTables;
+use crate::errors::{temporary_tables_lost, too_many, transaction_lost};
 use crate::reply::Notice;
 use crate::request::{Marker, Request, Response, TransactionPart, Work};
 use crate::settings::Settings;
@@ -107,6 +108,8 @@ impl SqlSession {
     /// Commits the statements outside of `BEGIN`. It must follow each group of statements, after their rows were fetched.
     pub async fn sync(&mut self) -> Result<()> {
         let committed = self.commit_implicit().await;
+        // After a failure, the next request tries again.
+        drop(self.drop_committed_tables().await);
         self.link.end_statement();
         committed
     }
@@ -166,6 +169,7 @@ impl SqlSession {
         let settings = &mut self.environment.facts.settings;
         *settings = if is_committed { block.lasting_settings } else { block.settings_before };
         settings.end_transaction();
+        self.temporary.iter_mut().for_each(TemporaryTables::end_transaction);
         self.cursors.retain(|_, cursor| cursor.depth.take().is_none() || is_committed && cursor.is_held);
     }
 
@@ -223,6 +227,15 @@ impl SqlSession {
 
     /// Has a host do some work, within the transaction if that has begun there.
     pub(super) async fn send(&mut self, work: Work) -> Result<(Response, Option<Rest>)> {
+        let result = self.send_in_block(work).await;
+        if result.as_ref().is_err_and(|error| *error == temporary_tables_lost()) {
+            self.discard_temporary_tables();
+        }
+        result
+    }
+
+    async fn send_in_block(&mut self, work: Work) -> Result<(Response, Option<Rest>)> {
+        self.drop_committed_tables().await?;
         let hosted = self.block.as_mut().and_then(|block| block.hosted.as_mut());
         if hosted.as_ref().is_some_and(|hosted| hosted.is_lost) {
             return Err(transaction_lost());
@@ -233,7 +246,11 @@ impl SqlSession {
             markers_before: hosted.markers_before,
             markers: hosted.markers.clone(),
         });
-        let request = Request { facts: self.environment.facts.clone(), work, transaction };
+        let mut facts = self.environment.facts.clone();
+        if work.statement().is_some_and(|statement| statement.effects().reads_sequences) {
+            facts.sequence_values.clone_from(&self.sequence_values);
+        }
+        let request = Request { facts, work, transaction };
         let result = self.link.send(Arc::new(request)).await;
         match (hosted, &result) {
             (None, _) => {}

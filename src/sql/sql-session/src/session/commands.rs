@@ -94,6 +94,13 @@ impl SqlSession {
                     _ => return Err(Error::unsupported("COPY of a write without RETURNING")),
                 }
             }
+            Command::DiscardTemporary => {
+                if self.temporary.is_some() {
+                    self.commit_early("this statement cannot be rolled back").await?;
+                }
+                self.discard_temporary_tables();
+                done("DISCARD TEMP")
+            }
             Command::Refresh(_) => Box::pin(self.define(statement)).await?,
             other => done(self.change_state(other, is_last)?),
         };
@@ -138,6 +145,10 @@ impl SqlSession {
             Command::Deallocate(None) => {
                 self.deallocate_all();
                 Ok("DEALLOCATE ALL")
+            }
+            Command::DiscardSequences => {
+                self.sequence_values.clear();
+                Ok("DISCARD SEQUENCES")
             }
             Command::DiscardAll => self.discard_all().map(|()| "DISCARD ALL"),
             Command::Close(Some(name)) => {
@@ -206,6 +217,8 @@ impl SqlSession {
             ));
         }
         self.deallocate_all();
+        self.sequence_values.clear();
+        self.discard_temporary_tables();
         self.cursors.clear();
         self.reset_all()
     }

@@ -88,6 +88,7 @@ impl SqlSession {
         }
         self.commit_early("this statement cannot be rolled back").await?;
         self.block().has_defined = true;
+        self.prepare_temporary_schema(statement).await?;
         let tag = self.send(Work::Define(statement.clone())).await?.0.text;
         Ok(Reply::Done(match tag.strip_prefix("SELECT ").and_then(|rows| rows.parse().ok()) {
             Some(rows) => Tag::counted("SELECT", rows),

@@ -11,6 +11,7 @@ use photondb_reql::{ErrorKind, ReqlError};
 use photondb_server::procedures::Call;
 use photondb_server::protocol::ClientSession;
 use photondb_sql_value::{Error, Result, SqlState};
+use tokio::task::JoinSet;
 use tokio::time::sleep;
 use uuid::Uuid;
 
@@ -23,6 +24,8 @@ use crate::wire::{Answer, Message, PROCEDURE, Wire};
 const CANCEL_POLL: Duration = Duration::from_millis(100);
 /// Pause before a request is sent again, because it has reached a server that no longer leads.
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
+/// Interval at which a handle is renewed. It survives several lost renewals.
+const RENEWAL_PAUSE: Duration = Duration::from_secs(60);
 /// Maximum number of servers that a request reaches in this way.
 const ATTEMPTS_MAX: usize = 100;
 
@@ -62,6 +65,23 @@ impl Handle {
         self.id
     }
 
+    /// Tells the host at intervals that it is still needed, until the result is dropped.
+    pub(super) fn keep_renewing(&self) -> JoinSet<()> {
+        let id = self.id;
+        let renew = |client: ClientSession| async move {
+            loop {
+                sleep(RENEWAL_PAUSE).await;
+                match leading_host(&client) {
+                    Some(host) => host.renew(id, client.principal()),
+                    None => {
+                        drop(client.call(Call::at_leader(PROCEDURE, Message::Renew(id).to_bytes())).await)
+                    }
+                }
+            }
+        };
+        self.client.iter().cloned().map(renew).collect()
+    }
+
     /// Notes that the host keeps it no longer.
     pub(super) fn forget(mut self) {
         self.client = None;
@@ -74,12 +94,16 @@ impl Drop for Handle {
     }
 }
 
+/// The host of this process, unless another server leads.
+fn leading_host(client: &ClientSession) -> Option<Arc<Host>> {
+    let database = client.context().backend.database()?;
+    (!database.sources.is_read_replica).then(|| Host::of(&database))
+}
+
 /// Does not wait for another server. If the message is lost, a time limit has the same effect there.
 fn release(client: &ClientSession, id: HandleId) {
-    if let Some(database) =
-        client.context().backend.database().filter(|database| !database.sources.is_read_replica)
-    {
-        Host::of(&database).release(id, client.principal());
+    if let Some(host) = leading_host(client) {
+        host.release(id, client.principal());
     } else if let Ok(runtime) = tokio::runtime::Handle::try_current() {
         let client = client.clone();
         runtime.spawn(async move {

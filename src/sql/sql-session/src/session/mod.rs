@@ -6,6 +6,7 @@ mod data;
 mod environment;
 mod link;
 mod rows;
+mod temporary;
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -25,9 +26,10 @@ pub use self::link::Canceller;
 use self::link::Link;
 use self::rows::Cursor;
 pub use self::rows::Rows;
+use self::temporary::TemporaryTables;
 use crate::errors::{from_reql, too_many};
 use crate::reply::{Notice, Prepared, Reply};
-use crate::request::{Inputs, Response, SessionFacts, Work};
+use crate::request::{Inputs, Response, SequenceValue, SessionFacts, Work};
 use crate::settings::Settings;
 use crate::statement::{INLINE_TEXT_BYTES_MAX, Statement};
 
@@ -52,6 +54,8 @@ pub struct SqlSession {
     statements_bytes: usize,
     cursors: HashMap<String, Cursor>,
     notices: Vec<Notice>,
+    temporary: Option<TemporaryTables>,
+    sequence_values: Vec<SequenceValue>,
 }
 
 impl SqlSession {
@@ -64,6 +68,8 @@ impl SqlSession {
             process_id: NEXT_PROCESS_ID.fetch_add(1, Ordering::Relaxed) & i32::MAX,
             transaction_time_us: now_us(),
             statement_time_us: now_us(),
+            temporary_schema: None,
+            sequence_values: Vec::new(),
         };
         let mut session = Self {
             link: Link::new(client),
@@ -73,6 +79,8 @@ impl SqlSession {
             statements_bytes: 0,
             cursors: HashMap::new(),
             notices: Vec::new(),
+            temporary: None,
+            sequence_values: Vec::new(),
         };
         if database.is_some() {
             session.environment.facts.database = session.send(Work::Connect).await?.0.text.into();
@@ -149,6 +157,7 @@ impl SqlSession {
     fn absorb(&mut self, response: &mut Response) -> Result<()> {
         response.notices.drain(..).for_each(|notice| self.notify(notice));
         self.environment.add_names(response.names.drain(..));
+        response.sequence_values.drain(..).for_each(|value| value.merge_into(&mut self.sequence_values));
         for change in response.setting_changes.drain(..) {
             self.remember_setting(&change.name)?;
             self.change_settings(change.is_local, |settings| {

@@ -15,6 +15,7 @@ const EXACT_SECONDS_MAX: f64 = 4e9;
 pub(super) struct Decoder {
     pub(super) field: FieldLookup,
     ty: Type,
+    scale_min: u32,
     form: Form,
     has_misfit: AtomicBool,
     has_warned: AtomicBool,
@@ -59,6 +60,7 @@ impl Decoder {
         Self {
             field: FieldLookup::new(Text::from(column.name.as_str())),
             ty: column.ty,
+            scale_min: column.scale_min,
             form: Form::new(column),
             has_misfit: AtomicBool::new(false),
             has_warned: AtomicBool::new(false),
@@ -128,10 +130,16 @@ impl Decoder {
     }
 
     pub(super) fn convert(&self, value: DatumRef<'_>) -> Value {
-        stored::from_view(value, self.ty).unwrap_or_else(|| {
-            self.has_misfit.store(true, Ordering::Relaxed);
-            Value::Null
-        })
+        match stored::from_view(value, self.ty) {
+            Some(Value::Numeric(number)) if number.scale() < self.scale_min => {
+                number.round(self.scale_min as i32).into()
+            }
+            Some(value) => value,
+            None => {
+                self.has_misfit.store(true, Ordering::Relaxed);
+                Value::Null
+            }
+        }
     }
 
     /// The warning about values that were read as null, at most once.

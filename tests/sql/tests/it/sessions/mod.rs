@@ -3,6 +3,7 @@
 mod cluster;
 mod conflicts;
 mod limits;
+mod objects;
 mod plans;
 
 use std::time::{Duration, Instant};

@@ -12,7 +12,7 @@ use photondb_datum::Text;
 
 pub(super) use self::references::{Cause, enforce_foreign_keys};
 pub(super) use self::sequences::Sequences;
-pub use self::sequences::delete_sequences;
+pub use self::sequences::{DrawnIdentity, delete_sequences, observe_identities};
 pub(super) use self::validator::{LoadedColumn, LoadedDefault, Validator};
 use crate::declarations::{DeclarationLayout, Referrer};
 use crate::function::Evaluator;

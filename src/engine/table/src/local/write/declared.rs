@@ -5,7 +5,7 @@ use photondb_storage::Engine;
 
 use super::{Refusal, Task, Writer, insert_key};
 use crate::error::{RowError, TableError};
-use crate::local::declared::{LoadedColumn, LoadedDefault, OpenDeclarations};
+use crate::local::declared::{LoadedColumn, LoadedDefault, OpenDeclarations, Sequences};
 use crate::local::table::{OpenTable, TableState};
 use crate::local::transaction::Transaction;
 use crate::write::Conflict;
@@ -146,11 +146,14 @@ impl DefaultSource<'_> {
                 Ok::<_, Refusal>(Datum::Number(number as f64))
             }
         };
-        match self.transaction.filter(|_| !matches!(default, LoadedDefault::Value(_))) {
+        let value = match self.transaction.filter(|_| !matches!(default, LoadedDefault::Value(_))) {
             Some(transaction) => transaction.defaults.repeat_or((self.table.id, name), compute),
             None => compute(),
+        }?;
+        if let (LoadedDefault::Identity { .. }, Some(number)) = (default, value.as_number()) {
+            Sequences::note_drawn(self.table.id, name, number as u64);
         }
-        .map(Some)
+        Ok(Some(value))
     }
 }
 

@@ -1,0 +1,34 @@
+//! Inserting the rows of `COPY FROM`.
+
+use photondb_sql_exec::{Context, PreparedExpressions, Row};
+use photondb_sql_plan::{Field, Table, bind_row_expression, parse_expression};
+use photondb_sql_tables::{Tables, insert_rows};
+use photondb_sql_value::Result;
+
+/// Inserts rows, and returns their number. Defaults that read the clock use the time and the zone of the session.
+pub(super) fn copy_rows(
+    tables: &Tables,
+    context: &Context,
+    table: &Table,
+    fields: &[Field],
+    rows: &[Row],
+) -> Result<u64> {
+    let mut fields = fields.to_vec();
+    let mut defaults = Vec::new();
+    for (position, column) in table.columns.iter().enumerate().filter(|(_, column)| column.has_clock_default)
+    {
+        if let Some(text) = &column.default
+            && !fields.contains(&Field::Column(position))
+            && !fields.contains(&Field::Document)
+        {
+            fields.push(Field::Column(position));
+            defaults.push(bind_row_expression(&parse_expression(text)?, &Table::default(), Some(column.ty))?);
+        }
+    }
+    if defaults.is_empty() {
+        return insert_rows(tables, table, &fields, rows);
+    }
+    let evaluator = PreparedExpressions::new(defaults, &[], tables)?.start(context);
+    let complete = |row: &Row| Ok(row.iter().cloned().chain(evaluator.evaluate_all(&[])?).collect());
+    insert_rows(tables, table, &fields, &rows.iter().map(complete).collect::<Result<Vec<Row>>>()?)
+}

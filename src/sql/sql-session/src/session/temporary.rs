@@ -1,0 +1,75 @@
+//! The lifetime of a session's temporary tables.
+
+use std::sync::Arc;
+
+use photondb_sql_plan::{Syntax, ast, table_name};
+use photondb_sql_schema::TEMPORARY_SCHEMA;
+use photondb_sql_value::Result;
+use tokio::task::JoinSet;
+
+use super::SqlSession;
+use super::link::Handle;
+use crate::request::{Request, Work};
+use crate::statement::Statement;
+
+/// Keeps the temporary schema. Dropping it drops the tables.
+pub(super) struct TemporaryTables {
+    _handle: Handle,
+    _renewal: JoinSet<()>,
+    /// Whether the current transaction has created a table with `ON COMMIT DROP`.
+    drops_on_commit: bool,
+    /// Whether an ended transaction has left such a table.
+    is_drop_due: bool,
+}
+
+impl TemporaryTables {
+    pub(super) fn end_transaction(&mut self) {
+        self.is_drop_due |= std::mem::take(&mut self.drops_on_commit);
+    }
+}
+
+impl SqlSession {
+    /// Creates the temporary schema if a definition needs it.
+    pub(super) async fn prepare_temporary_schema(&mut self, statement: &Statement) -> Result<()> {
+        let Syntax::Definition(tree) = statement.syntax() else { return Ok(()) };
+        let (name, on_commit) = match tree.as_ref() {
+            ast::Statement::CreateTable(create) => (&create.name, create.on_commit),
+            ast::Statement::CreateView(create) => (&create.name, None),
+            _ => return Ok(()),
+        };
+        if self.temporary.is_none() && table_name(name)?.schema.as_deref() == Some(TEMPORARY_SCHEMA) {
+            let handle = self.link.new_handle();
+            let (response, _) = self.send(Work::CreateTemporarySchema(handle.id())).await?;
+            self.environment.facts.temporary_schema = Some(response.text.into());
+            self.temporary = Some(TemporaryTables {
+                _renewal: handle.keep_renewing(),
+                _handle: handle,
+                drops_on_commit: false,
+                is_drop_due: false,
+            });
+        }
+        if let Some(temporary) = &mut self.temporary {
+            temporary.drops_on_commit |= on_commit == Some(ast::OnCommit::Drop);
+        }
+        Ok(())
+    }
+
+    /// Drops the tables with `ON COMMIT DROP` whose transaction has ended.
+    pub(super) async fn drop_committed_tables(&mut self) -> Result<()> {
+        if let Some(temporary) = self.temporary.as_mut().filter(|temporary| temporary.is_drop_due) {
+            let request = Request {
+                facts: self.environment.facts.clone(),
+                work: Work::DropCommittedTables,
+                transaction: None,
+            };
+            Box::pin(self.link.send(Arc::new(request))).await?;
+            temporary.is_drop_due = false;
+        }
+        Ok(())
+    }
+
+    pub(super) fn discard_temporary_tables(&mut self) {
+        self.temporary = None;
+        self.environment.facts.temporary_schema = None;
+    }
+}
