@@ -1,10 +1,11 @@
 //! The tables of one statement.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::Mutex;
 use photondb_base::TableId;
-use photondb_datum::Datum;
+use photondb_datum::{Datum, Text};
 use photondb_exec::{StatementTable, StatementTables};
 use photondb_sql_exec::{Access, Cursor, Row, Statistics, TableReader};
 use photondb_sql_plan::{Field, Table, TableKind};
@@ -12,7 +13,7 @@ use photondb_sql_value::{Error, Result};
 use photondb_table::{DatumRange, Source};
 
 use crate::error::access_error;
-use crate::read::{self, Projection};
+use crate::read::{self, ExactCursor, Projection};
 
 /// Number of documents from which the columns of a table without declarations are inferred.
 const SAMPLE_ROWS: usize = 1000;
@@ -28,6 +29,7 @@ pub struct Tables {
     system_rows: SystemRows,
     /// Joins open the same fields once for each row.
     projections: Mutex<Vec<Arc<Projection>>>,
+    refuses_misfits: AtomicBool,
 }
 
 /// The visible documents from which the columns of a table are inferred.
@@ -38,7 +40,17 @@ pub fn sample(handle: &StatementTables, table: TableId) -> Result<Vec<Datum>> {
 impl Tables {
     /// The tables of a handle, and the system tables.
     pub fn new(handle: StatementTables, system_rows: SystemRows) -> Self {
-        Self { handle, system_rows, projections: Mutex::default() }
+        Self { handle, system_rows, projections: Mutex::default(), refuses_misfits: AtomicBool::new(false) }
+    }
+
+    /// Makes reads fail on values that do not fit their inferred columns. A write must not take them for null.
+    pub fn refuse_misfits(&self) {
+        self.refuses_misfits.store(true, Ordering::Relaxed);
+    }
+
+    /// The fields that were inferred to be integers, but in which a read has found other numbers.
+    pub fn fractional_fields(&self) -> Vec<(TableId, Text)> {
+        self.projections.lock().iter().flat_map(|projection| projection.fractional_fields()).collect()
     }
 
     /// One warning for each column in which a value was read as null, unless an earlier call has returned it.
@@ -102,6 +114,13 @@ impl TableReader for Tables {
     fn open(&self, table: &Arc<Table>, fields: &[Field], access: Access<'_>) -> Result<Box<dyn Cursor>> {
         match table.kind {
             TableKind::System => self.open_system(table, fields),
+            _ if self.refuses_misfits.load(Ordering::Relaxed) => {
+                let projection = self.projection(table, fields)?;
+                Ok(Box::new(ExactCursor(
+                    read::open(&self.handle, Arc::clone(&projection), access)?,
+                    projection,
+                )))
+            }
             _ => read::open(&self.handle, self.projection(table, fields)?, access),
         }
     }

@@ -1,10 +1,13 @@
 //! SQL through the port of a running server.
 
-mod logic;
 mod catalog;
+mod definitions;
 mod drivers;
 mod interfaces;
-mod tpch;
+mod logic;
 mod sessions;
 mod tables;
-mod definitions;
+mod tpch;
+
+// This dependency only gives the server the feature `sql`.
+use photondb as _;

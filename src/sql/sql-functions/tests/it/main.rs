@@ -3,6 +3,7 @@
 mod limits;
 mod patterns;
 mod registry;
+mod templates;
 mod vectors;
 
 use photondb_sql_functions::{Call, resolve_function};

@@ -1,6 +1,6 @@
 //! Comparisons of values and rows, with `IN`, `ANY` and `ALL`.
 
-use photondb_sql_value::{Error, Kind, Result, SqlState, Type, common_type};
+use photondb_sql_value::{Error, Json, Kind, Result, SqlState, Type, Value, common_type};
 use sqlparser::ast::{self, BinaryOperator};
 
 use super::expressions::without_parentheses;
@@ -138,12 +138,37 @@ impl Binder<'_> {
     }
 
     pub(super) fn compare(&mut self, comparison: Comparison, left: Expr, right: Expr) -> Result<Expr> {
+        let right = self.beside(&left, right)?;
+        let left = self.beside(&right, left)?;
         let ty = comparison_type(comparison, left.ty, right.ty)?;
         Ok(Expr::predicate(ExprKind::Compare(
             comparison,
             Box::new(self.operand(left, ty)?),
             Box::new(self.operand(right, ty)?),
         )))
+    }
+
+    /// Makes JSON of a value that is compared with an undeclared field of mixed or unknown types. The user has not chosen
+    /// `jsonb` for that field, so `id = 1` and `title = 'Alien'` work as for any other.
+    fn beside(&mut self, field: &Expr, value: Expr) -> Result<Expr> {
+        let kind = value.ty.kind;
+        let is_json_scalar =
+            kind.is_number() || kind.is_string() || matches!(kind, Kind::Bool | Kind::Uuid | Kind::Unknown);
+        if !self.is_mixed_field(field) || !is_json_scalar {
+            return Ok(value);
+        }
+        let is_plain_text =
+            matches!(&value.kind, ExprKind::Literal(Value::Text(text)) if Json::parse(text).is_err());
+        if value.ty == UNKNOWN && !is_plain_text {
+            return Ok(value);
+        }
+        let arguments = vec![self.typed(value)];
+        self.call("to_jsonb", arguments)
+    }
+
+    fn is_mixed_field(&self, expr: &Expr) -> bool {
+        expr.ty.is(Kind::Jsonb)
+            && self.origin(expr).is_some_and(|(scan, position)| scan.table.columns[position].is_inferred)
     }
 
     /// Converts values so that any two of them can be compared.
@@ -222,7 +247,9 @@ impl Binder<'_> {
         if row_constructor(value).is_none() {
             let values = self.exprs([value].into_iter().chain(list))?;
             let ty = common_type(&values.iter().map(|value| value.ty).collect::<Vec<_>>());
-            if let Some(ty) = ty.filter(|ty| !ty.is_array && ty.kind != Kind::Record) {
+            if let Some(ty) =
+                ty.filter(|ty| !ty.is_array && ty.kind != Kind::Record && !self.is_mixed_field(&values[0]))
+            {
                 return self.in_values(values, ty);
             }
         }

@@ -88,9 +88,12 @@ impl Target {
         let column = &self.table.columns[position];
         let is_wider =
             value.kind != column.ty.kind && !(value.kind.is_string() && column.ty.kind.is_string());
+        let is_key =
+            self.table.indexes.iter().any(|index| index.is_primary && index.columns.contains(&position));
         let ty = match value.kind {
             _ if !column.is_inferred => return,
             Kind::Unknown if column.ty == UNKNOWN => TEXT,
+            Kind::Unknown if column.ty.is(Kind::Int8) && !is_key => Type::new(Kind::Float8),
             Kind::Numeric => Type { kind: Kind::Float8, ..value.without_modifier() },
             _ if value != UNKNOWN
                 && is_wider

@@ -117,8 +117,11 @@ impl Change<'_> {
             .filter(|draft| draft.is_staged())
             .filter_map(|draft| draft.old.clone())
             .collect();
-        let are_values_changed =
-            self.drafts.values().flat_map(Draft::steps).any(|step| matches!(step, Step::Compute(..)));
+        let are_values_changed = self
+            .drafts
+            .values()
+            .flat_map(Draft::steps)
+            .any(|step| matches!(step, Step::Compute(..) | Step::Convert(..)));
         let mut frozen: Vec<TableId> = replaced.iter().map(|table| table.id).collect();
         for table in &replaced {
             self.check_replaceable(table)?;

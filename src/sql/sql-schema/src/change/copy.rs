@@ -6,7 +6,7 @@ use photondb_base::TableId;
 use photondb_catalog::Table;
 use photondb_datum::{Datum, Object, ObjectBuilder, Text};
 use photondb_sql_plan::{Column, ColumnId, Expr, ExprKind, TableColumn};
-use photondb_sql_value::{Error, Result, SqlState, Value, stored};
+use photondb_sql_value::{CastContext, Error, Result, SqlState, Type, Value, cast, cast_context, stored};
 use photondb_table::{Budget, Conflict, Durability, ReadOp, ReturnChanges, WriteKind, WriteOp};
 
 use crate::describe::{HIDDEN_KEY, key_columns};
@@ -58,7 +58,7 @@ pub(super) fn fill(draft: &mut Draft<'_>) -> Result<u64> {
 fn copy(draft: &Draft<'_>, old: &Table, writer: &mut Writer<'_>) -> Result<()> {
     let prepare = |step: &Step| match step {
         Step::Compute(.., expr) | Step::Complete(.., expr) => Computation::new(draft, expr).map(Some),
-        Step::Remove(_) | Step::Rename(..) => Ok(None),
+        Step::Remove(_) | Step::Rename(..) | Step::Convert(..) => Ok(None),
     };
     let mut computations: Vec<_> = draft.steps().iter().map(prepare).collect::<Result<_>>()?;
     let old_key = key_columns(old.declarations(), &old.primary_key);
@@ -78,7 +78,7 @@ fn copy(draft: &Draft<'_>, old: &Table, writer: &mut Writer<'_>) -> Result<()> {
                 document.remove(&old.primary_key);
             }
             for (step, computation) in draft.steps().iter().zip(&mut computations) {
-                apply(step, computation.as_mut(), original, &mut document)?;
+                apply(draft.host, step, computation.as_mut(), original, &mut document)?;
             }
             // A missing field is NULL, and must not get the default now.
             for name in &with_defaults {
@@ -96,6 +96,7 @@ fn copy(draft: &Draft<'_>, old: &Table, writer: &mut Writer<'_>) -> Result<()> {
 }
 
 fn apply(
+    host: &dyn Host,
     step: &Step,
     computation: Option<&mut Computation<'_>>,
     original: &Object,
@@ -112,6 +113,10 @@ fn apply(
         (Step::Rename(old, new), _) => {
             drop(document.remove(old).and_then(|value| document.insert(new.clone(), value)))
         }
+        (Step::Convert(name, ty), _) => {
+            let value = converted(host, name, &original.get(name).unwrap_or(Datum::Null), *ty)?;
+            document.insert(name.clone(), stored::to_datum(&value, *ty)?);
+        }
         (Step::Complete(name, ..), _) if document.get(name).is_some() => {}
         (Step::Compute(name, ty, _) | Step::Complete(name, ty, _), computation) => {
             let value = computation.map_or(Ok(Value::Null), |computation| computation.value(original))?;
@@ -119,6 +124,27 @@ fn apply(
         }
     }
     Ok(())
+}
+
+/// The value of an undeclared field as one of a type. Strings are parsed, unless the type is JSON.
+fn converted(host: &dyn Host, name: &str, datum: &Datum, ty: Type) -> Result<Value> {
+    let wide = ty.without_modifier();
+    let value = match (stored::from_datum(datum, wide), stored::infer_type(datum)) {
+        (Some(value), _) => value,
+        (None, Some(own))
+            if cast_context(own, wide).is_some()
+                && let Some(value) = stored::from_datum(datum, own) =>
+        {
+            cast(value, own, wide, CastContext::Explicit, host.environment())?
+        }
+        _ => {
+            return Err(Error::new(
+                SqlState::DATATYPE_MISMATCH,
+                format!("a value in \"{name}\" cannot be cast to type {ty}"),
+            ));
+        }
+    };
+    cast(value, wide, ty, CastContext::Assignment, host.environment())
 }
 
 /// An expression over the old documents.
@@ -150,6 +176,7 @@ impl<'a> Computation<'a> {
                         SqlState::DATATYPE_MISMATCH,
                         format!("a value in \"{}\" is not of type {}", column.name, column.ty),
                     )
+                    .with_hint("Without USING, each value is cast from its own type.")
                 },
             )
         };

@@ -211,7 +211,9 @@ impl Draft<'_> {
     pub fn set_type(&mut self, name: &str, ty: Type, using: Option<&ast::Expr>) -> Result<()> {
         let position = self.position(name)?;
         let old = self.table.columns[position].clone();
-        if using.is_some() || old.is_inferred || !is_widening(old.ty, ty) {
+        if old.is_inferred && using.is_none() {
+            self.rewrite(Some(Step::Convert(name.into(), ty)));
+        } else if using.is_some() || !is_widening(old.ty, ty) {
             let own = ast::Expr::Identifier(column_ident(name));
             let before = Table { columns: self.old_columns.clone(), ..self.table.clone() };
             let value =

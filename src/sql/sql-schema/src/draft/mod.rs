@@ -66,6 +66,8 @@ pub(crate) enum Step {
     Remove(Text),
     Rename(Text, Text),
     Compute(Text, Type, Expr),
+    /// Casts each value of an undeclared field from its own type.
+    Convert(Text, Type),
     /// Computes a field unless the document has it.
     Complete(Text, Type, Expr),
 }

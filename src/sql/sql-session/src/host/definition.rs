@@ -150,14 +150,12 @@ impl Host for Definer<'_> {
         let state = &resources.environment.names.state;
         let mut tables = query.tables.iter().filter_map(|table| state.table_by_id(TableId(table.id)));
         tables.try_for_each(|table| check_complete(self.shards(), table))?;
+        resources.tables.refuse_misfits();
         let mut rows = PreparedQuery::new(plan, resources.tables.as_ref())?
             .run(&self.runner.context(&resources, Arc::default()))?;
         while let Some(batch) = rows.next_batch()? {
             batch.into_iter().try_for_each(&mut *visit)?;
         }
-        let warnings =
-            resources.tables.take_warnings().into_iter().map(|text| Notice::warning(SqlState::WARNING, text));
-        self.notices.borrow_mut().extend(warnings);
         Ok(())
     }
 

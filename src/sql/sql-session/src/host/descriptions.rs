@@ -3,17 +3,19 @@
 //! Inferred columns reveal something about documents, so only users who may read all of those share them.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use photondb_base::{LogPosition, TableId};
 use photondb_catalog::{Catalog, State, Table as StoredTable};
+use photondb_datum::{Datum, Text};
 use photondb_exec::StatementTables;
 use photondb_server::Sources;
 use photondb_server::database::OpenDatabase;
 use photondb_sql_plan::Table;
 use photondb_sql_schema::describe;
 use photondb_sql_tables::sample;
-use photondb_sql_value::Result;
+use photondb_sql_value::{Kind, Result};
 use quick_cache::sync::Cache;
 
 use crate::errors::check_inline_budget;
@@ -28,6 +30,10 @@ pub(super) struct Descriptions {
     pub(super) sources: Arc<Sources>,
     /// By the table, and whether documents were sampled.
     known: Cache<(TableId, bool), Known>,
+    /// Fields in which statements have found fractions that a sample had missed.
+    fractional: Cache<(TableId, Text), ()>,
+    /// How often such a field was found.
+    corrections: AtomicU64,
 }
 
 #[derive(Clone)]
@@ -58,7 +64,33 @@ impl Descriptions {
             catalog: Arc::clone(&database.catalog),
             sources: Arc::clone(&database.sources),
             known: Cache::new(DESCRIPTIONS_MAX),
+            fractional: Cache::new(DESCRIPTIONS_MAX),
+            corrections: AtomicU64::new(0),
         }
+    }
+
+    /// Makes a column of integers `double precision` from now on.
+    pub(super) fn note_fraction(&self, table: TableId, field: Text) {
+        self.fractional.insert((table, field), ());
+        self.known.remove(&(table, true));
+        self.corrections.fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// A number that changes with each [`Descriptions::note_fraction`].
+    pub(super) fn corrections(&self) -> u64 {
+        self.corrections.load(Ordering::Relaxed)
+    }
+
+    /// Describes a table by some of its documents, and by the fractions that are known.
+    pub(super) fn sampled(&self, state: &State, stored: &StoredTable, documents: &[Datum]) -> Table {
+        let mut table = describe(state, stored, documents);
+        for column in table.columns.iter_mut().filter(|column| column.is_inferred && column.ty.is(Kind::Int8))
+        {
+            if self.fractional.contains_key(&(stored.id, column.name.as_str().into())) {
+                column.ty = Kind::Float8.into();
+            }
+        }
+        table
     }
 
     /// The position of the newest state.
@@ -113,7 +145,7 @@ impl Descriptions {
         let change_count = self.change_count(stored.id);
         let documents = sample(&tables(), stored.id)?;
         check_inline_budget()?;
-        let table = describe(state, stored, &documents);
+        let table = self.sampled(state, stored, &documents);
         // Plans recognize an unchanged table by its address.
         let table =
             known.map(|known| known.table).filter(|old| **old == table).unwrap_or_else(|| Arc::new(table));

@@ -53,6 +53,18 @@ impl Resources {
     }
 }
 
+impl Drop for Resources {
+    fn drop(&mut self) {
+        let Names { descriptions, caller, .. } = &self.environment.names;
+        // The columns of restricted users depend on their own samples alone.
+        if caller.restricted_limits().is_none() {
+            for (table, field) in self.tables.fractional_fields() {
+                descriptions.note_fraction(table, field);
+            }
+        }
+    }
+}
+
 /// A plan with the values of its parameters.
 pub(super) struct ReadyPlan {
     pub(super) plan: Arc<Plan>,
@@ -276,17 +288,23 @@ impl Runner<'_> {
         loop {
             let resources = self.new_resources();
             let version = resources.environment.names.state.version();
-            match self.attempt_alone(resources, execution, acknowledgement) {
-                // `TRUNCATE` and `ALTER TABLE` replace a table by another one.
-                Err(error)
-                    if replans < REPLANS_MAX
-                        && !has_written(*acknowledgement)
-                        && self.may_follow_definition(&error, version) =>
-                {
-                    replans += 1
+            let corrections = self.host.descriptions.corrections();
+            let result = self.attempt_alone(resources, execution, acknowledgement);
+            let is_corrected = self.host.descriptions.corrections() != corrections
+                && !execution.statement.effects().changes_sequences;
+            let is_outdated = || match &result {
+                // It has warned of fractions, which its columns can hold now. A prepared statement must keep its types.
+                Ok((response, _)) => {
+                    is_corrected && !response.notices.is_empty() && execution.inputs.expected.is_none()
                 }
-                result => return result,
+                Err(error) if is_corrected && error.state() == SqlState::DATATYPE_MISMATCH => true,
+                // `TRUNCATE` and `ALTER TABLE` replace a table by another one.
+                Err(error) => self.may_follow_definition(error, version),
+            };
+            if replans == REPLANS_MAX || has_written(*acknowledgement) || !is_outdated() {
+                return result;
             }
+            replans += 1;
         }
     }
 

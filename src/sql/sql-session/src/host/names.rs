@@ -104,7 +104,10 @@ impl Names {
                 return self.descriptions.inferred(&self.state, stored, tolerance, || self.caller.tables());
             }
         };
-        Ok(Arc::new(describe(&self.state, stored, &documents)))
+        Ok(Arc::new(match self.caller.restricted_limits() {
+            Some(_) => describe(&self.state, stored, &documents),
+            None => self.descriptions.sampled(&self.state, stored, &documents),
+        }))
     }
 
     /// Describes a table, unless the principal may not name it. Reads and writes check their own permissions.

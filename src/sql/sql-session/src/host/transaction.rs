@@ -120,7 +120,21 @@ impl OpenTransaction {
         acknowledgement: &mut Acknowledgement,
     ) -> Result<Served> {
         let busy = || Error::new(SqlState::OBJECT_IN_USE, "the transaction is running another statement");
-        let work = || self.progress.try_lock().ok_or_else(busy)?.serve(runner, request, acknowledgement);
+        let work = || {
+            let mut progress = self.progress.try_lock().ok_or_else(busy)?;
+            let version = progress.catalog.version();
+            match progress.serve(runner, request, acknowledgement) {
+                // A table was replaced during a replay. The next one finds its successor.
+                Err(error)
+                    if !progress.is_intact
+                        && error.state() == SqlState::UNDEFINED_TABLE
+                        && runner.may_follow_definition(&error, version) =>
+                {
+                    progress.serve(runner, request, acknowledgement)
+                }
+                served => served,
+            }
+        };
         let (response, mut rest) = self.while_active(runner.caller.cancel(), work)?;
         rest.iter_mut().for_each(|stream| stream.transaction = Arc::downgrade(self));
         Ok((response, rest))

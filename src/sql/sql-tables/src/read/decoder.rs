@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use photondb_datum::{Datum, DatumRef, FieldLookup, Text};
 use photondb_sql_exec::Sink;
 use photondb_sql_plan::TableColumn;
-use photondb_sql_value::{Kind, Type, Value, stored};
+use photondb_sql_value::{Error, Kind, Result, SqlState, Type, Value, stored};
 
 const DAY_SECONDS: f64 = 86_400.0;
 /// Up to this distance from 1970, a product of doubles gives the exact microseconds of a time.
@@ -19,6 +19,8 @@ pub(super) struct Decoder {
     form: Form,
     has_misfit: AtomicBool,
     has_warned: AtomicBool,
+    /// Whether such a value was a number in a column of integers.
+    has_fraction: AtomicBool,
 }
 
 #[derive(Clone, Copy)]
@@ -64,6 +66,7 @@ impl Decoder {
             form: Form::new(column),
             has_misfit: AtomicBool::new(false),
             has_warned: AtomicBool::new(false),
+            has_fraction: AtomicBool::new(false),
         }
     }
 
@@ -137,9 +140,29 @@ impl Decoder {
             Some(value) => value,
             None => {
                 self.has_misfit.store(true, Ordering::Relaxed);
+                let is_fraction = matches!((value, self.form), (DatumRef::Number(_), Form::Integer { .. }));
+                self.has_fraction.fetch_or(is_fraction, Ordering::Relaxed);
                 Value::Null
             }
         }
+    }
+
+    pub(super) fn has_fraction(&self) -> bool {
+        self.has_fraction.load(Ordering::Relaxed)
+    }
+
+    /// Fails if a value was read as null, because it does not fit.
+    pub(super) fn check_fit(&self, table: &str) -> Result<()> {
+        if !self.has_misfit.load(Ordering::Relaxed) {
+            return Ok(());
+        }
+        let message = format!(
+            "column \"{}\" of \"{table}\" has values that do not fit its inferred type {}",
+            self.field.name(),
+            self.ty
+        );
+        Err(Error::new(SqlState::DATATYPE_MISMATCH, message)
+            .with_hint("Read them through _doc, or choose a type with ALTER TABLE … ALTER COLUMN … TYPE."))
     }
 
     /// The warning about values that were read as null, at most once.

@@ -18,7 +18,7 @@ use photondb_sql_value::{Error, Result, SqlState};
 
 use self::cursor::{DocumentCursor, Segment};
 pub(crate) use self::key_forms::{has_one_stored_form, is_stored_in_order, stored_key};
-pub(crate) use self::projection::{Projection, decode_key};
+pub(crate) use self::projection::{ExactCursor, Projection, decode_key};
 use self::ranges::OrderedIndex;
 
 /// Starts a read of a stored table.

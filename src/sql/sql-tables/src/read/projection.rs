@@ -3,9 +3,10 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use photondb_datum::{Datum, DatumRef, packed};
+use photondb_base::TableId;
+use photondb_datum::{Datum, DatumRef, Text, packed};
 use photondb_exec::StatementTable;
-use photondb_sql_exec::{Row, Sink};
+use photondb_sql_exec::{Cursor, Row, Sink};
 use photondb_sql_plan::{Field, Table, TableColumn};
 use photondb_sql_value::{Error, Kind, Result, Value};
 
@@ -17,6 +18,16 @@ pub(crate) struct Projection {
     pub(super) stored: StatementTable,
     /// Each field, with a decoder if it is a column or the document.
     fields: Vec<(Field, Option<Decoder>)>,
+}
+
+/// Fails instead of delivering null for a value that does not fit its column.
+pub(crate) struct ExactCursor(pub(crate) Box<dyn Cursor>, pub(crate) Arc<Projection>);
+
+impl Cursor for ExactCursor {
+    fn read(&mut self, wanted: usize, sink: &mut dyn Sink) -> Result<usize> {
+        let count = self.0.read(wanted, sink)?;
+        self.1.check_fit().map(|()| count)
+    }
 }
 
 /// Collects the values of one row.
@@ -79,6 +90,22 @@ impl Projection {
     pub(super) fn is_cacheable(&self) -> bool {
         !self.stored.has_row_rules()
             && self.decoders().filter(|decoder| decoder.is_cacheable()).count() == self.fields.len()
+    }
+
+    /// The fields of a document from which a write computes something.
+    pub(crate) fn exact_row(&self, document: &Datum) -> Result<Row> {
+        let row = self.row(document);
+        self.check_fit().map(|()| row)
+    }
+
+    fn check_fit(&self) -> Result<()> {
+        self.decoders().try_for_each(|decoder| decoder.check_fit(&self.table.name))
+    }
+
+    pub(crate) fn fractional_fields(&self) -> impl Iterator<Item = (TableId, Text)> {
+        self.decoders()
+            .filter(|decoder| decoder.has_fraction())
+            .map(|decoder| (TableId(self.table.id), decoder.field.name().clone()))
     }
 
     pub(crate) fn take_warnings(&self) -> impl Iterator<Item = String> {

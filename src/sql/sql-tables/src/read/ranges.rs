@@ -79,8 +79,11 @@ impl<'a> OrderedIndex<'a> {
         lower: Bound<&Value>,
         upper: Bound<&Value>,
     ) -> Vec<Segment> {
+        // An inferred column may have fractions next to a bound, which must be noticed.
+        let is_inferred = self.column(prefix.len()).is_inferred;
         let inclusive = |bound: Bound<&Value>, step: i64, extreme: i64| match bound {
             Included(Value::Int(value)) => *value,
+            Excluded(Value::Int(value)) if is_inferred => *value,
             Excluded(Value::Int(value)) => value.saturating_add(step),
             _ => extreme,
         };

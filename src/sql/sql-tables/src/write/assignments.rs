@@ -8,6 +8,8 @@ use photondb_sql_value::{Error, Kind, Result, SqlState, Type, Value, stored};
 /// Where a value is written.
 pub(super) enum Slot {
     Column(Text, Type),
+    /// An inferred column of integers. Without a declaration, large ones could not be told from strings.
+    Integer(Text),
     Document,
 }
 
@@ -16,7 +18,12 @@ impl Slot {
         match field {
             Field::Column(position) => {
                 let column = &table.columns[position];
-                Ok(Self::Column(column.name.as_str().into(), column.ty))
+                let name = column.name.as_str().into();
+                Ok(if column.is_inferred && column.ty.is(Kind::Int8) {
+                    Self::Integer(name)
+                } else {
+                    Self::Column(name, column.ty)
+                })
             }
             Field::Document => Ok(Self::Document),
             Field::Key | Field::Score => Err(Error::unsupported("writing a hidden column other than _doc")),
@@ -35,6 +42,13 @@ impl Patch {
     pub(super) fn set(&mut self, slot: &Slot, value: &Value) -> Result<()> {
         match slot {
             Slot::Column(name, ty) => self.fields.push((name.clone(), stored::to_datum(value, *ty)?)),
+            Slot::Integer(name) => match stored::to_datum(value, Type::new(Kind::Int8))? {
+                Datum::String(_) => {
+                    return Err(Error::out_of_range(format_args!("undeclared field \"{name}\""))
+                        .with_hint("Declare it as bigint to store integers beyond 2^53."));
+                }
+                number => self.fields.push((name.clone(), number)),
+            },
             Slot::Document => match stored::to_datum(value, Type::new(Kind::Jsonb))? {
                 Datum::Object(document) if !document.is_pseudo() => self.document = Some(document),
                 _ => return Err(Error::new(SqlState::INVALID_PARAMETER_VALUE, "_doc must be a JSON object")),
@@ -113,7 +127,7 @@ impl Assignments {
         for (field, value) in assignments {
             match (Slot::new(table, *field)?, value) {
                 (slot, Some(_)) => slots.push(slot),
-                (Slot::Column(name, _), None) => defaults.push(name),
+                (Slot::Column(name, _) | Slot::Integer(name), None) => defaults.push(name),
                 (Slot::Document, None) => return Err(Error::unsupported("SET _doc = DEFAULT")),
             }
         }

@@ -95,8 +95,8 @@ impl Upsert<'_> {
             let error = Error::new(SqlState::CARDINALITY_VIOLATION, message);
             return Err(error.with_hint("Remove the rows with equal keys from the statement."));
         }
-        let mut row = self.existing.row(&existing);
-        row.extend(self.excluded.row(&proposed));
+        let mut row = self.existing.exact_row(&existing)?;
+        row.extend(self.excluded.exact_row(&proposed)?);
         if !clause.assignments.applies(evaluator, &row)? {
             return Ok(None);
         }

@@ -107,7 +107,7 @@ impl SingleRowWrite {
 impl RowChange {
     /// `None` if the row does not meet the condition.
     fn apply(&self, old: &Datum) -> Result<Option<Datum>> {
-        let row = self.projection.row(old);
+        let row = self.projection.exact_row(old)?;
         if !self.assignments.applies(&self.evaluator, &row)? {
             return Ok(None);
         }

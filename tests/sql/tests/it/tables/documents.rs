@@ -50,6 +50,37 @@ fn tables_without_declarations_are_read_and_written() {
 }
 
 #[test]
+fn writes_never_take_a_missed_value_for_null() {
+    let database = PhotonDb::start();
+    let server = &database.server;
+    reql(server, "[r.tableCreate('t'), r.tableCreate('empty')]");
+    reql(
+        server,
+        "r.table('t').insert(r.range(3000).map(id => ({id: id, a: 10, b: 10, code: 5, title: 1984})))",
+    );
+    reql(
+        server,
+        "[r.table('t').get(1).update({a: 9.5, b: 0.25, code: 'K1'}), r.table('t').get(0).update({title: 'Alien'})]",
+    );
+    check(
+        &mut database.connect(),
+        "DELETE FROM t WHERE code IS NULL => error 42804
+        UPDATE t SET code = code + 1 WHERE id = 1 => error 42804
+        INSERT INTO t (id) VALUES (1) ON CONFLICT (id) DO UPDATE SET code = t.code => error 42804
+        CREATE TABLE copy AS SELECT code FROM t => error 42804
+        CREATE INDEX ON t (a)
+        SELECT id, a FROM t WHERE a < 10 => 1,9.5
+        UPDATE t SET b = b * 2 WHERE id = 1 RETURNING b => 0.5
+        UPDATE t SET large = 9007199254740993 WHERE id = 1 => error 22003
+        SELECT id FROM t WHERE title IN ('Alien', 'Brazil') => 0
+        SELECT count(*) FROM empty WHERE id = 1 OR id = 'a' => 0
+        ALTER TABLE t ALTER code TYPE int => error 22P02
+        ALTER TABLE t ALTER code TYPE text, ALTER title TYPE text, ALTER b TYPE numeric(4, 2)
+        SELECT code, title, b FROM t WHERE id < 2 ORDER BY id => 5,Alien,10.00; K1,1984,0.50",
+    );
+}
+
+#[test]
 fn values_that_the_sample_has_missed_are_null_with_one_warning() {
     let database = PhotonDb::start();
     let server = &database.server;
