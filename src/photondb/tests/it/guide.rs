@@ -137,8 +137,6 @@ fn read(page: &Path) -> usize {
             "output" => assert_eq!(last, block.text, "{place}"),
             // `tests/e2e` and `tests/clients` run the programs.
             "python" | "toml" | "js" | "javascript" => {}
-            // These need a build with SQL, which `tests/sql` has.
-            "console" => {}
             other => panic!("{place}: what is a block of {other:?}?"),
         }
     }

@@ -74,10 +74,12 @@ impl Compiler<'_> {
         let builds_left = join.kind != JoinKind::Inner && left.rows < right.rows;
         let constant = Expr::boolean(true);
         let is_keyless = parts.keys.is_empty();
+        if !parts.residual.is_empty()
+            && let Some(lateral) = self.optimizer.index_join(join, parts.keys.len())
+        {
+            return self.lateral_join(&lateral, demand);
+        }
         if is_keyless {
-            if let Some(lateral) = self.optimizer.index_join(join) {
-                return self.lateral_join(&lateral, demand);
-            }
             parts.keys.push((&constant, &constant, false));
         }
         let keys: Vec<_> = parts

@@ -44,6 +44,8 @@ pub(super) enum SortInput {
     /// In the order of a subquery or a set-returning function, which ties keep.
     Ordered,
     VectorIndex,
+    /// From an index, in the order of this many of the first keys.
+    Presorted(usize),
 }
 
 impl SortInput {
@@ -61,14 +63,23 @@ struct Unique(Vec<usize>);
 
 impl Compiler<'_> {
     pub fn sort(&mut self, input: &Plan, keys: &[SortKey], demand: Demand) -> Result<Arc<Node>> {
-        let path = self.optimizer.ordered_path(input, keys, demand.is_limited);
-        let has_vector_index = matches!(path, Some(Path::Nearest { .. }));
-        if path.is_some() && !has_vector_index {
-            return self.node(input, Demand { path, ..demand });
-        }
+        let presorted = |length| {
+            let path = self.optimizer.ordered_path(input, &keys[..length], true)?;
+            Some((Some(path), SortInput::Presorted(length)))
+        };
+        let (path, arrival) = match self.optimizer.ordered_path(input, keys, demand.is_limited) {
+            path @ Some(Path::Nearest { .. }) => (path, SortInput::VectorIndex),
+            path @ Some(_) => return self.node(input, Demand { path, ..demand }),
+            None if demand.is_limited
+                && let Some(found @ (Some(Path::Range { .. }), _)) =
+                    (1..keys.len()).rev().find_map(presorted) =>
+            {
+                found
+            }
+            None => (None, SortInput::new(input)),
+        };
         let needed =
             Demand { path, ..Demand::new(demand.columns.clone()) }.with(keys.iter().map(|key| &key.expr));
-        let arrival = if has_vector_index { SortInput::VectorIndex } else { SortInput::new(input) };
         let input = self.node(input, needed)?;
         self.sorted(input, keys, &demand, arrival).map(|(node, _)| node)
     }
@@ -137,6 +148,23 @@ pub(super) fn compare_rows(left: &[Value], right: &[Value], order: &[Order]) -> 
     results.find(|result| result.is_ne()).unwrap_or(Ordering::Equal)
 }
 
+/// The first rows of a sorted input, and those that tie with the last of them.
+fn first_with_ties(input: Stream, order: Vec<Order>, mut remaining: usize) -> Source {
+    let mut next = input.into_rows();
+    let mut last: Option<Row> = None;
+    from_rows(move || {
+        let row = next()?;
+        if let Some(last) = &last {
+            return Ok(row.filter(|row| compare_rows(last, row, &order).is_eq()));
+        }
+        remaining = remaining.saturating_sub(1);
+        if remaining == 0 {
+            last.clone_from(&row);
+        }
+        Ok(row)
+    })
+}
+
 impl Operator for Sort {
     fn open(self: Arc<Self>, node: &Node, scope: &Scope, hints: Hints) -> Result<Source> {
         let limit = hints.row_limit.filter(|limit| *limit <= TOP_ROWS_MAX);
@@ -152,6 +180,14 @@ impl Operator for Sort {
                     return self.sort(input, node, Some(limit));
                 }
             }
+        }
+        if let (SortInput::Presorted(length), Some(count)) = (self.input, limit) {
+            let rows = first_with_ties(
+                node.inputs[0].open(scope, Hints::default())?,
+                self.order[..length].to_vec(),
+                count,
+            );
+            return self.sort(Stream::new(&node.inputs[0], scope, rows), node, limit);
         }
         self.sort(node.inputs[0].open(scope, Hints::batches(hints.keys))?, node, limit)
     }

@@ -139,8 +139,8 @@ impl Optimizer<'_> {
         narrowest(paths, &scan.table, constraints).unwrap_or(Path::All)
     }
 
-    /// A lateral form of a join without keys, if an index finds the partners of a row by a list or by two bounds.
-    pub fn index_join(&self, join: &Join) -> Option<Join> {
+    /// A lateral form of a join, if an index finds the partners of a row by all of its keys, and by a list or two bounds.
+    pub fn index_join(&self, join: &Join, key_count: usize) -> Option<Join> {
         let look_up = |outer: &Plan, inner: &Plan| {
             let (scan, mut conditions) = match inner {
                 Plan::Scan(scan) => (scan, Vec::new()),
@@ -158,7 +158,16 @@ impl Optimizer<'_> {
             conditions.extend(conjuncts(&join.condition));
             let (after, has_range) = rate(&conditions);
             // The table's own bounds would take the place of those from the join.
-            let is_narrow = after < before.min(BOUND_SELECTIVITY) && !(had_range && has_range);
+            let is_narrow = !(had_range && has_range)
+                && match key_count {
+                    0 => after < before.min(BOUND_SELECTIVITY),
+                    // A hash join would test all pairs with equal keys.
+                    _ => {
+                        has_range
+                            && after
+                                < before * KEY_SELECTIVITY.powi(key_count as i32) * BOUND_SELECTIVITY / 2.0
+                    }
+                };
             (is_narrow && self.known_rows(&scan.table) >= LOOKUP_ROWS_MIN && !is_volatile_plan(inner)).then(
                 || Join {
                     kind: join.kind,

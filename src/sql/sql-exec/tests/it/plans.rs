@@ -43,6 +43,7 @@ fn conditions_move_through_other_operators() {
 fn orders_and_extremes_use_indexes() {
     check("SELECT id FROM orders ORDER BY id DESC LIMIT 2 OFFSET 1", "998;997", 3);
     check("SELECT user_id FROM orders WHERE user_id > 5 ORDER BY 1 LIMIT 1", "6", 1);
+    check("SELECT id FROM orders WHERE user_id > 5 ORDER BY user_id, id DESC LIMIT 2 OFFSET 9", "6;907", 31);
     check("SELECT min(id), max(user_id) FROM orders", "0,99", 2);
     check("SELECT count(*) FROM orders", "1000", 0);
     // The index would lack rows with null.

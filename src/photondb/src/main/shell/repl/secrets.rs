@@ -39,7 +39,7 @@ pub fn are_harmless(statements: &[String], database: &str, definitions: &Definit
         let words = statement.split_whitespace().count();
         !mentions_secret(statement)
             && match Command::parse(statement) {
-                Command::Run(text, _) if is_sql(text) => true,
+                Command::Run(text, _) if is_sql(text) => !defines_login(text),
                 Command::Run(text, _) => {
                     let is_harmless = |query: &TextQuery| is_harmless(query, database);
                     let queries = TextQuery::parse_all(text, &mut definitions);
@@ -63,6 +63,13 @@ fn mentions_secret(text: &str) -> bool {
     MARKS.iter().any(|mark| text.contains(mark))
         || words(&text).any(|word| WORDS.contains(&word))
         || text.split("://").skip(1).any(has_login)
+}
+
+/// Whether SQL creates or changes a user. Each dialect has its own word before the password.
+fn defines_login(sql: &str) -> bool {
+    let sql = sql.to_lowercase();
+    let has_any = |wanted: &[&str]| words(&sql).any(|word| wanted.contains(&word));
+    has_any(&["create", "alter", "grant"]) && has_any(&["user", "role", "login", "identified"])
 }
 
 fn words(text: &str) -> impl Iterator<Item = &str> {
@@ -107,6 +114,7 @@ mod tests {
             "r.http('https://example.com/a')",
             "const t = r.db('shop').table('people'); t.count()",
             ".use shop\n.tables\n.explain r.table('a')",
+            "SELECT role FROM people;",
             "exit",
         ] {
             assert!(is_kept(text), "{text}");
