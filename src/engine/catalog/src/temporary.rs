@@ -25,7 +25,7 @@ fn owner(database: &str) -> Option<&str> {
 }
 
 impl State {
-    /// The user who has all permissions in a scope, if that lies in a temporary database.
+    /// The user who has all permissions in a scope, if that is in a temporary database.
     pub(crate) fn temporary_owner(&self, scope: Scope) -> Option<&str> {
         let (Scope::Database(id) | Scope::Table(id, _)) = scope else { return None };
         owner(&self.database_by_id(id)?.name)

@@ -12,7 +12,7 @@ pub(crate) type Outcome<T = ()> = Result<T, Failure>;
 pub(crate) enum Failure {
     /// A statement has failed, and the session continues. The context is the place in the input of `COPY`.
     Statement { error: Error, context: Option<String> },
-    /// The client is told why its connection ends.
+    /// The client gets the reason why its connection ends.
     Fatal(Error),
     /// The client has left.
     Closed,

@@ -145,7 +145,7 @@ impl JoinKeys {
         values.collect::<Result<_>>().map(sorted_set)
     }
 
-    /// Which values are among the keys, if that is quick to tell.
+    /// Which values are among the keys, if that is cheap to check.
     pub fn contains(&self, values: &Vector) -> Option<BooleanArray> {
         let Vector::Int(values, _) = values else { return None };
         let keys = self.integers()?;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use photondb_sql_plan::{Field, Table};
 use photondb_sql_value::{Numeric, Result, Value};
 
-/// Tells the optimizer about tables.
+/// Facts about tables for the optimizer.
 pub trait Statistics {
     /// About how many rows a table has.
     fn estimated_rows(&self, table: &Table) -> u64;

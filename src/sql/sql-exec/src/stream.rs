@@ -53,7 +53,7 @@ impl Chunk {
     }
 }
 
-/// A running operator. It is told how many rows are wanted, but may return more, fewer or none. `None` is the end.
+/// A running operator. Its argument is the number of rows wanted, but it may return more, fewer or none. `None` is the end.
 pub(crate) type Source = Box<dyn FnMut(usize) -> Result<Option<Chunk>> + Send>;
 
 /// Returns chunks that are known already.
@@ -140,7 +140,7 @@ impl Stream {
         }
     }
 
-    /// Reads ahead, and tells how many of the next `count` rows exist.
+    /// Reads ahead, and returns how many of the next `count` rows exist.
     pub fn peek(&mut self, count: usize) -> Result<usize> {
         let mut memory = self.scope.reservation();
         let mut chunks = Vec::new();

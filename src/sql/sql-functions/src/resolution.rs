@@ -190,7 +190,7 @@ fn element_type(ty: Type) -> Option<Type> {
     Some(ty.element()).filter(|element| *element != ty)
 }
 
-/// The type for which the polymorphic parameters stand: unknown if no argument tells, `None` if they conflict.
+/// The type for which the polymorphic parameters stand: unknown if no argument has one, `None` if they conflict.
 fn polymorphic_type(function: &Function, types: &[Type]) -> Option<Type> {
     let mut elements = Vec::new();
     for (pattern, ty) in pairs(function, types).filter(|(_, ty)| !is_unknown(*ty)) {

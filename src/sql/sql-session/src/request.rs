@@ -84,7 +84,7 @@ pub(crate) struct Execution {
 pub(crate) struct Inputs {
     /// The types of parameters that the client has named.
     pub(crate) declared: Arc<[Type]>,
-    /// What the client was told about the statement.
+    /// The description that the client has received.
     pub(crate) expected: Option<Arc<Description>>,
     pub(crate) parameters: Arc<[Value]>,
     /// The rows of `COPY FROM`.

@@ -217,7 +217,7 @@ impl Settings {
         DEFINITIONS.iter().map(row).collect()
     }
 
-    /// The settings of which clients are told at startup and after each change, always in the same order.
+    /// The settings that are reported to clients at startup and after each change, always in the same order.
     pub fn reported(&self) -> Vec<(&'static str, String)> {
         let reported = DEFINITIONS.iter().filter(|definition| definition.is_reported);
         reported.map(|definition| (definition.name, self.text(definition.name).to_owned())).collect()

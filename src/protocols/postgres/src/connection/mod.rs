@@ -35,7 +35,7 @@ pub(crate) struct Connection<'a> {
     portals: Portals,
     /// The names of prepared statements without a command. The session keeps all others.
     empty_statements: HashSet<String>,
-    /// The settings of which the client has been told.
+    /// The settings that were reported to the client.
     reported: Option<Settings>,
     /// When the current message or statement began.
     began: Instant,
@@ -182,7 +182,7 @@ impl<'a> Connection<'a> {
         }))?)
     }
 
-    /// Tells the client of the settings that have changed.
+    /// Reports the settings that have changed.
     fn report_settings(&mut self) -> Outcome {
         let settings = self.session.settings();
         if self.reported.as_ref() == Some(settings) {

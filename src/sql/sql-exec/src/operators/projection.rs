@@ -45,7 +45,7 @@ impl Compiler<'_> {
         self.extend(input, columns, []).map(|(node, _)| node)
     }
 
-    /// Returns some columns of a node and the values of expressions, and tells the positions of those values.
+    /// Returns some columns of a node and the values of expressions, with the positions of those values.
     pub fn extend<'e>(
         &mut self,
         input: Arc<Node>,

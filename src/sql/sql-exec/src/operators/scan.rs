@@ -28,7 +28,7 @@ const COMBINED_KEYS_MAX: usize = 10_000;
 const EARLY_TEST_SELECTIVITY_MAX: f64 = 0.5;
 /// The first batch of a scan has room for so many rows, and later ones for as many as the previous one had.
 const FIRST_CAPACITY: usize = 16;
-/// A scan that is likely to be long asks for at least this many rows, which tells the reader to expect that.
+/// A scan that is likely to be long asks for at least this many rows, as a hint for the reader.
 const LONG_SCAN_ROWS_MIN: usize = 64;
 
 struct TableScan {

@@ -84,7 +84,7 @@ impl Compiler<'_> {
         self.sorted(input, keys, &demand, arrival).map(|(node, _)| node)
     }
 
-    /// Sorts the needed columns of a node, and tells where the keys are in the result.
+    /// Sorts the needed columns of a node, and returns the positions of the keys in the result.
     pub(super) fn sorted(
         &mut self,
         input: Arc<Node>,

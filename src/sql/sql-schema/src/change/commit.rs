@@ -259,7 +259,7 @@ impl Draft<'_> {
     }
 
     /// Closes a materialized view to the users who may not read its tables, unless it has been granted to them. Its rows
-    /// are read with the permissions of whoever refreshes it.
+    /// are read with the permissions of the user who refreshes it.
     fn denials(&self) -> Result<Vec<Command>> {
         let (Content::Query(query), Some(_)) = (&self.content, &self.notes.view) else {
             return Ok(Vec::new());

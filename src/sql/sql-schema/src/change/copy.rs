@@ -33,7 +33,7 @@ pub(super) fn fill(draft: &mut Draft<'_>) -> Result<u64> {
         (Content::Query(query), _) => draft.host.run_query(query.as_ref().clone(), &mut |row| {
             let mut document = ObjectBuilder::new();
             for (position, (column, value)) in draft.table.columns.iter().zip(&row).enumerate() {
-                // A zero often stands in for null, without the scale of the other values.
+                // A zero often replaces null, without the scale of the other values.
                 if let Value::Numeric(number) = value
                     && column.ty.modifier < 0
                     && !number.is_zero()

@@ -55,7 +55,7 @@ pub fn drop_committed_tables(host: &dyn Host) -> Result<()> {
 }
 
 fn with_retries<T>(host: &dyn Host, attempt: impl Fn(Change<'_>) -> Result<T>) -> Result<T> {
-    // Errors would tell which tables exist.
+    // Errors would reveal which tables exist.
     if host.catalog().state().is_restricted(host.principal()) {
         return Err(Error::new(
             SqlState::INSUFFICIENT_PRIVILEGE,

@@ -359,7 +359,7 @@ impl Runner<'_> {
     }
 }
 
-/// Whether an error tells its client something about rows, as a violated constraint does.
+/// Whether an error reveals something about rows, as a violated constraint does.
 pub(super) fn is_about_rows(error: &Error) -> bool {
     ["21", "22", "23", "P0"].iter().any(|class| error.code.code().starts_with(class))
 }

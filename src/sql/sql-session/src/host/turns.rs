@@ -48,7 +48,7 @@ struct Place {
 }
 
 impl Turns {
-    /// Waits for the turn of a statement. Nobody waits for restricted users.
+    /// Waits for the turn of a statement. Restricted users hold no turns.
     pub(super) async fn take(
         self: &Arc<Self>,
         held: &HeldTurns,

@@ -65,7 +65,7 @@ impl Handle {
         self.id
     }
 
-    /// Tells the host at intervals that it is still needed, until the result is dropped.
+    /// Renews it at the host at intervals, until the result is dropped.
     pub(super) fn keep_renewing(&self) -> JoinSet<()> {
         let id = self.id;
         let renew = |client: ClientSession| async move {

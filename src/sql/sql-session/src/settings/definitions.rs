@@ -47,7 +47,7 @@ pub(super) struct Definition {
     pub(super) default: &'static str,
     pub(super) rule: Rule,
     pub(super) description: &'static str,
-    /// Whether clients are told of its changes.
+    /// Whether its changes are reported to clients.
     pub(super) is_reported: bool,
 }
 

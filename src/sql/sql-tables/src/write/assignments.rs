@@ -8,7 +8,7 @@ use photondb_sql_value::{Error, Kind, Result, SqlState, Type, Value, stored};
 /// Where a value is written.
 pub(super) enum Slot {
     Column(Text, Type),
-    /// An inferred column of integers. Without a declaration, large ones could not be told from strings.
+    /// An inferred column of integers. Without a declaration, large ones would look like strings.
     Integer(Text),
     Document,
 }

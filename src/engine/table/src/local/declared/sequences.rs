@@ -120,7 +120,7 @@ impl Sequences {
         Record { engine, documents, column }.write(&block)
     }
 
-    /// Tells [`observe_identities`] that a row has got a number.
+    /// Notifies [`observe_identities`] that a row has got a number.
     pub(crate) fn note_drawn(table: TableId, column: &Text, number: u64) {
         DRAWN.with_borrow_mut(|drawn| {
             if let Some(drawn) = drawn {

@@ -1,4 +1,4 @@
-//! Tells SQL from ReQL, and finds the ends of its statements.
+//! Distinguishes SQL from ReQL, and finds the ends of its statements.
 
 /// The first words of statements that have further words.
 const VERBS: &str = "alter call close comment copy create deallocate declare delete discard do drop execute \
