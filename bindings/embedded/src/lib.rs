@@ -1,0 +1,1 @@
+//! What the packages of PhotonDB for Node.js and Python share.

@@ -1,0 +1,1 @@
+//! PhotonDB inside Node.js.

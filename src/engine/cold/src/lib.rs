@@ -1,0 +1,1 @@
+//! Cold documents of PhotonDB in Parquet files, in directories and object stores.
