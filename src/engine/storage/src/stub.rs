@@ -33,9 +33,14 @@ pub type Stubbed = (Bytes, Bytes);
 /// Returns up to the given number of keys that a reader will probably need next.
 pub type Upcoming<'a> = &'a dyn Fn(usize) -> Result<Vec<Bytes>, StorageError>;
 
+/// The hash by which stubs identify their values.
+pub fn hash_of(value: &[u8]) -> u128 {
+    XxHash3_128::oneshot(value)
+}
+
 /// The stub that replaces a value.
 pub fn stub_of(value: &[u8]) -> Bytes {
-    let hash = XxHash3_128::oneshot(value);
+    let hash = hash_of(value);
     [&[TAG][..], &(value.len() as u32).to_le_bytes(), &hash.to_le_bytes()].concat().into()
 }
 

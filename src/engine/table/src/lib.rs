@@ -29,6 +29,7 @@
 
 pub mod byte_form;
 mod change;
+pub mod cold;
 mod columns;
 mod declarations;
 mod error;

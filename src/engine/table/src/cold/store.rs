@@ -1,0 +1,66 @@
+//! What the cold tier needs from a file format and from the places that keep the files.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use photondb_datum::column::Column as ValueColumn;
+use thiserror::Error;
+
+use super::StorageDefinition;
+use crate::columns::FieldPath;
+use crate::declarations::Column;
+
+/// Why a storage, a file or a setting cannot be used. The text contains no credentials and no values of documents.
+#[derive(Clone, Debug, PartialEq, Eq, Error)]
+#[error("{0}")]
+pub struct ColdError(pub String);
+
+/// A completely written file. It never changes, and its path is never used again.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct ColdFile {
+    /// Its path below the [base](StorageDefinition::base) of its storage. The parts are separated by `/`, are neither `.`
+    /// nor `..`, and consist of ASCII letters, digits and `-_.=!`.
+    pub path: String,
+    /// Its size.
+    pub bytes: u64,
+    /// A checksum whose meaning the store decides.
+    pub checksum: u128,
+}
+
+/// Opens storages.
+pub trait ColdStores: Send + Sync {
+    /// Validates a definition, without using the network. Directories must be below `root`, which may not exist yet, and
+    /// relative ones start there. Without a root, they are refused.
+    fn open(&self, storage: &StorageDefinition, root: Option<&Path>)
+    -> Result<Arc<dyn ColdStore>, ColdError>;
+}
+
+/// The files of one storage. Methods block for a limited time, and may be called on any thread. Documents are packed.
+/// Row numbers count from 0, and requests have them in strictly ascending order.
+pub trait ColdStore: Send + Sync {
+    /// Writes documents in their order, makes the file durable, and verifies it. `declared` may be empty.
+    fn write(&self, path: &str, documents: &[Bytes], declared: &[Column]) -> Result<ColdFile, ColdError>;
+
+    /// The document of each row, byte for byte as it was written.
+    fn read_rows(&self, file: &ColdFile, rows: &[u32]) -> Result<Vec<Bytes>, ColdError>;
+
+    /// For each field, the column that `ColumnBuilder::push_field` builds from the documents of these rows. The caller
+    /// cannot verify it, so the store must detect damage.
+    fn read_columns(
+        &self,
+        file: &ColdFile,
+        rows: &[u32],
+        fields: &[&FieldPath],
+    ) -> Result<Vec<ValueColumn<'static>>, ColdError>;
+
+    /// Deletes a file or a probe, what an interrupted write of it has left, and directories that become empty. Succeeds if
+    /// there is none.
+    fn delete(&self, path: &str) -> Result<(), ColdError>;
+
+    /// Writes a small object, to test the storage.
+    fn write_probe(&self, path: &str, content: &[u8]) -> Result<(), ColdError>;
+
+    /// Reads such an object.
+    fn read_probe(&self, path: &str) -> Result<Bytes, ColdError>;
+}
