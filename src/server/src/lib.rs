@@ -67,7 +67,7 @@ pub use log_book::{LogBook, LogMessage};
 pub use peers::{BackfillJob, Peers, ReplicaProgress, ShardState};
 pub use photondb_exec::{RestrictedLimits, client_network};
 pub use photondb_storage::Statistics as EngineStatistics;
-pub use process::{Activity, Capacity, ListenerFacts, ProcessFacts, ProcessState, ServerTask};
+pub use process::{Activity, Capacity, ListenerFacts, OpenPort, ProcessFacts, ProcessState, ServerTask};
 pub use server::Server;
 pub use system::{MeasureDisk, Sources, SystemCatalog, audit_records, permissions_of};
 pub use workers::{Workers, guarded};

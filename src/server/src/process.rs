@@ -1,5 +1,6 @@
 //! The state that all databases and servers of a process share. In a cluster, it outlives elections.
 
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
@@ -58,6 +59,8 @@ pub struct ProcessState {
     pub facts: ProcessFacts,
     /// The server's addresses, set once it listens.
     pub listeners: RwLock<ListenerFacts>,
+    /// The ports for clients, by the names of their protocols.
+    pub ports: RwLock<BTreeMap<&'static str, OpenPort>>,
     /// Limits of connections and queries, for servers that are started from now on.
     pub access: RwLock<AccessOptions>,
     /// The networks whose header `X-Forwarded-For` is believed, for connections from now on.
@@ -115,6 +118,15 @@ pub struct ProcessFacts {
     pub host_name: String,
 }
 
+/// A port on which the server accepts clients.
+#[derive(Clone, Copy, Debug)]
+pub struct OpenPort {
+    /// The number of the port.
+    pub port: u16,
+    /// Whether clients must use TLS.
+    pub uses_tls: bool,
+}
+
 /// The server's addresses, known once it listens.
 #[derive(Clone, Debug, Default)]
 pub struct ListenerFacts {
@@ -146,6 +158,7 @@ impl ProcessState {
             audit: Arc::default(),
             facts: ProcessFacts::read(),
             listeners: RwLock::default(),
+            ports: RwLock::default(),
             access: RwLock::default(),
             trusted_proxies: RwLock::default(),
             connections: Arc::default(),

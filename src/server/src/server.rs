@@ -13,6 +13,7 @@ use crate::history;
 use crate::limits::{SHUTDOWN_TIMEOUT, WORKERS_MAX};
 use crate::listener::BoundListener;
 use crate::permits::ConnectionPermits;
+use crate::process::OpenPort;
 use crate::tls::TlsEndpoint;
 
 /// Interval at which `stop` checks whether all queries have ended.
@@ -53,6 +54,8 @@ impl Server {
 
     /// Starts serving the clients of another listener.
     pub fn add(&mut self, listener: BoundListener) {
+        let port = OpenPort { port: listener.port(), uses_tls: listener.tls().is_some() };
+        self.context.process.ports.write().insert(listener.name(), port);
         self.tls_endpoints.extend(listener.tls());
         self.protocols.spawn(listener.serve(&self.context, self.stopping.subscribe(), &self.permits));
     }

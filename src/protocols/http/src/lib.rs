@@ -42,6 +42,7 @@ mod negotiation;
 mod openapi;
 mod options;
 mod origin;
+mod parse;
 mod proxy;
 mod query;
 mod query_request;

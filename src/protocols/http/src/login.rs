@@ -121,6 +121,11 @@ fn describe(shared: &Shared, principal: Option<&Principal>, csrf: Option<&str>) 
     if let Some(role) = role {
         answer["role"] = json!(role.name());
     }
+    if !is_restricted {
+        for (protocol, open) in shared.context.process.ports.read().iter() {
+            answer["ports"][*protocol] = json!({ "port": open.port, "tls": open.uses_tls });
+        }
+    }
     // Grants name tables, which may be closed to a key, a token or a restricted user.
     let sees_grants = !is_restricted && principal.limits().is_none();
     answer["permissions"] = if sees_grants { permissions(&state, principal.user()) } else { json!([]) };

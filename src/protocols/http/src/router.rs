@@ -31,7 +31,7 @@ use crate::options::HttpOptions;
 use crate::origin::check_host;
 use crate::transaction_header::TRANSACTION_HEADER;
 use crate::{
-    accounts, backups, bundle, forward, health, keys, live, login, metrics, openapi, query, resources,
+    accounts, backups, bundle, forward, health, keys, live, login, metrics, openapi, parse, query, resources,
     route_access, sql, terms,
 };
 
@@ -43,6 +43,7 @@ pub(crate) fn router(shared: Arc<Shared>, mounts: &[Mount]) -> Router {
         .route("/api/query", post(query::ask))
         .route("/v1/api/sql", post(sql::run))
         .route("/api/cursors/{id}", get(query::next).delete(query::close))
+        .route("/api/parse", post(parse::parse))
         .route("/api/terms", get(terms::terms))
         .route("/api/session", get(login::session))
         .route("/api/openapi.json", get(openapi::document))

@@ -162,6 +162,7 @@ operations! {
     "post" "/api/transactions/{id}/commit" "commitTransaction" "transactions" "Commits a transaction. After a conflict, the status is 409 and nothing is written." [] [] NOTHING;
     "delete" "/api/transactions/{id}" "rollBackTransaction" "transactions" "Rolls a transaction back." [] [] NOTHING;
     "get" "/api/changes" "changes" "queries" "The changes of a query as server-sent events." [&["query", "db"]] [] &[("200", "Events.", &[Payload::Text("text/event-stream")])];
+    "post" "/api/parse" "parse" "queries" "Converts a query to the term that drivers send." [] [Payload::Json("QueryText")] &[("200", "The term.", &[Payload::Json("ParsedQuery")])];
     "get" "/api/terms" "terms" "queries" "The terms of the language." [] [] &[("200", "All terms.", &[Payload::Json("Terms")])];
     "get" "/api/session" "session" "sessions" "The current user." [] [] SESSION;
     "post" "/api/login" "logIn" "sessions" "Logs in with a password; sets a cookie." [] [Payload::Json("Credentials")] SESSION;

@@ -22,6 +22,8 @@ pub(super) fn all() -> Vec<(&'static str, Value)> {
         ("Documents", json!({ "oneOf": [{ "type": "object" }, list(json!({ "type": "object" }))] })),
         ("Page", page()),
         ("NewSavedQuery", closed(object(&[("text", string()), ("shared", boolean())], &["text"]))),
+        ("QueryText", closed(object(&[("query", string())], &["query"]))),
+        ("ParsedQuery", object(&[], &["term"])),
         ("SavedQuery", saved_query()),
         ("SavedQueries", object(&[("queries", list(saved_query())), ("omitted", number())], &["queries"])),
         (
@@ -102,6 +104,7 @@ fn session() -> Value {
             ("csrf", string()),
             ("role", json!({ "enum": ["user", "service", "dba", "system"] })),
             ("permissions", permissions),
+            ("ports", json!({ "type": "object" })),
             ("server", server),
         ],
         &["user", "login_required", "server"],

@@ -26,6 +26,7 @@ async fn login_is_required_once_admin_has_a_password() {
     let fixture = Fixture::start().await;
     let session = fixture.get("/api/session").await.json();
     assert_eq!((&session["user"], &session["login_required"]), (&json!("admin"), &json!(false)));
+    assert_eq!(session["ports"]["http"]["tls"], json!(false));
     fixture
         .result(&format!("r.db('rethinkdb').table('users').get('admin').update({{password: '{PASSWORD}'}})"))
         .await;
@@ -35,6 +36,7 @@ async fn login_is_required_once_admin_has_a_password() {
     let session = fixture.get("/api/session").await.json();
     assert_eq!((&session["user"], &session["login_required"]), (&Value::Null, &json!(true)));
     assert!(session["server"]["name"].is_string());
+    assert_eq!(session.get("ports"), None);
     assert_eq!(ask_as(&fixture, "admin", PASSWORD, "r.expr(1)").await.json()["result"], json!(1));
     for (user, password) in [("admin", ""), ("admin", "wrong"), ("nobody", PASSWORD), ("", "")] {
         assert_eq!(ask_as(&fixture, user, password, "r.expr(1)").await.status, StatusCode::UNAUTHORIZED);

@@ -39,6 +39,17 @@ async fn options_reach_the_query() {
 }
 
 #[tokio::test]
+async fn queries_are_parsed_without_running() {
+    let fixture = Fixture::start().await;
+    let parsed = fixture.post("/api/parse", &json!({ "query": "const name = 'a'; r.dbCreate(name)" })).await;
+    assert_eq!(parsed.json(), json!({ "term": [57, ["a"]] }));
+    assert_eq!(fixture.result("r.dbList().contains('a')").await, json!(false));
+    let refused = fixture.post("/api/parse", &json!({ "query": "r.tabel('a')" })).await;
+    assert_eq!(refused.error_kind(), "ReqlTextError");
+    fixture.stop().await;
+}
+
+#[tokio::test]
 async fn long_results_are_returned_in_batches() {
     let fixture = Fixture::start().await;
     let first = fixture.post("/api/query", &json!({ "query": "r.range(25)", "batch_rows": 10 })).await.json();
