@@ -77,6 +77,18 @@ impl ColumnBuilder {
         }
     }
 
+    /// Appends a number.
+    #[inline]
+    pub fn push_number(&mut self, number: f64) {
+        self.push_parts(Tag::Number, number);
+    }
+
+    /// Appends a time, in seconds since 1970.
+    #[inline]
+    pub fn push_time(&mut self, seconds: f64) {
+        self.push_parts(Tag::Time, seconds);
+    }
+
     /// Appends a tag that has no payload.
     #[inline]
     pub fn push_tag(&mut self, tag: Tag) {

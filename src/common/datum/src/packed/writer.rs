@@ -272,7 +272,7 @@ impl Writer {
     }
 
     /// Writes a time that is known to be normalised.
-    pub(crate) fn time(&mut self, seconds: f64, zone: &Zone) {
+    pub fn time(&mut self, seconds: f64, zone: &Zone) {
         self.begin_value();
         time::write_start(seconds, &mut self.buffer);
         self.number_alone(seconds);
