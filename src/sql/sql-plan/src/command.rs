@@ -3,10 +3,11 @@
 use photondb_sql_value::Type;
 use sqlparser::ast;
 
+use crate::administration::{Administration, Subscription};
 use crate::names::TableName;
 use crate::parser::Statement;
 
-/// A statement about transactions, settings, prepared statements, cursors or copies.
+/// A statement about transactions, settings, prepared statements, cursors, copies or the server.
 #[derive(Clone, Debug)]
 pub enum Command {
     /// `BEGIN` or `START TRANSACTION`, which is the text.
@@ -83,6 +84,14 @@ pub enum Command {
     CopyTo(Box<Statement>, Vec<CopyOption>),
     /// `REFRESH MATERIALIZED VIEW name`
     Refresh(TableName),
+    /// `USE namespace`
+    Use(String),
+    /// `EXECUTE AS USER 'name' (statement)`
+    ExecuteAs(String, Box<Statement>),
+    /// `SUBSCRIBE TO`
+    Subscribe(Subscription),
+    /// A statement that inspects or manages the server.
+    Administer(Administration),
     /// A statement that has nothing to do here, such as `VACUUM`, with its command tag.
     Ignored(&'static str),
 }

@@ -5,6 +5,7 @@
 //!
 //! Does not know about: documents, sessions, or how plans are run.
 
+mod administration;
 mod binder;
 mod command;
 mod equivalence;
@@ -17,6 +18,10 @@ mod statement;
 pub mod template;
 mod traversal;
 
+pub use administration::{
+    Administration, BackupStatement, Inspection, Secret, StorageOption, StorageStatement, Subscription,
+    TableSelection, UserOptions, UserStatement,
+};
 pub use binder::{bind, bind_copy, bind_query, bind_row_expression, qualified_text};
 pub use command::{Command, CopyOption, TransactionModes};
 pub use expr::{Column, ColumnId, Comparison, Expr, ExprKind, SubqueryKind};

@@ -38,6 +38,10 @@ pub(crate) fn temporary_tables_lost() -> Error {
         .with_hint("They end when the leader changes. This statement has not run.")
 }
 
+pub(crate) fn database_closed() -> Error {
+    Error::new(SqlState::CANNOT_CONNECT_NOW, "the server is stopping, or no longer the leader")
+}
+
 pub(crate) fn rows_lost() -> Error {
     Error::new(SqlState::INVALID_CURSOR_STATE, "the remaining rows of the result are no longer available")
 }

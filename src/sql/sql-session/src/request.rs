@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use photondb_sql_exec::Row;
-use photondb_sql_plan::OutputColumn;
+use photondb_sql_plan::{Administration, OutputColumn};
 use photondb_sql_value::{Error, Kind, Result, SqlState, Type, Value};
 
 use crate::reply::Notice;
@@ -65,6 +65,8 @@ pub(crate) enum Work {
     Execute(Execution),
     /// Runs a definition, or `REFRESH`.
     Define(Statement),
+    /// Runs a statement that inspects or manages the server.
+    Administer(Statement),
     /// Creates the temporary schema, which lasts as long as this handle.
     CreateTemporarySchema(HandleId),
     /// Drops the tables that have `ON COMMIT DROP`.
@@ -170,6 +172,9 @@ impl Request {
         match &self.work {
             Work::Connect | Work::Describe(..) => false,
             Work::Execute(execution) => execution.writes() && self.transaction.is_none(),
+            Work::Administer(statement) => {
+                !statement.administration().is_some_and(Administration::is_read_only)
+            }
             Work::Define(_) | Work::CreateTemporarySchema(_) | Work::DropCommittedTables | Work::Commit => {
                 true
             }
@@ -192,6 +197,7 @@ impl Work {
             Self::Connect | Self::CreateTemporarySchema(_) | Self::DropCommittedTables | Self::Commit => None,
             Self::Describe(statement, _)
             | Self::Define(statement)
+            | Self::Administer(statement)
             | Self::Execute(Execution { statement, .. }) => Some(statement),
         }
     }

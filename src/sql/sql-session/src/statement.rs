@@ -7,7 +7,7 @@ use bytes::Bytes;
 use photondb_server::RecordedQuery;
 use photondb_sql_plan::ast::{self, Visit, Visitor};
 use photondb_sql_plan::template::{self, TemplateText};
-use photondb_sql_plan::{Syntax, table_name};
+use photondb_sql_plan::{Administration, Command, Syntax, table_name};
 use photondb_sql_value::{Result, Type, Value};
 use quick_cache::Weighter;
 use quick_cache::sync::Cache;
@@ -153,10 +153,11 @@ impl Statement {
             return Ok(vec![known]);
         }
         let statements: Vec<_> = photondb_sql_plan::parse(text)?.into_iter().map(Self::from).collect();
-        // Definitions are rarely repeated, and may contain passwords.
+        // Definitions are rarely repeated.
         if let [only] = statements.as_slice()
             && text.len() <= CACHED_TEXT_BYTES_MAX
             && !matches!(only.syntax(), Syntax::Definition(_))
+            && !has_secrets(only.syntax())
         {
             PARSED.insert(text.to_owned(), only.clone());
         }
@@ -180,6 +181,14 @@ impl Statement {
         }
     }
 
+    pub(crate) fn administration(&self) -> Option<&Administration> {
+        if let Syntax::Command(Command::Administer(statement)) = self.syntax() {
+            Some(statement)
+        } else {
+            None
+        }
+    }
+
     pub(crate) fn template(&self) -> Option<&Template> {
         if let Form::Template(template) = &self.0.form { Some(template) } else { None }
     }
@@ -196,6 +205,9 @@ impl Statement {
     /// The form in which jobs and logs get it.
     pub(crate) fn job(&self) -> Bytes {
         let encode = || match outline(self.text()) {
+            Some(outline) if has_secrets(self.syntax()) => {
+                RecordedQuery::encode_statement(&outline, &outline)
+            }
             Some(outline) => RecordedQuery::encode_statement(&outline, self.text()),
             None => {
                 let words = format!("(a SQL statement of {} kB)", self.text().len() / 1000);
@@ -203,6 +215,15 @@ impl Statement {
             }
         };
         self.0.job.get_or_init(encode).clone()
+    }
+}
+
+/// Whether the text may contain a password or a credential.
+fn has_secrets(syntax: &Syntax) -> bool {
+    match syntax {
+        Syntax::Command(Command::Administer(statement)) => statement.has_secrets(),
+        Syntax::Command(Command::ExecuteAs(_, inner)) => has_secrets(&inner.syntax),
+        _ => false,
     }
 }
 

@@ -15,18 +15,14 @@ const SYNONYMS: [(&str, &str); 5] = [
     ("drop index concurrently", "DROP INDEX"),
     ("create unlogged table", "CREATE TABLE"),
 ];
-const MISSING_STATEMENTS: [&str; 11] = [
+const MISSING_STATEMENTS: [&str; 7] = [
     "alter default privileges",
     "alter extension",
-    "alter role",
     "alter type",
-    "alter user",
     "comment on constraint",
     "create recursive view",
-    "create role",
     "create sequence",
     "create type",
-    "create user",
 ];
 const MISSING_CLAUSES: [&str; 9] = [
     "alter constraint",

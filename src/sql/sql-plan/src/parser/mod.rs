@@ -1,5 +1,6 @@
 //! Turns text into statements. `sqlparser` reads queries, writes and definitions; commands are read from its tokens.
 
+mod administration;
 mod commands;
 mod copy;
 mod cursor;
@@ -95,6 +96,9 @@ fn syntax(source: Source<'_>, tokens: Vec<TokenWithSpan>) -> Result<Syntax> {
             Some(creation) => syntax(source, creation),
             None => data_syntax(source, tokens),
         };
+    }
+    if let Some(syntax) = administration::parse(cursor)? {
+        return Ok(syntax);
     }
     let Some(verb) = cursor.one_of(&DEFINITION_WORDS) else {
         return commands::parse(cursor).map(Syntax::Command);

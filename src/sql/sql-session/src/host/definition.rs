@@ -24,10 +24,20 @@ use crate::reply::Notice;
 use crate::request::{Execution, Inputs, Response};
 use crate::statement::Statement;
 
-struct Definer<'a> {
+pub(super) struct Definer<'a> {
     runner: Runner<'a>,
-    resources: Resources,
+    pub(super) resources: Resources,
     notices: RefCell<Vec<Notice>>,
+}
+
+impl<'a> Definer<'a> {
+    pub(super) fn new(runner: Runner<'a>) -> Self {
+        Self { runner, resources: runner.new_resources(), notices: RefCell::default() }
+    }
+
+    pub(super) fn into_notices(self) -> Vec<Notice> {
+        self.notices.take()
+    }
 }
 
 pub(super) fn run(
@@ -42,7 +52,7 @@ pub(super) fn run(
             "permission denied: users under row rules can only read and write rows",
         ));
     }
-    let definer = Definer { runner, resources: runner.new_resources(), notices: RefCell::default() };
+    let definer = Definer::new(runner);
     let tag = runner.caller.cancel().scope(|| match statement.syntax() {
         Syntax::Definition(tree) => define(&definer, tree),
         Syntax::Command(Command::Refresh(view)) => {
@@ -51,17 +61,13 @@ pub(super) fn run(
         _ => Err(Error::internal("this statement is no definition")),
     });
     *acknowledgement = Acknowledgement::of(runner.host.descriptions.position(), Durability::Hard);
-    Ok((Response { text: tag?, notices: definer.notices.take(), ..Response::default() }, None))
+    Ok((Response { text: tag?, notices: definer.into_notices(), ..Response::default() }, None))
 }
 
 /// Drops the tables that have `ON COMMIT DROP`.
 pub(super) fn drop_committed(runner: Runner<'_>) -> Result<Served> {
     require_worker()?;
-    drop_committed_tables(&Definer {
-        runner,
-        resources: runner.new_resources(),
-        notices: RefCell::default(),
-    })?;
+    drop_committed_tables(&Definer::new(runner))?;
     Ok((Response::default(), None))
 }
 

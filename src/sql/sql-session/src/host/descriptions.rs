@@ -2,8 +2,8 @@
 //!
 //! Inferred columns reveal something about documents, so only users who may read all of those share them.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use photondb_base::{LogPosition, TableId};
@@ -26,6 +26,8 @@ const DESCRIPTIONS_MAX: usize = 10_000;
 const SAMPLE_AGE_MAX: Duration = Duration::from_secs(1);
 
 pub(super) struct Descriptions {
+    /// It owns the descriptions.
+    database: Weak<OpenDatabase>,
     pub(super) catalog: Arc<Catalog>,
     pub(super) sources: Arc<Sources>,
     /// By the table, and whether documents were sampled.
@@ -59,8 +61,13 @@ impl Tolerance {
 }
 
 impl Descriptions {
-    pub(super) fn new(database: &OpenDatabase) -> Self {
+    pub(super) fn database(&self) -> Result<Arc<OpenDatabase>> {
+        self.database.upgrade().ok_or_else(crate::errors::database_closed)
+    }
+
+    pub(super) fn new(database: &Arc<OpenDatabase>) -> Self {
         Self {
+            database: Arc::downgrade(database),
             catalog: Arc::clone(&database.catalog),
             sources: Arc::clone(&database.sources),
             known: Cache::new(DESCRIPTIONS_MAX),

@@ -1,5 +1,6 @@
 //! Runs the requests of sessions on a database of this process.
 
+mod administration;
 mod copy;
 mod definition;
 mod descriptions;
@@ -32,6 +33,7 @@ use photondb_server::{Context, EnteredDatabase, RecordedQuery, guarded};
 use photondb_sql_value::{Error, Result, SqlState};
 use photondb_table::{Acknowledgement, Durability};
 
+pub(crate) use self::administration::result_columns;
 use self::descriptions::Descriptions;
 use self::execution::Runner;
 use self::handles::Handles;
@@ -69,7 +71,7 @@ struct Task {
 }
 
 impl Host {
-    pub(crate) fn of(database: &OpenDatabase) -> Arc<Self> {
+    pub(crate) fn of(database: &Arc<OpenDatabase>) -> Arc<Self> {
         let new = || {
             Arc::new(Self {
                 executor: Arc::clone(&database.executor),
@@ -227,6 +229,9 @@ impl Task {
             (None, Work::Describe(statement, declared)) => runner.describe(statement, declared, None),
             (None, Work::Execute(execution)) => runner.execute_alone(execution, &mut acknowledgement),
             (None, Work::Define(statement)) => definition::run(runner, statement, &mut acknowledgement),
+            (None, Work::Administer(statement)) => {
+                administration::run(runner, statement, &mut acknowledgement)
+            }
             (None, Work::DropCommittedTables) => definition::drop_committed(runner),
             (None, Work::CreateTemporarySchema(_)) => Err(Error::internal("this request is no task")),
             (None, Work::Commit) => Err(transaction_lost()),

@@ -167,9 +167,11 @@ impl Progress {
                 *acknowledgement = self.commit(runner)?;
                 Ok((Response::default(), None))
             }
-            Work::Connect | Work::CreateTemporarySchema(_) | Work::DropCommittedTables | Work::Define(_) => {
-                Err(Error::internal("this request cannot be a part of a transaction"))
-            }
+            Work::Connect
+            | Work::CreateTemporarySchema(_)
+            | Work::DropCommittedTables
+            | Work::Define(_)
+            | Work::Administer(_) => Err(Error::internal("this request cannot be a part of a transaction")),
         }
     }
 

@@ -10,6 +10,7 @@ use super::environment::SessionEnvironment;
 use super::rows::{Completion, Rows, no_cursor};
 use super::{SqlSession, TransactionStatus, inputs_of};
 use crate::errors::from_reql;
+use crate::host::result_columns;
 use crate::reply::{Notice, Prepared, Reply, Tag};
 use crate::request::{Description, Inputs, Output};
 use crate::settings::Settings;
@@ -39,6 +40,7 @@ impl SqlSession {
         };
         let columns = match command {
             Some(Command::Explain { .. }) => Description::of_plan().columns,
+            Some(Command::Administer(statement)) => result_columns(statement),
             Some(Command::Show(name)) => Some(self.show(name.as_deref())?.columns().to_vec()),
             Some(Command::Execute(name, _)) => self.statement(name)?.description.columns.clone(),
             Some(Command::Fetch { name, is_move: false, .. }) => self.cursor_columns(name).map(<[_]>::to_vec),
@@ -100,6 +102,11 @@ impl SqlSession {
                 }
                 self.discard_temporary_tables();
                 done("DISCARD TEMP")
+            }
+            Command::Administer(syntax) => Box::pin(self.administer(statement, syntax)).await?,
+            Command::Subscribe(_) => {
+                return Err(Error::unsupported("SUBSCRIBE TO on this connection")
+                    .with_hint("Send it to the WebSocket /v1/ws of the HTTP port."));
             }
             Command::Refresh(_) => Box::pin(self.define(statement)).await?,
             other => done(self.change_state(other, is_last)?),

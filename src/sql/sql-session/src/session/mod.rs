@@ -1,5 +1,6 @@
 //! The state of one client, at the server of its connection.
 
+mod administration;
 mod block;
 mod commands;
 mod data;
