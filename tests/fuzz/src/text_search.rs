@@ -34,7 +34,7 @@ pub(crate) fn check(bytes: &[u8]) {
 /// The keys of a text must differ, and none may be the beginning of another one.
 fn check_entries(method: &dyn IndexMethod, text: &str) {
     let mut values = Vec::new();
-    method.entries(Datum::string(text), &mut values);
+    method.entries(Datum::string(text), &mut values).expect("the built-in analyzer never fails");
     let key = |value| match value {
         IndexValue::Raw(entry) => entry.key,
         IndexValue::Datum(datum) => panic!("{datum:?} is no entry of a text"),

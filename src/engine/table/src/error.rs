@@ -28,7 +28,7 @@ pub enum TableError {
         /// The error when loading its function.
         source: RowError,
     },
-    /// A query that the index does not understand.
+    /// A query that the index does not understand, or a document whose entries it cannot compute.
     #[error("{0}")]
     IndexQuery(RowError),
     /// The stored write hook cannot be loaded.

@@ -96,7 +96,10 @@ pub fn no_index_kind(kind: &IndexKind) -> RowError {
 pub trait IndexFunction: Send + Sync {
     /// The value of a document, from which the index's method makes entries. `None` if the function
     /// fails or returns nothing: then the index does not contain the document.
-    fn value(&self, document: &Datum) -> Option<Datum>;
+    ///
+    /// An error means that the value is unknown, for example because a plugin has exceeded a limit. It fails the write or the
+    /// build.
+    fn value(&self, document: &Datum) -> Result<Option<Datum>, RowError>;
 
     /// The field whose value the function returns, if it does nothing else.
     fn field(&self) -> Option<&FieldLookup> {

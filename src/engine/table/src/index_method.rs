@@ -11,6 +11,7 @@ use photondb_storage::{Cursor, Direction, KeyRange, Snapshot, StorageError};
 use crate::error::{RowError, TableError};
 use crate::function::{IndexFunction, Program, Row, RowMachine};
 use crate::local::{Documents, FoundEntry, IndexUpkeep, first, malformed, payload_of};
+use crate::raised_limits::for_stored;
 
 /// One kind of index: its entries, and how they are searched, built and checked.
 ///
@@ -21,8 +22,9 @@ use crate::local::{Documents, FoundEntry, IndexUpkeep, first, malformed, payload
 /// Searches never collect all entries that they read, because there can be as many as documents.
 pub trait IndexMethod: Send + Sync {
     /// Appends the entries of a document, given the value that the index function has returned for
-    /// it. Appends nothing for values that cannot be indexed.
-    fn entries(&self, value: Datum, out: &mut Vec<IndexValue>);
+    /// it. Appends nothing for values that cannot be indexed. An error means that the entries are unknown, and fails
+    /// the write or the build.
+    fn entries(&self, value: Datum, out: &mut Vec<IndexValue>) -> Result<(), RowError>;
 
     /// Finds the documents that match a query, for `getAll`. Returns their encoded primary keys in
     /// ascending order: the first `matches_max` after `after`, and fewer only at the end. Kinds whose
@@ -310,7 +312,8 @@ impl DocumentValues<'_> {
         let upcoming = |count| Ok(first(next.iter(), count));
         let Some(bytes) = self.documents.get(self.snapshot, document, &upcoming)? else { return Ok(None) };
         inline_budget::before_row(bytes.len()).map_err(StorageError::from)?;
-        Ok(self.function.value(&packed::decode(bytes)?))
+        let document = packed::decode(bytes)?;
+        for_stored(|| self.function.value(&document)).map_err(TableError::IndexQuery)
     }
 }
 

@@ -39,6 +39,7 @@ mod index_method;
 mod layout;
 pub mod limits;
 mod local;
+mod raised_limits;
 mod read;
 mod rollup;
 mod rollup_setup;
@@ -73,6 +74,7 @@ pub use local::{
     duplicate_key, observe_identities, primary_key_of,
 };
 pub use photondb_storage::{Acknowledgement, Direction, Durability, KeyRange, MemoryLoan};
+pub use raised_limits::index_limit_factor;
 pub use read::{
     Budget, DatumRange, DocumentSet, IndexBounds, KeysOp, NarrowOp, Narrowed, NearestOp, ReadMode, ReadOp,
     ReadSnapshot, ShardStream, SnapshotToken, Source, WithinOp,

@@ -1,6 +1,9 @@
 //! The terms under which words are stored and searched.
 
+use std::sync::Arc;
+
 use crate::characters::Class;
+use crate::custom::{self, AnalyzerError, CustomAnalyzer};
 use crate::first_analyzer::FirstAnalyzer;
 use crate::folding::{plain, plain_emoji, without_case, without_iota_subscript};
 use crate::language::Language;
@@ -72,13 +75,44 @@ pub(crate) struct Analyzer {
     /// Replaces all rules for an index of version 1.
     first: Option<FirstAnalyzer>,
     terms: Terms,
+    /// Replaces all rules.
+    custom: Option<Arc<dyn CustomAnalyzer>>,
+    /// The first error of the custom analyzer. All texts have no words from then on.
+    error: Option<AnalyzerError>,
 }
 
 impl Analyzer {
     /// An analyzer for texts in a language. Without one, words keep their endings.
     pub(crate) fn new(language: Option<Language>, version: Version) -> Self {
         let first = (version == Version::First).then(|| FirstAnalyzer::new(language));
-        Self { language, first, terms: Terms::default() }
+        Self { language, first, terms: Terms::default(), custom: None, error: None }
+    }
+
+    pub(crate) fn with_custom(self, custom: Option<Arc<dyn CustomAnalyzer>>) -> Self {
+        Self { custom, ..self }
+    }
+
+    /// Fails if words are missing because the custom analyzer has failed.
+    pub(crate) fn check(&mut self) -> Result<(), AnalyzerError> {
+        self.error.take().map_or(Ok(()), Err)
+    }
+
+    /// The words of a text of any length, in an index of the current version.
+    pub(crate) fn stream<'a>(&mut self, text: &'a str) -> impl Iterator<Item = Token> + use<'a> {
+        let mut custom = self.custom_tokens(text).map(Vec::into_iter);
+        let mut built_in = Tokens::new(text);
+        std::iter::from_fn(move || custom.as_mut().map_or_else(|| built_in.next(), Iterator::next))
+    }
+
+    fn custom_tokens(&mut self, text: &str) -> Option<Vec<Token>> {
+        let custom = self.custom.as_deref()?;
+        if self.error.is_none() {
+            match custom::tokens(custom, text) {
+                Ok(tokens) => return Some(tokens),
+                Err(error) => self.error = Some(error),
+            }
+        }
+        Some(Vec::new())
     }
 
     pub(crate) fn language(&self) -> Option<Language> {
@@ -87,11 +121,11 @@ impl Analyzer {
 
     /// The words of a short text.
     pub(crate) fn tokens(&mut self, text: &str) -> Vec<Token> {
-        let Some(first) = &mut self.first else { return Tokens::new(text).collect() };
+        let Some(first) = &mut self.first else { return self.stream(text).collect() };
         let mut tokens = Vec::new();
         first.each_word(text, &mut |_, place| {
             let class = text[place.clone()].chars().next().map_or(Class::Letter, Class::of);
-            tokens.push(Token { place, class });
+            tokens.push(Token { place, class, term: None });
         });
         tokens
     }
@@ -100,7 +134,9 @@ impl Analyzer {
     pub(crate) fn terms(&mut self, text: &str, token: &Token) -> &Terms {
         let word = &text[token.place.clone()];
         self.terms.clear();
-        if let Some(first) = &mut self.first {
+        if let Some(term) = &token.term {
+            self.terms.form.push_str(term);
+        } else if let Some(first) = &mut self.first {
             self.terms.form.push_str(first.comparable_prefix(word));
             self.terms.stem.push_str(first.comparable(word));
         } else if word.is_ascii() && !(self.is_turkish() && word.contains('I')) {

@@ -4,14 +4,13 @@ use std::ops::Range;
 
 use bytes::BytesMut;
 use photondb_datum::Datum;
-use photondb_table::{IndexEntry, IndexValue};
+use photondb_table::{IndexEntry, IndexValue, RowError};
 
 use crate::analyzer::{Analyzer, Terms};
+use crate::custom::AnalyzerError;
 use crate::first_analyzer::FirstAnalyzer;
-use crate::language::Language;
 use crate::layout::{FORM_END, SKIPPED_KEY, STEM_END, Version};
 use crate::limits::{DOCUMENT_TERMS_MAX, FIRST_ENTRIES_MAX};
-use crate::tokens::Tokens;
 use crate::{payload, statistics};
 
 /// Calls `visit` for each text of an indexed value: a string, or an array of strings and further arrays.
@@ -39,7 +38,7 @@ pub(crate) fn each_word(value: &Datum, analyzer: &mut Analyzer, visit: &mut dyn 
     each_field(value, &mut |number, field| {
         position = position.max(payload::field_start(number));
         each_text(field, &mut |text| {
-            for token in Tokens::new(text) {
+            for token in analyzer.stream(text) {
                 position = position.saturating_add(1);
                 visit(analyzer.terms(text, &token), position);
             }
@@ -51,14 +50,14 @@ pub(crate) fn each_word(value: &Datum, analyzer: &mut Analyzer, visit: &mut dyn 
 /// Appends the entries of an indexed value.
 pub(crate) fn entries(
     value: &Datum,
-    language: Option<Language>,
+    mut analyzer: Analyzer,
     version: Version,
     out: &mut Vec<IndexValue>,
-) {
+) -> Result<(), RowError> {
     let mut terms = DocumentTerms::default();
     match version {
         Version::First => {
-            let (mut analyzer, mut position) = (FirstAnalyzer::new(language), 0);
+            let (mut analyzer, mut position) = (FirstAnalyzer::new(analyzer.language()), 0);
             each_text(value, &mut |text| {
                 analyzer.each_word(text, &mut |word, _| {
                     terms.add(word, STEM_END, position);
@@ -68,24 +67,31 @@ pub(crate) fn entries(
                 position += 1;
             });
         }
-        Version::Second => each_word(value, &mut Analyzer::new(language, version), &mut |word, position| {
+        Version::Second => each_word(value, &mut analyzer, &mut |word, position| {
             word.stems().for_each(|stem| terms.add(stem, STEM_END, position));
             word.separate_form().into_iter().for_each(|form| terms.add(form, FORM_END, position));
             terms.length += 1;
         }),
     }
-    if terms.length == 0 {
-        return;
+    let is_rejected = match analyzer.check() {
+        Ok(()) => false,
+        Err(AnalyzerError::Rejected(_)) => true,
+        Err(error) => return Err(error.into()),
+    };
+    if terms.length == 0 && !is_rejected {
+        return Ok(());
     }
     terms.sort();
-    if version == Version::Second && terms.has_more_than(DOCUMENT_TERMS_MAX) {
-        return out.push(IndexValue::Raw(IndexEntry::new(SKIPPED_KEY, Vec::new())));
+    if is_rejected || version == Version::Second && terms.has_more_than(DOCUMENT_TERMS_MAX) {
+        out.push(IndexValue::Raw(IndexEntry::new(SKIPPED_KEY, Vec::new())));
+        return Ok(());
     }
     let start = out.len();
     terms.write(version, out);
     if version == Version::First {
         out.truncate(start + FIRST_ENTRIES_MAX);
     }
+    Ok(())
 }
 
 fn head(term: &[u8]) -> u64 {
@@ -174,11 +180,13 @@ impl DocumentTerms {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::language::Language;
 
     fn stored(version: Version) -> Vec<(Vec<u8>, Vec<u8>)> {
         let (value, mut out) =
             (Datum::array([Datum::string("Ships ship"), Datum::string("ship")]), Vec::new());
-        entries(&value, Language::named("english"), version, &mut out);
+        entries(&value, Analyzer::new(Language::named("english"), version), version, &mut out)
+            .expect("entries");
         let bytes = |value| match value {
             IndexValue::Raw(entry) => (entry.key.to_vec(), entry.payload.to_vec()),
             IndexValue::Datum(datum) => panic!("{datum:?}"),

@@ -14,7 +14,6 @@ use crate::document::{each_field, each_text};
 use crate::finder::{Finder, Hit};
 use crate::limits::{EXCERPT_WORDS, QUERY_WORDS_MAX};
 use crate::query::Query;
-use crate::tokens::Tokens;
 
 /// Stands for omitted text.
 const OMISSION: &str = "…";
@@ -80,7 +79,7 @@ impl<'a> Highlighter<'a> {
     /// Returns the number after that of the last word.
     fn find(&mut self, text: &str, words: Range<u32>, visit: &mut dyn FnMut(Hit)) -> u32 {
         let (offset, mut end) = (self.position + 2, words.start);
-        for (number, token) in words.clone().zip(Tokens::new(text).skip(words.start as usize)) {
+        for (number, token) in words.clone().zip(self.analyzer.stream(text).skip(words.start as usize)) {
             // The result is not needed then.
             if Cancel::is_current_cancelled() {
                 break;
@@ -148,7 +147,7 @@ impl<'a> Highlighter<'a> {
     }
 
     fn excerpt(&mut self, text: &str, words: Range<u32>) -> String {
-        let mut tokens = Tokens::new(text).skip(words.start as usize);
+        let mut tokens = self.analyzer.stream(text).skip(words.start as usize);
         let places: Vec<_> = tokens.by_ref().take(words.len()).map(|token| token.place).collect();
         let (Some(first), Some(last)) = (places.first(), places.last()) else { return String::new() };
         // Punctuation before the first word of the text and after its last one belongs to the excerpt.

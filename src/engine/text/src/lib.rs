@@ -5,7 +5,7 @@
 //! documents.
 //!
 //! Invariants:
-//! * Entries depend only on the text and the language of the index. They are stored in the batch of their
+//! * Entries depend only on the text, and the language or the analyzer of the index. They are stored in the batch of their
 //!   document, so a search finds every write that precedes it.
 //! * Texts and queries are divided into words by the same analyzer. If its results change, the entries need a new
 //!   version (`layout.rs`), and the previous analyzer serves existing indexes until they are converted.
@@ -17,6 +17,7 @@
 
 mod analyzer;
 mod characters;
+mod custom;
 mod document;
 mod finder;
 mod first_analyzer;
@@ -43,5 +44,6 @@ mod tokens;
 mod typos;
 mod union;
 
+pub use custom::{AnalyzerError, CustomAnalyzer, Word};
 pub use language::Language;
 pub use method::TextMethod;

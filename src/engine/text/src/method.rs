@@ -1,6 +1,6 @@
 //! The method of text indexes.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use parking_lot::Mutex;
@@ -11,10 +11,13 @@ use photondb_table::{
 };
 
 use crate::analyzer::Analyzer;
+use crate::custom::{AnalyzerError, CustomAnalyzer};
 use crate::highlight::Highlighter;
 use crate::language::Language;
 use crate::layout::{SKIPPED_KEY, Version};
-use crate::options::{self, INDEX_OPTIONS, LANGUAGE, SEARCH_FIELDS, SYNONYMS, SearchOptions, WEIGHTS};
+use crate::options::{
+    self, ANALYZER, INDEX_OPTIONS, LANGUAGE, SEARCH_FIELDS, SYNONYMS, SearchOptions, WEIGHTS,
+};
 use crate::payload::{Decoder, Weights};
 use crate::postings::Source;
 use crate::query::{Query, Rules};
@@ -29,7 +32,10 @@ const HIGHLIGHTS: &str = "highlights";
 pub struct TextMethod {
     language: Option<Language>,
     weights: Weights,
-    synonyms: Synonyms,
+    custom: Option<Arc<dyn CustomAnalyzer>>,
+    synonym_option: Option<Datum>,
+    /// A custom analyzer reads them for the first search, because it can fail for passing reasons.
+    synonyms: OnceLock<Synonyms>,
     statistics: StatisticsCache,
     previous: PreviousVersion,
     /// The last search whose matches were highlighted, so that it is not parsed for each of them.
@@ -39,7 +45,28 @@ pub struct TextMethod {
 impl TextMethod {
     /// An index with these options: `language`, `synonyms` and `weights`.
     pub fn new(options: &Datum) -> Result<Self, RowError> {
+        Self::with_analyzers(options, |_| Err(RowError::new("This server has no analyzers.")))
+    }
+
+    /// An index that can also have the option `analyzer`. `find` returns the analyzer with a name.
+    pub fn with_analyzers(
+        options: &Datum,
+        find: impl FnOnce(&str) -> Result<Arc<dyn CustomAnalyzer>, RowError>,
+    ) -> Result<Self, RowError> {
         options::check_names(options, "A text index", &INDEX_OPTIONS)?;
+        let custom = match options.get(ANALYZER) {
+            None => None,
+            Some(_) if options.get(LANGUAGE).is_some() => {
+                return Err(RowError::new("A text index cannot have both `analyzer` and `language`."));
+            }
+            Some(Datum::String(name)) => Some(find(&name)?),
+            Some(other) => {
+                return Err(RowError::new(format!(
+                    "`{ANALYZER}` must be a STRING, not {}.",
+                    other.type_name()
+                )));
+            }
+        };
         let language = options.get(LANGUAGE).as_ref().map(options::language).transpose()?;
         let weights = options.get(WEIGHTS).as_ref().map(options::weights).transpose()?;
         let parse = |synonyms| Synonyms::parse(&synonyms, &mut Analyzer::new(language, Version::Second));
@@ -53,7 +80,9 @@ impl TextMethod {
         Ok(Self {
             language,
             weights: weights.unwrap_or_default(),
-            synonyms: synonyms.unwrap_or_default(),
+            synonym_option: options.get(SYNONYMS),
+            synonyms: synonyms.filter(|_| custom.is_none()).map(OnceLock::from).unwrap_or_default(),
+            custom,
             statistics: StatisticsCache::default(),
             previous,
             highlighted: Mutex::default(),
@@ -61,7 +90,16 @@ impl TextMethod {
     }
 
     fn analyzer(&self, version: Version) -> Analyzer {
-        Analyzer::new(self.language, version)
+        Analyzer::new(self.language, version).with_custom(self.custom.clone())
+    }
+
+    fn synonyms(&self) -> Result<Option<&Synonyms>, TableError> {
+        let (None, Some(option)) = (self.synonyms.get(), &self.synonym_option) else {
+            return Ok(self.synonyms.get());
+        };
+        let parsed =
+            Synonyms::parse(option, &mut self.analyzer(Version::Second)).map_err(TableError::IndexQuery)?;
+        Ok(Some(self.synonyms.get_or_init(|| parsed)))
     }
 
     /// Parses a query of `getAll`.
@@ -69,7 +107,7 @@ impl TextMethod {
         Query::parse(
             query,
             &mut self.analyzer(version),
-            Rules { synonyms: Some(&self.synonyms), ..Rules::default() },
+            Rules { synonyms: self.synonyms()?, ..Rules::default() },
         )
     }
 
@@ -78,7 +116,7 @@ impl TextMethod {
         let mut analyzer = self.analyzer(version);
         let own = search.synonyms.as_ref().map(|synonyms| Synonyms::parse(synonyms, &mut analyzer));
         let own = own.transpose().map_err(TableError::IndexQuery)?;
-        let synonyms = own.as_ref().or(Some(&self.synonyms));
+        let synonyms = own.as_ref().or(self.synonyms()?);
         let rules = Rules { is_ranked: true, typos: search.typos, prefix: search.prefix, synonyms };
         Query::parse(&search.text, &mut analyzer, rules)
     }
@@ -96,8 +134,8 @@ impl TextMethod {
 }
 
 impl IndexMethod for TextMethod {
-    fn entries(&self, value: Datum, out: &mut Vec<IndexValue>) {
-        document::entries(&value, self.language, Version::Second, out);
+    fn entries(&self, value: Datum, out: &mut Vec<IndexValue>) -> Result<(), RowError> {
+        document::entries(&value, self.analyzer(Version::Second), Version::Second, out)
     }
 
     fn build(&self, _index: &IndexReader<'_>) -> Result<Vec<IndexEntry>, TableError> {
@@ -113,7 +151,7 @@ impl IndexMethod for TextMethod {
     }
 
     fn previous(&self) -> Option<&PreviousVersion> {
-        Some(&self.previous)
+        self.custom.is_none().then_some(&self.previous)
     }
 
     fn skipped(&self, index: &IndexReader<'_>) -> Result<Option<u64>, TableError> {
@@ -134,7 +172,13 @@ impl IndexMethod for TextMethod {
 
     fn matches(&self, query: &Datum, value: &Datum) -> Result<bool, TableError> {
         let query = self.exact_query(query, Version::Second)?;
-        Ok(matching::matches(&query, value, &mut self.analyzer(Version::Second)))
+        let mut analyzer = self.analyzer(Version::Second);
+        let is_match = matching::matches(&query, value, &mut analyzer);
+        match analyzer.check() {
+            Ok(()) => Ok(is_match),
+            Err(AnalyzerError::Rejected(_)) => Ok(false),
+            Err(error) => Err(TableError::IndexQuery(error.into())),
+        }
     }
 
     fn nearest(
@@ -172,8 +216,8 @@ impl IndexMethod for TextMethod {
 struct FirstVersion(Option<Language>);
 
 impl IndexMethod for FirstVersion {
-    fn entries(&self, value: Datum, out: &mut Vec<IndexValue>) {
-        document::entries(&value, self.0, Version::First, out);
+    fn entries(&self, value: Datum, out: &mut Vec<IndexValue>) -> Result<(), RowError> {
+        document::entries(&value, Analyzer::new(self.0, Version::First), Version::First, out)
     }
 
     fn build(&self, _index: &IndexReader<'_>) -> Result<Vec<IndexEntry>, TableError> {

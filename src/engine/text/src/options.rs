@@ -8,6 +8,7 @@ use crate::language::Language;
 use crate::limits::{EXCERPT_WORDS_MAX, FIELDS_MAX, TAG_BYTES_MAX, WEIGHT_MAX};
 use crate::payload::Weights;
 
+pub(crate) const ANALYZER: &str = "analyzer";
 pub(crate) const LANGUAGE: &str = "language";
 pub(crate) const SYNONYMS: &str = "synonyms";
 pub(crate) const WEIGHTS: &str = "weights";
@@ -20,7 +21,7 @@ const LENGTH: &str = "length";
 const TAGS: &str = "tags";
 
 /// The options of an index.
-pub(crate) const INDEX_OPTIONS: [&str; 3] = [LANGUAGE, SYNONYMS, WEIGHTS];
+pub(crate) const INDEX_OPTIONS: [&str; 4] = [ANALYZER, LANGUAGE, SYNONYMS, WEIGHTS];
 /// The fields of a query object.
 pub(crate) const SEARCH_FIELDS: [&str; 6] = [TEXT, HIGHLIGHT, PREFIX, SYNONYMS, TYPOS, WEIGHTS];
 

@@ -90,6 +90,7 @@ impl Query {
         }
         let mut typed: Vec<Typed<'_>> =
             parts(text).filter_map(|part| Typed::new(part, analyzer, rules)).collect();
+        analyzer.check().map_err(|error| TableError::IndexQuery(error.into()))?;
         check(&typed)?;
         if let Some(synonyms) = rules.synonyms.filter(|synonyms| !synonyms.is_empty()) {
             add_synonyms(&mut typed, synonyms, rules.is_ranked)?;

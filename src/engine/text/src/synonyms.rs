@@ -27,7 +27,9 @@ impl Synonyms {
         for texts in value.as_array().ok_or_else(wrong)?.iter() {
             let mut group = Vec::new();
             for text in texts.as_array().ok_or_else(wrong)?.iter() {
-                let phrase = phrase(text.as_str().ok_or_else(wrong)?, analyzer).ok_or_else(|| {
+                let phrase = phrase(text.as_str().ok_or_else(wrong)?, analyzer);
+                analyzer.check()?;
+                let phrase = phrase.ok_or_else(|| {
                     let text = text.print_truncated();
                     RowError::new(format!("The synonym {text} must have 1 to {QUERY_WORDS_MAX} words."))
                 })?;

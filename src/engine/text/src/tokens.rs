@@ -16,6 +16,8 @@ pub(crate) struct Token {
     pub(crate) place: Range<usize>,
     /// The class of its first character.
     pub(crate) class: Class,
+    /// The term that a custom analyzer has chosen.
+    pub(crate) term: Option<Box<str>>,
 }
 
 impl Token {
@@ -87,7 +89,7 @@ impl Iterator for Tokens<'_> {
                 Class::Unspaced | Class::Ideograph => self.word_end(second, false),
                 Class::Emoji => start + self.text[start..].graphemes(true).next().map_or(length, str::len),
             };
-            return Some(Token { place: start..self.at, class });
+            return Some(Token { place: start..self.at, class, term: None });
         }
     }
 }

@@ -43,7 +43,7 @@ impl TermSet {
     pub(crate) fn replace_forms(&mut self, version: Version, analyzer: &mut Analyzer) {
         for key in self.keys.iter_mut().filter(|key| is_form(key)) {
             let Some(form) = version.term(key) else { continue };
-            let token = Token { place: 0..form.len(), class: Class::Letter };
+            let token = Token { place: 0..form.len(), class: Class::Letter, term: None };
             let stem = analyzer.terms(form, &token).stem();
             // A word that was cut off has lost the ending that its stem depends on.
             if form.len() + char::MAX_LEN_UTF8 <= WORD_BYTES_MAX {

@@ -33,6 +33,7 @@ struct Body {
     site: Option<TermId>,
     /// The location of an error that was not raised by the evaluator.
     backtrace: Option<Box<Backtrace>>,
+    is_abort: bool,
 }
 
 impl EvalError {
@@ -43,6 +44,7 @@ impl EvalError {
             missing: None,
             site: None,
             backtrace: None,
+            is_abort: false,
         }))
     }
 
@@ -61,6 +63,7 @@ impl EvalError {
             missing,
             site: None,
             backtrace: None,
+            is_abort: false,
         }))
     }
 
@@ -113,8 +116,22 @@ impl EvalError {
 
     /// The same error with another message.
     pub(crate) fn reworded(&self, message: impl Into<String>) -> Self {
-        let (kind, site, backtrace) = (self.0.kind, self.0.site, self.0.backtrace.clone());
-        Self(Box::new(Body { kind, message: OnceLock::from(message.into()), missing: None, site, backtrace }))
+        Self(Box::new(Body {
+            message: OnceLock::from(message.into()),
+            missing: None,
+            ..Body::clone(&self.0)
+        }))
+    }
+
+    /// Marks the error as one that another evaluation of the same values may not have.
+    pub(crate) fn into_abort(mut self) -> Self {
+        self.0.is_abort = true;
+        self
+    }
+
+    /// Whether a plugin could not finish, so that an index must not simply omit the document.
+    pub(crate) fn is_abort(&self) -> bool {
+        self.0.is_abort
     }
 
     /// The term that raised the error, if it is known.

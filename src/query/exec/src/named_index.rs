@@ -96,17 +96,21 @@ pub(crate) fn load(
     Ok((function, Datum::Object(options.build())))
 }
 
+fn has_same_value(function: &LoadedIndexFunction, old: &Datum, new: &Datum) -> bool {
+    function.agree(old, new) || function.value(old).is_ok_and(|old| function.value(new) == Ok(old))
+}
+
 /// Returns a single value.
 struct ValueFunction(LoadedIndexFunction);
 
 impl IndexFunction for ValueFunction {
-    fn value(&self, document: &Datum) -> Option<Datum> {
+    fn value(&self, document: &Datum) -> Result<Option<Datum>, RowError> {
         self.0.value(document)
     }
 
     /// Computing the entries of these kinds takes much longer than comparing the values.
     fn agree(&self, old: &Datum, new: &Datum) -> bool {
-        self.0.agree(old, new) || self.0.value(old) == self.0.value(new)
+        has_same_value(&self.0, old, new)
     }
 }
 
@@ -115,11 +119,12 @@ impl IndexFunction for ValueFunction {
 struct ArrayFunction(Vec<LoadedIndexFunction>);
 
 impl IndexFunction for ArrayFunction {
-    fn value(&self, document: &Datum) -> Option<Datum> {
-        Some(Datum::array(self.0.iter().map(|part| part.value(document).unwrap_or(Datum::Null))))
+    fn value(&self, document: &Datum) -> Result<Option<Datum>, RowError> {
+        let parts = self.0.iter().map(|part| Ok(part.value(document)?.unwrap_or(Datum::Null)));
+        Ok(Some(Datum::array(parts.collect::<Result<Vec<_>, RowError>>()?)))
     }
 
     fn agree(&self, old: &Datum, new: &Datum) -> bool {
-        self.0.iter().all(|part| part.agree(old, new) || part.value(old) == part.value(new))
+        self.0.iter().all(|part| has_same_value(part, old, new))
     }
 }

@@ -225,12 +225,15 @@ impl LoadedIndexFunction {
 }
 
 impl IndexFunction for LoadedIndexFunction {
-    fn value(&self, document: &Datum) -> Option<Datum> {
+    fn value(&self, document: &Datum) -> std::result::Result<Option<Datum>, RowError> {
         // Documents for which the function fails are not in the index.
         match self.function.answer(&self.env, &[document.view()]) {
-            Ok(value) if !value.is_tree() => Some(value.to_datum_sharing(document.storage())),
-            Err(Fallback::Absent) => None,
-            _ => self.function.datum(&self.env, std::slice::from_ref(document)).ok(),
+            Ok(value) if !value.is_tree() => Ok(Some(value.to_datum_sharing(document.storage()))),
+            Err(Fallback::Absent) => Ok(None),
+            _ => match self.function.datum(&self.env, std::slice::from_ref(document)) {
+                Err(error) if error.is_abort() => Err(RowError::new(error.message())),
+                result => Ok(result.ok()),
+            },
         }
     }
 

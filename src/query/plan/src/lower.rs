@@ -150,9 +150,9 @@ impl<'a> Lowering<'a> {
         literals: bool,
     ) -> Result<Expression, ReqlError> {
         let info = term.info();
-        // Only that of `uuid` depends on its arguments.
+        // Only those of `uuid` and `js` depend on their arguments.
         let mut determinism = match term {
-            TermType::Uuid => self.ast.own_determinism(id),
+            TermType::Uuid | TermType::Javascript => self.ast.own_determinism(id),
             _ => info.determinism,
         };
         let may_contain_literals = literals || term.takes_literals();

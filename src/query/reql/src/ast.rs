@@ -204,8 +204,13 @@ impl Ast {
 
     /// Removes the literal of a node and leaves null instead. Returns null for a term.
     pub fn take_constant(&mut self, id: TermId) -> Datum {
+        self.replace_constant(id, Datum::Null)
+    }
+
+    /// Replaces the literal of a node, and returns the old one. Returns null for a term.
+    pub(crate) fn replace_constant(&mut self, id: TermId, new: Datum) -> Datum {
         match &mut self.nodes[id.index()] {
-            Node::Constant(value) => std::mem::replace(value, Datum::Null),
+            Node::Constant(value) => std::mem::replace(value, new),
             Node::Term { .. } => Datum::Null,
         }
     }
@@ -226,6 +231,9 @@ impl Ast {
             Node::Term { term: TermType::Uuid, args, .. }
                 if args.len() == 1 && self.term_type(args[0]) != TermType::Args =>
             {
+                Determinism::ALWAYS
+            }
+            Node::Term { term: TermType::Javascript, .. } if self.plugin_call(id).is_some() => {
                 Determinism::ALWAYS
             }
             Node::Term { term, .. } => term.info().determinism,

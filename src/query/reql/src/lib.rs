@@ -21,6 +21,7 @@ pub mod index_function;
 mod lexer;
 mod literal;
 mod outcome;
+mod plugin_call;
 mod print;
 mod scope;
 mod scope_stack;

@@ -222,7 +222,8 @@ impl Builder {
             tracing::error!(table = %table.id, index = %index.id, %name, error = %failure, "an index build failed");
             if !matches!(&failure, Failure::Error(error) if error.is_unavailable()) {
                 index.changed.stop();
-                let error = RowError::new(format!("Its build failed: {failure}."));
+                let reason = failure.to_string();
+                let error = RowError::new(format!("Its build failed: {}.", reason.trim_end_matches('.')));
                 // If the tree cannot be emptied now, that happens at the next start.
                 return drop(build.give_up(BuildFailure { error, with_values: None }));
             }

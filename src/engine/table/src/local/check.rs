@@ -18,6 +18,7 @@ use crate::error::{RowError, TableError};
 use crate::function::Evaluator;
 use crate::layout::TableLayout;
 use crate::limits::{CHECK_PROBLEMS_MAX, CHECK_PROGRESS_ROWS};
+use crate::raised_limits::for_stored;
 
 /// The result of checking a table.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -47,7 +48,7 @@ pub enum TableProblem {
         /// The key under which it is stored.
         key: String,
     },
-    /// The function of an index cannot be loaded, so its entries cannot be checked.
+    /// The function of an index cannot be loaded or finished, so its entries cannot be checked.
     Function {
         /// The index.
         index: Text,
@@ -88,7 +89,7 @@ impl fmt::Display for TableProblem {
                 write!(f, "the document that is stored at the primary key `{key}` has another one")
             }
             Self::Function { index, error } => {
-                write!(f, "the function of index `{index}` cannot be loaded: {error}")
+                write!(f, "the function of index `{index}` cannot be used: {error}")
             }
             Self::MissingEntry { index, key } => {
                 write!(f, "index `{index}` lacks an entry of the document with the primary key `{key}`")
@@ -209,7 +210,10 @@ impl Check<'_> {
     /// Looks up the entries of a document. Returns how many were found.
     fn entries(&mut self, index: &OpenIndex, key: &Bytes, document: &Datum) -> Result<u64, TableError> {
         let Ok(definition) = index.definition() else { return Ok(0) };
-        entries_for(index, key, document, &mut self.scratch);
+        if let Err(error) = for_stored(|| entries_for(index, key, document, &mut self.scratch)) {
+            self.problem(TableProblem::Function { index: index.name.read().clone(), error });
+            return Ok(0);
+        }
         let (mut found, mut problems) = (0, Vec::new());
         for entry in self.scratch.entries() {
             let stored = self.snapshot.get(index.tree, &entry.key)?;
@@ -268,8 +272,9 @@ impl Check<'_> {
             }
             let document = stored.and_then(|bytes| packed::decode(bytes).ok());
             let known = document.is_some_and(|document| {
-                entries_for(index, &primary, &document, &mut self.scratch);
-                self.scratch.entries().iter().any(|entry| entry.key == key)
+                // An error has been reported with the document.
+                for_stored(|| entries_for(index, &primary, &document, &mut self.scratch)).is_err()
+                    || self.scratch.entries().iter().any(|entry| entry.key == key)
             });
             if !known {
                 let key = shown_key(&primary);

@@ -12,8 +12,9 @@ use super::expiry::{self, NEVER_DUE};
 use super::rollup::Touched;
 use super::table::{OpenIndex, TableState};
 use super::unique::{Duplicate, ValueHash, duplicate};
-use crate::error::TableError;
+use crate::error::{RowError, TableError};
 use crate::index_method::IndexValue;
+use crate::raised_limits::for_stored;
 
 /// A document before and after a write. Both are packed.
 #[derive(Clone, Debug)]
@@ -45,7 +46,7 @@ struct EntrySets {
 
 impl Effect {
     /// Computes the entries of the document in every index.
-    pub(crate) fn prepare(&self, state: &TableState, scratch: &mut Scratch) {
+    pub(crate) fn prepare(&self, state: &TableState, scratch: &mut Scratch) -> Result<(), RowError> {
         scratch.claims.clear();
         scratch.moved.clear();
         if scratch.sets.len() < state.indexes.len() {
@@ -60,10 +61,10 @@ impl Effect {
                 continue;
             }
             if let Some(old) = &self.old {
-                entries_of(index, &self.key, old, &mut scratch.values, &mut sets.old);
+                for_stored(|| entries_of(index, &self.key, old, &mut scratch.values, &mut sets.old))?;
             }
             if let Some(new) = &self.new {
-                entries_of(index, &self.key, new, &mut scratch.values, &mut sets.new);
+                entries_of(index, &self.key, new, &mut scratch.values, &mut sets.new)?;
             }
             if index.unique {
                 let hash = |entry: &Entry| ValueHash::new(index.tree, entry.secondary());
@@ -72,6 +73,7 @@ impl Effect {
             }
         }
         scratch.moved.extend_from_slice(&scratch.claims);
+        Ok(())
     }
 
     /// A unique value that the document should get although another one has it, with the position
@@ -149,17 +151,23 @@ impl Effect {
 }
 
 /// Computes the entries of a document in one index.
-pub(crate) fn entries_for(index: &OpenIndex, key: &Bytes, document: &Datum, scratch: &mut Scratch) {
+pub(crate) fn entries_for(
+    index: &OpenIndex,
+    key: &Bytes,
+    document: &Datum,
+    scratch: &mut Scratch,
+) -> Result<(), RowError> {
     if scratch.sets.is_empty() {
         scratch.sets.push(EntrySets::default());
     }
     let sets = &mut scratch.sets[0];
     sets.new.clear();
-    entries_of(index, key, document, &mut scratch.values, &mut sets.new);
+    entries_of(index, key, document, &mut scratch.values, &mut sets.new)?;
     scratch.claims.clear();
     if index.unique {
         scratch.claims.extend(sets.new.iter().map(|entry| ValueHash::new(index.tree, entry.secondary())));
     }
+    Ok(())
 }
 
 impl Scratch {

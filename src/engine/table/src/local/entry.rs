@@ -18,6 +18,7 @@ use photondb_storage::Batch;
 use super::keys;
 use super::outdated::Versions;
 use super::table::OpenIndex;
+use crate::error::{RowError, TableError};
 use crate::index_method::{IndexEntry, IndexValue};
 use crate::limits::{INDEX_ENTRIES_PER_ROW_MAX, INDEX_KEY_BYTES_MAX};
 
@@ -103,21 +104,21 @@ pub(crate) fn entries_of(
     document: &Datum,
     values: &mut Vec<IndexValue>,
     out: &mut Vec<Entry>,
-) {
+) -> Result<(), RowError> {
     if index.failure().is_some() {
-        return;
+        return Ok(());
     }
-    let Ok(definition) = index.definition() else { return };
+    let Ok(definition) = index.definition() else { return Ok(()) };
     values.clear();
-    let Some(value) = definition.function.value(document) else { return };
+    let Some(value) = definition.function.value(document)? else { return Ok(()) };
     let written = index.conversion.written();
     if written != Versions::Current
         && let Some(previous) = definition.method.previous()
     {
-        previous.method.entries(value.clone(), values);
+        previous.method.entries(value.clone(), values)?;
     }
     if written != Versions::Previous {
-        definition.method.entries(value, values);
+        definition.method.entries(value, values)?;
     }
     if !matches!(index.kind, IndexKind::Named(_)) {
         values.truncate(INDEX_ENTRIES_PER_ROW_MAX);
@@ -130,19 +131,24 @@ pub(crate) fn entries_of(
         out.sort_unstable();
         number_equal_entries(out);
     }
+    Ok(())
 }
 
 /// The index values of a document whose key bytes are `secondary`.
-pub(crate) fn values_with_key(index: &OpenIndex, secondary: &[u8], document: &Datum) -> Vec<Datum> {
+pub(crate) fn values_with_key(
+    index: &OpenIndex,
+    secondary: &[u8],
+    document: &Datum,
+) -> Result<Vec<Datum>, TableError> {
     let mut values = Vec::new();
     if let Ok(definition) = index.definition() {
-        definition.values(document, &mut values);
+        definition.values(document, &mut values)?;
     }
     let matching = |value: IndexValue| {
         let IndexValue::Datum(datum) = value else { return None };
         keys::secondary(&datum).is_ok_and(|key| key.bytes == secondary).then_some(datum)
     };
-    values.into_iter().filter_map(matching).collect()
+    Ok(values.into_iter().filter_map(matching).collect())
 }
 
 /// Appends a number to the keys of equal entries of a document, to make them unique.

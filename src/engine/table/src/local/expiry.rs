@@ -46,15 +46,16 @@ impl ExpiryRule {
 }
 
 impl IndexFunction for ExpiryRule {
-    fn value(&self, document: &Datum) -> Option<Datum> {
-        document.get(&self.field)
+    fn value(&self, document: &Datum) -> Result<Option<Datum>, RowError> {
+        Ok(document.get(&self.field))
     }
 }
 
 impl IndexMethod for ExpiryRule {
-    fn entries(&self, time: Datum, out: &mut Vec<IndexValue>) {
+    fn entries(&self, time: Datum, out: &mut Vec<IndexValue>) -> Result<(), RowError> {
         let entry = |due: u64| IndexEntry::new(Bytes::copy_from_slice(&due.to_be_bytes()), Bytes::new());
         out.extend(self.due(&time).map(entry).map(IndexValue::Raw));
+        Ok(())
     }
 }
 

@@ -284,7 +284,7 @@ impl IndexWalk {
         let upcoming = |count| upcoming(snapshot.as_ref(), &self.walk, &self.following, count);
         let Some(bytes) = self.documents.get(snapshot, &key, &upcoming)? else { return Ok(()) };
         let mut found = Found::new(key, bytes)?;
-        let mut values = values_with_key(&self.index, &entry.secondary(), &found.document()?);
+        let mut values = values_with_key(&self.index, &entry.secondary(), &found.document()?)?;
         // Several values of a document may have the same truncated bytes. Each has its own entry,
         // and the number in the entry's key identifies the value.
         values.sort();
@@ -313,7 +313,7 @@ impl IndexWalk {
         if !has_time(&value) {
             return Ok(value);
         }
-        let complete = values_with_key(&self.index, &entry.secondary(), &found.document()?).pop();
+        let complete = values_with_key(&self.index, &entry.secondary(), &found.document()?)?.pop();
         Ok(complete.unwrap_or(value))
     }
 

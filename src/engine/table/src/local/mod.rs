@@ -412,7 +412,7 @@ impl Shards for LocalShards {
     ) -> Result<bool, TableError> {
         let state = self.table(table)?.state();
         let definition = state.index(index)?.usable_definition()?;
-        match definition.function.value(document) {
+        match definition.function.value(document).map_err(TableError::IndexQuery)? {
             Some(value) => definition.method.matches(query, &value),
             None => Ok(false),
         }

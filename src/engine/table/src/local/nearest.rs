@@ -13,6 +13,7 @@ use super::table::OpenIndex;
 use super::within::Subset;
 use crate::error::TableError;
 use crate::index_method::{DocumentFilter, IndexMatch, IndexReader};
+use crate::raised_limits::for_stored;
 use crate::read::NearestOp;
 
 /// The keys of a subset are collected if it has at most one of so many documents.
@@ -57,7 +58,7 @@ impl Nearest {
             let mut row = Found::new(found.document, bytes)?;
             let document = row.document()?;
             let definition = self.index.usable_definition()?;
-            let value = || definition.function.value(&document);
+            let value = || for_stored(|| definition.function.value(&document)).ok().flatten();
             row.index_value = Some(definition.method.describe(&self.op.query, found.score, &value));
             // The description may have ended early.
             TableError::check_cancelled()?;

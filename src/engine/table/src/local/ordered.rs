@@ -3,6 +3,7 @@
 
 use photondb_datum::Datum;
 
+use crate::error::RowError;
 use crate::index_method::{IndexMethod, IndexValue};
 
 /// The method of ordered indexes.
@@ -12,11 +13,12 @@ pub(crate) struct Ordered {
 }
 
 impl IndexMethod for Ordered {
-    fn entries(&self, value: Datum, out: &mut Vec<IndexValue>) {
+    fn entries(&self, value: Datum, out: &mut Vec<IndexValue>) -> Result<(), RowError> {
         match value {
             // A repeated value has two entries, so the index returns the document twice.
             Datum::Array(items) if self.multi => out.extend(items.iter().map(IndexValue::Datum)),
             value => out.push(IndexValue::Datum(value)),
         }
+        Ok(())
     }
 }

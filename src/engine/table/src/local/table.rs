@@ -25,6 +25,7 @@ use crate::error::{RowError, TableError};
 use crate::function::{Evaluator, WriteHook};
 use crate::index_method::{IndexDefinition, IndexValue, PreviousVersion};
 use crate::layout::{ExpiryLayout, IndexLayout, TableLayout};
+use crate::raised_limits::for_stored;
 use crate::rollup::RollupRule;
 use crate::view::ViewLayout;
 
@@ -138,11 +139,13 @@ fn load_definition(
 }
 
 impl IndexDefinition {
-    /// Appends the values under which the index lists a document.
-    pub(crate) fn values(&self, document: &Datum, out: &mut Vec<IndexValue>) {
-        if let Some(value) = self.function.value(document) {
-            self.method.entries(value, out);
-        }
+    /// Sets `out` to the values under which the index lists a stored document.
+    pub(crate) fn values(&self, document: &Datum, out: &mut Vec<IndexValue>) -> Result<(), TableError> {
+        let compute = || {
+            out.clear();
+            self.function.value(document)?.map_or(Ok(()), |value| self.method.entries(value, out))
+        };
+        for_stored(compute).map_err(TableError::IndexQuery)
     }
 }
 
@@ -408,7 +411,7 @@ impl OpenIndex {
     /// The values in ReQL's order under which the index lists a document.
     pub(crate) fn values(&self, document: &Datum) -> Result<Vec<Datum>, TableError> {
         let mut values = Vec::new();
-        self.usable_definition()?.values(document, &mut values);
+        self.usable_definition()?.values(document, &mut values)?;
         let key = |value: IndexValue| match value {
             IndexValue::Datum(datum) => keys::secondary(&datum).is_ok().then_some(datum),
             IndexValue::Raw(_) => None,

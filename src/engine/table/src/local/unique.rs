@@ -127,12 +127,12 @@ pub(crate) fn duplicate(
         if found.secondary() != secondary || found.truncated != entry.is_truncated() || other == *primary {
             continue;
         }
-        let mine = values_with_key(index, secondary, document);
+        let mine = values_with_key(index, secondary, document)?;
         let Some(value) = (if found.truncated {
             // The entries only show that the values begin with the same bytes, so compare the whole
             // values.
             let Some(bytes) = stub::get(snapshot.as_ref(), documents, &other)? else { continue };
-            let theirs = values_with_key(index, secondary, &packed::decode(bytes)?);
+            let theirs = values_with_key(index, secondary, &packed::decode(bytes)?)?;
             mine.into_iter().find(|value| theirs.contains(value))
         } else {
             Some(mine.into_iter().next().unwrap_or(Datum::Null))

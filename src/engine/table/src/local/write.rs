@@ -314,7 +314,9 @@ impl<'a> Writer<'a> {
         if changed {
             let (before, after) = (present(old.clone()), present(new.clone()));
             let effect = Effect { key: key.clone(), old: before, new: after };
-            effect.prepare(pending.state, &mut pending.scratch);
+            if let Err(error) = effect.prepare(pending.state, &mut pending.scratch) {
+                return self.refused(&old, error);
+            }
             if let Some(error) = self.duplicate(pending, &effect)? {
                 return self.refused(&old, error);
             }

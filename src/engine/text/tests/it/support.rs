@@ -46,9 +46,9 @@ struct Functions {
 }
 
 impl IndexFunction for Functions {
-    fn value(&self, document: &Datum) -> Option<Datum> {
+    fn value(&self, document: &Datum) -> Result<Option<Datum>, RowError> {
         (self.observer)(document);
-        document.get("text")
+        Ok(document.get("text"))
     }
 }
 

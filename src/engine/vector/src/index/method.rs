@@ -90,18 +90,19 @@ fn whole_number(value: &Datum, name: &str, max: usize) -> Result<usize, String> 
 }
 
 impl IndexMethod for VectorMethod {
-    fn entries(&self, value: Datum, out: &mut Vec<IndexValue>) {
+    fn entries(&self, value: Datum, out: &mut Vec<IndexValue>) -> Result<(), RowError> {
         // A document without a vector is no mistake, so it does not count as skipped.
         if value.is_null() {
-            return;
+            return Ok(());
         }
         let Ok(codes) = read_vector(&value).and_then(|vector| self.coder.encode(&vector)) else {
             out.push(IndexValue::Raw(IndexEntry::new(keys::SKIPPED, &[][..])));
-            return;
+            return Ok(());
         };
         let stamp = stamp(&codes);
         out.push(IndexValue::Raw(IndexEntry::new(keys::STAMP, stamp.to_le_bytes().to_vec())));
         out.push(IndexValue::Raw(IndexEntry::new(keys::recent(stamp).to_vec(), codes)));
+        Ok(())
     }
 
     fn nearest(

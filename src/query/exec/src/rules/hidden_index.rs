@@ -2,22 +2,22 @@
 
 use photondb_catalog::RuleField;
 use photondb_datum::{Datum, DatumRef};
-use photondb_table::IndexFunction;
+use photondb_table::{IndexFunction, RowError};
 
 /// Returns the values by which a row matches. Each occurs once, so the entries of a value can be counted as rows.
 pub(crate) struct HiddenIndexFunction(pub(crate) RuleField);
 
 impl IndexFunction for HiddenIndexFunction {
-    fn value(&self, document: &Datum) -> Option<Datum> {
+    fn value(&self, document: &Datum) -> Result<Option<Datum>, RowError> {
         let owned = |value: DatumRef<'_>| value.to_datum_sharing(document.storage());
-        let value = self.0.value(document.view())?;
+        let Some(value) = self.0.value(document.view()) else { return Ok(None) };
         if value.as_array().is_none() {
-            return Some(owned(value));
+            return Ok(Some(owned(value)));
         }
         let mut values: Vec<_> = self.0.values(document.view()).collect();
         values.sort_unstable();
         values.dedup();
-        Some(Datum::array(values.into_iter().map(owned)))
+        Ok(Some(Datum::array(values.into_iter().map(owned))))
     }
 
     fn agree(&self, old: &Datum, new: &Datum) -> bool {

@@ -30,14 +30,15 @@ mod words {
     }
 
     impl IndexMethod for Words {
-        fn entries(&self, value: Datum, out: &mut Vec<IndexValue>) {
-            let Some(text) = value.as_str() else { return };
+        fn entries(&self, value: Datum, out: &mut Vec<IndexValue>) -> Result<(), RowError> {
+            let Some(text) = value.as_str() else { return Ok(()) };
             let mut counts = BTreeMap::new();
             for word in text.split_whitespace() {
                 *counts.entry(key(word)).or_insert(0u32) += 1;
             }
             let entry = |(key, count): (Vec<u8>, u32)| IndexEntry::new(key, count.to_string());
             out.extend(counts.into_iter().map(entry).map(IndexValue::Raw));
+            Ok(())
         }
 
         fn search(

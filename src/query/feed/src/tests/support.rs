@@ -196,7 +196,7 @@ impl Evaluator for Fields {
 struct Field(Text);
 
 impl IndexFunction for Field {
-    fn value(&self, document: &Datum) -> Option<Datum> {
-        document.get(&self.0)
+    fn value(&self, document: &Datum) -> Result<Option<Datum>, RowError> {
+        Ok(document.get(&self.0))
     }
 }

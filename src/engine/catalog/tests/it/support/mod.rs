@@ -19,8 +19,8 @@ pub struct Functions;
 struct Field(String);
 
 impl IndexFunction for Field {
-    fn value(&self, document: &Datum) -> Option<Datum> {
-        document.get(&self.0)
+    fn value(&self, document: &Datum) -> Result<Option<Datum>, RowError> {
+        Ok(document.get(&self.0))
     }
 }
 

@@ -75,7 +75,7 @@ impl Cover<'_> {
 
     /// Adds the entries of a document, unless another document has one of its unique values.
     fn add(&mut self, key: &Bytes, document: &Datum) -> Result<Option<Duplicate>, TableError> {
-        entries_for(self.index, key, document, &mut self.scratch);
+        entries_for(self.index, key, document, &mut self.scratch).map_err(TableError::IndexQuery)?;
         if let Some(duplicate) = self.duplicate(key, document)? {
             return Ok(Some(duplicate));
         }

@@ -197,8 +197,10 @@ impl Build<'_> {
                 let Some(bytes) = self.patiently(|| self.read(&keys[position..], &mut fetcher))? else {
                     continue;
                 };
-                if let Some(value) = function.value(&packed::decode(bytes)?) {
-                    method.entries(value, &mut values);
+                if let Some(value) =
+                    function.value(&packed::decode(bytes)?).map_err(TableError::IndexQuery)?
+                {
+                    method.entries(value, &mut values).map_err(TableError::IndexQuery)?;
                 }
                 for entry in values.drain(..).filter_map(|value| Entry::new(value, key)) {
                     run.push(&entry);

@@ -22,7 +22,7 @@ use photondb_datum::{Datum, Text, pseudo};
 use photondb_storage::KeyRange;
 
 use super::summary::{Summary, encode_values};
-use crate::error::TableError;
+use crate::error::{RowError, TableError};
 use crate::function::IndexFunction;
 use crate::index_method::{IndexEntry, IndexMethod, IndexReader, IndexValue};
 use crate::limits::INDEX_KEY_BYTES_MAX;
@@ -70,11 +70,9 @@ impl RollupIndex {
         let is_ordered = groups <= self.rule.by.len() + 1;
         Some(Summary::from_result(count as u64, seconds, values, is_ordered).encode())
     }
-}
 
-impl IndexFunction for RollupIndex {
     /// The time, the primary key of the window, and the payload.
-    fn value(&self, document: &Datum) -> Option<Datum> {
+    fn window_entry(&self, document: &Datum) -> Option<Datum> {
         let field = |name: &Text| self.setup.field(document, name);
         let time = field(&self.rule.time)?;
         let seconds = pseudo::epoch_time(time.as_object().filter(|_| time.is_time())?);
@@ -89,6 +87,12 @@ impl IndexFunction for RollupIndex {
         let payload = Datum::Binary(self.payload(document, seconds)?.into());
         Some(Datum::array([Datum::Number(seconds), window, payload]))
     }
+}
+
+impl IndexFunction for RollupIndex {
+    fn value(&self, document: &Datum) -> Result<Option<Datum>, RowError> {
+        Ok(self.window_entry(document))
+    }
 
     fn agree(&self, old: &Datum, new: &Datum) -> bool {
         let agree = |name: &str| self.setup.field(old, name) == self.setup.field(new, name);
@@ -97,21 +101,22 @@ impl IndexFunction for RollupIndex {
 }
 
 impl IndexMethod for RollupIndex {
-    fn entries(&self, value: Datum, out: &mut Vec<IndexValue>) {
-        let Datum::Array(parts) = &value else { return };
+    fn entries(&self, value: Datum, out: &mut Vec<IndexValue>) -> Result<(), RowError> {
+        let Datum::Array(parts) = &value else { return Ok(()) };
         let (Some(Datum::Number(seconds)), Some(window), Some(Datum::Binary(payload))) =
             (parts.get(0), parts.get(1), parts.get(2))
         else {
-            return;
+            return Ok(());
         };
         // A window whose key is too long or contains a null could not be stored.
-        let Ok(window) = keys::short_primary(&window) else { return };
+        let Ok(window) = keys::short_primary(&window) else { return Ok(()) };
         if window.len() > WINDOW_BYTES_MAX {
-            return;
+            return Ok(());
         }
         let mut key = key_of(DOCUMENT, &window);
         key.extend_from_slice(&ordered(seconds).to_be_bytes());
         out.push(IndexValue::Raw(IndexEntry::new(key, payload)));
+        Ok(())
     }
 
     /// The documents without an entry, including those that have expired.

@@ -191,7 +191,7 @@ impl TableChanges {
         let (mut scratch, mut touched) = (Scratch::default(), Touched::default());
         let mut due = NEVER_DUE;
         for effect in &self.effects {
-            effect.prepare(&self.state, &mut scratch);
+            effect.prepare(&self.state, &mut scratch).map_err(TableError::IndexQuery)?;
             claims.extend_from_slice(&scratch.claims);
             due = due.min(effect.apply(&self.state, batch, &scratch, &mut touched, false));
         }

@@ -52,13 +52,15 @@ pub(crate) fn put_note(batch: &mut Batch, tree: TreeId, (position, number): (Log
 pub(crate) struct NoEntries;
 
 impl IndexFunction for NoEntries {
-    fn value(&self, _document: &Datum) -> Option<Datum> {
-        None
+    fn value(&self, _document: &Datum) -> Result<Option<Datum>, RowError> {
+        Ok(None)
     }
 }
 
 impl IndexMethod for NoEntries {
-    fn entries(&self, _value: Datum, _out: &mut Vec<IndexValue>) {}
+    fn entries(&self, _value: Datum, _out: &mut Vec<IndexValue>) -> Result<(), RowError> {
+        Ok(())
+    }
 
     /// The documents and groups for which the query fails. `None` unless the view is complete.
     fn skipped(&self, index: &IndexReader<'_>) -> Result<Option<u64>, TableError> {

@@ -267,8 +267,8 @@ impl Evaluator for Functions {
 struct FieldIndex(String);
 
 impl IndexFunction for FieldIndex {
-    fn value(&self, document: &Datum) -> Option<Datum> {
-        document.get(&self.0)
+    fn value(&self, document: &Datum) -> Result<Option<Datum>, RowError> {
+        Ok(document.get(&self.0))
     }
 }
 
@@ -276,10 +276,11 @@ impl IndexFunction for FieldIndex {
 struct Cells;
 
 impl IndexMethod for Cells {
-    fn entries(&self, value: Datum, out: &mut Vec<IndexValue>) {
-        let Datum::Array(items) = value else { return };
+    fn entries(&self, value: Datum, out: &mut Vec<IndexValue>) -> Result<(), RowError> {
+        let Datum::Array(items) = value else { return Ok(()) };
         let cell = |item: Datum| IndexEntry::new(item.as_str().unwrap().to_owned(), Bytes::new());
         out.extend(items.iter().map(|item| IndexValue::Raw(cell(item))));
+        Ok(())
     }
 }
 

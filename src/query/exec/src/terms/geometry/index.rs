@@ -38,7 +38,7 @@ pub(crate) struct GeoMethod {
 
 impl IndexMethod for GeoMethod {
     /// Adds an entry for each cell. Invalid geometries have none.
-    fn entries(&self, value: Datum, out: &mut Vec<IndexValue>) {
+    fn entries(&self, value: Datum, out: &mut Vec<IndexValue>) -> std::result::Result<(), RowError> {
         let mut covering = Vec::new();
         each_shape(&value, self.multi, &mut |shape| {
             covering.extend(Region::Shape(&shape).cover(STORED_CELLS_MAX));
@@ -47,6 +47,7 @@ impl IndexMethod for GeoMethod {
         covering.dedup();
         let entry = |id: u64| IndexEntry::new(Bytes::copy_from_slice(&id.to_be_bytes()), Bytes::new());
         out.extend(covering.into_iter().map(|cell| IndexValue::Raw(entry(cell.number()))));
+        Ok(())
     }
 }
 
