@@ -58,6 +58,7 @@ pub use fetch::{
 };
 pub use memory::{MemoryLimits, MemoryPool, MemoryUse, ParseBudget, QUERY_MEMORY_BYTES_MIN};
 pub use photondb_catalog::Principal;
+pub use photondb_plan::feed::FeedStream;
 pub use photondb_plan::read::{Narrowing, Parallelism};
 pub use prepared::PreparedQuery;
 pub use request::{

@@ -4,7 +4,7 @@
 use photondb_datum::Datum;
 use photondb_plan::feed::{FeedRow, Wake};
 use photondb_reql::ReqlError;
-use photondb_table::Budget;
+use photondb_table::{Budget, ReadSnapshot};
 
 use crate::hub::Reader;
 use crate::initial::Initial;
@@ -33,6 +33,10 @@ impl Member for DocumentsFeed {
             self.initial = None;
         }
         Ok(more)
+    }
+
+    fn start(&self) -> Result<ReadSnapshot, ReqlError> {
+        self.reader.start()
     }
 
     fn changes(&mut self, budget: &Budget, out: &mut Vec<FeedRow>) -> Result<(), ReqlError> {

@@ -3,13 +3,18 @@
 use photondb_datum::Datum;
 use photondb_plan::feed::{FeedRow, Wake};
 use photondb_reql::ReqlError;
-use photondb_table::Budget;
+use photondb_table::{Budget, ReadSnapshot};
 
 /// A feed of a single table.
 pub(crate) trait Member: Send {
     /// Appends initial values within the budget. Returns `false` at the end. Called until then,
     /// before the first call of `changes`.
     fn initial(&mut self, budget: &Budget, out: &mut Vec<Datum>) -> Result<bool, ReqlError>;
+
+    /// Takes a snapshot, and skips the changes that it includes.
+    fn start(&self) -> Result<ReadSnapshot, ReqlError> {
+        Err(ReqlError::internal("this changefeed cannot begin at a snapshot"))
+    }
 
     /// Appends the rows of pending changes, within the budget.
     fn changes(&mut self, budget: &Budget, out: &mut Vec<FeedRow>) -> Result<(), ReqlError>;

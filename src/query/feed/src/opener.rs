@@ -8,7 +8,7 @@ use photondb_plan::feed::{FeedKind, FeedOpener, FeedPlan, FeedScope, FeedStream,
 use photondb_plan::feed_access::{FeedWatcher, Watch};
 use photondb_plan::live::LivePlan;
 use photondb_reql::ReqlError;
-use photondb_table::{Shards, Source};
+use photondb_table::{ReadSnapshot, Shards, Source};
 
 use crate::context::FeedContext;
 use crate::documents::DocumentsFeed;
@@ -139,6 +139,15 @@ impl FeedOpener for Feeds {
             plans.into_iter().map(|plan| self.member(plan, format)).collect::<Result<_, ReqlError>>()?;
         let (initial, states) = (options.include_initial, options.include_states);
         Ok(Box::new(Feed::new(members, kind, Arc::clone(format), delivery, initial, states)))
+    }
+
+    fn open_with_snapshot(&self, plan: FeedPlan) -> Result<(Box<dyn FeedStream>, ReadSnapshot), ReqlError> {
+        let (kind, delivery) = (plan.scope.kind(), plan.delivery.clone());
+        let format = self.formats.get(plan.options.include_types, false);
+        let member = self.member(plan, format)?;
+        let snapshot = member.start()?;
+        let members = std::iter::once(member).collect();
+        Ok((Box::new(Feed::new(members, kind, Arc::clone(format), delivery, false, false)), snapshot))
     }
 
     fn open_live(&self, plan: LivePlan) -> Result<Box<dyn FeedStream>, ReqlError> {

@@ -7,7 +7,7 @@ use std::time::Duration;
 use photondb_base::{IdentifierFormat, IndexId, TableId};
 use photondb_datum::{Datum, Text, json};
 use photondb_reql::ReqlError;
-use photondb_table::{Budget, DatumRange, Direction};
+use photondb_table::{Budget, DatumRange, Direction, ReadSnapshot};
 
 use crate::feed_access::{FeedLimits, FeedView, FeedWatcher, Watch};
 use crate::live::LivePlan;
@@ -318,6 +318,11 @@ impl FeedKind {
 pub trait FeedOpener: Send + Sync {
     /// Opens a feed. A union has several plans.
     fn open(&self, plans: Vec<FeedPlan>) -> Result<Box<dyn FeedStream>, ReqlError>;
+
+    /// Opens a feed of documents without initial values. It has exactly the changes that the returned snapshot lacks.
+    fn open_with_snapshot(&self, _plan: FeedPlan) -> Result<(Box<dyn FeedStream>, ReadSnapshot), ReqlError> {
+        Err(ReqlError::op_failed("This server has no subscriptions."))
+    }
 
     /// Opens the feed of an aggregate or a join.
     fn open_live(&self, _plan: LivePlan) -> Result<Box<dyn FeedStream>, ReqlError> {

@@ -8,14 +8,14 @@ use std::sync::{Arc, OnceLock, Weak};
 
 use parking_lot::Mutex;
 use photondb_base::{DatabaseId, TableId};
-use photondb_catalog::{Permission, Principal, SYSTEM_DATABASE_ID, Scope, State, StateObserver};
+use photondb_catalog::{Permission, Principal, SYSTEM_DATABASE_ID, Scope, State, StateObserver, Table};
 use photondb_plan::feed::Wake;
 use photondb_reql::ReqlError;
 
 use super::quota::FeedCounts;
 use crate::error::EvalError;
 
-/// The open changefeeds of all users but `admin`.
+/// The open changefeeds of all users but `admin`, and all subscriptions of SQL.
 #[derive(Debug, Default)]
 pub(crate) struct FeedGuards {
     guards: Mutex<Vec<Weak<Guard>>>,
@@ -39,6 +39,8 @@ pub(crate) struct GuardedTable {
     pub(crate) id: TableId,
     /// The version of the rules that apply to the feed, if any.
     pub(crate) rules_version: Option<u64>,
+    /// The table as the reader knows it, if the feed ends when its name or its columns change.
+    pub(crate) definition: Option<Arc<Table>>,
 }
 
 /// The error that ends a feed which has to be opened again. Clients recognise it by its beginning.
@@ -148,6 +150,11 @@ impl Guard {
 
     /// Why the feed cannot continue on a table.
     fn objection(&self, state: &State, table: &GuardedTable) -> Option<ReqlError> {
+        if let Some(known) = &table.definition
+            && state.table_by_id(table.id).is_none_or(|now| !has_same_definition(known, now))
+        {
+            return Some(ReqlError::op_failed("The table was altered or dropped."));
+        }
         // The table may have been moved. A dropped one ends the feed with another error.
         let (database, rules) = match table.database {
             SYSTEM_DATABASE_ID => (SYSTEM_DATABASE_ID, None),
@@ -162,6 +169,11 @@ impl Guard {
         let error = EvalError::from(access.err()?);
         Some(ReqlError::new(error.kind(), error.message()))
     }
+}
+
+fn has_same_definition(old: &Table, new: &Table) -> bool {
+    (old.database, &old.name, &old.declarations().columns)
+        == (new.database, &new.name, &new.declarations().columns)
 }
 
 /// A hash of the names of a table, its database and its indexes.

@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use photondb_base::{DatabaseId, TableId};
+use photondb_catalog::Table;
 use photondb_plan::feed::{FeedKind, FeedRow, FeedStream, Wake};
 use photondb_reql::ReqlError;
 use photondb_table::Budget;
@@ -24,6 +25,8 @@ pub(crate) struct FeedTable {
     pub(crate) database: DatabaseId,
     pub(crate) id: TableId,
     pub(crate) view: Option<Arc<RowView>>,
+    /// See [`GuardedTable::definition`].
+    pub(crate) definition: Option<Arc<Table>>,
 }
 
 /// A changefeed that ends when its user loses the permission to read, or may see other documents.
@@ -54,7 +57,7 @@ impl GuardedFeed {
         open: impl FnOnce() -> std::result::Result<Box<dyn FeedStream>, ReqlError>,
     ) -> Result<Box<dyn FeedStream>> {
         let (query, guards) = (env.query()?, &env.options.feed_guards);
-        if query.principal.is_admin() {
+        if query.principal.is_admin() && tables.iter().all(|table| table.definition.is_none()) {
             return Ok(open()?);
         }
         if query.is_restricted() && tables.iter().any(|table| table.view.is_none()) {
@@ -68,6 +71,7 @@ impl GuardedFeed {
             database: table.database,
             id: table.id,
             rules_version: table.view.as_ref().map(|view| view.rules().version()),
+            definition: table.definition.clone(),
         });
         let guard = guards.add(query.principal.clone(), query.is_restricted(), guarded.collect());
         let dependencies = Dependencies::watch(env, &guard, tables)?;

@@ -18,8 +18,8 @@ use crate::feeds::{FeedTable, GuardedFeed};
 
 /// The plan of a changefeed on a table that its principal may read. Only a table handle creates one.
 pub(crate) struct DocumentsFeed {
-    plan: FeedPlan,
-    table: FeedTable,
+    pub(super) plan: FeedPlan,
+    pub(super) table: FeedTable,
 }
 
 /// Documents that an aggregate or a join follows, and that its principal may read. Only a table handle creates one.
@@ -67,7 +67,12 @@ impl TableHandle<'_, Read> {
     }
 
     fn feed_table(&self) -> FeedTable {
-        FeedTable { database: self.table.database.id, id: self.table.id, view: self.view().cloned() }
+        FeedTable {
+            database: self.table.database.id,
+            id: self.table.id,
+            view: self.view().cloned(),
+            definition: None,
+        }
     }
 
     /// The values under which an index lists a document.

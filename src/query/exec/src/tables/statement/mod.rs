@@ -1,5 +1,6 @@
 //! Documents for the statements of SQL. Every access goes through a table handle, so permissions and row rules apply.
 
+mod changes;
 mod reads;
 mod writes;
 
