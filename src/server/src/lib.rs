@@ -36,6 +36,7 @@ mod jobs;
 mod known_queries;
 pub mod limits;
 mod listener;
+pub mod live_queries;
 mod log_book;
 pub mod metrics;
 mod peers;

@@ -24,6 +24,7 @@ use crate::durability::LogWaits;
 use crate::history::History;
 use crate::jobs::Jobs;
 use crate::limits::{CONNECTIONS_MAX, LOST_FEEDS_MAX};
+use crate::live_queries::{LIVE_QUERIES_REPORT, LiveQueries};
 use crate::log_book::LogBook;
 use crate::metrics::Metrics;
 use crate::peers::Peers;
@@ -67,6 +68,8 @@ pub struct ProcessState {
     pub trusted_proxies: RwLock<Arc<[Network]>>,
     /// The open connections of clients.
     pub connections: Arc<Connections>,
+    /// The open subscriptions of SQL.
+    pub live_queries: Arc<LiveQueries>,
     /// The procedures of protocols.
     pub procedures: Registry<dyn Procedure>,
     /// What protocols answer when a client asks all servers.
@@ -162,6 +165,7 @@ impl ProcessState {
             access: RwLock::default(),
             trusted_proxies: RwLock::default(),
             connections: Arc::default(),
+            live_queries: Arc::default(),
             procedures: Registry::default(),
             reports: Registry::default(),
             leader_calls: Registry::default(),
@@ -173,6 +177,8 @@ impl ProcessState {
             peers: RwLock::default(),
             tables: Mutex::default(),
         });
+        let live_queries = Arc::clone(&process.live_queries);
+        process.reports.register(LIVE_QUERIES_REPORT, Arc::new(move |request| live_queries.report(request)));
         process.procedures.register(ALL_REPORTS, Arc::new(AllReports(Arc::downgrade(&process))));
         process
     }

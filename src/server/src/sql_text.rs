@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use tokio::sync::{Notify, mpsc};
 
 use crate::box_future::BoxFuture;
 use crate::context::Context;
@@ -20,6 +21,53 @@ pub type SqlService = fn(ClientSession, SqlLifetime) -> Box<dyn SqlChannel>;
 pub trait SqlChannel: Send {
     /// Answers a request.
     fn answer(&mut self, request: Bytes) -> BoxFuture<'_, SqlAnswer>;
+
+    /// Sets the form of the answers, and the URL of the WebSocket to which `SUBSCRIBE` refers.
+    fn set_route(&mut self, _form: SqlForm, _socket_url: String) {}
+
+    /// Runs a subscription until the future is dropped, or returns the error that has ended it, as a JSON object.
+    fn subscribe(self: Box<Self>, _subscriber: SqlSubscriber) -> BoxFuture<'static, serde_json::Value> {
+        Box::pin(std::future::ready(no_sql()))
+    }
+}
+
+/// The two forms of answers and messages.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SqlForm {
+    /// That of `/v1/api/sql` and `/v1/ws`.
+    Versioned,
+    /// That of `/api/sql` and `/ws`.
+    Unversioned,
+}
+
+/// A subscription that a WebSocket has received.
+pub struct SqlSubscriber {
+    /// The form of its messages.
+    pub form: SqlForm,
+    /// Identifies the WebSocket in the cluster.
+    pub connection_id: Arc<str>,
+    /// The name that the client has given it.
+    pub id: Arc<str>,
+    /// Unique within the WebSocket, also if the client uses a name again.
+    pub number: u64,
+    /// The JSON object with its statement and options.
+    pub definition: String,
+    /// Notified when the client asks for the next batch of initial rows.
+    pub next_batch: Arc<Notify>,
+    /// The queue of the WebSocket.
+    pub out: mpsc::Sender<SqlMessages>,
+}
+
+/// Messages of one subscription.
+pub struct SqlMessages {
+    /// See [`SqlSubscriber::id`].
+    pub id: Arc<str>,
+    /// See [`SqlSubscriber::number`].
+    pub number: u64,
+    /// JSON objects.
+    pub texts: Vec<String>,
+    /// Whether the subscription has ended.
+    pub is_last: bool,
 }
 
 /// How long settings, transactions and unread rows last.
@@ -64,8 +112,11 @@ struct NoSql;
 
 impl SqlChannel for NoSql {
     fn answer(&mut self, _request: Bytes) -> BoxFuture<'_, SqlAnswer> {
-        let error = serde_json::json!({ "kind": "SqlError", "code": "SQL_EXECUTION_ERROR", "sqlstate": "0A000", "message": NO_SQL });
-        let json = serde_json::json!({ "status": "error", "results": [], "took": 0, "error": error });
+        let json = serde_json::json!({ "status": "error", "results": [], "took": 0, "error": no_sql() });
         Box::pin(std::future::ready(SqlAnswer { status: 400, json: json.to_string().into_bytes() }))
     }
+}
+
+fn no_sql() -> serde_json::Value {
+    serde_json::json!({ "kind": "SqlError", "code": "SQL_EXECUTION_ERROR", "sqlstate": "0A000", "message": NO_SQL })
 }

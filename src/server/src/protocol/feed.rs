@@ -1,11 +1,16 @@
 //! Changefeeds of protocols other than the driver protocol.
 
-use photondb_plan::feed::{FeedKind, FeedRow};
+use std::sync::Arc;
+
+use photondb_base::Cancel;
+use photondb_plan::feed::{FeedKind, FeedRow, FeedStream};
 use photondb_reql::ReqlError;
 
 use super::forwarded::ForwardedCursor;
 use super::local_feed::LocalFeed;
+use super::local_query::CancelOnDrop;
 use super::session::ClientSession;
+use crate::database::OpenDatabase;
 use crate::metrics::Counted;
 
 /// A changefeed. Dropping it ends the feed.
@@ -33,6 +38,29 @@ pub struct FeedBatch {
 }
 
 impl FeedReader {
+    /// Reads a feed that another evaluator has opened for a session, in batches of at most `rows_max` rows.
+    pub fn new(
+        session: &ClientSession,
+        database: Arc<OpenDatabase>,
+        stream: Box<dyn FeedStream>,
+        rows_max: usize,
+    ) -> Self {
+        let first = FeedBatch { rows: Vec::new(), more: true };
+        let cancel = CancelOnDrop(Cancel::default());
+        Self {
+            kind: stream.kind(),
+            includes_states: stream.includes_states(),
+            source: FeedSource::Local(LocalFeed::new(
+                stream,
+                first,
+                rows_max,
+                cancel,
+                session.runner(database),
+            )),
+            _counted: session.metrics().feeds.enter(),
+        }
+    }
+
     /// The kind of the feed.
     pub fn kind(&self) -> FeedKind {
         self.kind

@@ -148,14 +148,17 @@ impl ClientSession {
         database: Arc<OpenDatabase>,
         query: ClientQuery,
     ) -> Result<QueryReply, QueryError> {
-        let runner = QueryRunner {
+        Ok(local_query::run(self.runner(database), query).await?)
+    }
+
+    pub(super) fn runner(&self, database: Arc<OpenDatabase>) -> QueryRunner {
+        QueryRunner {
             context: Arc::clone(&self.0.context),
             database,
             principal: self.0.principal.clone(),
             lease: self.0.lease.clone(),
             metrics: Arc::clone(&self.0.metrics),
-        };
-        Ok(local_query::run(runner, query).await?)
+        }
     }
 
     /// For backends: has another server run a query. `connect` opens a connection to the gateway for the client, unless
