@@ -48,6 +48,9 @@ pub trait Host: Send + Sync {
     /// Whether a database user is marked as deleted.
     fn is_deleted(&self, user: &str) -> bool;
 
+    /// A value that changes with the password of a database user. `None` if the user is missing or deleted.
+    fn password_version(&self, user: &str) -> Option<String>;
+
     /// For how many seconds a client may not try a password under a name.
     fn login_wait(&self, client: IpAddr, name: &str) -> Option<u64>;
 

@@ -8,7 +8,7 @@
 //! * The key decides the algorithm of a signature, and the configuration decides the keys. A token decides neither.
 //! * Passwords, refresh tokens and codes are stored as hashes, and appear in no error and no log.
 //! * A row is changed only if it is still as it was read, so several servers can work at the same time.
-//! * A uid belongs to one provider, and is never the name of a database user.
+//! * A uid belongs to one provider, and is never the name of a database user. Such a user has sessions but no account.
 //!
 //! Does not know about: queries, HTTP routes, connections, clusters.
 
@@ -46,7 +46,7 @@ pub use jwk::KeySet;
 pub use jwt::{Jwt, TOKEN_BYTES_MAX};
 pub use management::{AccountChange, AccountView, Manager, NewAccount, Page, PageRequest, ResetCode};
 pub use port_tokens::PORT_ISSUER;
-pub use sessions::{Tokens, User};
+pub use sessions::{SESSION_MS, Tokens, User};
 pub use settings::Settings;
 pub use verification::Verified;
 

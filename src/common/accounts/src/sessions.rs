@@ -16,8 +16,8 @@ use crate::store::Row;
 use crate::verification::OWN_ISSUER;
 use crate::{Accounts, Object};
 
-/// For how long a session lasts after the last use of a refresh token.
-const SESSION_MS: u64 = 30 * 24 * 3600 * 1000;
+/// For how long a session lasts after the last use of a refresh token, in milliseconds.
+pub const SESSION_MS: u64 = 30 * 24 * 3600 * 1000;
 const PREFIX: &str = "pdr_";
 
 pub(crate) const ENDED: AccountError = AccountError::Revoked("The session has ended.");
@@ -42,7 +42,7 @@ pub struct Tokens {
 pub struct User {
     /// The identifier that row rules compare.
     pub uid: String,
-    /// `password`, `guest`, or the name of an identity provider.
+    /// `password`, `guest`, `database`, or the name of an identity provider.
     pub provider: String,
     /// The e-mail address.
     pub email: Option<String>,
@@ -53,9 +53,13 @@ pub struct User {
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct Session {
     id: String,
+    /// The uid of an account, or the name of a database user.
     pub account: String,
     /// That of the account when its credential was checked.
     pub epoch: u64,
+    /// Present if the session belongs to a database user. It ends when the password changes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub password_version: Option<String>,
     /// The hash of the newest secret, which has not been used yet.
     current: String,
     previous: Option<Rotation>,
@@ -107,17 +111,32 @@ fn split(refresh_token: &str) -> Result<(&str, &str)> {
 impl Accounts {
     /// Begins a session for an account whose credential has been checked against this version of its row.
     pub(crate) async fn begin_session(&self, account: &Account) -> Result<Tokens> {
+        self.store_session(self.admitted_user(account).await?, account.epoch, None).await
+    }
+
+    /// Begins a session for a database user who has proved the password with this [version](crate::Host::password_version).
+    pub async fn begin_user_session(&self, name: &str, password_version: String) -> Result<Tokens> {
+        self.store_session(self.database_user(name, &password_version)?, 0, Some(password_version)).await
+    }
+
+    async fn store_session(
+        &self,
+        user: User,
+        epoch: u64,
+        password_version: Option<String>,
+    ) -> Result<Tokens> {
         let (family, secret, now_ms) = (random_text(), random_text(), self.host.now_ms());
         let session = Session {
             id: hash(&family),
-            account: account.id.clone(),
-            epoch: account.epoch,
+            account: user.uid.clone(),
+            epoch,
+            password_version,
             current: hash(&secret),
             previous: None,
             created_at: Time(now_ms),
             expires_at: Time(now_ms + SESSION_MS),
         };
-        let tokens = self.tokens(account, &family, &secret).await?;
+        let tokens = self.tokens(user, &family, &secret).await?;
         self.store.insert(&session).await?;
         Ok(tokens)
     }
@@ -129,13 +148,15 @@ impl Accounts {
             Ok((rotated.as_ref().map(|(session, _)| session.clone()), rotated))
         };
         let (session, successor) = self.store.change(&hash(family), rotate).await?.ok_or(ENDED)?;
-        let account = self.store.read::<Account>(&session.account).await?;
-        self.tokens(
-            &account.filter(|account| account.epoch == session.epoch).ok_or(ENDED)?,
-            family,
-            &successor,
-        )
-        .await
+        let user = match &session.password_version {
+            Some(version) => self.database_user(&session.account, version)?,
+            None => {
+                let account = self.store.read::<Account>(&session.account).await?;
+                self.admitted_user(&account.filter(|account| account.epoch == session.epoch).ok_or(ENDED)?)
+                    .await?
+            }
+        };
+        self.tokens(user, family, &successor).await
     }
 
     /// Ends the session of a refresh token, unless it has ended already.
@@ -148,18 +169,27 @@ impl Accounts {
         self.store.take::<Session>(id).await.map(drop)
     }
 
-    async fn tokens(&self, account: &Account, family: &str, secret: &str) -> Result<Tokens> {
+    /// Describes a database user, unless its password has changed.
+    pub(crate) fn database_user(&self, name: &str, password_version: &str) -> Result<User> {
+        self.host.password_version(name).filter(|current| is_same(current, password_version)).ok_or(ENDED)?;
+        Ok(User { uid: name.to_owned(), provider: "database".to_owned(), email: None, claims: Object::new() })
+    }
+
+    async fn admitted_user(&self, account: &Account) -> Result<User> {
         let provider = match account.is_external() {
             true => self.store.read::<Provider>(&account.provider).await?,
             false => None,
         };
-        let (_, user) = self.admit(account, provider.as_ref())?;
+        Ok(self.admit(account, provider.as_ref())?.1)
+    }
+
+    async fn tokens(&self, user: User, family: &str, secret: &str) -> Result<Tokens> {
         let (keys, lifetime_sec) = (self.signing_keys().await?, self.settings().await?.token_lifetime_sec);
         let now_ms = self.host.now_ms();
         let access_token = keys.sign(&json!({
             "iss": OWN_ISSUER,
             "aud": OWN_ISSUER,
-            "sub": account.id,
+            "sub": user.uid,
             "sid": hash(family),
             "iat": now_ms / 1000,
             "exp": now_ms.div_ceil(1000) + lifetime_sec,

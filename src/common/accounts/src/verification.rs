@@ -27,6 +27,8 @@ pub struct Verified {
     pub expires_at_ms: u64,
     /// The id of the session, if the token is our own.
     pub session: Option<String>,
+    /// False if the bearer is the database user itself.
+    pub is_account: bool,
 }
 
 impl Verified {
@@ -50,13 +52,18 @@ impl Accounts {
         let (subject, expires_at_ms) = self.check_token(&provider, &token, Purpose::Access).await?;
         let account = subject.account(&provider, self.store.peek(&subject.uid).await?, self.host.now_ms())?;
         let (database_user, user) = self.admit(&account, Some(&provider))?;
-        Ok(Verified { database_user, user, expires_at_ms, session: None })
+        Ok(Verified { database_user, user, expires_at_ms, session: None, is_account: true })
     }
 
     /// The e-mail address of a provider's account.
     pub async fn email_of(&self, uid: &str, provider: &str) -> Result<Option<String>> {
         let account = self.store.peek::<Account>(uid).await?;
         Ok(account.filter(|account| account.provider == provider).and_then(|account| account.email))
+    }
+
+    /// When an account was created, in milliseconds since 1970.
+    pub async fn created_at_ms(&self, uid: &str) -> Result<Option<u64>> {
+        Ok(self.store.peek::<Account>(uid).await?.map(|account| account.created_at.0))
     }
 
     async fn verify_own(&self, token: &Jwt<'_>) -> Result<Verified> {
@@ -67,11 +74,22 @@ impl Accounts {
         let (uid, id) = token.text("sub").zip(token.text("sid")).ok_or(MALFORMED)?;
         let session =
             self.store.peek::<Session>(id).await?.filter(|session| session.account == uid).ok_or(ENDED)?;
+        if let Some(version) = &session.password_version {
+            let user = self.database_user(uid, version)?;
+            let session = Some(id.to_owned());
+            return Ok(Verified {
+                database_user: uid.to_owned(),
+                user,
+                expires_at_ms,
+                session,
+                is_account: false,
+            });
+        }
         let account = self.store.peek::<Account>(uid).await?;
         let account = account.filter(|account| account.epoch == session.epoch).ok_or(ENDED)?;
         let provider = if account.is_external() { self.store.peek(&account.provider).await? } else { None };
         let (database_user, user) = self.admit(&account, provider.as_ref())?;
-        Ok(Verified { database_user, user, expires_at_ms, session: Some(id.to_owned()) })
+        Ok(Verified { database_user, user, expires_at_ms, session: Some(id.to_owned()), is_account: true })
     }
 
     /// Decides whether an account may act now, and returns its database user.

@@ -263,6 +263,14 @@ impl State {
             .filter(|user| user.deleted_at_ms.is_none() && newer.active_user(&user.name).is_none())
             .map(|user| &user.name)
     }
+
+    /// The users who have another password in a newer state.
+    pub fn passwords_changed_in<'a>(&'a self, newer: &'a Self) -> impl Iterator<Item = &'a Text> {
+        let users = (!Arc::ptr_eq(&self.users, &newer.users)).then(|| self.users()).into_iter().flatten();
+        users
+            .filter(|user| newer.user(&user.name).is_some_and(|now| now.credentials != user.credentials))
+            .map(|user| &user.name)
+    }
 }
 
 fn find(edit: &Edit, name: &str) -> Result<Arc<User>, CatalogError> {

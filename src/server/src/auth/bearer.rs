@@ -200,13 +200,19 @@ async fn read_claim(context: &Arc<Context>, presented: Presented<'_>) -> Result<
 
 fn token_claim(text: &str, token: VerifiedToken) -> Claim {
     let VerifiedToken { user, auth, expires_at_ms, session, account } = token;
+    let password = auth.is_none().then(|| Subject::Password(user.clone()));
     Claim {
         user,
         proof: Proof::Token(text.into()),
         limits: CredentialLimits { scope: KeyScope::ReadWriteDelete, databases: None, is_restricted: false },
-        auth: Some(auth),
+        auth,
         expires_at_ms: Some(expires_at_ms),
-        subjects: session.map(Subject::Session).into_iter().chain(account.map(Subject::Account)).collect(),
+        subjects: session
+            .map(Subject::Session)
+            .into_iter()
+            .chain(account.map(Subject::Account))
+            .chain(password)
+            .collect(),
         verifier: None,
     }
 }

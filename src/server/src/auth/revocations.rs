@@ -26,6 +26,7 @@ const KEY_REVOKED: &str = "The API key was revoked.";
 const SESSION_ENDED: &str = "The session has ended.";
 const ACCOUNT_DELETED: &str = "The account was deleted.";
 const ACCOUNT_CHANGED: &str = "The account has changed. Connect again.";
+const PASSWORD_CHANGED: &str = "The user has another password.";
 const TABLES_CHANGED: &str = "The tables of credentials have changed. Connect again.";
 pub(crate) const USER_DELETED: &str = "The user was deleted.";
 
@@ -33,6 +34,7 @@ pub(crate) const USER_DELETED: &str = "The user was deleted.";
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Subject {
     User(Text),
+    Password(Text),
     Key(Text),
     Session(Text),
     Account(Text),
@@ -163,6 +165,9 @@ impl StateObserver for Revocations {
     fn reloaded(&self, old: &Arc<State>, new: &Arc<State>) {
         for user in old.users_deleted_in(new) {
             self.revoke(&Subject::User(user.clone()), USER_DELETED);
+        }
+        for user in old.passwords_changed_in(new) {
+            self.revoke(&Subject::Password(user.clone()), PASSWORD_CHANGED);
         }
         self.check_tables(new);
     }

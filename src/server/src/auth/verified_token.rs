@@ -7,8 +7,9 @@ use photondb_datum::{Datum, Text};
 pub struct VerifiedToken {
     /// The user whose permissions apply.
     pub user: Text,
-    /// The object that row rules receive: `uid`, `provider` and the claims.
-    pub auth: Datum,
+    /// The object that row rules receive: `uid`, `provider` and the claims. Without it, the token has all rights
+    /// of the user's password, and ends when that changes.
+    pub auth: Option<Datum>,
     /// When connections that use the token end, in milliseconds since 1970.
     pub expires_at_ms: u64,
     /// The key of its row in `sessions`, whose deletion revokes it.

@@ -5,9 +5,10 @@ use std::sync::Arc;
 
 use photondb_catalog::{ADMIN, CredentialLimits, KeyScope, Principal, State};
 use photondb_datum::{Datum, Text};
+use sha2::{Digest, Sha256};
 use subtle::ConstantTimeEq;
 
-use crate::auth::{Lease, PortKey};
+use crate::auth::{Lease, PortKey, hex};
 
 const KEY: u8 = 1;
 const TOKEN: u8 = 2;
@@ -84,6 +85,12 @@ impl Identity {
         matches!(self.proof, Proof::Password(_))
     }
 
+    /// For a login with a password, a text that changes with the password and is no credential.
+    pub fn password_version(&self) -> Option<String> {
+        let Proof::Password(fingerprint) = &self.proof else { return None };
+        Some(hex(&Sha256::digest(fingerprint)))
+    }
+
     /// The form in which servers exchange and store it. It must not reach clients. Only that of a password can be read
     /// with [`Identity::decode`].
     pub fn encode(&self) -> Vec<u8> {
@@ -149,6 +156,8 @@ impl Identity {
     pub fn principal(&self, client: SocketAddr) -> Principal {
         let principal = Principal::remote(self.user.clone(), client);
         match &self.rights {
+            // The user has exchanged its password for this token.
+            Some(rights) if rights.auth.is_none() && matches!(self.proof, Proof::Token(_)) => principal,
             Some(rights) => principal.with_credential(Arc::clone(&rights.limits), rights.auth.clone()),
             None if self.is_password() => principal,
             None => {

@@ -10,6 +10,7 @@ use std::sync::{Arc, Weak};
 use std::time::Instant;
 
 use parking_lot::Mutex;
+use photondb_accounts::{AccountError, Accounts, Grant};
 use photondb_catalog::{ADMIN, State};
 use photondb_datum::Text;
 use photondb_wire::ScramCredentials;
@@ -170,7 +171,9 @@ impl Logins {
         // notice the correct one.
         self.check_allowed(client, user)?;
         let print = self.print(user, password);
-        if let Some(identity) = self.recall(user, &print).filter(|identity| identity.is_valid(state)) {
+        if let Some(identity) =
+            self.recall(user, &print).filter(|identity| identity.is_password() && identity.is_valid(state))
+        {
             return Ok(identity);
         }
         // Limits the processor time that many clients can use by trying passwords.
@@ -198,12 +201,38 @@ impl Logins {
             return Err(LoginError::Wrong);
         }
         let identity = Identity::with_password(user.into(), fingerprint);
+        Ok(self.remember(user, print, identity))
+    }
+
+    /// Checks the e-mail address and the password of an account. Its requests share a session until the token expires.
+    pub async fn log_in_account(
+        &self,
+        accounts: &Accounts,
+        password: Password<'_>,
+        client: SocketAddr,
+    ) -> Result<Identity, LoginError> {
+        let email = password.user.to_lowercase();
+        self.check_allowed(client.ip(), &email)?;
+        let print = self.print(&email, password.password);
+        if let Some(identity) = self.recall(&email, &print).filter(Identity::has_lease) {
+            return Ok(identity);
+        }
+        let grant = Grant::Password { email: email.clone(), password: password.password.to_owned() };
+        let tokens = accounts.log_in(grant, client.ip()).await.map_err(|error| match error {
+            AccountError::TooMany(seconds) => LoginError::TooMany(seconds),
+            AccountError::Unavailable(reason) => LoginError::Busy(reason),
+            _ => LoginError::Wrong,
+        })?;
+        Ok(self.remember(&email, print, self.log_in_bearer(&tokens.access_token, client).await?))
+    }
+
+    fn remember(&self, user: &str, print: [u8; 32], identity: Identity) -> Identity {
         let mut remembered = self.remembered.lock();
         if remembered.len() >= REMEMBERED_MAX {
             remembered.clear();
         }
         remembered.insert(user.into(), (print, identity.clone()));
-        Ok(identity)
+        identity
     }
 
     /// Returns for how many seconds a client cannot log in as a user; `None` if it can.

@@ -119,6 +119,10 @@ impl Host for MemoryHost {
         user == "former"
     }
 
+    fn password_version(&self, _: &str) -> Option<String> {
+        None
+    }
+
     fn login_wait(&self, _: IpAddr, _: &str) -> Option<u64> {
         None
     }

@@ -18,7 +18,7 @@ use serde_json::Value;
 
 use crate::auth::now_ms;
 use crate::context::Context;
-use crate::protocol::LoginError;
+use crate::protocol::{Identity, LoginError};
 
 /// Time limit of a request to a provider.
 const PROVIDER_TIMEOUT: Duration = Duration::from_secs(5);
@@ -158,6 +158,10 @@ impl Host for ServerHost {
 
     fn is_deleted(&self, user: &str) -> bool {
         self.state().is_some_and(|state| state.user(user).is_some() && state.active_user(user).is_none())
+    }
+
+    fn password_version(&self, user: &str) -> Option<String> {
+        Identity::current(self.state()?.as_ref(), user)?.password_version()
     }
 
     fn login_wait(&self, client: IpAddr, name: &str) -> Option<u64> {

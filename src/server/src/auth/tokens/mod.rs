@@ -19,11 +19,11 @@ pub(crate) fn accounts(context: Weak<Context>) -> Accounts {
 pub(crate) async fn verify(context: &Arc<Context>, token: &str) -> Result<VerifiedToken, TokenRefusal> {
     let verified = context.accounts.verify(token).await?;
     Ok(VerifiedToken {
-        auth: to_datum(&verified.auth().into())?,
+        auth: verified.is_account.then(|| to_datum(&verified.auth().into())).transpose()?,
         user: verified.database_user.into(),
         expires_at_ms: verified.expires_at_ms,
         session: verified.session.map(Into::into),
-        account: Some(verified.user.uid.into()),
+        account: verified.is_account.then(|| verified.user.uid.into()),
     })
 }
 
