@@ -145,6 +145,12 @@ fn user(old: &State, before: Option<&User>, new: &State, after: Option<&User>, c
                 let event = if after.deleted_at_ms.is_some() { "marked as deleted" } else { "restored" };
                 changes.push("user", format!("User `{}` was {event}.", after.name));
             }
+            if before.profile.oauth != after.profile.oauth {
+                changes.push("user", format!("The OAuth subject of user `{}` was changed.", after.name));
+            }
+            if before.profile.email != after.profile.email {
+                changes.push("user", format!("The e-mail address of user `{}` was changed.", after.name));
+            }
             if before.grants != after.grants {
                 grants(old, before, new, after, changes);
             }

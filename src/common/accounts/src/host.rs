@@ -51,6 +51,9 @@ pub trait Host: Send + Sync {
     /// A value that changes with the password of a database user. `None` if the user is missing or deleted.
     fn password_version(&self, user: &str) -> Option<String>;
 
+    /// The database user that is linked to a subject of a provider.
+    fn linked_user(&self, provider: &str, subject: &str) -> Option<String>;
+
     /// For how many seconds a client may not try a password under a name.
     fn login_wait(&self, client: IpAddr, name: &str) -> Option<u64>;
 

@@ -23,6 +23,8 @@ pub struct Verified {
     pub database_user: String,
     /// The account. That of a provider's token need not be stored.
     pub user: User,
+    /// The key of the account. It is the uid, unless the account is linked to a database user.
+    pub account: String,
     /// From when on the token is refused, in milliseconds since 1970.
     pub expires_at_ms: u64,
     /// The id of the session, if the token is our own.
@@ -52,7 +54,14 @@ impl Accounts {
         let (subject, expires_at_ms) = self.check_token(&provider, &token, Purpose::Access).await?;
         let account = subject.account(&provider, self.store.peek(&subject.uid).await?, self.host.now_ms())?;
         let (database_user, user) = self.admit(&account, Some(&provider))?;
-        Ok(Verified { database_user, user, expires_at_ms, session: None, is_account: true })
+        Ok(Verified {
+            database_user,
+            user,
+            account: account.id,
+            expires_at_ms,
+            session: None,
+            is_account: true,
+        })
     }
 
     /// The e-mail address of a provider's account.
@@ -89,7 +98,14 @@ impl Accounts {
         let account = account.filter(|account| account.epoch == session.epoch).ok_or(ENDED)?;
         let provider = if account.is_external() { self.store.peek(&account.provider).await? } else { None };
         let (database_user, user) = self.admit(&account, provider.as_ref())?;
-        Ok(Verified { database_user, user, expires_at_ms, session: Some(id.to_owned()), is_account: true })
+        Ok(Verified {
+            database_user,
+            user,
+            account: account.id,
+            expires_at_ms,
+            session: Some(id.to_owned()),
+            is_account: true,
+        })
     }
 
     /// Decides whether an account may act now, and returns its database user.
@@ -101,10 +117,14 @@ impl Accounts {
         if account.is_external() && provider.is_none() {
             return refuse("The provider of the account has been removed.");
         }
-        if self.host.standing(&account.id).is_some() {
+        let linked = provider.and_then(|provider| {
+            self.host.linked_user(&provider.id, account.id.strip_prefix(&provider.uid_prefix)?)
+        });
+        if linked.is_none() && self.host.standing(&account.id).is_some() {
             return refuse("The uid is the name of a database user.");
         }
-        let database_user = named_user(account, provider).unwrap_or(DEFAULT_USER);
+        let database_user =
+            linked.as_deref().or_else(|| named_user(account, provider)).unwrap_or(DEFAULT_USER);
         match self.host.standing(database_user) {
             None => return refuse("The database user of the account does not exist."),
             Some(_) if self.host.is_deleted(database_user) => {
@@ -121,10 +141,8 @@ impl Accounts {
         let mut claims = account.provider_claims.clone();
         claims.extend(account.claims.clone());
         let Account { id, provider, email, .. } = account;
-        Ok((
-            database_user.to_owned(),
-            User { uid: id.clone(), provider: provider.clone(), email: email.clone(), claims },
-        ))
+        let uid = linked.as_ref().unwrap_or(id).clone();
+        Ok((database_user.to_owned(), User { uid, provider: provider.clone(), email: email.clone(), claims }))
     }
 }
 

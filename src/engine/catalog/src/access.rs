@@ -1,6 +1,7 @@
 //! What a principal may do, from its user's role and grants, and the limits of its key or token.
 
 use photondb_base::DatabaseId;
+use photondb_datum::Text;
 
 use crate::credential::{AUTH_DATABASE, CredentialLimits};
 use crate::error::CatalogError;
@@ -194,21 +195,21 @@ impl State {
     }
 
     /// Fails if a command gives its author a way to permissions that it lacks. `new` is the state after the command, and
-    /// `user` is the one that the command is about.
+    /// `users` are those that the command is about.
     pub(crate) fn check_author(
         &self,
         new: &Self,
         author: &Principal,
-        user: Option<&str>,
+        users: &[Text],
     ) -> Result<(), CatalogError> {
         if self.has_all_permissions(author) {
             return Ok(());
         }
         // A user without this role can only edit users with a grant that makes it privileged itself.
-        if let Some(user) = user.filter(|user| self.is_privileged(user) || new.is_privileged(user))
+        if let Some(user) = users.iter().find(|user| self.is_privileged(user) || new.is_privileged(user))
             && self.role(author.user()) == Some(Role::Dba)
         {
-            return Err(CatalogError::PrivilegedUser(user.to_owned()));
+            return Err(CatalogError::PrivilegedUser(user.to_string()));
         }
         if self.auth_database() != new.auth_database() {
             return Err(CatalogError::AuthDatabase);

@@ -227,9 +227,9 @@ impl Catalog {
         let _one_by_one = self.commands.lock();
         let old = self.state();
         let mut edit = Edit { state: (*old).clone(), batch: Batch::new(), engine: Arc::clone(&self.engine) };
-        let user = command.user().cloned();
+        let users = command.users();
         command.apply(&mut edit)?;
-        author.map_or(Ok(()), |author| old.check_author(&edit.state, author, user.as_deref()))?;
+        author.map_or(Ok(()), |author| old.check_author(&edit.state, author, &users))?;
         declarations::link(&old, &mut edit);
         declarations::check(&old, &edit.state)?;
         views::check(&old, &edit.state)?;
@@ -360,6 +360,7 @@ fn create(engine: &dyn Engine, random: &dyn Random, options: &CatalogOptions) ->
         databases_by_id: Default::default(),
         tables: Default::default(),
         users: Arc::new([(admin.name.clone(), admin.clone())].into()),
+        linked_users: Arc::default(),
         next_tree: FIRST_TREE,
         position: LogPosition(0),
         members: Arc::default(),

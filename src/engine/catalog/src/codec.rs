@@ -23,6 +23,7 @@ use crate::model::{
     WriteHookConfig,
 };
 use crate::permissions::{Grants, Permission, Permissions};
+use crate::profiles::UserProfile;
 use crate::record::{Fields, read_uuid, view};
 use crate::role::Role;
 use crate::rollup::Rollup;
@@ -163,7 +164,8 @@ pub(crate) fn put_user(batch: &mut Batch, user: &User) {
     ];
     let role = user.role.map(|role| ("role", Datum::string(role.name())));
     let deleted_at = user.deleted_at_ms.map(|at| ("deleted_at_ms", whole(at)));
-    put(batch, user_key(&user.name), &Datum::object(fields.into_iter().chain(role).chain(deleted_at)));
+    let fields = fields.into_iter().chain(role).chain(deleted_at).chain(user.profile.fields());
+    put(batch, user_key(&user.name), &Datum::object(fields));
 }
 
 pub(crate) fn delete_user(batch: &mut Batch, name: &str) {
@@ -265,6 +267,7 @@ pub(crate) fn read_header(fields: &Fields<'_>) -> Result<State> {
         databases_by_id: Default::default(),
         tables: Default::default(),
         users: Default::default(),
+        linked_users: Arc::default(),
         next_tree: fields.whole("next_tree")?,
         position: LogPosition(0),
         members: Default::default(),
@@ -444,7 +447,8 @@ pub(crate) fn read_user(fields: &Fields<'_>) -> Result<User> {
         .transpose()?;
     let has_password = fields.bool("has_password")?;
     let deleted_at_ms = fields.find("deleted_at_ms").map(|_| fields.whole("deleted_at_ms")).transpose()?;
-    Ok(User { name: fields.text("name")?, credentials, has_password, grants, role, deleted_at_ms })
+    let profile = UserProfile::read(fields)?;
+    Ok(User { name: fields.text("name")?, credentials, has_password, grants, role, deleted_at_ms, profile })
 }
 
 fn read_permissions(record: DatumRef<'_>) -> Permissions {

@@ -11,7 +11,7 @@ use photondb_storage::{Batch, Engine};
 use crate::declarations::{self, Definition};
 use crate::error::CatalogError;
 use crate::indexes::IndexOptions;
-use crate::model::{ClusterConfig, Server, ServerId, Table, WriteHookConfig};
+use crate::model::{ClusterConfig, Server, ServerId, Table, User, WriteHookConfig};
 use crate::permissions::{PermissionsEdit, Scope};
 use crate::replica_moves::ReplicaMoves;
 use crate::role::Role;
@@ -215,6 +215,8 @@ pub enum Command {
         /// When it was deleted, in milliseconds since 1970.
         deleted_at_ms: Option<u64>,
     },
+    /// Stores users, each in the place of its expected version.
+    ReplaceUsers(Vec<(Option<Arc<User>>, User)>),
     /// Sets or removes the role of a user.
     SetRole {
         /// The user.
@@ -290,16 +292,17 @@ impl Edit {
 }
 
 impl Command {
-    /// The user that the command changes.
-    pub(crate) fn user(&self) -> Option<&Text> {
+    /// The users that the command changes.
+    pub(crate) fn users(&self) -> Vec<Text> {
         match self {
             Self::CreateUser { name, .. }
             | Self::PutUser { name, .. }
             | Self::SetPassword { name, .. }
             | Self::SetRole { name, .. }
             | Self::DropUser { name }
-            | Self::Grant { name, .. } => Some(name),
-            _ => None,
+            | Self::Grant { name, .. } => vec![name.clone()],
+            Self::ReplaceUsers(users) => users.iter().map(|(_, user)| user.name.clone()).collect(),
+            _ => Vec::new(),
         }
     }
 
@@ -361,6 +364,7 @@ impl Command {
             Self::PutUser { name, password, role, deleted_at_ms } => {
                 users::put(edit, name, password, role, deleted_at_ms)
             }
+            Self::ReplaceUsers(users) => crate::profiles::replace(edit, users),
             Self::SetRole { name, role } => users::set_role(edit, &name, role),
             Self::DropUser { name } => users::remove(edit, &name),
             Self::Grant { name, scope, edit: changes } => users::grant(edit, &name, scope, changes),

@@ -13,6 +13,7 @@ use photondb_table::{DeclarationLayout, Durability, IndexLayout, TableLayout, Vi
 use crate::declarations::Proposal;
 use crate::expiry::Expiry;
 use crate::permissions::Grants;
+use crate::profiles::UserProfile;
 use crate::role::Role;
 use crate::rollup::Rollup;
 use crate::rules::{RuleIndex, TableRules};
@@ -206,6 +207,8 @@ pub struct User {
     pub role: Option<Role>,
     /// When the user was deleted, in milliseconds since 1970. It then has no logins and permissions, but keeps its name.
     pub deleted_at_ms: Option<u64>,
+    /// The properties that SQL sets.
+    pub profile: UserProfile,
 }
 
 /// A server and its settings.

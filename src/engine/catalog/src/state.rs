@@ -9,6 +9,7 @@ use photondb_datum::Text;
 use crate::error::CatalogError;
 use crate::model::{ClusterConfig, Database, Index, Server, ServerId, Table, User};
 use crate::placement::Work;
+use crate::profiles::LinkedUsers;
 use crate::staging::is_staged;
 use crate::table_entry::TableEntry;
 use crate::table_set::TableSet;
@@ -43,6 +44,7 @@ pub struct State {
     pub(crate) databases_by_id: HashMap<DatabaseId, Arc<Database>>,
     pub(crate) tables: TableSet,
     pub(crate) users: Arc<BTreeMap<Text, Arc<User>>>,
+    pub(crate) linked_users: Arc<LinkedUsers>,
     pub(crate) next_tree: u64,
     /// The log position of the command that created the state. 0 if it was loaded.
     pub(crate) position: LogPosition,

@@ -12,6 +12,7 @@ use crate::command::{Command, Edit, NewPassword};
 use crate::error::CatalogError;
 use crate::model::User;
 use crate::permissions::{Grants, Permission, Permissions, PermissionsEdit, Scope};
+use crate::profiles::{self, UserProfile};
 use crate::role::Role;
 use crate::state::State;
 
@@ -136,6 +137,7 @@ pub(crate) fn create(edit: &mut Edit, name: Text, password: NewPassword) -> Resu
             grants: Grants::default(),
             role: None,
             deleted_at_ms: None,
+            profile: UserProfile::default(),
         },
     );
     Ok(())
@@ -189,6 +191,7 @@ pub(crate) fn remove(edit: &mut Edit, name: &str) -> Result<(), CatalogError> {
     if name == ADMIN {
         return Err(CatalogError::AdminDrop);
     }
+    profiles::link(&mut edit.state, name, None);
     Arc::make_mut(&mut edit.state.users).remove(name);
     codec::delete_user(&mut edit.batch, name);
     Ok(())
@@ -217,7 +220,15 @@ pub(crate) fn grant(
 /// The user `admin` of a new data directory.
 pub(crate) fn admin(credentials: ScramCredentials, has_password: bool) -> User {
     let grants = Grants { global: Permissions::all(), ..Grants::default() };
-    User { name: Text::from(ADMIN), credentials, has_password, grants, role: None, deleted_at_ms: None }
+    User {
+        name: Text::from(ADMIN),
+        credentials,
+        has_password,
+        grants,
+        role: None,
+        deleted_at_ms: None,
+        profile: UserProfile::default(),
+    }
 }
 
 /// Changes the permissions of all users. `change` returns whether it changed any.
@@ -277,7 +288,7 @@ fn find(edit: &Edit, name: &str) -> Result<Arc<User>, CatalogError> {
     edit.state.users.get(name).cloned().ok_or_else(|| CatalogError::NoUser(name.to_owned()))
 }
 
-fn store(edit: &mut Edit, user: User) {
+pub(crate) fn store(edit: &mut Edit, user: User) {
     codec::put_user(&mut edit.batch, &user);
     Arc::make_mut(&mut edit.state.users).insert(user.name.clone(), Arc::new(user));
 }

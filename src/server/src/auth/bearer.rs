@@ -224,12 +224,15 @@ async fn key_claim(context: &Context, id: &str, text: Option<&str>) -> Result<Cl
         row.as_ref().and_then(StoredKey::from_row).filter(|key| text.is_none_or(|text| key.matches(text)));
     let StoredKey { user, limits, expires_at_ms, auth, verifier, .. } = key.ok_or(TokenRefusal::Invalid)?;
     let mut subjects = vec![Subject::Key(id.into())];
-    // A key that acts for an account ends with it.
+    // A key that acts for an account or a user ends with it.
     if let Some(Datum::String(uid)) = auth.as_ref().and_then(|auth| auth.get("uid")) {
         if context.auth.get(ACCOUNTS, &uid).await.map_err(unavailable)?.as_ref().is_some_and(is_deleted) {
             return Err(TokenRefusal::Revoked);
         }
-        subjects.push(Subject::Account(uid));
+        if state(context)?.user(&uid).is_some_and(|user| user.deleted_at_ms.is_some()) {
+            return Err(TokenRefusal::Revoked);
+        }
+        subjects.extend([Subject::User(uid.clone()), Subject::Account(uid)]);
     }
     let visitor = || (user.as_str() == APP).then(|| Datum::object([("uid", Datum::Null)]));
     let auth = auth.or_else(visitor).map(|auth| match auth {

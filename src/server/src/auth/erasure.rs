@@ -3,7 +3,7 @@
 //! The user or account goes last, so the next round completes one that was interrupted.
 
 use std::ops::Bound;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use photondb_base::Cancel;
@@ -19,7 +19,7 @@ use tokio::time::{MissedTickBehavior, interval};
 use super::now_ms;
 use super::store::{ACCOUNTS, KEYS, run_here};
 use crate::context::Context;
-use crate::database::OpenDatabase;
+use crate::system::Sources;
 
 /// For how long a deleted user or account can be restored, in milliseconds.
 const RETENTION_MS: u64 = 30 * 24 * 60 * 60 * 1000;
@@ -42,7 +42,8 @@ pub(crate) async fn erase_regularly(context: Arc<Context>, mut stopping: watch::
         loop {
             ticks.tick().await;
             let database = context.backend.database().filter(|database| !database.sources.is_read_replica);
-            let Some(eraser) = database.and_then(|database| Eraser::new(database, &cancel)) else { continue };
+            let eraser = database.map(|database| Eraser::new(&database.sources, &cancel));
+            let Some(eraser) = eraser.filter(Eraser::may_have_work) else { continue };
             if let Err(error) = context.workers.run(move || eraser.run()).await.flatten() {
                 tracing::warn!(detail = error.message, "deleted users or accounts could not be erased yet");
             }
@@ -54,20 +55,47 @@ pub(crate) async fn erase_regularly(context: Arc<Context>, mut stopping: watch::
     }
 }
 
+/// Erases these users now, as far as their time is over. Blocks.
+pub fn erase_users(sources: &Arc<Sources>, names: &[Text], cancel: &Cancel) -> Result<(), ReqlError> {
+    let eraser = Eraser::new(sources, cancel);
+    let mut due = eraser.due_users(&sources.catalog.state());
+    due.retain(|user| names.contains(user));
+    eraser.erase_users(due)?.into_iter().next().map_or(Ok(()), Err)
+}
+
+/// Deletes a user's rows in all USER tables, so that a later user of that name does not get them. Blocks.
+pub(crate) fn erase_user_table_rows(sources: &Arc<Sources>, name: &Text) -> Result<(), ReqlError> {
+    Eraser::new(sources, &Cancel::default()).erase_owned(&sources.catalog.state(), name, is_per_user)
+}
+
+fn is_per_user(table: &Table) -> bool {
+    table.declarations().key_columns.first().is_some_and(|name| name.as_str() == "_user")
+}
+
 /// One round of erasing. It blocks.
 struct Eraser {
-    database: Arc<OpenDatabase>,
+    sources: Arc<Sources>,
     cancel: Cancel,
     /// What was deleted before this time is due.
     due_ms: u64,
 }
 
 impl Eraser {
-    /// `None` if nothing can be due.
-    fn new(database: Arc<OpenDatabase>, cancel: &Cancel) -> Option<Self> {
-        let eraser = Self { database, cancel: cancel.clone(), due_ms: now_ms().saturating_sub(RETENTION_MS) };
-        let state = eraser.database.catalog.state();
-        (state.database(AUTH_DATABASE).is_ok() || !eraser.due_users(&state).is_empty()).then_some(eraser)
+    fn new(sources: &Arc<Sources>, cancel: &Cancel) -> Self {
+        Self {
+            sources: Arc::clone(sources),
+            cancel: cancel.clone(),
+            due_ms: now_ms().saturating_sub(RETENTION_MS),
+        }
+    }
+
+    fn may_have_work(&self) -> bool {
+        let state = self.sources.catalog.state();
+        state.database(AUTH_DATABASE).is_ok() || !self.due_users(&state).is_empty()
+    }
+
+    fn due(&self) -> Datum {
+        time(self.due_ms as f64 / 1000.0, "+00:00")
     }
 
     fn due_users(&self, state: &State) -> Vec<Text> {
@@ -75,19 +103,24 @@ impl Eraser {
         due.map(|user| user.name.clone()).collect()
     }
 
-    /// One whose rows cannot be deleted stays, and does not hold up the others.
-    fn run(&self) -> Result<(), ReqlError> {
-        let due = time(self.due_ms as f64 / 1000.0, "+00:00");
-        let state = self.database.catalog.state();
+    /// Returns an error for each user that stays.
+    fn erase_users(&self, names: Vec<Text>) -> Result<Vec<ReqlError>, ReqlError> {
         let mut failures = Vec::new();
-        for user in self.erase_data(self.due_users(&state), &mut failures)? {
+        for user in self.erase_data(names, &mut failures)? {
             let drop_user = "(name, due) => r.db('rethinkdb').table('users').get(name)\
                              .replace(user => r.branch(user('deleted_at').lt(due).default(false), null, user))";
-            self.query(drop_user, &[user, due.clone()])?;
+            self.query(drop_user, &[user, self.due()])?;
         }
+        Ok(failures)
+    }
+
+    /// One whose rows cannot be deleted stays, and does not hold up the others.
+    fn run(&self) -> Result<(), ReqlError> {
+        let state = self.sources.catalog.state();
+        let mut failures = self.erase_users(self.due_users(&state))?;
         let accounts = state.table(AUTH_DATABASE, ACCOUNTS).ok();
         if accounts.and_then(|table| table.indexes.get("deleted_at")).is_some_and(|index| index.ready) {
-            failures.extend(self.erase_accounts(&due)?);
+            failures.extend(self.erase_accounts(&self.due())?);
         }
         failures.into_iter().next().map_or(Ok(()), Err)
     }
@@ -121,10 +154,10 @@ impl Eraser {
     /// Deletes the rows that these uids own, and the keys that act for them. Returns the uids for which that is done, and
     /// adds an error for each other one.
     fn erase_data(&self, uids: Vec<Text>, failures: &mut Vec<ReqlError>) -> Result<Vec<Datum>, ReqlError> {
-        let state = self.database.catalog.state();
+        let state = self.sources.catalog.state();
         let mut erased = Vec::new();
         for uid in uids {
-            match self.erase_owned(&state, &uid) {
+            match self.erase_owned(&state, &uid, |_| true) {
                 Ok(()) => erased.push(Datum::String(uid)),
                 Err(error) if self.cancel.is_cancelled() => return Err(error),
                 Err(error) => failures.push(error),
@@ -137,11 +170,11 @@ impl Eraser {
         Ok(erased)
     }
 
-    /// Deletes the rows of a uid in all tables. A foreign key may keep some until those of another table are gone, so
+    /// Deletes the rows of a uid in some tables. A foreign key may keep some until those of another table are gone, so
     /// the tables that fail are tried again as long as they become fewer.
-    fn erase_owned(&self, state: &State, uid: &Text) -> Result<(), ReqlError> {
+    fn erase_owned(&self, state: &State, uid: &Text, includes: fn(&Table) -> bool) -> Result<(), ReqlError> {
         // A view follows its tables.
-        let tables = state.tables().filter(|table| table.view.is_none());
+        let tables = state.tables().filter(|table| table.view.is_none() && includes(table));
         let mut left: Vec<_> =
             tables.filter_map(|table| Some((table, table.rules.as_ref()?.rules.owner.as_ref()?))).collect();
         loop {
@@ -164,7 +197,7 @@ impl Eraser {
     ) -> Result<(), ReqlError> {
         let failed = |error: photondb_table::TableError| ReqlError::op_failed(error.to_string());
         let Some(source) = rows_of(table, owner, uid)? else { return Ok(()) };
-        let mut stream = self.database.sources.shards.read(ReadOp::new(table.id, source)).map_err(failed)?;
+        let mut stream = self.sources.shards.read(ReadOp::new(table.id, source)).map_err(failed)?;
         let path = Datum::array(owner.path().cloned().map(Datum::String));
         let (mut has_more, mut outcome) = (true, Ok(()));
         while has_more {
@@ -188,7 +221,9 @@ impl Eraser {
     }
 
     fn query(&self, function: &str, arguments: &[Datum]) -> Result<Datum, ReqlError> {
-        run_here(&self.database.executor, self.database.engine.as_ref(), function, arguments, &self.cancel)
+        let executor = self.sources.executor.get().and_then(Weak::upgrade);
+        let executor = executor.ok_or_else(|| ReqlError::op_failed("The database is closed."))?;
+        run_here(&executor, self.sources.engine.as_ref(), function, arguments, &self.cancel)
     }
 }
 

@@ -169,6 +169,10 @@ impl StateObserver for Revocations {
         for user in old.passwords_changed_in(new) {
             self.revoke(&Subject::Password(user.clone()), PASSWORD_CHANGED);
         }
+        if let Some(unlinked) = old.users_unlinked_in(new) {
+            self.settings_version.fetch_add(1, Ordering::SeqCst);
+            unlinked.for_each(|user| self.revoke(&Subject::User(user.clone()), ACCOUNT_CHANGED));
+        }
         self.check_tables(new);
     }
 }

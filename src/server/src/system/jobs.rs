@@ -44,10 +44,9 @@ impl SystemTable for JobsTable {
             return Ok(Vec::new());
         }
         let servers = Datum::array([self.0.server_label(format)]);
-        let prefix = self.0.query_prefix();
         let queries = self.0.process.jobs.list();
         let mut rows: Vec<Datum> =
-            queries.iter().map(|job| describe_query(job, prefix, servers.clone())).collect();
+            queries.iter().map(|job| describe_query(job, self.0.job_id(job), servers.clone())).collect();
         rows.extend(
             self.0.transactions.list().iter().map(|open| describe_transaction(open, servers.clone())),
         );
@@ -118,6 +117,13 @@ impl SystemTable for JobsTable {
     }
 }
 
+impl Sources {
+    /// The id under which a query of this server is listed.
+    pub fn job_id(&self, job: &Job) -> Uuid {
+        Uuid::from_u64_pair(self.query_prefix(), job.number)
+    }
+}
+
 /// `None` if the table has been dropped.
 fn describe_backfill(job: &BackfillJob, state: &State, format: IdentifierFormat) -> Option<Datum> {
     let (table, own) = (state.table_by_id(job.table)?, state.server().id);
@@ -159,7 +165,7 @@ fn describe_transaction(open: &TransactionStatus, servers: Datum) -> Datum {
     ])
 }
 
-fn describe_query(job: &Job, prefix: u64, servers: Datum) -> Datum {
+fn describe_query(job: &Job, id: Uuid, servers: Datum) -> Datum {
     let query = recorded_query(job);
     let client = job.principal.client();
     let info = |text: &str| {
@@ -172,7 +178,7 @@ fn describe_query(job: &Job, prefix: u64, servers: Datum) -> Datum {
             ("user", Datum::String(job.principal.user().clone())),
         ])
     };
-    let id = [Datum::from("query"), Datum::string(Uuid::from_u64_pair(prefix, job.number).to_string())];
+    let id = [Datum::from("query"), Datum::string(id.to_string())];
     let row = Datum::object([
         ("duration_sec", Datum::Number(job.started.elapsed().as_secs_f64())),
         ("id", Datum::array(id)),

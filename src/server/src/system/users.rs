@@ -3,14 +3,14 @@
 use std::sync::Arc;
 
 use photondb_base::IdentifierFormat;
-use photondb_catalog::{ITERATIONS_MAX, Password, Role, UserSettings};
+use photondb_catalog::{ITERATIONS_MAX, Password, Principal, Role, UserSettings};
 use photondb_datum::pseudo::epoch_time;
 use photondb_datum::{Datum, Object, Text};
 use photondb_exec::SystemWrite;
 use photondb_reql::ReqlError;
 
 use super::{Sources, SystemTable};
-use crate::auth::delete_keys_of;
+use crate::auth::{delete_keys_of, erase_user_table_rows, now_ms};
 
 /// The end of the year 9999.
 const DELETED_AT_SECONDS_MAX: f64 = 253_402_300_799.0;
@@ -50,8 +50,7 @@ impl SystemTable for Users {
         }
         let catalog = &self.0.catalog;
         if write.new.is_null() {
-            self.0.wait_until_durable(catalog.edit_as(write.principal).drop_user(name))?;
-            return delete_keys_of(&self.0, name);
+            return self.remove(name, write.principal);
         }
         let old = catalog.state().user(name).cloned();
         let password = parse(write.new, old.as_ref().is_some_and(|user| user.has_password))?;
@@ -66,6 +65,22 @@ impl SystemTable for Users {
         }
         let settings = UserSettings { password, role, deleted_at_ms };
         self.0.wait_until_durable(catalog.edit_as(write.principal).put_user(name, settings)).map(drop)
+    }
+}
+
+impl Users {
+    /// The name stays taken, without a login, until its rows in USER tables are gone.
+    fn remove(&self, name: &str, author: &Principal) -> Result<(), ReqlError> {
+        let editor = self.0.catalog.edit_as(author);
+        let state = self.0.catalog.state();
+        if let Some(user) = state.user(name).filter(|_| state.has_rules()) {
+            let deleted_at_ms = Some(user.deleted_at_ms.unwrap_or_else(now_ms));
+            let settings = UserSettings { password: None, role: user.role, deleted_at_ms };
+            self.0.wait_until_durable(editor.put_user(name, settings))?;
+            erase_user_table_rows(&self.0, &user.name)?;
+        }
+        self.0.wait_until_durable(editor.drop_user(name))?;
+        delete_keys_of(&self.0, name)
     }
 }
 

@@ -123,6 +123,10 @@ impl Host for MemoryHost {
         None
     }
 
+    fn linked_user(&self, _: &str, _: &str) -> Option<String> {
+        None
+    }
+
     fn login_wait(&self, _: IpAddr, _: &str) -> Option<u64> {
         None
     }

@@ -101,6 +101,12 @@ impl StatementCaller {
         &self.memory
     }
 
+    /// A copy whose memory is reported as that of another caller's statement.
+    #[must_use]
+    pub fn with_memory_of(self, other: &Self) -> Self {
+        Self { memory: Arc::clone(&other.memory), ..self }
+    }
+
     /// The tables outside a transaction.
     pub fn tables(&self) -> StatementTables {
         self.tables_of(Arc::clone(&self.services))

@@ -164,6 +164,10 @@ impl Host for ServerHost {
         Identity::current(self.state()?.as_ref(), user)?.password_version()
     }
 
+    fn linked_user(&self, provider: &str, subject: &str) -> Option<String> {
+        Some(self.state()?.linked_user(provider, subject)?.to_string())
+    }
+
     fn login_wait(&self, client: IpAddr, name: &str) -> Option<u64> {
         self.context.upgrade()?.logins.wait(client, name)
     }

@@ -23,7 +23,7 @@ pub(crate) async fn verify(context: &Arc<Context>, token: &str) -> Result<Verifi
         user: verified.database_user.into(),
         expires_at_ms: verified.expires_at_ms,
         session: verified.session.map(Into::into),
-        account: verified.is_account.then(|| verified.user.uid.into()),
+        account: verified.is_account.then(|| verified.account.into()),
     })
 }
 
