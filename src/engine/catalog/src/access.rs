@@ -45,6 +45,7 @@ impl State {
             (Some(Role::Service | Role::User), Area::Ordinary) => is_about_rows,
             (Some(Role::Service | Role::User), Area::System) | (None, _) => false,
         };
+        let scope = if user.grants.tables.is_empty() { scope } else { self.governing_scope(scope) };
         user.grants.allows_or(by_role, permission, scope)
     }
 
@@ -98,7 +99,7 @@ impl State {
             name.as_str() == ADMIN
                 || self.active_user(name).is_some_and(|user| self.grants(user, permission, scope))
         };
-        if !is_about_rows || !is_granted() {
+        if !is_about_rows || !is_granted() || !self.type_admits(principal, permission, scope) {
             return Err(denied(name, permission));
         }
         self.check_limits(principal, permission, scope)

@@ -230,6 +230,7 @@ impl Catalog {
         let users = command.users();
         command.apply(&mut edit)?;
         author.map_or(Ok(()), |author| old.check_author(&edit.state, author, &users))?;
+        declarations::follow_types(&old, &mut edit)?;
         declarations::link(&old, &mut edit);
         declarations::check(&old, &edit.state)?;
         views::check(&old, &edit.state)?;

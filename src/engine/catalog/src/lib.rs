@@ -62,7 +62,7 @@ pub use check::{CheckProgress, CheckReport, check};
 pub use command::{Command, DatabaseChoice, NewPassword, TableChoice};
 pub use credential::{APP, AUTH_DATABASE, CredentialLimits, KeyScope};
 pub use databases::{DatabaseChange, DatabaseDrop};
-pub use declarations::{Definition, Proposal};
+pub use declarations::{DELETED_ROWS_SUFFIX, Definition, Proposal};
 pub use error::{CatalogError, ErrorClass};
 pub use expiry::{Expiry, TimeToLive, TimeToLiveError};
 pub use indexes::{IndexOptions, WriteHookChange};

@@ -35,6 +35,7 @@ mod declarations;
 mod error;
 mod exact_sum;
 mod function;
+pub mod ids;
 mod index_method;
 mod layout;
 pub mod limits;
@@ -53,9 +54,9 @@ pub use byte_form::{ByteForm, ByteFormError, ByteReader, ByteWriter};
 pub use change::{Change, ChangeSource, CloseReason, IndexValues, Subscriber, Subscription};
 pub use columns::{ColumnBatch, ColumnOptions, ColumnStatistics, FieldPath};
 pub use declarations::{
-    Check, Column, ColumnDefault, ColumnType, DeclarationError, DeclarationLayout, Declarations,
+    AccessLevel, Check, Column, ColumnDefault, ColumnType, DeclarationError, DeclarationLayout, Declarations,
     DeclaringTable, ForeignKey, KeyIndex, ReferencedTable, ReferentialAction, Referrer, ScalarType,
-    TableName, UniqueKey,
+    TableName, TableType, UPDATED_COLUMN, USER_COLUMN, UniqueKey, updated_seconds,
 };
 pub use error::{ProgramError, RemoteError, RemoteErrorKind, RowError, TableError};
 pub use exact_sum::ExactSum;

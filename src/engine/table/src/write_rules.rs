@@ -3,7 +3,7 @@
 
 use std::fmt;
 
-use photondb_datum::Datum;
+use photondb_datum::{Datum, Text};
 
 use crate::error::RowError;
 use crate::read::Source;
@@ -25,6 +25,16 @@ pub trait WriteRules: Send + Sync {
 
     /// The limit on the writer's rows, if there is one.
     fn quota(&self) -> Option<&dyn Quota>;
+
+    /// The `uid` of the writer, for the defaults that need it.
+    fn caller(&self) -> Option<&Text> {
+        None
+    }
+
+    /// Whether a new row may bring its own `_updated`, as one from a dump does.
+    fn may_set_time(&self) -> bool {
+        false
+    }
 }
 
 /// A limit on the number of rows that one owner has in a table.

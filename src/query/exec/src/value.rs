@@ -61,6 +61,8 @@ pub(crate) struct TableRef {
     pub(crate) configuration: bool,
     /// What a restricted principal may see of it. Without a view, such a principal cannot open it.
     pub(crate) view: Option<Arc<RowView>>,
+    /// Whether one of its defaults is the `uid` of the writer.
+    pub(crate) needs_caller: bool,
 }
 
 impl TableRef {

@@ -5,6 +5,7 @@ mod closer;
 mod log_keep;
 mod options;
 mod query_memory;
+mod snowflakes;
 
 use std::any::Any;
 use std::io;
@@ -143,6 +144,7 @@ impl DatabaseOwner {
         if !is_read_replica {
             catalog.withdraw_proposals();
         }
+        snowflakes::set_up(&catalog, &options.place);
         catalog.observe(process.revocations.clone());
         catalog.observe(Arc::new(ConfigurationLog(Arc::clone(&process.audit))));
         catalog.observe(Arc::new(AuditObserver(Arc::clone(&process.audit))));

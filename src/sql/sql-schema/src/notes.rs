@@ -169,6 +169,7 @@ pub(crate) fn default_as_reql(default: &ColumnDefault) -> Option<String> {
     match default {
         ColumnDefault::Value(value) => json::to_string(value).ok(),
         ColumnDefault::Function(text) => Some(text.to_string()),
+        ColumnDefault::Id(_) | ColumnDefault::Caller => default.generator().map(str::to_owned),
         ColumnDefault::Identity { .. } => None,
     }
 }

@@ -4,14 +4,17 @@
 //! documents meet them too, they replace the current ones. Otherwise, and after a crash, the proposal is withdrawn.
 
 mod links;
+mod table_types;
 
 use std::sync::Arc;
 
 use photondb_base::{IndexId, IndexKind, TableId};
 use photondb_datum::{Datum, DatumRef, Text};
-use photondb_table::{DeclarationLayout, Declarations, TableError, TableName};
+use photondb_table::{DeclarationLayout, Declarations, Durability, TableError, TableName, TableType};
 
 pub(crate) use self::links::{check, link};
+pub use self::table_types::DELETED_ROWS_SUFFIX;
+pub(crate) use self::table_types::follow_types;
 use crate::catalog::{Catalog, CatalogEditor};
 use crate::codec::whole;
 use crate::command::{Command, Edit};
@@ -233,6 +236,12 @@ pub(crate) fn confirm(
     let obsolete: Vec<Text> = former_keys.chain(proposal.indexes).filter(is_obsolete).collect();
     drop_indexes(edit, table, &obsolete);
     add_indexes(edit, table, definition.indexes, false)?;
+    // Dumps do not carry the durability.
+    if table.declarations().table_type.is_none()
+        && matches!(definition.declarations.table_type, Some(TableType::Stream { .. }))
+    {
+        table.durability = Durability::Soft;
+    }
     table.change_declared(|layout| (layout.current, layout.proposed) = (definition.declarations, None));
     Ok(())
 }

@@ -3,7 +3,7 @@
 use photondb_base::TableId;
 use photondb_datum::{Datum, Text};
 
-use super::{Check, Column, ColumnDefault, Declarations, ForeignKey, UniqueKey};
+use super::{Check, Column, ColumnDefault, Declarations, ForeignKey, TableType, UniqueKey};
 
 /// How a foreign key names the table that it refers to.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -24,6 +24,7 @@ impl Declarations {
             Datum::array(self.unique_keys.iter().map(UniqueKey::describe)),
             Datum::array(self.foreign_keys.iter().map(|key| key.describe(name_of(key.table)))),
             self.sql.clone().unwrap_or_else(|| Datum::array([])),
+            self.table_type.map_or_else(|| Datum::array([]), TableType::describe),
         ];
         let is_set = |(_, value): &(_, Datum)| value.as_array().is_none_or(|items| !items.is_empty());
         Self::SETTINGS.into_iter().zip(values).filter(is_set).collect()
@@ -39,6 +40,9 @@ impl Column {
         ];
         match &self.default {
             None => {}
+            Some(default @ (ColumnDefault::Id(_) | ColumnDefault::Caller)) => {
+                fields.extend(default.generator().map(|name| ("generator", Datum::from(name))));
+            }
             Some(ColumnDefault::Value(value)) => fields.push(("default", value.clone())),
             Some(ColumnDefault::Function(text)) => {
                 fields.push(("default_function", Datum::String(text.clone())))

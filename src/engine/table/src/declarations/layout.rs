@@ -42,7 +42,9 @@ impl DeclarationLayout {
     /// Whether it can refuse or change a write.
     pub fn concerns_writes(&self) -> bool {
         !self.referrers.is_empty()
-            || self.in_force().any(|known| !known.beyond(&Declarations::NONE).is_empty())
+            || self
+                .in_force()
+                .any(|known| known.table_type.is_some() || !known.beyond(&Declarations::NONE).is_empty())
     }
 
     /// The stored form, in which ids stand for the names of tables.

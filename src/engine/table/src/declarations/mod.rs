@@ -6,6 +6,7 @@ mod describe;
 mod duration;
 mod layout;
 mod parse;
+mod table_type;
 mod value;
 
 use photondb_base::TableId;
@@ -15,6 +16,10 @@ pub use self::column_type::{ColumnType, ScalarType};
 pub use self::describe::TableName;
 pub use self::layout::{DeclarationLayout, Referrer};
 pub use self::parse::{DeclarationError, DeclaringTable, ReferencedTable};
+pub use self::table_type::{AccessLevel, TableType, UPDATED_COLUMN, USER_COLUMN, updated_seconds};
+use crate::ids::IdKind;
+
+const CALLER_GENERATOR: &str = "current_user";
 
 /// The declarations of a table. Fields that they do not name may have any value. A missing field counts as null.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -31,6 +36,8 @@ pub struct Declarations {
     pub foreign_keys: Vec<ForeignKey>,
     /// What only SQL needs to know about the table, such as comments. It has no effect on writes.
     pub sql: Option<Datum>,
+    /// Its type, if the server maintains some of its columns.
+    pub table_type: Option<TableType>,
 }
 
 /// A field at the top of each document.
@@ -53,6 +60,10 @@ pub enum ColumnDefault {
     Value(Datum),
     /// The result of a function without parameters, as ReQL text.
     Function(Text),
+    /// A new id.
+    Id(IdKind),
+    /// The `uid` of the writer.
+    Caller,
     /// The next number of a sequence, which is at least `start`.
     Identity {
         /// The lowest number.
@@ -124,6 +135,32 @@ impl Column {
     }
 }
 
+impl ColumnDefault {
+    /// The default that has a name in `generator`.
+    pub fn from_generator(name: &str) -> Option<Self> {
+        if name == CALLER_GENERATOR { Some(Self::Caller) } else { IdKind::parse(name).map(Self::Id) }
+    }
+
+    /// Its name in `generator`, if it has one.
+    pub fn generator(&self) -> Option<&'static str> {
+        match self {
+            Self::Id(kind) => Some(kind.name()),
+            Self::Caller => Some(CALLER_GENERATOR),
+            _ => None,
+        }
+    }
+}
+
+impl ForeignKey {
+    /// The columns that `set_null` clears. A row stays with its user.
+    pub(crate) fn cleared_columns(&self) -> &[Text] {
+        match &self.columns[..] {
+            [first, rest @ ..] if *first == *USER_COLUMN && !rest.is_empty() => rest,
+            all => all,
+        }
+    }
+}
+
 impl ReferentialAction {
     const ALL: [Self; 3] = [Self::Restrict, Self::Cascade, Self::SetNull];
 
@@ -137,12 +174,13 @@ impl ReferentialAction {
 }
 
 impl Declarations {
-    /// The fields of `table_config` that contain declarations. All but `sql` are also options of `tableCreate`.
-    pub const SETTINGS: [&'static str; 6] =
-        ["columns", "key_columns", "checks", "unique_keys", "foreign_keys", "sql"];
+    /// The fields of `table_config` that contain declarations. All but the last two are also options of `tableCreate`.
+    pub const SETTINGS: [&'static str; 7] =
+        ["columns", "key_columns", "checks", "unique_keys", "foreign_keys", "sql", "table_type"];
 
     /// The settings that concern no other table.
-    pub const OWN_SETTINGS: [&'static str; 5] = ["columns", "key_columns", "checks", "unique_keys", "sql"];
+    pub const OWN_SETTINGS: [&'static str; 6] =
+        ["columns", "key_columns", "checks", "unique_keys", "sql", "table_type"];
 
     /// Those of a table without any.
     pub const NONE: Self = Self {
@@ -152,11 +190,17 @@ impl Declarations {
         unique_keys: Vec::new(),
         foreign_keys: Vec::new(),
         sql: None,
+        table_type: None,
     };
 
     /// Whether nothing is declared.
     pub fn is_empty(&self) -> bool {
         *self == Self::NONE
+    }
+
+    /// Whether a default depends on who writes.
+    pub fn needs_caller(&self) -> bool {
+        self.columns.iter().any(|column| matches!(column.default, Some(ColumnDefault::Caller)))
     }
 
     /// A column by its name.
@@ -223,6 +267,7 @@ impl Declarations {
             unique_keys: without(&self.unique_keys, |key| known.unique_keys.contains(key)),
             foreign_keys: without(&self.foreign_keys, is_known_reference),
             sql: None,
+            table_type: None,
         }
     }
 }

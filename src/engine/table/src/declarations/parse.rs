@@ -9,7 +9,7 @@ use thiserror::Error;
 use super::value::EXACT_INTEGER_MAX;
 use super::{
     Check, Column, ColumnDefault, ColumnType, Declarations, ForeignKey, ReferentialAction, TableName,
-    UniqueKey, listed,
+    TableType, UniqueKey, listed,
 };
 use crate::limits::{DECLARATIONS_MAX, DEFAULT_DEPTH_MAX, KEY_COLUMNS_MAX};
 
@@ -55,6 +55,7 @@ impl Declarations {
         let declarations = Self::read(settings, table)?;
         declarations.check_names(table)?;
         declarations.check_keys(table)?;
+        declarations.check_type()?;
         Ok(declarations)
     }
 
@@ -69,6 +70,7 @@ impl Declarations {
         declarations.foreign_keys =
             list(settings, "foreign_keys", |place, item| foreign_key(place, item, table, &primary))?;
         declarations.sql = sql(settings)?;
+        declarations.table_type = TableType::read(settings)?;
         Ok(declarations)
     }
 
@@ -103,7 +105,7 @@ impl Declarations {
                 ));
             }
             let sets_null = [key.on_delete, key.on_update].contains(&ReferentialAction::SetNull);
-            if let Some(column) = key.columns.iter().find(needs_value).filter(|_| sets_null) {
+            if let Some(column) = key.cleared_columns().iter().find(needs_value).filter(|_| sets_null) {
                 return invalid(format!("`set_null` is impossible, because `{column}` must have a value."));
             }
         }
@@ -142,8 +144,8 @@ fn key_columns(settings: &Datum, table: &DeclaringTable<'_>) -> Result<Vec<Text>
 }
 
 fn column(place: String, item: &Datum, is_key: &dyn Fn(&Text) -> bool) -> Result<Column> {
-    const FIELDS: [&str; 7] =
-        ["name", "type", "nullable", "default", "default_function", "identity", "start"];
+    const FIELDS: [&str; 8] =
+        ["name", "type", "nullable", "default", "default_function", "generator", "identity", "start"];
     let entry = Entry::new(place, item, &FIELDS)?;
     let (name, type_name) = (entry.required_text("name")?, entry.required_text("type")?);
     let serial = ColumnType::of_serial(&type_name);
@@ -165,7 +167,10 @@ fn default(entry: &Entry<'_>, column_type: ColumnType, is_identity: bool) -> Res
         return Err(entry.invalid("start", "Only an identity has a start."));
     }
     Ok(Some(match (entry.get("default"), entry.text("default_function")?, is_identity) {
-        (None, None, false) => return Ok(None),
+        (None, None, false) => return generator(entry, column_type),
+        _ if entry.get("generator").is_some() => {
+            return Err(entry.invalid("generator", "The column has another default."));
+        }
         (None, Some(function), false) => ColumnDefault::Function(function),
         (Some(value), None, false) if value.depth() > DEFAULT_DEPTH_MAX => {
             return Err(
@@ -199,6 +204,18 @@ fn default(entry: &Entry<'_>, column_type: ColumnType, is_identity: bool) -> Res
             );
         }
     }))
+}
+
+fn generator(entry: &Entry<'_>, column_type: ColumnType) -> Result<Option<ColumnDefault>> {
+    let Some(name) = entry.text("generator")? else { return Ok(None) };
+    let invalid = |problem: &str| entry.invalid("generator", problem);
+    let default = ColumnDefault::from_generator(&name)
+        .ok_or_else(|| invalid("Expected snowflake_id, uuid_v7, ulid or current_user."))?;
+    let example = if let ColumnDefault::Id(kind) = default { kind.example() } else { "a" };
+    column_type
+        .stored_form(&example.into())
+        .map_err(|_| invalid(&format!("The type {column_type} cannot hold the values of {name}.")))?;
+    Ok(Some(default))
 }
 
 fn check(place: String, item: &Datum) -> Result<Check> {
@@ -238,13 +255,13 @@ pub(super) fn foreign_key(
 }
 
 /// An element of a setting. A field that is null counts as missing.
-struct Entry<'a> {
+pub(super) struct Entry<'a> {
     place: String,
     fields: &'a Object,
 }
 
 impl<'a> Entry<'a> {
-    fn new(place: String, item: &'a Datum, known: &[&str]) -> Result<Self> {
+    pub(super) fn new(place: String, item: &'a Datum, known: &[&str]) -> Result<Self> {
         let Some(fields) = item.as_object().filter(|_| item.is_plain_object()) else {
             return Err(expected(&place, &format!("an object with {}", known.join(", ")), item));
         };
@@ -255,7 +272,7 @@ impl<'a> Entry<'a> {
         Ok(Self { place, fields })
     }
 
-    fn get(&self, field: &str) -> Option<Datum> {
+    pub(super) fn get(&self, field: &str) -> Option<Datum> {
         self.fields.get(field).filter(|value| !value.is_null())
     }
 
@@ -263,7 +280,7 @@ impl<'a> Entry<'a> {
         format!("{}.{field}", self.place)
     }
 
-    fn invalid(&self, field: &str, problem: impl Into<String>) -> DeclarationError {
+    pub(super) fn invalid(&self, field: &str, problem: impl Into<String>) -> DeclarationError {
         DeclarationError::new(self.place_of(field), problem)
     }
 
@@ -271,11 +288,11 @@ impl<'a> Entry<'a> {
         self.get(field).map(|value| text(&self.place_of(field), &value)).transpose()
     }
 
-    fn required_text(&self, field: &str) -> Result<Text> {
+    pub(super) fn required_text(&self, field: &str) -> Result<Text> {
         self.text(field)?.ok_or_else(|| self.invalid(field, "It is missing."))
     }
 
-    fn flag(&self, field: &str) -> Result<Option<bool>> {
+    pub(super) fn flag(&self, field: &str) -> Result<Option<bool>> {
         let flag = |value: Datum| {
             value.as_bool().ok_or_else(|| expected(&self.place_of(field), "a boolean", &value))
         };

@@ -15,6 +15,7 @@ use super::keys;
 use super::table::{OpenIndex, OpenTable};
 use super::watch::{Watch, Watcher};
 use super::write;
+use crate::declarations::TableType;
 use crate::error::{RowError, TableError};
 use crate::function::{IndexFunction, WriteFunction};
 use crate::index_method::{IndexEntry, IndexMethod, IndexValue};
@@ -37,6 +38,11 @@ pub(crate) struct ExpiryRule {
 }
 
 impl ExpiryRule {
+    /// Whether a document has expired.
+    pub(super) fn is_due(&self, document: &Datum, now_seconds: f64) -> bool {
+        self.value(document).and_then(|time| self.due(&time)).is_some_and(|due| due <= ordered(now_seconds))
+    }
+
     /// The expiry time as a number for the hidden index, given the value of the field. `None` if the
     /// document never expires.
     fn due(&self, time: &Datum) -> Option<u64> {
@@ -129,6 +135,12 @@ impl Expirer {
     fn sweep_table(&self, table: &Arc<OpenTable>, now: u64) -> Result<bool, TableError> {
         let state = table.state();
         let Some(expiry) = &state.expiry else { return Ok(false) };
+        let now = match state.table_type() {
+            Some(TableType::Stream { rows_max: Some(rows_max), .. }) => {
+                now.max(self.surplus_due(&expiry.index, rows_max)?)
+            }
+            _ => now,
+        };
         // Only the index of a rollup keeps the numbers of expired documents. As long as a restart would
         // build it again, from the documents that exist then, none may expire.
         let is_at_risk = |index: &Arc<OpenIndex>| {
@@ -169,6 +181,22 @@ impl Expirer {
             tracing::warn!(table = %table.id, detail = error, "an expired document could not be deleted");
         }
         Ok(next <= now && summary.deleted > 0)
+    }
+
+    /// The expiry time up to which documents must go early, so that `rows_max` remain. It covers one more than a batch at most.
+    fn surplus_due(&self, index: &OpenIndex, rows_max: u64) -> Result<u64, TableError> {
+        if !index.ready.load(Ordering::Acquire) {
+            return Ok(0);
+        }
+        let snapshot = self.engine.snapshot();
+        let surplus = snapshot.count(index.tree, &KeyRange::all())?.saturating_sub(rows_max);
+        let mut cursor = snapshot.range(index.tree, KeyRange::all(), Direction::Forward);
+        let mut due = 0;
+        for _ in 0..surplus.min(EXPIRY_BATCH_ROWS_MAX as u64 + 1) {
+            let Some((key, value)) = cursor.next()? else { break };
+            due = FoundEntry::parse(key, &value).map_or(due, |entry| due_of(&entry.secondary()));
+        }
+        Ok(due)
     }
 
     /// The keys of a batch of expired documents, and the expiry time of the next one.

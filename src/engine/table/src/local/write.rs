@@ -5,6 +5,7 @@ mod foreign_keys;
 mod new_row;
 mod pending;
 mod rules;
+mod typed;
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -311,7 +312,7 @@ impl<'a> Writer<'a> {
             },
             false => old.clone(),
         };
-        if changed {
+        if changed && !(old.is_null() && self.discards_inserts(pending.state)) {
             let (before, after) = (present(old.clone()), present(new.clone()));
             let effect = Effect { key: key.clone(), old: before, new: after };
             if let Err(error) = effect.prepare(pending.state, &mut pending.scratch) {

@@ -15,6 +15,7 @@ pub(super) struct PrincipalRules {
     /// The error for a deletion, if the principal lacks the permission.
     deletion_refusal: Option<RowError>,
     owner: Option<Owner>,
+    caller: Option<Text>,
 }
 
 /// The principal as the owner of rows.
@@ -26,7 +27,11 @@ struct Owner {
 impl PrincipalRules {
     pub(super) fn new(view: Option<&Arc<RowView>>, deletion_refusal: Option<RowError>) -> Self {
         let owner = view.and_then(|view| Some(Owner { uid: view.owner()?.1, view: Arc::clone(view) }));
-        Self { view: view.cloned(), deletion_refusal, owner }
+        Self { view: view.cloned(), deletion_refusal, owner, caller: None }
+    }
+
+    pub(super) fn with_caller(self, caller: Option<Text>) -> Self {
+        Self { caller, ..self }
     }
 }
 
@@ -42,6 +47,14 @@ impl RowView {
 }
 
 impl WriteRules for PrincipalRules {
+    fn caller(&self) -> Option<&Text> {
+        self.caller.as_ref()
+    }
+
+    fn may_set_time(&self) -> bool {
+        self.view.is_none()
+    }
+
     fn is_visible(&self, row: &Datum) -> bool {
         self.view.as_ref().is_none_or(|view| view.is_visible(row))
     }

@@ -32,8 +32,9 @@ impl TableHandle<'_, Write> {
             // Any function can return null.
             _ => self.check_delete().err().map(|error| RowError::new(error.message())),
         };
-        if self.view().is_some() || deletion_refusal.is_some() {
-            op.rules = Some(Arc::new(PrincipalRules::new(self.view(), deletion_refusal)));
+        if self.view().is_some() || deletion_refusal.is_some() || self.table.needs_caller {
+            let caller = self.table.needs_caller.then(|| self.query.principal.uid()).flatten();
+            op.rules = Some(Arc::new(PrincipalRules::new(self.view(), deletion_refusal).with_caller(caller)));
         }
         if let (Some(view), Some(transaction)) = (self.view(), &self.query.services.transaction) {
             transaction.note_rules(self.table.id, view.rules().version());

@@ -117,7 +117,11 @@ pub(crate) fn table_list(call: &Invocation<'_>) -> Result<Value> {
         return call.answer(Datum::array(names.iter().map(|name| Datum::from(*name))));
     }
     let state = call.env.query()?.catalog();
-    let names: Vec<Datum> = state.table_names(database.id).map(Datum::String).collect();
+    let names: Vec<Datum> = state
+        .table_names(database.id)
+        .filter(|name| !state.is_hidden_table(&database.name, name))
+        .map(Datum::String)
+        .collect();
     call.answer(Datum::array(names))
 }
 
@@ -281,6 +285,7 @@ fn system_row(call: &Invocation<'_>, name: &str, key: Datum, configuration: bool
         identifiers: IdentifierFormat::Name,
         configuration,
         view: None,
+        needs_caller: false,
     });
     Ok(Value::new(Kind::Row(Box::new(Row { table, key, datum, origin: RowOrigin::Key })), call.site))
 }

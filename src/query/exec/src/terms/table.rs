@@ -141,6 +141,7 @@ fn resolve(call: &Invocation<'_>, database: DatabaseRef, name: Text) -> Result<T
             identifiers: IdentifierFormat::Name,
             configuration: false,
             view: None,
+            needs_caller: false,
         });
     }
     let (table, view) = match query.views() {
@@ -158,6 +159,7 @@ fn resolve(call: &Invocation<'_>, database: DatabaseRef, name: Text) -> Result<T
         identifiers: IdentifierFormat::Name,
         configuration: false,
         view,
+        needs_caller: table.declarations().needs_caller(),
     })
 }
 

@@ -7,6 +7,7 @@ mod validator;
 mod verification;
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 
 use photondb_datum::Text;
 
@@ -26,6 +27,8 @@ pub(crate) struct OpenDeclarations {
     has_foreign_keys: bool,
     /// Whether a foreign key refers to columns that an update can change.
     has_referenced_unique_key: bool,
+    /// The latest value of `_updated`, in microseconds since 1970.
+    pub(super) updated_us: AtomicU64,
 }
 
 impl OpenDeclarations {
@@ -39,6 +42,7 @@ impl OpenDeclarations {
             has_foreign_keys: layout.foreign_keys().next().is_some(),
             has_referenced_unique_key: layout.referrers.iter().any(is_to_unique_key),
             layout: Arc::clone(&layout),
+            updated_us: AtomicU64::new(0),
         }
     }
 

@@ -110,7 +110,9 @@ impl Enforcer<'_> {
             |values: Vec<Datum>| Action::Assign(key.columns.iter().cloned().zip(values).collect());
         let action = match (if new.is_some() { key.on_update } else { key.on_delete }, new) {
             (ReferentialAction::Restrict, _) => return Ok(false),
-            (ReferentialAction::SetNull, _) => assignment(vec![Datum::Null; key.columns.len()]),
+            (ReferentialAction::SetNull, _) => Action::Assign(
+                key.cleared_columns().iter().map(|column| (column.clone(), Datum::Null)).collect(),
+            ),
             (ReferentialAction::Cascade, None) => Action::Delete,
             (ReferentialAction::Cascade, Some(new)) => assignment(
                 key.references.iter().map(|column| new.get(column).unwrap_or(Datum::Null)).collect(),

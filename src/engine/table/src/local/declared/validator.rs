@@ -7,6 +7,7 @@ use photondb_datum::{Datum, FieldLookup, Object, Text};
 use crate::declarations::{Column, ColumnDefault, ColumnType, Declarations, UniqueKey, key_value, listed};
 use crate::error::RowError;
 use crate::function::{CheckFunction, DefaultFunction, Evaluator};
+use crate::ids::IdKind;
 use crate::local::keys;
 use crate::local::unique::shown;
 
@@ -33,6 +34,8 @@ pub(crate) struct LoadedColumn {
 
 pub(crate) enum LoadedDefault {
     Value(Datum),
+    Id(IdKind),
+    Caller,
     Function(Loaded<dyn DefaultFunction>),
     Identity { start: u64 },
 }
@@ -43,6 +46,8 @@ impl Validator {
             field: FieldLookup::new(column.name.clone()),
             default: column.default.as_ref().map(|default| match default {
                 ColumnDefault::Value(value) => LoadedDefault::Value(value.clone()),
+                ColumnDefault::Id(kind) => LoadedDefault::Id(*kind),
+                ColumnDefault::Caller => LoadedDefault::Caller,
                 ColumnDefault::Function(text) => LoadedDefault::Function(evaluator.default_function(text)),
                 ColumnDefault::Identity { start } => LoadedDefault::Identity { start: *start },
             }),

@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 
 use photondb_base::TableId;
-use photondb_datum::{Datum, Object};
+use photondb_datum::{Datum, Object, Text};
 
 use super::Transaction;
+use crate::declarations::TableType;
 use crate::error::{RowError, TableError};
 use crate::local::declared::{Cause, enforce_foreign_keys};
 use crate::local::write::{DefaultSource, Refusal};
@@ -39,13 +40,19 @@ impl Transaction {
 
 impl StatementWrites<'_> {
     /// Adds the defaults of those columns that a row lacks and `is_wanted` accepts.
-    pub fn with_defaults(&self, row: Object, is_wanted: &dyn Fn(&str) -> bool) -> Checked<Object> {
+    pub fn with_defaults(
+        &self,
+        row: Object,
+        caller: Option<&Text>,
+        is_wanted: &dyn Fn(&str) -> bool,
+    ) -> Checked<Object> {
         let table = self.transaction.table(self.table)?;
         let state = table.state();
         let source = DefaultSource {
             engine: self.transaction.engine(),
             transaction: Some(self.transaction),
             table: &table,
+            caller,
             now_seconds: self.now_seconds,
         };
         let validators = state.declarations.iter().flat_map(|declared| &declared.validators);
@@ -75,11 +82,29 @@ impl StatementWrites<'_> {
         self.moved.extend(inserted.map(|document| (deletion, document)));
     }
 
-    /// Carries out the actions of foreign keys, and checks the references.
-    pub fn finish(mut self) -> Checked<()> {
+    /// Carries out the actions of foreign keys, and checks the references. Returns the documents that the statement and these
+    /// actions have deleted from the tables that can keep them.
+    pub fn finish(mut self) -> Checked<Vec<(TableId, Vec<Datum>)>> {
         let moved = std::mem::take(&mut self.moved);
         let cause = Cause { durability: None, now_seconds: self.now_seconds, moved };
-        checked(enforce_foreign_keys(self.transaction, self.first_write, &cause))
+        checked(
+            enforce_foreign_keys(self.transaction, self.first_write, &cause).map(|()| self.deleted(&cause)),
+        )
+    }
+
+    fn deleted(&self, cause: &Cause) -> Vec<(TableId, Vec<Datum>)> {
+        let progress = self.transaction.progress.lock();
+        let mut deleted = Vec::new();
+        for (number, write) in progress.writes.iter().enumerate().skip(self.first_write) {
+            if write.state.table_type().is_some_and(TableType::keeps_deleted_rows)
+                && !cause.moved.contains_key(&number)
+            {
+                let deletions = write.effects.iter().filter(|effect| effect.new.is_none());
+                let rows: Vec<_> = deletions.filter_map(|effect| effect.old.clone()).collect();
+                deleted.extend((!rows.is_empty()).then_some((write.state.layout.id, rows)));
+            }
+        }
+        deleted
     }
 }
 

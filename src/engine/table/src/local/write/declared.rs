@@ -1,6 +1,6 @@
 //! The rows of a table that has declarations: their defaults, and their validation.
 
-use photondb_datum::{Datum, Object};
+use photondb_datum::{Datum, Object, Text};
 use photondb_storage::Engine;
 
 use super::{Refusal, Task, Writer, insert_key};
@@ -62,7 +62,7 @@ impl Writer<'_> {
             for column in validator.columns.iter().filter(|column| column.is_key) {
                 if let Some(value) = self.defaults().value(state, column, &row)? {
                     row = row.with(column.field.name().clone(), value);
-                    is_generated = true;
+                    is_generated |= !matches!(column.default, Some(LoadedDefault::Caller));
                     is_numbered |= matches!(column.default, Some(LoadedDefault::Identity { .. }));
                 }
                 row = column.store_in(row)?;
@@ -108,7 +108,8 @@ impl Writer<'_> {
 
     fn defaults(&self) -> DefaultSource<'_> {
         let Self { engine, transaction, table, op, .. } = *self;
-        DefaultSource { engine, transaction, table, now_seconds: op.now_seconds }
+        let caller = op.rules.as_ref().and_then(|rules| rules.caller());
+        DefaultSource { engine, transaction, table, caller, now_seconds: op.now_seconds }
     }
 }
 
@@ -117,6 +118,7 @@ pub(crate) struct DefaultSource<'a> {
     pub(crate) engine: &'a dyn Engine,
     pub(crate) transaction: Option<&'a Transaction>,
     pub(crate) table: &'a OpenTable,
+    pub(crate) caller: Option<&'a Text>,
     pub(crate) now_seconds: f64,
 }
 
@@ -134,6 +136,12 @@ impl DefaultSource<'_> {
         };
         let compute = || match default {
             LoadedDefault::Value(value) => Ok(value.clone()),
+            LoadedDefault::Caller => Ok(self.caller.cloned().map_or(Datum::Null, Datum::String)),
+            LoadedDefault::Id(kind) => {
+                let failed =
+                    |error| RowError::new(format!("Error in the default of column `{name}`: {error}"));
+                Ok(kind.generate().map_err(failed)?.into())
+            }
             LoadedDefault::Function(function) => {
                 let value =
                     function.as_ref().map_err(Clone::clone).and_then(|loaded| loaded.value(self.now_seconds));
@@ -146,7 +154,10 @@ impl DefaultSource<'_> {
                 Ok::<_, Refusal>(Datum::Number(number as f64))
             }
         };
-        let value = match self.transaction.filter(|_| !matches!(default, LoadedDefault::Value(_))) {
+        let value = match self
+            .transaction
+            .filter(|_| !matches!(default, LoadedDefault::Value(_) | LoadedDefault::Caller))
+        {
             Some(transaction) => transaction.defaults.repeat_or((self.table.id, name), compute),
             None => compute(),
         }?;
@@ -158,6 +169,6 @@ impl DefaultSource<'_> {
 }
 
 /// The fields of a row. Other values are refused later, with RethinkDB's errors.
-fn plain_object(row: &Datum) -> Option<Object> {
+pub(super) fn plain_object(row: &Datum) -> Option<Object> {
     row.as_object().filter(|_| row.is_plain_object()).cloned()
 }

@@ -44,6 +44,9 @@ impl Writer<'_> {
     #[inline]
     pub(super) fn new_row(&self, state: &TableState, task: &Task<'_>, old: &Datum) -> Result<Datum, Refusal> {
         let primary_key = state.layout.primary_key.as_str();
+        let takes_key =
+            !old.is_null() && matches!(task.kind, TaskKind::Insert(..)) && self.has_expired(state, old);
+        let old = if takes_key { &Datum::Null } else { old };
         let (new, is_checked) = match task.kind {
             // The key was read from the document, so it is correct.
             TaskKind::Insert(document, _) if old.is_null() => (document.clone(), true),
@@ -67,7 +70,7 @@ impl Writer<'_> {
             None => (new, is_checked),
         };
         let (new, is_checked) = match &state.declarations {
-            Some(declared) => (self.validated(declared, new)?, false),
+            Some(declared) => (self.stamped(declared, old, self.validated(declared, new)?)?, false),
             None => (new, is_checked),
         };
         if !is_checked {

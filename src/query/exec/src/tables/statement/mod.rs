@@ -2,6 +2,7 @@
 
 mod changes;
 mod reads;
+mod typed;
 mod writes;
 
 use std::sync::{Arc, OnceLock};
@@ -17,6 +18,7 @@ use super::{AccessMode, TableHandle};
 use crate::environment::{Environment, EvaluationOptions, QueryServices};
 use crate::error::EvalError;
 use crate::memory::{MemoryUse, Purpose, Reservation};
+use crate::rules::Views;
 use crate::terms::write::generated_key::KeyGenerator;
 use crate::value::{DatabaseRef, TableRef};
 
@@ -65,6 +67,8 @@ struct Statement {
     catalog: OnceLock<Arc<State>>,
     snapshot: OnceLock<ReadSnapshot>,
     keys: Mutex<Option<KeyGenerator>>,
+    /// The views of user tables for a principal that is not restricted.
+    own_views: Views,
 }
 
 /// A table of a statement. Each method checks the permission that it needs.
@@ -107,6 +111,7 @@ impl StatementTables {
             catalog: OnceLock::new(),
             snapshot: OnceLock::new(),
             keys: Mutex::default(),
+            own_views: Views::default(),
         }))
     }
 
@@ -117,8 +122,9 @@ impl StatementTables {
         let state = self.0.catalog.get_or_init(|| query.catalog());
         let config = Arc::clone(state.table_by_id(id).ok_or(TableError::NoTable(id))?);
         let database = DatabaseRef { id: config.database, name: state.database_name(&config) };
-        let opened =
-            query.views().map(|views| views.open(env, state, &database, &config.name)).transpose()?;
+        // In SQL, even an administrator only has their own rows of a user table.
+        let views = query.views().or(config.declarations().is_per_user().then_some(&self.0.own_views));
+        let opened = views.map(|views| views.open(env, state, &database, &config.name)).transpose()?;
         let reference = TableRef {
             id,
             database,
@@ -128,6 +134,7 @@ impl StatementTables {
             identifiers: IdentifierFormat::Name,
             configuration: false,
             view: opened.map(|(_, view)| view),
+            needs_caller: config.declarations().needs_caller(),
         };
         Ok(StatementTable { statement: Arc::clone(&self.0), config, reference })
     }

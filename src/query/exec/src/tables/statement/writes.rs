@@ -20,8 +20,8 @@ use crate::terms::write::generated_key::KeyGenerator;
 
 /// Writes to one table within a transaction. Foreign keys are enforced after the last write.
 pub struct StatementWriter<'a> {
-    table: &'a StatementTable,
-    env: &'a Environment,
+    pub(super) table: &'a StatementTable,
+    pub(super) env: &'a Environment,
     writes: StatementWrites<'a>,
 }
 
@@ -86,7 +86,9 @@ impl StatementTable {
         let mut writer = StatementWriter { table: self, env, writes };
         let result = work(&mut writer);
         if result.is_ok() {
-            writer.writes.finish()??;
+            for (table, rows) in writer.writes.finish()?? {
+                self.keep_deleted(env, table, rows)?;
+            }
         }
         Ok(result)
     }
@@ -175,7 +177,7 @@ impl StatementWriter<'_> {
     /// Adds the defaults of those columns that a row lacks and `is_wanted` accepts.
     pub fn with_defaults(&self, row: Object, is_wanted: &dyn Fn(&str) -> bool) -> Result<Object> {
         self.table.check_write(Verb::Insert)?;
-        Ok(self.writes.with_defaults(row, is_wanted)??)
+        Ok(self.writes.with_defaults(row, self.table.caller().as_ref(), is_wanted)??)
     }
 
     /// Checks a row against the columns and checks, without writing it.

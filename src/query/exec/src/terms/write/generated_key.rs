@@ -5,14 +5,8 @@
 //! would all be in one shard, so they are completely random there (version 4).
 
 use photondb_base::Random;
+use photondb_table::ids::{LOW_BITS, RANDOM_BITS, STEP_BITS, uuid_from_bits};
 use uuid::Uuid;
-
-/// The random bits after the time.
-const RANDOM_BITS: u32 = 74;
-/// The bits between the version and the variant, which are random, too.
-const LOW_BITS: u32 = 62;
-/// The difference between two keys of the same insert is random, with so many bits.
-const STEP_BITS: u32 = 48;
 
 /// Generates the keys of one insert, in ascending order.
 #[derive(Default)]
@@ -48,15 +42,8 @@ impl KeyGenerator {
             0 => (((now_seconds * 1000.0) as u128) << RANDOM_BITS) | (bits >> (u128::BITS - RANDOM_BITS)),
             last => last + 1 + (bits >> (u128::BITS - STEP_BITS)),
         };
-        uuid_of(self.last)
+        uuid_from_bits(self.last)
     }
-}
-
-/// Adds version and variant to the bits of a UUID.
-fn uuid_of(bits: u128) -> Uuid {
-    let (high, low) = (bits >> LOW_BITS, bits & ((1 << LOW_BITS) - 1));
-    let (time, middle) = (high >> 12, high & 0xfff);
-    Uuid::from_u128((time << 80) | (7 << 76) | (middle << 64) | (2 << LOW_BITS) | low)
 }
 
 #[cfg(test)]

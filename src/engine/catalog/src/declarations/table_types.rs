@@ -1,0 +1,130 @@
+//! What follows from the types of tables: who may use them, and where their deleted rows are.
+
+use std::sync::Arc;
+
+use photondb_base::IndexId;
+use photondb_table::{AccessLevel, TableType};
+
+use super::{Result, invalid};
+use crate::codec::FORMAT_VERSION_DECLARATIONS;
+use crate::command::{Edit, TableChoice};
+use crate::model::Table;
+use crate::permissions::{Permission, Scope};
+use crate::principal::Principal;
+use crate::rules::{FieldKind, RuleField};
+use crate::state::State;
+use crate::tables::{self, TableEdit};
+
+/// Follows the name of a table in the name of the table with its deleted rows.
+pub const DELETED_ROWS_SUFFIX: &str = "-deleted-rows";
+
+impl Table {
+    /// Whether it has the rows that SQL has deleted from another table.
+    pub fn holds_deleted_rows(&self) -> bool {
+        self.declarations().table_type == Some(TableType::DeletedRows)
+    }
+
+    fn keeps_deleted_rows(&self) -> bool {
+        self.declarations().table_type.is_some_and(TableType::keeps_deleted_rows)
+    }
+}
+
+impl State {
+    /// The table with the rows that SQL has deleted from a table, if they are kept.
+    pub fn deleted_rows_of(&self, table: &Table) -> Option<&Arc<Table>> {
+        let name = table.keeps_deleted_rows().then(|| format!("{}{DELETED_ROWS_SUFFIX}", table.name))?;
+        self.sibling(table, &name).filter(|found| found.holds_deleted_rows())
+    }
+
+    /// Whether a name is that of a table with the deleted rows of another one, which lists leave out.
+    pub fn is_hidden_table(&self, database: &str, name: &str) -> bool {
+        name.ends_with(DELETED_ROWS_SUFFIX)
+            && self.table(database, name).is_ok_and(|table| self.origin_of(table).is_some())
+    }
+
+    /// The table whose deleted rows a table has.
+    fn origin_of(&self, table: &Table) -> Option<&Arc<Table>> {
+        let name = table.name.strip_suffix(DELETED_ROWS_SUFFIX).filter(|_| table.holds_deleted_rows())?;
+        self.sibling(table, name).filter(|found| found.keeps_deleted_rows())
+    }
+
+    fn sibling(&self, table: &Table, name: &str) -> Option<&Arc<Table>> {
+        self.table_in(self.database_by_id(table.database)?, name).ok()
+    }
+
+    /// The table whose permissions apply in a scope, if tables can have types. Deleted rows keep those of their table.
+    fn governing_table(&self, scope: Scope) -> Option<&Arc<Table>> {
+        match scope {
+            Scope::Table(_, id) if self.format_version >= FORMAT_VERSION_DECLARATIONS => {
+                self.table_by_id(id).map(|table| self.origin_of(table).unwrap_or(table))
+            }
+            _ => None,
+        }
+    }
+
+    /// The scope whose grants apply in a scope.
+    pub(crate) fn governing_scope(&self, scope: Scope) -> Scope {
+        match (scope, self.governing_table(scope)) {
+            (Scope::Table(database, _), Some(table)) => Scope::Table(database, table.id),
+            _ => scope,
+        }
+    }
+
+    /// Whether the type of a table, if it has one, admits a restricted principal. No type admits visitors.
+    pub(crate) fn type_admits(&self, principal: &Principal, permission: Permission, scope: Scope) -> bool {
+        let Some(table_type) = self.governing_table(scope).and_then(|table| table.declarations().table_type)
+        else {
+            return true;
+        };
+        let Some(uid) = principal.uid() else { return false };
+        match table_type {
+            TableType::Shared(AccessLevel::Private) => false,
+            TableType::Shared(AccessLevel::Restricted) => {
+                let user = self.user(if principal.is_acting() { &uid } else { principal.user() });
+                user.is_some_and(|user| user.grants.allows(permission, self.governing_scope(scope)))
+            }
+            _ => true,
+        }
+    }
+}
+
+/// Makes deleted rows follow the tables that a command has renamed or dropped, and checks the rules of user tables.
+pub(crate) fn follow_types(old: &State, edit: &mut Edit) -> Result<()> {
+    if edit.state.format_version < FORMAT_VERSION_DECLARATIONS {
+        return Ok(());
+    }
+    let mut orphans = Vec::new();
+    for (before, after) in old.changed_tables(&edit.state) {
+        after.map_or(Ok(()), |table| check_rules(table))?;
+        let deleted = before.and_then(|before| edit.state.table_by_id(old.deleted_rows_of(before)?.id));
+        if let Some(deleted) = deleted.filter(|deleted| edit.state.origin_of(deleted).is_none()) {
+            orphans.push((deleted.id, after.filter(|table| table.keeps_deleted_rows()).cloned()));
+        }
+    }
+    for (id, origin) in orphans {
+        let Some(origin) = origin else {
+            tables::remove(edit, &TableChoice::Id(id))?;
+            continue;
+        };
+        let name = Some(format!("{}{DELETED_ROWS_SUFFIX}", origin.name).into());
+        let changes = TableEdit { name, database: Some(origin.database), ..TableEdit::default() };
+        tables::configure(edit, id, changes, IndexId(0), &[], 0)?;
+    }
+    Ok(())
+}
+
+/// A table without rules is closed, which is its state during a restore.
+fn check_rules(table: &Table) -> Result<()> {
+    let Some(stored) = table.rules.as_ref().filter(|_| table.declarations().is_per_user()) else {
+        return Ok(());
+    };
+    if stored.rules.owner.as_ref().map(RuleField::kind) == Some(FieldKind::KeyPrefix)
+        && stored.rules.read.len() == 1
+    {
+        return Ok(());
+    }
+    Err(invalid(format!(
+        "The rules of user table `{}` must have the `owner` `{}[0]`, and no `read`.",
+        table.name, table.primary_key
+    )))
+}

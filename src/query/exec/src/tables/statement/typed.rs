@@ -1,0 +1,124 @@
+//! What statements need for user, shared and stream tables: the caller, deleted rows, and rows that have expired.
+
+use std::sync::Arc;
+
+use photondb_base::TableId;
+use photondb_catalog::Table;
+use photondb_datum::{Datum, Text};
+use photondb_table::{
+    Budget, Conflict, DatumRange, Direction, ReadOp, ReturnChanges, RowError, Source, TableType,
+    UPDATED_COLUMN, Verb, WriteFunction, WriteKind, WriteOp, WriteRules, WriteSummary, updated_seconds,
+};
+
+use super::{AccessError, Result, StatementTable, StatementWriter};
+use crate::environment::Environment;
+use crate::restricted::allowance;
+use crate::tables::write_rules::PrincipalRules;
+use crate::value::TableRef;
+
+/// Deletes the rows that the principal can see, and could delete from their table.
+struct Removal(PrincipalRules);
+
+impl WriteFunction for Removal {
+    fn new_row(&self, old: &Datum) -> std::result::Result<Datum, RowError> {
+        self.0.check(old, &Datum::Null).map(|()| Datum::Null)
+    }
+}
+
+impl StatementTable {
+    /// The `uid` of the principal. `None` for a visitor.
+    pub fn caller(&self) -> Option<Text> {
+        self.statement.env.query().ok()?.principal.uid()
+    }
+
+    /// The rows that were deleted from it, for reading. They have its permissions and its rules.
+    pub fn deleted_rows(&self) -> Option<Self> {
+        let config = self.deleted_rows_of(self.config.id)?;
+        let reference = TableRef { id: config.id, ..self.reference.clone() };
+        Some(Self { config, reference, ..self.clone() })
+    }
+
+    fn deleted_rows_of(&self, table: TableId) -> Option<Arc<Table>> {
+        let state = self.statement.catalog.get()?;
+        state.deleted_rows_of(state.table_by_id(table)?).cloned()
+    }
+
+    /// The latest `_updated`, in seconds, at which a row of a stream or a deleted row has expired.
+    pub fn expired_until(&self) -> Option<f64> {
+        self.config.declarations().table_type.filter(|table_type| !table_type.keeps_deleted_rows())?;
+        let ttl = &self.config.expiry.as_ref()?.ttl;
+        (ttl.field == *UPDATED_COLUMN)
+            .then(|| self.statement.env.now_seconds() - ttl.seconds.unwrap_or_default())
+    }
+
+    /// The `_updated`, in seconds, of the newest row that exceeds the size of a stream.
+    pub fn displaced_until(&self) -> Result<Option<f64>> {
+        let Some(TableType::Stream { rows_max: Some(rows_max), .. }) = self.config.declarations().table_type
+        else {
+            return Ok(None);
+        };
+        let Some(index) = self.config.indexes.get(UPDATED_COLUMN).filter(|index| index.ready) else {
+            return Ok(None);
+        };
+        let shards = &self.statement.env.query()?.services.tables.shards;
+        let source = Source::Index { index: index.id, ranges: vec![DatumRange::all()] };
+        let snapshot = Some(self.snapshot()?.clone());
+        let op = ReadOp { direction: Direction::Backward, snapshot, ..ReadOp::new(self.config.id, source) };
+        if shards.estimate(&op)? <= rows_max {
+            return Ok(None);
+        }
+        let mut stream = shards.read(op)?;
+        stream.skip(rows_max)?;
+        let mut rows = Vec::new();
+        while rows.is_empty() && stream.next_batch(Budget { rows_max: 1, ..Budget::default() }, &mut rows)? {}
+        Ok(rows.first().and_then(updated_seconds))
+    }
+
+    /// Stores the rows that the statement has deleted from a table. Their `_updated` becomes the time of the deletion.
+    pub(super) fn keep_deleted(&self, env: &Environment, table: TableId, rows: Vec<Datum>) -> Result<()> {
+        let Some(deleted) = self.deleted_rows_of(table) else { return Ok(()) };
+        let rows = rows.iter().filter_map(Datum::as_object);
+        let documents = rows.map(|row| Datum::Object(row.clone().without(UPDATED_COLUMN))).collect();
+        self.write_deleted(env, &deleted, WriteKind::Insert { documents, conflict: Conflict::Replace })
+            .map(drop)
+    }
+
+    fn write_deleted(&self, env: &Environment, deleted: &Table, kind: WriteKind) -> Result<WriteSummary> {
+        let return_changes =
+            if matches!(kind, WriteKind::Insert { .. }) { ReturnChanges::No } else { ReturnChanges::Always };
+        let now_seconds = self.statement.env.now_seconds();
+        let op = WriteOp {
+            table: deleted.id,
+            kind,
+            durability: None,
+            return_changes,
+            ignore_write_hook: true,
+            now_seconds,
+            rules: None,
+        };
+        let mut summary = env.query()?.services.tables.shards.write(op)?;
+        if let Some(transaction) = env.transaction() {
+            transaction.check_write(None)?;
+        }
+        summary.first_error.take().map_or(Ok(summary), |message| Err(AccessError::Refused(message)))
+    }
+}
+
+impl StatementWriter<'_> {
+    /// Removes deleted rows for good. Returns the document for each key, or null if there was none.
+    pub fn take_deleted(&self, keys: Vec<Datum>) -> Result<Vec<Datum>> {
+        let table = self.table;
+        table.check_write(Verb::Delete)?;
+        let Some(deleted) = table.deleted_rows_of(table.config.id) else { return Ok(Vec::new()) };
+        if self.env.query()?.is_restricted() {
+            allowance::count_written(keys.len())?;
+        }
+        let function = Arc::new(Removal(PrincipalRules::new(table.reference.view.as_ref(), None)));
+        let summary = table.write_deleted(
+            self.env,
+            &deleted,
+            WriteKind::Replace { keys, function, verb: Verb::Delete },
+        )?;
+        Ok(summary.changes.into_iter().map(|change| change.old).collect())
+    }
+}
