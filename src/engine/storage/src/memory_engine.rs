@@ -39,7 +39,18 @@ impl Default for MemoryEngine {
 impl MemoryEngine {
     /// An empty engine.
     pub fn new() -> Self {
-        let state = State::new(Root::default(), LogPosition(0), None);
+        Self::with_state(State::new(Root::default(), LogPosition(0), None))
+    }
+
+    /// An independent engine with the current trees. Both share every node until one of them changes it.
+    pub fn duplicate(&self) -> Self {
+        let inner = self.inner.lock();
+        let mut state = State::new(inner.state.catalog.clone(), inner.state.position, None);
+        state.broken.clone_from(&inner.state.broken);
+        Self::with_state(state)
+    }
+
+    fn with_state(state: State) -> Self {
         Self { inner: Mutex::new(Inner { state, log: VecDeque::new(), log_bytes: 0 }) }
     }
 }

@@ -22,6 +22,7 @@ use tokio::time::{sleep, timeout};
 use uuid::Uuid;
 
 use crate::coalescing::Coalescing;
+use crate::embedded::EmbeddedLogin;
 use crate::host::{HostGuard, Origin};
 use crate::late_flush::LateFlush;
 use crate::login::log_in;
@@ -39,6 +40,7 @@ pub(crate) struct Client {
     pub(crate) database: Arc<OpenDatabase>,
     pub(crate) address: SocketAddr,
     pub(crate) gateway: Option<GatewayLink>,
+    pub(crate) login: Option<Arc<EmbeddedLogin>>,
 }
 
 /// The gateway through which a client is connected.
@@ -135,12 +137,16 @@ async fn read(client: Client, outbox: &Arc<Outbox>) -> io::Result<()> {
         Ok(_) => (HANDSHAKE_TIMEOUT, None),
         Err(error) => (REFUSAL_TIMEOUT, Some(error)),
     };
-    let welcome = match client.ticket() {
-        Some(ticket) => {
+    let welcome = match (client.ticket(), client.login.as_deref()) {
+        (None, Some(EmbeddedLogin { identity, verifier: None })) => {
+            protocol = protocol.logged_in();
+            Some(Ticket::new(identity.clone()))
+        }
+        (Some(ticket), _) => {
             protocol = protocol.logged_in();
             Box::pin(resume(&client, ticket, outbox, refusal)).await
         }
-        None => {
+        (None, _) => {
             let login = Box::pin(log_in(&client, &mut protocol, outbox, refusal));
             timeout(patience, login).await.map_err(|_| io::ErrorKind::TimedOut)??
         }

@@ -63,6 +63,7 @@ impl DriverHost {
             database: Arc::clone(&self.database),
             address,
             gateway: Some(GatewayLink { ticket, origin, guard: self.enter() }),
+            login: None,
         };
         let stopping = self.stopping.subscribe();
         tokio::spawn(async move {

@@ -13,6 +13,7 @@
 
 mod coalescing;
 mod connection;
+mod embedded;
 mod fence;
 mod host;
 mod late_flush;
@@ -23,6 +24,7 @@ mod pipe;
 mod session;
 mod socket;
 
+pub use embedded::{EmbeddedLogin, EmbeddedSocket, serve_embedded};
 pub use host::{DriverHost, HostGuard, Origin};
 pub use listener::{DRIVER, listener};
 pub use pipe::Pipe;

@@ -76,6 +76,6 @@ async fn serve(state: &ProtocolState, accepted: Accepted) -> io::Result<()> {
             () = state.stopped() => return Ok(()),
         },
     };
-    let client = Client { context: Arc::clone(context), database, address, gateway: None };
+    let client = Client { context: Arc::clone(context), database, address, gateway: None, login: None };
     serve_connection(client, socket, state.stopping.clone()).await
 }

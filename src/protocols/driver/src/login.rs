@@ -39,9 +39,7 @@ pub(crate) async fn log_in(
         }
         match event {
             None => match name.get().filter(|_| bearer.is_none() && refusal.is_none()) {
-                Some(name) => {
-                    bearer = Some(client.context.logins.find_bearer(name, client.address.ip()).await)
-                }
+                Some(name) => bearer = Some(find_bearer(client, name).await),
                 None => receive(protocol, outbox).await?,
             },
             Some(Event::Authenticated { user, version }) => {
@@ -62,6 +60,14 @@ pub(crate) async fn log_in(
             Some(Event::Query(_) | Event::TooLarge) => return Err(io::ErrorKind::InvalidData.into()),
         }
     }
+}
+
+async fn find_bearer(client: &Client, name: &str) -> Bearer {
+    let Some(login) = &client.login else {
+        return client.context.logins.find_bearer(name, client.address.ip()).await;
+    };
+    let verifier = login.verifier.clone().filter(|_| login.identity.user().as_str() == name);
+    Ok(verifier.map(|verifier| (login.identity.clone(), verifier)))
 }
 
 /// Open ports are often probed, so only wrong passwords are logged as warnings.
@@ -114,6 +120,7 @@ impl Credentials for Users<'_> {
     fn scram(&self, user: &str) -> Option<ScramCredentials> {
         match self.bearer {
             Some(Ok(Some((_, verifier)))) => Some(verifier.clone()),
+            _ if self.client.login.is_some() => None,
             _ => Some(self.state.active_user(user)?.credentials.clone()),
         }
     }

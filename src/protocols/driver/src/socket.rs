@@ -5,7 +5,7 @@ use std::io::{self, BufRead, IoSlice, Read, Write};
 use bytes::BytesMut;
 use parking_lot::Mutex;
 use rustls::ServerConnection;
-use tokio::net::TcpStream;
+use tokio::net::{TcpStream, UnixStream};
 use tokio_rustls::server::TlsStream;
 
 use crate::pipe::Pipe;
@@ -16,6 +16,8 @@ pub(crate) enum DriverSocket {
     Encrypted(TcpStream, Box<Mutex<ServerConnection>>),
     /// The client is in this process.
     Inner(Pipe),
+    /// The client is the program that embeds the database.
+    Unix(UnixStream),
 }
 
 impl DriverSocket {
@@ -35,12 +37,13 @@ impl DriverSocket {
 
     /// Whether the client is in this process.
     pub(crate) fn is_inner(&self) -> bool {
-        matches!(self, Self::Inner(_))
+        matches!(self, Self::Inner(_) | Self::Unix(_))
     }
 
     pub(crate) async fn readable(&self) -> io::Result<()> {
         match self {
             Self::Plain(socket) | Self::Encrypted(socket, _) => socket.readable().await,
+            Self::Unix(socket) => socket.readable().await,
             Self::Inner(pipe) => {
                 pipe.readable().await;
                 Ok(())
@@ -51,6 +54,7 @@ impl DriverSocket {
     pub(crate) async fn writable(&self) -> io::Result<()> {
         match self {
             Self::Plain(socket) | Self::Encrypted(socket, _) => socket.writable().await,
+            Self::Unix(socket) => socket.writable().await,
             Self::Inner(pipe) => {
                 pipe.writable().await;
                 Ok(())
@@ -62,6 +66,7 @@ impl DriverSocket {
     pub(crate) fn try_read_buf(&self, input: &mut BytesMut) -> io::Result<usize> {
         let (socket, session) = match self {
             Self::Plain(socket) => return socket.try_read_buf(input),
+            Self::Unix(socket) => return socket.try_read_buf(input),
             Self::Inner(pipe) => return pipe.try_read_buf(input),
             Self::Encrypted(socket, session) => (socket, session),
         };
@@ -91,6 +96,7 @@ impl DriverSocket {
     pub(crate) fn try_write(&self, bytes: &[u8]) -> io::Result<usize> {
         match self {
             Self::Plain(socket) => socket.try_write(bytes),
+            Self::Unix(socket) => socket.try_write(bytes),
             Self::Inner(pipe) => pipe.try_write(bytes),
             Self::Encrypted(socket, session) => {
                 let mut session = session.lock();
@@ -104,7 +110,7 @@ impl DriverSocket {
     /// Sends buffered data. Returns `WouldBlock` if the socket is full.
     pub(crate) fn try_flush(&self) -> io::Result<()> {
         match self {
-            Self::Plain(_) | Self::Inner(_) => Ok(()),
+            Self::Plain(_) | Self::Inner(_) | Self::Unix(_) => Ok(()),
             Self::Encrypted(socket, session) => send(socket, &mut session.lock()),
         }
     }

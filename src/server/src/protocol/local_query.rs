@@ -1,10 +1,11 @@
 //! Runs a query of a [`ClientSession`](super::ClientSession) on a database of this process.
 
+use bytes::Bytes;
 use photondb_base::Cancel;
 use photondb_datum::Datum;
 use photondb_exec::{Answer, Failure, Outcome, ResultStream, has_written};
 use photondb_plan::feed::FeedStream;
-use photondb_reql::ReqlError;
+use photondb_reql::{ReqlError, StartQuery};
 use photondb_storage::Acknowledgement;
 
 use super::cursor::{LocalCursor, RowCursor, RowSource};
@@ -39,14 +40,27 @@ enum FirstResult {
     Feed(Box<dyn FeedStream>, FeedBatch),
 }
 
-pub(super) async fn run(runner: QueryRunner, query: ClientQuery) -> Result<QueryReply, ReqlError> {
+/// Runs a query in its wire form. Unless the caller has decoded it, that happens only if its plan is not cached.
+pub(super) async fn run(
+    runner: QueryRunner,
+    wire: Bytes,
+    decoded: Option<Box<StartQuery>>,
+) -> Result<QueryReply, ReqlError> {
     runner.count()?;
-    runner.check_size(query.wire.len())?;
+    runner.check_size(wire.len())?;
+    let ready = match (ReadyQuery::recognize(&wire), decoded) {
+        (Some(known), _) => known,
+        (None, Some(query)) => ReadyQuery::new(query, &wire, &runner),
+        (None, None) => {
+            let budget = runner.context.parse_budget();
+            ReadyQuery::new(ClientQuery::decode_within(wire.clone(), Some(&budget))?.query, &wire, &runner)
+        }
+    };
     let counted = runner.metrics.queries.enter();
-    let limits = BatchLimits::of(query.query());
+    let limits = ready.limits();
     let cancel = Cancel::default();
     let cancel_on_drop = CancelOnDrop(cancel.clone());
-    let (started, acknowledgement) = match start(&runner, query, limits, &cancel).await {
+    let (started, acknowledgement) = match start(&runner, ready, wire, limits, &cancel).await {
         Ok(StartedQuery { result, profile, acknowledgement }) => (Ok((result, profile)), acknowledgement),
         Err(Failure { error, acknowledgement }) => (Err(error), acknowledgement),
     };
@@ -82,13 +96,12 @@ pub(super) async fn run(runner: QueryRunner, query: ClientQuery) -> Result<Query
 
 async fn start(
     runner: &QueryRunner,
-    query: ClientQuery,
+    ready: ReadyQuery,
+    wire: Bytes,
     limits: BatchLimits,
     cancel: &Cancel,
 ) -> Result<StartedQuery, Failure> {
-    let ClientQuery { query, wire } = query;
     let database = &runner.database;
-    let ready = ReadyQuery::recognize(&wire).unwrap_or_else(|| ReadyQuery::new(query, &wire, runner));
     let respond = |answer| read_first(answer, limits, cancel);
     let query = match ready.start(database) {
         Start::Inline => match runner.run_short(ready, &wire, cancel, respond) {
