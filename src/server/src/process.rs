@@ -207,11 +207,20 @@ impl ProcessState {
     }
 }
 
+/// The command line, if the program has published it.
+static ARGUMENTS: OnceLock<Vec<String>> = OnceLock::new();
+
 impl ProcessFacts {
+    /// Shows a command line in `server_status`, without the values of the server's secret flags. Programs that embed
+    /// the database have other secrets, so there is none by default.
+    pub fn publish_arguments(words: impl Iterator<Item = String>) {
+        ARGUMENTS.get_or_init(|| without_secrets(words));
+    }
+
     fn read() -> Self {
         let host_name = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
         Self {
-            arguments: without_secrets(std::env::args()),
+            arguments: ARGUMENTS.get().cloned().unwrap_or_default(),
             version: format!("rethinkdb {SERVER_VERSION} (PhotonDB {})", env!("CARGO_PKG_VERSION")),
             automatic_cache_bytes: CacheSize::Automatic.bytes(),
             memory_megabytes: memory_bytes().map(|bytes| (bytes / (1024 * 1024)) as f64),

@@ -60,6 +60,7 @@ fn main() -> ExitCode {
         eprintln!("photondb: cannot handle signals: {error}");
     }
     let words: Vec<OsString> = std::env::args_os().collect();
+    photondb_server::ProcessFacts::publish_arguments(words.iter().map(|word| word.to_string_lossy().into()));
     let command = match config::prepare(CommandLine::command(), &words) {
         Ok(command) => command,
         Err(error) => return command_error::print(&error),
