@@ -40,7 +40,7 @@ pub(crate) struct ExpiryRule {
 impl ExpiryRule {
     /// Whether a document has expired.
     pub(super) fn is_due(&self, document: &Datum, now_seconds: f64) -> bool {
-        self.value(document).and_then(|time| self.due(&time)).is_some_and(|due| due <= ordered(now_seconds))
+        document.get(&self.field).and_then(|time| self.due(&time)).is_some_and(|due| due <= ordered(now_seconds))
     }
 
     /// The expiry time as a number for the hidden index, given the value of the field. `None` if the
@@ -86,7 +86,7 @@ impl WriteFunction for DeleteDue {
     fn new_row(&self, old: &Datum) -> Result<Datum, RowError> {
         // If the table has another rule by now, nothing is deleted.
         let rule = &self.expiry.rule;
-        let due = || rule.due(&rule.value(old)?);
+        let due = || rule.due(&old.get(&rule.field)?);
         let is_due = self.expiry.index.check_present().is_ok() && due().is_some_and(|due| due <= self.now);
         Ok(if is_due { Datum::Null } else { old.clone() })
     }
