@@ -47,7 +47,13 @@ impl Database {
             let directory = directory.display().to_string();
             return Err(StorageError::OfCluster { directory }.into());
         }
-        Self::open_single(options, |engine, evaluator, clock| {
+        Self::open_on(open_engine(options, ReservePolicy::Enforce)?, options)
+    }
+
+    /// Opens the database that an engine contains, for the packages of other languages.
+    #[doc(hidden)]
+    pub fn open_on(engine: Arc<dyn Engine>, options: &DatabaseOptions) -> Result<Self, OpenError> {
+        Self::open_single(engine, options, |engine, evaluator, clock| {
             Arc::new(local_tables(engine, evaluator, clock))
         })
     }
@@ -58,14 +64,15 @@ impl Database {
         options: &DatabaseOptions,
         open_tables: impl FnOnce(Arc<dyn Evaluator>, Arc<dyn Clock>) -> Arc<T>,
     ) -> Result<Self, OpenError> {
-        Self::open_single(options, |_, evaluator, clock| open_tables(evaluator, clock))
+        let engine = open_engine(options, ReservePolicy::Enforce)?;
+        Self::open_single(engine, options, |_, evaluator, clock| open_tables(evaluator, clock))
     }
 
     fn open_single<T: Shards + Tables + 'static>(
+        engine: Arc<dyn Engine>,
         options: &DatabaseOptions,
         open_tables: impl FnOnce(Arc<dyn Engine>, Arc<dyn Evaluator>, Arc<dyn Clock>) -> Arc<T>,
     ) -> Result<Self, OpenError> {
-        let engine = open_engine(options, ReservePolicy::Enforce)?;
         let process = ProcessState::new(options);
         let (core, _) = DatabaseOwner::assemble(engine, options, process, DatabaseRole::Single, open_tables)?;
         Ok(Self::new(core))
@@ -83,6 +90,12 @@ impl Database {
     #[doc(hidden)]
     pub fn process(&self) -> &Arc<ProcessState> {
         &self.core.sources.process
+    }
+
+    /// Creates the state for the sessions and ports of a server, for the packages of other languages.
+    #[doc(hidden)]
+    pub fn server_context(&self) -> Arc<Context> {
+        crate::server::context(&self.core)
     }
 
     /// A channel for the SQL of `admin`, for the command line. Must be called within a Tokio runtime.

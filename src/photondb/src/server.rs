@@ -100,15 +100,20 @@ pub(crate) fn port_of(listeners: &[BoundListener], name: &str) -> Option<u16> {
     listeners.iter().find(|listener| listener.name() == name).map(BoundListener::port)
 }
 
+/// Creates the state that the connections of a single server share.
+pub(crate) fn context(database: &DatabaseOwner) -> Arc<Context> {
+    let process = Arc::clone(&database.sources.process);
+    register_procedures(&process);
+    let backend = Arc::new(LocalBackend(database.components()));
+    Context::new(process, backend, database.engine.statistics().cache_bytes_max)
+}
+
 impl Server {
     /// Starts serving the database of a single server.
     pub(crate) fn start(database: &DatabaseOwner, options: &ServerOptions) -> Result<Self, ServerError> {
         let (listeners, ports) = bind(options, Vec::new())?;
-        let process = Arc::clone(&database.sources.process);
-        process.listeners.write().clone_from(&ports);
-        register_procedures(&process);
-        let backend = Arc::new(LocalBackend(database.components()));
-        let context = Context::new(process, backend, database.engine.statistics().cache_bytes_max);
+        database.sources.process.listeners.write().clone_from(&ports);
+        let context = context(database);
         Ok(Self {
             protocols: photondb_server::Server::start(context, listeners),
             addresses: options.addresses.clone(),

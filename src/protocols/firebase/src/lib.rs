@@ -30,6 +30,7 @@ use photondb_server::ProcessState;
 pub use admin::admin_routes;
 pub use error::TreeError;
 pub use port::{Requoter, TreeOptions, listener};
+pub use rest::work::push_id;
 
 /// The name of the listener.
 pub const TREE: &str = "tree";

@@ -62,7 +62,8 @@ pub enum QueryAnswer {
 }
 
 impl ClientSession {
-    pub(crate) fn new(
+    /// Starts a session for a client that has logged in.
+    pub fn new(
         context: Arc<Context>,
         metrics: Arc<ProtocolMetrics>,
         identity: Identity,
@@ -148,7 +149,16 @@ impl ClientSession {
         database: Arc<OpenDatabase>,
         query: ClientQuery,
     ) -> Result<QueryReply, QueryError> {
-        Ok(local_query::run(self.runner(database), query).await?)
+        Ok(local_query::run(self.runner(database), query.wire, Some(query.query)).await?)
+    }
+
+    /// Like [`ClientSession::run_on`], for a query in its wire form. It is not decoded if its plan is cached.
+    pub async fn run_wire_on(
+        &self,
+        database: Arc<OpenDatabase>,
+        wire: Bytes,
+    ) -> Result<QueryReply, ReqlError> {
+        local_query::run(self.runner(database), wire, None).await
     }
 
     pub(super) fn runner(&self, database: Arc<OpenDatabase>) -> QueryRunner {

@@ -69,7 +69,7 @@ pub(crate) fn are_small<'a>(nodes: impl IntoIterator<Item = &'a Node>) -> bool {
 }
 
 /// The key for a new child. All ports of a process share the sequence, so later keys sort after earlier ones.
-pub(crate) fn push_id() -> Key {
+pub fn push_id() -> Key {
     static IDS: Mutex<Option<PushIds>> = Mutex::new(None);
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     IDS.lock().get_or_insert_default().next(now.as_millis() as u64)
