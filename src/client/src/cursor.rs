@@ -98,6 +98,12 @@ impl<'a> Cursor<'a> {
         }
     }
 
+    /// Frees the connection and leaves the query open. Returns its token for
+    /// [`Connection::continue_query`] or [`Connection::stop`], unless it has ended. Buffered rows are dropped.
+    pub fn detach(mut self) -> Option<Token> {
+        std::mem::take(&mut self.open).then_some(self.token)
+    }
+
     /// Stops the query and waits for the confirmation.
     pub fn close(mut self) -> Result<(), ClientError> {
         if std::mem::take(&mut self.open) {

@@ -99,7 +99,8 @@ impl FileError {
             .any(|set| set.option == OptionName::Encoding)
     }
 
-    pub(crate) fn line(name: &str, line: u64, text: impl Into<String>) -> Self {
+    /// An error on a line.
+    pub fn line(name: &str, line: u64, text: impl Into<String>) -> Self {
         Self::advised(name, line, Message::new(text))
     }
 
@@ -108,7 +109,8 @@ impl FileError {
         Self::Line { name: name.to_owned(), line, message }
     }
 
-    pub(crate) fn whole(name: &str, text: impl Into<String>) -> Self {
+    /// An error about the file as a whole.
+    pub fn whole(name: &str, text: impl Into<String>) -> Self {
         Self::Whole { name: name.to_owned(), message: Message::new(text) }
     }
 

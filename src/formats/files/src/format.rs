@@ -19,10 +19,14 @@ pub enum Format {
     Csv,
     /// A GeoJSON collection. Its features are the documents.
     GeoJson,
+    /// A workbook of Excel. The rows of one sheet are the documents.
+    Xlsx,
+    /// A Parquet file. See [`enable_parquet`](crate::enable_parquet).
+    Parquet,
 }
 
 /// File name extensions and their formats. The first one of each format is its name.
-const EXTENSIONS: [(&str, Format); 10] = [
+const EXTENSIONS: [(&str, Format); 13] = [
     ("json", Format::Json),
     ("ndjson", Format::Ndjson),
     ("jsonl", Format::Ndjson),
@@ -33,17 +37,30 @@ const EXTENSIONS: [(&str, Format); 10] = [
     ("geojsonl", Format::GeoJson),
     ("geojsons", Format::GeoJson),
     ("ldjson", Format::Ndjson),
+    ("xlsx", Format::Xlsx),
+    ("xlsm", Format::Xlsx),
+    ("parquet", Format::Parquet),
 ];
 /// The additional extension of compressed files.
 const PACKED: &str = ".gz";
 
+/// The signature of ZIP archives, and so of workbooks.
+pub(crate) const ZIP: &[u8] = b"PK\x03\x04";
+/// The binary formats that can be read. In Parquet, a page or the footer follows the signature.
+const SIGNATURES: [(&[u8], Format, &str); 2] = [
+    (ZIP, Format::Xlsx, "this is a workbook or an archive, not text"),
+    (b"PAR1\x15", Format::Parquet, "this is a Parquet file, not text"),
+];
+
 const COMPRESSED: &str = "this file is compressed, and only gzip can be read: extract it";
 const UTF_32: &str = "the text is in UTF-32: save it as UTF-8";
 /// The offsets and signatures of binary files, with advice for users.
-const BINARY: [(usize, &[u8], &str); 14] = [
-    (0, b"PK\x03\x04", "this is a workbook or an archive, not text: save it as CSV, or extract it"),
-    (0, b"\xd0\xcf\x11\xe0", "this is an old Excel workbook, not text: save it as CSV"),
-    (0, b"PAR1", "this is a Parquet file, not text: convert it to CSV or JSON"),
+const BINARY: [(usize, &[u8], &str); 12] = [
+    (
+        0,
+        b"\xd0\xcf\x11\xe0",
+        "this is an old Excel workbook, or one with a password: save it as .xlsx without a password, or as CSV",
+    ),
     (0, b"ARROW1", "this is an Arrow file, not text: convert it to CSV or JSON"),
     (0, b"Obj\x01", "this is an Avro file, not text: convert it to CSV or JSON"),
     (0, b"SQLite format 3\0", "this is a SQLite database, not text: export its tables as CSV or JSON"),
@@ -81,6 +98,11 @@ impl Format {
         EXTENSIONS.iter().find(|(_, format)| *format == self).map_or("", |(name, _)| name)
     }
 
+    /// Whether documents can be read before the end of the file has arrived.
+    pub fn is_streamed(self) -> bool {
+        matches!(self, Self::Json | Self::Ndjson | Self::GeoJson)
+    }
+
     /// The format for a file name. Ignores case.
     pub fn of_name(name: &str) -> Option<Self> {
         Self::split_name(name).map(|(_, format)| format)
@@ -96,6 +118,9 @@ impl Format {
     /// Detects the format from the start of the content. `name` is the name of the source for errors.
     pub fn detect(name: &str, source: &mut Source) -> Result<Self, FileError> {
         let (head, _) = source.head().map_err(|error| FileError::reading(name, error))?;
+        if let Some((_, format, _)) = SIGNATURES.iter().find(|(signature, ..)| head.starts_with(signature)) {
+            return Ok(*format);
+        }
         refuse_binary(name, &head)?;
         let mut text = Vec::new();
         let encoding = Encoding::of_head(&head);
@@ -133,9 +158,9 @@ impl FromStr for Format {
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let found = EXTENSIONS.iter().find(|(name, _)| name.eq_ignore_ascii_case(text));
-        found
-            .map(|(_, format)| *format)
-            .ok_or_else(|| format!("`{text}` is not a format; formats are csv, json, ndjson and geojson"))
+        found.map(|(_, format)| *format).ok_or_else(|| {
+            format!("`{text}` is not a format; formats are csv, json, ndjson, geojson, xlsx and parquet")
+        })
     }
 }
 
@@ -143,7 +168,11 @@ impl FromStr for Format {
 pub(crate) fn refuse_binary(name: &str, head: &[u8]) -> Result<(), FileError> {
     let has =
         |offset: usize, signature: &[u8]| head.get(offset..).is_some_and(|rest| rest.starts_with(signature));
-    // A table may begin with a column named `PAR1`, but it contains no control characters.
+    if let Some((_, format, text)) = SIGNATURES.iter().find(|(signature, ..)| has(0, signature)) {
+        let message = Message::new(*text).with(Advice::set(OptionName::Format, format.name(), ""));
+        return Err(FileError::Whole { name: name.to_owned(), message });
+    }
+    // A table may begin with a column named `PGDMP`, but it contains no control characters.
     let is_control = |byte: &u8| byte.is_ascii_control() && !byte.is_ascii_whitespace();
     match BINARY.iter().find(|(offset, signature, _)| has(*offset, signature)) {
         Some((.., advice)) if head.iter().any(is_control) => Err(FileError::whole(name, *advice)),

@@ -1,4 +1,4 @@
-//! Reading documents from CSV, JSON, NDJSON and GeoJSON files, and text files in any encoding.
+//! Reading documents from CSV, JSON, NDJSON, GeoJSON and `.xlsx` files, and text files in any encoding.
 //!
 //! * [`Rows`] reads the documents of a file, each with its line. The command line, HTTP and the
 //!   admin interface all use it.
@@ -11,20 +11,24 @@
 //! Invariants: nothing is guessed silently. If the content of a file is ambiguous, the error names
 //! the line and the option that resolves it. [`Description`] and [`Rows::notes`] report what was
 //! detected. Different cells never become the same number unless an option says so. Time is linear
-//! in the length of the file. Memory is bounded by a few rows, however long the file is.
+//! in the length of the file. Memory is bounded by a few rows, however long the file is, and by the
+//! distinct texts of a workbook.
 //!
 //! Does not know about: servers, how tables are read and written, command lines, URLs.
 
 mod destination;
 mod error;
+mod exact;
 mod format;
 mod json;
 mod message;
+mod parquet;
 mod pipe;
 mod source;
 mod table;
 mod text;
 mod value;
+mod workbook;
 
 use std::collections::HashSet;
 
@@ -32,11 +36,13 @@ use photondb_datum::Datum;
 
 pub use destination::Destination;
 pub use error::FileError;
+pub use exact::exact_number;
 pub use format::Format;
-pub use json::{has_more_values, notes_on_json, parse_json};
-pub use message::{Advice, Message, OptionName, Setting, SettingValue, Syntax};
+pub use json::{DocumentPath, has_more_values, notes_on_json, parse_json};
+pub use message::{Advice, Message, Occurrences, OptionName, Setting, SettingValue, Syntax};
+pub use parquet::{OpenParquet, enable_parquet};
 pub use pipe::Pipe;
-pub use source::Source;
+pub use source::{Seekable, Source};
 pub use table::{DateOrder, DecimalMark, Delimiter, is_formula, write_record};
 pub use text::{Encoding, EncodingError, TextReader, Transcoder, open_unicode, read_text, read_text_of};
 pub use value::{ColumnType, TypeList, TypedColumn};
@@ -65,6 +71,14 @@ pub struct ReadOptions {
     pub dates: Option<DateOrder>,
     /// Whether rows with units, totals, comments and repeated headers are documents, too.
     pub all_rows: bool,
+    /// The name of the sheet of a workbook, or its number from 1.
+    pub sheet: Option<String>,
+    /// The array or the map of a JSON file that contains the documents.
+    pub documents: Option<DocumentPath>,
+    /// The field that receives the keys of a map. By default, it is the primary key.
+    pub key_field: Option<String>,
+    /// Whether JSON is imported without converting MongoDB's types or looking into wrappers.
+    pub as_written: bool,
     /// Whether the file was created by an export, in which `null` is a value.
     pub is_export: bool,
     /// How an export of this program has written the cells. They are then read exactly.
@@ -88,20 +102,29 @@ pub struct ReadOptions {
 impl ReadOptions {
     /// Fails if an option does not apply to the format, or contradicts another one.
     pub fn check(&self, format: Format) -> Result<(), FileError> {
-        let for_tables = [
-            (OptionName::Delimiter, self.delimiter.is_some()),
-            (OptionName::HeaderLine, self.header_line.is_some()),
-            (OptionName::CustomHeader, !self.custom_header.is_empty()),
-            (OptionName::NoHeader, self.no_header),
-            (OptionName::Types, !self.types.is_empty()),
-            (OptionName::Decimal, self.decimal.is_some()),
-            (OptionName::Dates, self.dates.is_some()),
-            (OptionName::AllRows, self.all_rows),
+        const TEXTS: &[Format] = &[Format::Csv, Format::Json, Format::Ndjson, Format::GeoJson];
+        const TABLES: &[Format] = &[Format::Csv, Format::Xlsx];
+        const JSON: &[Format] = &[Format::Json, Format::Ndjson];
+        let options = [
+            (OptionName::Encoding, self.encoding.is_some(), TEXTS),
+            (OptionName::Delimiter, self.delimiter.is_some(), &[Format::Csv]),
+            (OptionName::HeaderLine, self.header_line.is_some(), TABLES),
+            (OptionName::CustomHeader, !self.custom_header.is_empty(), TABLES),
+            (OptionName::NoHeader, self.no_header, TABLES),
+            (OptionName::Types, !self.types.is_empty(), TABLES),
+            (OptionName::Decimal, self.decimal.is_some(), TABLES),
+            (OptionName::Dates, self.dates.is_some(), TABLES),
+            (OptionName::AllRows, self.all_rows, TABLES),
+            (OptionName::Sheet, self.sheet.is_some(), &[Format::Xlsx]),
+            (OptionName::Documents, self.documents.is_some(), JSON),
+            (OptionName::KeyField, self.key_field.is_some(), JSON),
+            (OptionName::AsWritten, self.as_written, &[Format::Json, Format::Ndjson, Format::GeoJson]),
         ];
-        let refused = |option, text| Err(FileError::Option { option, message: Message::new(text) });
-        match for_tables.into_iter().find(|(_, is_set)| *is_set) {
-            Some((option, _)) if format != Format::Csv => {
-                refused(option, "can only be used with the format csv")
+        let refused = |option, text: &str| Err(FileError::Option { option, message: Message::new(text) });
+        match options.into_iter().find(|(_, is_set, formats)| *is_set && !formats.contains(&format)) {
+            Some((option, _, formats)) => {
+                let names: Vec<&str> = formats.iter().map(|format| format.name()).collect();
+                refused(option, &format!("can only be used with the format {}", names.join(" or ")))
             }
             _ if self.no_header && self.header_line.is_some() => {
                 refused(OptionName::HeaderLine, "cannot be used for a file without a header")
@@ -134,6 +157,10 @@ pub struct Description {
     pub separator: Option<char>,
     /// The columns of a table with the names of their types.
     pub columns: Vec<(String, &'static str)>,
+    /// The sheet of a workbook.
+    pub sheet: Option<String>,
+    /// The field that was the primary key where the file comes from. It is known after the first document.
+    pub primary_key: Option<&'static str>,
 }
 
 /// A document and the line on which it begins.
@@ -148,15 +175,23 @@ pub struct Row {
 /// The documents of a file.
 pub struct Rows {
     name: String,
-    kind: Kind,
+    reader: Box<dyn RowReader>,
+    format: Format,
     fields: HashSet<String>,
     from_line: u64,
     nesting_depth_max: Option<usize>,
 }
 
-enum Kind {
-    Json(Box<JsonRows>),
-    Table(Box<TableRows>),
+/// Reads the documents of one format.
+pub trait RowReader: Send {
+    /// The next document.
+    fn next_row(&mut self) -> Result<Option<Row>, FileError>;
+
+    /// What was detected.
+    fn description(&self) -> &Description;
+
+    /// Messages about results that users may not expect.
+    fn notes(&self) -> Vec<Message>;
 }
 
 impl Rows {
@@ -169,13 +204,18 @@ impl Rows {
         options: &ReadOptions,
     ) -> Result<Self, FileError> {
         options.check(format)?;
-        let kind = match format {
-            Format::Csv => Kind::Table(Box::new(TableRows::open(name, source, options)?)),
-            _ => Kind::Json(Box::new(JsonRows::open(name, source, format, options)?)),
+        let reader: Box<dyn RowReader> = match format {
+            Format::Csv => Box::new(TableRows::open(name, source, options)?),
+            Format::Xlsx => Box::new(workbook::open(name, source, options)?),
+            Format::Parquet => parquet::open(name, source, options)?,
+            Format::Json | Format::Ndjson | Format::GeoJson => {
+                Box::new(JsonRows::open(name, source, format, options)?)
+            }
         };
         Ok(Self {
             name: name.to_owned(),
-            kind,
+            reader,
+            format,
             fields: options.fields.iter().cloned().collect(),
             from_line: options.from_line.unwrap_or_default(),
             nesting_depth_max: options.nesting_depth_max,
@@ -185,11 +225,7 @@ impl Rows {
     /// The next document.
     pub fn next_row(&mut self) -> Result<Option<Row>, FileError> {
         loop {
-            let row = match &mut self.kind {
-                Kind::Json(rows) => rows.next_row()?,
-                Kind::Table(rows) => rows.next_row()?,
-            };
-            match row {
+            match self.reader.next_row()? {
                 Some(row) if row.line < self.from_line => {}
                 Some(row) => return self.selected(row).map(Some),
                 None => return Ok(None),
@@ -211,20 +247,19 @@ impl Rows {
         Ok(row)
     }
 
+    /// The format of the file.
+    pub fn format(&self) -> Format {
+        self.format
+    }
+
     /// What was detected when the file was opened.
     pub fn description(&self) -> &Description {
-        match &self.kind {
-            Kind::Json(rows) => rows.description(),
-            Kind::Table(rows) => rows.description(),
-        }
+        self.reader.description()
     }
 
     /// Messages about results that users may not expect. Those about a table are known at once.
     /// Those about JSON cover the documents that were read so far.
     pub fn notes(&self) -> Vec<Message> {
-        match &self.kind {
-            Kind::Json(rows) => rows.notes(),
-            Kind::Table(rows) => rows.notes(),
-        }
+        self.reader.notes()
     }
 }

@@ -30,6 +30,14 @@ pub enum OptionName {
     Dates,
     /// [`ReadOptions::all_rows`](crate::ReadOptions::all_rows)
     AllRows,
+    /// [`ReadOptions::sheet`](crate::ReadOptions::sheet)
+    Sheet,
+    /// [`ReadOptions::documents`](crate::ReadOptions::documents)
+    Documents,
+    /// [`ReadOptions::key_field`](crate::ReadOptions::key_field)
+    KeyField,
+    /// [`ReadOptions::as_written`](crate::ReadOptions::as_written)
+    AsWritten,
 }
 
 impl OptionName {
@@ -46,6 +54,10 @@ impl OptionName {
             Self::Decimal => "decimal",
             Self::Dates => "dates",
             Self::AllRows => "all_rows",
+            Self::Sheet => "sheet",
+            Self::Documents => "documents",
+            Self::KeyField => "key_field",
+            Self::AsWritten => "as_written",
         }
     }
 }
@@ -103,6 +115,11 @@ impl Advice {
     /// Suggests that a column is read as text.
     pub(crate) fn keep_text(column: &str) -> Self {
         Self::column_type(column, ColumnType::String, "keep the text")
+    }
+
+    /// Suggests that JSON is imported as it is written.
+    pub(crate) fn as_written(purpose: &str) -> Self {
+        Self::new(OptionName::AsWritten, SettingValue::On, purpose)
     }
 
     /// Suggests that the user names the encoding.
@@ -177,14 +194,19 @@ pub(crate) fn limited(mut notes: impl Iterator<Item = Message>) -> Vec<Message> 
 
 /// Counts something that a note reports, and remembers its first occurrence.
 #[derive(Default)]
-pub(crate) struct Occurrences {
+pub struct Occurrences {
     count: u64,
     line: u64,
     example: String,
 }
 
 impl Occurrences {
-    pub(crate) fn add(&mut self, line: u64, example: impl FnOnce() -> String) {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.count == 0
+    }
+
+    /// Counts an occurrence on a line.
+    pub fn add(&mut self, line: u64, example: impl FnOnce() -> String) {
         self.count += 1;
         if self.count == 1 {
             self.line = line;
@@ -193,7 +215,7 @@ impl Occurrences {
     }
 
     /// The note, unless nothing was counted.
-    pub(crate) fn note(&self, what: &str, consequence: &str) -> Option<Message> {
+    pub fn note(&self, what: &str, consequence: &str) -> Option<Message> {
         let Self { count, line, example } = self;
         let text = || format!("{what}: {count}, first on line {line} ({example}); {consequence}");
         (*count > 0).then(|| Message::new(text()))

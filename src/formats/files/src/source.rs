@@ -10,6 +10,7 @@ use bytes::Bytes;
 use flate2::Crc;
 use flate2::read::MultiGzDecoder;
 use photondb_base::Cancel;
+use tempfile::{SpooledData, SpooledTempFile};
 
 /// The first bytes of a gzip stream.
 const GZIP: [u8; 2] = [0x1f, 0x8b];
@@ -19,6 +20,9 @@ pub(crate) const HEAD_BYTES: usize = 256 * 1024;
 const PART_BYTES: usize = 256 * 1024;
 /// Streams up to this length are kept in memory if they have to be read twice.
 const MEMORY_BYTES_MAX: u64 = 4 * 1024 * 1024;
+
+/// Maximum length of a workbook or a Parquet file that has to be copied from a stream or unpacked.
+const COPY_BYTES_MAX: u64 = 4 << 30;
 
 type Input = Box<dyn Read + Send>;
 
@@ -63,6 +67,14 @@ impl Source {
     /// Bytes in memory.
     pub fn memory(bytes: impl Into<Bytes>) -> Self {
         Self::new(Kind::Memory(bytes.into()))
+    }
+
+    /// The content that was written to a [`spool`].
+    pub(crate) fn from_spool(spool: SpooledTempFile) -> Self {
+        match spool.into_inner() {
+            SpooledData::InMemory(bytes) => Self::memory(bytes.into_inner()),
+            SpooledData::OnDisk(file) => Self::new(Kind::Spool(file)),
+        }
     }
 
     fn new(kind: Kind) -> Self {
@@ -116,17 +128,38 @@ impl Source {
         if let Kind::Stream(input) = &mut self.kind {
             let input = input.take().ok_or_else(read_already)?;
             let mut input = Cancellable { input, cancel: self.cancel.clone() };
-            let mut begun = Vec::new();
-            input.by_ref().take(MEMORY_BYTES_MAX).read_to_end(&mut begun)?;
-            self.kind = if (begun.len() as u64) < MEMORY_BYTES_MAX {
-                Kind::Memory(begun.into())
-            } else {
-                let mut spool = tempfile::tempfile()?;
-                io::copy(&mut Cursor::new(begun).chain(input), &mut spool)?;
-                Kind::Spool(spool)
-            };
+            let mut copy = spool();
+            io::copy(&mut input, &mut copy)?;
+            self.kind = Self::from_spool(copy).kind;
         }
         Ok(())
+    }
+
+    /// Opens the content for a format that has its directory at the end.
+    pub(crate) fn seekable(&mut self) -> io::Result<Seekable> {
+        match &self.kind {
+            Kind::Memory(bytes) if !bytes.starts_with(&GZIP) => {
+                return Ok(Seekable::Memory(Cursor::new(bytes.clone())));
+            }
+            Kind::Path(path) => {
+                let mut file = File::open(path)?;
+                let mut start = [0; GZIP.len()];
+                if file.read_exact(&mut start).is_ok() && start != GZIP {
+                    return Ok(Seekable::File(file));
+                }
+            }
+            _ => {}
+        }
+        let mut copy = spool();
+        if io::copy(&mut self.open()?.take(COPY_BYTES_MAX), &mut copy)? == COPY_BYTES_MAX {
+            return Err(io::Error::other(format!(
+                "it has more than {COPY_BYTES_MAX} bytes: save it as a file without gzip"
+            )));
+        }
+        Ok(match copy.into_inner() {
+            SpooledData::InMemory(bytes) => Seekable::Memory(Cursor::new(bytes.into_inner().into())),
+            SpooledData::OnDisk(file) => Seekable::File(file),
+        })
     }
 
     /// Opens the content at its start.
@@ -163,6 +196,37 @@ impl Source {
 
     fn counted<R>(&self, input: R) -> Counted<R> {
         Counted { input, bytes_read: Arc::clone(&self.bytes_read) }
+    }
+}
+
+/// A buffer that moves to a temporary file when it grows.
+pub(crate) fn spool() -> SpooledTempFile {
+    SpooledTempFile::new(MEMORY_BYTES_MAX as usize)
+}
+
+/// Content that can be read in any order. Its position is unspecified until the first seek.
+pub enum Seekable {
+    /// A file.
+    File(File),
+    /// Bytes in memory.
+    Memory(Cursor<Bytes>),
+}
+
+impl Read for Seekable {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        match self {
+            Self::File(file) => file.read(buffer),
+            Self::Memory(bytes) => bytes.read(buffer),
+        }
+    }
+}
+
+impl Seek for Seekable {
+    fn seek(&mut self, position: SeekFrom) -> io::Result<u64> {
+        match self {
+            Self::File(file) => file.seek(position),
+            Self::Memory(bytes) => bytes.seek(position),
+        }
     }
 }
 

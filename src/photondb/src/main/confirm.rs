@@ -7,7 +7,7 @@ use clap::Args;
 use crate::command_error::CommandError;
 
 /// The flag that skips the question.
-#[derive(Clone, Copy, Debug, Args)]
+#[derive(Clone, Copy, Debug, Default, Args)]
 pub struct Confirmation {
     /// Do not ask for confirmation; required without a terminal
     #[arg(short, long)]

@@ -59,6 +59,8 @@ fn main() -> ExitCode {
     if let Err(error) = file_size_limit::make_error() {
         eprintln!("photondb: cannot handle signals: {error}");
     }
+    #[cfg(feature = "sql")]
+    photondb_files::enable_parquet(photondb_parquet::open);
     let words: Vec<OsString> = std::env::args_os().collect();
     photondb_server::ProcessFacts::publish_arguments(words.iter().map(|word| word.to_string_lossy().into()));
     let command = match config::prepare(CommandLine::command(), &words) {

@@ -6,16 +6,23 @@ use photondb_archive::{Splitter, Step};
 use photondb_datum::json::{self, ParseLimits};
 use photondb_datum::{Datum, DatumError, Text};
 
+use super::extended::ExtendedJson;
 use super::features::{FeatureFilter, are_features};
 use super::geometry::Geometries;
+use super::path::{DocumentPath, PathFilter};
 use super::scan::{extended_json_type, has_more_values, rounded_number};
 use super::tidy::{Tidied, tidy};
 use super::wrapper;
 use crate::destination::{Destination, type_name};
 use crate::error::FileError;
-use crate::message::{Advice, Message, Occurrences, OptionName, limited};
+use crate::message::{Advice, Message, Occurrences, OptionName, SettingValue, excerpt, limited};
 use crate::{Format, ReadOptions, Row};
 
+/// The primary key in MongoDB, and that of a table by default.
+const MONGODB_KEY: &str = "_id";
+const DEFAULT_KEY: &str = "id";
+/// An unreadable first document of this length in bytes may be a wrapper that is too long to be examined.
+const LONG_WRAPPER_BYTES_MIN: usize = 1024 * 1024;
 /// Number of documents whose fields are compared with those of the destination.
 const COMPARED_DOCUMENTS_MAX: u64 = 1000;
 /// Maximum number of characters of the text in the message about an error.
@@ -40,12 +47,29 @@ pub struct JsonDocuments {
     rounded: Occurrences,
     /// Numbers that JSON cannot express.
     non_finite: Occurrences,
-    /// Values in MongoDB's Extended JSON.
-    extended: Occurrences,
+    /// Converts MongoDB's Extended JSON, unless documents are imported as they are written.
+    extended: Option<ExtendedJson>,
+    /// Removes everything but the array or the map of the documents.
+    path_filter: Option<PathFilter>,
+    /// The field for the keys of a map.
+    key_field: Text,
+    /// The first document, while it is not known whether others follow.
+    held: Option<HeldWrapper>,
+    /// Whether the splitter is at a document that was not returned yet.
+    has_unread_document: bool,
+    bytes_pushed: usize,
+    primary_key: Option<&'static str>,
     /// The note about the only document, if it seems to contain the real ones.
     wrapper: Option<Message>,
     /// Notes about fields that have another type in the destination.
     mismatches: BTreeMap<Text, Message>,
+}
+
+/// A document that is only a wrapper if it is the whole file.
+struct HeldWrapper {
+    row: Row,
+    text: Vec<u8>,
+    path: DocumentPath,
 }
 
 /// The result of [`JsonDocuments::next_row`].
@@ -61,10 +85,12 @@ pub enum NextRow {
 impl JsonDocuments {
     /// `name` is the name of the source for errors, and `head` the start of the text.
     pub fn new(name: &str, format: Format, head: &[u8], options: &ReadOptions) -> Self {
-        let is_collection = format != Format::Ndjson && are_features(head);
+        let is_collection = format != Format::Ndjson && options.documents.is_none() && are_features(head);
+        let is_as_written = options.as_written || options.is_export;
+        let table_key = options.destination.as_ref().map_or(DEFAULT_KEY, Destination::primary_key);
         let first_bracket = head.iter().find(|byte| matches!(byte, b'{' | b'['));
         let mut splitter = Splitter::new(name);
-        if format == Format::Ndjson {
+        if format == Format::Ndjson || options.documents.is_some() {
             splitter = splitter.with_empty_allowed();
         }
         if let Some(bytes) = options.document_bytes_max {
@@ -78,11 +104,21 @@ impl JsonDocuments {
             destination: options.destination.clone(),
             values_max: options.document_values_max,
             refuses_non_finite: options.refuses_non_finite,
-            may_be_wrapper: format == Format::Json && !is_collection && first_bracket == Some(&b'{'),
+            may_be_wrapper: format == Format::Json
+                && !is_collection
+                && !is_as_written
+                && options.documents.is_none()
+                && first_bracket == Some(&b'{'),
             count: 0,
             rounded: Occurrences::default(),
             non_finite: Occurrences::default(),
-            extended: Occurrences::default(),
+            extended: (!is_as_written).then(ExtendedJson::default),
+            path_filter: options.documents.clone().map(PathFilter::new),
+            key_field: options.key_field.as_deref().unwrap_or(table_key).into(),
+            held: None,
+            has_unread_document: false,
+            bytes_pushed: 0,
+            primary_key: None,
             wrapper: None,
             mismatches: BTreeMap::new(),
         }
@@ -93,11 +129,18 @@ impl JsonDocuments {
         if let Some(filter) = &mut self.filter {
             filter.apply(text);
         }
+        if let Some(filter) = &mut self.path_filter {
+            filter.apply(text);
+        }
+        self.bytes_pushed += text.len();
         self.splitter.push(text);
     }
 
     /// Declares that no more text follows.
     pub fn finish(&mut self) {
+        if let Some(filter) = &mut self.path_filter {
+            filter.finish();
+        }
         self.splitter.finish();
     }
 
@@ -106,35 +149,158 @@ impl JsonDocuments {
         self.splitter.line()
     }
 
+    /// The field that the documents had as their primary key.
+    pub fn primary_key(&self) -> Option<&'static str> {
+        self.primary_key
+    }
+
     /// The next document.
     pub fn next_row(&mut self) -> Result<NextRow, FileError> {
-        match self.splitter.advance().map_err(|error| FileError::json(&self.name, error))? {
-            Step::Document => {}
-            Step::Incomplete => return Ok(NextRow::Incomplete),
-            Step::End => return Ok(NextRow::End),
+        let step =
+            if std::mem::take(&mut self.has_unread_document) { Step::Document } else { self.advance()? };
+        match (step, self.held.take_if(|_| step != Step::Incomplete)) {
+            (Step::Incomplete, _) => return Ok(NextRow::Incomplete),
+            (Step::End, None) => return Ok(NextRow::End),
+            (Step::End, Some(held)) => self.open_wrapper(held),
+            (Step::Document, Some(held)) => {
+                self.has_unread_document = true;
+                return Ok(self.counted(held.row));
+            }
+            (Step::Document, None) => {
+                let row = self.read_document()?;
+                let Some(path) = self.examine_wrapper(&row.document) else { return Ok(self.counted(row)) };
+                self.held = Some(HeldWrapper { row, text: self.splitter.document().to_vec(), path });
+            }
         }
+        self.next_row()
+    }
+
+    fn advance(&mut self) -> Result<Step, FileError> {
+        let step = self
+            .splitter
+            .advance()
+            .map_err(|error| self.with_path_advice(FileError::json(&self.name, error)))?;
+        match self.path_filter.as_ref().and_then(PathFilter::problem) {
+            Some((line, text)) if step != Step::Document => {
+                Err(FileError::advised(&self.name, line, Message::new(text).with(other_path())))
+            }
+            _ => Ok(step),
+        }
+    }
+
+    /// Adds to the error about a long first document that its parts can be read one by one.
+    fn with_path_advice(&self, error: FileError) -> FileError {
+        match error.line_number() {
+            Some(line)
+                if self.may_be_wrapper && self.count == 0 && self.bytes_pushed >= LONG_WRAPPER_BYTES_MIN =>
+            {
+                FileError::advised(
+                    &self.name,
+                    line,
+                    error.message(crate::message::plain_syntax).with(other_path()),
+                )
+            }
+            _ => error,
+        }
+    }
+
+    /// Returns the path of the real documents, if this one only wraps them. In case of doubt, it gets a note.
+    fn examine_wrapper(&mut self, document: &Datum) -> Option<DocumentPath> {
+        if !self.may_be_wrapper {
+            return None;
+        }
+        if self.count > 0 {
+            self.wrapper = None;
+            return None;
+        }
+        let collections =
+            wrapper::collections(document, self.destination.as_ref().map(Destination::primary_key));
+        self.wrapper = wrapper::note(document, &collections);
+        wrapper::whole_content(&collections).cloned()
+    }
+
+    /// Starts again with the documents inside the only one.
+    fn open_wrapper(&mut self, HeldWrapper { row, mut text, path }: HeldWrapper) {
+        let note = format!("the documents are those in {}", wrapper::place(&path));
+        self.wrapper = Some(Message::new(note).with(Advice::as_written("import the file as one document")));
+        self.may_be_wrapper = false;
+        self.rounded = Occurrences::default();
+        self.non_finite = Occurrences::default();
+        self.extended = Some(ExtendedJson::default());
+        self.path_filter = Some(PathFilter::new(path));
+        self.splitter = Splitter::new(&self.name).with_document_bytes_max(text.len());
+        self.push(&mut vec![b'\n'; row.line.saturating_sub(1) as usize]);
+        self.push(&mut text);
+        self.finish();
+    }
+
+    fn counted(&mut self, row: Row) -> NextRow {
+        self.count += 1;
+        if self.count == 1 && self.extended.as_ref().is_some_and(ExtendedJson::is_used) {
+            let has_key = matches!(row.document.get(MONGODB_KEY), Some(Datum::String(_) | Datum::Number(_)));
+            self.primary_key = (has_key && row.document.get(DEFAULT_KEY).is_none()).then_some(MONGODB_KEY);
+        }
+        if self.count <= COMPARED_DOCUMENTS_MAX {
+            self.compare(&row.document);
+        }
+        NextRow::Row(row)
+    }
+
+    /// Parses and converts the last document of the splitter.
+    fn read_document(&mut self) -> Result<Row, FileError> {
         let line = self.line();
-        let mut document = self.parse()?;
-        if let Some(kind) = extended_json_type(self.splitter.document()) {
-            self.extended.add(line, || kind.to_owned());
-            self.check_extended_key(&document)?;
+        let text = self.splitter.document();
+        let extended = self
+            .extended
+            .as_mut()
+            .filter(|extended| extended.is_used() || extended_json_type(text).is_some());
+        let quoted = extended.map(|extended| extended.quote_long_integers(text, line));
+        let mut document = self.parse(quoted.as_deref()).map_err(|error| self.with_path_advice(error))?;
+        if let Some(extended) = self.extended.as_mut().filter(|_| quoted.is_some()) {
+            document = extended.document(document, line).map_err(|text| {
+                FileError::advised(
+                    &self.name,
+                    line,
+                    Message::new(text).with(Advice::as_written("keep the objects")),
+                )
+            })?;
         }
         if let Some(geometries) = &mut self.geometries {
             document = geometries.convert(document, line);
         }
-        self.count += 1;
-        let key = self.destination.as_ref().map(Destination::primary_key);
-        self.wrapper =
-            (self.may_be_wrapper && self.count == 1).then(|| wrapper::note(&document, key)).flatten();
-        if self.count <= COMPARED_DOCUMENTS_MAX {
-            self.compare(&document);
+        if let Some(key) = self.path_filter.as_mut().and_then(PathFilter::next_key) {
+            document = self.with_key(document, key)?;
         }
-        Ok(NextRow::Row(Row { document, line }))
+        Ok(Row { document, line })
     }
 
-    /// Parses the text of the last document.
-    fn parse(&mut self) -> Result<Datum, FileError> {
-        let (text, line) = (self.splitter.document(), self.splitter.line());
+    /// Adds the key that a document has in its map.
+    fn with_key(&self, document: Datum, key: Text) -> Result<Datum, FileError> {
+        match (document.get(&self.key_field), document) {
+            (None, Datum::Object(object)) => {
+                Ok(Datum::Object(object.with(self.key_field.clone(), Datum::String(key))))
+            }
+            (Some(own), _) if own.as_str() != Some(key.as_str()) && own.print() != key.as_str() => {
+                let text = format!(
+                    "the document with the key `{}` has another value in `{}`",
+                    excerpt(&key),
+                    excerpt(&self.key_field)
+                );
+                let advice = Advice::new(
+                    OptionName::KeyField,
+                    SettingValue::Placeholder("FIELD"),
+                    "store the keys in another field",
+                );
+                Err(FileError::advised(&self.name, self.line(), Message::new(text).with(advice)))
+            }
+            (_, document) => Ok(document),
+        }
+    }
+
+    /// Parses the text of the last document, or the text that replaces it.
+    fn parse(&mut self, replacement: Option<&[u8]>) -> Result<Datum, FileError> {
+        let text = replacement.unwrap_or(self.splitter.document());
+        let line = self.splitter.line();
         if let Some(values_max) = self.values_max.filter(|values_max| has_more_values(text, *values_max)) {
             let text = format!("the document has more than {values_max} values");
             return Err(FileError::line(&self.name, line, text));
@@ -161,19 +327,6 @@ impl JsonDocuments {
         Ok(document)
     }
 
-    /// Fails if the primary key is a value of MongoDB, such as `{"$oid": …}`.
-    fn check_extended_key(&self, document: &Datum) -> Result<(), FileError> {
-        let Some(key) = self.destination.as_ref().map(Destination::primary_key) else { return Ok(()) };
-        if !document.get(key).is_some_and(|value| value.is_plain_object()) {
-            return Ok(());
-        }
-        let text = format!(
-            "`{key}` on line {} is an object in MongoDB's Extended JSON, which cannot be a primary key: choose another key, or export `{key}` as a string",
-            self.line()
-        );
-        Err(FileError::whole(&self.name, text))
-    }
-
     /// Notes the fields of a document that have another type in the destination.
     fn compare(&mut self, document: &Datum) {
         let Some(destination) = self.destination.as_ref().filter(|known| !known.is_empty()) else { return };
@@ -190,16 +343,13 @@ impl JsonDocuments {
             self.rounded.note("documents with rounded integers", "write them as strings to keep them exact"),
             self.non_finite
                 .note("documents with numbers that JSON cannot express", "these are imported as null"),
-            self.extended.note(
-                "documents with values in MongoDB's Extended JSON",
-                "these are imported as objects, not as the ids, times or numbers that they stand for",
-            ),
             self.wrapper.clone(),
         ];
         let crs = self.filter.as_ref().and_then(FeatureFilter::crs);
         let geometries = self.geometries.iter().flat_map(|geometries| geometries.notes(crs.as_ref()));
         let mismatches = limited(self.mismatches.values().cloned());
-        notes.into_iter().flatten().chain(geometries).chain(mismatches).collect()
+        let extended = self.extended.iter().flat_map(ExtendedJson::notes);
+        notes.into_iter().flatten().chain(extended).chain(geometries).chain(mismatches).collect()
     }
 
     /// The error for the last document.
@@ -207,6 +357,14 @@ impl JsonDocuments {
         let offset = if let DatumError::Json { offset, .. } = error { *offset } else { 0 };
         FileError::Json(self.splitter.document_error(offset, explained(text, self.line(), error)))
     }
+}
+
+fn other_path() -> Advice {
+    Advice::new(
+        OptionName::Documents,
+        SettingValue::Placeholder("PATH"),
+        "name the array or the map of the documents",
+    )
 }
 
 /// Explains an error in a JSON text with the invalid part. `first_line` is the line on which the text

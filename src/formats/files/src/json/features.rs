@@ -2,12 +2,13 @@
 
 use photondb_datum::Datum;
 
+use super::lexer::{Lexeme, Lexer};
 use super::parse_json;
 
 /// The member of a collection that contains the features.
-const FEATURES: &[u8] = b"features";
+const FEATURES: &[u8] = b"features\"";
 /// The member of a collection that names its coordinate reference system.
-const CRS: &[u8] = b"crs";
+const CRS: &[u8] = b"crs\"";
 /// Maximum length of its value in bytes.
 const CRS_BYTES_MAX: usize = 1024;
 /// Only the start of longer member names is kept, because they cannot be relevant.
@@ -17,56 +18,25 @@ const NAME_BYTES_MAX: usize = 16;
 #[derive(Clone, Debug, Default)]
 struct Members {
     depth: usize,
-    in_string: bool,
-    is_escaped: bool,
-    /// The last string in the outermost object, truncated.
+    lexer: Lexer,
+    /// The last string in the outermost object with its closing quote, truncated.
     string: Vec<u8>,
     /// Whether the value of the member `features` follows.
     is_wanted: bool,
     /// Whether the value of the member `crs` follows.
     is_crs: bool,
-    /// The previous byte outside of strings.
-    previous: u8,
-    comment: Option<Comment>,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Comment {
-    Line,
-    Block,
 }
 
 impl Members {
     /// Processes a byte. Returns whether it opens the array of features.
     fn opens_features(&mut self, byte: u8) -> bool {
-        if self.in_string {
-            match byte {
-                _ if self.is_escaped => self.is_escaped = false,
-                b'\\' => self.is_escaped = true,
-                b'"' => self.in_string = false,
-                _ if self.depth == 1 && self.string.len() < NAME_BYTES_MAX => self.string.push(byte),
-                _ => {}
-            }
-            return false;
-        }
-        let previous = std::mem::replace(&mut self.previous, byte);
-        if let Some(comment) = self.comment {
-            let is_over = match comment {
-                Comment::Line => byte == b'\n',
-                Comment::Block => (previous, byte) == (b'*', b'/'),
-            };
-            if is_over {
-                (self.comment, self.previous) = (None, b'\n');
-            }
-            return false;
-        }
+        let lexeme = self.lexer.push(byte);
         match byte {
-            b'/' if previous == b'/' => self.comment = Some(Comment::Line),
-            b'*' if previous == b'/' => (self.comment, self.previous) = (Some(Comment::Block), b'\n'),
-            b'"' => {
-                self.in_string = true;
-                self.string.clear();
+            _ if lexeme == Lexeme::StringStart => self.string.clear(),
+            _ if lexeme == Lexeme::String && self.depth == 1 && self.string.len() < NAME_BYTES_MAX => {
+                self.string.push(byte)
             }
+            _ if lexeme != Lexeme::Plain => {}
             b':' if self.depth == 1 => {
                 self.is_wanted = self.string == FEATURES;
                 self.is_crs = self.string == CRS;

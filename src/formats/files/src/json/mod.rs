@@ -1,8 +1,11 @@
 //! Reading documents from JSON files in any supported arrangement.
 
 mod documents;
+mod extended;
 mod features;
 mod geometry;
+mod lexer;
+mod path;
 mod scan;
 mod tidy;
 mod wrapper;
@@ -13,14 +16,15 @@ use photondb_datum::json::{self, ParseLimits};
 use photondb_datum::{Datum, DatumError};
 
 pub use features::are_features;
+pub use path::DocumentPath;
 pub use scan::{has_more_values, rounded_number};
 
 use crate::error::FileError;
 use crate::format::refuse_other_language;
-use crate::message::Message;
+use crate::message::{Advice, Message, OptionName};
 use crate::source::Source;
 use crate::text::{Encoding, TextReader, Transcoder};
-use crate::{Description, Format, ReadOptions, Row};
+use crate::{Description, Format, ReadOptions, Row, RowReader};
 use documents::{JsonDocuments, NextRow};
 use tidy::Tidied;
 
@@ -63,12 +67,16 @@ impl JsonRows {
             description: Description { encoding: encoding.name(), ..Description::default() },
         })
     }
+}
 
-    /// The next document.
-    pub fn next_row(&mut self) -> Result<Option<Row>, FileError> {
+impl RowReader for JsonRows {
+    fn next_row(&mut self) -> Result<Option<Row>, FileError> {
         loop {
             match self.documents.next_row()? {
-                NextRow::Row(row) => return Ok(Some(row)),
+                NextRow::Row(row) => {
+                    self.description.primary_key = self.documents.primary_key();
+                    return Ok(Some(row));
+                }
                 NextRow::Incomplete => {
                     let read = self.input.read(&mut self.buffer);
                     let count = read.map_err(|error| FileError::reading(&self.name, error))?;
@@ -82,31 +90,37 @@ impl JsonRows {
         }
     }
 
-    /// What was determined about the file.
-    pub fn description(&self) -> &Description {
+    fn description(&self) -> &Description {
         &self.description
     }
 
-    /// The notes about the documents so far.
-    pub fn notes(&self) -> Vec<Message> {
+    fn notes(&self) -> Vec<Message> {
         self.documents.notes().into_iter().chain(self.encoding_note.clone()).collect()
     }
 }
 
-/// The notes that [`Rows`](crate::Rows) would give for a text that [`parse_json`] has read as `value`.
+/// The notes for a text that [`parse_json`] has read as `value`, and that is stored as it is written.
 /// Quick checks rule them out for nearly all texts, so that these are not read twice.
 /// `primary_key` is that of the table which receives the documents.
 pub fn notes_on_json(text: &[u8], value: &Datum, primary_key: &str) -> Vec<Message> {
     let mut notes = Vec::new();
-    if rounded_number(text).is_some() || scan::extended_json_type(text).is_some() {
+    if rounded_number(text).is_some() {
+        let options = ReadOptions { as_written: true, ..ReadOptions::default() };
         // Without the head of the text, features and wrappers are not looked for.
-        let mut documents = JsonDocuments::new("", Format::Json, b"", &ReadOptions::default());
+        let mut documents = JsonDocuments::new("", Format::Json, b"", &options);
         documents.push(&mut text.to_vec());
         documents.finish();
         while let Ok(NextRow::Row(_)) = documents.next_row() {}
         notes = documents.notes();
     }
-    notes.extend(wrapper::note(value, Some(primary_key)));
+    if let Some(kind) = scan::extended_json_type(text) {
+        let advice = Advice::set(OptionName::Format, Format::Json.name(), "convert them");
+        notes.push(
+            Message::new(format!("values in MongoDB's Extended JSON, such as {kind}, stay objects"))
+                .with(advice),
+        );
+    }
+    notes.extend(wrapper::note(value, &wrapper::collections(value, Some(primary_key))));
     notes
 }
 

@@ -7,7 +7,11 @@ use crate::table::is_exact;
 /// Minimum number of digits of a whole number that is not exact as a double.
 const ROUNDED_DIGITS_MIN: usize = 16;
 /// The names by which MongoDB's Extended JSON marks the types that JSON lacks.
-const EXTENDED_TYPES: [&str; 10] = [
+const EXTENDED_TYPES: [&str; 14] = [
+    "$symbol",
+    "$undefined",
+    "$minKey",
+    "$maxKey",
     "$oid",
     "$date",
     "$numberLong",

@@ -2,52 +2,98 @@
 
 use photondb_datum::{Datum, Object};
 
+use super::path::DocumentPath;
 use crate::Format;
 use crate::message::{Advice, Message, OptionName, excerpt};
 
 /// Maximum number of objects around the documents, as in `{"hits": {"hits": […]}}`.
 const DEPTH_MAX: usize = 3;
+/// Maximum number of collections that a note offers.
+const CHOICES_MAX: usize = 5;
+/// Maximum length of a name on the path to a collection, in bytes.
+const NAME_BYTES_MAX: usize = 256;
+/// An object with this many similar objects is a map, whatever its keys are.
+const MAP_ENTRIES_MIN: usize = 10;
 /// An object with one of these fields is a document of its own.
 const KEYS: [&str; 2] = ["id", "_id"];
+/// The fields in which web services describe a page of results, in lower case and without punctuation.
+const PAGE_FIELDS: &str = "count cursor error errors hasmore limit links meta metadata next nextcursor nextpage \
+    nextpagetoken object odatacontext odatacount odatanextlink offset ok page pageinfo pages pagesize pagination paging \
+    perpage prev previous skip status success total totalcount totalpages totalresults totalrows";
 
-/// The note for an object that mostly consists of an array of documents, or of documents by key.
-/// `primary_key` is that of the table which receives it.
-pub fn note(value: &Datum, primary_key: Option<&str>) -> Option<Message> {
-    let mut object = value.as_object().filter(|object| !object.is_pseudo())?.clone();
-    if KEYS.into_iter().chain(primary_key).any(|key| object.contains_key(key)) {
-        return None;
+/// An array or a map of documents inside a document.
+pub struct Collection {
+    pub path: DocumentPath,
+    documents: usize,
+    /// Whether the document around it has no data of its own.
+    is_whole_content: bool,
+}
+
+/// The collections of an object without a key, largest first. `primary_key` is that of the table
+/// which receives it.
+pub fn collections(value: &Datum, primary_key: Option<&str>) -> Vec<Collection> {
+    let mut found = Vec::new();
+    if value.is_plain_object() && !KEYS.into_iter().chain(primary_key).any(|key| value.get(key).is_some()) {
+        search(value, &mut Vec::new(), true, &mut found);
     }
-    if object.get("type").as_ref().and_then(Datum::as_str) == Some("FeatureCollection") {
-        let advice =
-            Advice::set(OptionName::Format, Format::GeoJson.name(), "import each feature as a document");
-        return Some(Message::new("the GeoJSON collection is imported as one document").with(advice));
-    }
-    let mut path: Vec<String> = Vec::new();
-    for _ in 0..DEPTH_MAX {
-        if are_documents_by_key(&object) {
-            let place = if path.is_empty() { "it".to_owned() } else { format!("`{}`", path.join(".")) };
-            return Some(Message::new(format!(
-                "the file is imported as one document, although {place} holds {} objects by key, as exports of Firebase do; to import each as a document, save them as an array",
-                object.len()
-            )));
-        }
-        let is_nested = |value: &Datum| value.is_plain_object() || value.as_array().is_some();
-        let nested = object.iter().filter(|(_, value)| is_nested(value));
-        let (name, largest) = nested.max_by_key(|(_, value)| value.packed_bytes())?;
-        path.push(excerpt(&name));
-        match largest {
-            Datum::Object(inner) => object = inner,
-            Datum::Array(items) if !items.is_empty() && items.iter().all(|item| item.is_plain_object()) => {
-                return Some(Message::new(format!(
-                    "the file is imported as one document, although `{}` holds an array of objects ({}); to import each as a document, save only that array",
-                    path.join("."),
-                    items.len()
-                )));
+    found.sort_by_key(|collection| std::cmp::Reverse(collection.documents));
+    found.truncate(CHOICES_MAX);
+    found
+}
+
+/// The collection that is all that a file has to offer, if there is no doubt about it.
+pub fn whole_content(collections: &[Collection]) -> Option<&DocumentPath> {
+    collections.iter().find(|collection| collection.is_whole_content).map(|collection| &collection.path)
+}
+
+fn search(value: &Datum, path: &mut Vec<String>, is_whole_content: bool, found: &mut Vec<Collection>) {
+    let mut add = |documents, is_whole_content| {
+        found.push(Collection { path: DocumentPath(path.clone()), documents, is_whole_content });
+    };
+    match value {
+        Datum::Array(items) if items.iter().all(|item| item.is_plain_object() || item.is_null()) => {
+            let documents = items.iter().filter(Datum::is_plain_object).count();
+            if documents > 0 {
+                add(documents, is_whole_content);
             }
-            _ => return None,
         }
+        Datum::Object(object) if are_documents_by_key(object) => {
+            let is_id = |key: &str| key.starts_with('-') || key.bytes().any(|byte| byte.is_ascii_digit());
+            let is_map = object.len() >= MAP_ENTRIES_MIN || object.keys().all(|key| is_id(&key));
+            add(object.len(), is_whole_content && is_map);
+            if !is_map {
+                search_fields(object, path, false, found);
+            }
+        }
+        Datum::Object(object) if !object.is_pseudo() => search_fields(object, path, is_whole_content, found),
+        _ => {}
     }
-    None
+}
+
+fn search_fields(
+    object: &Object,
+    path: &mut Vec<String>,
+    is_whole_content: bool,
+    found: &mut Vec<Collection>,
+) {
+    if path.len() == DEPTH_MAX {
+        return;
+    }
+    let is_content = |name: &str, value: &Datum| {
+        !is_page_field(name) || value.as_array().is_some_and(|items| !items.is_empty())
+    };
+    let content: Vec<_> = object.iter().filter(|(name, value)| is_content(name, value)).collect();
+    for (name, value) in content.iter().filter(|(name, _)| name.len() <= NAME_BYTES_MAX) {
+        path.push(name.to_string());
+        search(value, path, is_whole_content && content.len() == 1, found);
+        path.pop();
+    }
+}
+
+fn is_page_field(name: &str) -> bool {
+    let letters =
+        || name.bytes().filter(|byte| !byte.is_ascii_punctuation()).map(|byte| byte.to_ascii_lowercase());
+    PAGE_FIELDS.split(' ').any(|known| letters().eq(known.bytes()))
 }
 
 /// Whether all values are objects, and the first two have a field in common.
@@ -57,4 +103,32 @@ fn are_documents_by_key(object: &Object) -> bool {
         return false;
     };
     object.values().all(|value| value.is_plain_object()) && first.keys().any(|key| second.contains_key(&key))
+}
+
+/// The note for a value that is imported as one document, although it has these collections.
+pub fn note(value: &Datum, collections: &[Collection]) -> Option<Message> {
+    let largest = collections.first()?;
+    if value.get("type").as_ref().and_then(Datum::as_str) == Some("FeatureCollection") {
+        let advice =
+            Advice::set(OptionName::Format, Format::GeoJson.name(), "import each feature as a document");
+        return Some(Message::new("the GeoJSON collection is imported as one document").with(advice));
+    }
+    let text = format!(
+        "the file is imported as one document, although {} holds objects that may be documents ({})",
+        place(&largest.path),
+        largest.documents
+    );
+    let advice = collections.iter().map(|Collection { path, .. }| {
+        Advice::set(OptionName::Documents, path, &format!("import those of {}", place(path).replace('`', "")))
+    });
+    Some(Message { text, advice: advice.collect() })
+}
+
+/// Names a path in a sentence.
+pub fn place(path: &DocumentPath) -> String {
+    if path.0.is_empty() {
+        "the outermost object".to_owned()
+    } else {
+        format!("`{}`", excerpt(&path.to_string()))
+    }
 }

@@ -6,6 +6,7 @@ use super::facts::{ColumnFacts, Example, Sample};
 use super::moment::WrittenTime;
 use super::number::WrittenNumber;
 use super::records::{CELLS_MAX, Record, Records, trimmed};
+use super::sheet::{CARRIAGE_RETURN, LINE_BREAK};
 use super::truth::truth;
 use crate::source::Cancellable;
 
@@ -389,11 +390,15 @@ pub fn is_units(row: &Record, columns: &[ColumnFacts]) -> bool {
     row.cells().zip(columns).any(|(cell, facts)| !cell.is_empty() && facts.are_numbers())
 }
 
+/// Whether a cell is a word such as `Total:`.
+pub fn is_total_label(cell: &str) -> bool {
+    TOTALS.contains(&cell.trim().trim_end_matches(':').to_lowercase().as_str())
+}
+
 /// Whether the last row contains totals: it has a matching label, and the sums are correct.
 pub fn is_total(row: &Record, columns: &[ColumnFacts]) -> bool {
     let Some(label) = row.cells().find(|cell| !cell.is_empty()) else { return false };
-    let label = label.trim_end_matches(':').to_lowercase();
-    if !TOTALS.contains(&label.as_str()) {
+    if !is_total_label(label) {
         return false;
     }
     let is_sum = |cell: &str, facts: &ColumnFacts| {
@@ -410,7 +415,12 @@ pub fn is_total(row: &Record, columns: &[ColumnFacts]) -> bool {
 
 /// Puts the name of a column on one line, and removes surrounding spaces.
 pub fn clean_name(cell: &str) -> String {
-    trimmed(cell).split_whitespace().collect::<Vec<&str>>().join(" ")
+    trimmed(cell)
+        .replace(LINE_BREAK, " ")
+        .replace(CARRIAGE_RETURN, " ")
+        .split_whitespace()
+        .collect::<Vec<&str>>()
+        .join(" ")
 }
 
 #[cfg(test)]

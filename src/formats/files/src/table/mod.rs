@@ -10,6 +10,7 @@ mod moment;
 mod names;
 mod number;
 mod records;
+mod sheet;
 mod spelling;
 mod survey;
 mod truth;
@@ -20,16 +21,18 @@ use photondb_datum::pseudo::parse_iso8601;
 use photondb_datum::{Datum, ObjectBuilder};
 
 pub use column::is_formula;
-pub use moment::DateOrder;
+pub use layout::is_total_label;
+pub use moment::{DateOrder, serial_time};
 pub use number::{DecimalMark, is_exact};
 pub use records::Delimiter;
+pub use sheet::quote_sheet_text;
 pub use write::write_record;
 
 use crate::error::FileError;
-use crate::message::Message;
+use crate::message::{Message, limited};
 use crate::source::Source;
 use crate::text::Encoding;
-use crate::{Description, ExportedCells, ReadOptions, Row};
+use crate::{Description, ExportedCells, ReadOptions, Row, RowReader};
 use column::{Column, literal, without_text_mark};
 use records::Record;
 use survey::{FileRecords, Survey, Table};
@@ -76,7 +79,58 @@ impl TableRows {
             encoding: table.encoding.name(),
             separator: Some(char::from(table.layout.separator)).filter(char::is_ascii),
             columns: described.map(|(column, _)| (column.name.to_string(), column.type_name())).collect(),
+            ..Description::default()
         };
+        Ok(Self {
+            exported: options.exported.clone(),
+            ..Self::start(name, source, table, columns, description, notes)?
+        })
+    }
+
+    /// Examines a sheet that was converted to a table. `notes` are those of the conversion.
+    pub fn open_sheet(
+        name: &str,
+        source: &mut Source,
+        options: &ReadOptions,
+        sheet: String,
+        mut notes: Vec<Message>,
+    ) -> Result<Self, FileError> {
+        let options = ReadOptions {
+            delimiter: Some(Delimiter::COMMA),
+            is_export: false,
+            exported: None,
+            ..options.clone()
+        };
+        let Survey { table, facts, notes: layout_notes } =
+            Survey::new(name, source, Encoding::UTF_8, &options, false)?;
+        // As in an export, types are not inferred from the texts.
+        let options = ReadOptions { exported: Some(ExportedCells::default()), ..options };
+        let (columns, column_notes) = typing::columns(name, source, &table, &facts, &options, None)?;
+        let records = table.records(source.open().map_err(|error| FileError::reading(name, error))?);
+        let types = sheet::CellTypes::collect(&table, records)?;
+        let mut description =
+            Description { encoding: table.encoding.name(), sheet: Some(sheet), ..Description::default() };
+        let mut type_notes = Vec::new();
+        for (position, column) in columns.iter().enumerate().filter(|(position, _)| !table.unused[*position])
+        {
+            let (kind, note) =
+                types[position].describe(column, &facts[position], options.destination.as_ref());
+            description.columns.push((column.name.to_string(), kind));
+            type_notes.extend(note);
+        }
+        notes.extend([layout_notes, column_notes, limited(type_notes.into_iter())].concat());
+        Self::start(name, source, table, columns, description, notes)
+    }
+
+    /// Begins the pass that returns the documents.
+    fn start(
+        name: &str,
+        source: &mut Source,
+        table: Table,
+        columns: Vec<Column>,
+        description: Description,
+        notes: Vec<Message>,
+    ) -> Result<Self, FileError> {
         Ok(Self {
             name: name.to_owned(),
             records: table.records(source.open().map_err(|error| FileError::reading(name, error))?),
@@ -84,14 +138,15 @@ impl TableRows {
             ranks: ranks(&table.names),
             table,
             columns,
-            exported: options.exported.clone(),
+            exported: None,
             description,
             notes,
         })
     }
+}
 
-    /// The next document.
-    pub fn next_row(&mut self) -> Result<Option<Row>, FileError> {
+impl RowReader for TableRows {
+    fn next_row(&mut self) -> Result<Option<Row>, FileError> {
         if !self.table.read_values(&mut self.records, &mut self.record)? {
             return Ok(None);
         }
@@ -100,11 +155,12 @@ impl TableRows {
         let columns = self.columns.iter().zip(&self.ranks);
         for ((column, rank), (cell, is_quoted)) in columns.zip(self.record.exact_cells()) {
             let value = match &self.exported {
-                Some(exported) => exact_value(column, cell, is_quoted, exported.has_text_marks),
-                None => column.value(cell, is_quoted).map_err(|error| {
-                    FileError::line(&self.name, line, format!("`{}`: {error}", column.name))
-                })?,
+                Some(exported) => Ok(exact_value(column, cell, is_quoted, exported.has_text_marks)),
+                None if self.description.sheet.is_some() => sheet::value(column, cell, is_quoted),
+                None => column.value(cell, is_quoted),
             };
+            let value = value
+                .map_err(|error| FileError::line(&self.name, line, format!("`{}`: {error}", column.name)))?;
             fields.extend(value.map(|value| (*rank, &column.name, value)));
         }
         // Fields that are added in the order of their names need not be moved.
@@ -116,13 +172,11 @@ impl TableRows {
         Ok(Some(Row { document, line }))
     }
 
-    /// What was detected.
-    pub fn description(&self) -> &Description {
+    fn description(&self) -> &Description {
         &self.description
     }
 
-    /// Messages about results that users may not expect.
-    pub fn notes(&self) -> Vec<Message> {
+    fn notes(&self) -> Vec<Message> {
         self.notes.clone()
     }
 }

@@ -23,6 +23,7 @@ pub struct Delimiter(u8);
 impl Delimiter {
     /// Each line is one cell. This byte does not occur in UTF-8.
     pub const NONE: Self = Self(0xff);
+    pub(crate) const COMMA: Self = Self(b',');
 
     pub(crate) fn byte(self) -> u8 {
         self.0

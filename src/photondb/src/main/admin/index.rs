@@ -9,6 +9,7 @@ use photondb_datum::Datum;
 use photondb_reql::text::TextQuery;
 use photondb_reql::{Frame, ReqlError, TermType};
 
+use super::search_index::SearchIndexArguments;
 use crate::command_error::{self, CommandError};
 use crate::confirm::Confirmation;
 use crate::output::OutputArguments;
@@ -25,6 +26,8 @@ Examples:
       Create an index on a function, written as in JavaScript.
   photondb index create shop.people tags --multi
   photondb index create shop.people mail --unique
+  photondb index create shop.books words --text title,summary --language english
+  photondb index create shop.books meaning --vector embedding --dimensions 384
   photondb index list --db shop people
   photondb index wait shop.people";
 
@@ -109,6 +112,8 @@ struct CreateArguments {
     /// Reject documents with a value that another document has
     #[arg(long)]
     unique: bool,
+    #[command(flatten)]
+    search: SearchIndexArguments,
     /// Do not wait until the index is built
     #[arg(long)]
     no_wait: bool,
@@ -158,9 +163,10 @@ fn create_index(
 ) -> Result<(), CommandError> {
     let table = table_name.term();
     let name = create.index.as_str();
-    let mut term = match &create.function {
-        None => table.index_create(name),
-        Some(text) => table.index_create_with(name, parse_function(text)?),
+    let mut term = match (&create.function, create.search.function(name)) {
+        (None, None) => table.index_create(name),
+        (None, Some(function)) => table.index_create_with(name, function),
+        (Some(text), _) => table.index_create_with(name, parse_function(text)?),
     };
     for (option, wanted) in [("multi", create.multi), ("geo", create.geo), ("unique", create.unique)] {
         if wanted {

@@ -10,6 +10,7 @@ pub mod jobs;
 pub mod moment;
 pub mod restore_backup;
 pub mod schema;
+mod search_index;
 pub mod stats;
 pub mod status;
 pub mod user;

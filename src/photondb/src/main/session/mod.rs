@@ -80,6 +80,32 @@ impl Session {
         self.receive(ticket).map(Some)
     }
 
+    /// Waits for the next batch of a query that [`Rows::pause`] has returned.
+    pub fn resume_while(
+        &mut self,
+        mut paused: Ticket,
+        should_continue: &dyn Fn() -> bool,
+    ) -> Result<Option<Rows<'_>>, CommandError> {
+        match (&mut *self, &mut paused) {
+            (Self::Remote(connection), Ticket::Remote(token)) => connection.continue_query(*token)?,
+            (_, Ticket::Embedded(rows)) => {
+                if let Ok(rows) = rows.as_mut() {
+                    rows.fetch()?;
+                }
+            }
+            (Self::Embedded(_), Ticket::Remote(_)) => {}
+        }
+        self.receive_while(paused, should_continue)
+    }
+
+    /// Ends a query that [`Rows::pause`] has returned.
+    pub fn stop(&mut self, paused: Ticket) -> Result<(), CommandError> {
+        match (self, paused) {
+            (Self::Remote(connection), Ticket::Remote(token)) => Ok(connection.stop(token)?),
+            _ => Ok(()),
+        }
+    }
+
     /// Removes the timeout that [`receive_while`](Self::receive_while) has set.
     pub fn wait_without_end(&mut self) -> Result<(), CommandError> {
         match self {
@@ -167,6 +193,14 @@ impl Rows<'_> {
         match self {
             Self::Remote(cursor) => cursor.buffered().collect(),
             Self::Embedded(rows) => rows.buffered().map(groups_as_array).collect(),
+        }
+    }
+
+    /// Frees the session and leaves the query open, if another batch may follow.
+    pub fn pause(self) -> Option<Ticket> {
+        match self {
+            Self::Remote(cursor) => cursor.detach().map(Ticket::Remote),
+            Self::Embedded(rows) => rows.has_more().then(|| Ticket::Embedded(Box::new(Ok(*rows)))),
         }
     }
 

@@ -1,6 +1,7 @@
 //! The commands that run queries.
 
 pub mod acting;
+pub mod plan;
 pub mod query;
 pub mod repl;
 pub mod shell_files;

@@ -15,6 +15,7 @@ use crate::command_error::{self, CommandError};
 use crate::output::{OutputArguments, OutputFormat, RowWriter};
 use crate::session::{Rows, Session, SessionArguments};
 use crate::shell::acting::Acting;
+use crate::shell::plan::write_plan;
 use crate::shell::sql::syntax::is_sql;
 use crate::shell::sql::{SqlClient, SqlScript};
 use crate::suggestion::suggest;
@@ -160,6 +161,9 @@ fn answer(session: &mut Session, query: &TextQuery, arguments: &QueryArguments) 
     arguments.acting.add_options(&mut options);
     let rows = session.rows(&wire_form(query, &options))?;
     eprint!("{}", arguments.acting.report(&rows));
+    if arguments.explain && arguments.output.format() == OutputFormat::Table {
+        return write_plan(rows);
+    }
     if write_rows(rows, arguments.output, page, &|| true)? {
         eprintln!("… more; --all shows all rows");
     }

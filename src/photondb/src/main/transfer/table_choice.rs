@@ -24,6 +24,11 @@ pub struct DatabaseOption {
 pub struct TableArgument(TableChoice);
 
 impl DatabaseOption {
+    /// Whether the option is set.
+    pub fn is_given(&self) -> bool {
+        self.db.is_some()
+    }
+
     /// The full name of a table. Its database is `test` by default.
     pub fn table(&self, TableArgument(written): &TableArgument) -> Result<TableName, CommandError> {
         let TableChoice { database, table } = self.choice(written)?;

@@ -7,8 +7,8 @@ use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
 use photondb_datum::Datum;
 use photondb_files::{
-    Description, Destination, Encoding, Format, Message, ReadOptions, Rows, Transcoder, has_more_values,
-    notes_on_json, parse_json,
+    Destination, Encoding, Format, Message, ReadOptions, Rows, Transcoder, has_more_values, notes_on_json,
+    parse_json,
 };
 use photondb_reql::TermType;
 use photondb_server::protocol::{QueryAnswer, QueryError};
@@ -120,11 +120,12 @@ async fn preview(upload: &mut Upload, rows: Rows, is_partial: bool) -> Result<Da
         }
         (rows, batch) = upload.next_batch(rows).await?;
     }
-    Ok(with_notes(described(documents, rows.description()), &rows.notes()))
+    Ok(with_notes(described(documents, &rows), &rows.notes()))
 }
 
 /// Returns documents with the detected properties of their file.
-fn described(documents: Vec<Datum>, description: &Description) -> Datum {
+fn described(documents: Vec<Datum>, rows: &Rows) -> Datum {
+    let description = rows.description();
     let text = |text: &str| Datum::from(text);
     let columns = description
         .columns
@@ -137,8 +138,11 @@ fn described(documents: Vec<Datum>, description: &Description) -> Datum {
         ("columns", Datum::array(columns)),
         ("encoding", text(description.encoding)),
         ("notes", Datum::array([])),
+        ("format", text(rows.format().name())),
     ];
-    Datum::object(fields.into_iter().chain(separator))
+    let sheet = description.sheet.as_deref().map(|sheet| ("sheet", text(sheet)));
+    let primary_key = description.primary_key.map(|key| ("primary_key", text(key)));
+    Datum::object(fields.into_iter().chain(separator).chain(sheet).chain(primary_key))
 }
 
 /// Converts JSON to UTF-8, and checks that parsing it takes a bounded amount of memory. Byte-order

@@ -14,7 +14,9 @@ use crate::error::HttpError;
 use crate::limits::{BODY_BYTES_MAX, DOCUMENT_VALUES_MAX};
 
 /// Media types of files, with their formats. The others are detected.
-const FILES: [(&str, Option<Format>); 12] = [
+const FILES: [(&str, Option<Format>); 14] = [
+    ("application/vnd.openxmlformats-officedocument.spreadsheetml.sheet", Some(Format::Xlsx)),
+    ("application/vnd.apache.parquet", Some(Format::Parquet)),
     ("text/csv", Some(Format::Csv)),
     ("application/csv", Some(Format::Csv)),
     ("text/tab-separated-values", Some(Format::Csv)),
@@ -53,6 +55,11 @@ pub(super) struct InsertParameters {
     dates: Option<String>,
     #[serde(default)]
     all_rows: bool,
+    sheet: Option<String>,
+    documents: Option<String>,
+    key_field: Option<String>,
+    #[serde(default)]
+    as_written: bool,
     fields: Option<String>,
     from_line: Option<u64>,
     /// Whether to return the first documents instead of inserting them.
@@ -77,8 +84,9 @@ impl InsertParameters {
 
     /// Whether a parameter is set that only the reader of JSON files understands.
     pub(super) fn asks_for_import(&self) -> bool {
-        let texts = [&self.name, &self.format, &self.encoding, &self.fields];
-        texts.iter().any(|text| text.is_some()) || self.from_line.is_some() || self.preview
+        let texts =
+            [&self.name, &self.format, &self.encoding, &self.fields, &self.documents, &self.key_field];
+        texts.iter().any(|text| text.is_some()) || self.from_line.is_some() || self.preview || self.as_written
     }
 
     /// Returns the format given by the parameter, the name of the file, or the media type.
@@ -108,6 +116,10 @@ impl InsertParameters {
             decimal: parsed(self.decimal.as_deref())?,
             dates: parsed(self.dates.as_deref())?,
             all_rows: self.all_rows,
+            sheet: self.sheet.clone(),
+            documents: parsed(self.documents.as_deref())?,
+            key_field: self.key_field.clone(),
+            as_written: self.as_written,
             fields: list(&self.fields),
             from_line: self.from_line,
             document_bytes_max: Some(BODY_BYTES_MAX),

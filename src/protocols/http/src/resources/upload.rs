@@ -76,7 +76,7 @@ impl Upload {
                 work(move || Format::detect(NAME, &mut source)).await?.map_err(|error| refused(&error))?
             }
         };
-        let mut source = if format == Format::Csv {
+        let mut source = if !format.is_streamed() {
             if is_partial {
                 return Err(table_too_large());
             }
@@ -250,7 +250,7 @@ pub(super) fn refused(error: &FileError) -> HttpError {
 
 fn table_too_large() -> HttpError {
     HttpError::too_large(format!(
-        "The file is larger than {BODY_BYTES_MAX} bytes, the limit for CSV. Compress it with gzip, or use `photondb import`."
+        "The file is larger than {BODY_BYTES_MAX} bytes, the limit for CSV, workbooks and Parquet. Use `photondb import`, or compress CSV with gzip."
     ))
 }
 

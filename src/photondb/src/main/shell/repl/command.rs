@@ -7,10 +7,11 @@ const WORDS: [&str; 4] = ["exit", "quit", "help", "tables"];
 /// The same for a command with an argument.
 const USE: &str = "use ";
 /// All commands with their descriptions.
-pub const COMMANDS: [(&str, &str); 9] = [
+pub const COMMANDS: [(&str, &str); 10] = [
     (".help", "lists these commands"),
     (".use DATABASE", "sets the default database"),
     (".tables", "prints the tables of the database"),
+    (".next", "shows the next page of the last result of ReQL"),
     (".all QUERY", "runs a query and shows all of its rows, not only the first ones"),
     (".explain QUERY", "prints how a query would run, without running it"),
     (".profile QUERY", "runs a query and prints how long each step took"),
@@ -27,6 +28,7 @@ pub enum Command<'a> {
     Help,
     Use(&'a str),
     Tables,
+    Next,
     Output(&'a str),
     As(&'a str),
     Quit,
@@ -65,6 +67,7 @@ impl<'a> Command<'a> {
             "help" => Self::Help,
             "use" => Self::Use(rest),
             "tables" => Self::Tables,
+            "next" => Self::Next,
             "all" => Self::Run(rest, Mode::All),
             "explain" => Self::Run(rest, Mode::Explain),
             "profile" => Self::Run(rest, Mode::Profile),

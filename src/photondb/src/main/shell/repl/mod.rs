@@ -3,9 +3,11 @@
 mod catalog;
 mod command;
 mod completer;
+mod deletion;
 mod history;
 mod input;
 mod interrupt;
+mod pages;
 mod prompt;
 mod script;
 mod secrets;
@@ -23,10 +25,12 @@ use photondb_reql::text::{Definitions, TextQuery};
 
 use crate::access::auth::parse_auth;
 use crate::command_error::{self, CommandError};
-use crate::output::{OutputArguments, plain_text, write_all, write_pretty};
+use crate::confirm::Confirmation;
+use crate::output::{OutputArguments, OutputFormat, plain_text, write_all, write_pretty};
 use crate::printable::printable;
 use crate::session::{Session, SessionArguments};
 use crate::shell::acting::Acting;
+use crate::shell::plan::write_plan;
 use crate::shell::query::{Page, explained, wire_form, write_rows};
 use crate::shell::sql::syntax::is_sql;
 use crate::shell::sql::{SqlClient, SqlScript};
@@ -35,6 +39,7 @@ use catalog::SchemaNames;
 use command::{COMMANDS, Command, Mode, continues_query};
 use input::Input;
 use interrupt::Interrupt;
+use pages::Pages;
 
 pub const EXAMPLES: &str = "\
 Examples:
@@ -71,6 +76,10 @@ pub struct ReplArguments {
     #[arg(long, value_name = "FILE", env = "PHOTONDB_HISTORY_FILE")]
     history_file: Option<PathBuf>,
 
+    /// Do not ask before a query deletes a whole table; without a terminal, the shell never asks
+    #[arg(short, long)]
+    yes: bool,
+
     #[command(flatten)]
     acting: Acting,
 
@@ -95,9 +104,12 @@ pub fn run(arguments: &ReplArguments) -> ExitCode {
             definitions: Definitions::default(),
             interrupt: Interrupt::listen(arguments.session.data_dir.is_none())?,
             names: Arc::new(Mutex::new(names)),
+            pages: None,
+            asks: false,
         };
         let history = arguments.history_file.clone().or_else(history::default_path);
         let mut input = Input::open(history, Arc::clone(&shell.names))?;
+        shell.asks = input.is_watched() && !arguments.yes;
         if input.is_watched() {
             eprintln!("{}\n{GREETING}", crate::version::text());
         }
@@ -131,6 +143,10 @@ struct Shell {
     definitions: Definitions,
     interrupt: Interrupt,
     names: Arc<Mutex<SchemaNames>>,
+    /// The rest of the last result.
+    pages: Option<Pages>,
+    /// Whether the user confirms the deletion of whole tables.
+    asks: bool,
 }
 
 impl Shell {
@@ -149,6 +165,7 @@ impl Shell {
                 Command::Output(format) => {
                     self.output = self.output.with_format(format).map_err(CommandError::Usage)?;
                 }
+                Command::Next => self.next_page()?,
                 Command::As(auth) => self.act_as(auth)?,
                 Command::Run(text, mode) if is_sql(text) => self.run_sql(text, mode)?,
                 Command::Run(text, mode) => self.queries(text, mode)?,
@@ -186,7 +203,32 @@ impl Shell {
         Ok(())
     }
 
+    /// Ends the last query, and asks before the next one carries out a `deletion`.
+    fn begin(&mut self, deletion: Option<&str>, mode: Mode) -> Result<(), CommandError> {
+        if let Some(pages) = self.pages.take() {
+            pages.close(&mut self.session)?;
+        }
+        match deletion {
+            Some(what) if self.asks && mode != Mode::Explain => Confirmation::default().ask(what),
+            _ => Ok(()),
+        }
+    }
+
+    fn next_page(&mut self) -> Result<(), CommandError> {
+        let Some((pages, page)) = self.pages.take().zip(Page::of_terminal()) else {
+            return Err(CommandError::Refused("no result of ReQL has further rows".to_owned()));
+        };
+        let rest = pages.show(&mut self.session, page, &|| !self.interrupt.is_interrupted());
+        self.session.wait_without_end()?;
+        self.pages = rest?;
+        if self.pages.is_some() {
+            eprintln!("… more; `.next` shows the next page, and `.all QUERY` shows all rows");
+        }
+        Ok(())
+    }
+
     fn run_sql(&mut self, text: &str, mode: Mode) -> Result<(), CommandError> {
+        self.begin(deletion::in_sql(text), mode)?;
         let script = SqlScript {
             text,
             database: &self.database,
@@ -222,6 +264,7 @@ impl Shell {
     }
 
     fn query(&mut self, query: &TextQuery, text: &str, mode: Mode) -> Result<(), CommandError> {
+        self.begin(deletion::in_query(&query.ast), mode)?;
         let (option, page) = match mode {
             Mode::FirstPage => (None, Page::of_terminal()),
             Mode::All => (None, None),
@@ -251,13 +294,21 @@ impl Shell {
         let Some(rows) = self.session.receive_while(ticket, &continues)? else { return Ok(false) };
         eprint!("{}", self.acting.report(&rows));
         let profile = rows.profile().filter(|_| mode == Mode::Profile).cloned();
-        if write_rows(rows, self.output, page, &continues)? {
-            eprintln!("… more; `.all QUERY` shows all rows");
+        let is_table = self.output.format() == OutputFormat::Table;
+        if is_table && mode == Mode::Explain {
+            write_plan(rows)?;
+        } else if is_table && page.is_some() && !rows.is_feed() {
+            self.pages = Pages::open(rows)?;
+        } else {
+            write_rows(rows, self.output, None, &continues)?;
+        }
+        if self.pages.is_some() {
+            self.next_page()?;
         }
         if let Some(profile) = profile {
             write_pretty(&profile)?;
         }
-        Ok(continues())
+        Ok(!self.interrupt.is_interrupted())
     }
 }
 

@@ -36,6 +36,19 @@ pub fn count_statements(text: &str) -> usize {
     SqlScanner::after(text).statements
 }
 
+/// The words and signs outside of quotes, comments and parentheses, in lower case.
+pub fn outer_words(text: &str) -> Vec<String> {
+    let mut scanner = SqlScanner { tokens: Some(Vec::new()), ..SqlScanner::default() };
+    text.lines().for_each(|line| scanner.scan(line));
+    let mut words = scanner.tokens.unwrap_or_default();
+    let mut depth = 0;
+    words.retain(|word| {
+        depth += i32::from(word == "(") - i32::from(word == ")");
+        depth <= 0
+    });
+    words
+}
+
 /// Follows the quotes, comments and semicolons of SQL.
 #[derive(Default)]
 pub struct SqlScanner {
@@ -48,6 +61,8 @@ pub struct SqlScanner {
     has_code: bool,
     /// The number of statements that have begun.
     pub statements: usize,
+    /// Receives the words and signs, if they are wanted.
+    tokens: Option<Vec<String>>,
 }
 
 impl SqlScanner {
@@ -99,6 +114,9 @@ impl SqlScanner {
         self.statements += usize::from(first != ';' && !self.has_code);
         self.has_code = first != ';';
         let word = &text[..text.len() - text.trim_start_matches(is_in_word).len()];
+        if let Some(tokens) = &mut self.tokens {
+            tokens.push(if word.is_empty() { first.to_string() } else { word.to_lowercase() });
+        }
         self.has_escapes = text.starts_with("E'") || text.starts_with("e'");
         let quote = match first {
             _ if self.has_escapes => Some("'"),

@@ -18,14 +18,14 @@ pub fn sources(directory: &Path, choices: &[TableChoice]) -> Result<Vec<Input>, 
     for folder in entries(directory)?.into_iter().filter(|path| path.is_dir()) {
         for path in entries(&folder)? {
             let Some((table, format)) = stem_and_format(&path) else { continue };
-            if table.starts_with('.') {
+            if table.starts_with('.') || matches!(format, Format::Xlsx | Format::Parquet) {
                 continue;
             }
             let Some(database) = folder.file_name().and_then(|name| name.to_str()) else { continue };
             let table = TableName { database: database.to_owned(), table: table.to_owned() };
             let (description, origin) = description(&description_path(&path))?;
             let target = Target::described(table, description);
-            sources.push(Input { path, format, target, origin });
+            sources.push(Input { path, format, target, origin, source: None });
         }
     }
     let names: Vec<(&str, &str)> =

@@ -2,6 +2,7 @@
 
 mod directory;
 mod flags;
+mod inputs;
 mod preview;
 mod rows;
 
@@ -11,8 +12,8 @@ use std::process::ExitCode;
 use clap::Args;
 use photondb_datum::Datum;
 use photondb_files::{
-    DateOrder, DecimalMark, Delimiter, Destination, Encoding, ExportedCells, Format, ReadOptions, Source,
-    TypeList,
+    DateOrder, DecimalMark, Delimiter, Destination, DocumentPath, Encoding, ExportedCells, Format,
+    ReadOptions, Source, TypeList,
 };
 
 use crate::command_error::{self, CommandError};
@@ -20,7 +21,7 @@ use crate::output::{counted, number};
 use crate::progress::Progress;
 use crate::session::Session;
 use crate::transfer::loader::{Conflict, DUPLICATE, LoadOptions, Loader};
-use crate::transfer::table_choice::{DatabaseOption, TableArgument, TableChoice, TableName};
+use crate::transfer::table_choice::{DatabaseOption, TableArgument, TableChoice};
 use crate::transfer::target::{self, Placement, Target};
 use crate::transfer::tool_arguments::ToolArguments;
 use rows::FileRows;
@@ -35,6 +36,10 @@ Examples:
   photondb import -f people.csv --dry-run
       Print this and the first documents without importing anything.
   photondb import -f people.csv --table shop.people --pkey mail --types auto,zip:string,born:time
+  photondb import -f people.json orders.parquet --db shop
+      Import each file into a table with its name. With --table, all go into that table.
+  photondb import -f report.xlsx --sheet Orders --table shop.orders
+  photondb import -f answer.json --documents result.items --table shop.items
   photondb import -d photondb_export_2026-01-31T12-00-00
       Import an export of `photondb export` or RethinkDB's tool, with indexes and write hooks.
   photondb import -f events.ndjson --table test.events --conflict keep
@@ -50,7 +55,9 @@ Columns that --types does not mention are strings; `--types auto,...` detects th
 If a value is ambiguous, such as 12/11/2024, nothing is imported, and the error message
 names the line and the option to set.
 
-Each feature of a GeoJSON collection becomes a document. Files can be compressed with gzip.
+The cells of .xlsx workbooks, the values in exports of MongoDB and the columns of Parquet files keep
+their types. Each feature of a GeoJSON collection becomes a document.
+Files can be compressed with gzip.
 
 Error messages contain the file and the line. Use --from-line to continue from there.";
 
@@ -80,11 +87,12 @@ pub struct ImportArguments {
     #[arg(long)]
     no_secondary_indexes: bool,
 
-    /// A single file; `-` is the standard input
-    #[arg(short, long, value_name = "FILE", conflicts_with = "directory")]
-    file: Option<PathBuf>,
+    /// One or more files; `-` is the standard input
+    #[arg(short, long, value_name = "FILE", num_args = 1.., conflicts_with = "directory")]
+    file: Vec<PathBuf>,
 
-    /// The table for the single file; its database is that of --db, or else `test`
+    /// The table for the files; its database is that of --db, or else `test`. With --db or several files,
+    /// tables are named after the files by default
     #[arg(long, value_name = "[DB.]TABLE", requires = "file")]
     table: Option<TableArgument>,
 
@@ -96,7 +104,7 @@ pub struct ImportArguments {
     #[arg(long, value_name = "FIELD", value_delimiter = ',', requires = "file")]
     fields: Vec<String>,
 
-    /// Format of the file: csv, json, ndjson or geojson; detected by its name or contents by
+    /// Format of the file: csv, json, ndjson, geojson, xlsx or parquet; detected by its name or contents by
     /// default
     #[arg(long, value_name = "FORMAT", requires = "file")]
     format: Option<Format>,
@@ -105,11 +113,29 @@ pub struct ImportArguments {
     #[arg(long, value_name = "NAME", requires = "file")]
     encoding: Option<Encoding>,
 
-    /// Primary key of the table, if it is created; by default that in TABLE.info next to the file, or `id`
+    /// Primary key of the table, if it is created; by default that in TABLE.info next to the file, `_id` for an
+    /// export of MongoDB, or `id`
     #[arg(long, value_name = "FIELD", requires = "file")]
     pkey: Option<String>,
 
-    /// Types of CSV columns: string, number, bool, time or json. Other columns are strings, or with
+    /// Name or number of the sheet of a workbook; needed if several have values
+    #[arg(long, value_name = "NAME", requires = "file")]
+    sheet: Option<String>,
+
+    /// The array or the map of a JSON file that contains the documents, such as `data.items`; `.` is the
+    /// outermost value
+    #[arg(long, value_name = "PATH", requires = "file")]
+    documents: Option<DocumentPath>,
+
+    /// Field that receives the keys of a map of documents; the primary key by default
+    #[arg(long, value_name = "FIELD", requires = "file")]
+    key_field: Option<String>,
+
+    /// Import JSON as it is written: keep objects such as {"$oid": ...}, and a wrapper around the documents
+    #[arg(long, requires = "file")]
+    as_written: bool,
+
+    /// Types of the columns of CSV and workbooks: string, number, bool, time or json. Other columns are strings, or with
     /// `auto` in the list, their types are detected
     #[arg(long, value_name = "FIELD:TYPE", requires = "file")]
     types: Vec<TypeList>,
@@ -184,6 +210,8 @@ struct Input {
     format: Format,
     target: Target,
     origin: Origin,
+    /// The content, if it was opened to detect the format.
+    source: Option<Source>,
 }
 
 /// The program that wrote a file.
@@ -239,6 +267,10 @@ impl ImportArguments {
             decimal: self.decimal,
             dates: self.dates,
             all_rows: self.all_rows,
+            sheet: self.sheet.clone(),
+            documents: self.documents.clone(),
+            key_field: self.key_field.clone(),
+            as_written: self.as_written,
             fields: self.fields.clone(),
             from_line: self.from_line,
             document_bytes_max: self.max_document_size,
@@ -267,58 +299,108 @@ pub fn run(arguments: &ImportArguments) -> ExitCode {
     command_error::run(|| import(arguments))
 }
 
-fn import(arguments: &ImportArguments) -> Result<(), CommandError> {
-    if let (Some(file), true) = (&arguments.file, arguments.dry_run) {
-        return preview::print(arguments, file);
+/// A file on its way into the table at a position of the targets.
+struct Job<'a> {
+    file: FileOptions<'a>,
+    target: usize,
+    source: Option<Source>,
+    rows: Option<FileRows>,
+}
+
+impl Job<'_> {
+    fn open(
+        &mut self,
+        session: &mut Session,
+        target: &Target,
+        progress: &Progress,
+    ) -> Result<FileRows, CommandError> {
+        if let Some(rows) = self.rows.take() {
+            return Ok(rows);
+        }
+        let source = self.source.take().map_or_else(|| rows::source(&self.file.path), Ok)?;
+        self.file.open(source, Some(destination(session, target)), progress)
     }
-    let (inputs, source) = match (&arguments.directory, &arguments.file, &arguments.table) {
-        (Some(directory), ..) => {
-            (directory::sources(directory, &arguments.db.choices(&arguments.import)?)?, None)
-        }
-        (None, Some(file), Some(table)) => {
-            let (format, source) = format_and_source(arguments, file)?;
-            (vec![single(arguments, file, &arguments.db.table(table)?, format)], Some(source))
-        }
-        (None, Some(_), None) => {
-            return Err(CommandError::Usage(
-                "--table is needed for a single file, such as --table people or --table shop.people"
-                    .to_owned(),
-            ));
-        }
-        _ => return Err(CommandError::Usage("--directory or --file is needed".to_owned())),
+}
+
+/// Returns the files to import, and their tables without repetitions.
+fn jobs(arguments: &ImportArguments) -> Result<(Vec<Job<'_>>, Vec<Target>), CommandError> {
+    let inputs = match &arguments.directory {
+        Some(directory) => directory::sources(directory, &arguments.db.choices(&arguments.import)?)?,
+        None => inputs::named_files(arguments)?,
     };
-    let (files, mut targets): (Vec<FileOptions<'_>>, Vec<Target>) = inputs
-        .into_iter()
-        .map(|Input { path, format, target, origin }| {
-            (FileOptions { path, format, origin, arguments }, target)
-        })
-        .unzip();
-    let progress = Progress::start(files.iter().map(FileOptions::bytes).sum(), arguments.tool.quiet);
+    let mut jobs = Vec::new();
+    let mut targets: Vec<Target> = Vec::new();
+    for Input { path, format, target, origin, source } in inputs {
+        if targets.last().is_none_or(|last| last.name != target.name) {
+            targets.push(target);
+        }
+        jobs.push(Job {
+            file: FileOptions { path, format, origin, arguments },
+            target: targets.len() - 1,
+            source,
+            rows: None,
+        });
+    }
+    Ok((jobs, targets))
+}
+
+/// Opens each named file, so that an ambiguous one is found before anything is created. Only streams
+/// and the first file stay open.
+fn examine(
+    session: &mut Session,
+    jobs: &mut [Job<'_>],
+    targets: &mut [Target],
+    progress: &Progress,
+) -> Result<(), CommandError> {
+    for (position, job) in jobs.iter_mut().enumerate().filter(|(_, job)| job.source.is_some()) {
+        let target = &mut targets[job.target];
+        let is_kept = position == 0 || !job.file.path.is_file();
+        let hidden = Progress::start(0, true);
+        let rows = job.open(session, target, if is_kept { progress } else { &hidden })?;
+        let is_first_of_table = position == job.target;
+        if let Some(key) = rows
+            .primary_key()
+            .filter(|_| is_first_of_table && !target.existed && job.file.arguments.pkey.is_none())
+        {
+            progress.note(&format!(
+                "note: the primary key of {} is `{key}`; use --pkey to choose another",
+                target.name
+            ));
+            key.clone_into(&mut target.primary_key);
+        }
+        job.rows = is_kept.then_some(rows);
+    }
+    Ok(())
+}
+
+fn import(arguments: &ImportArguments) -> Result<(), CommandError> {
+    if arguments.dry_run {
+        return arguments.file.iter().try_for_each(|file| preview::print(arguments, file));
+    }
+    let (mut jobs, mut targets) = jobs(arguments)?;
+    let progress = Progress::start(jobs.iter().map(|job| job.file.bytes()).sum(), arguments.tool.quiet);
     let mut session = arguments.tool.session.open()?;
     target::look(&mut session, &mut targets)?;
-    if arguments.file.is_some() && arguments.pkey.is_none() {
+    if arguments.directory.is_none() && arguments.pkey.is_none() {
         // An existing table determines the primary key.
         adopt_primary_key(&mut session, &mut targets)?;
     }
     let may_exist = arguments.force || arguments.conflict.is_some() || arguments.from_line.is_some();
     target::check(&mut session, &targets, may_exist)?;
-    // Open a single file first, so that errors in it are found before anything is created.
-    let mut opened = match (files.first().zip(targets.first()), source) {
-        (Some((file, target)), Some(source)) => {
-            Some(file.open(source, Some(destination(&mut session, target)), &progress)?)
-        }
-        _ => None,
-    };
+    examine(&mut session, &mut jobs, &mut targets, &progress)?;
     target::create(&mut session, &targets, &arguments.placement)?;
-    for (file, target) in files.iter().zip(&targets) {
-        let rows = match opened.take() {
-            Some(rows) => rows,
-            None => {
-                file.open(rows::source(&file.path)?, Some(destination(&mut session, target)), &progress)?
-            }
-        };
+    for (position, job) in jobs.iter_mut().enumerate() {
+        let target = &targets[job.target];
+        let rows = job.open(&mut session, target, &progress)?;
         progress.set_message(target.name.to_string());
-        load(&mut session, target, file, rows, &progress)?;
+        load(&mut session, target, &job.file, rows, &progress).inspect_err(|_| {
+            if arguments.file.len() > 1 {
+                progress.note(&format!(
+                    "note: {position} of {} files are imported completely",
+                    arguments.file.len()
+                ));
+            }
+        })?;
     }
     let indexes = target::finish(&mut session, &targets, !arguments.no_secondary_indexes, &progress)?;
     let (rows, elapsed) = progress.finish();
@@ -353,15 +435,6 @@ fn note_conflicts(conflicts: u64, progress: &Progress) {
     }
 }
 
-fn single(arguments: &ImportArguments, file: &Path, table: &TableName, format: Format) -> Input {
-    let mut target = Target::described(table.clone(), None);
-    let (description, origin) = directory::description_next_to(file);
-    if let Some(primary_key) = arguments.pkey.clone().or(description.map(|known| known.primary_key)) {
-        target.primary_key = primary_key;
-    }
-    Input { path: file.to_owned(), format, target, origin }
-}
-
 /// Returns the format of a single file: that of the flag, of the file name, or detected from the
 /// contents.
 fn format_and_source(arguments: &ImportArguments, file: &Path) -> Result<(Format, Source), CommandError> {
@@ -388,10 +461,8 @@ fn adopt_primary_key(session: &mut Session, targets: &mut [Target]) -> Result<()
 fn destination(session: &mut Session, target: &Target) -> Destination {
     let mut destination = Destination::new(&target.primary_key);
     let sample = target.term.limit(Destination::SAMPLE_DOCUMENTS).start();
-    // A user may only be allowed to write. Other errors recur with the first insert.
-    if target.existed
-        && let Ok(rows) = session.rows(&sample)
-    {
+    // The table may not exist yet, and a user may only be allowed to write. Other errors recur with the first insert.
+    if let Ok(rows) = session.rows(&sample) {
         for row in rows.map_while(Result::ok) {
             if !destination.add(&row) {
                 break;
@@ -416,9 +487,9 @@ fn load(
         ignore_write_hook: arguments.directory.is_some(),
         inserts_unanswered_max: usize::from(arguments.clients),
     };
-    let with_hint = |error: CommandError, hint| match arguments.file {
-        Some(_) => error.unfinished(hint),
-        None => error,
+    let with_hint = |error: CommandError, hint| match arguments.directory {
+        None => error.unfinished(hint),
+        Some(_) => error,
     };
     let refused = |error: CommandError| {
         let is_duplicate = !target.existed && error.to_string().contains(DUPLICATE);
@@ -428,6 +499,8 @@ fn load(
     if rows.is_table() {
         progress.note(&rows.summary());
         print_notes(&rows);
+    } else if arguments.file.len() > 1 {
+        progress.note(&rows.summary());
     }
     let mut loader = Loader::new(session, &target.term, format!("{}: line", file.path.display()), options);
     let mut bytes_before = rows.bytes_read();

@@ -49,7 +49,7 @@ impl FileRows {
         progress.set_message(format!("reading {name}"));
         let mut rows = progress.follow(&bytes_read, || Rows::open(&name, &mut source, format, options))?;
         let first = rows.next_row()?;
-        Ok(Self { name, rows, first, is_table: format == Format::Csv, bytes_read })
+        Ok(Self { name, rows, first, is_table: matches!(format, Format::Csv | Format::Xlsx), bytes_read })
     }
 
     /// Returns the next document.
@@ -67,9 +67,14 @@ impl FileRows {
 
     /// Returns the detected format of the file as text.
     pub fn summary(&self) -> String {
-        let Description { encoding, separator, columns } = self.rows.description();
+        let Description { encoding, separator, columns, sheet, .. } = self.rows.description();
+        let encoding = match sheet {
+            Some(sheet) => format!("sheet `{sheet}`"),
+            None if self.rows.format() == Format::Parquet => "Parquet".to_owned(),
+            None => (*encoding).to_owned(),
+        };
         let separator = match separator {
-            _ if !self.is_table => return format!("{}: {encoding}", self.name),
+            _ if self.rows.format().is_streamed() => return format!("{}: {encoding}", self.name),
             None => String::new(),
             Some('\t') => ", separated by tabs".to_owned(),
             Some(other) => format!(", separated by `{other}`"),
@@ -82,12 +87,17 @@ impl FileRows {
         format!("{}: {encoding}{separator}; columns: {shown}", self.name)
     }
 
+    /// The primary key that the documents had where they come from.
+    pub fn primary_key(&self) -> Option<&'static str> {
+        self.rows.description().primary_key
+    }
+
     /// Returns the notes so far, as lines to print.
     pub fn notes(&self) -> Vec<String> {
         self.rows.notes().iter().map(|note| format!("note: {}", note.render(flags))).collect()
     }
 
-    /// Whether the file is a CSV file, whose column types and notes are known from the start.
+    /// Whether the file is CSV or a workbook, whose column types and notes are known from the start.
     pub fn is_table(&self) -> bool {
         self.is_table
     }

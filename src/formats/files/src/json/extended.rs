@@ -1,0 +1,178 @@
+//! Converting MongoDB's Extended JSON: the canonical, the relaxed and the legacy mode.
+
+use photondb_datum::pseudo::{TIME_ZONE_UTC, decode_base64, parse_iso8601, time};
+use photondb_datum::{Datum, Object};
+use uuid::Uuid;
+
+use super::lexer::{Lexeme, Lexer};
+use crate::exact::exact_number;
+use crate::message::{Advice, Message, Occurrences, excerpt};
+
+/// The subtype of binary data that is a UUID in the standard byte order.
+const UUID_SUBTYPE: u8 = 4;
+
+/// Converts documents, and counts the values that have no equal in ReQL.
+#[derive(Default)]
+pub struct ExtendedJson {
+    line: u64,
+    converted: Occurrences,
+    long_numbers: Occurrences,
+    non_finite: Occurrences,
+    unconverted: Occurrences,
+}
+
+impl ExtendedJson {
+    /// Whether a value was converted so far.
+    pub fn is_used(&self) -> bool {
+        !self.converted.is_empty()
+    }
+
+    /// Converts the fields of the document on a line. Returns a message for an invalid value.
+    pub fn document(&mut self, document: Datum, line: u64) -> Result<Datum, String> {
+        self.line = line;
+        match document.as_object() {
+            Some(object) if !object.is_pseudo() => self.fields(object),
+            _ => Ok(document),
+        }
+    }
+
+    fn fields(&mut self, object: &Object) -> Result<Datum, String> {
+        let mut fields = Vec::with_capacity(object.len());
+        for (name, value) in object.iter() {
+            fields.push((name, self.value(value)?));
+        }
+        Ok(Datum::object(fields))
+    }
+
+    fn value(&mut self, value: Datum) -> Result<Datum, String> {
+        match &value {
+            Datum::Array(items) => {
+                let mut converted = Vec::with_capacity(items.len());
+                for item in items.iter() {
+                    converted.push(self.value(item)?);
+                }
+                Ok(Datum::array(converted))
+            }
+            Datum::Object(object) if !object.is_pseudo() => match self.typed(object)? {
+                Some(converted) => Ok(converted),
+                None => self.fields(object),
+            },
+            _ => Ok(value),
+        }
+    }
+
+    /// The value that an object such as `{"$oid": …}` stands for. `None` if it stays an object.
+    fn typed(&mut self, object: &Object) -> Result<Option<Datum>, String> {
+        let Some((name, inner)) = object.field_at(0) else { return Ok(None) };
+        let converted = match (name.as_str(), object.len()) {
+            ("$oid" | "$symbol" | "$code" | "$uuid", 1) => inner.as_text().cloned().map(Datum::String),
+            ("$numberInt" | "$numberLong" | "$numberDecimal", 1) => self.number(&inner, exact_number),
+            ("$numberDouble", 1) => self.number(&inner, |text| Datum::number(text.parse().ok()?).ok()),
+            ("$date", 1) => date(&inner),
+            ("$binary", 1) => binary(inner.get("base64"), inner.get("subType")),
+            ("$binary", 2) if object.contains_key("$type") => {
+                binary(Some(inner.clone()), object.get("$type"))
+            }
+            ("$undefined", 1) => Some(Datum::Null),
+            ("$timestamp" | "$regularExpression" | "$minKey" | "$maxKey" | "$dbPointer", 1)
+            | ("$code", 2) => {
+                self.unconverted.add(self.line, || name.to_string());
+                return Ok(None);
+            }
+            _ => return Ok(None),
+        };
+        self.converted.add(self.line, || name.to_string());
+        let invalid = || {
+            format!(
+                "`{}` is not a valid {name} of MongoDB's Extended JSON",
+                excerpt(&inner.print_truncated())
+            )
+        };
+        converted.map(Some).ok_or_else(invalid)
+    }
+
+    fn number(&mut self, inner: &Datum, parse: fn(&str) -> Option<Datum>) -> Option<Datum> {
+        let Some(text) = inner.as_str() else { return inner.as_number().map(Datum::Number) };
+        if matches!(text.trim_start_matches('-'), "NaN" | "Infinity") {
+            self.non_finite.add(self.line, || text.to_owned());
+            return Some(Datum::Null);
+        }
+        parse(text).or_else(|| {
+            text.parse::<f64>().ok()?;
+            self.long_numbers.add(self.line, || text.to_owned());
+            Some(inner.clone())
+        })
+    }
+
+    /// Puts quotes around the integers that a number cannot hold. The relaxed mode writes them
+    /// without `$numberLong`.
+    pub fn quote_long_integers(&mut self, text: &[u8], line: u64) -> Vec<u8> {
+        let mut quoted = Vec::with_capacity(text.len());
+        let mut lexer = Lexer::default();
+        let mut word_start = 0;
+        for byte in text {
+            let is_word = lexer.push(*byte) == Lexeme::Plain && !b",:[]{}".contains(byte);
+            if !is_word {
+                if let Some(integer) = long_integer(&quoted[word_start..]) {
+                    self.long_numbers.add(line, || integer.to_owned());
+                    quoted.insert(word_start, b'"');
+                    quoted.push(b'"');
+                }
+                word_start = quoted.len() + 1;
+            }
+            quoted.push(*byte);
+        }
+        quoted
+    }
+
+    /// Messages about the documents so far.
+    pub fn notes(&self) -> impl Iterator<Item = Message> {
+        let converted = self.converted.note(
+            "values in MongoDB's Extended JSON",
+            "these are imported as strings, numbers, times and binary data",
+        );
+        let notes = [
+            converted.map(|note| note.with(Advice::as_written("keep the objects"))),
+            self.long_numbers
+                .note("numbers with more digits than ReQL holds", "these are imported as strings"),
+            self.non_finite.note("numbers that are not finite", "these are imported as null"),
+            self.unconverted.note("values of MongoDB for which ReQL has no type", "these stay objects"),
+        ];
+        notes.into_iter().flatten()
+    }
+}
+
+fn long_integer(word: &[u8]) -> Option<&str> {
+    if word.len() <= f64::DIGITS as usize {
+        return None;
+    }
+    str::from_utf8(word).ok().filter(|word| word.parse::<i64>().is_ok() && exact_number(word).is_none())
+}
+
+fn date(inner: &Datum) -> Option<Datum> {
+    let milliseconds = match inner {
+        Datum::String(text) => return parse_iso8601(&with_colon_in_offset(text), Some(TIME_ZONE_UTC)).ok(),
+        Datum::Number(milliseconds) => *milliseconds,
+        _ => inner.get("$numberLong")?.as_str()?.parse::<i64>().ok()? as f64,
+    };
+    Some(time(milliseconds / 1000.0, TIME_ZONE_UTC))
+}
+
+/// MongoDB's libraries write offsets as `+0100`, which ISO 8601 does not allow after `12:00:00`.
+fn with_colon_in_offset(text: &str) -> String {
+    match text.as_bytes() {
+        [.., b'+' | b'-', b'0'..=b'9', b'0'..=b'9', b'0'..=b'9', b'0'..=b'9'] => {
+            let (start, minutes) = text.split_at(text.len() - 2);
+            format!("{start}:{minutes}")
+        }
+        _ => text.to_owned(),
+    }
+}
+
+fn binary(base64: Option<Datum>, subtype: Option<Datum>) -> Option<Datum> {
+    let bytes = decode_base64(base64?.as_str()?).ok()?;
+    match u8::from_str_radix(subtype?.as_str()?, 16).ok()? {
+        UUID_SUBTYPE => Some(Datum::string(Uuid::from_slice(&bytes).ok()?.to_string())),
+        _ => Some(Datum::Binary(bytes.into())),
+    }
+}

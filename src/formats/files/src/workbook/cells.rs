@@ -1,0 +1,69 @@
+//! The text of a cell in the table that a sheet is converted to.
+
+use calamine::{DataRef, ExcelDateTime};
+use photondb_datum::pseudo::{TIME_ZONE_UTC, parse_iso8601, print_iso8601};
+
+use crate::table::{quote_sheet_text, serial_time};
+
+const DAY_MILLISECONDS: f64 = 86_400_000.0;
+/// Number of days between the first days of the two date systems of Excel.
+const DAYS_TO_1904: f64 = 1462.0;
+/// The day after 9999-12-31.
+const SERIAL_MAX: f64 = 2_958_466.0;
+/// Maximum number of digits of a code with leading zeros.
+const CODE_DIGITS_MAX: usize = 20;
+
+/// The width of the codes that a number format such as `00000` shows.
+pub fn code_width(format: &str) -> Option<usize> {
+    let is_padded = (2..=CODE_DIGITS_MAX).contains(&format.len()) && format.bytes().all(|byte| byte == b'0');
+    is_padded.then_some(format.len())
+}
+
+/// The text of a value. Only strings have quotes.
+pub fn written(value: &DataRef<'_>, code_width: Option<usize>, counts_from_1904: bool) -> String {
+    match (value, code_width) {
+        (DataRef::Float(code), Some(width)) if code.fract() == 0.0 && *code >= 0.0 => {
+            format!("\"{code:0width$}\"")
+        }
+        (DataRef::Float(number), _) => number.to_string(),
+        (DataRef::Int(number), _) => number.to_string(),
+        (DataRef::Bool(truth), _) => truth.to_string(),
+        (DataRef::DateTime(time), _) => written_time(time, counts_from_1904),
+        (DataRef::DateTimeIso(text), _)
+            if text.contains('-') && parse_iso8601(text, Some(TIME_ZONE_UTC)).is_ok() =>
+        {
+            text.replace(',', ".")
+        }
+        (DataRef::String(text) | DataRef::DateTimeIso(text) | DataRef::DurationIso(text), _) => {
+            quote_sheet_text(text)
+        }
+        (DataRef::SharedString(text), _) => quote_sheet_text(text),
+        (DataRef::Error(_) | DataRef::Empty, _) => String::new(),
+    }
+}
+
+/// A date in ISO 8601. Times of day and durations have no type in ReQL, and become strings.
+fn written_time(time: &ExcelDateTime, counts_from_1904: bool) -> String {
+    let days = time.as_f64();
+    if !(-SERIAL_MAX..SERIAL_MAX).contains(&days) {
+        return days.to_string();
+    }
+    if time.is_duration() || (0.0..1.0).contains(&days) {
+        return format!("\"{}\"", clock(days));
+    }
+    let serial = if counts_from_1904 { days + DAYS_TO_1904 } else { days };
+    // Dates before 1900 count from 1899-12-30, without Excel's 29 February 1900.
+    let date = serial_time(if serial < 0.0 { serial - 1.0 } else { serial });
+    date.as_object().and_then(|date| print_iso8601(date).ok()).unwrap_or_else(|| days.to_string())
+}
+
+fn clock(days: f64) -> String {
+    let milliseconds = (days.abs() * DAY_MILLISECONDS).round() as u64;
+    let seconds = milliseconds / 1000;
+    let sign = if days < 0.0 { "-" } else { "" };
+    let whole = format!("{sign}{:02}:{:02}:{:02}", seconds / 3600, seconds / 60 % 60, seconds % 60);
+    match milliseconds % 1000 {
+        0 => whole,
+        fraction => format!("{whole}.{fraction:03}"),
+    }
+}

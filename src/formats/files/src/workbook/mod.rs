@@ -1,0 +1,186 @@
+//! Reading a sheet of an `.xlsx` workbook. It is converted to CSV with a line for each row, in which
+//! only strings have quotes. So names, units and totals are found as in any other table.
+
+mod cells;
+mod outline;
+mod package;
+
+use std::fmt::Display;
+use std::io::{self, BufReader, BufWriter, Write};
+use std::ops::RangeInclusive;
+
+use calamine::{DataType, Reader, SheetType, SheetVisible, Xlsx};
+use photondb_base::Cancel;
+
+use crate::ReadOptions;
+use crate::error::FileError;
+use crate::format::{ZIP, refuse_binary};
+use crate::message::{Advice, Message, Occurrences, OptionName, excerpt};
+use crate::source::{Seekable, Source, spool};
+use crate::table::TableRows;
+use outline::Outline;
+
+/// Maximum number of sheets that a message offers.
+const SHEETS_SHOWN_MAX: usize = 30;
+
+type Workbook = Xlsx<BufReader<Seekable>>;
+
+/// Opens the sheet that the options name, or the only one. `name` is the name of the source for errors.
+pub fn open(name: &str, source: &mut Source, options: &ReadOptions) -> Result<TableRows, FileError> {
+    let invalid = |text: String| FileError::whole(name, text);
+    let reading = |error| FileError::reading(name, error);
+    let (head, _) = source.head().map_err(reading)?;
+    if !head.starts_with(ZIP) {
+        refuse_binary(name, &head)?;
+        let advice = Advice::set(OptionName::Format, "csv", "read it as text");
+        return Err(FileError::Whole {
+            name: name.to_owned(),
+            message: Message::new("this is not an .xlsx workbook").with(advice),
+        });
+    }
+    let cancel = source.cancel().clone();
+    let mut file = source.seekable().map_err(reading)?;
+    package::check(&mut file, &cancel).map_err(invalid)?;
+    let mut workbook = Workbook::new(BufReader::new(file)).map_err(|error| invalid(damaged(error)))?;
+    let mut notes = Vec::new();
+    let sheet = choose_sheet(&mut workbook, options.sheet.as_deref(), &mut notes)
+        .map_err(|message| FileError::Whole { name: name.to_owned(), message })?;
+    let outline = Outline::read(&mut workbook, &sheet, &cancel).map_err(invalid)?;
+    let rows = outline.table_rows(options, &mut notes);
+    let rows = rows.ok_or_else(|| invalid(format!("the sheet `{}` is empty", excerpt(&sheet))))?;
+    notes.extend(merged_cells(&mut workbook, &sheet, &rows).map_err(invalid)?);
+    let columns: Vec<u32> = outline.columns.into_iter().collect();
+    let mut table = spool();
+    write_table(&mut workbook, &sheet, &rows, &columns, &cancel, BufWriter::new(&mut table))
+        .map_err(reading)?;
+    drop(workbook);
+    TableRows::open_sheet(name, &mut Source::from_spool(table).with_cancel(cancel), options, sheet, notes)
+}
+
+fn choose_sheet(
+    workbook: &mut Workbook,
+    wanted: Option<&str>,
+    notes: &mut Vec<Message>,
+) -> Result<String, Message> {
+    let mut sheets = workbook.sheets_metadata().to_vec();
+    sheets.retain(|sheet| sheet.typ == SheetType::WorkSheet);
+    let offer = |text: String, sheets: &[calamine::Sheet]| {
+        let advice = sheets
+            .iter()
+            .take(SHEETS_SHOWN_MAX)
+            .map(|sheet| Advice::set(OptionName::Sheet, excerpt(&sheet.name), ""));
+        Message { text, advice: advice.collect() }
+    };
+    if let Some(wanted) = wanted {
+        let named = sheets.iter().find(|sheet| sheet.name.to_lowercase() == wanted.to_lowercase());
+        let found = named.or_else(|| sheets.get(wanted.parse::<usize>().ok()?.checked_sub(1)?));
+        let missing = || offer(format!("the workbook has no sheet `{}`", excerpt(wanted)), &sheets);
+        return found.map(|sheet| sheet.name.clone()).ok_or_else(missing);
+    }
+    if sheets.len() <= SHEETS_SHOWN_MAX {
+        // A damaged sheet stays a choice, and fails when it is read.
+        sheets.retain(|sheet| has_values(workbook, &sheet.name).unwrap_or(true));
+    }
+    let (visible, hidden): (Vec<_>, Vec<_>) =
+        sheets.iter().cloned().partition(|sheet| sheet.visible == SheetVisible::Visible);
+    match visible.as_slice() {
+        [only] => {
+            notes.extend(
+                (!hidden.is_empty()).then(|| offer("hidden sheets are not imported".to_owned(), &hidden)),
+            );
+            Ok(only.name.clone())
+        }
+        [] if hidden.is_empty() => Err(Message::new("the workbook is empty")),
+        [] => Err(offer("only hidden sheets have values".to_owned(), &hidden)),
+        _ => Err(offer(
+            format!("the workbook has {} sheets, and one is imported at a time", sheets.len()),
+            &sheets,
+        )),
+    }
+}
+
+fn has_values(workbook: &mut Workbook, sheet: &str) -> Result<bool, calamine::XlsxError> {
+    let mut cells = workbook.worksheet_cells_reader(sheet)?;
+    while let Some(cell) = cells.next_cell()? {
+        if !cell.get_value().is_empty() {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+/// The note about cells that span several rows of the table.
+fn merged_cells(
+    workbook: &mut Workbook,
+    sheet: &str,
+    rows: &RangeInclusive<u32>,
+) -> Result<Option<Message>, String> {
+    let mut merged = Occurrences::default();
+    for area in workbook.merge_cells_by_sheet_name(sheet).map_err(damaged)? {
+        if area.end.0 > area.start.0 && rows.contains(&area.start.0) {
+            merged.add(u64::from(area.start.0) + 1, || {
+                format!("{}:{}", cell_name(area.start), cell_name(area.end))
+            });
+        }
+    }
+    Ok(merged.note("cells that are merged across rows", "only the first of these rows gets the value"))
+}
+
+fn write_table(
+    workbook: &mut Workbook,
+    sheet: &str,
+    rows: &RangeInclusive<u32>,
+    columns: &[u32],
+    cancel: &Cancel,
+    mut out: impl Write,
+) -> io::Result<()> {
+    let counts_from_1904 = workbook.has_1904_epoch();
+    let mut cells = workbook.worksheet_cells_reader(sheet).map_err(io::Error::other)?;
+    let formats = cells.styles().iter().map(|style| style.number_format.as_ref());
+    let code_widths: Vec<Option<usize>> =
+        formats.map(|format| cells::code_width(&format?.format_code)).collect();
+    let commas = vec![b','; columns.len().saturating_sub(1)];
+    let mut line = 0;
+    // Number of commas on this line, unless it is still empty.
+    let mut commas_written = None;
+    while let Some((cell, style)) = cells.next_cell_with_style_id().map_err(io::Error::other)? {
+        check_cancelled(cancel).map_err(io::Error::other)?;
+        let (row, column) = cell.get_position();
+        let Some(position) = columns.binary_search(&column).ok().filter(|_| rows.contains(&row)) else {
+            continue;
+        };
+        let text =
+            cells::written(cell.get_value(), code_widths.get(style).copied().flatten(), counts_from_1904);
+        if text.is_empty() {
+            continue;
+        }
+        while line < row {
+            out.write_all(&commas[commas_written.take().unwrap_or(commas.len())..])?;
+            out.write_all(b"\n")?;
+            line += 1;
+        }
+        out.write_all(
+            commas.get(commas_written.replace(position).unwrap_or(0)..position).unwrap_or_default(),
+        )?;
+        out.write_all(text.as_bytes())?;
+    }
+    out.write_all(&commas[commas_written.unwrap_or(commas.len())..])?;
+    out.flush()
+}
+
+/// The name of the cell in a row and a column, such as `B7`.
+fn cell_name((row, column): (u32, u32)) -> String {
+    let digits = std::iter::successors(Some(column), |rest| (rest / 26).checked_sub(1));
+    let mut letters: Vec<char> = digits.map(|rest| char::from(b'A' + (rest % 26) as u8)).collect();
+    letters.reverse();
+    format!("{}{}", String::from_iter(letters), u64::from(row) + 1)
+}
+
+fn check_cancelled(cancel: &Cancel) -> Result<(), String> {
+    if cancel.is_cancelled() { Err("reading was cancelled".to_owned()) } else { Ok(()) }
+}
+
+fn damaged(cause: impl Display) -> String {
+    const CAUSE_CHARACTERS_MAX: usize = 200;
+    format!("the workbook is damaged or incomplete: {:.CAUSE_CHARACTERS_MAX$}", cause.to_string())
+}
