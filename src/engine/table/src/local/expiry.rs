@@ -40,7 +40,10 @@ pub(crate) struct ExpiryRule {
 impl ExpiryRule {
     /// Whether a document has expired.
     pub(super) fn is_due(&self, document: &Datum, now_seconds: f64) -> bool {
-        document.get(&self.field).and_then(|time| self.due(&time)).is_some_and(|due| due <= ordered(now_seconds))
+        document
+            .get(&self.field)
+            .and_then(|time| self.due(&time))
+            .is_some_and(|due| due <= ordered(now_seconds))
     }
 
     /// The expiry time as a number for the hidden index, given the value of the field. `None` if the

@@ -148,7 +148,7 @@ fn wrong_searches_and_options_are_explained() {
             ),
             (
                 "r.table('t').indexCreate('j', d => ({text: d('a'), stemming: true}))",
-                "A text index has no option `stemming`.  It can have `language`, `synonyms`, `weights`. @ []",
+                "A text index has no option `stemming`.  It can have `analyzer`, `language`, `synonyms`, `weights`. @ []",
             ),
             (
                 "r.table('t').indexCreate('j', d => ({text: d('a')}), {multi: true})",
