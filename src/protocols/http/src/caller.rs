@@ -86,10 +86,12 @@ impl Caller {
             let (user, password) = header.to_str().ok().and_then(basic).ok_or_else(|| {
                 HttpError::unauthorized("Expected credentials of the scheme Basic (user and password) or Bearer (an API key or a token).")
             })?;
-            return Ok(caller(
-                logins.log_in(Password { user: &user, password: &password }, client).await?,
-                None,
-            ));
+            let password = Password { user: &user, password: &password };
+            let identity = match is_account(shared, &user).await {
+                true => Box::pin(logins.log_in_account(&shared.context.accounts, password, client)).await?,
+                false => logins.log_in(password, client).await?,
+            };
+            return Ok(caller(identity, None));
         }
         check_origin(parts, options)?;
         if let Some(session) = sessions.find(&parts.headers).await {
@@ -123,6 +125,15 @@ impl FromRequestParts<Arc<Shared>> for Caller {
         }
         Ok(Self { transaction: RequestTransaction::of(parts)?, ..caller })
     }
+}
+
+/// Whether the name in a login is the e-mail address of an account. The names of database users take precedence.
+pub(crate) async fn is_account(shared: &Shared, name: &str) -> bool {
+    if !name.contains('@') {
+        return false;
+    }
+    shared.context.backend.catch_up().await;
+    shared.metadata().user(name).is_none()
 }
 
 /// Parses the user and the password of an `Authorization` header.

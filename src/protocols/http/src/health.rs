@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
-use axum::Router;
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::routing::get;
+use axum::{Json, Router};
+use serde_json::{Value, json};
 
 use crate::endpoint::Shared;
 
@@ -16,6 +17,7 @@ pub(crate) fn routes() -> Router<Arc<Shared>> {
         .route("/health/startup", get(startup))
         .route("/_health", get(live))
         .route("/_ready", get(ready))
+        .route("/v1/api/healthcheck", get(healthcheck))
 }
 
 /// Liveness: responds as long as the process works. Without a response, the process should be
@@ -32,6 +34,18 @@ async fn ready(State(shared): State<Arc<Shared>>) -> (StatusCode, String) {
         Ok(()) => (StatusCode::OK, "ready\n".to_owned()),
         Err(reason) => (StatusCode::SERVICE_UNAVAILABLE, format!("{reason}\n")),
     }
+}
+
+/// Readiness as JSON, with the version.
+async fn healthcheck(shared: State<Arc<Shared>>) -> (StatusCode, Json<Value>) {
+    let (status, reason) = ready(shared).await;
+    let mut answer =
+        json!({ "status": "healthy", "version": env!("CARGO_PKG_VERSION"), "api_version": "v1" });
+    if !status.is_success() {
+        answer["status"] = json!("unhealthy");
+        answer["reason"] = json!(reason.trim_end());
+    }
+    (status, Json(answer))
 }
 
 /// Startup: whether the server has started. It answers only after recovery, so any response means

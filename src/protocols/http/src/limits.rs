@@ -78,3 +78,7 @@ pub const RESUME_BYTES_MAX: usize = 256 * 1024;
 pub const RESUME_HANDOVER_MAX: Duration = Duration::from_secs(5);
 /// Time within which a WebSocket without other credentials must send its key or token.
 pub const SOCKET_LOGIN_TIMEOUT: Duration = Duration::from_secs(3);
+/// Maximum size of a message to a WebSocket of SQL, in bytes.
+pub const SQL_MESSAGE_BYTES_MAX: usize = 1024 * 1024;
+/// Maximum length of the id of a subscription, in bytes.
+pub const SUBSCRIPTION_ID_BYTES_MAX: usize = 256;

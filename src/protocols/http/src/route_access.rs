@@ -9,6 +9,11 @@ use crate::error::HttpError;
 const RESTRICTED: &[(Method, &str)] = &[
     (Method::POST, "/api/query"),
     (Method::POST, "/v1/api/sql"),
+    (Method::POST, "/api/sql"),
+    (Method::GET, "/v1/ws"),
+    (Method::GET, "/ws"),
+    (Method::GET, "/v1/api/auth/me"),
+    (Method::POST, "/v1/api/auth/logout"),
     (Method::GET, "/api/cursors/{id}"),
     (Method::DELETE, "/api/cursors/{id}"),
     (Method::GET, "/api/ws"),
@@ -32,7 +37,16 @@ const RESTRICTED: &[(Method, &str)] = &[
 ];
 
 /// The paths that use no credential of the browser, so that pages of any origin may call them.
-const PUBLIC: &[&str] = &["/api/auth/signup", "/api/auth/token", "/api/auth/logout", "/api/auth/jwks"];
+const PUBLIC: &[&str] = &[
+    "/api/auth/signup",
+    "/api/auth/token",
+    "/api/auth/logout",
+    "/api/auth/jwks",
+    "/v1/api/auth/login",
+    "/v1/api/auth/refresh",
+    "/v1/api/auth/logout",
+    "/v1/api/healthcheck",
+];
 
 /// The routes that act under the name of a user, beyond what a key or token of that user may do.
 const PASSWORD_ONLY_PREFIX: &str = "/api/saved-queries";

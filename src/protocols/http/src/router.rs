@@ -41,7 +41,6 @@ const CORS_AGE: Duration = Duration::from_secs(3600);
 pub(crate) fn router(shared: Arc<Shared>, mounts: &[Mount]) -> Router {
     let api = Router::new()
         .route("/api/query", post(query::ask))
-        .route("/v1/api/sql", post(sql::run))
         .route("/api/cursors/{id}", get(query::next).delete(query::close))
         .route("/api/parse", post(parse::parse))
         .route("/api/terms", get(terms::terms))
@@ -50,6 +49,7 @@ pub(crate) fn router(shared: Arc<Shared>, mounts: &[Mount]) -> Router {
         .route("/_metrics", get(metrics::metrics))
         .route("/api/login", post(login::log_in))
         .route("/api/logout", post(login::log_out))
+        .merge(sql::routes())
         .merge(keys::routes())
         .merge(accounts::routes())
         .merge(resources::routes())
@@ -65,6 +65,7 @@ pub(crate) fn router(shared: Arc<Shared>, mounts: &[Mount]) -> Router {
         .route("/_admin", get(bundle::redirect))
         .route("/_admin/", get(bundle::index))
         .route("/_admin/{*path}", get(bundle::file))
+        .merge(sql::socket_routes())
         .merge(health::routes());
     api.merge(open)
         .fallback(unknown)

@@ -39,7 +39,7 @@ pub(crate) fn routes() -> Router<Arc<Shared>> {
 }
 
 /// A small JSON body.
-struct JsonBody<T>(T);
+pub(crate) struct JsonBody<T>(pub T);
 
 impl<S: Sync, T: DeserializeOwned> FromRequest<S> for JsonBody<T> {
     type Rejection = HttpError;

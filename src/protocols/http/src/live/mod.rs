@@ -5,8 +5,8 @@ mod events;
 mod feed;
 mod message;
 mod resume;
-mod socket;
-mod socket_login;
+pub(crate) mod socket;
+pub(crate) mod socket_login;
 mod socket_query;
 
 pub(crate) use channel_body::ChannelBody;

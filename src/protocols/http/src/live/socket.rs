@@ -94,7 +94,7 @@ async fn serve(shared: Arc<Shared>, client: SocketClient, mut socket: WebSocket)
 
 /// Sends the server's close frame and waits for the reply, or else replies to the client's. If the connection ended
 /// earlier, the client would report an error.
-async fn close(mut socket: WebSocket, ours: Option<Refusal>) {
+pub(crate) async fn close(mut socket: WebSocket, ours: Option<Refusal>) {
     if let Some(Refusal(code, reason)) = ours {
         let frame = CloseFrame { code, reason: reason.into() };
         drop(timeout(SOCKET_SEND_TIMEOUT, socket.send(Message::Close(Some(frame)))).await);
@@ -104,7 +104,7 @@ async fn close(mut socket: WebSocket, ours: Option<Refusal>) {
 }
 
 /// Returns an error that explains why a request cannot open a WebSocket.
-fn refuse(rejection: &WebSocketUpgradeRejection) -> Response {
+pub(crate) fn refuse(rejection: &WebSocketUpgradeRejection) -> Response {
     let status = match rejection {
         WebSocketUpgradeRejection::InvalidWebSocketVersionHeader(_)
         | WebSocketUpgradeRejection::InvalidConnectionHeader(_)
@@ -141,7 +141,7 @@ pub(super) struct Outgoing {
 }
 
 /// Why a WebSocket ends.
-enum End {
+pub(crate) enum End {
     /// The client closed it and will not continue its feeds.
     Closed,
     /// The connection was lost.
@@ -305,12 +305,12 @@ impl Connection {
 }
 
 /// Sends a message. Returns false if the client does not accept it in time.
-async fn send(socket: &mut WebSocket, text: String) -> bool {
+pub(crate) async fn send(socket: &mut WebSocket, text: String) -> bool {
     matches!(timeout(SOCKET_SEND_TIMEOUT, socket.send(Message::Text(text.into()))).await, Ok(Ok(())))
 }
 
 /// Returns how the connection ends after an invalid frame.
-fn end_by(error: axum::Error) -> End {
+pub(crate) fn end_by(error: axum::Error) -> End {
     let error = error.into_inner();
     match error.downcast_ref::<SocketError>() {
         Some(SocketError::Utf8(_)) => End::Ours(close_code::INVALID, "Expected text in UTF-8."),

@@ -13,12 +13,12 @@ use crate::endpoint::Shared;
 use crate::limits::SOCKET_LOGIN_TIMEOUT;
 
 /// The close code for a credential that is refused, has expired or was revoked.
-pub(super) const UNAUTHORIZED: u16 = 4401;
+pub(crate) const UNAUTHORIZED: u16 = 4401;
 /// Maximum length of the reason in a close frame, in bytes.
 const REASON_BYTES_MAX: usize = 123;
 
 /// The code and the reason with which the server closes a socket.
-pub(super) struct Refusal(pub u16, pub String);
+pub(crate) struct Refusal(pub u16, pub String);
 
 /// Waits for the first message, and checks its credential.
 pub(super) async fn log_in(
@@ -50,7 +50,7 @@ pub(super) async fn log_in(
 }
 
 /// Returns the session that continues under a newer token.
-pub(super) async fn renew(
+pub(crate) async fn renew(
     shared: &Shared,
     session: &ClientSession,
     token: &str,
@@ -62,7 +62,8 @@ pub(super) async fn renew(
     })
 }
 
-async fn check(shared: &Shared, token: &str, client: SocketAddr) -> Result<Identity, Refusal> {
+/// Checks a key or token.
+pub(crate) async fn check(shared: &Shared, token: &str, client: SocketAddr) -> Result<Identity, Refusal> {
     shared.context.logins.log_in_bearer(token, client).await.map_err(|error| {
         // Otherwise the credential may be valid, and the client should try again or at another server.
         let is_refused = matches!(error, LoginError::Wrong | LoginError::Credential(_));

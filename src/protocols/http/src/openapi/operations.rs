@@ -172,6 +172,12 @@ macro_rules! operations {
 operations! {
     "post" "/api/query" "query" "queries" "Runs a query." [] [Payload::Json("Query"), Payload::Text("text/plain")] ANSWER;
     "post" "/v1/api/sql" "sql" "queries" "Runs SQL statements." [] [Payload::Json("SqlRequest")] SQL_ANSWER;
+    "post" "/api/sql" "sqlWithObjects" "queries" "Runs SQL statements, and returns rows as objects." [] [Payload::Json("SqlRequest")] &[("200", "The results of all statements.", &[Payload::Json("SqlObjectsAnswer")]), ("400", "The error of a statement.", &[Payload::Json("SqlObjectsAnswer")])];
+    "post" "/v1/api/auth/login" "sqlLogIn" "accounts" "Exchanges the password of a database user or an account for tokens." [] [Payload::Json("SqlLogin")] &[("200", "The tokens.", &[Payload::Json("SqlTokens")])];
+    "post" "/v1/api/auth/refresh" "sqlRefresh" "accounts" "Exchanges a refresh token, which may also be sent as Bearer, for the next tokens." [] [Payload::Json("Logout")] &[("200", "The tokens.", &[Payload::Json("SqlTokens")])];
+    "post" "/v1/api/auth/logout" "sqlLogOut" "accounts" "Ends the session of a refresh token or an access token." [] [Payload::Json("Logout")] &[("200", "The session has ended.", &[Payload::Json("SqlLogoutAnswer")])];
+    "get" "/v1/api/auth/me" "sqlMe" "accounts" "The caller with its role." [] [] &[("200", "The user.", &[Payload::Json("SqlCaller")])];
+    "get" "/v1/api/healthcheck" "healthcheck" "health" "Whether the server accepts requests, with its version." [] [] &[("200", "It does.", &[Payload::Json("Health")]), ("503", "It does not.", &[Payload::Json("Health")])];
     "get" "/api/cursors/{id}" "nextRows" "queries" "Returns the next rows of a cursor." [] [] ANSWER;
     "delete" "/api/cursors/{id}" "closeCursor" "queries" "Closes a cursor." [] [] NOTHING;
     "post" "/api/transactions" "beginTransaction" "transactions" "Begins a transaction." [] [] &[("201", "The new transaction.", &[Payload::Json("Transaction")])];
