@@ -12,6 +12,7 @@ use photondb_table::{DatumRange, ReadOp, ShardStream, Shards, TableError};
 
 use super::{Result, Statement, StatementTable, StatementTables};
 use crate::feeds::{self, GuardedFeed};
+use crate::rules::Views;
 use crate::tables::{DocumentsFeed, Read};
 
 /// The visible documents that have one of some values in a field. Writers find its feeds without an index.
@@ -67,8 +68,13 @@ impl StatementTable {
             snapshot = start.into();
             Ok(stream)
         })?;
-        let before =
-            Statement { env: Arc::clone(env), catalog: catalog.clone(), snapshot, keys: Mutex::default() };
+        let before = Statement {
+            env: Arc::clone(env),
+            catalog: catalog.clone(),
+            snapshot,
+            keys: Mutex::default(),
+            own_views: Views::default(),
+        };
         Ok((stream, StatementTables(Arc::new(before))))
     }
 }
