@@ -1,0 +1,49 @@
+//! The places that keep files.
+
+mod bucket;
+mod client;
+mod credentials;
+mod directory;
+mod location;
+
+use std::ops::Range;
+use std::path::Path;
+
+use bytes::Bytes;
+use photondb_table::cold::{ColdError, StorageDefinition, StorageKind};
+
+use self::bucket::Bucket;
+pub use self::credentials::Credentials;
+use self::directory::Directory;
+pub use self::directory::directory_below;
+use crate::error::FileError;
+
+/// Files as bytes. All methods block.
+pub(crate) trait Storage: Send + Sync {
+    /// Writes a file durably. It appears completely or not at all.
+    fn write(&self, path: &str, content: Bytes) -> Result<(), FileError>;
+
+    /// Reads a file, which is damaged if it is larger than `bytes_max`.
+    fn read(&self, path: &str, bytes_max: usize) -> Result<Bytes, FileError>;
+
+    /// Reads exactly these parts of a file, which is damaged unless it has the size `bytes`.
+    fn read_ranges(&self, path: &str, bytes: u64, ranges: &[Range<usize>]) -> Result<Vec<Bytes>, FileError>;
+
+    /// Deletes a file if it exists.
+    fn delete(&self, path: &str) -> Result<(), FileError>;
+}
+
+/// Validates a definition, without using the disk or the network.
+pub(crate) fn open(
+    definition: &StorageDefinition,
+    root: Option<&Path>,
+) -> Result<Box<dyn Storage>, ColdError> {
+    let mut credentials = Credentials::new(definition.kind);
+    if let Some(text) = &definition.credentials {
+        credentials.add(text)?;
+    }
+    Ok(match definition.kind {
+        StorageKind::Filesystem => Box::new(Directory::new(directory_below(root, definition.base())?)),
+        _ => Box::new(Bucket::new(definition.base(), credentials)?),
+    })
+}
