@@ -111,16 +111,18 @@ fn split(refresh_token: &str) -> Result<(&str, &str)> {
 impl Accounts {
     /// Begins a session for an account whose credential has been checked against this version of its row.
     pub(crate) async fn begin_session(&self, account: &Account) -> Result<Tokens> {
-        self.store_session(self.admitted_user(account).await?, account.epoch, None).await
+        self.store_session(&account.id, self.admitted_user(account).await?, account.epoch, None).await
     }
 
     /// Begins a session for a database user who has proved the password with this [version](crate::Host::password_version).
     pub async fn begin_user_session(&self, name: &str, password_version: String) -> Result<Tokens> {
-        self.store_session(self.database_user(name, &password_version)?, 0, Some(password_version)).await
+        self.store_session(name, self.database_user(name, &password_version)?, 0, Some(password_version))
+            .await
     }
 
     async fn store_session(
         &self,
+        account: &str,
         user: User,
         epoch: u64,
         password_version: Option<String>,
@@ -128,7 +130,7 @@ impl Accounts {
         let (family, secret, now_ms) = (random_text(), random_text(), self.host.now_ms());
         let session = Session {
             id: hash(&family),
-            account: user.uid.clone(),
+            account: account.to_owned(),
             epoch,
             password_version,
             current: hash(&secret),
@@ -136,7 +138,7 @@ impl Accounts {
             created_at: Time(now_ms),
             expires_at: Time(now_ms + SESSION_MS),
         };
-        let tokens = self.tokens(user, &family, &secret).await?;
+        let tokens = self.tokens(account, user, &family, &secret).await?;
         self.store.insert(&session).await?;
         Ok(tokens)
     }
@@ -156,7 +158,7 @@ impl Accounts {
                     .await?
             }
         };
-        self.tokens(user, family, &successor).await
+        self.tokens(&session.account, user, family, &successor).await
     }
 
     /// Ends the session of a refresh token, unless it has ended already.
@@ -183,13 +185,13 @@ impl Accounts {
         Ok(self.admit(account, provider.as_ref())?.1)
     }
 
-    async fn tokens(&self, user: User, family: &str, secret: &str) -> Result<Tokens> {
+    async fn tokens(&self, account: &str, user: User, family: &str, secret: &str) -> Result<Tokens> {
         let (keys, lifetime_sec) = (self.signing_keys().await?, self.settings().await?.token_lifetime_sec);
         let now_ms = self.host.now_ms();
         let access_token = keys.sign(&json!({
             "iss": OWN_ISSUER,
             "aud": OWN_ISSUER,
-            "sub": user.uid,
+            "sub": account,
             "sid": hash(family),
             "iat": now_ms / 1000,
             "exp": now_ms.div_ceil(1000) + lifetime_sec,

@@ -88,6 +88,7 @@ impl Accounts {
             let session = Some(id.to_owned());
             return Ok(Verified {
                 database_user: uid.to_owned(),
+                account: uid.to_owned(),
                 user,
                 expires_at_ms,
                 session,
