@@ -232,7 +232,7 @@ fn tree_bytes(text: &str) -> usize {
 }
 
 /// The text without comments, and with `?` in place of every value.
-fn outline(text: &str) -> Option<String> {
+pub(crate) fn outline(text: &str) -> Option<String> {
     if text.len() > CACHED_TEXT_BYTES_MAX {
         return None;
     }

@@ -9,11 +9,13 @@
 //!
 //! Does not know about: the text of statements, sessions, and when transactions begin and end.
 
+mod changes;
 mod error;
 mod read;
 mod tables;
 mod write;
 
+pub use changes::{RowDecoder, TableChanges};
 pub use error::access_error;
 pub use tables::{SystemRows, Tables, sample};
 pub use write::{PreparedWrite, Written, insert_rows};

@@ -13,6 +13,7 @@ mod plans;
 mod remote;
 mod sequences;
 mod stream;
+pub(crate) mod subscription;
 mod temporary;
 mod transaction;
 mod turns;
@@ -180,7 +181,7 @@ impl Host {
         Ok((response, stream))
     }
 
-    fn connect(&self, name: &str) -> Result<Served> {
+    pub(crate) fn connect(&self, name: &str) -> Result<Served> {
         let name = match self.descriptions.catalog.state().database(name) {
             Ok(_) if !is_temporary_database(name) => name,
             Err(_) if name == "postgres" => DEFAULT_DATABASE,

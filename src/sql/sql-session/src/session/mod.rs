@@ -61,17 +61,8 @@ pub struct SqlSession {
 
 impl SqlSession {
     /// Begins a session. The database is `test` by default, and `postgres` means that one unless it exists.
-    pub async fn open(client: ClientSession, database: Option<&str>, mut settings: Settings) -> Result<Self> {
-        settings.make_defaults();
-        let facts = SessionFacts {
-            database: database.unwrap_or(crate::host::DEFAULT_DATABASE).into(),
-            settings,
-            process_id: NEXT_PROCESS_ID.fetch_add(1, Ordering::Relaxed) & i32::MAX,
-            transaction_time_us: now_us(),
-            statement_time_us: now_us(),
-            temporary_schema: None,
-            sequence_values: Vec::new(),
-        };
+    pub async fn open(client: ClientSession, database: Option<&str>, settings: Settings) -> Result<Self> {
+        let facts = SessionFacts::new(database, settings);
         let mut session = Self {
             link: Link::new(client),
             environment: SessionEnvironment::new(facts),
@@ -252,6 +243,22 @@ impl SqlSession {
     /// The columns of a cursor of `DECLARE`, which clients may describe like a portal.
     pub fn cursor_columns(&self, name: &str) -> Option<&[OutputColumn]> {
         self.cursors.get(name)?.description.columns.as_deref()
+    }
+}
+
+impl SessionFacts {
+    /// The facts of a session that begins now.
+    pub(crate) fn new(database: Option<&str>, mut settings: Settings) -> Self {
+        settings.make_defaults();
+        Self {
+            database: database.unwrap_or(crate::host::DEFAULT_DATABASE).into(),
+            settings,
+            process_id: NEXT_PROCESS_ID.fetch_add(1, Ordering::Relaxed) & i32::MAX,
+            transaction_time_us: now_us(),
+            statement_time_us: now_us(),
+            temporary_schema: None,
+            sequence_values: Vec::new(),
+        }
     }
 }
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use photondb_sql_exec::Row;
 use photondb_sql_plan::OutputColumn;
-use photondb_sql_value::{Error, Result, SqlState};
+use photondb_sql_value::{Error, Kind, Result, SqlState, Value};
 
 use super::SqlSession;
 use super::link::Rest;
@@ -73,6 +73,16 @@ impl Rows {
             source: Source::Own(Buffer { rows: rows.into_iter(), rest }),
             fetched: 0,
         }
+    }
+
+    /// One row, with the names and types of its values.
+    pub(crate) fn single<const N: usize>(values: [(&str, Kind, Value); N]) -> Self {
+        let split = |(name, kind, value): (&str, Kind, Value)| {
+            (OutputColumn { name: name.to_owned(), ty: kind.into(), origin: None }, value)
+        };
+        let (columns, row) = values.into_iter().map(split).unzip();
+        let description = Description { parameters: Arc::default(), columns: Some(columns) };
+        Self::new(Arc::new(description), vec![row], None, Completion::Counted("SELECT"))
     }
 
     /// Their columns.

@@ -42,7 +42,7 @@ impl Request {
     }
 }
 
-fn invalid_request(reason: impl std::fmt::Display) -> Error {
+pub(super) fn invalid_request(reason: impl std::fmt::Display) -> Error {
     Error::new(SqlState::PROTOCOL_VIOLATION, format!("the request is invalid: {reason}"))
 }
 
@@ -88,6 +88,12 @@ pub(super) fn write_with_array(fields: &serde_json::Value, name: &str, elements:
     out.extend(b"]}");
 }
 
+/// Describes the columns of a result.
+pub(super) fn schema(columns: &[OutputColumn]) -> serde_json::Value {
+    let describe = |(index, OutputColumn { name, ty, .. }): (usize, &OutputColumn)| json!({ "name": name, "data_type": ty.to_string(), "index": index });
+    columns.iter().enumerate().map(describe).collect()
+}
+
 pub(super) fn write_row(
     row: &[Value],
     columns: &[OutputColumn],
@@ -113,7 +119,7 @@ fn write_values<'a>(
     Ok(())
 }
 
-fn write_value(
+pub(super) fn write_value(
     value: &Value,
     ty: Type,
     as_text: bool,
@@ -158,6 +164,19 @@ pub(super) struct Failure {
 impl Failure {
     pub(super) fn new(code: &'static str, error: Error) -> Self {
         Self { code, error }
+    }
+
+    pub(super) fn empty() -> Self {
+        Self::new("EMPTY_SQL", Error::new(SqlState::SYNTAX_ERROR, "the text contains no statement"))
+    }
+
+    /// Without the end of a string, a name or a comment, a text cannot be split into statements.
+    pub(super) fn from_parser(error: Error) -> Self {
+        let reason = error.message().strip_prefix("syntax error: ").unwrap_or_default();
+        let is_unterminated = ["Unterminated", "Unexpected EOF", "Expected close delimiter"]
+            .iter()
+            .any(|start| reason.starts_with(start));
+        if is_unterminated { Self::new("BATCH_PARSE_ERROR", error) } else { error.into() }
     }
 
     pub(super) fn status(&self) -> u16 {

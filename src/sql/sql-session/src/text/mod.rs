@@ -1,10 +1,12 @@
-//! SQL as JSON, for `POST /v1/api/sql` and for the command line.
+//! SQL as JSON, for HTTP, WebSockets and the command line.
 //!
 //! Over HTTP, a request has a session of its own and gets all its results at once. A connection of the command line keeps
 //! its session, and gets one result or a part of one in each answer.
 
 mod json;
+mod objects;
 mod script;
+mod subscription;
 
 use std::time::Instant;
 
@@ -12,14 +14,15 @@ use bytes::Bytes;
 use photondb_server::BoxFuture;
 use photondb_server::metrics::QueryKind;
 use photondb_server::protocol::ClientSession;
-use photondb_server::sql_text::{SqlAnswer, SqlChannel, SqlLifetime};
+use photondb_server::sql_text::{SqlAnswer, SqlChannel, SqlForm, SqlLifetime, SqlSubscriber};
 use photondb_sql_value::{Error, SqlState};
 use serde_json::json;
 
 use crate::errors::from_reql;
 use crate::{Settings, SqlSession, TransactionStatus};
 use json::{Failure, Request, write_with_array};
-use script::{Budget, Script};
+pub(crate) use objects::ObjectWriter;
+use script::{Budget, Route, Script};
 
 /// Larger requests are decoded on a worker.
 const INLINE_REQUEST_BYTES_MAX: usize = 16 << 10;
@@ -29,18 +32,37 @@ const ANSWER_BYTES_MAX: usize = 64 << 20;
 const SMALL_ANSWER_BYTES_MAX: usize = 4 << 20;
 
 pub(crate) fn open_channel(client: ClientSession, lifetime: SqlLifetime) -> Box<dyn SqlChannel> {
-    Box::new(Channel { client, lifetime, script: None, session: None })
+    Box::new(Channel {
+        client,
+        lifetime,
+        route: Route { form: SqlForm::Versioned, socket_url: None },
+        script: None,
+        session: None,
+    })
 }
 
 struct Channel {
     client: ClientSession,
     lifetime: SqlLifetime,
+    route: Route,
     /// The rest of the last request.
     script: Option<Script>,
     session: Option<SqlSession>,
 }
 
 impl SqlChannel for Channel {
+    fn set_route(&mut self, form: SqlForm, socket_url: String) {
+        self.route = Route { form, socket_url: Some(socket_url) };
+    }
+
+    fn subscribe(self: Box<Self>, subscriber: SqlSubscriber) -> BoxFuture<'static, serde_json::Value> {
+        let client = self.client;
+        Box::pin(async move {
+            let Err(failure) = subscription::run(client, subscriber).await;
+            failure.to_json()
+        })
+    }
+
     fn answer(&mut self, request: Bytes) -> BoxFuture<'_, SqlAnswer> {
         Box::pin(async move {
             let began = Instant::now();
@@ -57,7 +79,8 @@ impl SqlChannel for Channel {
                 }
             };
             self.client.metrics().record(kind, began.elapsed());
-            fields["took"] = json!(began.elapsed().as_micros() as f64 / 1000.0);
+            let took = if self.route.form == SqlForm::Versioned { "took" } else { "took_ms" };
+            fields[took] = json!(began.elapsed().as_micros() as f64 / 1000.0);
             if let Some(session) = self.session.as_ref().filter(|_| self.lifetime == SqlLifetime::Connection)
             {
                 fields["has_session"] = json!(true);
@@ -101,7 +124,7 @@ impl Channel {
         };
         let mut script = match (self.script.take(), request.next) {
             (Some(script), true) => script,
-            (None, false) => Script::parse(session, request).await?,
+            (None, false) => Script::parse(session, request, self.route.clone()).await?,
             _ => return Err(Error::new(SqlState::PROTOCOL_VIOLATION, "`next` must follow `has_more`").into()),
         };
         let has_parts = self.lifetime == SqlLifetime::Connection;

@@ -1,10 +1,14 @@
 //! The statements of one request.
 
 use photondb_server::protocol::ClientSession;
-use photondb_sql_value::{Error, SqlState};
+use photondb_server::sql_text::SqlForm;
+use photondb_sql_plan::{Command, Subscription, Syntax};
+use photondb_sql_value::{Error, Kind, SqlState, Value};
 use serde_json::json;
+use uuid::Uuid;
 
-use super::json::{Failure, Request, parameters, write_row, write_with_array};
+use super::ObjectWriter;
+use super::json::{Failure, Request, parameters, schema, write_row, write_with_array};
 use crate::{Reply, Rows, SqlSession, Statement};
 
 /// The number of rows that are converted before other tasks get their turn.
@@ -18,7 +22,18 @@ pub(super) struct Budget {
     pub has_parts: bool,
 }
 
+/// The route of HTTP that a request has come through.
+#[derive(Clone)]
+pub(super) struct Route {
+    pub form: SqlForm,
+    /// `None` for other protocols.
+    pub socket_url: Option<String>,
+}
+
 pub(super) struct Script {
+    route: Route,
+    /// The user of `EXECUTE AS` in the current statement.
+    as_user: Option<String>,
     request: Request,
     statements: std::vec::IntoIter<Statement>,
     /// The rest of the current result.
@@ -28,15 +43,26 @@ pub(super) struct Script {
 }
 
 impl Script {
-    pub(super) async fn parse(session: &mut SqlSession, request: Request) -> Result<Self, Failure> {
-        let statements = session.parse(&request.sql).await?;
+    pub(super) async fn parse(
+        session: &mut SqlSession,
+        request: Request,
+        route: Route,
+    ) -> Result<Self, Failure> {
+        let statements = session.parse(&request.sql).await.map_err(Failure::from_parser)?;
         let refuse = |code, message| Err(Failure::new(code, Error::new(SqlState::SYNTAX_ERROR, message)));
         match statements.len() {
-            0 => refuse("EMPTY_SQL", "the text contains no statement"),
+            0 => Err(Failure::empty()),
             2.. if !request.params.is_empty() => {
                 refuse("PARAMS_WITH_BATCH", "only a single statement can have parameters")
             }
-            _ => Ok(Self { request, statements: statements.into_iter(), rows: None, row_count: 0 }),
+            _ => Ok(Self {
+                route,
+                as_user: None,
+                request,
+                statements: statements.into_iter(),
+                rows: None,
+                row_count: 0,
+            }),
         }
     }
 
@@ -59,7 +85,8 @@ impl Script {
         let mut rows_json = Vec::new();
         let mut fields = match reply {
             Reply::Done(tag) => {
-                json!({ "schema": [], "row_count": tag.rows.unwrap_or(0), "message": tag.to_string() })
+                let columns = if self.route.form == SqlForm::Versioned { "schema" } else { "columns" };
+                json!({ columns: [], "row_count": tag.rows.unwrap_or(0), "message": tag.to_string() })
             }
             Reply::Rows(rows) => {
                 let count_before = self.row_count;
@@ -73,7 +100,9 @@ impl Script {
                 return Err(Error::unsupported("COPY without PostgreSQL's protocol").with_hint(hint).into());
             }
         };
-        fields["as_user"] = json!(client.principal().user().as_str());
+        let uid = client.principal().uid();
+        fields["as_user"] =
+            json!(self.as_user.as_deref().or(uid.as_deref()).unwrap_or(client.principal().user()));
         let notices: Vec<String> = session.take_notices().into_iter().map(|notice| notice.message).collect();
         if !notices.is_empty() {
             fields["notices"] = json!(notices);
@@ -85,6 +114,16 @@ impl Script {
     async fn start(&mut self, session: &mut SqlSession) -> Result<Reply, Failure> {
         let statement = self.statements.next().ok_or_else(|| Error::internal("no statement is left"))?;
         self.row_count = 0;
+        self.as_user = None;
+        match statement.syntax() {
+            Syntax::Command(Command::ExecuteAs(user, _)) => self.as_user = Some(user.clone()),
+            Syntax::Command(Command::Subscribe(subscription)) if let Some(url) = &self.route.socket_url => {
+                return Box::pin(refer_to_socket(session, subscription, &self.request, self.route.form, url))
+                    .await
+                    .map(Reply::Rows);
+            }
+            _ => {}
+        }
         if self.request.params.is_empty() {
             return Ok(session.run(&statement, self.is_done()).await?);
         }
@@ -101,8 +140,13 @@ impl Script {
         budget: Budget,
         out: &mut Vec<u8>,
     ) -> Result<serde_json::Value, Error> {
-        let schema = rows.columns().iter().enumerate().map(|(index, column)| json!({ "name": column.name, "data_type": column.ty.to_string(), "index": index }));
-        let mut fields = json!({ "schema": schema.collect::<Vec<_>>() });
+        let as_text = self.request.as_text;
+        let objects =
+            (self.route.form == SqlForm::Unversioned).then(|| ObjectWriter::new(rows.columns(), as_text));
+        let mut fields = match &objects {
+            Some(objects) => json!({ "columns": objects.names() }),
+            None => json!({ "schema": schema(rows.columns()) }),
+        };
         'result: loop {
             let batch = session.fetch(&mut rows, BATCH_ROWS).await?;
             for row in &batch {
@@ -121,7 +165,10 @@ impl Script {
                     break 'result;
                 }
                 out.extend((!out.is_empty()).then_some(b','));
-                write_row(row, rows.columns(), self.request.as_text, session.environment(), out)?;
+                match &objects {
+                    Some(objects) => out.extend(objects.text(row, session.environment())?.as_bytes()),
+                    None => write_row(row, rows.columns(), as_text, session.environment(), out)?,
+                }
                 self.row_count += 1;
             }
             if batch.is_empty() {
@@ -137,4 +184,34 @@ impl Script {
         fields["row_count"] = json!(self.row_count);
         Ok(fields)
     }
+}
+
+/// Checks the names and types of `SUBSCRIBE`, and returns the subscription to send to the WebSocket.
+async fn refer_to_socket(
+    session: &mut SqlSession,
+    subscription: &Subscription,
+    request: &Request,
+    form: SqlForm,
+    url: &str,
+) -> Result<Rows, Failure> {
+    let Subscription { query, last_rows, batch_size } = subscription;
+    let prepared = session.prepare(query.as_ref().clone().into(), &[]).await?;
+    parameters(&request.params, prepared.parameters(), session.environment())?;
+    let options = [("last_rows", last_rows), ("batch_size", batch_size)].into_iter();
+    let id = if form == SqlForm::Versioned { "id" } else { "query_id" };
+    let fields = json!({
+        id: Uuid::new_v4().to_string(),
+        "sql": query.text,
+        "namespace_id": session.database(),
+        "options": options.filter_map(|(name, count)| Some((name, (*count)?))).collect::<serde_json::Value>(),
+    });
+    let values: Vec<_> = request.params.iter().map(|value| value.get()).collect();
+    let mut json = Vec::new();
+    write_with_array(&fields, "params", values.join(",").as_bytes(), &mut json);
+    Ok(Rows::single([
+        ("status", Kind::Text, Value::text("subscription_required")),
+        ("ws_url", Kind::Text, Value::text(url)),
+        ("subscription", Kind::Json, Value::text(&String::from_utf8_lossy(&json))),
+        ("message", Kind::Text, Value::text("Open the WebSocket, and send this subscription.")),
+    ]))
 }

@@ -1,0 +1,68 @@
+//! The messages of a subscription, in both forms.
+
+use photondb_server::sql_text::{SqlForm, SqlMessages, SqlSubscriber};
+use serde_json::json;
+
+use crate::host::subscription::RowChange;
+use crate::text::ObjectWriter;
+
+/// A batch of initial rows. The first one follows the acknowledgement.
+pub(super) fn initial(
+    subscriber: &SqlSubscriber,
+    writer: &ObjectWriter,
+    number: u64,
+    rows: Vec<String>,
+    has_more: bool,
+) -> SqlMessages {
+    if subscriber.form == SqlForm::Unversioned {
+        let inserts: Vec<_> = rows.into_iter().map(|row| RowChange { old: None, new: Some(row) }).collect();
+        return changes(subscriber, &inserts);
+    }
+    let status = match (has_more, number) {
+        (false, _) => "ready",
+        (true, 0) => "loading",
+        (true, _) => "loading_batch",
+    };
+    let id = json!(*subscriber.id);
+    let control = json!({ "batch_num": number, "has_more": has_more, "status": status, "last_seq_id": null });
+    let acknowledgement = (number == 0).then(|| {
+        let message = json!({
+            "type": "subscription_ack",
+            "subscription_id": id,
+            "total_rows": 0,
+            "batch_control": control,
+            "schema": writer.schema(),
+        });
+        message.to_string()
+    });
+    let rows = rows.join(",");
+    let batch = format!(
+        r#"{{"type":"initial_data_batch","subscription_id":{id},"batch_control":{control},"rows":[{rows}]}}"#
+    );
+    addressed(subscriber, acknowledgement.into_iter().chain([batch]).collect())
+}
+
+/// One message for each changed row.
+pub(super) fn changes(subscriber: &SqlSubscriber, changes: &[RowChange]) -> SqlMessages {
+    let id = json!(*subscriber.id).to_string();
+    let message = |RowChange { old, new }: &RowChange| {
+        let kind = match (old, new) {
+            (None, _) => "insert",
+            (_, None) => "delete",
+            _ => "update",
+        };
+        if subscriber.form == SqlForm::Unversioned {
+            let data = new.as_deref().or(old.as_deref()).unwrap_or("null");
+            return format!(r#"{{"type":"{}","query_id":{id},"data":{data}}}"#, kind.to_uppercase());
+        }
+        let mut text = format!(r#"{{"type":"change","subscription_id":{id},"change_type":"{kind}""#);
+        text.extend(new.iter().flat_map(|row| [r#","rows":["#, row, "]"]));
+        text.extend(old.iter().flat_map(|row| [r#","old_values":["#, row, "]"]));
+        text + "}"
+    };
+    addressed(subscriber, changes.iter().map(message).collect())
+}
+
+fn addressed(subscriber: &SqlSubscriber, texts: Vec<String>) -> SqlMessages {
+    SqlMessages { id: subscriber.id.clone(), number: subscriber.number, texts, is_last: false }
+}

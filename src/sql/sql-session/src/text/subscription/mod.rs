@@ -1,0 +1,248 @@
+//! Runs one subscription of a WebSocket, on the database of this server that outlives elections.
+
+mod definition;
+mod messages;
+
+use std::convert::Infallible;
+use std::sync::Arc;
+use std::time::Duration;
+
+use photondb_base::Cancel;
+use photondb_base::inline_budget::run_inline;
+use photondb_reql::{ErrorKind, ReqlError};
+use photondb_server::access::request_too_large;
+use photondb_server::database::OpenDatabase;
+use photondb_server::limits::INLINE_BUDGET;
+use photondb_server::live_queries::{LiveQuery, LiveQueryGuard};
+use photondb_server::protocol::{ClientSession, FeedReader, FeedRow};
+use photondb_server::sql_text::{SqlForm, SqlMessages, SqlSubscriber};
+use photondb_sql_value::{Error, SqlState};
+use serde_json::json;
+use tokio::time::timeout;
+
+use self::definition::Definition;
+use super::json::{Failure, parameters};
+use crate::Settings;
+use crate::errors::{cancelled, from_reql};
+use crate::host::Host;
+use crate::host::subscription::{InitialRows, Subscription, SubscriptionRequest};
+use crate::request::SessionFacts;
+use crate::statement::outline;
+
+/// How long the snapshot of the initial rows is kept for a client that does not ask for their next batch.
+const NEXT_BATCH_TIMEOUT: Duration = Duration::from_secs(300);
+/// Maximum number of changes that are taken from the feed at once.
+const CHANGES_MAX: usize = 256;
+
+/// Stops the work of a subscription on the workers.
+struct CancelOnDrop(Cancel);
+
+impl Drop for CancelOnDrop {
+    fn drop(&mut self) {
+        self.0.cancel();
+    }
+}
+
+/// An open subscription.
+struct Delivery {
+    client: ClientSession,
+    subscriber: SqlSubscriber,
+    database: Arc<OpenDatabase>,
+    subscription: Arc<Subscription>,
+    listing: LiveQueryGuard,
+    as_user: Option<String>,
+    batch_size: usize,
+}
+
+/// Sends rows until the future is dropped, or an error ends the subscription.
+pub(super) async fn run(client: ClientSession, subscriber: SqlSubscriber) -> Result<Infallible, Failure> {
+    let cancel = CancelOnDrop(Cancel::default());
+    // Subscriptions are many and last long, so their futures have no room for what happens only once.
+    let (delivery, initial, mut feed) = Box::pin(open(client, subscriber, cancel.0.clone())).await?;
+    let sending = async {
+        feed.hold(Box::pin(delivery.send_initial(initial))).await?;
+        loop {
+            let rows = feed.next().await.map_err(feed_failure)?.rows;
+            feed.hold(Box::pin(delivery.send_changes(rows.into()))).await?;
+            tokio::task::coop::consume_budget().await;
+        }
+    };
+    tokio::select! {
+        biased;
+        () = delivery.listing.killed() => {
+            let error = Error::new(SqlState::QUERY_CANCELED, "the subscription was ended by KILL LIVE QUERY");
+            Err(Failure::new("SUBSCRIPTION_KILLED", error))
+        }
+        ended = sending => ended,
+    }
+}
+
+async fn open(
+    client: ClientSession,
+    subscriber: SqlSubscriber,
+    cancel: Cancel,
+) -> Result<(Delivery, InitialRows, FeedReader), Failure> {
+    let context = Arc::clone(client.context());
+    let principal = client.principal().clone();
+    let limits = context.restricted_limits(&principal);
+    context.process.activity.count_query();
+    context.count_request(&principal, limits.as_ref()).map_err(from_reql)?;
+    if let Some(limits) = limits.filter(|limits| subscriber.definition.len() > limits.request_bytes_max) {
+        return Err(from_reql(request_too_large(limits.request_bytes_max)).into());
+    }
+    // The initial rows have all writes that were acknowledged before.
+    if context.backend.enter_database(false).await.map_err(|failure| unavailable(&failure.message))?.is_none()
+    {
+        context.backend.check_ready().await.map_err(unavailable)?;
+    }
+    let _admitted = context.admission.admit(subscriber.definition.len(), async || ()).await;
+    context
+        .on_worker(&principal, limits, || Delivery::open(client, subscriber, cancel))
+        .await
+        .map_err(from_reql)?
+}
+
+impl Delivery {
+    /// Blocks.
+    fn open(
+        client: ClientSession,
+        mut subscriber: SqlSubscriber,
+        cancel: Cancel,
+    ) -> Result<(Self, InitialRows, FeedReader), Failure> {
+        if cancel.is_cancelled() {
+            return Err(cancelled().into());
+        }
+        let Definition { query, parameters: values, namespace, as_user, last_rows, batch_size } =
+            Definition::parse(&std::mem::take(&mut subscriber.definition))?;
+        let database =
+            client.context().backend.feed_database().ok_or_else(|| unavailable("it is starting"))?;
+        let host = Host::of(&database);
+        let state = database.catalog.state();
+        let principal = match &as_user {
+            Some(user) => acting_principal(&state, client.principal(), user)?,
+            None => client.principal().clone(),
+        };
+        let listed = LiveQuery {
+            id: format!("{}-{}", subscriber.connection_id, subscriber.number),
+            connection_id: subscriber.connection_id.to_string(),
+            subscription_id: subscriber.id.to_string(),
+            user: principal.uid().as_ref().unwrap_or(principal.user()).to_string(),
+            query: outline(query.text()).unwrap_or_else(|| "(a long statement)".to_owned()),
+            options: json!({ "last_rows": last_rows, "batch_size": batch_size }).to_string(),
+            server: state.server().name.to_string(),
+            ..LiveQuery::default()
+        };
+        let namespace =
+            namespace.map(|name| host.connect(&name)).transpose()?.map(|(response, _)| response.text);
+        let facts = SessionFacts::new(namespace.as_deref(), Settings::new(principal.user()));
+        let request = SubscriptionRequest { principal, cancel: cancel.clone(), facts, query, last_rows };
+        let (subscription, initial, stream) =
+            Subscription::open(host, request, |types, environment| parameters(&values, types, environment))?;
+        let table = subscription.table();
+        let listed = LiveQuery { namespace: table.schema.clone(), table: table.name.clone(), ..listed };
+        let listing = client.context().process.live_queries.add(listed, cancel);
+        let feed = FeedReader::new(&client, Arc::clone(&database), stream, CHANGES_MAX);
+        let subscription = Arc::new(subscription);
+        Ok((Self { client, subscriber, database, subscription, listing, as_user, batch_size }, initial, feed))
+    }
+
+    async fn send_initial(&self, mut initial: InitialRows) -> Result<(), Error> {
+        let Self { subscriber, subscription, .. } = self;
+        let batch_size = self.batch_size;
+        for number in 0.. {
+            let (rows, rest) = self
+                .on_worker(move |subscription| initial.next_batch(&subscription.writer, batch_size))
+                .await?;
+            self.client.metrics().rows.add(rows.len());
+            self.send(messages::initial(subscriber, &subscription.writer, number, rows, rest.is_some()))
+                .await?;
+            let Some(rest) = rest else { break };
+            initial = rest;
+            if subscriber.form == SqlForm::Versioned
+                && timeout(NEXT_BATCH_TIMEOUT, subscriber.next_batch.notified()).await.is_err()
+            {
+                let message =
+                    format!("next_batch has not arrived within {} seconds", NEXT_BATCH_TIMEOUT.as_secs());
+                return Err(Error::new(SqlState::QUERY_CANCELED, message));
+            }
+        }
+        Ok(())
+    }
+
+    async fn send_changes(&self, rows: Arc<[FeedRow]>) -> Result<(), Failure> {
+        let end = rows.iter().position(|row| row.datum().get("error").is_some()).unwrap_or(rows.len());
+        let mut start = 0;
+        while start < end {
+            let (count, changes) =
+                match run_inline(INLINE_BUDGET, || self.subscription.convert(&rows[start..end])) {
+                    Ok(converted) => converted?,
+                    Err(_) => {
+                        let rows = Arc::clone(&rows);
+                        self.on_worker(move |subscription| subscription.convert(&rows[start..end])).await?
+                    }
+                };
+            start += count;
+            if !changes.is_empty() {
+                self.listing.count_changes(changes.len());
+                self.send(messages::changes(&self.subscriber, &changes)).await?;
+            }
+        }
+        if end < rows.len() {
+            let error = Error::new(
+                SqlState::PROGRAM_LIMIT_EXCEEDED,
+                "changes were lost, because they came faster than they were read",
+            );
+            return Err(Failure::new("CHANGES_LOST", error.with_hint("Subscribe again.")));
+        }
+        Ok(())
+    }
+
+    async fn on_worker<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&Subscription) -> Result<T, Error> + Send + 'static,
+    ) -> Result<T, Error> {
+        let subscription = Arc::clone(&self.subscription);
+        let caller = self.subscription.caller();
+        let work = move || work(&subscription);
+        self.client
+            .context()
+            .on_worker(caller.principal(), caller.restricted_limits(), work)
+            .await
+            .map_err(from_reql)?
+    }
+
+    /// Waits for room in the queue of the socket. Meanwhile, changes stay in the feed.
+    async fn send(&self, messages: SqlMessages) -> Result<(), Error> {
+        if let Some(user) = &self.as_user {
+            // The feed only notices changes of the rights to its table.
+            acting_principal(&self.database.catalog.state(), self.client.principal(), user)?;
+        }
+        self.subscriber.out.send(messages).await.map_err(|_| cancelled())
+    }
+}
+
+fn unavailable(reason: &str) -> Error {
+    Error::new(SqlState::CANNOT_CONNECT_NOW, format!("this server cannot open subscriptions now: {reason}"))
+}
+
+fn feed_failure(error: ReqlError) -> Failure {
+    match error.kind {
+        ErrorKind::OpFailed if error.message.contains("shutting down") => {
+            unavailable("it is stopping").into()
+        }
+        ErrorKind::OpFailed => {
+            let message = "the table was altered or dropped, or the rules for reading it have changed";
+            let error = Error::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message);
+            Failure::new("TABLE_CHANGED", error.with_hint("Subscribe again."))
+        }
+        _ => from_reql(error).into(),
+    }
+}
+
+fn acting_principal(
+    _: &photondb_catalog::State,
+    _: &photondb_catalog::Principal,
+    _: &str,
+) -> Result<photondb_catalog::Principal, Error> {
+    Err(Error::unsupported("EXECUTE AS in a subscription"))
+}
