@@ -11,7 +11,10 @@
 
   let { place, children }: Props = $props();
 
-  let file = $state.raw<File | null>(null);
+  /** The files that wait for their import. The dialog shows the first. */
+  let files = $state.raw<File[]>([]);
+  /** Set after "Import all": how the further files treat documents whose key exists, and where they go. */
+  let series = $state.raw<{ database: string; conflict: string } | null>(null);
   /** Number of nested elements that the dragged file has entered. */
   let depth = $state(0);
   let chooser: HTMLInputElement;
@@ -22,7 +25,12 @@
     if (!hasFiles(event)) return;
     event.preventDefault();
     depth = 0;
-    file = event.dataTransfer?.files[0] ?? null;
+    begin(event.dataTransfer?.files);
+  }
+
+  function begin(chosen: FileList | null | undefined): void {
+    series = null;
+    files = Array.from(chosen ?? []);
   }
 </script>
 
@@ -35,19 +43,22 @@
   ondrop={dropped}
 >
   {@render children(() => chooser.click())}
-  {#if depth > 0}<div class="hint"><strong>Drop the file to import it{#if place?.table}&nbsp;into {place.table}{/if}</strong></div>{/if}
+  {#if depth > 0}<div class="hint"><strong>Drop files to import them{#if place?.table}&nbsp;into {place.table}{/if}</strong></div>{/if}
 </div>
 <input
   bind:this={chooser}
   type="file"
+  multiple
   hidden
   aria-label="File to import"
   onchange={(event) => {
-    file = event.currentTarget.files?.[0] ?? null;
+    begin(event.currentTarget.files);
     event.currentTarget.value = "";
   }}
 />
-{#if file && place}<ImportDialog {file} {place} onclose={() => (file = null)} />{/if}
+{#each files.slice(0, 1) as file (file)}
+  {#if place}<ImportDialog {file} {place} bind:series further={files.length - 1} onnext={() => (files = files.slice(1))} onclose={() => (files = [])} />{/if}
+{/each}
 
 <style>
   .area {

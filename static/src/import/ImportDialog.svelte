@@ -20,10 +20,15 @@
     file: File;
     /** The destination of the documents. Without a table, a new one is created. */
     place: { database: string; table?: string };
+    /** Number of files that wait behind this one. */
+    further: number;
+    /** The choices with which files without notes are imported unasked. */
+    series: { database: string; conflict: string } | null;
+    onnext: () => void;
     onclose: () => void;
   }
 
-  let { file, place, onclose }: Props = $props();
+  let { file, place, further, series = $bindable(), onnext, onclose }: Props = $props();
 
   interface Summary {
     inserted: number;
@@ -49,9 +54,9 @@
   // svelte-ignore state_referenced_locally
   let table = $state(place.table ?? tableNameOf(file.name));
   // svelte-ignore state_referenced_locally
-  let database = $state(place.database);
-  let primaryKey = $state("id");
-  let conflict = $state<string>("error");
+  let database = $state(series?.database ?? place.database);
+  let chosenKey = $state<string | null>(null);
+  let conflict = $state<string>(series?.conflict ?? "error");
   let reading = $state.raw(DETECTED);
   let controls: ReadingOptions | undefined = $state();
   let preview = $state.raw<Preview | null>(null);
@@ -60,6 +65,8 @@
   /** The progress between 0 and 1; null if no import is running. */
   let sent = $state<number | null>(null);
   let summary = $state.raw<Summary | null>(null);
+  const primaryKey = $derived(chosenKey ?? preview?.primary_key ?? "id");
+  const isBusy = $derived(isLooking || failure !== null || sent !== null);
   const isNew = $derived(catalog.find(database, table) === undefined);
   /** The table whose fields the file is compared with. */
   const existing = $derived(isNew ? null : `${database}.${table}`);
@@ -89,6 +96,7 @@
     abort = new AbortController();
     const { signal } = abort;
     const isPartial = file.size > PREVIEW_BYTES_MAX;
+    const isFirstLook = preview === null && failure === null;
     isLooking = true;
     try {
       const path = address({ preview: "true", partial: String(isPartial) });
@@ -99,6 +107,7 @@
       failure = detailsOf(error) ?? { text: messageOf(error), advice: [] };
     }
     isLooking = false;
+    if (series && isFirstLook && !failure && notes.length === 0 && (isNew || place.table)) await start();
   }
 
   function detailsOf(error: unknown): FileMessage | undefined {
@@ -111,8 +120,13 @@
     if (open) void controls?.focus(open.parameter);
   }
 
-  async function start(event: SubmitEvent): Promise<void> {
+  function submitted(event: SubmitEvent): void {
     event.preventDefault();
+    if (event.submitter?.getAttribute("name") === "all") series = { database, conflict };
+    void start();
+  }
+
+  async function start(): Promise<void> {
     failure = null;
     sent = 0;
     abort = new AbortController();
@@ -128,7 +142,7 @@
       const shown = new Set(preview?.note_details?.map(({ text }) => text));
       if (done.errors === 0 && (done.note_details ?? []).every(({ text }) => shown.has(text))) {
         toasts.say(`Imported ${plural(done.inserted + done.replaced + done.unchanged, "document")} into ${table}.`);
-        leave();
+        next();
       }
     } catch (error) {
       const details = detailsOf(error);
@@ -139,6 +153,12 @@
     }
   }
 
+  function next(): void {
+    if (further === 0) return leave();
+    abort.abort();
+    onnext();
+  }
+
   function leave(): void {
     abort.abort();
     onclose();
@@ -147,8 +167,8 @@
 </script>
 
 <Dialog title="Import {file.name}" side onclose={leave}>
-  <form id="import" class="stack" onsubmit={start}>
-    <p class="soft figures">{formatBytes(file.size)}{#if place.table}&nbsp;into <strong>{place.table}</strong>{/if}</p>
+  <form id="import" class="stack" onsubmit={submitted}>
+    <p class="soft figures">{formatBytes(file.size)}{#if preview?.sheet}, sheet <strong>{preview.sheet}</strong>{/if}{#if place.table}&nbsp;into <strong>{place.table}</strong>{/if}</p>
     {#if !place.table}
       <div class="pair">
         <label class="field"><span>Database</span>
@@ -158,7 +178,7 @@
       </div>
       {#if isNew}
         <label class="field"><span>Primary key</span>
-          <input class="input" bind:value={primaryKey} list="import-fields" required spellcheck="false" />
+          <input class="input" value={primaryKey} oninput={(event) => (chosenKey = event.currentTarget.value)} list="import-fields" required spellcheck="false" />
           <small>The field by which a document is found. Documents without it get a generated key.</small>
         </label>
         <datalist id="import-fields">{#each columns as name (name)}<option value={name}></option>{/each}</datalist>
@@ -177,7 +197,7 @@
       </p>
     {/if}
     {#each notes as note, index (index)}<FileNotice message={note} onfollow={summary || sent !== null ? undefined : follow} />{/each}
-    {#if !summary}<ReadingOptions bind:this={controls} {reading} columns={preview?.columns ?? null} onchange={(changed) => (reading = changed)} />{/if}
+    {#if !summary}<ReadingOptions bind:this={controls} {reading} {preview} onchange={(changed) => (reading = changed)} />{/if}
     {#if isLooking && !preview}<p class="soft" role="status">Reading the file…</p>{/if}
     {#if sent !== null}<progress class="progress" max="1" value={sent} aria-label="Sent to the server"></progress>{/if}
   </form>
@@ -189,7 +209,9 @@
   {/if}
   {#snippet footer()}
     <button class="button" type="button" onclick={leave}>{summary ? "Close" : "Cancel"}</button>
-    {#if !summary}<button class="button primary" type="submit" form="import" disabled={isLooking || failure !== null || sent !== null}>{sent === null ? "Import" : "Importing…"}</button>{/if}
+    {#if further > 0}<button class="button" type="button" disabled={sent !== null} onclick={next}>{summary ? "Next file" : "Skip"}</button>{/if}
+    {#if !summary}<button class="button primary" type="submit" form="import" disabled={isBusy}>{sent === null ? "Import" : "Importing…"}</button>{/if}
+    {#if !summary && further > 0 && !series}<button class="button" type="submit" name="all" form="import" disabled={isBusy}>Import all {further + 1} files</button>{/if}
   {/snippet}
 </Dialog>
 

@@ -4,12 +4,12 @@
 
   interface Props {
     reading: Reading;
-    /** The columns that were found last; null if the file could not be read yet. */
-    columns: Preview["columns"] | null;
+    /** What was found last; null if the file could not be read yet. */
+    preview: Preview | null;
     onchange: (reading: Reading) => void;
   }
 
-  let { reading, columns, onchange }: Props = $props();
+  let { reading, preview, onchange }: Props = $props();
 
   /** The control for a parameter: a list of choices, or else a field. */
   interface Control {
@@ -18,32 +18,39 @@
     choices?: [value: string, label: string][];
     placeholder?: string;
     isLine?: boolean;
+    /** The formats to which it applies; all by default. */
+    formats?: string[];
   }
 
-  const FOR_ALL: Control[] = [
-    { parameter: "format", label: "Format", choices: [["csv", "CSV"], ["json", "JSON"], ["ndjson", "NDJSON"], ["geojson", "GeoJSON"]] },
-    { parameter: "encoding", label: "Encoding", placeholder: "detected, or e.g. windows-1250" },
+  const TABLES = ["csv", "xlsx"];
+  const JSON_FORMATS = ["json", "ndjson"];
+  const CONTROLS: Control[] = [
+    { parameter: "format", label: "Format", choices: [["csv", "CSV"], ["json", "JSON"], ["ndjson", "NDJSON"], ["geojson", "GeoJSON"], ["xlsx", "Excel workbook"], ["parquet", "Parquet"]] },
+    { parameter: "encoding", label: "Encoding", placeholder: "detected, or e.g. windows-1250", formats: ["csv", "geojson", ...JSON_FORMATS] },
     { parameter: "fields", label: "Only these fields", placeholder: "all, or e.g. id,name" },
     { parameter: "from_line", label: "Start at line", placeholder: "1", isLine: true },
-  ];
-  const FOR_TABLES: Control[] = [
-    { parameter: "delimiter", label: "Separator", placeholder: "detected, or e.g. ; \\t none" },
-    { parameter: "header_line", label: "Line of the column names", isLine: true },
-    { parameter: "decimal", label: "Decimal mark", choices: [["point", "point: 1,234.5"], ["comma", "comma: 1.234,5"]] },
-    { parameter: "dates", label: "Order in dates", choices: [["day-first", "day first"], ["month-first", "month first"]] },
-    { parameter: "custom_header", label: "Own column names", placeholder: "e.g. id,name,price" },
+    { parameter: "sheet", label: "Sheet", placeholder: "its name or number", formats: ["xlsx"] },
+    { parameter: "documents", label: "Where the documents are", placeholder: "detected, or e.g. data.items", formats: JSON_FORMATS },
+    { parameter: "key_field", label: "Field for the keys of a map", placeholder: "the primary key", formats: JSON_FORMATS },
+    { parameter: "delimiter", label: "Separator", placeholder: "detected, or e.g. ; \\t none", formats: ["csv"] },
+    { parameter: "header_line", label: "Line of the column names", isLine: true, formats: TABLES },
+    { parameter: "decimal", label: "Decimal mark", choices: [["point", "point: 1,234.5"], ["comma", "comma: 1.234,5"]], formats: TABLES },
+    { parameter: "dates", label: "Order in dates", choices: [["day-first", "day first"], ["month-first", "month first"]], formats: TABLES },
+    { parameter: "custom_header", label: "Own column names", placeholder: "e.g. id,name,price", formats: TABLES },
   ];
   const SWITCHES: Control[] = [
-    { parameter: "no_header", label: "The first line contains values" },
-    { parameter: "all_rows", label: "Also import units, totals and comments" },
+    { parameter: "no_header", label: "The first line contains values", formats: TABLES },
+    { parameter: "all_rows", label: "Also import units, totals and comments", formats: TABLES },
+    { parameter: "as_written", label: "Keep wrappers and MongoDB’s types as they are written", formats: JSON_FORMATS },
   ];
   const TYPES = ["auto", "string", "number", "bool", "time", "json"];
 
   let areOptionsOpen = $state(false);
   let areTypesOpen = $state(false);
   let options: HTMLElement;
-  const format = $derived(reading.options["format"]);
-  const mayBeTable = $derived(format ? format === "csv" : columns === null || columns.length > 0);
+  const format = $derived(reading.options["format"] ?? preview?.format);
+  const columns = $derived(format && TABLES.includes(format) ? preview?.columns : undefined);
+  const applies = ({ formats }: Control): boolean => !format || !formats || formats.includes(format);
   const set = (parameter: string, value: string): void => onchange(withOption(reading, parameter, value));
 
   /** Shows the control for a parameter, and puts the cursor into it. */
@@ -64,7 +71,7 @@
 <details bind:open={areOptionsOpen} bind:this={options}>
   <summary>How the file is read</summary>
   <div class="controls">
-    {#each mayBeTable ? [...FOR_ALL, ...FOR_TABLES] : FOR_ALL as { parameter, label, choices, placeholder = "detected", isLine } (parameter)}
+    {#each CONTROLS.filter(applies) as { parameter, label, choices, placeholder = "detected", isLine } (parameter)}
       {@const value = reading.options[parameter] ?? ""}
       <label class="field"><span>{label}</span>
         {#if choices}
@@ -77,7 +84,7 @@
         {/if}
       </label>
     {/each}
-    {#each mayBeTable ? SWITCHES : [] as { parameter, label } (parameter)}
+    {#each SWITCHES.filter(applies) as { parameter, label } (parameter)}
       <label class="row switch">
         <input type="checkbox" name={parameter} checked={parameter in reading.options} onchange={(event) => set(parameter, event.currentTarget.checked ? "true" : "")} />{label}
       </label>

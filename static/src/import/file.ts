@@ -30,6 +30,11 @@ export interface Preview {
   /** The columns of a tabular file with their types. */
   columns: { name: string; type: string }[];
   note_details?: FileMessage[];
+  format: string;
+  /** The sheet of a workbook. */
+  sheet?: string;
+  /** The primary key that the documents had where they come from. */
+  primary_key?: string;
 }
 
 /** The user's choices for reading a file. Everything else is detected. */
@@ -43,7 +48,7 @@ export interface Reading {
 export const DETECTED: Reading = { options: {}, types: new Map() };
 
 /** Options that change the names of the columns, so that chosen types would not fit. */
-const RENAMING = new Set(["format", "encoding", "delimiter", "header_line", "no_header", "custom_header"]);
+const RENAMING = new Set(["format", "sheet", "encoding", "delimiter", "header_line", "no_header", "custom_header"]);
 
 /** Sets an option. An empty value returns it to detection. */
 export function withOption(reading: Reading, parameter: string, value: string): Reading {
@@ -84,6 +89,7 @@ export function labelOf({ purpose, settings }: Advice): string {
   const words = settings.map(({ parameter, value = "" }) => {
     if (parameter === "decimal") return `decimal ${value}`;
     if (parameter === "format") return `read as ${value.toUpperCase()}`;
+    if (parameter === "sheet") return `sheet “${value}”`;
     return parameter === "dates" ? value.replace("-", " ") : value;
   });
   const label = purpose || words.join(", ");

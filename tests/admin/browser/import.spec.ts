@@ -108,3 +108,16 @@ test("the preview compares a file with an existing table", async ({ page, reques
   await expect(page.getByText("Imported 1 document into shirts.")).toBeVisible();
   expect(await query(request, 'r.db("test").table("shirts").get(2)("size")')).toBe("42");
 });
+
+test("several files are imported in a row, and only those with notes wait", async ({ page, request }) => {
+  await open(page, "tables");
+  await expect(page.getByRole("heading", { name: "Tables", exact: true })).toBeVisible();
+  const contents = { "north.csv": "id,n\n1,2\n", "south.csv": "id,n\n3,4\n", "west.json": '{"_id": {"$oid": "65a1"}}' };
+  await page.getByLabel("File to import").setInputFiles(Object.entries(contents).map(([name, text]) => ({ name, mimeType: "", buffer: Buffer.from(text) })));
+  await page.getByRole("button", { name: "Import all 3 files" }).click();
+  const last = page.getByRole("dialog", { name: "Import west.json" });
+  await expect(last.getByLabel("Primary key")).toHaveValue("_id");
+  await last.getByRole("button", { name: "Import", exact: true }).click();
+  await expect(last).toBeHidden();
+  expect(await query(request, '[r.table("north").get(1)("n"), r.table("south").get(3)("n"), r.table("west").get("65a1")]')).toEqual([2, 4, { _id: "65a1" }]);
+});

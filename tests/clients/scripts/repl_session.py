@@ -84,6 +84,28 @@ def secrets(repl):
         repl.wait_for_prompt("test> ")
 
 
+def pages(repl):
+    shown = enter(repl, "r.range(60).map(n => ({n: r.expr('row').add(n.coerceTo('string'))}))")
+    check("a long result stops after a page", "`.next`" in shown and "row59" not in shown, True)
+    while "row59" not in shown:
+        repl.type(".next\r")
+        shown += repl.wait_for("row")
+        repl.wait_for_prompt("test> ")
+        shown += repl.text()
+    check("the next pages have the rest", [n for n in range(60) if f"row{n} " not in shown], [])
+    enter(repl, "r.range()")
+    check("another query ends an unfinished one", "\n42\r\n" in enter(repl, "r.expr(40).add(2)"), True)
+
+
+def deletions(repl):
+    repl.type("r.table('people').delete()\r")
+    sees("the deletion of a whole table needs consent", repl, "Really delete all documents of a table?")
+    repl.type("n\r")
+    repl.wait_for("nothing was changed")
+    repl.wait_for_prompt("test> ")
+    check("and does not happen without it", "\n2\r\n" in enter(repl, "r.table('people').count()"), True)
+
+
 def commands(repl):
     repl.type(".tables\r")
     sees("tables are listed", repl, "people")
@@ -99,7 +121,7 @@ def commands(repl):
     repl.type(".use test\r")
     repl.wait_for_prompt("test> ")
     repl.type(".explain r.table('people').filter({name: 'Bob'})\r")
-    sees("a plan", repl, '"stages"')
+    sees("a plan", repl, "rows in the table: 2")
     repl.wait_for_prompt("test> ")
     repl.type(".profile r.table('people').count()\r")
     sees("a profile", repl, '"description"')
@@ -197,6 +219,8 @@ def main():
     single_values(repl)
     blocks(repl)
     secrets(repl)
+    pages(repl)
+    deletions(repl)
     commands(repl)
     completion(repl)
     feeds(repl, conn)

@@ -1,4 +1,4 @@
-//! The readers of files to import. Every input is read as a table, as JSON and as GeoJSON.
+//! The readers of files to import. Every input is read as a table, as JSON, as GeoJSON and as a workbook.
 
 use photondb_datum::Datum;
 use photondb_files::{Format, ReadOptions, Rows, Source, notes_on_json, parse_json};
@@ -11,8 +11,12 @@ const MESSAGE_BYTES_MAX: usize = 32 * 1024;
 
 pub(crate) fn check(bytes: &[u8]) {
     Format::detect("file", &mut Source::memory(bytes.to_vec())).ok();
-    for format in [Format::Csv, Format::Json, Format::GeoJson] {
-        if let Err(message) = read(bytes, format) {
+    let at =
+        |path: &str| (Format::Json, ReadOptions { documents: path.parse().ok(), ..ReadOptions::default() });
+    let detected = [Format::Csv, Format::Json, Format::GeoJson, Format::Xlsx]
+        .map(|format| (format, ReadOptions::default()));
+    for (format, options) in detected.into_iter().chain([at("."), at("data")]) {
+        if let Err(message) = read(bytes, format, options) {
             assert!(message.len() < MESSAGE_BYTES_MAX, "a message must be readable");
         }
     }
@@ -20,18 +24,20 @@ pub(crate) fn check(bytes: &[u8]) {
     // Only a file can have another encoding than UTF-8, which a byte in a comment is enough to select.
     if str::from_utf8(bytes).is_ok()
         && let Ok(value @ Datum::Array(_)) = parse_json(bytes)
-        && let Ok((documents, notes)) = read(bytes, Format::Json)
+        && let Ok((documents, notes)) =
+            read(bytes, Format::Json, ReadOptions { as_written: true, ..ReadOptions::default() })
     {
         assert_eq!(value, Datum::array(documents));
         let as_value: Vec<String> =
             notes_on_json(bytes, &value, "id").iter().map(ToString::to_string).collect();
-        assert_eq!(as_value, notes);
+        // Only a whole value gets a note about MongoDB's types, which stay objects there.
+        assert!(as_value.starts_with(&notes) && as_value.len() <= notes.len() + 1, "{as_value:?}");
     }
 }
 
 /// Returns the documents and the notes, or the error.
-fn read(bytes: &[u8], format: Format) -> Result<(Vec<Datum>, Vec<String>), String> {
-    let options = ReadOptions { document_bytes_max: Some(DOCUMENT_BYTES_MAX), ..ReadOptions::default() };
+fn read(bytes: &[u8], format: Format, options: ReadOptions) -> Result<(Vec<Datum>, Vec<String>), String> {
+    let options = ReadOptions { document_bytes_max: Some(DOCUMENT_BYTES_MAX), ..options };
     let mut source = Source::memory(bytes.to_vec());
     let mut rows = Rows::open("file", &mut source, format, &options).map_err(|error| error.to_string())?;
     let mut documents = Vec::new();

@@ -5,6 +5,7 @@ mod firebase;
 mod firebase_admin;
 mod fluxion;
 mod guide;
+mod import_formats;
 mod job_queue;
 mod pandas;
 #[cfg(target_os = "linux")]

@@ -21,12 +21,17 @@ fn asyncio_session() {
 
 #[test]
 fn terminal_session() {
-    run("repl_session.py", &[], 48);
+    run("repl_session.py", &[], 53);
 }
 
 /// Runs a script that must execute a number of checks.
 fn run(script: &str, arguments: &[String], checks: usize) {
     let client = PythonClient::fetch().expect("the Python driver can be fetched");
+    run_with(&client, script, arguments, checks);
+}
+
+/// Runs such a script with the packages of a client.
+pub fn run_with(client: &PythonClient, script: &str, arguments: &[String], checks: usize) {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let server = Server::start(&folder.path().join("data")).expect("the server starts");
     let work = folder.path().join("work");

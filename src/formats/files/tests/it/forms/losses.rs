@@ -297,8 +297,6 @@ fn other_kinds_of_files_are_refused_by_name() {
         (b"-- A dump, complete\n/*!40101 SET x=1 */;\nSET a = 1;\ndrop table if exists t;\n", "SQL script"),
         (b"<?xml version=\"1.0\"?>\n<a>1,2</a>\n", "XML or HTML"),
         (b"<table>\n<tr><td>a, b</td></tr>\n</table>\n", "XML or HTML"),
-        (b"PK\x03\x04,\n", "workbook"),
-        (b"PAR1\x15\x00,\n", "Parquet"),
         (b"\x28\xb5\x2f\xfd\x00", "only gzip"),
         (&tar, "tar archive"),
     ] {
@@ -310,29 +308,6 @@ fn other_kinds_of_files_are_refused_by_name() {
     }
     assert!(read(b"{\"a\": 1, \"b\": 2}\n{\"a\": 1, \"b\": 2}\n").expect_err("JSON").contains("format=json"));
     assert_eq!(read(b"PAR1,PAR2\n1,2\n").expect("reads").0.len(), 1);
-}
-
-#[test]
-fn documents_inside_of_a_document_get_a_note() {
-    for (text, note) in [
-        (r#"{"data": [{"a": 1}, {"a": 2}], "total": 2}"#, "`data` holds an array of objects (2)"),
-        (r#"{"took": 1, "hits": {"hits": [{"a": 1}]}}"#, "`hits.hits` holds an array"),
-        (r#"{"-Na": {"a": 1}, "-Nb": {"a": 2}}"#, "it holds 2 objects by key"),
-        (r#"{"users": {"-Na": {"a": 1}, "-Nb": {"a": 2}}}"#, "`users` holds 2 objects by key"),
-        (
-            r#"{"_id": {"$oid": "65a1"}} {"_id": {"$oid": "65a2"}}"#,
-            "Extended JSON: 2, first on line 1 ($oid)",
-        ),
-        (r#"{"id": 1, "items": [{"a": 1}]}"#, ""),
-        (r#"[{"items": [{"a": 1}]}]"#, ""),
-        (r#"{"items": [{"a": 1}]} {"items": [{"a": 1}]}"#, ""),
-    ] {
-        let (_, notes) = read_json(text, Format::Json);
-        assert!(notes.contains(note) && notes.is_empty() == note.is_empty(), "{text}: {notes}");
-    }
-    let keyed = ReadOptions { destination: Some(Destination::new("_id")), ..ReadOptions::default() };
-    let error = read_with(br#"{"_id": {"$oid": "65a1"}}"#, Format::Json, &keyed).expect_err("no key");
-    assert!(error.contains("MongoDB's Extended JSON, which cannot be a primary key"), "{error}");
 }
 
 #[test]

@@ -3,6 +3,7 @@
 
 mod limits;
 mod losses;
+mod wrappers;
 
 use photondb_datum::Datum;
 use photondb_files::{Encoding, Format, ReadOptions, Rows, Source};
@@ -198,7 +199,7 @@ fn ambiguous_values_are_errors_with_line_and_option() {
             vec!["f: line 1: the first line seems to contain values", "no_header custom_header="],
         ),
         ("", vec!["f: the file is empty"]),
-        ("PK\u{3}\u{4}....", vec!["f: this is a workbook", "save it as CSV"]),
+        ("PK\u{3}\u{4}....", vec!["f: this is a workbook", "format=xlsx"]),
     ] {
         let error = read(text.as_bytes()).expect_err(text);
         parts.iter().for_each(|part| assert!(error.contains(part), "{text:?}: {error}"));

@@ -1,0 +1,71 @@
+//! Documents inside of a JSON document: wrapped arrays and maps by key.
+
+use photondb_datum::Datum;
+use photondb_files::{DocumentPath, Format, ReadOptions};
+use proptest::prelude::{any, proptest};
+
+use super::{json, read_with};
+
+fn read_at(text: &str, path: Option<&str>) -> Result<(Datum, String), String> {
+    let options =
+        ReadOptions { documents: path.map(|path| path.parse().expect("a path")), ..ReadOptions::default() };
+    read_with(text.as_bytes(), Format::Json, &options)
+        .map(|(documents, notes)| (Datum::array(documents), notes.join("\n")))
+}
+
+#[test]
+fn a_wrapper_without_data_of_its_own_is_opened() {
+    for (text, expected) in [
+        (r#"{"total": 2, "data": [{"a": 1}, null, {"a": 2}], "links": {}}"#, r#"[{"a":1},{"a":2}]"#),
+        (r#"{"-Nb": {"a": 1}, "-Na": {"a": 2}}"#, r#"[{"id":"-Nb","a":1},{"id":"-Na","a":2}]"#),
+        (r#"{"users": {"1": {"id": 1}, "2": {"id": 2}}}"#, r#"[{"id":1},{"id":2}]"#),
+    ] {
+        let (documents, notes) = read_at(text, None).expect("reads");
+        assert_eq!(documents, json(expected));
+        assert!(notes.contains("use as_written"), "{notes}");
+    }
+}
+
+#[test]
+fn a_doubtful_wrapper_stays_and_its_note_names_the_option() {
+    for (text, note) in [
+        (r#"{"took": 1, "hits": {"hits": [{"a": 1}]}}"#, "documents=hits.hits"),
+        (r#"{"a.b": [{"a": 1}], "c": [{"a": 1}]}"#, "documents=/a.b"),
+        (r#"{"billing": {"city": 1}, "shipping": {"city": 2}}"#, "documents=. "),
+        (r#"{"id": 1, "items": [{"a": 1}]}"#, ""),
+        (r#"{"items": [{"a": 1}]}, {"items": [{"a": 2}]}"#, ""),
+    ] {
+        let (documents, notes) = read_at(text, None).expect("reads");
+        assert_eq!(documents, json(&format!("[{text}]")));
+        assert!(notes.contains(note) && notes.is_empty() == note.is_empty(), "{text}: {notes}");
+    }
+}
+
+#[test]
+fn a_path_that_does_not_fit_is_an_error() {
+    for (text, expected) in [
+        (r#"{"x": {"data": [{}]}}"#, "no array or object at `data`"),
+        ("{\"data\": [{},\n 5]}", "line 2: `data` contains a value that is not a document"),
+        (r#"{"data": {"a": "text"}}"#, "not a document"),
+        (r#"{"data": [{"a": 1},"#, "ends before"),
+        (r#"{"data": {"a": {"id": "b"}}}"#, "use key_field="),
+        (r#"{"data": [{"at": {"$date": "soon"}}]}"#, "not a valid $date"),
+    ] {
+        let error = read_at(text, Some("data")).expect_err(text);
+        assert!(error.contains(expected), "{error}");
+    }
+}
+
+proptest! {
+    #[test]
+    fn any_names_lead_to_the_documents(outer in r#"[a.~/"\\{\[:,é-]{0,5}"#, key in any::<String>()) {
+        let document = Datum::object([("text", Datum::string(outer.as_str()))]);
+        let map = Datum::object([(key.as_str(), document)]);
+        let decoy = Datum::object([(outer.as_str(), map.clone())]);
+        let page = Datum::object([(outer.as_str(), map), ("decoy", decoy)]).print();
+        let path = DocumentPath(vec![outer.clone()]).to_string();
+        let (documents, _) = read_at(&format!("{page} // }}\n{page}"), Some(&path)).expect("reads");
+        let expected = Datum::object([("id", Datum::string(key)), ("text", Datum::string(outer))]);
+        assert_eq!(documents, Datum::array([expected.clone(), expected]));
+    }
+}

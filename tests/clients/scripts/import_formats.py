@@ -1,0 +1,183 @@
+"""Imports files that openpyxl, LibreOffice, MongoDB's library and pyarrow have written."""
+import datetime as dt
+import decimal
+import gzip
+import json
+import os
+import shutil
+import subprocess
+import sys
+import uuid
+import zipfile
+from pathlib import Path
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../e2e/scripts"))
+import bson
+import openpyxl
+import pyarrow as pa
+import pyarrow.parquet as pq
+from bson import json_util
+from harness import PORT, check, connect, finish, r
+from openpyxl.utils.datetime import CALENDAR_MAC_1904
+
+UTC = dt.timezone.utc
+MOMENT = dt.datetime(2024, 2, 29, 13, 5, 7, 250000, UTC)
+LONG_AGO = dt.datetime(1931, 5, 1, tzinfo=UTC)
+ID = uuid.UUID("6f1c2a9e-3b7d-4c55-9a10-0d2e8b7f4a63")
+os.chdir(os.environ["WORK_FOLDER"])
+conn = connect()
+
+
+def run(*arguments):
+    command = [os.environ["PHOTONDB_BINARY"], "import", "-c", f"127.0.0.1:{PORT}", *arguments]
+    return subprocess.run(command, capture_output=True, text=True, check=False)
+
+
+def imported(*arguments, key="id"):
+    """The documents and the messages of an import into a new table."""
+    table = f"t{uuid.uuid4().hex}"
+    done = run("--table", table, "-f", *arguments)
+    assert done.returncode == 0, done.stderr
+    return list(r.table(table).order_by(index=key).run(conn)), done.stderr
+
+
+def says(name, messages, *parts):
+    check(f"{name}: {messages}", [part for part in parts if part not in messages], [])
+
+
+def refused(arguments, *parts):
+    done = run("--table", "refused", "-f", *arguments)
+    says(arguments[0], done.stderr, *parts)
+    assert done.returncode != 0
+    assert "refused" not in r.table_list().run(conn)
+
+
+def report(name, epoch=None):
+    book = openpyxl.Workbook()
+    book.epoch = epoch or book.epoch
+    sheet = book.active
+    sheet.title = "Orders 2024"
+    for row in [
+        ["Orders of the year"],
+        ["Printed", dt.date(2025, 1, 2)],
+        [],
+        [None, None, "id", "item\nname", "code", "zip", "price", "twice", "at", "opens", "paid"],
+        [None, None, 1, 'Tea, "green"\nloose', "007", 501, 1.125, "=G5*2", MOMENT.replace(tzinfo=None), dt.time(8, 30), True],
+        [None, None, 2, "Müsli", "12", 10115, 3, "=G6*2", LONG_AGO.date(), dt.timedelta(hours=26), False],
+        [None, None, "Total", None, None, None, "=SUM(G5:G6)"],
+        [],
+        ["Source: the till"],
+    ]:
+        sheet.append(row)
+    sheet.merge_cells("A1:K1")
+    sheet["F5"].number_format = sheet["F6"].number_format = "00000"
+    book.create_sheet("Empty")
+    other = book.create_sheet("Stock")
+    for row in [["id", "n"], [1, 5], [2, "6"], [3, "#N/A"]]:
+        other.append(row)
+    book.save(name)
+
+
+ORDERS = [
+    {"id": 1, "item name": 'Tea, "green"\nloose', "code": "007", "zip": "00501", "price": 1.125, "at": MOMENT,
+     "opens": "08:30:00", "paid": True},
+    {"id": 2, "item name": "Müsli", "code": "12", "zip": "10115", "price": 3, "at": LONG_AGO, "opens": "26:00:00",
+     "paid": False},
+]
+
+
+def workbooks():
+    report("report.xlsx")
+    report("mac.xlsx", CALENDAR_MAC_1904)
+    Path("mac").write_bytes(gzip.compress(Path("mac.xlsx").read_bytes()))
+    refused(["report.xlsx"], "has 2 sheets", "--sheet 'Orders 2024' or --sheet Stock")
+    refused(["report.xlsx", "--sheet", "Empty"], "is empty")
+    refused(["report.xlsx", "--sheet", "x"], "no sheet `x`")
+    for name in ["report.xlsx", "mac"]:
+        documents, messages = imported(name, "--sheet", "1")
+        check(name, documents, ORDERS)
+        says(name, messages, "lines 1 to 2 above", "lines 7 to 9 with totals", "without a stored result", "(H5)")
+    documents, messages = imported("report.xlsx", "--sheet", "stock")
+    check("cells keep their types", documents, [{"id": 1, "n": 5}, {"id": 2, "n": "6"}, {"id": 3}])
+    says("mixed cells", messages, "--types auto,n:number", "#N/A in B4")
+    documents, _ = imported("report.xlsx", "--sheet", "Stock", "--types", "n:number")
+    check("or are converted", documents, [{"id": 1, "n": 5}, {"id": 2, "n": 6}, {"id": 3}])
+
+
+def bad_workbooks():
+    whole = Path("report.xlsx").read_bytes()
+    Path("cut.xlsx").write_bytes(whole[: len(whole) // 2])
+    refused(["cut.xlsx"], "damaged or incomplete")
+    with zipfile.ZipFile("report.xlsx") as source, zipfile.ZipFile("changed.xlsx", "w") as stored:
+        for name in source.namelist():
+            stored.writestr(name, source.read(name))
+    Path("changed.xlsx").write_bytes(Path("changed.xlsx").read_bytes().replace(b"10115", b"10116"))
+    refused(["changed.xlsx", "--sheet", "1"], "damaged or incomplete")
+    shutil.copy("report.xlsx", "huge.xlsx")
+    with zipfile.ZipFile("huge.xlsx", "a", zipfile.ZIP_DEFLATED) as archive:
+        archive.writestr("xl/worksheets/sheet9.xml", b"<row/>" * 8_000_000)
+    refused(["huge.xlsx"], "too large", "save the sheet as CSV")
+    Path("text.xlsx").write_text("id,n\n1,2\n")
+    refused(["text.xlsx"], "--format csv")
+
+
+def libreoffice():
+    report("report.xlsx")
+    profile = f"-env:UserInstallation={Path('profile').absolute().as_uri()}"
+    subprocess.run(["soffice", profile, "--headless", "--convert-to", "xlsx", "--outdir", "saved", "report.xlsx"],
+                   check=True, capture_output=True)
+    documents, _ = imported("saved/report.xlsx", "--sheet", "Orders 2024")
+    check("formulas have results", documents, [dict(order, twice=2 * order["price"]) for order in ORDERS])
+
+
+def mongodb():
+    oid = bson.ObjectId("65a1b2c3d4e5f60718293a4b")
+    document = {"_id": oid, "times": [MOMENT, {"old": LONG_AGO}], "n": 7, "long": bson.Int64(2**40), "x": 0.1,
+                "huge": bson.Int64(-(2**60)), "price": bson.Decimal128("19.90"), "nan": float("nan"), "bytes": b"\0\1",
+                "pi": bson.Decimal128("3.14159265358979323846"), "uuid": bson.Binary.from_uuid(ID),
+                "ref": bson.DBRef("users", oid), "text": '{"$oid": 12345678901234567891}'}
+    expected = dict(document, _id=str(oid), huge=str(-(2**60)), price=19.9, nan=None, pi="3.14159265358979323846",
+                    uuid=str(ID), ref={"$ref": "users", "$id": str(oid)})
+    for mode in ["CANONICAL", "RELAXED", "LEGACY"]:
+        Path(f"{mode}.json").write_text(json_util.dumps(document, json_options=getattr(json_util, f"{mode}_JSON_OPTIONS")))
+        documents, messages = imported(f"{mode}.json", key="_id")
+        check(mode, documents, [expected])
+        says(mode, messages, "--as-written", "more digits than ReQL holds: 2")
+    documents, _ = imported("RELAXED.json", "--as-written")
+    check("as written", documents[0]["_id"], {"$oid": str(oid)})
+
+
+def several_files():
+    Path("a 1.csv").write_text("id,n\n1,2\n")
+    Path("b.json").write_text(json.dumps({"data": [{"id": 2}], "total": 1}))
+    check("one table", imported("a 1.csv", "b.json")[0], [{"id": 1, "n": 2}, {"id": 2}])
+    run("--db", "each", "-f", "a 1.csv", "b.json", "RELAXED.json")
+    keys = {name: r.db("each").table(name).info()["primary_key"].run(conn) for name in r.db("each").table_list().run(conn)}
+    check("a table for each", keys, {"a_1": "id", "b": "id", "RELAXED": "_id"})
+    refused(["a 1.csv", "report.xlsx"], "--sheet")
+
+
+def parquet():
+    far = dt.datetime(9999, 1, 1, tzinfo=UTC)
+    rows = [{"id": n, "at": MOMENT, "far": far, "tags": ["a", None], "in": {"ok": True}, "bytes": b"\0", "none": None}
+            for n in range(200)]
+    typed = {"f": (pa.float32(), 0.1, 0.1), "big": (pa.uint64(), 2**63, str(2**63)),
+             "day": (pa.date32(), LONG_AGO.date(), LONG_AGO), "map": (pa.map_(pa.string(), pa.int8()), [("k", 1)], {"k": 1}),
+             "price": (pa.decimal128(20, 2), decimal.Decimal("19.90"), 19.9), "uuid": (pa.uuid(), ID.bytes, str(ID)),
+             "kind": (pa.dictionary(pa.int32(), pa.string()), "x", "x"), "json": (pa.json_(), '{"a":[1]}', {"a": [1]})}
+    table = pa.Table.from_pylist(rows)
+    for name, (kind, value, _) in typed.items():
+        table = table.append_column(name, pa.array([value] * len(rows), kind))
+    expected = [dict(row, **{name: value for name, (_, _, value) in typed.items()}) for row in rows]
+    for codec in ["snappy", "zstd", "gzip", "lz4"]:
+        pq.write_table(table, codec, compression=codec, row_group_size=70, use_deprecated_int96_timestamps=codec == "gzip")
+        check(codec, imported(codec)[0], expected)
+    pq.write_table(table.slice(0, 0), "empty.parquet")
+    check("no rows", imported("empty.parquet")[0], [])
+    Path("cut.parquet").write_bytes(Path("zstd").read_bytes()[:-100])
+    refused(["cut.parquet"], "damaged or incomplete")
+
+
+for part in sys.argv[1:]:
+    globals()[part]()
+finish()

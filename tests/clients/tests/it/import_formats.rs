@@ -1,0 +1,42 @@
+//! Imports of files that other programs have written.
+
+use std::io::Write;
+use std::process::Command;
+
+use photondb_test_support::PythonClient;
+
+use crate::python::run_with;
+
+const PACKAGES: [&str; 4] =
+    ["rethinkdb==2.4.10.post1", "openpyxl==3.1.5", "pymongo==4.20.3", "pyarrow==27.0.0"];
+
+fn run(parts: &[&str], checks: usize) {
+    let client =
+        PythonClient::fetch_packages("python-formats-1", &PACKAGES).expect("the packages can be fetched");
+    run_with(
+        &client,
+        "import_formats.py",
+        &parts.iter().map(ToString::to_string).collect::<Vec<_>>(),
+        checks,
+    );
+}
+
+#[test]
+fn workbooks_and_exports_of_mongodb() {
+    run(&["workbooks", "bad_workbooks", "mongodb", "several_files"], 24);
+}
+
+#[test]
+fn parquet_files() {
+    run(&["parquet"], 6);
+}
+
+#[test]
+fn workbooks_of_libreoffice() {
+    if Command::new("soffice").arg("--version").output().is_err() {
+        // Unlike `eprintln!`, this is shown when the test passes.
+        return writeln!(std::io::stderr(), "skipped: workbooks of LibreOffice need `soffice`")
+            .expect("writes");
+    }
+    run(&["libreoffice"], 1);
+}
