@@ -17,6 +17,8 @@ export interface TableInfo {
   indexes: string[];
   write_hook: { query: string } | null;
   ttl?: { field: string; seconds?: number };
+  /** Present if documents are flushed to a storage. */
+  cold?: { storage: string; rows?: number; seconds?: number };
   /** The views whose queries begin with this table. */
   views?: ViewRule[];
   /** Present if this table is a view. The query is only known to users who may read the configuration of the source. */
