@@ -74,6 +74,11 @@ persistence:
   # If empty, the default storage class of Kubernetes.
   storageClass: ""
 
+storageRoot:
+  # A claim with the access mode ReadWriteMany, which all servers mount for cold files in directories and for exports.
+  # Storages in S3, Azure or Google Cloud need none.
+  existingClaim: ""
+
 backup:
   # When to take backups, as in cron, such as "*/15 * * * *". There are none if it is empty.
   schedule: ""

@@ -111,6 +111,9 @@ spec:
             - {name: PHOTONDB_CLUSTER_SECRET_FILE, value: /secrets/cluster/secret}
             {{- end }}
             - {name: PHOTONDB_AUTO_REBALANCE, value: "{{ .Values.autoRebalance }}"}
+            {{- if (.Values.storageRoot).existingClaim }}
+            - {name: PHOTONDB_STORAGE_ROOT, value: /storage}
+            {{- end }}
             {{- with $ports.postgres }}
             - {name: PHOTONDB_POSTGRES_PORT, value: "{{ . }}"}
             {{- end }}
@@ -164,6 +167,9 @@ spec:
           securityContext: {{- include "photondb.containerSecurity" . | nindent 12 }}
           volumeMounts:
             - {name: data, mountPath: /data}
+            {{- if (.Values.storageRoot).existingClaim }}
+            - {name: storage, mountPath: /storage}
+            {{- end }}
             # Large files that are imported over HTTP.
             - {name: temporary, mountPath: /tmp}
             - {name: admin, mountPath: /secrets/admin, readOnly: true}
@@ -181,6 +187,10 @@ spec:
           secret: {secretName: {{ include "photondb.passwordSecret" . }}}
         - name: cluster
           secret: {secretName: {{ include "photondb.clusterSecret" . }}}
+        {{- with (.Values.storageRoot).existingClaim }}
+        - name: storage
+          persistentVolumeClaim: {claimName: {{ quote . }}}
+        {{- end }}
         {{- with $fluxionSecret }}
         - name: fluxion
           secret: {secretName: {{ . }}}

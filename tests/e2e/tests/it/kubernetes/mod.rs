@@ -22,7 +22,7 @@ const VERSIONS: RangeInclusive<u32> = 28..=37;
 /// Settings with which the chart is checked.
 const SETTINGS: [&[&str]; 13] = [
     &[],
-    &["replicas=1"],
+    &["replicas=1", "storageRoot.existingClaim=cold"],
     &["postgres.enabled=true", "resp.enabled=true", "fluxion.enabled=true", "tree.enabled=true"],
     &["replicas=5", "tls.existingSecret=tls", "persistence.storageClass=fast"],
     &["tls.certManager.issuer=authority", "service.type=LoadBalancer", "env[0].name=A", "env[0].value=b"],
@@ -214,6 +214,15 @@ fn ports_for_redis_and_fluxiondb_are_opened_on_request() {
     // The server refuses a key beside a file.
     let own_variable = ["fluxion.enabled=true,env[0].name=PHOTONDB_FLUXION_SECRET_KEY,env[0].value=k"];
     assert!(!text(render(&own_variable)).contains("/secrets/fluxion"));
+}
+
+#[test]
+fn storage_root_is_a_shared_claim() {
+    assert!(!text(render(&["storageRoot=null"])).contains("/storage"));
+    let shared = text(render(&["storageRoot.existingClaim=cold"]));
+    for line in ["PHOTONDB_STORAGE_ROOT, value: /storage", "mountPath: /storage", "claimName: \"cold\""] {
+        assert!(shared.contains(line), "{line}");
+    }
 }
 
 #[test]
