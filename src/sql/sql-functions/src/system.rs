@@ -12,6 +12,10 @@ const REGCLASS: TypePattern = exact(Kind::Regclass);
 pub(crate) static FUNCTIONS: &[Function] = &[
     system("version", &[], TEXT),
     system("current_user", &[], NAME),
+    system("current_user_id", &[], TEXT),
+    system("snowflake_id", &[], INT8).volatile(),
+    system("uuid_v7", &[], TEXT).volatile(),
+    system("ulid", &[], TEXT).volatile(),
     system("current_role", &[], NAME),
     system("session_user", &[], NAME),
     system("current_database", &[], NAME),

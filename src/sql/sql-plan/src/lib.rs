@@ -26,13 +26,14 @@ pub use binder::{bind, bind_copy, bind_query, bind_row_expression, qualified_tex
 pub use command::{Command, CopyOption, TransactionModes};
 pub use expr::{Column, ColumnId, Comparison, Expr, ExprKind, SubqueryKind};
 pub use names::{TableName, identifier, resolve_type, table_name};
-pub use parser::{Statement, Syntax, parse, parse_expression};
+pub use parser::{Statement, Syntax, expected_table_type, parse, parse_expression};
 pub use plan::{
     AggregateCall, CommonTableId, Field, FrameBound, FrameUnit, Join, JoinKind, Limit, Plan, Recursive, Scan,
     Search, SetCall, SetOperator, SortKey, WindowCall,
 };
 pub use schema::{
-    Check, ForeignKey, Identity, Index, IndexKind, ReferentialAction, Schema, Table, TableColumn, TableKind,
+    Check, DELETED_COLUMN, ForeignKey, HiddenColumns, Identity, Index, IndexKind, ReferentialAction, RowSet,
+    Schema, Table, TableColumn, TableKind,
 };
 pub use sqlparser::ast;
 pub use statement::{

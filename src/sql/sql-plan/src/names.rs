@@ -63,15 +63,29 @@ pub fn resolve_type(data_type: &DataType) -> Result<Type> {
                 "cardinal_number" => "int4",
                 other => other,
             };
-            Type::from_name(name, &modifiers)
+            Type::from_name(standard_type_name(name), &modifiers)
         }
         _ => {
             let text = data_type.to_string().to_ascii_lowercase();
-            let Some((start, rest)) = text.split_once('(') else { return Type::from_name(&text, &[]) };
+            let Some((start, rest)) = text.split_once('(') else {
+                return Type::from_name(standard_type_name(&text), &[]);
+            };
             let (modifiers, end) = rest.split_once(')').unwrap_or((rest, ""));
             let modifiers: Vec<i32> = modifiers.split(',').map(modifier).collect::<Result<_>>()?;
             Type::from_name(&format!("{start}{end}"), &modifiers)
         }
+    }
+}
+
+/// PostgreSQL's name for a type of KalamDB.
+fn standard_type_name(name: &str) -> &str {
+    match name {
+        "string" => "text",
+        "bytes" | "binary" | "varbinary" | "blob" => "bytea",
+        "datetime" => "timestamptz",
+        "embedding" => "vector",
+        "tinyint" => "int2",
+        other => other,
     }
 }
 

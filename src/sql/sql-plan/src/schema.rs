@@ -23,7 +23,7 @@ pub struct Table {
     pub name: String,
     /// Where its rows come from.
     pub kind: TableKind,
-    /// The columns of `SELECT *`.
+    /// The columns of `SELECT *`. In a plan, the hidden ones follow.
     pub columns: Vec<TableColumn>,
     /// Its indexes, including the primary key unless that is hidden.
     pub indexes: Vec<Index>,
@@ -35,6 +35,48 @@ pub struct Table {
     pub comment: Option<String>,
     /// The query of a materialized view that was created in SQL.
     pub definition: Option<String>,
+    /// What a user, shared or stream table has besides its columns.
+    pub hidden: Option<HiddenColumns>,
+    /// Which of its rows a scan reads.
+    pub rows: RowSet,
+}
+
+/// The hidden column that is true in deleted rows.
+pub const DELETED_COLUMN: &str = "_deleted";
+
+/// The columns that the server maintains, of which `_updated` is always one. The binder appends them to those of a table.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct HiddenColumns {
+    /// Whether there is `_user`, so that a statement only finds the rows of its caller.
+    pub has_user: bool,
+    /// Whether there is `_deleted`.
+    pub has_deleted: bool,
+    /// Whether the index of `_updated` is ready.
+    pub has_index: bool,
+}
+
+/// Some rows of a table that keeps deleted ones.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum RowSet {
+    /// Those that are not deleted.
+    #[default]
+    Live,
+    /// Those that are.
+    Deleted,
+    /// Both kinds, which can have the same keys.
+    All,
+}
+
+impl Table {
+    /// Whether each user has their own rows.
+    pub fn is_per_user(&self) -> bool {
+        self.hidden.is_some_and(|hidden| hidden.has_user)
+    }
+
+    /// Whether it has the column `_deleted`.
+    pub fn keeps_deleted_rows(&self) -> bool {
+        self.hidden.is_some_and(|hidden| hidden.has_deleted)
+    }
 }
 
 /// Where the rows of a table come from.
@@ -62,6 +104,8 @@ pub struct TableColumn {
     pub is_required: bool,
     /// Whether the type is a guess from a sample of documents. A value that does not fit then reads as null.
     pub is_inferred: bool,
+    /// Whether the server maintains it, and `*` leaves it out.
+    pub is_hidden: bool,
     /// Its default, as text.
     pub default: Option<String>,
     /// How it numbers new rows.
@@ -100,6 +144,8 @@ pub struct Index {
     /// The columns whose values are stored as `[false, value]`, or `[true]` for null. A row that has null in any other
     /// column of the index is not in it.
     pub wrapped_columns: Vec<usize>,
+    /// Whether its stored values have the user before its columns.
+    pub has_user_prefix: bool,
     /// Whether it is the primary key.
     pub is_primary: bool,
     /// Whether it refuses equal values.

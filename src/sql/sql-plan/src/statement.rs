@@ -74,6 +74,8 @@ pub struct Targets {
     pub plan: Plan,
     /// The column with their [`Field::Key`].
     pub key: Column,
+    /// Whether they are deleted rows. An update recovers them, and a deletion removes them for good.
+    pub are_deleted: bool,
 }
 
 /// A column or the whole document, with its new value. `None` stands for `DEFAULT`.

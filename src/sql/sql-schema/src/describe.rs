@@ -9,6 +9,7 @@ use photondb_sql_value::{FixedEnvironment, Kind, Type, stored, to_text};
 use photondb_table::{self as declared, Column, ColumnDefault};
 
 use crate::described_indexes::describe_indexes;
+use crate::hidden_columns::{self, visible_declarations};
 use crate::notes::{Notes, default_as_reql};
 use crate::types::column_type;
 
@@ -36,6 +37,10 @@ pub fn table_oid(table: &catalog::Table) -> u32 {
 /// Whether some columns of a table are inferred from a sample of its documents.
 pub fn needs_sample(table: &catalog::Table) -> bool {
     let declarations = table.declarations();
+    // A sample would show the fields of one user to another.
+    if declarations.table_type.is_some() {
+        return false;
+    }
     Notes::field(table, "infers_columns").and_then(|flag| flag.as_bool()).unwrap_or_else(|| {
         declarations.columns.is_empty()
             || key_columns(declarations, &table.primary_key)
@@ -69,6 +74,7 @@ pub(crate) fn describe_with_columns(
         name: table.name.to_string(),
         columns,
         comment: notes.comment.clone(),
+        hidden: hidden_columns::describe(table),
         ..Table::default()
     };
     if let Some(view) = notes.view.as_ref().filter(|view| !view.is_materialized) {
@@ -79,7 +85,7 @@ pub(crate) fn describe_with_columns(
         described.definition = notes.view.as_ref().map(|view| view.query.clone());
     }
     described.indexes = describe_indexes(table, notes, &described.columns);
-    let declarations = table.declarations();
+    let (_, declarations) = visible_declarations(table);
     let check = |check: &declared::Check| Check {
         name: check.name.to_string(),
         condition: notes.check_text(check).map_or_else(|| reql_call(&check.function), str::to_owned),
@@ -99,7 +105,12 @@ fn columns(table: &catalog::Table, notes: &Notes, sample: &[Datum]) -> Vec<Table
                 .map(|(name, ty)| (name.clone(), ty.to_type().unwrap_or(Type::new(Kind::Jsonb))));
             types.map(|(name, ty)| TableColumn { name, ty, ..TableColumn::default() }).collect()
         }
-        None => table.declarations().columns.iter().map(|column| declared_column(column, notes)).collect(),
+        None => visible_declarations(table)
+            .1
+            .columns
+            .iter()
+            .map(|column| declared_column(column, notes))
+            .collect(),
     };
     if needs_sample(table) {
         add_inferred_columns(table, sample, &mut columns);
@@ -113,7 +124,7 @@ fn columns(table: &catalog::Table, notes: &Notes, sample: &[Datum]) -> Vec<Table
     columns
 }
 
-fn declared_column(column: &Column, notes: &Notes) -> TableColumn {
+pub(crate) fn declared_column(column: &Column, notes: &Notes) -> TableColumn {
     let ty = column_type(column, notes);
     let identity = match notes.columns.get(column.name.as_str()).and_then(|note| note.identity) {
         None => Identity::Serial,
@@ -136,6 +147,9 @@ fn declared_column(column: &Column, notes: &Notes) -> TableColumn {
 
 /// Shows a default that was declared in ReQL.
 fn default_text(default: &ColumnDefault, ty: Type) -> Option<String> {
+    if let Some(name) = default.generator() {
+        return Some(format!("{name}()"));
+    }
     let ColumnDefault::Value(value) = default else { return Some(reql_call(&default_as_reql(default)?)) };
     let text = to_text(&stored::from_datum(value, ty)?, ty, &FixedEnvironment::default()).ok()?;
     Some(format!("{}::{}", string_literal(&text), ty.without_modifier()))

@@ -7,8 +7,10 @@ use photondb_reql::index_function::IndexFunction;
 use photondb_reql::text::TextQuery;
 use photondb_reql::{Ast, TermId, TermType, encode_canonical};
 use photondb_sql_plan::{Index, IndexKind, TableColumn};
+use photondb_table::USER_COLUMN;
 
 use crate::describe::{key_columns, positions};
+use crate::hidden_columns::{is_hidden_index, visible_declarations};
 use crate::notes::{IndexNote, Notes};
 
 /// The metrics of vector indexes, with their operators and operator classes.
@@ -16,20 +18,20 @@ pub(crate) const METRICS: [(&str, &str, &str); 3] =
     [("cosine", "<=>", "vector_cosine_ops"), ("l2", "<->", "vector_l2_ops"), ("dot", "<#>", "vector_ip_ops")];
 
 pub(crate) fn describe_indexes(table: &catalog::Table, notes: &Notes, columns: &[TableColumn]) -> Vec<Index> {
-    let key = key_columns(table.declarations(), &table.primary_key);
+    let (primary_key, declarations) = visible_declarations(table);
+    let key = key_columns(&declarations, &primary_key);
+    let others = table.confirmed_indexes().filter(|index| !is_hidden_index(table, &index.name));
     let primary =
         positions(columns, key).filter(|_| !key.is_empty() && notes.view.is_none()).map(|columns| Index {
             name: primary_key_name(&table.name, notes),
             columns,
             is_primary: true,
+            has_user_prefix: table.declarations().is_per_user(),
             is_unique: true,
             is_constraint: true,
             ..Index::default()
         });
-    primary
-        .into_iter()
-        .chain(table.confirmed_indexes().map(|index| secondary(table, notes, columns, index)))
-        .collect()
+    primary.into_iter().chain(others.map(|index| secondary(table, notes, columns, index))).collect()
 }
 
 pub(crate) fn primary_key_name(table: &str, notes: &Notes) -> String {
@@ -74,7 +76,16 @@ fn secondary(
         is_hidden: !is_key && notes.foreign_keys.contains_key(name),
         ..Index::default()
     };
-    if let Some((kind, fields)) = structure(stored, note)
+    let mut structure = structure(stored, note);
+    if let Some((IndexKind::Ordered, fields)) =
+        structure.as_mut().filter(|_| table.declarations().is_per_user())
+    {
+        let is_named = fields.len() > 1 && fields[0] == *USER_COLUMN;
+        fields.drain(..usize::from(is_named));
+        // The columns of a note leave it out.
+        index.has_user_prefix = is_named || note.is_some();
+    }
+    if let Some((kind, fields)) = structure
         && let Some(positions) = positions(columns, &fields)
     {
         index.kind = if stored.ready { kind } else { IndexKind::Opaque };

@@ -104,15 +104,16 @@ fn foreign_key_violation(table: &Table, rest: &str) -> Option<Error> {
     let own = &table.name;
     if let Some(rest) = problem.strip_prefix("of table `") {
         let (other, problem) = rest.split_once("` ")?;
-        let detail =
-            match problem.strip_prefix("still refers to `").and_then(|rest| split_after_value(rest, "` in "))
-            {
-                Some((value, columns)) => {
-                    let columns: Vec<&str> = columns.split('`').skip(1).step_by(2).collect();
-                    format!("{} is still referenced from table \"{other}\".", key_text(&columns, value))
-                }
-                None => format!("The key {problem}"),
-            };
+        let detail = match problem
+            .strip_prefix("still refers to `")
+            .and_then(|rest| split_after_value(rest, "` in "))
+        {
+            Some((value, columns)) => {
+                let columns: Vec<&str> = columns.split('`').skip(1).step_by(2).collect();
+                format!("{} is still referenced from table \"{other}\".", key_text(table, &columns, value))
+            }
+            None => format!("The key {problem}"),
+        };
         let text = format!(
             "update or delete on table \"{own}\" violates foreign key constraint \"{stored}\" on table \"{other}\""
         );
@@ -126,7 +127,7 @@ fn foreign_key_violation(table: &Table, rest: &str) -> Option<Error> {
     let error = Error::new(SqlState::FOREIGN_KEY_VIOLATION, text).with_constraint(name);
     let value = problem.split_once('`').and_then(|(_, rest)| split_after_value(rest, "` in "));
     let Some((key, (value, _))) = key.zip(value) else { return Some(error) };
-    let key = key_text(&column_names(table, &key.columns), value);
+    let key = key_text(table, &column_names(table, &key.columns), value);
     Some(error.with_detail(format!("{key} is not present in the referenced table.")))
 }
 
@@ -143,7 +144,7 @@ fn duplicate(table: &Table, stored: Option<&str>, value: Option<&str>) -> Error 
     } else {
         column_names(table, columns)
     };
-    error.with_detail(format!("{} already exists.", key_text(&parts, value)))
+    error.with_detail(format!("{} already exists.", key_text(table, &parts, value)))
 }
 
 fn column_names<'a>(table: &'a Table, positions: &[usize]) -> Vec<&'a str> {
@@ -151,9 +152,12 @@ fn column_names<'a>(table: &'a Table, positions: &[usize]) -> Vec<&'a str> {
 }
 
 /// Shows the value of a key in the form that ORMs read from the detail of an error.
-fn key_text(columns: &[&str], json: &str) -> String {
+fn key_text(table: &Table, columns: &[&str], json: &str) -> String {
     let plain = |value: &serde_json::Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
     let values = match serde_json::from_str(json) {
+        Ok(serde_json::Value::Array(values)) if table.is_per_user() && values.len() == columns.len() + 1 => {
+            values[1..].iter().map(plain).collect::<Vec<_>>().join(", ")
+        }
         Ok(serde_json::Value::Array(values)) if columns.len() > 1 => {
             values.iter().map(plain).collect::<Vec<_>>().join(", ")
         }

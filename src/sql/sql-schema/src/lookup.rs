@@ -105,7 +105,7 @@ impl Lookup<'_> {
     pub fn any_relation(self, name: &TableName) -> Result<Arc<Table>> {
         let found =
             self.databases(name)?.iter().find_map(|database| self.state.table_in(database, &name.name).ok());
-        found.cloned().ok_or_else(|| {
+        found.filter(|table| !table.holds_deleted_rows()).cloned().ok_or_else(|| {
             Error::new(SqlState::UNDEFINED_TABLE, format!("relation \"{name}\" does not exist"))
         })
     }

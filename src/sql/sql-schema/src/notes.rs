@@ -11,6 +11,8 @@ use photondb_sql_value::{Error, Result, Type};
 use photondb_table::{Check, Column, ColumnDefault};
 use serde::{Deserialize, Serialize};
 
+use crate::versions::VersionNote;
+
 /// The notes of a table.
 #[derive(Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
@@ -43,6 +45,8 @@ pub(crate) struct Notes {
     /// Whether a temporary table has `ON COMMIT DROP`.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub drops_on_commit: bool,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub versions: Vec<VersionNote>,
 }
 
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]

@@ -8,17 +8,19 @@ use photondb_base::TableId;
 use photondb_datum::{Datum, Text};
 use photondb_exec::{StatementTable, StatementTables};
 use photondb_sql_exec::{Access, Cursor, Row, Statistics, TableReader};
-use photondb_sql_plan::{Field, Table, TableKind};
+use photondb_sql_plan::{Field, RowSet, Table, TableKind};
 use photondb_sql_value::{Error, Result};
 use photondb_table::{DatumRange, Source};
 
 use crate::error::access_error;
-use crate::read::{self, ExactCursor, Projection};
+use crate::read::{self, CursorChain, ExactCursor, Projection};
 
 /// Number of documents from which the columns of a table without declarations are inferred.
 const SAMPLE_ROWS: usize = 1000;
 /// The estimate for system tables, and for those that the user cannot read.
 const UNKNOWN_ROWS: u64 = 100;
+/// The estimate for user tables. All users share a plan, so it must not depend on the rows of one.
+const USER_ROWS: u64 = 1000;
 
 /// Returns all rows of a system table, with all their columns.
 pub type SystemRows = Box<dyn Fn(&Table) -> Result<Vec<Row>> + Send + Sync>;
@@ -79,6 +81,28 @@ impl Tables {
         Ok(projection)
     }
 
+    /// Reads deleted rows, and perhaps all others.
+    fn open_with_deleted(
+        &self,
+        table: &Arc<Table>,
+        fields: &[Field],
+        access: Access<'_>,
+    ) -> Result<Box<dyn Cursor>> {
+        let live = self.projection(table, fields)?;
+        let mut cursors = Vec::new();
+        if let Some(deleted) = self.stored(table)?.deleted_rows() {
+            cursors.push(read::open(
+                &self.handle,
+                Arc::new(Projection::new(Arc::clone(table), deleted, fields)),
+                access,
+            )?);
+        }
+        if table.rows == RowSet::All {
+            cursors.push(read::open(&self.handle, live, Access::All)?);
+        }
+        Ok(Box::new(CursorChain(cursors)))
+    }
+
     fn open_system(&self, table: &Table, fields: &[Field]) -> Result<Box<dyn Cursor>> {
         let project = |row: Row| {
             let value = |field: &Field| match field {
@@ -94,6 +118,9 @@ impl Tables {
 
 impl Statistics for Tables {
     fn estimated_rows(&self, table: &Table) -> u64 {
+        if table.is_per_user() {
+            return USER_ROWS;
+        }
         let stored = self.handle.open(TableId(table.id));
         stored.and_then(|stored| stored.estimate(Source::Primary(DatumRange::all()))).unwrap_or(UNKNOWN_ROWS)
     }
@@ -105,15 +132,20 @@ impl Statistics for Tables {
 
 impl TableReader for Tables {
     fn count(&self, table: &Arc<Table>) -> Result<Option<u64>> {
-        if table.kind == TableKind::System {
+        if table.kind == TableKind::System || table.rows != RowSet::Live {
             return Ok(None);
         }
-        self.stored(table)?.count(Source::Primary(DatumRange::all())).map(Some).map_err(access_error)
+        let stored = self.stored(table)?;
+        if stored.expired_until().is_some() {
+            return Ok(None);
+        }
+        stored.count(Source::Primary(DatumRange::all())).map(Some).map_err(access_error)
     }
 
     fn open(&self, table: &Arc<Table>, fields: &[Field], access: Access<'_>) -> Result<Box<dyn Cursor>> {
         match table.kind {
             TableKind::System => self.open_system(table, fields),
+            _ if table.rows != RowSet::Live => self.open_with_deleted(table, fields, access),
             _ if self.refuses_misfits.load(Ordering::Relaxed) => {
                 let projection = self.projection(table, fields)?;
                 Ok(Box::new(ExactCursor(

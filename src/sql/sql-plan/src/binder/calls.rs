@@ -107,6 +107,9 @@ impl Binder<'_> {
             }
             FunctionArguments::Subquery(_) => return unsupported(call),
             FunctionArguments::None => return self.call(canonical_name(&name), Vec::new()),
+            FunctionArguments::List(list) if name == "current_user" && list.args.is_empty() => {
+                return self.call("current_user_id", Vec::new());
+            }
             FunctionArguments::List(list) => list,
         };
         let class = class_of(&name);

@@ -202,7 +202,8 @@ fn named_or_all(target: &Target, named: Vec<Field>) -> Result<Vec<Field>> {
         let name = field_name(&target.table, *field).unwrap_or_default();
         return fail(SqlState::DUPLICATE_COLUMN, format!("column \"{name}\" specified more than once"));
     }
-    Ok(if named.is_empty() { (0..target.table.columns.len()).map(Field::Column).collect() } else { named })
+    let width = target.table.columns.partition_point(|column| !column.is_hidden);
+    Ok(if named.is_empty() { (0..width).map(Field::Column).collect() } else { named })
 }
 
 /// The unique indexes that `ON CONFLICT` concerns.

@@ -130,7 +130,8 @@ impl Binder<'_> {
             }
             JoinConstraint::Natural => {
                 let is_shared = |left: &&NamedValue| {
-                    !left.is_hidden && sides[1].columns.iter().any(|right| right.name == left.name)
+                    !left.is_hidden
+                        && sides[1].columns.iter().any(|right| !right.is_hidden && right.name == left.name)
                 };
                 sides[0].columns.iter().filter(is_shared).map(|column| column.name.to_string()).collect()
             }

@@ -7,6 +7,7 @@ mod common_tables;
 mod comparisons;
 mod expressions;
 mod grouping;
+mod hidden_columns;
 mod insert;
 mod joins;
 mod literals;
@@ -27,11 +28,12 @@ use std::collections::HashMap;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
-use photondb_sql_value::{CastContext, Error, Kind, Result, SqlState, Type};
+use photondb_sql_value::{Error, Kind, Result, SqlState, Type};
 use sqlparser::ast;
 use sqlparser::tokenizer::Span;
 
 use self::common_tables::CommonTable;
+use self::hidden_columns::DeletionFilter;
 use self::scope::{Clause, NamedValue, Namespace, Scope};
 use crate::expr::{Column, ColumnId, Expr, ExprKind};
 use crate::names::TableName;
@@ -82,7 +84,10 @@ pub fn bind_row_expression(expr: &ast::Expr, table: &Table, target: Option<Type>
     binder.scopes.push(Scope::new(namespace, Clause::Scalar("the definition of a table")));
     let expr = binder.expr(expr)?;
     match target {
-        Some(ty) => binder.coerce(expr, ty, CastContext::Assignment),
+        Some(ty) => {
+            let context = writes::assignment_context(&expr, ty);
+            binder.coerce(expr, ty, context)
+        }
         None => Ok(binder.typed(expr)),
     }
 }
@@ -123,6 +128,8 @@ struct Binder<'a> {
     /// The tables that the text itself names, with the positions of their names.
     named_tables: Vec<(Span, Arc<Table>)>,
     scans: Vec<ScanColumns>,
+    /// That of the `WHERE` whose `FROM` is being bound.
+    deletion_filter: DeletionFilter,
     /// The fields of columns of the type `record`, where they are known.
     record_fields: HashMap<ColumnId, Vec<(String, Type)>>,
     locks_rows: bool,

@@ -6,6 +6,7 @@ use photondb_sql_value::{Error, Result};
 use sqlparser::ast;
 
 use super::comparisons::filter;
+use super::hidden_columns::DeletionFilter;
 use super::queries::BoundQuery;
 use super::scope::{Clause, Scope};
 use super::{Binder, refuse};
@@ -28,7 +29,9 @@ impl Binder<'_> {
             (!select.connect_by.is_empty(), "CONNECT BY"),
             (has_foreign_order, "CLUSTER, DISTRIBUTE or SORT BY"),
         ])?;
+        let outer = mem::replace(&mut self.deletion_filter, DeletionFilter::new(select.selection.as_ref()));
         let source = self.sources(None, &select.from)?;
+        self.deletion_filter = outer;
         let scope = Scope::new(source.namespace, Clause::Output);
         Ok(self.in_scope(scope, |binder| binder.clauses(source.plan, select, query))?.0)
     }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use photondb_sql_value::{Error, Kind, Result, SqlState, Type};
 use sqlparser::ast::{self, TableFactor};
 
+use super::hidden_columns::{with_hidden_columns, with_rows};
 use super::queries::BoundQuery;
 use super::scope::{NamedValue, Namespace, Relation};
 use super::{Binder, ScanColumns, fail, refuse, unsupported};
@@ -73,7 +74,11 @@ pub(super) fn field_name(table: &Table, field: Field) -> Option<&str> {
 pub(super) fn named_fields(scan: &Scan) -> Vec<NamedValue> {
     let named = |(column, field): &(Column, Field)| {
         let value = NamedValue::new(field_name(&scan.table, *field)?, (*column).into());
-        Some(NamedValue { is_hidden: *field == Field::Document, ..value })
+        let is_hidden = match field {
+            Field::Column(position) => scan.table.columns[*position].is_hidden,
+            other => *other == Field::Document,
+        };
+        Some(NamedValue { is_hidden, ..value })
     };
     scan.columns.iter().filter_map(named).collect()
 }
@@ -136,7 +141,8 @@ impl Binder<'_> {
                     let query = self.view(text)?;
                     (view_columns(&table, query.named_values())?, query.plan)
                 } else {
-                    let scan = self.scan(&table);
+                    let known_as = alias.map_or_else(|| name.name.clone(), |alias| identifier(&alias.name));
+                    let scan = self.scan(&with_rows(&table, self.deletion_filter.rows_of(&known_as)));
                     (named_fields(&scan), Plan::Scan(scan))
                 }
             }
@@ -166,7 +172,7 @@ impl Binder<'_> {
         if !self.tables.iter().any(|known| known.name == table.name && known.schema == table.schema) {
             self.tables.push(Arc::clone(&table));
         }
-        Ok(table)
+        Ok(with_hidden_columns(table))
     }
 
     /// Reads all fields of a table. The optimizer removes those that are not used.

@@ -10,7 +10,7 @@ use super::tables::DOCUMENT_COLUMN;
 use super::{TEXT, UNKNOWN, fail};
 use crate::names::{identifier, table_name};
 use crate::plan::Field;
-use crate::schema::{Identity, Table, TableColumn, TableKind};
+use crate::schema::{DELETED_COLUMN, Identity, Table, TableColumn, TableKind};
 
 /// The table that a write changes. If it has no declared columns, the write can add fields.
 pub(super) struct Target {
@@ -38,6 +38,16 @@ impl Target {
 
     pub fn field(&mut self, name: &str) -> Result<Field> {
         if let Some(position) = self.table.columns.iter().position(|column| column.name == name) {
+            if self.table.columns[position].is_hidden {
+                let error =
+                    Error::new(SqlState::GENERATED_ALWAYS, format!("column \"{name}\" is set by the server"));
+                return Err(if name == DELETED_COLUMN {
+                    error
+                        .with_hint("DELETE deletes rows, and UPDATE with SET _deleted = false recovers them.")
+                } else {
+                    error
+                });
+            }
             return Ok(Field::Column(position));
         }
         if name == DOCUMENT_COLUMN {

@@ -2,11 +2,12 @@
 
 use std::sync::Arc;
 
-use photondb_sql_value::{CastContext, Error, Result, SqlState};
+use photondb_sql_value::{CastContext, Error, Kind, Result, SqlState, Type};
 use sqlparser::ast::{self, AssignmentTarget, FromTable, TableFactor, UpdateTableFromKind};
 
 use super::coercion::can_coerce;
 use super::expressions::without_parentheses;
+use super::hidden_columns::{DeletionFilter, is_recovery, with_rows};
 use super::records::{idents, row_constructor};
 use super::scope::{Clause, Namespace, Scope};
 use super::tables::{Source, field_name, field_type, named_fields};
@@ -17,7 +18,7 @@ use crate::expr::{Column, Expr, ExprKind, SubqueryKind};
 use crate::names::{identifier, table_name};
 use crate::parser::{embedded, parse_expression};
 use crate::plan::{Field, Plan};
-use crate::schema::{Table, TableColumn};
+use crate::schema::{RowSet, Table, TableColumn};
 use crate::statement::{Action, Assignment, Change, OutputColumn, Targets, Write};
 
 /// A write, and the columns that it returns.
@@ -50,9 +51,13 @@ impl Binder<'_> {
             Some(UpdateTableFromKind::AfterSet(list) | UpdateTableFromKind::BeforeSet(list)) => &list[..],
             None => &[],
         };
-        let (mut target, targets, scope) = self.targets(&update.table, others, update.selection.as_ref())?;
-        let (assignments, scope) =
-            self.in_scope(scope, |binder| binder.assignments(&mut target, &update.assignments))?;
+        let recovers = update.assignments.iter().any(is_recovery);
+        let (mut target, targets, scope) =
+            self.targets(&update.table, others, update.selection.as_ref(), recovers)?;
+        refuse(&[(targets.are_deleted && !recovers, "updating deleted rows without SET _deleted = false")])?;
+        let written =
+            update.assignments.iter().filter(|assignment| !(targets.are_deleted && is_recovery(assignment)));
+        let (assignments, scope) = self.in_scope(scope, |binder| binder.assignments(&mut target, written))?;
         self.returning(
             target,
             Change::Update(targets, assignments),
@@ -67,8 +72,12 @@ impl Binder<'_> {
         let ([table], []) = (&tables[..], &delete.tables[..]) else {
             return fail(SqlState::SYNTAX_ERROR, "DELETE takes one table, after FROM");
         };
-        let (target, targets, scope) =
-            self.targets(table, delete.using.as_deref().unwrap_or_default(), delete.selection.as_ref())?;
+        let (target, targets, scope) = self.targets(
+            table,
+            delete.using.as_deref().unwrap_or_default(),
+            delete.selection.as_ref(),
+            false,
+        )?;
         self.returning(target, Change::Delete(targets), scope.namespace, delete.returning.as_deref())
     }
 
@@ -78,6 +87,7 @@ impl Binder<'_> {
         table: &ast::TableWithJoins,
         others: &[ast::TableWithJoins],
         condition: Option<&ast::Expr>,
+        recovers: bool,
     ) -> Result<(Target, Targets, Scope)> {
         let (TableFactor::Table { name, alias, args: None, sample: None, .. }, []) =
             (&table.relation, &table.joins[..])
@@ -88,19 +98,23 @@ impl Binder<'_> {
             );
         };
         let target = Target::new(self.written_table(name)?, alias.as_ref().map(|alias| &alias.name))?;
-        let scan = self.scan(&target.table);
+        self.deletion_filter = DeletionFilter::new(condition);
+        let rows = if recovers { RowSet::Deleted } else { self.deletion_filter.rows_of(&target.name) };
+        let scan = self.scan(&with_rows(&target.table, rows));
+        refuse(&[(scan.table.rows == RowSet::All, "a write that may find both deleted and other rows")])?;
+        let are_deleted = scan.table.rows == RowSet::Deleted;
         let (key, _) = scan.columns[scan.columns.len() - 1];
         let namespace = Namespace::of_relation(target.name.clone(), named_fields(&scan));
         let source = self.sources(Some(Source { plan: Plan::Scan(scan), namespace }), others)?;
         let scope = Scope::new(source.namespace, Clause::Scalar("UPDATE"));
         let (plan, scope) = self.in_scope(scope, |binder| binder.where_clause(source.plan, condition))?;
-        Ok((target, Targets { plan, key }, scope))
+        Ok((target, Targets { plan, key, are_deleted }, scope))
     }
 
-    pub(super) fn assignments(
+    pub(super) fn assignments<'a>(
         &mut self,
         target: &mut Target,
-        written: &[ast::Assignment],
+        written: impl IntoIterator<Item = &'a ast::Assignment>,
     ) -> Result<Vec<Assignment>> {
         let mut assignments: Vec<Assignment> = Vec::new();
         for assignment in written {
@@ -215,7 +229,8 @@ impl Binder<'_> {
             (None, _) => return Ok(None),
         };
         let ty = field_type(&target.table, field);
-        if !can_coerce(value.ty, ty, CastContext::Assignment) {
+        let context = assignment_context(&value, ty);
+        if !can_coerce(value.ty, ty, context) {
             let name = field_name(&target.table, field).unwrap_or_default();
             let message = format!(
                 "column \"{name}\" is of type {} but expression is of type {}",
@@ -224,7 +239,7 @@ impl Binder<'_> {
             );
             return Err(Error::new(SqlState::DATATYPE_MISMATCH, message).with_hint("Cast the expression."));
         }
-        self.coerce(value, ty, CastContext::Assignment).map(Some)
+        self.coerce(value, ty, context).map(Some)
     }
 
     /// New columns for one version of the target's row, under a name.
@@ -270,6 +285,12 @@ impl Binder<'_> {
         write.written = used_columns(written, &write.returning);
         Ok((write, Some(columns)))
     }
+}
+
+/// How a value is converted for a column. `uuid_v7` returns text, which also suits the type `uuid`.
+pub(super) fn assignment_context(value: &Expr, ty: Type) -> CastContext {
+    let is_uuid = matches!(&value.kind, ExprKind::Call(function, _) if function.name == "uuid_v7");
+    if is_uuid && ty.is(Kind::Uuid) { CastContext::Explicit } else { CastContext::Assignment }
 }
 
 /// Keeps the columns that some expressions read.

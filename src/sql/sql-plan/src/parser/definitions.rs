@@ -36,11 +36,11 @@ const MISSING_CLAUSES: [&str; 9] = [
     "check option",
 ];
 
-fn token(token: Token) -> TokenWithSpan {
+pub(super) fn token(token: Token) -> TokenWithSpan {
     TokenWithSpan::new(token, Span::empty())
 }
 
-fn keywords(text: &str) -> impl Iterator<Item = TokenWithSpan> {
+pub(super) fn keywords(text: &str) -> impl Iterator<Item = TokenWithSpan> {
     text.split(' ').map(Token::make_keyword).map(token)
 }
 
@@ -115,7 +115,7 @@ pub(super) fn respell(mut cursor: Cursor<'_>) -> Result<Vec<TokenWithSpan>> {
 }
 
 /// The tokens that a cursor has passed since it was at `start`.
-fn passed<'a>(start: Cursor<'a>, cursor: Cursor<'a>) -> &'a [TokenWithSpan] {
+pub(super) fn passed<'a>(start: Cursor<'a>, cursor: Cursor<'a>) -> &'a [TokenWithSpan] {
     &start.rest[..start.rest.len() - cursor.rest.len()]
 }
 

@@ -9,6 +9,7 @@ mod depth;
 pub(crate) mod embedded;
 mod gaps;
 mod script;
+mod table_options;
 mod tokens;
 
 use photondb_sql_value::{Error, Result, SqlState};
@@ -22,6 +23,7 @@ use self::script::Source;
 use crate::command::Command;
 
 pub(crate) use depth::{DEPTH_MAX, too_deep};
+pub use table_options::expected_table_type;
 
 /// A parsed statement.
 #[derive(Clone, Debug)]
@@ -109,8 +111,11 @@ fn syntax(source: Source<'_>, tokens: Vec<TokenWithSpan>) -> Result<Syntax> {
     {
         return Err(Error::unsupported(format!("{verb} {object}").to_ascii_uppercase()));
     }
+    let (tokens, table_type) = table_options::respell(Cursor::new(source, &tokens))?;
     let tokens = definitions::respell(Cursor::new(source, &tokens))?;
-    Ok(Syntax::Definition(Box::new(parse_tokens(source, tokens, |parser| parser.parse_statement())?)))
+    let mut statement = parse_tokens(source, tokens, |parser| parser.parse_statement())?;
+    table_options::set_expected_type(&mut statement, table_type)?;
+    Ok(Syntax::Definition(Box::new(statement)))
 }
 
 fn data_syntax(source: Source<'_>, mut tokens: Vec<TokenWithSpan>) -> Result<Syntax> {

@@ -3,8 +3,9 @@
 use photondb_sql_value::{Error, Result, SqlState};
 use sqlparser::dialect::PostgreSqlDialect;
 use sqlparser::keywords::Keyword;
-use sqlparser::tokenizer::{Location, Token, TokenWithSpan, Tokenizer};
+use sqlparser::tokenizer::{Location, Token, TokenWithSpan, Tokenizer, Word};
 
+use super::cursor::Cursor;
 use super::script::Source;
 
 /// Keywords of other dialects, which are plain names in PostgreSQL's queries.
@@ -40,7 +41,8 @@ pub(super) fn tokenize(source: Source<'_>) -> Result<Vec<TokenWithSpan>> {
             matches!(last.token, Token::Number(..)) && last.span.end == token.span.start
         };
         let is_junk = matches!(&token.token, Token::Word(word) if word.quote_style.is_none())
-            && respelled.last().is_some_and(follows_number);
+            && respelled.last().is_some_and(follows_number)
+            && !super::table_options::ends_with_duration(Cursor::new(source, &respelled));
         if is_junk
             || token.token == Token::DoubleEq
             || matches!(&token.token, Token::Word(word) if word.value.is_empty())
@@ -91,6 +93,12 @@ fn respell(tokens: &mut Vec<TokenWithSpan>, mut next: TokenWithSpan) {
             if tokens.iter().rev().take(2).map(|last| &last.token).eq(&[Token::Period, Token::RParen]) =>
         {
             next.token = Token::make_word("*", None);
+        }
+        // With parentheses, this is KalamDB's function.
+        (_, Token::LParen) if remove_last(tokens, &[Keyword::CURRENT_USER]) => {
+            let name =
+                Word { value: "current_user".to_owned(), quote_style: None, keyword: Keyword::NoKeyword };
+            tokens.push(TokenWithSpan::new(Token::Word(name), span));
         }
         (Keyword::ONLY, _) if fetch_as_limit(tokens) => return,
         // Only a query that begins with `SELECT` is recognized in `ANY`.

@@ -49,6 +49,8 @@ impl Drop for Staging<'_> {
 impl Change<'_> {
     /// Stores the change, and returns how many documents were written.
     pub fn commit(mut self) -> Result<u64> {
+        self.drafts.values_mut().filter(|draft| draft.is_requested).for_each(Draft::record_version);
+        self.follow_deleted_rows()?;
         let verified = self.prepare()?;
         if self.drafts.values().any(Draft::is_staged) {
             return self.commit_staged();
@@ -60,6 +62,7 @@ impl Change<'_> {
             let definition = draft.definition()?;
             let added: Vec<Text> = added_indexes(&old, &definition).map(|index| index.name.clone()).collect();
             commands.extend(index_drops(&old, &definition));
+            commands.extend(draft.settings_command());
             match editor
                 .declare(&old, definition, || wait_for_indexes(self.host, old.id, &added).map(|()| commands))
             {
@@ -146,8 +149,10 @@ impl Change<'_> {
             count += fill(draft)?;
         }
         for draft in self.drafts.values_mut().filter(|draft| draft.is_staged() || are_values_changed) {
-            if let Some(violation) =
-                catalog.tables().verify_proposal(draft.id, &draft.declarations).map_err(table_error)?
+            if let Some(violation) = catalog
+                .tables()
+                .verify_proposal(draft.id, &draft.stored_declarations())
+                .map_err(table_error)?
             {
                 return Err(draft.violation(&violation.message));
             }
@@ -231,13 +236,14 @@ impl Change<'_> {
                         database,
                         name,
                         options,
-                        expiry: IndexId(0),
+                        expiry: IndexId(id.0),
                         rollups: Vec::new(),
                     });
                     commands.push(Command::SetDeclarations { table: id, definition });
                 }
             }
         }
+        commands.extend(self.drafts.values().filter_map(Draft::settings_command));
         commands.append(&mut self.commands);
         Ok(commands)
     }
@@ -250,11 +256,11 @@ impl Draft<'_> {
 
     fn options(&mut self) -> Result<TableOptions> {
         Ok(TableOptions {
-            primary_key: self.primary_key.clone(),
+            primary_key: self.stored_primary_key(),
             long_keys: self.old.as_ref().is_none_or(|old| old.long_keys),
             placement: self.old.as_ref().map(|old| old.shards.clone()),
             declarations: self.definition()?,
-            ..TableOptions::default()
+            ..self.initial_settings()?
         })
     }
 
@@ -291,7 +297,7 @@ impl Draft<'_> {
             id: self.id,
             database: self.database,
             name: &self.table.name.as_str().into(),
-            primary_key: &self.primary_key,
+            primary_key: &self.stored_primary_key(),
         };
         target.check(&definition.declarations, now_seconds(self.host)).map_err(|error| match error.kind {
             ErrorKind::Permission => reql_error(&error),
@@ -301,6 +307,7 @@ impl Draft<'_> {
 
     /// Uses the ids of the tables that replace others.
     fn follow_successors(&mut self, successors: &BTreeMap<TableId, TableId>) {
+        self.predecessors = successors.iter().map(|(old, new)| (*new, *old)).collect();
         for id in self.declarations.foreign_keys.iter_mut().map(|key| &mut key.table).chain([&mut self.id]) {
             *id = successors.get(id).copied().unwrap_or(*id);
         }
@@ -349,7 +356,7 @@ impl Draft<'_> {
             (index.name.clone(), Arc::new(index))
         };
         let future = Table {
-            primary_key: self.primary_key.clone(),
+            primary_key: self.stored_primary_key(),
             indexes: indexes.into_iter().map(index).collect(),
             declared: Some(Arc::new(DeclarationLayout { current, ..DeclarationLayout::default() })),
             ..Table::clone(old)

@@ -7,11 +7,12 @@ use photondb_catalog::Table;
 use photondb_datum::{Datum, Object, ObjectBuilder, Text};
 use photondb_sql_plan::{Column, ColumnId, Expr, ExprKind, TableColumn};
 use photondb_sql_value::{CastContext, Error, Result, SqlState, Type, Value, cast, cast_context, stored};
-use photondb_table::{Budget, Conflict, Durability, ReadOp, ReturnChanges, WriteKind, WriteOp};
+use photondb_table::{Budget, Conflict, Durability, ReadOp, ReturnChanges, USER_COLUMN, WriteKind, WriteOp};
 
 use crate::describe::{HIDDEN_KEY, key_columns};
 use crate::draft::{Content, Draft, Step};
 use crate::errors::{refused_write, table_error};
+use crate::hidden_columns::ROW_COLUMN;
 use crate::host::{Host, RowFunction};
 
 /// Maximum number of documents in one write.
@@ -26,7 +27,7 @@ pub(super) fn now_seconds(host: &dyn Host) -> f64 {
 /// Writes the documents of a staged table, and returns their number.
 pub(super) fn fill(draft: &mut Draft<'_>) -> Result<u64> {
     let table = draft.described()?;
-    let mut writer = Writer { draft, table, batch: Vec::new(), batch_bytes: 0, count: 0 };
+    let mut writer = Writer { draft, table, batch: Vec::new(), batch_bytes: 0, count: 0, misfits: 0 };
     let mut scales = BTreeMap::<usize, u32>::new();
     match (&draft.content, &draft.old) {
         (Content::Copy(_), Some(old)) => copy(draft, old, &mut writer)?,
@@ -43,11 +44,23 @@ pub(super) fn fill(draft: &mut Draft<'_>) -> Result<u64> {
                 }
                 document.insert(column.name.as_str().into(), stored::to_datum(value, column.ty)?);
             }
+            if draft.is_per_user {
+                document.insert(
+                    USER_COLUMN.into(),
+                    draft.host.principal().uid().map_or(Datum::Null, Datum::String),
+                );
+            }
             writer.push(document)
         })?,
         _ => {}
     }
     let count = writer.flush().map(|()| writer.count)?;
+    if writer.misfits > 0 {
+        draft.host.notice(format!(
+            "deleted rows that do not fit the new definition are removed for good: {}",
+            writer.misfits
+        ));
+    }
     for (position, scale) in scales {
         let is_stored = (1..=stored::DEFAULT_NUMERIC.1).contains(&scale);
         draft.notes.column(&draft.table.columns[position].name).scale_min = is_stored.then_some(scale);
@@ -77,8 +90,19 @@ fn copy(draft: &Draft<'_>, old: &Table, writer: &mut Writer<'_>) -> Result<()> {
             if is_key_obsolete {
                 document.remove(&old.primary_key);
             }
-            for (step, computation) in draft.steps().iter().zip(&mut computations) {
-                apply(draft.host, step, computation.as_mut(), original, &mut document)?;
+            if draft.is_per_user && !draft.key_columns().is_empty() {
+                document.remove(ROW_COLUMN);
+            }
+            let mut steps = draft.steps().iter().zip(&mut computations);
+            match steps.try_for_each(|(step, computation)| {
+                apply(draft.host, step, computation.as_mut(), original, &mut document)
+            }) {
+                Err(_) if draft.holds_deleted_rows() => {
+                    draft.host.environment().check_cancelled()?;
+                    writer.misfits += 1;
+                    continue;
+                }
+                result => result?,
             }
             // A missing field is NULL, and must not get the default now.
             for name in &with_defaults {
@@ -191,12 +215,17 @@ struct Writer<'a> {
     batch: Vec<Datum>,
     batch_bytes: usize,
     count: u64,
+    /// Number of deleted rows that are left out. They must not prevent a change.
+    misfits: u64,
 }
 
 impl Writer<'_> {
     fn push(&mut self, mut document: ObjectBuilder) -> Result<()> {
         self.count += 1;
-        if self.draft.key_columns().is_empty() && document.get(HIDDEN_KEY).is_none() {
+        if !self.draft.is_per_user
+            && self.draft.key_columns().is_empty()
+            && document.get(HIDDEN_KEY).is_none()
+        {
             // These UUIDs keep the order of the rows, and precede those that inserts generate.
             document.insert(HIDDEN_KEY.into(), TableId(self.count.into()).to_string().into());
         }
@@ -225,6 +254,8 @@ impl Writer<'_> {
             rules: None,
         };
         let summary = host.shards().write(insert).map_err(table_error)?;
-        summary.first_error.map_or(Ok(()), |message| Err(refused_write(&self.table, &message)))
+        self.misfits += summary.errors;
+        let refusal = summary.first_error.filter(|_| !self.draft.holds_deleted_rows());
+        refusal.map_or(Ok(()), |message| Err(refused_write(&self.table, &message)))
     }
 }

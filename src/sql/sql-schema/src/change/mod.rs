@@ -3,6 +3,7 @@
 mod commit;
 mod consequences;
 mod copy;
+mod deleted_rows;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -3,14 +3,16 @@
 use photondb_datum::Text;
 use photondb_sql_plan::ast::{self, ColumnOption, SequenceOptions, TableConstraint};
 use photondb_sql_plan::{
-    Expr, Table, TableColumn, bind_row_expression, identifier, parse_expression, resolve_type,
+    Expr, ExprKind, Table, TableColumn, bind_row_expression, identifier, parse_expression, resolve_type,
 };
 use photondb_sql_value::{Error, Kind, Result, SqlState, Type, Value, stored};
+use photondb_table::ids::IdKind;
 use photondb_table::{Column, ColumnDefault};
 
 use super::{Draft, Step, column_ident, mentions, normalized, repeated_column, reql_mentions};
 use crate::compile::Compiler;
 use crate::describe::{COLUMNS_MAX, HIDDEN_KEY};
+use crate::hidden_columns;
 use crate::notes::{IdentityNote, Translation, TypeNote, default_as_reql};
 use crate::types::{declared_type, is_widening, sql_type};
 
@@ -22,9 +24,10 @@ impl Draft<'_> {
         if self.position(name).is_ok() && self.old.is_none() {
             return Err(repeated_column(name));
         }
+        let is_hidden = self.declarations.table_type.is_some() && hidden_columns::NAMES.contains(&name);
         let problem = match self.position(name) {
             Ok(_) => "already exists",
-            Err(_) if RESERVED_NAMES.contains(&name) || self.primary_key == *name => {
+            Err(_) if is_hidden || RESERVED_NAMES.contains(&name) || self.primary_key == *name => {
                 "conflicts with a system column"
             }
             Err(_) => return Ok(()),
@@ -149,7 +152,10 @@ impl Draft<'_> {
                 let value = stored::to_datum(&value, ty)?;
                 ColumnDefault::Value(declared_type(ty)?.stored_form(&value).unwrap_or(value))
             }
-            None => ColumnDefault::Function(format!("() => {}", compiler.term(&bound)?.text).into()),
+            None => match generator(&bound) {
+                Some(generator) => generator,
+                None => ColumnDefault::Function(format!("() => {}", compiler.term(&bound)?.text).into()),
+            },
         };
         let sql = match default {
             ast::Expr::Value(literal)
@@ -293,7 +299,18 @@ impl Draft<'_> {
             self.opaque_indexes().map(|index| (format!("index {}", index.name), index.query.to_string())),
         );
         users.extend(old.write_hook.iter().map(|hook| ("write hook".to_owned(), hook.query.to_string())));
-        users.extend(old.rules.iter().map(|stored| ("rules".to_owned(), stored.rules.describe().print())));
+        // The names of the rules themselves, such as `owner` and `read`, are no fields.
+        let rules = old
+            .rules
+            .as_ref()
+            .and_then(|stored| stored.rules.describe().as_object().cloned())
+            .unwrap_or_default();
+        users.extend(
+            rules
+                .iter()
+                .filter(|(_, rule)| rule.as_bool().is_none())
+                .map(|(_, rule)| ("rules".to_owned(), rule.print())),
+        );
         users.extend(old.expiry.iter().map(|expiry| ("ttl".to_owned(), expiry.ttl.field.to_string())));
         let is_from_reql =
             |id| self.state.table_by_id(id).is_some_and(|view| crate::dependents::view_note(view).is_none());
@@ -305,6 +322,16 @@ impl Draft<'_> {
         let message = format!("column \"{field}\" is used by the {user} of table \"{}\"", self.table.name);
         Err(Error::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, message)
             .with_hint("Change or remove that in ReQL first."))
+    }
+}
+
+/// The default that the core has for a call of an id function or of `CURRENT_USER()`.
+fn generator(default: &Expr) -> Option<ColumnDefault> {
+    match &default.kind {
+        ExprKind::Cast(inner, _) => generator(inner),
+        ExprKind::Call(function, _) if function.name == "current_user_id" => Some(ColumnDefault::Caller),
+        ExprKind::Call(function, _) => IdKind::parse(function.name).map(ColumnDefault::Id),
+        _ => None,
     }
 }
 

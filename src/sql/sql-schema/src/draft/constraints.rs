@@ -243,6 +243,12 @@ impl Draft<'_> {
                 .infer_columns()?;
         }
         let referenced = other.as_ref().unwrap_or(self);
+        if referenced.is_per_user && !self.is_per_user {
+            return Err(Error::new(
+                SqlState::INVALID_FOREIGN_KEY,
+                "only a user table can refer to a user table",
+            ));
+        }
         if is_temporary_database(&referenced.table.schema) != is_temporary_database(&self.table.schema) {
             return Err(Error::new(
                 SqlState::INVALID_TABLE_DEFINITION,

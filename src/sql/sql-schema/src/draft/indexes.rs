@@ -8,7 +8,7 @@ use photondb_reql::print_index_create;
 use photondb_reql::text::TextQuery;
 use photondb_sql_plan::{Expr, ExprKind, TableColumn, bind_row_expression, parse_expression};
 use photondb_sql_value::{Error, Kind, Result, SqlState, Type};
-use photondb_table::{KeyIndex, UniqueKey};
+use photondb_table::{KeyIndex, UPDATED_COLUMN, USER_COLUMN, UniqueKey};
 
 use super::{Draft, mentions, with_renamed_column};
 use crate::compile::{Compiler, has_stored_equality, is_immutable, quoted};
@@ -160,7 +160,7 @@ impl Draft<'_> {
 
     fn ordered_value(&self, note: &IndexNote, parts: &[Expr], predicate: Option<&Expr>) -> Result<String> {
         let mut compiler = Compiler::new(self.host, "an index", &self.table.columns);
-        let mut values = Vec::new();
+        let mut values = Vec::from_iter(self.is_per_user.then(|| format!("row({})", quoted(USER_COLUMN))));
         for (position, part) in parts.iter().enumerate() {
             let term = compiler.term(part)?;
             // Objects and arrays with null are no keys, and equal computed decimals may differ in form.
@@ -284,10 +284,19 @@ impl Draft<'_> {
         notes.foreign_keys.retain(|name, _| declarations.foreign_keys.iter().any(|key| key.name == **name));
         notes.indexes.retain(|name, _| indexes.contains_key(name));
         declarations.sql = notes.encode()?;
-        let checked = declarations.checked(self.id, &self.primary_key);
+        let primary_key = self.stored_primary_key();
+        let checked = self.stored_declarations().checked(self.id, &primary_key);
         let declarations =
             checked.map_err(|error| Error::unsupported("this definition").with_detail(error.to_string()))?;
-        let keys = declarations.indexes(&self.primary_key);
+        let mut keys = declarations.indexes(&primary_key);
+        let by_time = [USER_COLUMN, UPDATED_COLUMN].map(Text::from);
+        if declarations.table_type.is_some() && !self.holds_deleted_rows() {
+            keys.push(KeyIndex {
+                name: &by_time[1],
+                columns: &by_time[usize::from(!self.is_per_user)..],
+                is_unique: false,
+            });
+        }
         let indexes =
             keys.iter().map(|key| self.key_index(key)).chain(self.indexes.values().cloned().map(Ok));
         Ok(Definition { indexes: indexes.collect::<Result<_>>()?, declarations })

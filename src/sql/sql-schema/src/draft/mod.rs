@@ -4,6 +4,7 @@ mod columns;
 mod constraints;
 mod indexes;
 mod like;
+mod settings;
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -19,7 +20,9 @@ use photondb_sql_value::{Error, Result, SqlState, Type};
 use photondb_table::Declarations;
 
 pub(crate) use self::constraints::check_reference_types;
+use self::settings::Settings;
 use crate::describe::{HIDDEN_KEY, describe, key_columns, needs_sample};
+use crate::hidden_columns::{is_hidden_index, visible_declarations};
 use crate::host::Host;
 use crate::notes::Notes;
 
@@ -38,6 +41,7 @@ pub(crate) struct Draft<'a> {
     pub table: Table,
     /// The columns of the old table, which the expressions of steps read.
     pub old_columns: Vec<TableColumn>,
+    /// This and the declarations lack the [hidden columns](crate::hidden_columns).
     pub primary_key: Text,
     pub declarations: Declarations,
     pub notes: Notes,
@@ -48,6 +52,11 @@ pub(crate) struct Draft<'a> {
     pub is_requested: bool,
     /// The identity columns that start again.
     pub restarted: Vec<Text>,
+    /// Whether its keys and indexes begin with the user.
+    pub is_per_user: bool,
+    pub settings: Settings,
+    /// The former ids of the tables that the change replaces, by their new ones.
+    pub predecessors: BTreeMap<TableId, TableId>,
 }
 
 /// Where the documents of a table come from.
@@ -62,6 +71,7 @@ pub(crate) enum Content {
 }
 
 /// A change of each document.
+#[derive(Clone)]
 pub(crate) enum Step {
     Remove(Text),
     Rename(Text, Text),
@@ -89,7 +99,10 @@ impl<'a> Draft<'a> {
             indexes: BTreeMap::new(),
             content: Content::Unchanged,
             is_requested: true,
+            is_per_user: false,
             restarted: Vec::new(),
+            settings: Settings::default(),
+            predecessors: BTreeMap::new(),
         }
     }
 
@@ -97,6 +110,8 @@ impl<'a> Draft<'a> {
     pub fn from_table(host: &'a dyn Host, state: &Arc<State>, old: &Arc<catalog::Table>) -> Self {
         let keys = old.declarations().indexes(&old.primary_key);
         let own = old.confirmed_indexes().filter(|index| keys.iter().all(|key| *key.name != index.name));
+        let own = own.filter(|index| !is_hidden_index(old, &index.name));
+        let (primary_key, declarations) = visible_declarations(old);
         let table = describe(state, old, &[]);
         Self {
             host,
@@ -106,13 +121,16 @@ impl<'a> Draft<'a> {
             database: old.database,
             old_columns: table.columns.clone(),
             table,
-            primary_key: old.primary_key.clone(),
-            declarations: old.declarations().clone(),
+            primary_key,
+            declarations: declarations.into_owned(),
             notes: Notes::read(old),
             indexes: own.map(|index| (index.name.to_string(), indexes::options(index))).collect(),
             content: Content::Unchanged,
             is_requested: false,
+            is_per_user: old.declarations().is_per_user(),
             restarted: Vec::new(),
+            settings: Settings::default(),
+            predecessors: BTreeMap::new(),
         }
     }
 

@@ -10,14 +10,14 @@ use photondb_sql_plan::ast::{
 use photondb_sql_plan::{TableName, identifier, resolve_type, table_name};
 use photondb_sql_value::{Error, Result, SqlState};
 
-use super::check_storage_parameter;
+use super::options;
 use crate::change::Change;
 use crate::draft::Draft;
 use crate::errors::catalog_error;
 use crate::lookup::{RelationKind, skippable};
 
 pub(super) fn alter(change: &mut Change<'_>, alter: &ast::AlterTable) -> Result<()> {
-    if alter.location.is_some() || alter.on_cluster.is_some() || alter.table_type.is_some() {
+    if alter.location.is_some() || alter.table_type.is_some() {
         return Err(Error::unsupported("this form of ALTER TABLE"));
     }
     let found = change.lookup().any_relation(&table_name(&alter.name)?);
@@ -69,7 +69,8 @@ fn pass(operation: &Operation) -> Pass {
             op: AlterColumnOperation::DropDefault | AlterColumnOperation::DropNotNull,
             ..
         } => Pass::Drop,
-        Operation::AlterColumn { op: AlterColumnOperation::SetDataType { .. }, .. } => Pass::Retype,
+        Operation::AlterColumn { op: AlterColumnOperation::SetDataType { .. }, .. }
+        | Operation::ModifyColumn { .. } => Pass::Retype,
         Operation::AddColumn { .. } => Pass::AddColumn,
         _ => Pass::Other,
     }
@@ -107,8 +108,11 @@ fn apply(draft: &mut Draft<'_>, operation: &Operation) -> Result<Vec<TableConstr
         }
         Operation::ValidateConstraint { name } => drop(draft.existing_constraint(&identifier(name))?),
         Operation::AlterColumn { column_name, op } => alter_column(draft, &identifier(column_name), op)?,
-        Operation::SetOptionsParens { options } => options.iter().try_for_each(check_storage_parameter)?,
-        Operation::ResetOptions { options } => options.iter().try_for_each(check_storage_parameter)?,
+        Operation::SetOptionsParens { options } => options::set(draft, options)?,
+        Operation::ResetOptions { options } => options::reset(draft, options)?,
+        Operation::ModifyColumn { col_name, data_type, options, column_position: None } => {
+            modify_column(draft, &identifier(col_name), data_type, options)?;
+        }
         Operation::SetLogged => {}
         Operation::RenameColumn { .. } | Operation::RenameTable { .. } => {
             return Err(Error::new(SqlState::SYNTAX_ERROR, "RENAME cannot be combined with other changes"));
@@ -116,6 +120,26 @@ fn apply(draft: &mut Draft<'_>, operation: &Operation) -> Result<Vec<TableConstr
         other => return Err(Error::unsupported(format!("ALTER TABLE ... {other}"))),
     }
     Ok(Vec::new())
+}
+
+/// `MODIFY COLUMN`. What it does not name stays as it is.
+fn modify_column(
+    draft: &mut Draft<'_>,
+    name: &str,
+    data_type: &ast::DataType,
+    options: &[ast::ColumnOption],
+) -> Result<()> {
+    // The former default may not suit the new type.
+    if options.iter().any(|option| matches!(option, ast::ColumnOption::Default(_))) {
+        draft.set_default(name, None)?;
+    }
+    draft.set_type(name, resolve_type(data_type)?, None)?;
+    options.iter().try_for_each(|option| match option {
+        ast::ColumnOption::Null => draft.set_required(name, false),
+        ast::ColumnOption::NotNull => draft.set_required(name, true),
+        ast::ColumnOption::Default(value) => draft.set_default(name, Some(value)).map(drop),
+        other => Err(Error::unsupported(format!("MODIFY COLUMN with {other}"))),
+    })
 }
 
 fn alter_column(draft: &mut Draft<'_>, name: &str, operation: &AlterColumnOperation) -> Result<()> {

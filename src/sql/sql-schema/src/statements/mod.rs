@@ -3,6 +3,7 @@
 mod alter_table;
 mod grants;
 mod indexes;
+mod options;
 mod schemas;
 mod sequences;
 mod tables;
@@ -14,6 +15,7 @@ use photondb_sql_plan::ast::{self, ObjectType, Statement};
 use photondb_sql_plan::{TableName, identifier, table_name};
 use photondb_sql_value::{Error, Result, SqlState};
 
+pub use self::options::table_options;
 use self::schemas::Container;
 pub use self::views::check_complete;
 use crate::change::Change;
@@ -77,6 +79,7 @@ fn with_retries<T>(host: &dyn Host, attempt: impl Fn(Change<'_>) -> Result<T>) -
 
 /// Adds the effects of a statement to a change, and returns its tag.
 fn plan(change: &mut Change<'_>, statement: &Statement) -> Result<String> {
+    options::check_expected_type(change.lookup(), statement)?;
     let (result, tag) = match statement {
         Statement::CreateTable(create) => (tables::create(change, create), "CREATE TABLE"),
         Statement::AlterTable(alter) => match sequences::restart(change.lookup(), alter)? {
@@ -99,14 +102,7 @@ fn plan(change: &mut Change<'_>, statement: &Statement) -> Result<String> {
         }
         Statement::AlterSchema(alter) => (schemas::alter(change, alter), "ALTER SCHEMA"),
         Statement::Drop {
-            object_type,
-            if_exists,
-            names,
-            cascade,
-            purge: false,
-            temporary: false,
-            table: None,
-            ..
+            object_type, if_exists, names, cascade, purge: false, temporary: false, ..
         } => {
             return drop_objects(change, *object_type, names, *if_exists, *cascade)
                 .map(|()| format!("DROP {object_type}"));

@@ -9,7 +9,7 @@ use photondb_sql_plan::ast::{self, CommentObject};
 use photondb_sql_plan::{BoundStatement, bind_query, identifier, table_name};
 use photondb_sql_value::{Error, Result, SqlState};
 
-use super::check_storage_parameters;
+use super::options;
 use crate::change::Change;
 use crate::draft::{Content, Draft};
 use crate::lookup::{Lookup, RelationKind, TEMPORARY_SCHEMA};
@@ -39,7 +39,7 @@ fn check_clauses(create: &ast::CreateTable) -> Result<()> {
     ];
     match missing.into_iter().find(|(is_used, _)| *is_used) {
         Some((_, feature)) => Err(Error::unsupported(feature)),
-        None => check_storage_parameters(&create.table_options),
+        None => Ok(()),
     }
 }
 
@@ -51,6 +51,9 @@ fn begin<'a, 'b>(change: &'b mut Change<'a>, create: &ast::CreateTable) -> Resul
     }
     let Some(draft) = change.create(&name, create.if_not_exists)? else { return Ok(None) };
     draft.notes.drops_on_commit = create.on_commit == Some(ast::OnCommit::Drop);
+    if create.like.is_none() {
+        options::create(draft, &create.table_options)?;
+    }
     Ok(Some(draft))
 }
 
@@ -170,6 +173,10 @@ pub(super) fn truncate(change: &mut Change<'_>, truncate: &ast::Truncate) -> Res
     if !restarts && delete_rows(change, &tables)? {
         return Ok(());
     }
+    if let Some(table) = tables.iter().find(|table| table.declarations().is_per_user()) {
+        let message = format!("cannot truncate user table \"{}\" without affecting other users", table.name);
+        return Err(Error::new(SqlState::FEATURE_NOT_SUPPORTED, message).with_hint("Use DELETE."));
+    }
     for table in tables {
         if !is_temporary_database(&change.state.database_name(&table)) {
             change.host.notice(format!("table \"{}\" is replaced, which ends its changefeeds", table.name));
@@ -187,7 +194,9 @@ pub(super) fn truncate(change: &mut Change<'_>, truncate: &ast::Truncate) -> Res
 
 /// Empties tables with a transaction, so that their changefeeds see the deletions. Returns whether that was possible.
 fn delete_rows(change: &Change<'_>, tables: &[Arc<Table>]) -> Result<bool> {
-    let statistics = tables.iter().filter_map(|table| change.host.shards().statistics(table.id).ok());
+    // Only the rows of the caller are deleted from a user table.
+    let shared = tables.iter().filter(|table| !table.declarations().is_per_user());
+    let statistics = shared.filter_map(|table| change.host.shards().statistics(table.id).ok());
     if statistics.map(|table| table.rows).sum::<u64>() > DELETED_ROWS_MAX
         || tables.iter().any(|table| table.write_hook.is_some())
     {

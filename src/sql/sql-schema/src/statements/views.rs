@@ -8,7 +8,10 @@ use photondb_catalog::{
     CatalogError, Command, Permission, Scope, Table, ViewDefinition, ViewRule, is_temporary_database,
 };
 use photondb_exec::ViewQuery;
-use photondb_sql_plan::{Action, BoundStatement, TableName, ast, bind_query, qualified_text, table_name};
+use photondb_sql_plan::{
+    Action, BoundStatement, DELETED_COLUMN, ExprKind, Field, Plan, Scan, TableName, ast, bind_query,
+    qualified_text, table_name,
+};
 use photondb_sql_value::{Error, Result, SqlState};
 use photondb_table::{Check, Shards, ViewLayout};
 
@@ -105,6 +108,10 @@ pub(super) fn create(change: &mut Change<'_>, create: &ast::CreateView) -> Resul
 pub(super) fn create_materialized(mut change: Change<'_>, create: &ast::CreateView) -> Result<String> {
     let host = change.host;
     let (text, query) = bind(host, create)?;
+    if query.tables.iter().any(|table| table.is_per_user()) {
+        return Err(Error::unsupported("a materialized view of a user table")
+            .with_hint("A plain view shows each user their own rows."));
+    }
     let name = view_name(create, &query)?;
     let Some(draft) = change.create(&name, create.if_not_exists)? else {
         return Ok("CREATE MATERIALIZED VIEW".to_owned());
@@ -114,7 +121,9 @@ pub(super) fn create_materialized(mut change: Change<'_>, create: &ast::CreateVi
     let Action::Query(plan) = &query.action else {
         return Err(Error::internal("a query was bound as a write"));
     };
-    let live = match LiveView::compile(host, &draft.table.schema, plan, &names) {
+    let live = match check_stored_columns(plan)
+        .and_then(|()| LiveView::compile(host, &draft.table.schema, plan, &names))
+    {
         Err(reason) if reason.state() == SqlState::FEATURE_NOT_SUPPORTED => {
             host.notice(format!("only REFRESH updates materialized view \"{name}\": {}", reason.message()));
             set_note(draft, text, true);
@@ -132,6 +141,28 @@ pub(super) fn create_materialized(mut change: Change<'_>, create: &ast::CreateVi
     change.commit()?;
     let count = catch_up(host, id).inspect_err(|_| drop(host.catalog().edit().drop_table_by_id(id)))?;
     Ok(format!("SELECT {count}"))
+}
+
+/// Fails if a plan reads `_deleted`, which is no field of documents.
+fn check_stored_columns(plan: &Plan) -> Result<()> {
+    let mut read: Vec<_> = plan.columns().iter().map(|column| column.id).collect();
+    plan.visit_expressions(&mut |expr| {
+        if let ExprKind::Column(id) = expr.kind {
+            read.push(id);
+        }
+    });
+    let mut pending = vec![plan];
+    while let Some(part) = pending.pop() {
+        pending.extend(part.inputs());
+        let Plan::Scan(Scan { table, columns, .. }) = part else { continue };
+        let is_deleted = |field: Field| matches!(field, Field::Column(position) if table.columns[position].name == DELETED_COLUMN);
+        if table.keeps_deleted_rows()
+            && columns.iter().any(|(column, field)| is_deleted(*field) && read.contains(&column.id))
+        {
+            return Err(Error::unsupported("the column _deleted in a live view"));
+        }
+    }
+    Ok(())
 }
 
 /// The command that makes a new table a live view. It needs the same permissions as in ReQL.

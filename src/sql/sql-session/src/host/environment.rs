@@ -13,7 +13,8 @@ use photondb_catalog::{
 use photondb_sql_catalog::{self as catalogs, Catalog, Role, Setting, Source};
 use photondb_sql_exec::Row;
 use photondb_sql_plan::Table;
-use photondb_sql_value::{Environment, Result, TimeZone, Value};
+use photondb_sql_value::{Environment, Error, Result, SqlState, TimeZone, Value};
+use photondb_table::ids::IdKind;
 
 use super::descriptions::Tolerance;
 use super::names::{Names, Sampling};
@@ -132,10 +133,30 @@ impl Environment for StatementEnvironment {
             }
             ("currval", [Value::Int(oid)]) => self.sequences.lock().current(&self.names, Some(column(oid)?)),
             ("lastval", []) => self.sequences.lock().current(&self.names, None),
+            ("current_user_id", []) => {
+                return Ok(self
+                    .names
+                    .caller
+                    .principal()
+                    .uid()
+                    .map_or(Value::Null, |uid| Value::text(uid.as_str())));
+            }
+            (_, []) if let Some(kind) = IdKind::parse(name) => return new_id(kind),
             _ => return self.catalog.call(self, name, arguments),
         };
         number.map(Value::Int)
     }
+}
+
+fn new_id(kind: IdKind) -> Result<Value> {
+    let id = kind
+        .generate()
+        .map_err(|error| Error::new(SqlState::SYSTEM_ERROR, format!("{}() failed: {error}", kind.name())))?;
+    Ok(id
+        .parse()
+        .ok()
+        .filter(|_| kind == IdKind::Snowflake)
+        .map_or_else(|| Value::text(id.as_str()), Value::Int))
 }
 
 impl Source for StatementEnvironment {

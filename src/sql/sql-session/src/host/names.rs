@@ -85,9 +85,10 @@ impl Names {
     }
 
     pub(super) fn is_visible(&self, table: &StoredTable) -> bool {
-        [Permission::Read, Permission::Write, Permission::Config]
-            .into_iter()
-            .any(|permission| self.may(permission, table))
+        !table.holds_deleted_rows()
+            && [Permission::Read, Permission::Write, Permission::Config]
+                .into_iter()
+                .any(|permission| self.may(permission, table))
     }
 
     /// Describes a table that is visible.

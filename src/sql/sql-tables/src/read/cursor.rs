@@ -9,8 +9,8 @@ use photondb_sql_plan::Field;
 use photondb_sql_value::Result;
 use photondb_table::{Budget, DatumRange, Direction, Program, ReadOp, ShardStream, Source, TableError};
 
-use super::Projection;
 use super::column_cache::CachedScan;
+use super::{Projection, has_expired};
 use crate::error::access_error;
 
 /// So many documents are fetched at a time, so that they are still in the processor's cache when they are decoded.
@@ -138,6 +138,7 @@ impl Cursor for DocumentCursor {
         let wanted = wanted.max(1);
         let mut count = 0;
         let mut bytes = 0;
+        let horizon = self.projection.horizon()?;
         while count < wanted && bytes < DELIVERED_BYTES_MAX {
             match (self.fetched.get(self.position), &self.cached) {
                 (Some(Datum::Null), Some(cached)) => {
@@ -145,6 +146,7 @@ impl Cursor for DocumentCursor {
                     count += rows;
                     self.position += usize::from(has_ended);
                 }
+                (Some(document), _) if has_expired(document, horizon) => self.position += 1,
                 (Some(document), _) => {
                     self.projection.push(document, None, sink);
                     bytes += document.packed_bytes();
@@ -159,6 +161,21 @@ impl Cursor for DocumentCursor {
             }
         }
         Ok(count)
+    }
+}
+
+/// Reads several cursors, from the last to the first.
+pub(crate) struct CursorChain(pub(crate) Vec<Box<dyn Cursor>>);
+
+impl Cursor for CursorChain {
+    fn read(&mut self, wanted: usize, sink: &mut dyn Sink) -> Result<usize> {
+        while let Some(cursor) = self.0.last_mut() {
+            match cursor.read(wanted, sink)? {
+                0 => drop(self.0.pop()),
+                count => return Ok(count),
+            }
+        }
+        Ok(0)
     }
 }
 

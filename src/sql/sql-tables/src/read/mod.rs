@@ -16,9 +16,10 @@ use photondb_sql_exec::{Access, Cursor};
 use photondb_sql_plan::Index;
 use photondb_sql_value::{Error, Result, SqlState};
 
+pub(crate) use self::cursor::CursorChain;
 use self::cursor::{DocumentCursor, Segment};
 pub(crate) use self::key_forms::{has_one_stored_form, is_stored_in_order, stored_key};
-pub(crate) use self::projection::{ExactCursor, Projection, decode_key};
+pub(crate) use self::projection::{ExactCursor, Projection, decode_key, has_expired};
 use self::ranges::OrderedIndex;
 
 /// Starts a read of a stored table.

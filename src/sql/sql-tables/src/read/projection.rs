@@ -1,23 +1,26 @@
 //! The fields that a statement reads from the documents of a table.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use photondb_base::TableId;
 use photondb_datum::{Datum, DatumRef, Text, packed};
 use photondb_exec::StatementTable;
 use photondb_sql_exec::{Cursor, Row, Sink};
-use photondb_sql_plan::{Field, Table, TableColumn};
+use photondb_sql_plan::{DELETED_COLUMN, Field, Table, TableColumn};
 use photondb_sql_value::{Error, Kind, Result, Value};
+use photondb_table::updated_seconds;
 
 use super::decoder::Decoder;
+use crate::error::access_error;
 
 /// Extracts some fields from documents.
 pub(crate) struct Projection {
     pub(super) table: Arc<Table>,
     pub(super) stored: StatementTable,
-    /// Each field, with a decoder if it is a column or the document.
+    /// Each field, with a decoder if it is a stored column or the document.
     fields: Vec<(Field, Option<Decoder>)>,
+    horizon: OnceLock<Option<f64>>,
 }
 
 /// Fails instead of delivering null for a value that does not fit its column.
@@ -42,6 +45,11 @@ impl Sink for RowSink {
 impl Projection {
     pub(crate) fn new(table: Arc<Table>, stored: StatementTable, fields: &[Field]) -> Self {
         let with_decoder = |field: &Field| match field {
+            Field::Column(position)
+                if table.keeps_deleted_rows() && table.columns[*position].name == DELETED_COLUMN =>
+            {
+                (*field, None)
+            }
             Field::Column(position) => (*field, Some(Decoder::new(&table.columns[*position]))),
             Field::Document => {
                 let column =
@@ -50,11 +58,22 @@ impl Projection {
             }
             Field::Key | Field::Score => (*field, None),
         };
-        Self { fields: fields.iter().map(with_decoder).collect(), table, stored }
+        Self { fields: fields.iter().map(with_decoder).collect(), table, stored, horizon: OnceLock::new() }
     }
 
     pub(crate) fn is_for(&self, table: &Arc<Table>, fields: &[Field]) -> bool {
         Arc::ptr_eq(&self.table, table) && self.fields.iter().map(|(field, _)| field).eq(fields)
+    }
+
+    /// The `_updated` up to which rows only wait for their deletion, in seconds.
+    pub(crate) fn horizon(&self) -> Result<Option<f64>> {
+        if let Some(known) = self.horizon.get() {
+            return Ok(*known);
+        }
+        let displaced = self.stored.displaced_until().map_err(access_error)?;
+        Ok(*self
+            .horizon
+            .get_or_init(|| displaced.into_iter().chain(self.stored.expired_until()).reduce(f64::max)))
     }
 
     /// The fields of a document as a row.
@@ -73,6 +92,9 @@ impl Projection {
                     let value = object.and_then(|object| decoder.field.of(object));
                     decoder.push(value.unwrap_or(DatumRef::Null), column, sink);
                 }
+                (Field::Column(_), None) => {
+                    sink.push(column, Value::Bool(self.stored.config().holds_deleted_rows()))
+                }
                 (Field::Key, _) => {
                     let key = document.get(&self.stored.config().primary_key).unwrap_or(Datum::Null);
                     sink.push(column, Value::Bytes(packed::encode(&key).as_ref().into()));
@@ -89,6 +111,7 @@ impl Projection {
     /// Whether the column cache can provide all fields.
     pub(super) fn is_cacheable(&self) -> bool {
         !self.stored.has_row_rules()
+            && self.stored.expired_until().is_none()
             && self.decoders().filter(|decoder| decoder.is_cacheable()).count() == self.fields.len()
     }
 
@@ -117,4 +140,10 @@ impl Projection {
 pub(crate) fn decode_key(value: &Value) -> Result<Datum> {
     let Value::Bytes(bytes) = value else { return Err(Error::internal("a row to write has no key")) };
     packed::decode(Bytes::copy_from_slice(bytes)).map_err(|error| Error::internal(error.to_string()))
+}
+
+/// Whether the `_updated` of a document is not after a [horizon](Projection::horizon).
+#[inline]
+pub(crate) fn has_expired(document: &Datum, horizon: Option<f64>) -> bool {
+    horizon.is_some_and(|horizon| updated_seconds(document).is_some_and(|updated| updated <= horizon))
 }

@@ -21,13 +21,16 @@ pub(super) struct OrderedIndex<'a> {
     index: &'a Index,
     /// `None` for the primary key.
     id: Option<IndexId>,
+    /// The caller, if its entries begin with a user.
+    user: Option<Datum>,
 }
 
 impl<'a> OrderedIndex<'a> {
     pub(super) fn new(projection: &'a Projection, position: usize) -> Result<Self> {
         let index = &projection.table.indexes[position];
         let id = index.stored_name.is_some().then(|| index_id(&projection.stored, index)).transpose()?;
-        Ok(Self { projection, index, id })
+        let user = index.has_user_prefix.then(|| projection.stored.caller()).flatten().map(Datum::String);
+        Ok(Self { projection, index, id, user })
     }
 
     /// At least the rows that begin with one of some keys, each of them once.
@@ -45,9 +48,10 @@ impl<'a> OrderedIndex<'a> {
             return prefixes.iter().map(|prefix| self.segment(prefix, Unbounded, Unbounded)).collect();
         }
         let is_single = prefixes.len() == 1;
-        let keys = prefixes
-            .into_iter()
-            .map(|mut parts| if length == 1 { parts.swap_remove(0) } else { Datum::from(parts) });
+        let keys = prefixes.into_iter().map(|mut parts| {
+            parts.splice(..0, self.user.clone());
+            if parts.len() == 1 { parts.swap_remove(0) } else { Datum::from(parts) }
+        });
         vec![Segment::new(match self.id {
             Some(index) => Source::Index { index, ranges: keys.map(DatumRange::point).collect() },
             // The read of a single key tolerates an invalid one.
@@ -119,10 +123,10 @@ impl<'a> OrderedIndex<'a> {
 
     /// The entries with a prefix whose next part is within bounds.
     fn segment(&self, prefix: &[Datum], lower: Bound<Datum>, upper: Bound<Datum>) -> Segment {
-        let before = |part: Option<Datum>| Datum::array(prefix.iter().cloned().chain(part));
-        let after =
-            |part: Option<Datum>| Datum::array(prefix.iter().cloned().chain(part).chain([Datum::MaxVal]));
-        let range = if self.index.columns.len() == 1 {
+        let start = || self.user.iter().chain(prefix).cloned();
+        let before = |part: Option<Datum>| Datum::array(start().chain(part));
+        let after = |part: Option<Datum>| Datum::array(start().chain(part).chain([Datum::MaxVal]));
+        let range = if self.index.columns.len() == 1 && self.user.is_none() {
             DatumRange::new(lower, upper)
         } else {
             let start = match lower {

@@ -12,7 +12,7 @@ use photondb_table::{
 };
 
 use super::cursor::{DocumentCursor, Segment, next_batch};
-use super::{Projection, index_id};
+use super::{Projection, has_expired, index_id};
 use crate::error::access_error;
 
 /// Estimated memory that an index needs for each match that it keeps while it searches.
@@ -107,9 +107,18 @@ struct ScoredCursor {
 impl Cursor for ScoredCursor {
     fn read(&mut self, wanted: usize, sink: &mut dyn Sink) -> Result<usize> {
         let mut results = Vec::new();
+        let horizon = self.projection.horizon()?;
         while let Some(stream) = self.stream.as_mut().filter(|_| results.is_empty()) {
             if !next_batch(stream.as_mut(), wanted.saturating_mul(2), &mut results)? {
                 self.stream = None;
+            }
+            if horizon.is_some() {
+                results = results
+                    .chunks(2)
+                    .filter(|found| !has_expired(&found[0], horizon))
+                    .flatten()
+                    .cloned()
+                    .collect();
             }
         }
         let (matches, _) = results.as_chunks::<2>();

@@ -6,11 +6,14 @@ use photondb_datum::{Datum, Object, Text};
 use photondb_exec::{AccessError, StatementTable, StatementTables, StatementWriter};
 use photondb_sql_plan::Table;
 use photondb_sql_value::Result;
-use photondb_table::{Conflict, ReturnChanges, RowError, Source, Verb, WriteFunction, WriteKind};
+use photondb_table::{
+    Conflict, ReturnChanges, RowError, Source, UPDATED_COLUMN, Verb, WriteFunction, WriteKind,
+};
 
 use super::assignments::Patch;
 use crate::Tables;
 use crate::error::write_error;
+use crate::read::has_expired;
 
 /// A table that the user may write to.
 pub(super) struct Destination<'a> {
@@ -88,7 +91,8 @@ impl<'a> Destination<'a> {
         if !self.stored.is_valid_key(key) {
             return Ok(None);
         }
-        self.checked(writer.find(Source::PrimaryKeys(vec![key.clone()])))
+        let found = self.checked(writer.find(Source::PrimaryKeys(vec![key.clone()])))?;
+        Ok(found.filter(|document| !has_expired(document, self.stored.expired_until())))
     }
 
     /// Updates one document, whose key may change. Returns its new key, and the document unless row rules hide it.
@@ -100,17 +104,7 @@ impl<'a> Destination<'a> {
         defaults: &[Text],
     ) -> Result<(Datum, Datum)> {
         let old_key = old.get(self.key_field()).unwrap_or(Datum::Null);
-        let mut new = patch.apply(old);
-        if !new.contains_key(self.key_field()) {
-            new = new.with(self.key_field().clone(), old_key.clone());
-        }
-        if !defaults.is_empty() {
-            new = defaults.iter().fold(new, |new, name| new.without(name));
-            new = self
-                .checked(writer.with_defaults(new, &|name| defaults.iter().any(|wanted| *wanted == *name)))?;
-            new = with_nulls(new, defaults.iter());
-        }
-        let new = self.with_composite_key(new);
+        let new = self.patched(writer, old, patch, defaults)?;
         let key = new.get(self.key_field()).unwrap_or(Datum::Null);
         if key == old_key {
             let function = Arc::new(Replacement(Datum::Object(new)));
@@ -126,6 +120,34 @@ impl<'a> Destination<'a> {
         let stored = self.write_one(writer, insertion(vec![new]))?;
         writer.note_move();
         Ok((key, stored))
+    }
+
+    /// The new version of a document, with the key that its columns form.
+    pub(super) fn patched(
+        &self,
+        writer: &StatementWriter<'_>,
+        old: &Datum,
+        patch: Patch,
+        defaults: &[Text],
+    ) -> Result<Object> {
+        let mut new = patch.apply(old);
+        let key_columns =
+            self.stored.config().declarations().key_columns.iter().filter(|_| self.table.is_per_user());
+        for name in key_columns.chain([self.key_field()]) {
+            if !new.contains_key(name) {
+                new = new.with(name.clone(), old.get(name).unwrap_or(Datum::Null));
+            }
+        }
+        if self.table.hidden.is_some() {
+            new = new.without(UPDATED_COLUMN);
+        }
+        if !defaults.is_empty() {
+            new = defaults.iter().fold(new, |new, name| new.without(name));
+            new = self
+                .checked(writer.with_defaults(new, &|name| defaults.iter().any(|wanted| *wanted == *name)))?;
+            new = with_nulls(new, defaults.iter());
+        }
+        Ok(self.with_composite_key(new))
     }
 
     /// Writes one row. Returns the stored document, or null if there is no visible one.

@@ -35,7 +35,7 @@ pub fn insert_rows(tables: &Tables, table: &Table, fields: &[Field], rows: &[Row
     let batches = rows.chunks(PART_ROWS_MAX).map(|rows| documents(&destination, &slots, rows));
     let written = destination.write_parts(batches, |writer, documents, part| {
         part.written.count =
-            destination.checked(writer.write(insertion(documents.to_vec()), ReturnChanges::No))?.inserted;
+            inserted(&destination.checked(writer.write(insertion(documents.to_vec()), ReturnChanges::No))?);
         Ok(())
     })?;
     Ok(written.count)
@@ -153,8 +153,13 @@ fn documents(destination: &Destination<'_>, slots: &[Slot], rows: &[Row]) -> Res
     }))
 }
 
+/// An insert into a stream replaces an expired row with the same key.
+fn inserted(summary: &WriteSummary) -> u64 {
+    summary.inserted + summary.replaced
+}
+
 fn report(summary: &WriteSummary, reporter: &Reporter) -> Result<Written> {
-    let mut written = Written { count: summary.inserted, rows: Vec::new() };
+    let mut written = Written { count: inserted(summary), rows: Vec::new() };
     summary.changes.iter().try_for_each(|change| reporter.report(&change.new, &[], &mut written))?;
     Ok(written)
 }

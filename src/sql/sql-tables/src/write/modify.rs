@@ -11,7 +11,7 @@ use photondb_sql_value::{Result, Value};
 use photondb_table::{RowError, TableError, Verb, WriteFunction, WriteKind, WriteSummary};
 
 use super::assignments::{Assignments, Patch, values};
-use super::destination::{Destination, deletion};
+use super::destination::{Destination, deletion, insertion};
 use super::parts::Part;
 use super::returning::{Reporter, Returning};
 use super::{Execution, UsedColumns, Written};
@@ -23,6 +23,8 @@ pub(super) struct Modification {
     pub(super) targets: PreparedQuery,
     /// Whether it can return a row several times.
     has_join: bool,
+    /// Whether it returns deleted rows.
+    finds_deleted: bool,
     assignments: Assignments,
     returning: Returning,
 }
@@ -55,6 +57,7 @@ impl Modification {
         Ok(Self {
             targets: PreparedQuery::new(Plan::Project(Box::new(targets.plan.clone()), columns), statistics)?,
             has_join: has_join(&targets.plan),
+            finds_deleted: targets.are_deleted,
             assignments: Assignments::new(&write.table, assignments, None, &input, statistics)?,
             returning: Returning::new(write, &input, statistics)?,
         })
@@ -68,6 +71,24 @@ impl Modification {
         let mut rows = self.targets.run(execution.context)?;
         destination.write_parts(std::iter::from_fn(|| rows.next_batch().transpose()), |writer, rows, part| {
             let (keys, rows) = self.select(destination, writer, rows, part)?;
+            if self.finds_deleted {
+                let taken = destination.checked(writer.take_deleted(keys))?.into_iter().zip(rows);
+                for (mut document, row) in taken.filter(|(document, _)| !document.is_null()) {
+                    if verb == Verb::Update {
+                        let recovered = destination.patched(
+                            writer,
+                            &document,
+                            patch(row)?,
+                            &self.assignments.defaults,
+                        )?;
+                        document =
+                            destination.write_one(writer, insertion(vec![Datum::Object(recovered)]))?;
+                    }
+                    part.written.count += 1;
+                    reporter.report(&document, row, &mut part.written)?;
+                }
+                return Ok(());
+            }
             let kind = if verb == Verb::Delete {
                 deletion(keys)
             } else if self.assignments.is_plain {

@@ -6,7 +6,7 @@ use parking_lot::Mutex;
 use photondb_datum::Datum;
 use photondb_exec::AccessError;
 use photondb_sql_exec::{Evaluator, PreparedExpressions, Statistics, single_row};
-use photondb_sql_plan::{Assignment, Field, Targets, Write};
+use photondb_sql_plan::{Assignment, Change, Field, Targets, Write};
 use photondb_sql_value::Result;
 use photondb_table::{RowError, Verb, WriteFunction, WriteKind};
 
@@ -14,7 +14,7 @@ use super::assignments::{Assignments, values};
 use super::modify::report;
 use super::returning::Returning;
 use super::{Execution, UsedColumns, Written};
-use crate::read::{Projection, has_one_stored_form, stored_key};
+use crate::read::{Projection, has_expired, has_one_stored_form, stored_key};
 
 pub(super) struct SingleRowWrite {
     key_columns: Vec<usize>,
@@ -29,6 +29,7 @@ struct RowChange {
     projection: Arc<Projection>,
     assignments: Arc<Assignments>,
     evaluator: Evaluator,
+    horizon: Option<f64>,
     verb: Verb,
     /// The result of the statement if the last call has refused the row. The table only passes on a message.
     refusal: Mutex<Option<Result<Written>>>,
@@ -43,6 +44,10 @@ impl SingleRowWrite {
         statistics: &dyn Statistics,
     ) -> Result<Option<Self>> {
         let table = &write.table;
+        // Moving a row to or from the deleted ones takes a transaction.
+        if targets.are_deleted || table.keeps_deleted_rows() && matches!(write.change, Change::Delete(_)) {
+            return Ok(None);
+        }
         let Some(single) = single_row(&targets.plan) else { return Ok(None) };
         let key_columns = table.indexes[single.index].columns.clone();
         let returns_old_values = !UsedColumns::new(&write.returning).select(&single.columns).0.is_empty();
@@ -75,8 +80,10 @@ impl SingleRowWrite {
     pub(super) fn run(&self, execution: &Execution<'_>, verb: Verb) -> Result<Written> {
         let Execution { destination, table, tables, context } = execution;
         let reporter = self.returning.start(execution)?;
+        let projection = tables.projection(table, &self.fields)?;
         let change = Arc::new(RowChange {
-            projection: tables.projection(table, &self.fields)?,
+            horizon: projection.horizon()?,
+            projection,
             assignments: Arc::clone(&self.assignments),
             evaluator: self.assignments.expressions.start(context),
             verb,
@@ -96,9 +103,11 @@ impl SingleRowWrite {
         let values = self.key.start(execution.context).evaluate_all(&[])?;
         let columns = self.key_columns.iter().map(|column| &execution.table.columns[*column]);
         let mut parts = values.iter().zip(columns).map(|(value, column)| stored_key(value, column));
+        let user =
+            execution.table.is_per_user().then(|| execution.destination.stored.caller().map(Datum::String));
         let key = match values.len() {
-            1 => parts.next().flatten(),
-            _ => parts.collect::<Option<Vec<_>>>().map(Datum::from),
+            1 if user.is_none() => parts.next().flatten(),
+            _ => user.into_iter().chain(parts).collect::<Option<Vec<_>>>().map(Datum::from),
         };
         Ok(key.filter(|key| execution.destination.stored.is_valid_key(key)))
     }
@@ -108,7 +117,7 @@ impl RowChange {
     /// `None` if the row does not meet the condition.
     fn apply(&self, old: &Datum) -> Result<Option<Datum>> {
         let row = self.projection.exact_row(old)?;
-        if !self.assignments.applies(&self.evaluator, &row)? {
+        if has_expired(old, self.horizon) || !self.assignments.applies(&self.evaluator, &row)? {
             return Ok(None);
         }
         Ok(Some(match self.verb {

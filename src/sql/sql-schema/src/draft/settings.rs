@@ -1,0 +1,73 @@
+//! The settings of a table beside its declarations: rules, expiry, durability and the flush policy.
+
+use photondb_base::IndexId;
+use photondb_catalog::{Command, Rules, TableEdit, TableOptions, TimeToLive};
+use photondb_datum::Datum;
+use photondb_sql_value::{Error, Result};
+use photondb_table::cold::FlushPolicy;
+use photondb_table::{Durability, TableType, UPDATED_COLUMN};
+
+use super::Draft;
+use crate::describe::HIDDEN_KEY;
+
+/// The settings that a statement changes.
+#[derive(Default)]
+pub(crate) struct Settings {
+    /// For how long a row stays after its last change.
+    pub lifetime_seconds: Option<f64>,
+    /// For how long deleted rows are kept. With 0, they are not.
+    pub retention_seconds: Option<f64>,
+    pub flush_policy: Option<FlushPolicy>,
+}
+
+impl Settings {
+    fn ttl(&self) -> Option<TimeToLive> {
+        Some(TimeToLive { field: UPDATED_COLUMN.into(), seconds: Some(self.lifetime_seconds?) })
+    }
+}
+
+impl Draft<'_> {
+    /// The settings of a new table. The copy of an existing one inherits them when it is published.
+    pub fn initial_settings(&self) -> Result<TableOptions> {
+        if self.old.is_some() {
+            return Ok(TableOptions::default());
+        }
+        let is_stream = matches!(self.declarations.table_type, Some(TableType::Stream { .. }));
+        Ok(TableOptions {
+            rules: Rules::parse(&self.initial_rules(), &self.stored_primary_key())
+                .map_err(|error| Error::internal(error.to_string()))?,
+            ttl: self.settings.ttl(),
+            long_keys: false,
+            durability: if is_stream { Durability::Soft } else { Durability::Hard },
+            ..TableOptions::default()
+        })
+    }
+
+    fn initial_rules(&self) -> Datum {
+        let owner = ("owner", Datum::string(format!("{HIDDEN_KEY}[0]")));
+        let writes = |is_allowed| {
+            ["insert", "update", "delete"].map(|rule| (rule, Datum::Bool(is_allowed))).into_iter()
+        };
+        match self.declarations.table_type {
+            Some(TableType::User) => Datum::object([owner]),
+            // With an owner, they are erased together with their user.
+            Some(TableType::DeletedRows) if self.is_per_user => Datum::object(writes(false).chain([owner])),
+            Some(TableType::DeletedRows) | None => Datum::Null,
+            Some(TableType::Shared(_) | TableType::Stream { .. }) => {
+                Datum::object(writes(true).chain([("read", Datum::Bool(true))]))
+            }
+        }
+    }
+
+    /// The command that changes the settings of an existing table.
+    pub fn settings_command(&self) -> Option<Command> {
+        let edit = TableEdit { ttl: self.settings.ttl().map(Some), name: None, ..TableEdit::default() };
+        (self.old.is_some() && (edit.ttl.is_some() || edit.name.is_some())).then(|| Command::ConfigureTable {
+            id: self.id,
+            edit: Box::new(edit),
+            expiry: IndexId(self.host.catalog().new_table_id().0),
+            rollups: Vec::new(),
+            proposal: 0,
+        })
+    }
+}

@@ -1,0 +1,263 @@
+//! The parameters of `CREATE TABLE … WITH (…)`, and of `ALTER TABLE … SET (…)` and `RESET (…)`.
+
+use std::collections::BTreeMap;
+
+use photondb_catalog::{Permission, State, Table, is_temporary_database};
+use photondb_sql_plan::{ast, expected_table_type, identifier, table_name};
+use photondb_sql_value::{Error, Result, SqlState, parse_bool};
+use photondb_table::cold::{FlushPolicy, LOCAL_STORAGE};
+use photondb_table::{AccessLevel, TableType};
+
+use super::check_storage_parameter;
+use crate::draft::Draft;
+use crate::lookup::Lookup;
+
+const HOUR_SECONDS: u64 = 3600;
+/// Maximum number of rows or seconds in a parameter.
+const NUMBER_MAX: u64 = 1_000_000_000_000;
+/// The parameters, with the values that `RESET` gives them.
+const PARAMETERS: [(&str, Option<&str>); 9] = [
+    ("type", None),
+    ("storage_id", Some(LOCAL_STORAGE)),
+    ("use_user_storage", Some("false")),
+    ("flush_policy", Some(NONE)),
+    ("ttl_seconds", None),
+    ("ephemeral", Some("false")),
+    ("max_buffer", Some(NONE)),
+    ("access_level", Some("public")),
+    ("deleted_retention_hours", Some(DEFAULT_RETENTION_HOURS)),
+];
+const DEFAULT_RETENTION_HOURS: &str = "168";
+const NONE: &str = "none";
+
+type Parameters = BTreeMap<&'static str, String>;
+
+/// The parameters that a table has, with their names in lower case.
+pub fn table_options(state: &State, table: &Table) -> Vec<(&'static str, String)> {
+    let lifetime_seconds = |table: &Table| table.expiry.as_ref()?.ttl.seconds;
+    let table_type = table.declarations().table_type;
+    let mut options = Vec::from_iter(table_type.map(|known| ("type", known.name().to_ascii_uppercase())));
+    if let Some(policy) = None::<&FlushPolicy> {
+        let rows = policy.rows.map(|rows| format!("rows:{rows}"));
+        let limits: Vec<_> =
+            rows.into_iter().chain(policy.seconds.map(|seconds| format!("interval:{seconds}"))).collect();
+        options.push(("storage_id", policy.storage.to_string()));
+        options.extend((!limits.is_empty()).then(|| ("flush_policy", limits.join(","))));
+    }
+    if let Some(TableType::Shared(level)) = table_type {
+        options.push(("access_level", level.name().to_ascii_uppercase()));
+    }
+    if let Some(TableType::Stream { is_ephemeral, rows_max }) = table_type {
+        options.extend(lifetime_seconds(table).map(|seconds| ("ttl_seconds", seconds.to_string())));
+        options.push(("ephemeral", is_ephemeral.to_string()));
+        options.extend(rows_max.map(|rows| ("max_buffer", rows.to_string())));
+    }
+    if table_type.is_some_and(TableType::keeps_deleted_rows) {
+        let seconds =
+            state.deleted_rows_of(table).and_then(|deleted| lifetime_seconds(deleted)).unwrap_or_default();
+        options.push(("deleted_retention_hours", (seconds / HOUR_SECONDS as f64).to_string()));
+    }
+    options
+}
+
+/// Fails if a statement such as `DROP USER TABLE` names a table of another type.
+pub(super) fn check_expected_type(lookup: Lookup<'_>, statement: &ast::Statement) -> Result<()> {
+    let Some((expected, names)) = expected_table_type(statement) else { return Ok(()) };
+    for name in names {
+        if let Ok(table) = lookup.any_relation(&table_name(name)?)
+            && table.declarations().table_type.map(TableType::name) != Some(&expected)
+        {
+            return Err(Error::new(
+                SqlState::WRONG_OBJECT_TYPE,
+                format!("\"{}\" is not a {expected} table", table.name),
+            ));
+        }
+    }
+    Ok(())
+}
+
+/// Applies the parameters of a new table, before it gets columns.
+pub(super) fn create(draft: &mut Draft<'_>, options: &ast::CreateTableOptions) -> Result<()> {
+    let ast::CreateTableOptions::With(options) = options else {
+        return super::check_storage_parameters(options);
+    };
+    let mut parameters = read(options)?;
+    if !parameters.is_empty() && is_temporary_database(&draft.table.schema) {
+        return Err(Error::unsupported("a temporary table with a type or a storage"));
+    }
+    let implied = parameters.contains_key("access_level").then_some("shared");
+    let table_type = match parameters.get("type").map(String::as_str).or(implied) {
+        None => None,
+        Some("user") => Some(TableType::User),
+        Some("shared") => Some(TableType::Shared(AccessLevel::Public)),
+        Some("stream") if parameters.contains_key("ttl_seconds") => {
+            Some(TableType::Stream { is_ephemeral: false, rows_max: None })
+        }
+        Some("stream") => {
+            return Err(Error::new(SqlState::INVALID_TABLE_DEFINITION, "a stream table needs a TTL"));
+        }
+        Some(other) => return Err(invalid("type", other, "USER, SHARED or STREAM")),
+    };
+    draft.declarations.table_type = table_type;
+    draft.is_per_user = table_type == Some(TableType::User);
+    if table_type.is_some_and(TableType::keeps_deleted_rows) {
+        parameters.entry("storage_id").or_insert_with(|| LOCAL_STORAGE.to_owned());
+        parameters.entry("deleted_retention_hours").or_insert_with(|| DEFAULT_RETENTION_HOURS.to_owned());
+    }
+    parameters.iter().try_for_each(|(name, value)| apply(draft, name, value))
+}
+
+pub(super) fn set(draft: &mut Draft<'_>, options: &[ast::SqlOption]) -> Result<()> {
+    read(options)?.iter().try_for_each(|(name, value)| apply(draft, name, value))
+}
+
+pub(super) fn reset(draft: &mut Draft<'_>, names: &[ast::ObjectName]) -> Result<()> {
+    names.iter().try_for_each(|name| match known_parameter(name) {
+        Some((name, Some(value))) => apply(draft, name, value),
+        Some(_) => Err(Error::invalid_parameter(format!("parameter \"{name}\" has no default"))),
+        None => check_storage_parameter(name),
+    })
+}
+
+fn known_parameter(name: &impl ToString) -> Option<(&'static str, Option<&'static str>)> {
+    let name = name.to_string();
+    PARAMETERS.into_iter().find(|(known, _)| name.trim_matches(['"', '\'']).eq_ignore_ascii_case(known))
+}
+
+fn read(options: &[ast::SqlOption]) -> Result<Parameters> {
+    let mut parameters = Parameters::new();
+    for option in options {
+        let (known, mut value) = match option {
+            ast::SqlOption::KeyValue { key, value } => (known_parameter(key), text(value)),
+            flag => (known_parameter(flag), true.to_string()),
+        };
+        let Some((name, _)) = known else {
+            check_storage_parameter(option)?;
+            continue;
+        };
+        if name != "storage_id" {
+            value.make_ascii_lowercase();
+        }
+        if parameters.insert(name, value.clone()).is_some_and(|earlier| earlier != value) {
+            return Err(Error::invalid_parameter(format!("parameter \"{name}\" has two different values")));
+        }
+    }
+    Ok(parameters)
+}
+
+fn text(value: &ast::Expr) -> String {
+    match value {
+        ast::Expr::Identifier(name) => identifier(name),
+        ast::Expr::Value(literal) if literal.value == ast::Value::Null => NONE.to_owned(),
+        ast::Expr::Value(literal) => literal.value.clone().into_string().unwrap_or_else(|| value.to_string()),
+        _ => value.to_string(),
+    }
+}
+
+fn apply(draft: &mut Draft<'_>, name: &str, value: &str) -> Result<()> {
+    if let Some(old) = &draft.old {
+        let implied: &[Permission] = match name {
+            "ttl_seconds" | "ephemeral" | "max_buffer" | "deleted_retention_hours" => {
+                &[Permission::Write, Permission::Delete]
+            }
+            "access_level" => &[Permission::Read, Permission::Write],
+            _ => &[],
+        };
+        Lookup { host: draft.host, state: &draft.state }.require(old, implied)?;
+    }
+    let expected = |what| invalid(name, value, what);
+    let flag = || parse_bool(value).ok_or_else(|| expected("true or false"));
+    let type_name = draft.declarations.table_type.map_or("plain", TableType::name);
+    match (name, &mut draft.declarations.table_type) {
+        ("type", _) if value == type_name => {}
+        ("type", _) => return Err(Error::unsupported("changing the type of a table")),
+        ("use_user_storage", _) if flag()? => {
+            return Err(Error::unsupported("a storage that each user chooses"));
+        }
+        ("use_user_storage", _) => {}
+        ("access_level", Some(TableType::Shared(level))) => {
+            *level = AccessLevel::parse(value).ok_or_else(|| expected("PUBLIC, RESTRICTED or PRIVATE"))?;
+        }
+        ("ttl_seconds", Some(TableType::Stream { .. })) => {
+            draft.settings.lifetime_seconds =
+                Some(seconds(value).ok_or_else(|| expected("a positive number of seconds"))? as f64);
+        }
+        ("ephemeral", Some(TableType::Stream { is_ephemeral, .. })) => *is_ephemeral = flag()?,
+        ("max_buffer", Some(TableType::Stream { rows_max, .. })) => {
+            *rows_max = (value != NONE)
+                .then(|| count(value).ok_or_else(|| expected("a positive number of rows")))
+                .transpose()?;
+        }
+        ("deleted_retention_hours", Some(TableType::User | TableType::Shared(_))) => {
+            let seconds = value.parse::<f64>().ok().map(|hours| hours * HOUR_SECONDS as f64);
+            let seconds = seconds.filter(|seconds| (0.0..=NUMBER_MAX as f64).contains(seconds));
+            draft.settings.retention_seconds = Some(seconds.ok_or_else(|| expected("a number of hours"))?);
+        }
+        ("storage_id", None | Some(TableType::User | TableType::Shared(_))) => {
+            if value != LOCAL_STORAGE {
+                return Err(Error::new(
+                    SqlState::UNDEFINED_OBJECT,
+                    format!("storage \"{value}\" does not exist"),
+                ));
+            }
+            flush_policy(draft).storage = value.into();
+        }
+        ("flush_policy", None | Some(TableType::User | TableType::Shared(_))) => {
+            let policy = flush_policy(draft);
+            [policy.rows, policy.seconds] = flush_limits(value)
+                .ok_or_else(|| expected("rows:N, interval:N or both, with positive numbers"))?;
+        }
+        _ => {
+            return Err(Error::invalid_parameter(format!(
+                "a {type_name} table cannot have the parameter \"{name}\""
+            )));
+        }
+    }
+    Ok(())
+}
+
+fn flush_policy<'a>(draft: &'a mut Draft<'_>) -> &'a mut FlushPolicy {
+    let old = draft.old.as_ref().and_then(|_| None);
+    draft.settings.flush_policy.get_or_insert(old.unwrap_or(FlushPolicy {
+        storage: LOCAL_STORAGE.into(),
+        rows: None,
+        seconds: None,
+    }))
+}
+
+/// The rows and the seconds in `rows:N,interval:S`.
+fn flush_limits(text: &str) -> Option<[Option<u64>; 2]> {
+    let [mut rows, mut interval] = [None; 2];
+    for part in text.split(',').filter(|_| text != NONE) {
+        let (name, value) = part.split_once(':')?;
+        match name.trim() {
+            "rows" if rows.is_none() => rows = Some(count(value)?),
+            "interval" if interval.is_none() => interval = Some(seconds(value)?),
+            _ => return None,
+        }
+    }
+    Some([rows, interval])
+}
+
+fn count(text: &str) -> Option<u64> {
+    text.trim().parse().ok().filter(|number| (1..=NUMBER_MAX).contains(number))
+}
+
+/// Reads a duration such as `300`, `300s` or `5 minutes`.
+fn seconds(text: &str) -> Option<u64> {
+    let (number, unit) = text.split_at(text.find(char::is_alphabetic).unwrap_or(text.len()));
+    let unit_seconds = match unit.trim() {
+        "" | "s" | "second" | "seconds" => 1,
+        "m" | "minute" | "minutes" => 60,
+        "h" | "hour" | "hours" => HOUR_SECONDS,
+        "d" | "day" | "days" => 24 * HOUR_SECONDS,
+        _ => return None,
+    };
+    Some(count(number)? * unit_seconds).filter(|seconds| *seconds <= NUMBER_MAX)
+}
+
+fn invalid(name: &str, value: &str, expected: &str) -> Error {
+    Error::invalid_parameter(format!(
+        "invalid value \"{value}\" for parameter \"{name}\": expected {expected}"
+    ))
+}
