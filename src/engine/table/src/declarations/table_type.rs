@@ -134,6 +134,14 @@ impl Declarations {
         if self.table_type == Some(TableType::User) && !self.is_per_user() {
             return Err(DeclarationError::new("key_columns", "Those of a user table begin with `_user`."));
         }
+        if self.is_per_user()
+            && self.unique_keys.iter().any(|key| key.columns.len() < 2 || key.columns[0] != *USER_COLUMN)
+        {
+            return Err(DeclarationError::new(
+                "unique_keys",
+                "Those of a user table have `_user` before their other columns.",
+            ));
+        }
         Ok(())
     }
 }

@@ -16,6 +16,7 @@ use crate::command_error::{self, CommandError};
 use crate::output::{counted, number};
 use crate::progress::Progress;
 use crate::session::{Session, SessionPool};
+use crate::transfer::deleted_rows;
 use crate::transfer::nameless_file::{NamelessFile, exists_already, folder_of};
 use crate::transfer::table_choice::{DatabaseOption, TableChoice, TableName, is_chosen, unmatched};
 use crate::transfer::table_reader::read_tables;
@@ -96,7 +97,10 @@ fn dump(arguments: &DumpArguments) -> Result<(), CommandError> {
         return Err(exists_already(&path));
     }
     let pool = arguments.tool.session.pool()?;
-    let tables = describe_tables(&mut pool.open()?, &arguments.db.choices(&arguments.export)?, "--export")?;
+    let mut session = pool.open()?;
+    let mut tables = describe_tables(&mut session, &arguments.db.choices(&arguments.export)?, "--export")?;
+    deleted_rows::add(&mut session, &mut tables)?;
+    drop(session);
     let estimate = tables.iter().filter_map(TableDescription::documents_estimate).sum();
     let progress = Progress::start(estimate, arguments.tool.quiet);
     let archive_to = |out: &mut dyn Write| {

@@ -1,5 +1,6 @@
 //! The commands that move documents into and out of a server.
 
+mod deleted_rows;
 pub mod dump;
 pub mod export;
 pub mod exported_cells;

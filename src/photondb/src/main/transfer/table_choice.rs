@@ -4,6 +4,7 @@ use std::fmt;
 use std::str::FromStr;
 
 use clap::Args;
+use photondb_catalog::DELETED_ROWS_SUFFIX;
 use photondb_client::Term;
 
 use crate::command_error::CommandError;
@@ -116,7 +117,11 @@ impl TableChoice {
     }
 
     fn covers(&self, database: &str, table: &str) -> bool {
-        self.database == database && self.table.as_deref().is_none_or(|chosen| chosen == table)
+        self.database == database
+            && self
+                .table
+                .as_deref()
+                .is_none_or(|chosen| matches!(table.strip_prefix(chosen), Some("" | DELETED_ROWS_SUFFIX)))
     }
 }
 

@@ -14,6 +14,7 @@ use photondb_table::Declarations;
 use crate::command_error::CommandError;
 use crate::progress::Progress;
 use crate::session::Session;
+use crate::transfer::deleted_rows;
 use crate::transfer::table_choice::TableName;
 
 /// The default primary key.
@@ -79,7 +80,8 @@ pub fn look(session: &mut Session, targets: &mut [Target]) -> Result<(), Command
         existing.extend(tables.into_iter().map(|table| (database.clone(), table)));
     }
     for target in targets {
-        target.existed = existing.contains(&(target.name.database.clone(), target.name.table.clone()));
+        target.existed = existing.contains(&(target.name.database.clone(), target.name.table.clone()))
+            || deleted_rows::exists(session, &target.name)?;
     }
     Ok(())
 }
