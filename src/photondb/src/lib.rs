@@ -62,3 +62,7 @@ pub use rows::Rows;
 pub use server::{RpcOptions, Server, ServerOptions};
 pub use session::{Cursor, Session};
 pub use transaction::Transaction;
+
+#[cfg(doctest)]
+#[doc = include_str!("../../../docs/guide/embedding.md")]
+struct EmbeddingGuide;

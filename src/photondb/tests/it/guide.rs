@@ -8,13 +8,13 @@ use crate::support;
 use crate::support::{Ran, ran};
 
 /// A fenced code block of a page.
-struct Block {
-    kind: String,
-    text: String,
+pub struct Block {
+    pub kind: String,
+    pub text: String,
     line: usize,
 }
 
-fn blocks(page: &str) -> Vec<Block> {
+pub fn blocks(page: &str) -> Vec<Block> {
     let mut blocks = Vec::new();
     let mut open: Option<Block> = None;
     for (number, line) in page.lines().enumerate() {
@@ -143,7 +143,7 @@ fn read(page: &Path) -> usize {
     commands
 }
 
-fn page(name: &str) -> PathBuf {
+pub fn page(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/guide").join(name)
 }
 
@@ -185,6 +185,7 @@ fn row_rules() {
 #[test]
 fn files() {
     assert!(read(&page("import.md")) >= 5);
+    assert!(read(&page("migrating.md")) >= 3);
 }
 
 #[test]

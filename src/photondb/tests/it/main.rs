@@ -14,6 +14,7 @@ mod embedded;
 mod exchange;
 mod explain;
 mod guide;
+mod guide_servers;
 mod http_term;
 mod live;
 mod long_keys;

@@ -3,19 +3,22 @@
 //! The sample opens every page, and does the everyday jobs. The other files only run with `PHOTONDB_LONG=1`.
 
 use std::ffi::OsStr;
+use std::io::Write;
 use std::process::Command;
 use std::time::Duration;
 
 use photondb_admin::{Browser, Specs};
-use photondb_test_support::{Server, ServerOptions, free_port, server_binary};
+use photondb_test_support::redis_program;
+use photondb_test_support::{Server, ServerOptions, free_port, server_binary, workspace_root};
 
 const TIMEOUT: Duration = Duration::from_secs(1800);
-const SAMPLE: [&str; 6] = [
+const SAMPLE: [&str; 7] = [
     "auth.spec.ts",
     "backups.spec.ts",
     "everyday.spec.ts",
     "keyboard.spec.ts",
     "pages.spec.ts",
+    "readme.spec.ts",
     "trees.spec.ts",
 ];
 
@@ -112,6 +115,26 @@ fn connections() {
 fn trees() {
     let port = free_port().expect("a port").to_string();
     run_with_server("trees.spec.ts", &["--tree-port", &port], &[("PHOTONDB_TEST_TREE_PORT", port.as_ref())]);
+}
+
+#[test]
+fn the_readme() {
+    let Some(redis) = redis_program("redis-cli") else { return };
+    if Command::new("psql").arg("--version").output().is_err() {
+        // Unlike `eprintln!`, this is shown when the test passes.
+        return writeln!(std::io::stderr(), "skipped: the README's SQL needs psql").expect("writes");
+    }
+    let [postgres, resp] = [(); 2].map(|()| free_port().expect("a port").to_string());
+    let path =
+        format!("{}:{}", std::env::var("PATH").unwrap_or_default(), redis.with_file_name("").display());
+    let readme = workspace_root().join("README.md");
+    let variables = [
+        ("PATH", path.as_ref()),
+        ("PHOTONDB_README", readme.as_ref()),
+        ("PHOTONDB_TEST_POSTGRES_PORT", postgres.as_ref()),
+        ("PHOTONDB_TEST_RESP_PORT", resp.as_ref()),
+    ];
+    run_with_server("readme.spec.ts", &["--postgres-port", &postgres, "--resp-port", &resp], &variables);
 }
 
 #[test]

@@ -4,4 +4,5 @@ mod dependencies;
 mod features;
 mod files;
 mod layers;
+mod manual;
 mod test_programs;

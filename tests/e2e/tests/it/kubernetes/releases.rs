@@ -170,3 +170,23 @@ fn changed_secrets_are_refused_without_lookup(plane: &ControlPlane) {
     assert_eq!(secrets(), before);
     assert_eq!(text(render(&named)), text(render(&named)));
 }
+
+/// Commands that need running pods cannot be tried here, but the chart must take their values.
+#[test]
+fn the_chart_renders_with_the_values_of_the_guide() {
+    let page = std::fs::read_to_string(project().join("docs/guide/kubernetes.md"))
+        .expect("a page")
+        .replace("\\\n", "");
+    let commands: Vec<&str> =
+        page.lines().filter(|line| line.starts_with("helm ") && line.contains("--set")).collect();
+    assert!(commands.len() >= 5);
+    let mut values = Vec::new();
+    for command in commands {
+        if !command.contains("--reuse-values") {
+            values.clear();
+        }
+        let flags = command.split(" --").filter_map(|flag| flag.strip_prefix("set")?.split_once(' '));
+        values.extend(flags.map(|(_, value)| value.trim().replace('\'', "")));
+        assert!(text(render(&values.join(","))).contains("kind: StatefulSet"), "{command}");
+    }
+}
