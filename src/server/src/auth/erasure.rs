@@ -65,11 +65,8 @@ pub fn erase_users(sources: &Arc<Sources>, names: &[Text], cancel: &Cancel) -> R
 
 /// Deletes a user's rows in all USER tables, so that a later user of that name does not get them. Blocks.
 pub(crate) fn erase_user_table_rows(sources: &Arc<Sources>, name: &Text) -> Result<(), ReqlError> {
+    let is_per_user = |table: &Table| table.declarations().is_per_user();
     Eraser::new(sources, &Cancel::default()).erase_owned(&sources.catalog.state(), name, is_per_user)
-}
-
-fn is_per_user(table: &Table) -> bool {
-    table.declarations().key_columns.first().is_some_and(|name| name.as_str() == "_user")
 }
 
 /// One round of erasing. It blocks.

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use photondb_sql_value::Value;
 
 /// Something that has an obvious SQL value.
-pub(crate) trait Cell {
+pub trait Cell {
+    /// That value.
     fn value(self) -> Value;
 }
 
@@ -21,12 +22,14 @@ macro_rules! cells {
 }
 
 cells! {
+    Value: std::convert::identity,
     bool: Value::Bool,
     f64: Value::Float,
     i64: Value::Int,
     i16: |number| Value::Int(number.into()),
     i32: |number| Value::Int(number.into()),
     u32: |number| Value::Int(number.into()),
+    u64: |number| Value::Int(number as i64),
     usize: |number| Value::Int(number as i64),
     char: |letter| Value::text(letter.encode_utf8(&mut [0; 4])),
     &str: Value::text,

@@ -23,5 +23,6 @@ mod source;
 mod tables;
 
 pub use catalog::Catalog;
+pub use cell::Cell;
 pub use source::{Permission, Role, Scope, Setting, Source};
 pub use tables::{check_supported, system_table};

@@ -6,6 +6,7 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use photondb_catalog::{self as catalog, State};
+use photondb_datum::Datum;
 use photondb_sql_plan::ast::{self, VisitMut, VisitorMut};
 use photondb_sql_plan::{
     Action, ColumnId, ExprKind, Field, Plan, Schema, Syntax, Table, bind_query, parse, table_name,
@@ -48,6 +49,25 @@ pub(crate) fn dependent_views(state: &State, table: &catalog::Table) -> Vec<(Arc
     let tables = state.databases().flat_map(|database| state.tables_of(database.id));
     let views = tables.filter_map(|view| Some((Arc::clone(view), view_note(view)?)));
     views.filter(|(_, note)| parse_query(&note.query).is_ok_and(names_table)).collect()
+}
+
+/// The setting `sql` of a table for a copy of its schema. A view there reads the copies of that schema's tables.
+pub fn notes_in_schema(notes: Datum, old: &str, new: &str) -> Result<Datum> {
+    let (Datum::Object(fields), Some(Datum::Object(view))) = (&notes, notes.get("view")) else {
+        return Ok(notes);
+    };
+    let Some(Datum::String(query)) = view.get("query").filter(|_| old != new) else { return Ok(notes) };
+    let mut names = BTreeSet::new();
+    let ControlFlow::Continue(()) = ast::visit_relations(&parse_query(&query)?, |name| {
+        names.extend(
+            table_name(name).ok().filter(|name| name.schema.as_deref() == Some(old)).map(|name| name.name),
+        );
+        ControlFlow::<Infallible>::Continue(())
+    });
+    let mut note = ViewNote { query: query.to_string(), is_materialized: false, columns: Vec::new() };
+    names.iter().try_for_each(|name| note.rename_table([old, name], [new, name]))?;
+    let view = Datum::Object(view.with("query".into(), note.query.into()));
+    Ok(Datum::Object(fields.clone().with("view".into(), view)))
 }
 
 fn quoted_ident(name: &str) -> ast::Ident {

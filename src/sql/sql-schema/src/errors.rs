@@ -215,7 +215,8 @@ pub fn catalog_error(error: CatalogError) -> Error {
     Error::new(state, error.to_string())
 }
 
-pub(crate) fn table_error(error: TableError) -> Error {
+/// Converts an error of a table.
+pub fn table_error(error: TableError) -> Error {
     let state = match error {
         TableError::Cancelled => return cancelled(),
         TableError::NoTable(_) | TableError::NoIndex(_) | TableError::Conflict => {

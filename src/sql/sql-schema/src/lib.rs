@@ -24,8 +24,9 @@ mod statements;
 mod types;
 mod versions;
 
+pub use dependents::notes_in_schema;
 pub use describe::{HIDDEN_KEY, describe, needs_sample, table_oid};
-pub use errors::{catalog_error, refused_write, reql_error};
+pub use errors::{catalog_error, refused_write, reql_error, table_error};
 pub use host::{Host, RowFunction};
 pub use lookup::TEMPORARY_SCHEMA;
 pub use sequence::Sequence;

@@ -42,6 +42,22 @@ pub(crate) fn database_closed() -> Error {
     Error::new(SqlState::CANNOT_CONNECT_NOW, "the server is stopping, or no longer the leader")
 }
 
+/// A session that gets this for a request sends that to the leader.
+pub(crate) fn leader_required() -> Error {
+    Error::new(
+        SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE,
+        "only the leader of the cluster can compute these rows",
+    )
+}
+
+pub(crate) fn no_namespace(name: &str) -> Error {
+    Error::new(SqlState::INVALID_SCHEMA_NAME, format!("namespace \"{name}\" does not exist"))
+}
+
+pub(crate) fn no_user(name: &str) -> Error {
+    Error::new(SqlState::UNDEFINED_OBJECT, format!("user \"{name}\" does not exist"))
+}
+
 pub(crate) fn rows_lost() -> Error {
     Error::new(SqlState::INVALID_CURSOR_STATE, "the remaining rows of the result are no longer available")
 }

@@ -30,6 +30,8 @@ pub(crate) struct SessionFacts {
     pub(crate) statement_time_us: i64,
     /// The database of the temporary tables, once there is one.
     pub(crate) temporary_schema: Option<Arc<str>>,
+    /// The user of `EXECUTE AS`. The host checks that the caller may act as it.
+    pub(crate) acting_user: Option<Arc<str>>,
     /// The numbers for `currval`, if the statement reads them.
     pub(crate) sequence_values: Vec<SequenceValue>,
 }
@@ -67,6 +69,8 @@ pub(crate) enum Work {
     Define(Statement),
     /// Runs a statement that inspects or manages the server.
     Administer(Statement),
+    /// Sets these columns of `system.users`. Each row has the name of a user, and then the values.
+    UpdateUsers(Vec<String>, Vec<Row>),
     /// Creates the temporary schema, which lasts as long as this handle.
     CreateTemporarySchema(HandleId),
     /// Drops the tables that have `ON COMMIT DROP`.
@@ -175,9 +179,11 @@ impl Request {
             Work::Administer(statement) => {
                 !statement.administration().is_some_and(Administration::is_read_only)
             }
-            Work::Define(_) | Work::CreateTemporarySchema(_) | Work::DropCommittedTables | Work::Commit => {
-                true
-            }
+            Work::Define(_)
+            | Work::UpdateUsers(..)
+            | Work::CreateTemporarySchema(_)
+            | Work::DropCommittedTables
+            | Work::Commit => true,
         }
     }
 
@@ -194,7 +200,11 @@ impl Work {
 
     pub(crate) fn statement(&self) -> Option<&Statement> {
         match self {
-            Self::Connect | Self::CreateTemporarySchema(_) | Self::DropCommittedTables | Self::Commit => None,
+            Self::Connect
+            | Self::UpdateUsers(..)
+            | Self::CreateTemporarySchema(_)
+            | Self::DropCommittedTables
+            | Self::Commit => None,
             Self::Describe(statement, _)
             | Self::Define(statement)
             | Self::Administer(statement)

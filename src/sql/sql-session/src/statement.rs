@@ -14,6 +14,8 @@ use quick_cache::sync::Cache;
 use sqlparser::dialect::PostgreSqlDialect;
 use sqlparser::tokenizer::{Token, Tokenizer, Whitespace};
 
+use crate::host::SYSTEM_NAMESPACE;
+
 /// Longer texts are parsed and planned on a worker.
 pub(crate) const INLINE_TEXT_BYTES_MAX: usize = 2048;
 /// Longer statements and their plans are not cached, and jobs show only their size.
@@ -65,6 +67,8 @@ pub(crate) struct Effects {
     pub(crate) reads_sequences: bool,
     /// Whether it calls `nextval` or `setval`.
     pub(crate) changes_sequences: bool,
+    /// Whether it is an `UPDATE` of `system.users`.
+    pub(crate) updates_users: bool,
 }
 
 impl Effects {
@@ -107,6 +111,12 @@ impl Visitor for Effects {
             ast::Statement::Delete(delete) => ("DELETE", true, delete.returning.is_some()),
             _ => return ControlFlow::Continue(()),
         };
+        if let ast::Statement::Update(update) = statement
+            && let ast::TableFactor::Table { name, .. } = &update.table.relation
+        {
+            self.updates_users = table_name(name)
+                .is_ok_and(|name| name.schema.as_deref() == Some(SYSTEM_NAMESPACE) && name.name == "users");
+        }
         self.write = Some(command);
         self.locks_rows |= locks_rows;
         self.returns_locked_rows |= locks_rows && returns;

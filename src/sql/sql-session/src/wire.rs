@@ -35,6 +35,16 @@ pub(crate) enum Answer {
     NotLeader,
 }
 
+/// Reads bytes as a call between servers, or else as an answer, and writes that again. For the tests of this format.
+#[doc(hidden)]
+pub fn reencode_message(bytes: &[u8], is_call: bool) -> Result<Bytes> {
+    if is_call {
+        Ok(Message::from_bytes(bytes)?.to_bytes())
+    } else {
+        Ok(Answer::from_bytes(bytes)?.to_bytes())
+    }
+}
+
 /// A value that can be sent.
 pub(crate) trait Wire: Sized {
     fn write(&self, output: &mut Vec<u8>);
@@ -129,7 +139,8 @@ wire_structs! {
     HandleId { 0 }
     Request { facts, work, transaction }
     SessionFacts {
-        database, settings, process_id, transaction_time_us, statement_time_us, temporary_schema, sequence_values
+        database, settings, process_id, transaction_time_us, statement_time_us, temporary_schema, acting_user,
+        sequence_values
     }
     SequenceValue { table_oid, column, number, is_latest }
     Execution { statement, inputs }
@@ -149,7 +160,7 @@ wire_enums! {
     Answer { 0 Done(response), 1 Failed(error), 2 NotLeader }
     Work {
         0 Connect, 1 Describe(statement, types), 2 Execute(execution), 3 Define(statement), 4 Commit,
-        5 CreateTemporarySchema(id), 6 DropCommittedTables, 7 Administer(statement)
+        5 CreateTemporarySchema(id), 6 DropCommittedTables, 7 Administer(statement), 8 UpdateUsers(columns, rows)
     }
     Output { 0 Rows, 1 HeldRows, 2 Plan, 3 TimedPlan }
     Marker { 0 Save, 1 Release(position), 2 RollBackTo(position) }

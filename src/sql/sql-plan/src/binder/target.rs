@@ -31,7 +31,8 @@ impl Target {
                 format!("cannot change materialized view \"{}\"", table.name),
             ),
             TableKind::System => {
-                fail(SqlState::INSUFFICIENT_PRIVILEGE, format!("permission denied for table {}", table.name))
+                let message = format!("permission denied for table {}", table.name);
+                Err(Error::new(SqlState::INSUFFICIENT_PRIVILEGE, message).with_schema(&table.schema))
             }
         }
     }

@@ -95,6 +95,9 @@ fn new_name(change: &Change<'_>, name: String) -> Result<String> {
             "names that begin with \"pg_\" are reserved for system schemas",
         ));
     }
+    if name == "system" {
+        return Err(Error::new(SqlState::RESERVED_NAME, "the name \"system\" is reserved for system tables"));
+    }
     let name = if name == "public" { change.host.database() } else { name };
     check_name(NameKind::Database, &name).map_err(catalog_error).map(|()| name)
 }

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use photondb_base::TableId;
 use photondb_catalog::{
-    ADMIN, AUTH_DATABASE, Permission, SYSTEM_DATABASE_ID, Scope, Table as StoredTable, is_temporary_database,
+    AUTH_DATABASE, Permission, SYSTEM_DATABASE_ID, Scope, Table as StoredTable, is_temporary_database,
 };
 use photondb_sql_catalog::{self as catalogs, Catalog, Role, Setting, Source};
 use photondb_sql_exec::Row;
@@ -19,6 +19,7 @@ use photondb_table::ids::IdKind;
 use super::descriptions::Tolerance;
 use super::names::{Names, Sampling};
 use super::sequences::SequenceCalls;
+use super::system::{self, SYSTEM_NAMESPACE};
 use crate::errors::{cancelled, require_worker};
 use crate::request::{ObjectName, Response, SettingChange};
 use crate::settings::Settings;
@@ -60,7 +61,11 @@ impl StatementEnvironment {
 
     pub(super) fn system_rows(&self, table: &Table) -> Result<Vec<Row>> {
         require_worker()?;
-        self.catalog.rows(self, table)
+        if table.schema == SYSTEM_NAMESPACE {
+            system::rows(&self.names, &table.name)
+        } else {
+            self.catalog.rows(self, table)
+        }
     }
 
     pub(super) fn report_changes(&self, response: &mut Response) {
@@ -205,7 +210,10 @@ impl Source for StatementEnvironment {
     }
 
     fn roles(&self) -> Vec<Role> {
-        let role = |name: &str| Role { name: name.to_owned(), is_superuser: name == ADMIN };
+        let role = |name: &str| Role {
+            name: name.to_owned(),
+            is_superuser: self.names.state.role(name) == Some(photondb_catalog::Role::System),
+        };
         if !self.sees_all_users() {
             return vec![role(&self.user())];
         }

@@ -211,12 +211,13 @@ impl Exchange {
     fn replay(&self, runner: Runner<'_>, attempt: &StatementTransaction) -> Result<()> {
         let expected = self.answer.as_ref().map(|digest| *digest.lock()).map_err(|state| *state);
         let runner = Runner { facts: &self.facts, ..runner };
-        let found = attempt
-            .run(runner.caller, Some(&self.conditions.chance), |handle| {
-                self.run(runner, handle, expected.ok())
-            })
-            .map_err(from_reql)
-            .flatten();
+        let found = runner.acting(|runner| {
+            attempt
+                .run(runner.caller, Some(&self.conditions.chance), |handle| {
+                    self.run(runner, handle, expected.ok())
+                })
+                .map_err(from_reql)?
+        });
         check_inline_budget()?;
         match found {
             // The caller begins another attempt.

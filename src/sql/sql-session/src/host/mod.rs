@@ -1,5 +1,6 @@
 //! Runs the requests of sessions on a database of this process.
 
+mod acting;
 mod administration;
 mod copy;
 mod definition;
@@ -14,6 +15,7 @@ mod remote;
 mod sequences;
 mod stream;
 pub(crate) mod subscription;
+mod system;
 mod temporary;
 mod transaction;
 mod turns;
@@ -41,6 +43,8 @@ use self::handles::Handles;
 use self::plans::Plans;
 pub(crate) use self::remote::RemoteRequests;
 pub(crate) use self::stream::RowStream;
+pub(crate) use self::system::SYSTEM_NAMESPACE;
+use self::system::jobs::JobHistory;
 use self::transaction::OpenTransaction;
 use self::turns::Turns;
 use crate::errors::{cancelled, from_reql, outcome_unknown, transaction_lost};
@@ -61,6 +65,7 @@ pub(crate) struct Host {
     plans: Plans,
     handles: Arc<Handles>,
     turns: Arc<Turns>,
+    jobs: JobHistory,
 }
 
 /// A request that can move to a worker.
@@ -81,6 +86,7 @@ impl Host {
                 plans: Plans::new(),
                 handles: Arc::default(),
                 turns: Arc::default(),
+                jobs: JobHistory::default(),
             })
         };
         Arc::clone(database.sql.get_or_init(|| new()))
@@ -227,11 +233,18 @@ impl Task {
         let result = match (transaction, &request.work) {
             (Some(transaction), _) => transaction.serve(runner, request, &mut acknowledgement),
             (None, Work::Connect) => host.connect(&request.facts.database),
-            (None, Work::Describe(statement, declared)) => runner.describe(statement, declared, None),
-            (None, Work::Execute(execution)) => runner.execute_alone(execution, &mut acknowledgement),
+            (None, Work::Describe(statement, declared)) => {
+                runner.acting(|runner| runner.describe(statement, declared, None))
+            }
+            (None, Work::Execute(execution)) => {
+                runner.acting(|runner| runner.execute_alone(execution, &mut acknowledgement))
+            }
             (None, Work::Define(statement)) => definition::run(runner, statement, &mut acknowledgement),
             (None, Work::Administer(statement)) => {
-                administration::run(runner, statement, &mut acknowledgement)
+                runner.acting(|runner| administration::run(runner, statement, &mut acknowledgement))
+            }
+            (None, Work::UpdateUsers(columns, rows)) => {
+                administration::update_users(runner, columns, rows, &mut acknowledgement)
             }
             (None, Work::DropCommittedTables) => definition::drop_committed(runner),
             (None, Work::CreateTemporarySchema(_)) => Err(Error::internal("this request is no task")),

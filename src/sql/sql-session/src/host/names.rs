@@ -14,6 +14,7 @@ use photondb_sql_tables::sample;
 use photondb_sql_value::{Error, Result, SqlState};
 
 use super::descriptions::{Descriptions, Tolerance};
+use super::system::{self, SYSTEM_NAMESPACE};
 use crate::request::SessionFacts;
 
 /// The tables as one session sees them, in one state of the catalog.
@@ -50,7 +51,7 @@ impl Names {
         Lookup { names: self, sampling, used: RefCell::default() }
     }
 
-    fn database_of<'a>(&'a self, schema: &'a str) -> &'a str {
+    pub(super) fn database_of<'a>(&'a self, schema: &'a str) -> &'a str {
         match schema {
             "public" => &self.facts.database,
             TEMPORARY_SCHEMA => self.facts.temporary_schema.as_deref().unwrap_or(schema),
@@ -145,7 +146,9 @@ impl Lookup<'_> {
         if is_temporary_database(database) && self.names.facts.temporary_schema.as_deref() != Some(database) {
             return Ok(None);
         }
-        let Ok(stored) = self.names.state.table(database, name) else { return Ok(None) };
+        let Ok(stored) = self.names.state.table(database, name) else {
+            return Ok((database == SYSTEM_NAMESPACE).then(|| system::table(name)).flatten());
+        };
         if self.names.caller.restricted_limits().is_some() && !self.names.is_visible(stored) {
             // Restricted users cannot tell a closed table from a missing one.
             return Ok(None);

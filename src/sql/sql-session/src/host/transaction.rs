@@ -157,11 +157,14 @@ impl Progress {
             }
         }
         match &request.work {
-            Work::Describe(statement, declared) if self.samples_own => self
-                .attempt
-                .run(runner.caller, None, |handle| runner.describe(statement, declared, Some(&handle)))
-                .map_err(from_reql)?,
-            Work::Describe(statement, declared) => runner.describe(statement, declared, None),
+            Work::Describe(statement, declared) if self.samples_own => runner.acting(|runner| {
+                self.attempt
+                    .run(runner.caller, None, |handle| runner.describe(statement, declared, Some(&handle)))
+                    .map_err(from_reql)?
+            }),
+            Work::Describe(statement, declared) => {
+                runner.acting(|runner| runner.describe(statement, declared, None))
+            }
             Work::Execute(execution) => self.execute(runner, execution),
             Work::Commit => {
                 *acknowledgement = self.commit(runner)?;
@@ -171,7 +174,8 @@ impl Progress {
             | Work::CreateTemporarySchema(_)
             | Work::DropCommittedTables
             | Work::Define(_)
-            | Work::Administer(_) => Err(Error::internal("this request cannot be a part of a transaction")),
+            | Work::Administer(_)
+            | Work::UpdateUsers(..) => Err(Error::internal("this request cannot be a part of a transaction")),
         }
     }
 
@@ -241,7 +245,7 @@ impl Progress {
         is_behind: bool,
         findings: &mut Findings,
     ) -> Result<Result<Served>> {
-        let mut statement = |handle| {
+        let mut statement = |runner: Runner<'_>, handle| {
             let resources = runner
                 .resources(handle, conditions.seed.clone())
                 .with_sequence_log(conditions.sequences.clone());
@@ -272,10 +276,11 @@ impl Progress {
             if is_repeated {
                 self.history.replay(runner, attempt)?;
             }
-            Ok(attempt
-                .run(runner.caller, Some(&conditions.chance), &mut statement)
-                .map_err(from_reql)
-                .flatten())
+            Ok(runner.acting(|runner| {
+                attempt
+                    .run(runner.caller, Some(&conditions.chance), |handle| statement(runner, handle))
+                    .map_err(from_reql)?
+            }))
         });
         let result = repeated.map_err(from_reql)??;
         self.is_intact = true;

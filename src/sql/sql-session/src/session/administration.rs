@@ -1,13 +1,16 @@
-//! The statements that inspect or manage the server.
+//! `USE`, `EXECUTE AS`, and the statements that inspect or manage the server.
 
-use photondb_sql_plan::Administration;
-use photondb_sql_value::Result;
+use std::sync::Arc;
+
+use photondb_sql_plan::{Administration, Command, Syntax};
+use photondb_sql_value::{Error, Result, SqlState, Type};
 
 use super::SqlSession;
 use super::rows::{Completion, Rows};
-use crate::errors::read_only;
+use crate::errors::{no_namespace, read_only};
+use crate::host::SYSTEM_NAMESPACE;
 use crate::reply::{Reply, Tag};
-use crate::request::{Response, Work};
+use crate::request::{Description, Inputs, Request, Response, SessionFacts, Work};
 use crate::statement::Statement;
 
 impl SqlSession {
@@ -16,18 +19,91 @@ impl SqlSession {
         statement: &Statement,
         syntax: &Administration,
     ) -> Result<Reply> {
-        if !syntax.is_read_only() {
-            if self.settings().is_read_only() {
-                return Err(read_only("this statement"));
-            }
-            self.commit_early("this statement cannot be rolled back").await?;
+        match syntax {
+            _ if syntax.is_read_only() => {}
+            Administration::KillJob(_) | Administration::KillLiveQuery(_) => self.check_not_acting()?,
+            _ => self.leave_transaction().await?,
         }
+        let facts = self.environment.facts.clone();
         let Response { description, text, rows, .. } =
-            self.send(Work::Administer(statement.clone())).await?.0;
+            self.send_beside_transaction(facts, Work::Administer(statement.clone())).await?;
         let tag = Tag { command: text.into(), rows: None };
         Ok(match description.filter(|description| description.columns.is_some()) {
             Some(description) => Reply::Rows(Rows::new(description, rows, None, Completion::Fixed(tag))),
             None => Reply::Done(tag),
         })
+    }
+
+    /// Prepares for a change that cannot be a part of a transaction.
+    pub(super) async fn leave_transaction(&mut self) -> Result<()> {
+        self.check_not_acting()?;
+        if self.settings().is_read_only() {
+            return Err(read_only("this statement"));
+        }
+        self.commit_early("this statement cannot be rolled back").await
+    }
+
+    /// The audit log must name the real author of every change of the catalog.
+    fn check_not_acting(&self) -> Result<()> {
+        if self.environment.facts.acting_user.is_none() {
+            return Ok(());
+        }
+        Err(Error::new(
+            SqlState::INSUFFICIENT_PRIVILEGE,
+            "permission denied: EXECUTE AS can only read and write rows",
+        ))
+    }
+
+    async fn send_beside_transaction(&mut self, facts: SessionFacts, work: Work) -> Result<Response> {
+        let result = self.link.send(Arc::new(Request { facts, work, transaction: None })).await;
+        let (mut response, _) = result.inspect_err(|error| self.forget_lost_tables(error))?;
+        self.absorb(&mut response)?;
+        Ok(response)
+    }
+
+    /// Makes an existing namespace the search path.
+    pub(super) async fn use_namespace(&mut self, name: &str) -> Result<()> {
+        let mut name = name.to_owned();
+        if name != "public" && name != SYSTEM_NAMESPACE {
+            let facts = SessionFacts { database: name.as_str().into(), ..self.environment.facts.clone() };
+            name = match self.send_beside_transaction(facts, Work::Connect).await {
+                Err(error) if error.state() == SqlState::INVALID_CATALOG_NAME => {
+                    return Err(no_namespace(&name));
+                }
+                response => response?.text,
+            };
+        }
+        self.change_settings(false, |settings| settings.set_list("search_path", std::slice::from_ref(&name)))
+    }
+
+    pub(super) async fn describe_as(
+        &mut self,
+        user: &str,
+        statement: Statement,
+        declared: &Arc<[Type]>,
+    ) -> Result<Arc<Description>> {
+        self.environment.facts.acting_user = Some(user.into());
+        let description = Box::pin(self.describe(&statement, declared)).await;
+        self.environment.facts.acting_user = None;
+        description
+    }
+
+    pub(super) async fn execute_as(
+        &mut self,
+        user: &str,
+        statement: Statement,
+        inputs: Inputs,
+        is_last: bool,
+    ) -> Result<Reply> {
+        self.environment.facts.acting_user = Some(user.into());
+        let reply = match statement.syntax() {
+            Syntax::Data(_) => Box::pin(self.run_data(statement, inputs, is_last)).await,
+            Syntax::Command(Command::Administer(syntax)) => {
+                Box::pin(self.administer(&statement, syntax)).await
+            }
+            _ => Box::pin(self.define(&statement)).await,
+        };
+        self.environment.facts.acting_user = None;
+        reply
     }
 }

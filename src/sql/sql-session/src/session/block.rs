@@ -227,11 +227,13 @@ impl SqlSession {
 
     /// Has a host do some work, within the transaction if that has begun there.
     pub(super) async fn send(&mut self, work: Work) -> Result<(Response, Option<Rest>)> {
-        let result = self.send_in_block(work).await;
-        if result.as_ref().is_err_and(|error| *error == temporary_tables_lost()) {
+        self.send_in_block(work).await.inspect_err(|error| self.forget_lost_tables(error))
+    }
+
+    pub(super) fn forget_lost_tables(&mut self, error: &Error) {
+        if *error == temporary_tables_lost() {
             self.discard_temporary_tables();
         }
-        result
     }
 
     async fn send_in_block(&mut self, work: Work) -> Result<(Response, Option<Rest>)> {

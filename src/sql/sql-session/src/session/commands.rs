@@ -24,6 +24,9 @@ impl SqlSession {
     ) -> Result<Arc<Description>> {
         let command = match statement.syntax() {
             Syntax::Data(_) => return self.describe_data(statement.clone(), declared).await,
+            Syntax::Command(Command::ExecuteAs(user, statement)) => {
+                return self.describe_as(user, inner(statement), declared).await;
+            }
             Syntax::Definition(_) => None,
             Syntax::Command(command) => Some(command),
         };
@@ -87,6 +90,9 @@ impl SqlSession {
                 Box::pin(self.begin_copy(statement, &table.name, options)).await?
             }
             // The protocol has yet to check the options, so a write must not commit.
+            Command::CopyTo(query, _) if inner(query).effects().updates_users => {
+                return Err(Error::unsupported("COPY of an update of system.users"));
+            }
             Command::CopyTo(query, options) => {
                 match Box::pin(self.run_data(inner(query), inputs, false)).await? {
                     Reply::Rows(mut rows) => {
@@ -107,6 +113,10 @@ impl SqlSession {
             Command::Subscribe(_) => {
                 return Err(Error::unsupported("SUBSCRIBE TO on this connection")
                     .with_hint("Send it to the WebSocket /v1/ws of the HTTP port."));
+            }
+            Command::Use(name) => Box::pin(self.use_namespace(name)).await.map(|()| done("USE"))?,
+            Command::ExecuteAs(user, statement) => {
+                self.execute_as(user, inner(statement), inputs, is_last).await?
             }
             Command::Refresh(_) => Box::pin(self.define(statement)).await?,
             other => done(self.change_state(other, is_last)?),

@@ -19,6 +19,11 @@ impl SqlSession {
         statement: Statement,
         declared: &Arc<[Type]>,
     ) -> Result<Arc<Description>> {
+        if statement.effects().updates_users
+            && let Some(update) = Box::pin(self.user_update(&statement, declared)).await?
+        {
+            return Box::pin(self.describe_user_update(update, declared)).await;
+        }
         let (response, _) = self.send(Work::Describe(statement, Arc::clone(declared))).await?;
         Ok(response.description.unwrap_or_default())
     }
@@ -29,6 +34,12 @@ impl SqlSession {
         inputs: Inputs,
         is_last: bool,
     ) -> Result<Reply> {
+        if statement.effects().updates_users
+            && inputs.output == Output::Rows
+            && let Some(update) = Box::pin(self.user_update(&statement, &inputs.declared)).await?
+        {
+            return Box::pin(self.update_users(update, inputs)).await;
+        }
         let write = statement.effects().write;
         let is_plan = matches!(inputs.output, Output::Plan | Output::TimedPlan);
         let (response, rest) = self.send_execution(Execution { statement, inputs }, is_last).await?;
@@ -83,10 +94,7 @@ impl SqlSession {
     }
 
     pub(super) async fn define(&mut self, statement: &Statement) -> Result<Reply> {
-        if self.settings().is_read_only() {
-            return Err(read_only("this statement"));
-        }
-        self.commit_early("this statement cannot be rolled back").await?;
+        self.leave_transaction().await?;
         self.block().has_defined = true;
         self.prepare_temporary_schema(statement).await?;
         let tag = self.send(Work::Define(statement.clone())).await?.0.text;

@@ -15,7 +15,7 @@ use tokio::task::JoinSet;
 use tokio::time::sleep;
 use uuid::Uuid;
 
-use crate::errors::{cancelled, from_reql, outcome_unknown, rows_lost, transaction_lost};
+use crate::errors::{cancelled, from_reql, leader_required, outcome_unknown, rows_lost, transaction_lost};
 use crate::host::{Host, RowStream};
 use crate::request::{HandleId, Request, Response};
 use crate::wire::{Answer, Message, PROCEDURE, Wire};
@@ -183,17 +183,22 @@ impl Link {
     }
 
     pub(super) async fn send(&mut self, request: Arc<Request>) -> Result<(Response, Option<Rest>)> {
+        let mut needs_leader = request.needs_leader();
         for _ in 0..ATTEMPTS_MAX {
             self.client.lease().check().map_err(from_reql)?;
             let context = self.client.context();
-            let entered = context.backend.enter_database(request.needs_leader()).await;
+            let entered = context.backend.enter_database(needs_leader).await;
             let answer = match entered.map_err(|failure| not_delivered(failure.error, &request))? {
                 Some(entered) => {
                     let work =
                         Host::serve(context, entered, self.client.principal(), self.cancel(), &request);
-                    self.supervise(None, work)
-                        .await?
-                        .map(|(response, stream)| (response, stream.map(Rest::Local)))
+                    match self.supervise(None, work).await {
+                        Err(error) if !needs_leader && error == leader_required() => {
+                            needs_leader = true;
+                            continue;
+                        }
+                        served => served?.map(|(response, stream)| (response, stream.map(Rest::Local))),
+                    }
                 }
                 None => Box::pin(self.forward(&request)).await?,
             };

@@ -8,6 +8,7 @@ mod environment;
 mod link;
 mod rows;
 mod temporary;
+mod user_updates;
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -257,6 +258,7 @@ impl SessionFacts {
             transaction_time_us: now_us(),
             statement_time_us: now_us(),
             temporary_schema: None,
+            acting_user: None,
             sequence_values: Vec::new(),
         }
     }

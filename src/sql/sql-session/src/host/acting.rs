@@ -1,0 +1,64 @@
+//! `EXECUTE AS USER`. A statement never has more rights in this way than its caller has.
+
+use std::sync::Arc;
+
+use photondb_catalog::{Grants, Principal, Role, State, User};
+use photondb_datum::Datum;
+use photondb_sql_value::{Error, Result, SqlState};
+use uuid::Uuid;
+
+use super::execution::Runner;
+use crate::errors::no_user;
+
+impl Runner<'_> {
+    /// Does the work of a statement on behalf of the user that it names, or else of its caller.
+    pub(super) fn acting<T>(self, work: impl FnOnce(Runner<'_>) -> Result<T>) -> Result<T> {
+        let Some(name) = &self.facts.acting_user else { return work(self) };
+        let principal = principal(&self.host.descriptions.catalog.state(), self.caller.principal(), name)?;
+        let caller = self.host.executor.statement_caller(
+            principal,
+            self.caller.cancel().clone(),
+            self.facts.settings.memory_limit(),
+        );
+        work(Runner { caller: &caller.with_memory_of(self.caller), ..self })
+    }
+}
+
+/// Whether a name has the form of an account's uid.
+pub(super) fn is_account_uid(name: &str) -> bool {
+    name.contains(':') || Uuid::try_parse(name).is_ok_and(|id| id.to_string() == name)
+}
+
+fn principal(state: &State, caller: &Principal, name: &str) -> Result<Principal> {
+    if caller.uid().as_deref() == Some(name) {
+        return Ok(caller.clone());
+    }
+    let denied = || {
+        Error::new(SqlState::INSUFFICIENT_PRIVILEGE, format!("permission denied to act as user \"{name}\""))
+            .with_hint("The roles service, dba and system can act as users whose role is not higher.")
+    };
+    let role = state.role(caller.user()).filter(|_| !state.is_restricted(caller)).ok_or_else(denied)?;
+    let actor = state.active_user(caller.user()).ok_or_else(denied)?;
+    if state.user(name).is_none() && is_account_uid(name) {
+        return Ok(caller.acting_as(Datum::object([("uid", Datum::from(name))])));
+    }
+    let target = state.active_user(name).ok_or_else(|| no_user(name))?;
+    if role != Role::System && (target.role > Some(role) || state.is_privileged(name)) {
+        return Err(denied());
+    }
+    let own =
+        caller.client().map_or_else(|| Principal::embedded(name), |client| Principal::remote(name, client));
+    if role != Role::System && !includes_rights(actor, target) {
+        return Ok(caller.acting_as(own.auth()));
+    }
+    Ok(match caller.limits() {
+        Some(limits) => own.with_credential(Arc::new(limits.clone()), None),
+        None => own,
+    })
+}
+
+/// Whether the roles alone show that the actor has all rights of the target. Grants can deny as well as allow.
+fn includes_rights(actor: &User, target: &User) -> bool {
+    actor.grants == Grants::default()
+        && (target.role == Some(Role::User) || target.grants == Grants::default())
+}

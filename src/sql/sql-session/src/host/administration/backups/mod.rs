@@ -1,0 +1,103 @@
+//! `BACKUP DATABASE`, `RESTORE DATABASE` and `SHOW BACKUP`.
+//!
+//! A backup is a directory with a dump of one snapshot, and a manifest with the dump's checksum.
+
+mod directory;
+mod restore;
+mod snapshot;
+
+use photondb_archive::ArchiveError;
+use photondb_datum::Datum;
+use photondb_reql::TermType;
+use photondb_reql::text::TextQuery;
+use photondb_sql_exec::Row;
+use photondb_sql_plan::BackupStatement;
+use photondb_sql_schema::Host;
+use photondb_sql_value::Kind::{Int8, Text, Timestamptz};
+use photondb_sql_value::{Error, Result, SqlState};
+
+use self::directory::{BackupDirectory, Manifest};
+use super::{Administrator, Columns, Report};
+use crate::errors::from_reql;
+use crate::host::system::{row, timestamp};
+
+pub(super) const COLUMNS: Columns = &[
+    ("namespace", Text),
+    ("path", Text),
+    ("table_count", Int8),
+    ("row_count", Int8),
+    ("bytes", Int8),
+    ("checksum", Text),
+    ("created_at", Timestamptz),
+    ("node_id", Text),
+];
+
+/// The field in the description of a table that has its row of `table_config`.
+const CONFIG: &str = "config";
+
+pub(super) fn run(administrator: &Administrator<'_>, statement: &BackupStatement) -> Result<Report> {
+    let names = administrator.names();
+    if !names.state.manages_credentials(names.caller.principal()) {
+        return Err(Error::new(SqlState::INSUFFICIENT_PRIVILEGE, "permission denied for backups")
+            .with_hint("Log in with the password of a user with the role dba or system."));
+    }
+    let (BackupStatement::Take { path, .. }
+    | BackupStatement::Restore { path, .. }
+    | BackupStatement::Show(path)) = statement;
+    let backups = names.leading_database()?.sources.backups.clone();
+    let backups =
+        backups.ok_or_else(|| Error::unsupported("a backup on a server without a data directory"))?;
+    let directory = BackupDirectory::resolve(&backups, path)?;
+    let (tag, outcome, skipped) = match statement {
+        BackupStatement::Take { database, if_exists, .. } => (
+            "BACKUP DATABASE",
+            snapshot::take(administrator, names.database_of(database), &directory),
+            if_exists.then_some(SqlState::INVALID_SCHEMA_NAME),
+        ),
+        BackupStatement::Restore { database, if_not_exists, .. } => (
+            "RESTORE DATABASE",
+            restore::run(administrator, names.database_of(database), &directory),
+            if_not_exists.then_some(SqlState::DUPLICATE_DATABASE),
+        ),
+        BackupStatement::Show(_) => ("SHOW", directory.verify(names.caller.cancel()), None),
+    };
+    match outcome {
+        Err(error) if Some(error.state()) == skipped => {
+            administrator.definer.notice(format!("{}, skipping", error.message()));
+            Ok(Report::done(tag))
+        }
+        outcome => Ok(Report { tag, rows: vec![summary(outcome?, path, &names.state.server().name)] }),
+    }
+}
+
+fn summary(manifest: Manifest, path: &str, server: &str) -> Row {
+    let Manifest { database, created_at_ms, rows, bytes, sha256, .. } = manifest;
+    let total = rows.values().copied().fold(0, u64::saturating_add);
+    let tables = rows.len().saturating_sub(manifest.hidden_tables);
+    row![database, path, tables, total, bytes, sha256, timestamp(created_at_ms), server]
+}
+
+/// Calls a ReQL function with the permissions of the principal. A refused write is an error.
+fn call(host: &dyn Host, function: &str, arguments: impl IntoIterator<Item = Datum>) -> Result<Datum> {
+    let query = TextQuery::parse(&format!("r.expr({function})"));
+    let mut ast = query.map_err(|error| Error::internal(error.message))?.ast;
+    let function = std::iter::once(ast.root());
+    let terms = function.chain(arguments.into_iter().map(|value| ast.add_constant(value))).collect();
+    let root = ast.add_term(TermType::Funcall, terms, Default::default());
+    ast.set_root(root);
+    let result = host.run_reql(ast).map_err(from_reql)?;
+    match result.get("first_error").as_ref().and_then(Datum::as_str) {
+        Some(message) => Err(refusal(message)),
+        None => Ok(result),
+    }
+}
+
+/// The message goes into the detail, because it may quote documents, which `system.jobs` must not show.
+fn refusal(message: &str) -> Error {
+    Error::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, "a table of the backup cannot be restored")
+        .with_detail(message)
+}
+
+fn archive_error(error: ArchiveError) -> Error {
+    Error::new(SqlState::IO_ERROR, error.to_string())
+}
