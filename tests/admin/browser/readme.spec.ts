@@ -7,6 +7,7 @@ const block = (start: string): string => BLOCKS.find((text) => text.startsWith(s
 
 test("the README's live query sees what its SQL and Redis commands write", async ({ page, request }) => {
   await query(request, 'r.tableCreate("films")');
+  await query(request, 'r.table("films").insert({id: 1, title: "Alien"})');
   await open(page, "tables");
   const logged: string[] = [];
   page.on("console", (message) => logged.push(message.text()));

@@ -187,6 +187,6 @@ fn the_chart_renders_with_the_values_of_the_guide() {
         }
         let flags = command.split(" --").filter_map(|flag| flag.strip_prefix("set")?.split_once(' '));
         values.extend(flags.map(|(_, value)| value.trim().replace('\'', "")));
-        assert!(text(render(&values.join(","))).contains("kind: StatefulSet"), "{command}");
+        assert!(text(render(&[&values.join(",")])).contains("kind: StatefulSet"), "{command}");
     }
 }
