@@ -6,7 +6,7 @@ export type Language = "ReQL" | "SQL";
 const VERBS =
   "alter|call|close|comment|copy|create|deallocate|declare|delete|discard|do|drop|execute|explain|fetch|grant|insert|listen|lock|" +
   "merge|move|notify|prepare|refresh|reindex|release|reset|revoke|savepoint|select|set|show|start|table|truncate|update|values|with|" +
-  "abort|analyze|begin|commit|end|rollback|vacuum";
+  "backup|desc|describe|export|flush|kill|restore|storage|subscribe|use|abort|analyze|begin|commit|end|rollback|vacuum";
 const LEADING = /^(?:[\s(]|\/\*[^]*?\*\/)*/;
 const SQL_START = new RegExp(`^(?:--|(?:${VERBS})\\b)`, "i");
 const REQL_START = /^(?:\/\/|r\s*[.(]|(?:const|let|var)\s)/;

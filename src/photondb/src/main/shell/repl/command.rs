@@ -4,8 +4,6 @@ use crate::shell::sql::syntax::is_sql;
 
 /// Commands that can be written without a dot.
 const WORDS: [&str; 4] = ["exit", "quit", "help", "tables"];
-/// The same for a command with an argument.
-const USE: &str = "use ";
 /// All commands with their descriptions.
 pub const COMMANDS: [(&str, &str); 10] = [
     (".help", "lists these commands"),
@@ -57,7 +55,7 @@ impl<'a> Command<'a> {
             // A number can begin with a dot, too.
             Some(command) if !command.starts_with(|first: char| first.is_ascii_digit()) => command,
             None if WORDS.contains(&word) => word,
-            None if text.starts_with(USE) => text.trim_end_matches(';'),
+            None if let Some(name) = used_database(text) => return Self::Use(name),
             _ => return Self::Run(text, Mode::FirstPage),
         };
         let (verb, rest) = command.split_once(char::is_whitespace).unwrap_or((command, ""));
@@ -76,6 +74,14 @@ impl<'a> Command<'a> {
             _ => Self::Unknown(verb),
         }
     }
+}
+
+/// The name in `use NAME`, or in SQL's `USE NAMESPACE NAME`. Both then apply to both languages.
+fn used_database(text: &str) -> Option<&str> {
+    let words: Vec<_> = text.trim_end_matches(';').split_whitespace().collect();
+    let (name, start) = words.split_last()?;
+    let is_use = ["use", "use namespace"].iter().any(|known| start.join(" ").eq_ignore_ascii_case(known));
+    is_use.then(|| name.trim_matches(['"', '\'']))
 }
 
 /// Whether a line begins with a method, and so continues the query above it.

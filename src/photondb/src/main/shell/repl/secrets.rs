@@ -65,11 +65,11 @@ fn mentions_secret(text: &str) -> bool {
         || text.split("://").skip(1).any(has_login)
 }
 
-/// Whether SQL creates or changes a user. Each dialect has its own word before the password.
+/// Whether SQL creates or changes a user or a storage. Each dialect has its own word before the password.
 fn defines_login(sql: &str) -> bool {
-    let sql = sql.to_lowercase();
+    let sql = sql.to_lowercase().replace("user table", "table");
     let has_any = |wanted: &[&str]| words(&sql).any(|word| wanted.contains(&word));
-    has_any(&["create", "alter", "grant"]) && has_any(&["user", "role", "login", "identified"])
+    has_any(&["create", "alter", "grant"]) && has_any(&["user", "role", "login", "identified", "storage"])
 }
 
 fn words(text: &str) -> impl Iterator<Item = &str> {
@@ -115,6 +115,7 @@ mod tests {
             "const t = r.db('shop').table('people'); t.count()",
             ".use shop\n.tables\n.explain r.table('a')",
             "SELECT role FROM people;",
+            "CREATE USER TABLE notes (id int);",
             "exit",
         ] {
             assert!(is_kept(text), "{text}");
@@ -142,6 +143,7 @@ mod tests {
             ".connect ann x",
             ".use shop ann x",
             "CREATE USER ann IDENTIFIED BY 'x'",
+            "ALTER STORAGE s SET CONFIG '{\"key\": \"x\"}'",
             "hunter2",
         ] {
             assert!(!is_kept(text), "{text}");

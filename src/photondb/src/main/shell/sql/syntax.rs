@@ -3,7 +3,8 @@
 /// The first words of statements that have further words.
 const VERBS: &str = "alter call close comment copy create deallocate declare delete discard do drop execute \
     explain fetch grant insert listen lock merge move notify prepare refresh reindex release reset revoke \
-    savepoint select set show start table truncate update values with";
+    savepoint select set show start table truncate update values with \
+    backup desc describe export flush kill restore storage subscribe use";
 /// The words that are statements on their own.
 const LONE_VERBS: &str = "abort analyze begin commit end rollback vacuum";
 
