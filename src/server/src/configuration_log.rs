@@ -53,6 +53,13 @@ pub(crate) fn changes(old: &State, new: &State) -> Vec<Change> {
         changes.push("server", format!("Server `{}` is now `{}`.", old.server().name, new.server().name));
     }
     databases(old, new, &mut changes);
+    if !Arc::ptr_eq(old.plugins(), new.plugins()) {
+        for (these, those, verb) in [(new, old, "installed"), (old, new, "removed")] {
+            for plugin in these.plugins().iter().filter(|plugin| !those.plugins().contains(plugin)) {
+                changes.push("plugin", format!("Plugin `{}` was {verb}.", plugin.manifest.label()));
+            }
+        }
+    }
     for (before, after) in old.changed_tables(new) {
         match (before, after) {
             (Some(before), Some(after)) => table(&place(old, before), before, new, after, &mut changes),

@@ -78,6 +78,8 @@ pub struct ProcessState {
     pub leader_calls: Registry<dyn LeaderCall>,
     /// The tasks of servers that are started from now on.
     pub tasks: Registry<ServerTask>,
+    /// The functions, analyzers and kinds of indexes of the program. Must be set before a database is opened.
+    pub extensions: OnceLock<photondb_exec::plugin::Registry>,
     /// Runs SQL for HTTP and the command line, if the build has it.
     pub sql: OnceLock<SqlService>,
     /// The databases for which there are internal sessions.
@@ -170,6 +172,7 @@ impl ProcessState {
             reports: Registry::default(),
             leader_calls: Registry::default(),
             tasks: Registry::default(),
+            extensions: OnceLock::new(),
             sql: OnceLock::new(),
             internal_databases: Arc::default(),
             revocations: Arc::default(),

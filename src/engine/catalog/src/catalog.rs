@@ -362,6 +362,7 @@ fn create(engine: &dyn Engine, random: &dyn Random, options: &CatalogOptions) ->
         tables: Default::default(),
         users: Arc::new([(admin.name.clone(), admin.clone())].into()),
         linked_users: Arc::default(),
+        plugins: Arc::default(),
         next_tree: FIRST_TREE,
         position: LogPosition(0),
         members: Arc::default(),

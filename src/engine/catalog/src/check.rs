@@ -55,6 +55,9 @@ pub fn check(
     if state.tables().count() < state.table_count() {
         return Err(CatalogError::Damaged("the record of a table"));
     }
+    for plugin in state.plugins().iter() {
+        plugin.code(snapshot.as_ref())?;
+    }
     for database in state.databases() {
         for table in state.tables_of(database.id) {
             let name = format!("{}.{}", database.name, table.name);

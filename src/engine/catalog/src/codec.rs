@@ -54,6 +54,8 @@ pub(crate) const FORMAT_VERSION_ACCESS: u64 = 4;
 pub(crate) const FORMAT_VERSION_LONG_KEYS: u64 = 4;
 /// The version since which tables can have declarations.
 pub(crate) const FORMAT_VERSION_DECLARATIONS: u64 = 4;
+/// The version since which plugins can be installed.
+pub(crate) const FORMAT_VERSION_PLUGINS: u64 = 4;
 pub(crate) const HEADER: u8 = 0;
 pub(crate) const DATABASE: u8 = 1;
 pub(crate) const TABLE: u8 = 2;
@@ -268,6 +270,7 @@ pub(crate) fn read_header(fields: &Fields<'_>) -> Result<State> {
         tables: Default::default(),
         users: Default::default(),
         linked_users: Arc::default(),
+        plugins: Arc::default(),
         next_tree: fields.whole("next_tree")?,
         position: LogPosition(0),
         members: Default::default(),

@@ -13,6 +13,7 @@ use crate::error::CatalogError;
 use crate::indexes::IndexOptions;
 use crate::model::{ClusterConfig, Server, ServerId, Table, User, WriteHookConfig};
 use crate::permissions::{PermissionsEdit, Scope};
+use crate::plugins::{self, Plugin};
 use crate::replica_moves::ReplicaMoves;
 use crate::role::Role;
 use crate::server::ServerEdit;
@@ -197,6 +198,10 @@ pub enum Command {
         /// The hook.
         hook: Option<WriteHookConfig>,
     },
+    /// Adds a version of a plugin with its code.
+    InstallPlugin(Arc<Plugin>, Bytes),
+    /// Removes the version of a plugin with this id.
+    RemovePlugin(Text),
     /// Adds a user without permissions.
     CreateUser {
         /// The name.
@@ -359,6 +364,8 @@ impl Command {
             }
             Self::MarkIndex { table, index, ready } => indexes::mark(edit, table, index, ready),
             Self::SetWriteHook { table, hook } => indexes::set_write_hook(edit, table, hook),
+            Self::InstallPlugin(plugin, code) => plugins::install(edit, plugin, &code),
+            Self::RemovePlugin(id) => plugins::remove(edit, &id),
             Self::CreateUser { name, password } => users::create(edit, name, password),
             Self::SetPassword { name, password } => users::set_password(edit, &name, password),
             Self::PutUser { name, password, role, deleted_at_ms } => {

@@ -134,6 +134,9 @@ pub enum CatalogError {
     /// Declarations that documents violate, or that prevent a change.
     #[error("{0}")]
     Declarations(String),
+    /// A plugin that cannot be installed, read or removed.
+    #[error("{0}")]
+    Plugin(String),
     /// A table has changed since a change of its declarations has begun.
     #[error("Another query has changed the declarations meanwhile.")]
     Overtaken,

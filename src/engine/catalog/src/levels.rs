@@ -10,7 +10,8 @@ use photondb_storage::{Batch, Engine, Snapshot};
 
 use crate::catalog::{Applied, Catalog};
 use crate::codec::{
-    FORMAT_VERSION_ACCESS, FORMAT_VERSION_DECLARATIONS, FORMAT_VERSION_LONG_KEYS, put_header,
+    FORMAT_VERSION_ACCESS, FORMAT_VERSION_DECLARATIONS, FORMAT_VERSION_LONG_KEYS, FORMAT_VERSION_PLUGINS,
+    put_header,
 };
 use crate::command::{Command, Edit};
 use crate::error::CatalogError;
@@ -36,6 +37,8 @@ const LEVEL_LONG_KEYS: u64 = 2;
 const LEVEL_DECLARATIONS: u64 = 2;
 /// The level since which servers know the calls of procedures.
 const LEVEL_PROCEDURES: u64 = 2;
+/// The level since which servers run plugins.
+const LEVEL_PLUGINS: u64 = 2;
 
 impl Edit {
     /// Prepares the metadata for roles, keys or rules. A server of an earlier version would ignore them, so this fails
@@ -50,6 +53,13 @@ impl Edit {
     pub(crate) fn require_long_keys_level(&mut self) -> Result<(), CatalogError> {
         self.state.require_level(LEVEL_LONG_KEYS, "Long keys")?;
         self.state.require_format(FORMAT_VERSION_LONG_KEYS);
+        Ok(())
+    }
+
+    /// The same for plugins, which an earlier version could not run.
+    pub(crate) fn require_plugins_level(&mut self) -> Result<(), CatalogError> {
+        self.state.require_level(LEVEL_PLUGINS, "Plugins")?;
+        self.state.require_format(FORMAT_VERSION_PLUGINS);
         Ok(())
     }
 

@@ -33,6 +33,7 @@ mod model;
 mod names;
 mod permissions;
 mod placement;
+pub mod plugins;
 mod principal;
 mod profiles;
 mod record;

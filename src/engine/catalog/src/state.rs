@@ -9,6 +9,7 @@ use photondb_datum::Text;
 use crate::error::CatalogError;
 use crate::model::{ClusterConfig, Database, Index, Server, ServerId, Table, User};
 use crate::placement::Work;
+use crate::plugins::PluginList;
 use crate::profiles::LinkedUsers;
 use crate::staging::is_staged;
 use crate::table_entry::TableEntry;
@@ -45,6 +46,7 @@ pub struct State {
     pub(crate) tables: TableSet,
     pub(crate) users: Arc<BTreeMap<Text, Arc<User>>>,
     pub(crate) linked_users: Arc<LinkedUsers>,
+    pub(crate) plugins: PluginList,
     pub(crate) next_tree: u64,
     /// The log position of the command that created the state. 0 if it was loaded.
     pub(crate) position: LogPosition,

@@ -19,6 +19,7 @@ use crate::explain::{Expected, Explainer};
 use crate::feeds::FeedGuards;
 use crate::kept::KeptValues;
 use crate::memory::{MemoryBudget, MemoryUse};
+use crate::plugin::{PluginScope, Plugins};
 use crate::profile::{Profiler, on_row};
 use crate::shared_plans::SharedPlan;
 use crate::tables::TableStore;
@@ -44,6 +45,8 @@ pub(crate) struct Environment {
     now_seconds: OnceLock<f64>,
     /// The values of the plan's constant terms.
     pub(crate) kept: KeptValues,
+    /// The plugins that were called, with their instances.
+    pub(crate) plugin_scope: OnceLock<Box<PluginScope>>,
 }
 
 /// What observes the evaluation.
@@ -61,7 +64,7 @@ enum Surroundings {
     /// In a query of this server.
     Query(QueryContext),
     /// In a table that stores the function.
-    Table(Arc<dyn Clock>),
+    Table(Arc<dyn Clock>, Option<Arc<Plugins>>),
     /// In the default of a column.
     Default(Arc<dyn Random>),
     /// In a part of a query of another server.
@@ -122,7 +125,7 @@ impl Surroundings {
     fn renewed(&self) -> Self {
         match self {
             Self::Query(query) => Self::Query(query.renewed()),
-            Self::Table(clock) => Self::Table(Arc::clone(clock)),
+            Self::Table(clock, plugins) => Self::Table(Arc::clone(clock), plugins.clone()),
             Self::Default(random) => Self::Default(Arc::clone(random)),
             Self::Elsewhere { can_spill } => Self::Elsewhere { can_spill: *can_spill },
         }
@@ -161,6 +164,7 @@ impl Environment {
             observer,
             now_seconds: OnceLock::new(),
             kept: KeptValues::default(),
+            plugin_scope: OnceLock::new(),
         }
     }
 
@@ -190,6 +194,7 @@ impl Environment {
             observer: Observer::None,
             now_seconds: self.now_seconds.clone(),
             kept: KeptValues::default(),
+            plugin_scope: OnceLock::new(),
         }
     }
 
@@ -242,6 +247,7 @@ impl Environment {
             observer: Observer::None,
             now_seconds: OnceLock::new(),
             kept: KeptValues::default(),
+            plugin_scope: OnceLock::new(),
         })
     }
 
@@ -259,7 +265,7 @@ impl Environment {
     /// The environment of functions that are stored with a table.
     pub(crate) fn detached(clock: Arc<dyn Clock>) -> Self {
         Self {
-            surroundings: Surroundings::Table(clock),
+            surroundings: Surroundings::Table(clock, None),
             ast: Arc::new(Ast::new()),
             bindings: Bindings::new(),
             options: Arc::default(),
@@ -268,7 +274,16 @@ impl Environment {
             observer: Observer::None,
             now_seconds: OnceLock::new(),
             kept: KeptValues::default(),
+            plugin_scope: OnceLock::new(),
         }
+    }
+
+    /// Lets the functions of a table call plugins.
+    pub(crate) fn with_plugins(mut self, plugins: &Arc<Plugins>) -> Self {
+        if let Surroundings::Table(_, own) = &mut self.surroundings {
+            *own = Some(Arc::clone(plugins));
+        }
+        self
     }
 
     /// The environment of a part of a query that runs on another server.
@@ -288,6 +303,7 @@ impl Environment {
             observer: Observer::None,
             now_seconds: OnceLock::from(now_seconds),
             kept: KeptValues::default(),
+            plugin_scope: OnceLock::new(),
         }
     }
 
@@ -301,12 +317,25 @@ impl Environment {
     pub(crate) fn query(&self) -> Result<&QueryContext> {
         match &self.surroundings {
             Surroundings::Query(query) => Ok(query),
-            Surroundings::Table(_) | Surroundings::Default(_) => {
+            Surroundings::Table(..) | Surroundings::Default(_) => {
                 Err(EvalError::logic("A function that is stored with a table can only use its arguments."))
             }
             Surroundings::Elsewhere { .. } => {
                 Err(EvalError::logic("This part of a query can only use its rows."))
             }
+        }
+    }
+
+    /// Whether the evaluation belongs to a query of this server.
+    pub(crate) fn is_query(&self) -> bool {
+        matches!(self.surroundings, Surroundings::Query(_))
+    }
+
+    /// The plugins, if the evaluation can call them.
+    pub(crate) fn plugins(&self) -> Result<&Arc<Plugins>> {
+        match &self.surroundings {
+            Surroundings::Table(_, Some(plugins)) => Ok(plugins),
+            _ => Ok(&self.query()?.services.plugins),
         }
     }
 
@@ -322,7 +351,7 @@ impl Environment {
     pub(crate) fn transaction(&self) -> Option<&QueryTransaction> {
         match &self.surroundings {
             Surroundings::Query(query) => query.services.transaction.as_deref(),
-            Surroundings::Table(_) | Surroundings::Default(_) | Surroundings::Elsewhere { .. } => None,
+            Surroundings::Table(..) | Surroundings::Default(_) | Surroundings::Elsewhere { .. } => None,
         }
     }
 
@@ -330,7 +359,7 @@ impl Environment {
     pub(crate) fn can_spill(&self) -> bool {
         match &self.surroundings {
             Surroundings::Query(query) => query.services.spill.is_available(),
-            Surroundings::Table(_) | Surroundings::Default(_) => false,
+            Surroundings::Table(..) | Surroundings::Default(_) => false,
             Surroundings::Elsewhere { can_spill } => *can_spill,
         }
     }
@@ -390,7 +419,7 @@ impl Environment {
         *self.now_seconds.get_or_init(|| {
             let seconds = match &self.surroundings {
                 Surroundings::Query(query) => query.services.clock.now_seconds(),
-                Surroundings::Table(clock) => clock.now_seconds(),
+                Surroundings::Table(clock, _) => clock.now_seconds(),
                 Surroundings::Default(_) | Surroundings::Elsewhere { .. } => 0.0,
             };
             (seconds * 1000.0).round() / 1000.0

@@ -20,6 +20,7 @@ use crate::explain::explain_query;
 use crate::feeds;
 use crate::frame::Frame;
 use crate::memory::{MemoryUse, ParseBudget, Purpose, QUERY_MEMORY_BYTES_MIN};
+use crate::plugin::Plugins;
 use crate::request::{Answer, Failure, Outcome, Request, ResultStream, Services, has_written};
 use crate::restricted::allowance::Allowance;
 use crate::restricted::{RestrictedLimits, acting, allow_list};
@@ -80,6 +81,13 @@ impl Executor {
     #[must_use]
     pub fn with_transactions(mut self, transactions: Arc<Transactions>) -> Self {
         Arc::make_mut(&mut self.services).transactions = transactions;
+        self
+    }
+
+    /// Sets the plugins that queries can call.
+    #[must_use]
+    pub fn with_plugins(mut self, plugins: Arc<Plugins>) -> Self {
+        Arc::make_mut(&mut self.services).plugins = plugins;
         self
     }
 
@@ -160,6 +168,13 @@ impl Executor {
         let StartQuery { mut ast, optargs, explain: plan_only } = *request.query;
         let Request { principal, cancel, memory, .. } = request;
         if ast.has(TermType::Changes) {
+            // Feeds keep their versions of plugins, and are only shared if those are equal. Restricted users get their error later.
+            if ast.has(TermType::Javascript)
+                && let Err(error) = self.services.plugins.pin(&mut ast)
+                && !self.services.is_for_restricted
+            {
+                return Err(Failure::new(EvalError::from(error).into_reql(&ast), Acknowledgement::default()));
+            }
             // A changefeed keeps its query as long as it is open.
             if !plan_only && has_session_options_only(&ast, &optargs) {
                 let fail = |error| Failure { error, acknowledgement: Acknowledgement::default() };

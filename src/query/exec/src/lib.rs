@@ -32,6 +32,7 @@ mod memory;
 mod named_index;
 mod path;
 mod pattern;
+pub mod plugin;
 mod prepared;
 mod profile;
 mod request;

@@ -7,7 +7,6 @@ use std::sync::Arc;
 
 use photondb_datum::{Datum, ObjectBuilder, Text};
 use photondb_plan::{Call, Expression, FunctionTemplate, Operation, lower_function};
-use photondb_reql::index_function::IndexFunction as StoredIndexFunction;
 use photondb_reql::{Ast, Node, TermType};
 use photondb_table::{IndexFunction, RowError};
 
@@ -51,12 +50,10 @@ fn literal_fields(object: &Call) -> Vec<(Text, &Expression)> {
 /// Loads the function of an index of the kind `name`. Returns the options of the index, too.
 pub(crate) fn load(
     name: &str,
-    stored: &[u8],
+    function: Ast,
     env: &Arc<Environment>,
 ) -> Result<(Arc<dyn IndexFunction>, Datum), RowError> {
-    let decoded = StoredIndexFunction::decode(stored).map_err(|error| RowError::new(error.to_string()))?;
-    let template =
-        lower_function(Arc::new(decoded.function)).map_err(|error| RowError::new(error.message))?;
+    let template = lower_function(Arc::new(function)).map_err(|error| RowError::new(error.message))?;
     let (mut indexed, mut options) = (None, ObjectBuilder::new());
     if let Operation::Call(object) = &template.body.operation {
         for (field, value) in literal_fields(object) {

@@ -2,7 +2,6 @@
 //! of queries from other servers. The binary format of the first two is RethinkDB's, so that dumps can be
 //! exchanged.
 
-use std::collections::HashMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -19,8 +18,6 @@ use photondb_table::{
     IndexFunction, IndexMethod, Program, ProgramError, RowError, ViewProgram, WriteFunction, WriteHook,
     WriteHookContext, no_index_kind,
 };
-use photondb_text::TextMethod;
-use photondb_vector::VectorMethod;
 
 use crate::declarations::{LoadedCheck, LoadedDefault};
 use crate::encoding;
@@ -28,6 +25,7 @@ use crate::environment::Environment;
 use crate::error::{EvalError, Result};
 use crate::function::Function;
 use crate::named_index;
+use crate::plugin::Plugins;
 use crate::row_expression::Fallback;
 use crate::rules::HiddenIndexFunction;
 use crate::terms::geometry;
@@ -97,39 +95,49 @@ pub(crate) fn read_hook(blob: &[u8]) -> std::result::Result<Ast, IndexFunctionEr
     }
 }
 
-/// Returns the method of an index with some options.
-type OpenIndexMethod = dyn Fn(&Datum) -> std::result::Result<Arc<dyn IndexMethod>, RowError> + Send + Sync;
-
 /// Evaluates stored functions for tables, and has the kinds of indexes that need the evaluator. Has
 /// no access to tables, which prevents circular references.
+#[derive(Clone)]
 pub struct StoredFunctions {
     clock: Arc<dyn Clock>,
-    index_methods: HashMap<Arc<str>, Arc<OpenIndexMethod>>,
+    plugins: Arc<Plugins>,
 }
 
 impl StoredFunctions {
-    /// An evaluator that uses this clock for `r.now`.
+    /// An evaluator without plugins that uses this clock for `r.now`.
     pub fn new(clock: Arc<dyn Clock>) -> Self {
-        Self { clock, index_methods: HashMap::new() }
-            .with_index_method("text", |options| Ok(Arc::new(TextMethod::new(options)?)))
-            .with_index_method("vector", |options| Ok(Arc::new(VectorMethod::new(options)?)))
+        Self::with_plugins(clock, Arc::default())
     }
 
-    /// Adds a kind of index. An index has it if its function returns an object literal with a field
-    /// of this name, as in `indexCreate('i', row => ({name: row('a')}))`. `open` receives an object with
-    /// the other fields, which are the options of the index, and checks them.
+    /// An evaluator with plugins, and with the kinds of indexes of their registry.
+    pub fn with_plugins(clock: Arc<dyn Clock>, plugins: Arc<Plugins>) -> Self {
+        Self { clock, plugins }
+    }
+
+    /// Adds a kind of index to an evaluator without plugins. See [`Registry::with_index_method`](crate::plugin::Registry::with_index_method).
     #[must_use]
     pub fn with_index_method(
-        mut self,
+        self,
         name: &str,
         open: impl Fn(&Datum) -> std::result::Result<Arc<dyn IndexMethod>, RowError> + Send + Sync + 'static,
     ) -> Self {
-        self.index_methods.insert(name.into(), Arc::new(open));
-        self
+        let registry = self.plugins.registry.clone().with_index_method(name, open);
+        Self::with_plugins(self.clock, Arc::new(Plugins::new(registry)))
     }
 
     fn environment(&self) -> Arc<Environment> {
-        Arc::new(Environment::detached(Arc::clone(&self.clock)))
+        Arc::new(Environment::detached(Arc::clone(&self.clock)).with_plugins(&self.plugins))
+    }
+
+    /// Decodes the function of an index. If a plugin is missing, this fails, and the index becomes outdated. A unique index
+    /// refuses writes instead, because it could not be built again after duplicates.
+    fn decode(&self, stored: &[u8]) -> std::result::Result<Ast, RowError> {
+        let decoded =
+            StoredIndexFunction::decode(stored).map_err(|error| RowError::new(error.to_string()))?;
+        if !decoded.kind.is_unique() {
+            self.plugins.check(&decoded.function)?;
+        }
+        Ok(decoded.function)
     }
 }
 
@@ -138,13 +146,13 @@ impl Evaluator for StoredFunctions {
         if let Some(field) = RuleField::of_index_function(stored) {
             return Ok(Arc::new(HiddenIndexFunction(field)));
         }
-        Ok(Arc::new(LoadedIndexFunction::new(self.environment(), load(stored)?)))
+        Ok(Arc::new(LoadedIndexFunction::new(self.environment(), lowered(self.decode(stored)?)?)))
     }
 
     fn has_index_kind(&self, kind: &IndexKind) -> bool {
         match kind {
             IndexKind::Ordered { .. } | IndexKind::Geo { .. } => true,
-            IndexKind::Named(name) => self.index_methods.contains_key(name),
+            IndexKind::Named(name) => self.plugins.registry.index_methods.contains_key(name),
         }
     }
 
@@ -160,16 +168,17 @@ impl Evaluator for StoredFunctions {
                 Ok(IndexDefinition { function: self.index_function(stored)?, method })
             }
             IndexKind::Named(name) => {
-                let open = self.index_methods.get(name).ok_or_else(|| no_index_kind(kind))?;
-                let (function, options) = named_index::load(name, stored, &self.environment())?;
-                Ok(IndexDefinition { function, method: open(&options)? })
+                let open =
+                    self.plugins.registry.index_methods.get(name).ok_or_else(|| no_index_kind(kind))?;
+                let (function, options) = named_index::load(name, self.decode(stored)?, &self.environment())?;
+                Ok(IndexDefinition { function, method: open(&options, &self.plugins)? })
             }
         }
     }
 
     fn write_hook(&self, stored: &[u8]) -> std::result::Result<Arc<dyn WriteHook>, RowError> {
         let function = read_hook(stored).map_err(|error| RowError::new(error.to_string()))?;
-        Ok(Arc::new(LoadedWriteHook { clock: Arc::clone(&self.clock), function: lowered(function)? }))
+        Ok(Arc::new(LoadedWriteHook { evaluator: self.clone(), function: lowered(function)? }))
     }
 
     fn check_function(&self, text: &str) -> std::result::Result<Arc<dyn CheckFunction>, RowError> {
@@ -252,7 +261,7 @@ impl IndexFunction for LoadedIndexFunction {
 }
 
 struct LoadedWriteHook {
-    clock: Arc<dyn Clock>,
+    evaluator: StoredFunctions,
     function: Function,
 }
 
@@ -264,7 +273,7 @@ impl WriteHook for LoadedWriteHook {
         new: &Datum,
     ) -> std::result::Result<Datum, RowError> {
         // Each call needs its own environment, because `r.now` is constant within one.
-        let env = Arc::new(Environment::detached(Arc::clone(&self.clock)));
+        let env = self.evaluator.environment();
         let mut builder = ObjectBuilder::new();
         builder.insert(Text::from("primary_key"), context.primary_key.clone());
         builder.insert(Text::from("timestamp"), context.timestamp.clone());

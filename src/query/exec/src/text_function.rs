@@ -22,6 +22,9 @@ pub(crate) fn parse(
     if !is_function || ast.parameters(root).is_none_or(|found| found.len() != parameters.len()) {
         return Err(format!("Expected a function of the form `({}) => ...`.", parameters.join(", ")));
     }
+    if ast.terms().any(|(id, _)| ast.plugin_call(id).is_some()) {
+        return Err("Plugins cannot be called here.".to_owned());
+    }
     if let Some((term, reason)) = ast.terms().find_map(|(id, term)| Some((term, objection(&ast, id, term)?)))
     {
         return Err(format!("`{}` cannot be used here, because {reason}.", term_name(term)));

@@ -48,6 +48,7 @@ pub use outcome::{
     RUN_AGAIN, RUN_LATER, final_error, is_fault_of_server, is_transaction_conflict, is_transaction_not_open,
     may_write,
 };
+pub use plugin_call::is_plugin_reference;
 pub use print::{print_function, print_index_create, print_outline, print_term, print_write_hook};
 pub use scope::{FreeVariables, Parameters, Variable};
 pub use shape::{Bindings, Shape};

@@ -9,6 +9,11 @@ const PREFIX: &str = "plugin:";
 /// The option of a text index that names its analyzer.
 const ANALYZER: &str = "analyzer";
 
+/// Whether the argument of `r.js` names a function of a plugin, instead of being a script.
+pub fn is_plugin_reference(text: &str) -> bool {
+    text.starts_with(PREFIX)
+}
+
 impl Ast {
     /// The reference, if a node is `r.js` with a literal that names a function of a plugin.
     pub fn plugin_call(&self, id: TermId) -> Option<&Text> {
@@ -38,7 +43,7 @@ impl Ast {
     }
 
     fn plugin_reference(&self, id: TermId) -> Option<&Text> {
-        self.constant(id)?.as_text().filter(|text| text.starts_with(PREFIX))
+        self.constant(id)?.as_text().filter(|text| is_plugin_reference(text))
     }
 
     /// The field `analyzer` of the object literal that a function of one document returns.

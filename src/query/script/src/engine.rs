@@ -14,12 +14,12 @@ use crate::memory::EngineMemory;
 /// Maximum memory of a script in bytes.
 const MEMORY_BYTES_MAX: usize = 64 * 1024 * 1024;
 /// Maximum stack of a script in bytes. Sufficient to parse a value with the maximum nesting.
-const STACK_BYTES_MAX: usize = 2 * 1024 * 1024;
+pub(crate) const STACK_BYTES_MAX: usize = 2 * 1024 * 1024;
 /// Stack for a script and for the conversion of its values. Programs that embed the database may
 /// run queries on threads with less.
-const THREAD_STACK_BYTES_MIN: usize = STACK_BYTES_MAX + 2 * 1024 * 1024;
+pub(crate) const THREAD_STACK_BYTES_MIN: usize = STACK_BYTES_MAX + 2 * 1024 * 1024;
 /// Maximum number of engines that are kept for further scripts.
-const IDLE_MAX: usize = 8;
+pub(crate) const IDLE_MAX: usize = 8;
 /// Steps of a computation between two calls of the function that may interrupt a script.
 const STEPS_PER_CHECK: usize = 2048;
 

@@ -1,4 +1,4 @@
-//! JavaScript for `r.js`, implemented with QuickJS.
+//! JavaScript for `r.js` and for plugins, implemented with QuickJS.
 //!
 //! Each use of `r.js` has its own engine with limits for memory, stack and time. It has no access to the
 //! machine: no files, network or modules.
@@ -11,6 +11,7 @@
 mod convert;
 mod engine;
 mod memory;
+mod plugin;
 
 use std::sync::Arc;
 

@@ -22,6 +22,9 @@ const WORD_BYTES: usize = size_of::<u64>();
 /// Bytes that a script fills in one step of a computation.
 const STEP_BYTES: usize = 256;
 
+/// Decides whether the memory may reach a size in bytes.
+type Admission = Box<dyn FnMut(usize) -> bool + Send>;
+
 /// The memory of one engine. Clones refer to the same memory.
 #[derive(Clone)]
 pub(crate) struct EngineMemory(Arc<Mutex<State>>);
@@ -35,12 +38,34 @@ struct State {
     saved: Option<Vec<u64>>,
     /// All other allocations by their address.
     others: HashMap<usize, Vec<u64>>,
+    other_words: usize,
+    admit: Option<Admission>,
 }
 
 impl EngineMemory {
     pub(crate) fn new() -> Self {
-        let (region, others) = (vec![0; REGION_WORDS], HashMap::new());
-        Self(Arc::new(Mutex::new(State { region, used_words: 0, saved: None, others })))
+        Self::with_region(REGION_WORDS, None)
+    }
+
+    /// Memory that can save a state of `region_bytes`, and only grows beyond its region if `admit` allows it.
+    pub(crate) fn limited(region_bytes: usize, admit: Admission) -> Self {
+        Self::with_region(REGION_WORDS.max(region_bytes / WORD_BYTES), Some(admit))
+    }
+
+    fn with_region(words: usize, admit: Option<Admission>) -> Self {
+        let state = State {
+            region: vec![0; words],
+            used_words: 0,
+            saved: None,
+            others: HashMap::new(),
+            other_words: 0,
+            admit,
+        };
+        Self(Arc::new(Mutex::new(state)))
+    }
+
+    pub(crate) fn used_bytes(&self) -> usize {
+        self.0.lock().used_bytes()
     }
 
     /// Saves the state. Returns `false` if the engine does not fit into the region. No script may be
@@ -65,10 +90,15 @@ impl EngineMemory {
         // SAFETY: as in `save`.
         unsafe { ptr::copy_nonoverlapping(saved.as_ptr(), region.as_mut_ptr(), saved.len()) };
         others.clear();
+        state.other_words = 0;
     }
 }
 
 impl State {
+    fn used_bytes(&self) -> usize {
+        (self.used_words + self.other_words) * WORD_BYTES
+    }
+
     /// Returns zeroed memory after a word with its size.
     fn allocate(&mut self, bytes: usize) -> *mut u8 {
         let words = bytes.div_ceil(WORD_BYTES);
@@ -77,12 +107,18 @@ impl State {
             self.used_words += 1 + words;
             start
         } else {
-            // Scripts that need much memory take too long for some threads.
-            if inline_budget::before_steps(bytes / STEP_BYTES).is_err() {
+            let total = self.used_bytes().saturating_add(bytes);
+            let is_admitted = match &mut self.admit {
+                Some(admit) => admit(total),
+                // Scripts that need much memory take too long for some threads.
+                None => inline_budget::before_steps(bytes / STEP_BYTES).is_ok(),
+            };
+            if !is_admitted {
                 return ptr::null_mut();
             }
             let mut other = vec![0; 1 + words];
             let start = other.as_mut_ptr();
+            self.other_words += other.len();
             self.others.insert(start.addr(), other);
             start
         };
@@ -106,7 +142,10 @@ unsafe impl Allocator for EngineMemory {
 
     unsafe fn dealloc(&mut self, start: *mut u8) {
         // Memory in the region is freed when it is restored.
-        self.0.lock().others.remove(&(start.addr().wrapping_sub(WORD_BYTES)));
+        let mut state = self.0.lock();
+        if let Some(other) = state.others.remove(&start.addr().wrapping_sub(WORD_BYTES)) {
+            state.other_words -= other.len();
+        }
     }
 
     unsafe fn realloc(&mut self, start: *mut u8, bytes: usize) -> *mut u8 {

@@ -15,9 +15,11 @@ use std::sync::{Arc, OnceLock};
 
 use photondb_base::{Clock, Random, SystemClock, SystemRandom};
 use photondb_catalog::{Catalog, CatalogError, CatalogOptions, Server as CatalogServer};
+use photondb_exec::plugin::{CodeKind, Plugins, Registry};
 use photondb_exec::{Executor, NoSpill, Services, SpillFile, SpillSpace, StoredFunctions, Transactions};
 use photondb_feed::Feeds;
 use photondb_fetch::HttpFetcher;
+use photondb_plugin::WebAssembly;
 use photondb_script::QuickJs;
 use photondb_storage::{DiskSpace, Engine, StorageError};
 use photondb_table::{Evaluator, LocalShards, LocalShardsOptions, Shards, Tables};
@@ -112,6 +114,14 @@ pub fn local_tables(
     LocalShards::new(engine, evaluator, clock, LocalShardsOptions::default())
 }
 
+/// Opens the plugins of a program and those that an engine contains, with the runtimes for all kinds of code.
+pub fn open_plugins(registry: Registry, engine: &Arc<dyn Engine>) -> Result<Arc<Plugins>, CatalogError> {
+    let registry = registry
+        .with_runtime(CodeKind::WebAssembly, Arc::new(WebAssembly))
+        .with_runtime(CodeKind::JavaScript, Arc::new(QuickJs));
+    Plugins::open(registry, engine).map(Arc::new)
+}
+
 impl DatabaseOwner {
     /// Connects all components of the database whose trees an engine contains. Also returns the tables.
     pub fn assemble<T: Shards + Tables + 'static>(
@@ -122,14 +132,15 @@ impl DatabaseOwner {
         open_tables: impl FnOnce(Arc<dyn Engine>, Arc<dyn Evaluator>, Arc<dyn Clock>) -> Arc<T>,
     ) -> Result<(Self, Arc<T>), OpenError> {
         let clock: Arc<dyn Clock> = Arc::new(SystemClock::default());
-        let evaluator = Arc::new(StoredFunctions::new(Arc::clone(&clock)));
+        let plugins = open_plugins(process.extensions.get().cloned().unwrap_or_default(), &engine)?;
+        let evaluator = Arc::new(StoredFunctions::with_plugins(Arc::clone(&clock), Arc::clone(&plugins)));
         let tables = open_tables(Arc::clone(&engine), evaluator, Arc::clone(&clock));
-        let parts = Parts { engine, shards: tables.clone(), tables: tables.clone(), clock, process };
+        let parts = Parts { engine, shards: tables.clone(), tables: tables.clone(), plugins, clock, process };
         Ok((Self::connect(parts, options, role)?, tables))
     }
 
     fn connect(parts: Parts, options: &DatabaseOptions, role: DatabaseRole) -> Result<Self, OpenError> {
-        let Parts { engine, shards, tables, clock, process } = parts;
+        let Parts { engine, shards, tables, plugins, clock, process } = parts;
         let random: Arc<dyn Random> = Arc::new(SystemRandom::default());
         let is_single = matches!(role, DatabaseRole::Single);
         let is_read_replica = matches!(role, DatabaseRole::ReadReplica(_));
@@ -141,6 +152,7 @@ impl DatabaseOwner {
         });
         let catalog =
             Catalog::open(Arc::clone(&engine), tables, Arc::clone(&random), catalog_options(options, role))?;
+        plugins.follow(&catalog);
         if !is_read_replica {
             catalog.withdraw_proposals();
         }
@@ -152,6 +164,7 @@ impl DatabaseOwner {
         let (limits, metrics) = (&process.transaction_limits, &process.transaction_metrics);
         let transactions = Transactions::new(Arc::clone(&clock), Arc::clone(limits), Arc::clone(metrics));
         let sources = Arc::new(Sources {
+            plugins: Arc::clone(&plugins),
             transactions: Arc::clone(&transactions),
             catalog: Arc::clone(&catalog),
             shards: Arc::clone(&shards),
@@ -184,6 +197,7 @@ impl DatabaseOwner {
         };
         let executor = Executor::new(Arc::new(services))
             .with_parallelism(options.parallelism)
+            .with_plugins(plugins)
             .with_restricted_limits(Arc::clone(&process.restricted_limits));
         let executor = Arc::new(executor.with_narrowing(options.narrowing).with_transactions(transactions));
         sources.executor.get_or_init(|| Arc::downgrade(&executor));
@@ -239,6 +253,7 @@ struct Parts {
     engine: Arc<dyn Engine>,
     shards: Arc<dyn Shards>,
     tables: Arc<dyn Tables>,
+    plugins: Arc<Plugins>,
     clock: Arc<dyn Clock>,
     process: Arc<ProcessState>,
 }

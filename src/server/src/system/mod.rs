@@ -12,6 +12,7 @@ mod jobs;
 mod leader_rows;
 mod logs;
 mod permissions;
+mod plugins;
 mod replication;
 mod server_config;
 mod server_status;
@@ -36,6 +37,7 @@ use photondb_catalog::{
     ADMIN, Applied, Catalog, CatalogError, ErrorClass, Principal, Role, State, StateObserver, Table,
 };
 use photondb_datum::{Datum, pseudo};
+use photondb_exec::plugin::Plugins;
 use photondb_exec::{Executor, SystemTables, SystemWrite, Transactions, system_table_id};
 use photondb_feed::{RowTable, RowTables, Wake};
 use photondb_reql::{ErrorKind, ReqlError};
@@ -60,6 +62,8 @@ pub struct Sources {
     pub catalog: Arc<Catalog>,
     /// Documents and their statistics.
     pub shards: Arc<dyn Shards>,
+    /// The plugins and their counters.
+    pub plugins: Arc<Plugins>,
     /// The open transactions.
     pub transactions: Arc<Transactions>,
     /// The storage engine.
@@ -152,8 +156,16 @@ const LISTED: [&str; 12] = [
 
 /// Tables that `tableList` does not return: one for debugging, and those that RethinkDB does not
 /// have.
-const UNLISTED: [&str; 6] =
-    ["_debug_scratch", "audit_log", "connections", "replication", "slow_queries", "stats_history"];
+const UNLISTED: [&str; 8] = [
+    "_debug_scratch",
+    "audit_log",
+    "connections",
+    "plugin_code",
+    "plugins",
+    "replication",
+    "slow_queries",
+    "stats_history",
+];
 
 /// Returns the ids of the tables for which users may have permissions.
 pub(crate) fn system_table_ids() -> BTreeMap<TableId, &'static str> {
@@ -173,6 +185,8 @@ impl SystemCatalog {
             Box::new(jobs::JobsTable(Arc::clone(&sources))),
             Box::new(logs::LogsTable(Arc::clone(&sources))),
             Box::new(permissions::PermissionsTable::new(Arc::clone(&sources), system_table_ids())),
+            Box::new(plugins::PluginCode(Arc::clone(&sources))),
+            Box::new(plugins::PluginsTable(Arc::clone(&sources))),
             Box::new(replication::ReplicationTable(Arc::clone(&sources))),
             Box::new(server_config::ServerConfig(Arc::clone(&sources))),
             Box::new(server_status::ServerStatus(Arc::clone(&sources))),

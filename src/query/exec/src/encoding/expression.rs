@@ -50,7 +50,7 @@ impl Encoder<'_> {
         expression: &Expression,
         variables: Vec<(i64, Datum)>,
     ) -> Option<()> {
-        if !expression.determinism.allows_folding() {
+        if !expression.determinism.allows_folding() || local_term(ast, id) == Some(TermType::Javascript) {
             let term = local_term(ast, id).map_or("unknown", |term| term.info().method);
             return self.obstacle(term);
         }
@@ -88,7 +88,7 @@ impl Decoder<'_> {
 
 /// The first term that only the server of the query can evaluate.
 fn local_term(ast: &Ast, id: TermId) -> Option<TermType> {
-    if !ast.own_determinism(id).allows_folding() {
+    if !ast.own_determinism(id).allows_folding() || ast.plugin_call(id).is_some() {
         return Some(ast.term_type(id));
     }
     let mut parts = ast.args(id).iter().chain(ast.optargs(id).iter().map(|(_, option)| option));

@@ -9,6 +9,7 @@ use photondb_catalog::Catalog;
 use crate::deadlines::Deadlines;
 use crate::fetch::Fetcher;
 use crate::memory::{MemoryBudget, MemoryPool, MemoryUse};
+use crate::plugin::Plugins;
 use crate::request::{Scripts, Services, SystemTables};
 use crate::restricted::RestrictedLimits;
 use crate::sort::{NoSpill, SpillSpace};
@@ -22,6 +23,7 @@ pub(crate) struct QueryServices {
     pub(crate) tables: TableStore,
     pub(crate) system_tables: Arc<dyn SystemTables>,
     pub(crate) scripts: Arc<dyn Scripts>,
+    pub(crate) plugins: Arc<Plugins>,
     pub(crate) fetcher: Arc<dyn Fetcher>,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) random: Arc<dyn Random>,
@@ -82,6 +84,7 @@ impl From<Services> for QueryServices {
             memory,
             spill,
             deadlines,
+            plugins: Arc::default(),
             restricted_limits: Arc::default(),
             is_for_restricted: false,
             transactions,

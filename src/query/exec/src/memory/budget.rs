@@ -31,10 +31,11 @@ pub(crate) enum Purpose {
     Changes,
     Terms,
     Transaction,
+    Plugins,
 }
 
 impl Purpose {
-    const ALL: [Self; 10] = [
+    const ALL: [Self; 11] = [
         Self::Values,
         Self::Rows,
         Self::Sort,
@@ -45,6 +46,7 @@ impl Purpose {
         Self::Changes,
         Self::Terms,
         Self::Transaction,
+        Self::Plugins,
     ];
 
     /// The name in messages.
@@ -59,6 +61,7 @@ impl Purpose {
             Self::Search => "the matches of a search",
             Self::Changes => "changes to return",
             Self::Terms => "the terms of the query",
+            Self::Plugins => "plugins",
             Self::Transaction => "the changes and queries of the transaction",
         }
     }

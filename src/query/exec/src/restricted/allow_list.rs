@@ -4,10 +4,11 @@
 //! principals, so the lists are checked each time a plan runs.
 
 use photondb_datum::Text;
-use photondb_reql::{Ast, ErrorKind, TermType};
+use photondb_reql::{ErrorKind, TermType};
 
 use crate::environment::{Environment, QueryContext};
 use crate::error::{EvalError, Result};
+use crate::plugin::check_public;
 
 macro_rules! is_one_of {
     ($term:expr; $($listed:ident)+) => {
@@ -79,7 +80,7 @@ fn check_restricted(
     if env.options.profile && !query.principal.is_acting() {
         return Err(refused("The option `profile`"));
     }
-    check_terms(&env.ast)
+    check_terms(env)
 }
 
 /// Refuses to explain the query of a restricted principal. Plans contain the numbers of all rows.
@@ -87,10 +88,12 @@ pub(crate) fn check_explain(query: &QueryContext) -> Result<()> {
     if query.is_restricted() { Err(refused("`explain`")) } else { Ok(()) }
 }
 
-fn check_terms(ast: &Ast) -> Result<()> {
+fn check_terms(env: &Environment) -> Result<()> {
+    let ast = &env.ast;
     for (site, term) in ast.terms() {
         if !is_open_term(term) {
-            return Err(refused(&format!("`{}`", term.info().method)).at(site));
+            let closed = || refused(&format!("`{}`", term.info().method)).at(site);
+            check_public(env, ast.plugin_call(site).ok_or_else(closed)?).map_err(|error| error.at(site))?;
         }
         if term != TermType::MakeObj {
             let mut names = ast.optargs(site).iter().map(|(name, _)| name.as_str());

@@ -267,7 +267,7 @@ impl Pipeline {
             },
             Stage::Apply(transform) => self.apply(run, transform.as_ref(), rest, &row, companions, out),
             Stage::Repeat(count) => {
-                for _ in 0..count.count(env, &row.datum(), companions.index_value) {
+                for _ in 0..count.count(env, &row.datum(), companions.index_value)? {
                     self.stage(run, rest, row.again(), companions, out)?;
                 }
                 Ok(())

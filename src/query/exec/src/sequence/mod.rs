@@ -150,7 +150,7 @@ pub(crate) trait RowTransform: Send + Sync {
 pub(crate) trait RowCount: Send + Sync {
     /// The number of matches. `index_value` is the value of the index entry by which the row was
     /// read, if the read provides it.
-    fn count(&self, env: &Arc<Environment>, row: &Datum, index_value: Option<&Datum>) -> usize;
+    fn count(&self, env: &Arc<Environment>, row: &Datum, index_value: Option<&Datum>) -> Result<usize>;
 
     /// Whether rows have to be read together with their index values.
     fn uses_index_value(&self) -> bool {

@@ -416,7 +416,7 @@ impl StageTransform {
                     None => return Ok(None),
                 },
                 Stage::Repeat(count) => {
-                    if count.count(&self.env, &row, None) == 0 {
+                    if count.count(&self.env, &row, None)? == 0 {
                         return Ok(None);
                     }
                 }

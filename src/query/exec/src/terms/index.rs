@@ -105,6 +105,7 @@ pub(crate) fn index_create(call: &Invocation<'_>) -> Result<Value> {
             return Err(EvalError::logic(message));
         }
     };
+    call.env.plugins()?.pin(&mut index.function)?;
     let query = Text::from(print_index_create(&name, &index));
     let function = stored_function::blob(&index)?;
     tables.check_index(&index.kind, &function).map_err(|error| EvalError::logic(error.message))?;
@@ -283,7 +284,7 @@ fn describe(call: &Invocation<'_>, table: &TableRef, index: &Index) -> Result<Da
 pub(crate) fn set_write_hook(call: &Invocation<'_>) -> Result<Value> {
     let read = table_argument(call, 0)?;
     let value = call.value(1)?;
-    let function = match value.kind {
+    let mut function = match value.kind {
         Kind::Datum(Datum::Null) => None,
         Kind::Datum(Datum::Binary(blob)) => {
             Some(stored_function::read_hook(&blob).map_err(|error| EvalError::logic(error.to_string()))?)
@@ -299,6 +300,9 @@ pub(crate) fn set_write_hook(call: &Invocation<'_>) -> Result<Value> {
         return Err(special("set a write hook on the tables in it"));
     }
     let table = config_to_change(call, &read.table)?;
+    if let Some(function) = &mut function {
+        call.env.plugins()?.pin(function)?;
+    }
     let hook = match function {
         None => None,
         Some(function) => Some(WriteHookConfig {

@@ -4,13 +4,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use photondb_datum::Datum;
-use photondb_reql::{ReqlError, TermType};
+use photondb_plan::Operation;
+use photondb_reql::{ReqlError, TermType, is_plugin_reference};
 
 use crate::encoding::Encoder;
 use crate::environment::Environment;
 use crate::error::{EvalError, Result};
 use crate::evaluate::Invocation;
 use crate::function::{Function, NativeFunction};
+use crate::plugin;
 use crate::request::{Script, ScriptFunction, ScriptLimits};
 use crate::value::{Kind, Value};
 
@@ -20,6 +22,14 @@ const TIMEOUT_DEFAULT_SECONDS: f64 = 5.0;
 const TIMEOUT_SECONDS_MAX: f64 = 30.0 * 24.0 * 3600.0;
 
 pub(crate) fn javascript(call: &Invocation<'_>) -> Result<Value> {
+    if let Operation::Constant(Datum::String(source)) = &call.expression(0)?.operation
+        && is_plugin_reference(source)
+    {
+        if !call.call.options.is_empty() {
+            return Err(EvalError::logic("A plugin has no `timeout`.  Its manifest limits its fuel."));
+        }
+        return Ok(Value::new(Kind::Function(plugin::function(call.env, source, call.site)?), call.site));
+    }
     let seconds = match call.option("timeout")? {
         Some(value) => value.into_number()?,
         None => TIMEOUT_DEFAULT_SECONDS,

@@ -402,8 +402,8 @@ impl Copies {
 }
 
 impl RowCount for Copies {
-    fn count(&self, _env: &Arc<Environment>, _row: &Datum, index_value: Option<&Datum>) -> usize {
-        index_value.and_then(|value| self.0.get(value)).copied().unwrap_or(1)
+    fn count(&self, _env: &Arc<Environment>, _row: &Datum, index_value: Option<&Datum>) -> Result<usize> {
+        Ok(index_value.and_then(|value| self.0.get(value)).copied().unwrap_or(1))
     }
 
     fn uses_index_value(&self) -> bool {

@@ -102,6 +102,9 @@ fn standalone(function: Ast, unbound: &str) -> Parsed<Function> {
                  `concatMap` and `filter`, before any `group` or aggregate.",
             ));
         }
+        if function.plugin_call(id).is_some() {
+            return Err(ReqlError::logic("A view cannot call plugins."));
+        }
         if !function.own_determinism(id).allows_sharing() || term.info().effect != Effect::Read {
             return Err(ReqlError::logic(format!("`{}` is not deterministic.", term_name(term))));
         }

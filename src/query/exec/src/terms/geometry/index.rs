@@ -85,10 +85,13 @@ impl IndexedShapes {
     }
 
     /// Calls `visit` for each geometry of a document in the index.
-    fn each(&self, env: &Arc<Environment>, document: &Datum, visit: &mut dyn FnMut(Shape)) {
-        if let Ok(value) = self.function.datum(env, std::slice::from_ref(document)) {
-            each_shape(&value, self.multi, visit);
+    fn each(&self, env: &Arc<Environment>, document: &Datum, visit: &mut dyn FnMut(Shape)) -> Result<()> {
+        match self.function.datum(env, std::slice::from_ref(document)) {
+            Ok(value) => each_shape(&value, self.multi, visit),
+            Err(error) if error.is_abort() => return Err(error),
+            Err(_) => {}
         }
+        Ok(())
     }
 }
 
@@ -117,8 +120,13 @@ impl GeometryIndex {
     }
 
     /// Calls `visit` for each geometry of a document in the index.
-    pub(super) fn each_shape(&self, env: &Arc<Environment>, document: &Datum, visit: &mut dyn FnMut(Shape)) {
-        self.shapes.each(env, document, visit);
+    pub(super) fn each_shape(
+        &self,
+        env: &Arc<Environment>,
+        document: &Datum,
+        visit: &mut dyn FnMut(Shape),
+    ) -> Result<()> {
+        self.shapes.each(env, document, visit)
     }
 }
 
@@ -146,14 +154,17 @@ impl IntersectionCount {
 }
 
 impl RowCount for IntersectionCount {
-    fn count(&self, env: &Arc<Environment>, document: &Datum, _: Option<&Datum>) -> usize {
+    fn count(&self, env: &Arc<Environment>, document: &Datum, _: Option<&Datum>) -> Result<usize> {
         let mut count = 0;
         let other = &self.other.shape;
-        self.shapes.each(env, document, &mut |shape| count += usize::from(shape.intersects(other)));
-        count
+        self.shapes.each(env, document, &mut |shape| count += usize::from(shape.intersects(other)))?;
+        Ok(count)
     }
 
     fn encode(&self, out: &mut Encoder<'_>) -> Option<()> {
+        if self.shapes.function.as_closure()?.0.ast.plugin_references().next().is_some() {
+            return out.obstacle("js");
+        }
         out.byte(part::INTERSECTION_COUNT);
         out.bytes(&self.shapes.stored);
         out.flag(self.shapes.multi);

@@ -162,7 +162,7 @@ impl Nearest {
         if !new.is_empty() {
             let candidates = Sequence::table(self.index.candidates(&new), call.site);
             candidates.for_each(call.env, &mut |document| {
-                self.look_at(call, document);
+                self.look_at(call, document)?;
                 Ok(())
             })?;
             self.read.extend(new);
@@ -171,18 +171,19 @@ impl Nearest {
         Ok(())
     }
 
-    fn look_at(&mut self, call: &Invocation<'_>, document: Datum) {
+    fn look_at(&mut self, call: &Invocation<'_>, document: Datum) -> Result<()> {
         let mut distances = Vec::new();
         let Self { index, center, ellipsoid, .. } = self;
         index.each_shape(call.env, &document, &mut |shape| {
             distances.push(ellipsoid.distance(*center, &shape))
-        });
+        })?;
         let key = document.get(&self.index.read.table.primary_key).unwrap_or(Datum::Null);
         for (position, distance) in distances.into_iter().enumerate() {
             if distance <= self.distance_max {
                 self.keep(Near { distance, key: (key.clone(), position), document: document.clone() });
             }
         }
+        Ok(())
     }
 
     fn keep(&mut self, near: Near) {

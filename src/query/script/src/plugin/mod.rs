@@ -1,0 +1,214 @@
+//! Plugins that are scripts.
+//!
+//! An engine loads the script once, and its memory is saved then. A fresh instance is an engine whose memory was restored.
+
+mod values;
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use photondb_base::inline_budget;
+use photondb_base::stack::with_stack;
+use photondb_datum::Datum;
+use photondb_exec::plugin::{Fuel, Instance, Manifest, MemoryMeter, Module, PluginError, Runtime};
+use rquickjs::function::Args;
+use rquickjs::{Array, Coerced, Context, Ctx, Exception, Function, Value};
+
+use crate::QuickJs;
+use crate::engine::{IDLE_MAX, STACK_BYTES_MAX, THREAD_STACK_BYTES_MIN};
+use crate::memory::EngineMemory;
+
+/// Removes whatever depends on the time, on chance, or on the garbage collector.
+const PRELUDE: &str = "delete Math.random;
+    for (const name of ['Date', 'performance', 'WeakRef', 'FinalizationRegistry', 'Atomics']) delete globalThis[name];";
+/// The global variable with the exports, in the order of the manifest.
+const EXPORTS_SLOT: &str = "__photondb_exports";
+/// The fuel of a call without interrupts. QuickJS interrupts a script after 10,000 calls and jumps, which count as a slice.
+const CALL_FUEL: u64 = 500;
+/// Built-in functions cost the same fuel however long they take, so a call also has this much time, and more for each unit.
+const CALL_TIME_MIN: Duration = Duration::from_secs(5);
+const NANOSECONDS_PER_FUEL: u64 = 100;
+
+type Result<T> = std::result::Result<T, PluginError>;
+
+impl Runtime for QuickJs {
+    fn compile(&self, manifest: &Arc<Manifest>, code: &[u8]) -> Result<Box<dyn Module>> {
+        let script = Script { manifest: Arc::clone(manifest), source: code.to_vec(), idle: Mutex::default() };
+        Ok(Box::new(ScriptModule(Arc::new(script))))
+    }
+}
+
+struct ScriptModule(Arc<Script>);
+
+struct Script {
+    manifest: Arc<Manifest>,
+    source: Vec<u8>,
+    idle: Mutex<Vec<PluginEngine>>,
+}
+
+impl Module for ScriptModule {
+    fn instantiate(&self, mut meter: MemoryMeter, fuel: &mut Fuel) -> Result<Box<dyn Instance>> {
+        let idle = self.0.idle.lock().pop();
+        let engine = match idle {
+            Some(engine) => engine,
+            // Loading has fuel of its own, or the cost of a call would depend on whether an engine is idle.
+            None => PluginEngine::load(&self.0, &mut meter, &mut fuel.clone())?,
+        };
+        let bytes = engine.memory.used_bytes();
+        let mut instance = ScriptInstance { script: Arc::clone(&self.0), engine: Some(engine), meter };
+        instance.meter.reach(bytes)?;
+        Ok(Box::new(instance))
+    }
+}
+
+struct ScriptInstance {
+    script: Arc<Script>,
+    /// Present until the instance is dropped.
+    engine: Option<PluginEngine>,
+    meter: MemoryMeter,
+}
+
+impl Instance for ScriptInstance {
+    fn call(&mut self, position: usize, arguments: &[Datum], fuel: &mut Fuel) -> Result<Datum> {
+        let engine = self.engine.as_ref().ok_or_else(|| unavailable("the instance has ended"))?;
+        let export = &self.script.manifest.exports[position];
+        engine.run(&mut self.meter, fuel, |ctx| {
+            let function: Function<'_> = ctx.globals().get::<_, Array<'_>>(EXPORTS_SLOT)?.get(position)?;
+            let mut converted = Args::new(ctx.clone(), arguments.len());
+            for (kind, argument) in export.parameters.iter().zip(arguments) {
+                converted.push_arg(values::argument(ctx, *kind, argument)?)?;
+            }
+            values::result(ctx, export.result, function.call_arg(converted)?, arguments)
+        })
+    }
+
+    fn memory_bytes(&self) -> usize {
+        self.meter.bytes()
+    }
+}
+
+impl Drop for ScriptInstance {
+    fn drop(&mut self) {
+        // After a panic, values of the script may still exist.
+        let Some(engine) =
+            self.engine.take().filter(|engine| engine.is_reusable && !std::thread::panicking())
+        else {
+            return;
+        };
+        engine.memory.restore();
+        let mut idle = self.script.idle.lock();
+        if idle.len() < IDLE_MAX {
+            idle.push(engine);
+        }
+    }
+}
+
+/// An engine that has loaded the script of a plugin.
+struct PluginEngine {
+    context: Context,
+    memory: EngineMemory,
+    /// Present while the script runs.
+    limits: Arc<Mutex<Option<RunLimits>>>,
+    is_reusable: bool,
+}
+
+struct RunLimits {
+    fuel: Fuel,
+    meter: MemoryMeter,
+    /// Set at the first interrupt.
+    deadline: Option<Instant>,
+    /// The first limit that was exceeded. It decides the result, even if the script catches an exception.
+    error: Option<PluginError>,
+}
+
+impl RunLimits {
+    /// Returns whether the script must end.
+    fn interrupt(&mut self) -> bool {
+        let now = Instant::now();
+        let time =
+            CALL_TIME_MIN + Duration::from_nanos(self.fuel.left().saturating_mul(NANOSECONDS_PER_FUEL));
+        let is_late = now > *self.deadline.get_or_insert(now + time);
+        if self.error.is_none() {
+            let late =
+                || is_late.then(|| PluginError::Limit("it takes too long for its limit of fuel".to_owned()));
+            self.error = self.fuel.spend(Fuel::SLICE).err().or_else(late);
+        }
+        self.error.is_some()
+    }
+
+    fn admit(&mut self, bytes: usize) -> bool {
+        self.meter.reach(bytes).map_err(|error| self.error.get_or_insert(error)).is_ok()
+    }
+}
+
+impl PluginEngine {
+    fn load(script: &Script, meter: &mut MemoryMeter, fuel: &mut Fuel) -> Result<Self> {
+        inline_budget::before_waiting().map_err(unavailable)?;
+        let limits = Arc::new(Mutex::new(None::<RunLimits>));
+        let for_memory = Arc::clone(&limits);
+        let admit = move |bytes| for_memory.lock().as_mut().is_none_or(|limits| limits.admit(bytes));
+        // The other half is for calls.
+        let memory = EngineMemory::limited(script.manifest.limits.memory_bytes as usize / 2, Box::new(admit));
+        let runtime = rquickjs::Runtime::new_with_alloc(memory.clone()).map_err(unavailable)?;
+        runtime.set_max_stack_size(STACK_BYTES_MAX);
+        let for_interrupts = Arc::clone(&limits);
+        runtime.set_interrupt_handler(Some(Box::new(move || {
+            for_interrupts.lock().as_mut().is_some_and(RunLimits::interrupt)
+        })));
+        let context = Context::full(&runtime).map_err(unavailable)?;
+        let engine = Self { context, memory, limits, is_reusable: false };
+        engine.run(meter, fuel, |ctx| {
+            ctx.eval::<(), _>(PRELUDE)?;
+            ctx.eval::<(), _>(script.source.clone())?;
+            let exports = Array::new(ctx.clone())?;
+            for (position, export) in script.manifest.exports.iter().enumerate() {
+                // Names are identifiers. Unlike a property of the global object, this also finds a `const`.
+                let function: Value<'_> = ctx.eval(export.name.as_str())?;
+                if !function.is_function() {
+                    return Err(Exception::throw_type(ctx, &format!("{} is not a function", export.name)));
+                }
+                exports.set(position, function)?;
+            }
+            ctx.globals().set(EXPORTS_SLOT, exports)
+        })?;
+        Ok(Self { is_reusable: engine.memory.save(), ..engine })
+    }
+
+    fn run<T>(
+        &self,
+        meter: &mut MemoryMeter,
+        fuel: &mut Fuel,
+        work: impl FnOnce(&Ctx<'_>) -> rquickjs::Result<T>,
+    ) -> Result<T> {
+        fuel.spend(CALL_FUEL)?;
+        let lent = std::mem::replace(meter, MemoryMeter::new(0));
+        *self.limits.lock() =
+            Some(RunLimits { fuel: std::mem::take(fuel), meter: lent, deadline: None, error: None });
+        let run = |ctx: Ctx<'_>| work(&ctx).map_err(|error| describe(&ctx, &error));
+        let result = with_stack(THREAD_STACK_BYTES_MIN, || self.context.with(run));
+        let Some(limits) = self.limits.lock().take() else { return result };
+        *fuel = limits.fuel;
+        *meter = limits.meter;
+        limits.error.map_or(result, Err)
+    }
+}
+
+fn describe(ctx: &Ctx<'_>, error: &rquickjs::Error) -> PluginError {
+    if !error.is_exception() {
+        return PluginError::Failed(error.to_string());
+    }
+    match ctx.catch().get::<Coerced<String>>() {
+        Ok(Coerced(text))
+            if text.ends_with("Maximum call stack size exceeded") || text.ends_with("stack overflow") =>
+        {
+            PluginError::stack_overflow()
+        }
+        Ok(Coerced(text)) => PluginError::Failed(text.strip_prefix("Error: ").unwrap_or(&text).to_owned()),
+        Err(_) => PluginError::Failed("it has thrown a value that cannot be printed".to_owned()),
+    }
+}
+
+fn unavailable(error: impl ToString) -> PluginError {
+    PluginError::Unavailable(error.to_string())
+}
