@@ -30,6 +30,11 @@ export interface PermissionRow {
 
 export type Role = "user" | "service" | "dba" | "system";
 
+export interface OpenPort {
+  port: number;
+  tls: boolean;
+}
+
 export interface SessionAnswer {
   user: string | null;
   role?: Role;
@@ -37,12 +42,17 @@ export interface SessionAnswer {
   csrf?: string | null;
   /** The user's own rows of the table `permissions`. */
   permissions?: PermissionRow[];
+  /** The open ports, by the names of their protocols. */
+  ports?: Record<string, OpenPort>;
   server: { name: string; id: string; version: string };
 }
 
 /** One term of the language, as `/api/terms` describes it. */
 export interface Term {
   name: string;
+  /** Its number in the protocol of the drivers. */
+  id: number;
+  arguments_min: number;
   signature: string;
   options: string[];
   doc: string;

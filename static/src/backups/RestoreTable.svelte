@@ -1,5 +1,7 @@
 <script lang="ts">
   import { restoreTable, type BackupSet } from "../api/backups";
+  import { run } from "../api/client";
+  import { reql, systemTable } from "../api/reql";
   import FormDialog from "../components/FormDialog.svelte";
   import { catalog } from "../lib/catalog.svelte";
   import { formatDate } from "../lib/format";
@@ -10,6 +12,15 @@
   void catalog.load();
 
   const names = $derived(catalog.tables.map(({ db, name }) => `${db}.${name}`));
+
+  /** The tables whose drop is still in the server's log, the latest first. */
+  let dropped = $state.raw<string[]>([]);
+  const DROP_MESSAGE = "^Table `([^`]+)` was dropped";
+  run<string[]>(reql`${systemTable("logs")}.orderBy(r.desc("timestamp")).concatMap(entry => entry("message").match(${DROP_MESSAGE})("groups")("str").default([]))`).then(
+    (found) => (dropped = found),
+    // The name can still be typed.
+    () => (dropped = []),
+  );
 
   let table = $state("");
   let typed = $state<string | null>(null);
@@ -27,7 +38,7 @@
     <span>Table</span>
     <!-- svelte-ignore a11y_autofocus -->
     <input class="input" list="restorable-tables" bind:value={table} required pattern="[A-Za-z0-9_\-]+\.[A-Za-z0-9_\-]+" title="DATABASE.TABLE" placeholder="shop.orders" spellcheck="false" autocomplete="off" autofocus />
-    <datalist id="restorable-tables">{#each names as name (name)}<option value={name}></option>{/each}</datalist>
+    <datalist id="restorable-tables">{#each new Set([...dropped, ...names]) as name (name)}<option value={name}>{names.includes(name) ? "" : "dropped"}</option>{/each}</datalist>
     <small>It may have been dropped since the backup.</small>
   </label>
   {#if set.last_ms > set.first_ms}

@@ -46,3 +46,7 @@ it("marks axes with round numbers", () => {
   expect(ticks(-3, 3)).toEqual([-2, 0, 2]);
   expect(ticks(5, 5).length).toBeGreaterThan(0);
 });
+
+it("draws groups as bars although one of them is null", () => {
+  expect(suggest([null, "Drama", "Comedy"].map((group, reduction) => ({ group, reduction })))).toEqual({ kind: "bars", x: "group", y: "reduction" });
+});

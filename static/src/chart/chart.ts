@@ -69,7 +69,9 @@ export function suggest(table: readonly Document[], fields = fieldsOf(table)): C
   const [time] = times;
   if (time && measure) return { kind: "line", x: time.name, y: measure.name };
   const label = texts.find(({ name }) => name === "group") ?? texts.find(({ name }) => name !== "id") ?? texts[0];
-  if (label && measure && label.distinct === table.length) return { kind: "bars", x: label.name, y: measure.name };
+  // One row may lack a name, such as the group of null.
+  const unnamed = Number(table.some((row) => label && fieldOf(row, label.name) === null));
+  if (label && measure && label.distinct + unnamed === table.length) return { kind: "bars", x: label.name, y: measure.name };
   const category = texts.find(({ distinct }) => distinct * ROWS_PER_CATEGORY <= table.length);
   if (category) return { kind: "bars", x: category.name, y: null };
   if (time) return { kind: "histogram", x: time.name, y: null };

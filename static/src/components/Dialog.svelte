@@ -1,6 +1,7 @@
 <script lang="ts">
   import X from "@lucide/svelte/icons/x";
   import type { Snippet } from "svelte";
+  import { openModal } from "../lib/overlay";
 
   interface Props {
     title: string;
@@ -12,16 +13,6 @@
   }
 
   let { title, onclose, side = false, children, footer }: Props = $props();
-
-  /** The browser keeps the focus in the dialog, but does not return it if the dialog was removed from the page, so do it here. */
-  function open(dialog: HTMLDialogElement): () => void {
-    const before = document.activeElement;
-    dialog.showModal();
-    return () => {
-      dialog.close();
-      if (before instanceof HTMLElement && before.isConnected) before.focus({ preventScroll: true });
-    };
-  }
 
   /** Keys scroll only what has the focus, so a body without controls takes it itself. */
   function scrollByKeys(body: HTMLElement): void {
@@ -51,7 +42,7 @@
 <dialog
   class:side
   aria-label={title}
-  {@attach open}
+  {@attach openModal}
   {onpointerdown}
   {onkeydown}
   onclose={reopen}

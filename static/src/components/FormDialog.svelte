@@ -27,7 +27,7 @@
 
   async function submit(event: SubmitEvent): Promise<void> {
     event.preventDefault();
-    if (busy) return;
+    if (busy || disabled) return;
     [busy, failure] = [true, null];
     try {
       await onsubmit();

@@ -1,12 +1,12 @@
 <script lang="ts">
-  import ArrowDown from "@lucide/svelte/icons/arrow-down";
-  import ArrowUp from "@lucide/svelte/icons/arrow-up";
-  import { onMount, untrack } from "svelte";
+  import Maximize from "@lucide/svelte/icons/maximize-2";
+  import { flushSync, onMount, untrack } from "svelte";
   import { SvelteMap } from "svelte/reactivity";
   import type { Json } from "../api/types";
   import { fitWidths, textWidth } from "../lib/columns";
   import { fieldOf, isDocument, printShort } from "../lib/values";
   import { rowWindow, scrollToRow } from "../lib/window";
+  import ColumnHead, { type GridTools } from "./ColumnHead.svelte";
   import Value from "./Value.svelte";
 
   interface Props {
@@ -21,10 +21,10 @@
     onview?: (first: number, end: number) => void;
     /** Called when a row is opened by Enter or a click. */
     onopen?: (index: number) => void;
-    /** Columns by which the rows can be ordered. */
-    sortable?: readonly string[];
-    sorted?: { column: string; descending: boolean } | null;
-    onsort?: (column: string) => void;
+    /** With them, a click selects a cell, and a row is opened by its button or Shift Enter. */
+    tools?: GridTools;
+    /** The selected cell. */
+    cursor?: { row: number; column: number };
     /** The selected rows. Without it, there are no checkboxes. */
     chosen?: { has(index: number): boolean } | undefined;
     onchoose?: (index: number) => void;
@@ -34,7 +34,7 @@
   }
 
   let {
-    label, columns, headings, count, row, onview, onopen, sortable = [], sorted = null, onsort, chosen, onchoose, onkeydown, active = -1,
+    label, columns, headings, count, row, onview, onopen, tools, cursor = $bindable({ row: 0, column: 0 }), chosen, onchoose, onkeydown, active = -1,
   }: Props = $props();
 
   const ROW_PX = 30;
@@ -45,12 +45,16 @@
   const COLUMN_MAX_PX = 900;
   /** Horizontal padding of a cell. */
   const PADDING_PX = 22;
-  /** Width of the column with checkboxes and the empty column at the end. */
-  const MARGIN_PX = 60;
-  /** The arrow of a column by which rows are ordered. */
-  const ARROW_PX = 18;
+  /** Width of the empty column at the end. */
+  const MARGIN_PX = 24;
+  /** Width of a checkbox or button before a row. */
+  const CONTROL_PX = 28;
+  /** The arrow and the menu in the head of a column. */
+  const TOOLS_PX = 26;
+  /** Pinned columns scroll with the others if they would leave less than this. */
+  const UNPINNED_MIN_PX = 100;
   /** Number of rows that determine the width of a column, and whether it contains numbers. */
-  const SAMPLE_ROWS = 50;
+  const SAMPLE_ROWS = 100;
 
   /** The widths that the user has chosen. */
   const widths = new SvelteMap<string, number>();
@@ -58,31 +62,43 @@
   let view_px = $state(400);
   let width_px = $state(800);
   let fonts = $state.raw({ text: "13px sans-serif", code: "12px monospace" });
-  let cursor = $state({ row: 0, column: 0 });
   let viewport: HTMLElement;
   const body_px = $derived(Math.max(view_px - HEAD_PX, ROW_PX));
   const view = $derived(rowWindow(count, ROW_PX, scroll_px, body_px));
   const indexes = $derived(Array.from({ length: Math.max(view.end - view.first, 0) }, (_, at) => view.first + at));
   const samples = $derived(new Map(columns.map((name) => [name, sampleOf(name)])));
+  const lead_px = $derived(tools ? CONTROL_PX * (chosen ? 2 : 1) : 0);
   const natural = $derived.by(() => {
-    const fitted = fitWidths(columns.map(widthOf), width_px - MARGIN_PX, COLUMN_LEAST_PX);
+    const fitted = fitWidths(columns.map(widthOf), width_px - lead_px - MARGIN_PX - columns.length, Math.min(COLUMN_LEAST_PX, width_px / 2));
     return new Map(columns.map((name, at) => [name, Math.ceil(fitted[at] ?? 0)]));
   });
-  const template = $derived(
-    (chosen ? "36px " : "") + columns.map((name) => `${widths.get(name) ?? natural.get(name)}px`).join(" ") + " minmax(24px, 1fr)",
-  );
+  const sizeOf = (name: string): number => widths.get(name) ?? natural.get(name) ?? COLUMN_MIN_PX;
+  const template = $derived(`${tools ? `${lead_px}px ` : ""}${columns.map((name) => `${sizeOf(name)}px`).join(" ")} minmax(${MARGIN_PX}px, 1fr)`);
+  /** The left edges of the columns that do not scroll, and the right edge of the last one. */
+  const pins = $derived.by(() => {
+    const lefts: string[] = [];
+    let end_px = lead_px;
+    for (const name of columns) {
+      if (!tools?.pinned.includes(name) || end_px + sizeOf(name) > width_px - UNPINNED_MIN_PX) break;
+      lefts.push(`${end_px}px`);
+      end_px += sizeOf(name);
+    }
+    return { lefts, end_px };
+  });
 
   $effect(() => {
     const { first, end } = view;
     untrack(() => onview?.(first, end));
   });
   $effect(() => {
-    if (cursor.row >= count) cursor.row = Math.max(count - 1, 0);
+    const inside = clamp(cursor.row, cursor.column);
+    if (inside.row !== cursor.row || inside.column !== cursor.column) cursor = inside;
   });
 
   // Measure texts again when the fonts have loaded.
   onMount(async () => {
     await document.fonts.ready;
+    if (!viewport) return;
     const style = getComputedStyle(viewport);
     fonts = { text: `${style.fontSize} ${style.fontFamily}`, code: `12.5px ${style.getPropertyValue("--font-code")}` };
   });
@@ -94,11 +110,11 @@
 
   /** Returns the width that the name and the first rows of a column need. */
   function widthOf(name: string): number {
-    const head_px = textWidth(name, fonts.text) + (sortable.includes(name) ? ARROW_PX : 0);
+    const head_px = textWidth(name, fonts.text) + (tools ? TOOLS_PX : 0);
     const cells = (samples.get(name) ?? []).map((value) => {
       const text = printShort(value, 140);
-      // The digits of numbers all have the width of a zero.
-      return textWidth(isNumber(value, name) ? text.replaceAll(/\d/g, "0") : text, typeof value === "object" ? fonts.code : fonts.text);
+      // Digits and signs of numbers all have one width, a little more than that of an ordinary zero.
+      return textWidth(isNumber(value, name) ? "0".repeat(text.length + 1) : text, typeof value === "object" ? fonts.code : fonts.text);
     });
     return Math.min(Math.max(head_px, ...cells) + PADDING_PX, COLUMN_MAX_PX);
   }
@@ -117,14 +133,36 @@
     return name === "value" ? value : undefined;
   }
 
+  function clamp(row: number, column: number): typeof cursor {
+    return { row: Math.max(Math.min(row, count - 1), 0), column: Math.max(Math.min(column, columns.length - 1), 0) };
+  }
+
   function move(row: number, column: number): void {
-    cursor = {
-      row: Math.min(Math.max(row, 0), Math.max(count - 1, 0)),
-      column: Math.min(Math.max(column, 0), columns.length - 1),
-    };
-    const to = scrollToRow(cursor.row, count, ROW_PX, scroll_px, body_px);
+    cursor = clamp(row, column);
+    revealCursor();
+  }
+
+  /** Scrolls to the selected cell, and returns its position in the window. */
+  export function revealCursor(): DOMRect | undefined {
+    const to = scrollToRow(cursor.row, count, ROW_PX, viewport.scrollTop, body_px);
     if (to !== null) viewport.scrollTop = to;
-    requestAnimationFrame(() => document.getElementById(cellId(cursor.row, cursor.column))?.scrollIntoView({ block: "nearest", inline: "nearest" }));
+    flushSync(() => (scroll_px = viewport.scrollTop));
+    const cell = document.getElementById(cellId(cursor.row, cursor.column));
+    if (cursor.column >= pins.lefts.length) cell?.scrollIntoView({ block: "nearest", inline: "nearest" });
+    return cell?.getBoundingClientRect();
+  }
+
+  /** Returns to the first row. */
+  export function rewind(): void {
+    cursor = { row: 0, column: cursor.column };
+    viewport.scrollTop = 0;
+  }
+
+  function oncontextmenu(event: MouseEvent): void {
+    const box = tools && revealCursor();
+    if (!box) return;
+    event.preventDefault();
+    tools?.oncellmenu(box);
   }
 
   const uid = $props.id();
@@ -142,7 +180,7 @@
       PageUp: () => move(cursor.row - page, cursor.column),
       Home: () => (jump ? move(0, 0) : move(cursor.row, 0)),
       End: () => (jump ? move(count - 1, cursor.column) : move(cursor.row, columns.length - 1)),
-      Enter: () => onopen?.(cursor.row),
+      Enter: () => (tools && !event.shiftKey ? tools.onedit() : onopen?.(cursor.row)),
       " ": () => onchoose?.(cursor.row),
     };
     const act = moves[event.key];
@@ -156,7 +194,7 @@
     event.preventDefault();
     event.stopPropagation();
     const handle = event.currentTarget as HTMLElement;
-    const start = event.clientX - (widths.get(name) ?? natural.get(name) ?? COLUMN_MIN_PX);
+    const start = event.clientX - sizeOf(name);
     handle.setPointerCapture(event.pointerId);
     handle.onpointermove = (moved) => widths.set(name, Math.max(moved.clientX - start, COLUMN_MIN_PX));
     handle.onpointerup = () => (handle.onpointermove = null);
@@ -166,32 +204,35 @@
 <!-- svelte-ignore a11y_no_noninteractive_tabindex -->
 <div
   class="grid"
+  class:selecting={tools}
+  style:scroll-padding-left="{pins.end_px}px"
   role="grid"
   tabindex="0"
   aria-label={label}
   aria-rowcount={count + 1}
-  aria-colcount={columns.length + (chosen ? 1 : 0)}
+  aria-colcount={columns.length + (tools ? 1 : 0)}
   aria-activedescendant={count > 0 && columns.length > 0 && cursor.row >= view.first && cursor.row < view.end ? cellId(cursor.row, cursor.column) : undefined}
   bind:this={viewport}
   bind:clientHeight={view_px}
   bind:clientWidth={width_px}
   onscroll={() => (scroll_px = viewport.scrollTop)}
   onkeydown={pressed}
+  {oncontextmenu}
 >
   <div class="head line" role="row" aria-rowindex={1} style:grid-template-columns={template}>
-    {#if chosen}<span class="cell" role="columnheader"><span class="unseen">Chosen</span></span>{/if}
-    {#each columns as name (name)}
+    {#if tools}<span class="cell pinned" role="columnheader"><span class="unseen">Row</span></span>{/if}
+    {#each columns as name, column (name)}
+      {@const sorted = tools?.sorted[0]}
       <div
         class="cell"
         class:number={isNumeric(name)}
+        class:pinned={pins.lefts[column]}
+        style:left={pins.lefts[column]}
         role="columnheader"
+        aria-label={tools && name}
         aria-sort={sorted?.column === name ? (sorted.descending ? "descending" : "ascending") : undefined}
       >
-        {#if sortable.includes(name)}
-          <button class="sort" type="button" title="Order by {name}" onclick={() => onsort?.(name)}>
-            <span class="name">{name}</span>
-            {#if sorted?.column === name}{#if sorted.descending}<ArrowDown />{:else}<ArrowUp />{/if}{/if}
-          </button>
+        {#if tools}<ColumnHead {name} isNumeric={isNumeric(name)} {tools} />
         {:else}<span class="name" title={headings?.get(name)?.type}>{headings?.get(name)?.label ?? name}</span>{/if}
         <span class="handle" aria-hidden="true" onpointerdown={(event) => resize(event, name)}></span>
       </div>
@@ -210,21 +251,14 @@
           aria-rowindex={index + 2}
           aria-selected={chosen ? chosen.has(index) : undefined}
           style:grid-template-columns={template}
-          onclick={() => {
-            cursor.row = index;
-            onopen?.(index);
-          }}
+          onfocusin={() => viewport.focus({ preventScroll: true })}
+          onpointerdown={() => (cursor = { row: index, column: cursor.column })}
+          onclick={() => tools ?? onopen?.(index)}
         >
-          {#if chosen}
-            <!-- svelte-ignore a11y_click_events_have_key_events -->
-            <span class="cell tick" role="gridcell" tabindex="-1" onclick={(event) => event.stopPropagation()}>
-              <input
-                type="checkbox"
-                tabindex="-1"
-                aria-label="Choose row {index + 1}"
-                checked={chosen.has(index)}
-                onchange={() => onchoose?.(index)}
-              />
+          {#if tools}
+            <span class="cell lead pinned" role="gridcell">
+              {#if chosen}<input type="checkbox" tabindex="-1" aria-label="Select row {index + 1}" checked={chosen.has(index)} onchange={() => onchoose?.(index)} />{/if}
+              <button type="button" tabindex="-1" aria-label="Open row {index + 1}" title="Open the document (Shift Enter)" onclick={() => onopen?.(index)}><Maximize size={13} /></button>
             </span>
           {/if}
           {#each columns as name, column (name)}
@@ -233,7 +267,12 @@
               class="cell"
               class:number={isNumber(cell, name)}
               class:cursor={cursor.row === index && cursor.column === column}
+              class:pinned={pins.lefts[column]}
+              style:left={pins.lefts[column]}
               role="gridcell"
+              tabindex="-1"
+              onpointerdown={() => (cursor = { row: index, column })}
+              ondblclick={() => tools?.onedit()}
               id={cellId(index, column)}>{#if value === undefined}<span class="waiting"></span>{:else}<Value value={cell} isNumber={isNumber(cell, name)} />{/if}</span
             >
           {/each}
@@ -264,6 +303,7 @@
   }
 
   .rows .line {
+    background: var(--surface);
     cursor: default;
   }
 
@@ -318,31 +358,37 @@
     text-overflow: ellipsis;
   }
 
-  .tick {
-    display: grid;
-    place-items: center;
+  .pinned {
+    position: sticky;
+    left: 0;
+    z-index: 1;
+    border-right: 1px solid var(--line);
+    background: inherit;
   }
 
-  .sort {
-    display: flex;
-    align-items: center;
-    gap: 4px;
-    max-width: 100%;
+  .lead {
+    display: grid;
+    grid-auto-columns: 1fr;
+    grid-auto-flow: column;
+    place-items: center;
     padding: 0;
+  }
+
+  .lead button {
+    display: flex;
+    padding: 7px;
     border: 0;
     background: none;
-    font-weight: inherit;
+    color: var(--ink-faint);
     cursor: pointer;
   }
 
-  .sort:hover {
-    color: var(--ink);
+  .lead button:hover {
+    color: var(--accent-ink);
   }
 
-  .sort :global(svg) {
-    flex: none;
-    width: 13px;
-    height: 13px;
+  .selecting {
+    user-select: none;
   }
 
   .handle {
@@ -355,6 +401,11 @@
     touch-action: none;
   }
 
+  .selecting .cursor {
+    box-shadow: inset 0 0 0 1px var(--accent);
+  }
+
+  .selecting:focus .cursor,
   .grid:focus-visible .cursor {
     box-shadow: inset 0 0 0 2px var(--accent);
   }

@@ -1,5 +1,6 @@
 <script lang="ts">
   import type { Snippet } from "svelte";
+  import { stepThroughMenu } from "../lib/overlay";
 
   interface Props {
     label: string;
@@ -25,27 +26,14 @@
     const below = anchor.bottom + 4;
     menu.style.top = `${below + box.height > innerHeight ? Math.max(anchor.top - box.height - 4, 4) : below}px`;
     menu.style.left = `${Math.max(Math.min(anchor.left, innerWidth - box.width - 8), 8)}px`;
-    items()[0]?.focus();
-  }
-
-  function items(): HTMLElement[] {
-    return [...menu.querySelectorAll<HTMLElement>("[role=menuitem]")];
-  }
-
-  function pressed(event: KeyboardEvent): void {
-    const all = items();
-    const at = all.indexOf(document.activeElement as HTMLElement);
-    const step = event.key === "ArrowDown" ? 1 : event.key === "ArrowUp" ? -1 : 0;
-    if (step === 0) return;
-    event.preventDefault();
-    all[(at + step + all.length) % all.length]?.focus();
+    menu.querySelector<HTMLElement>("[role=menuitem]")?.focus();
   }
 </script>
 
 <button class="button" class:quiet={bare || about} class:tool={bare} type="button" popovertarget={id} bind:this={button} aria-label={name} title={bare ? label : undefined} aria-haspopup="menu">
   {@render icon?.()}<span>{label}</span>
 </button>
-<div class="menu" popover {id} role="menu" tabindex="-1" aria-label={name} bind:this={menu} ontoggle={place} onkeydown={pressed} onclick={() => menu.hidePopover()}>
+<div class="menu" popover {id} role="menu" tabindex="-1" aria-label={name} bind:this={menu} ontoggle={place} onkeydown={stepThroughMenu} onclick={() => menu.hidePopover()}>
   {@render children()}
 </div>
 

@@ -4,7 +4,8 @@
   import { flatten, turn } from "../lib/tree";
   import { rowWindow, scrollToRow } from "../lib/window";
 
-  let { values, label }: { values: readonly Json[]; label: string } = $props();
+  /** `first` is the number of values on earlier pages. */
+  let { values, label, first = 0 }: { values: readonly Json[]; label: string; first?: number } = $props();
 
   const ROW_PX = 24;
   let turned = $state.raw<ReadonlySet<string>>(new Set());
@@ -88,7 +89,7 @@
           }}
         >
           <span class="arrow" class:open={line.open}>{#if line.branch}<ChevronRight />{/if}</span>
-          {#if line.label !== null}<span class="label">{line.label}</span>{/if}
+          {#if line.label !== null}<span class="label">{line.depth === 0 ? Number(line.label) + first : line.label}</span>{/if}
           {#if line.branch}
             <span class="summary">{line.type === "array" ? `[${line.text}]` : line.open ? line.size : `{ ${line.text} }`}</span>
           {:else}

@@ -1,10 +1,13 @@
 <script lang="ts">
   import CircleAlert from "@lucide/svelte/icons/circle-alert";
   import type { ErrorBody } from "../api/types";
+  import { catalog } from "../lib/catalog.svelte";
   import { excerptOf, placeOf } from "./place";
+  import { meantTable } from "./spelling";
 
   let { error, text }: { error: ErrorBody; text: string } = $props();
 
+  const meant = $derived(meantTable(error.message, catalog.tables));
   const excerpt = $derived.by(() => {
     const place = placeOf(error, text);
     return place ? excerptOf(text, place) : null;
@@ -13,7 +16,7 @@
 
 <section class="report" role="alert">
   <h2><CircleAlert />{error.kind.replace(/([a-z])([A-Z])/g, "$1 $2")}</h2>
-  <p>{error.message}</p>
+  <p>{error.message}{meant && ` Did you mean \`${meant}\`?`}</p>
   {#if excerpt}
     <pre><span class="number">{excerpt.line}</span>{excerpt.before}<mark>{excerpt.at || " "}</mark>{excerpt.after}</pre>
   {:else if error.query}

@@ -4,6 +4,9 @@
   import type { Json } from "../api/types";
   import Loading from "../components/Loading.svelte";
   import Tree from "../components/Tree.svelte";
+  import { adviseOn } from "../jobs/advice";
+  import { catalog } from "../lib/catalog.svelte";
+  import { href } from "../lib/route";
   import { isDocument } from "../lib/values";
   import Stages from "./Stages.svelte";
 
@@ -13,6 +16,9 @@
   let failure = $state<string | null>(null);
   const writes = $derived(isDocument(plan) && plan["writes"] === true);
   const tree = $derived(isDocument(plan) ? (plan["plan"] ?? plan) : plan);
+  const advice = $derived(isDocument(plan) ? adviseOn(plan, catalog.tables, database) : []);
+  const reads = $derived(isDocument(plan) && Array.isArray(plan["reads"]) ? plan["reads"].filter(isDocument) : []);
+  const indexes = $derived([...new Set(reads.map(({ index }) => index).filter((index) => typeof index === "string"))]);
 
   const WAIT_MS = 300;
 
@@ -43,9 +49,20 @@
   {#if failure}
     <p class="notice info" role="alert">{failure}</p>
   {:else if plan !== null}
-    <p><span class="tag {writes ? 'warn' : ''}">{writes ? "writes" : "reads only"}</span></p>
+    <p>
+      <span class="tag {writes ? 'warn' : ''}">{writes ? "writes" : "reads only"}</span>
+      {#each indexes as index (index)}<span class="tag good">uses the index {index}</span>{/each}
+    </p>
     {#if isDocument(plan)}<Stages {plan} />{/if}
-    <div class="tree"><Tree values={[tree]} label="Plan" /></div>
+    {#each advice as { text, rewrite, index }, at (at)}
+      <p class="notice info">
+        <span>{text} <code>{rewrite}</code> {#if index}<a href={href(["tables", index.database, index.table, "indexes"])}>Indexes of {index.table}</a>{/if}</span>
+      </p>
+    {/each}
+    <details>
+      <summary class="soft">All operations</summary>
+      <div class="tree"><Tree values={[tree]} label="Plan" /></div>
+    </details>
   {:else}
     <Loading />
   {/if}
@@ -62,8 +79,8 @@
   }
 
   .tree {
-    flex: 1;
-    min-height: 160px;
+    height: 320px;
+    margin-top: var(--space-2);
     border: 1px solid var(--line);
     border-radius: var(--radius-large);
   }

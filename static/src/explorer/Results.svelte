@@ -6,7 +6,7 @@
   import Pause from "@lucide/svelte/icons/pause";
   import Play from "@lucide/svelte/icons/play";
   import { untrack } from "svelte";
-  import type { Json } from "../api/types";
+  import type { ErrorBody, Json } from "../api/types";
   import ChartView from "../chart/ChartView.svelte";
   import LiveChart from "../chart/LiveChart.svelte";
   import CodeEditor from "../components/CodeEditor.svelte";
@@ -14,8 +14,8 @@
   import ExportMenu from "../components/ExportMenu.svelte";
   import Grid from "../components/Grid.svelte";
   import Loading from "../components/Loading.svelte";
-  import Omissions from "../components/Omissions.svelte";
   import Tree from "../components/Tree.svelte";
+  import { rankColumns } from "../grid/layout";
   import { formatCount, formatMilliseconds, plural } from "../lib/format";
   import { groupedData, tableOfGroups } from "../lib/groups";
   import { printNotation } from "../lib/notation";
@@ -26,20 +26,23 @@
   import SaveAsView from "../views/SaveAsView.svelte";
   import Coverage from "./Coverage.svelte";
   import ErrorReport from "./ErrorReport.svelte";
+  import Pager, { PAGE_ROWS } from "./Pager.svelte";
   import Plan from "./Plan.svelte";
   import Profile from "./Profile.svelte";
   import { ROWS_MAX, type QueryRun } from "./run.svelte";
 
   interface Props {
     run: QueryRun;
+    /** The error of the run, and the text to which its position refers. */
+    located?: { error: ErrorBody | null; text: string };
     view: View;
-    /** The text in the editor, for its plan. */
+    /** The query in the editor, for its plan. */
     query: string;
     database: string;
     onprofile: () => void;
   }
 
-  let { run, view = $bindable(), query, database, onprofile }: Props = $props();
+  let { run, located = run, view = $bindable(), query, database, onprofile }: Props = $props();
 
   const ALL: [View, string][] = [
     ["tree", "Tree"],
@@ -52,10 +55,12 @@
   ];
   /** Number of rows that are searched for geometry. */
   const PLACES_SAMPLE = 200;
-  /** Maximum number of rows in the raw view. */
-  const RAW_ROWS_MAX = 2000;
 
   let opened = $state<number | null>(null);
+  /** The position of the first row in the views with pages. */
+  let first = $state(0);
+  const page = $derived(run.rows.slice(first, first + PAGE_ROWS));
+  const isPaged = $derived(view === "tree" || view === "raw");
   const single = $derived(run.kind === "atom" && run.rows.length === 1 && !run.grouped);
   const counted = $derived.by(() => {
     if (single) return "1 value";
@@ -66,18 +71,22 @@
   const views = $derived(ALL.filter(([name]) => name !== "map" || view === "map" || hasGeometry(run.rows.slice(0, PLACES_SAMPLE))));
   const table = $derived(run.grouped ? tableOfGroups(run.rows) : run.rows);
   const columns = $derived.by(() => {
-    const names = columnsOf(table, run.grouped ? "group" : "id");
+    const names = run.grouped ? columnsOf(table, "group") : rankColumns(table);
     return names.length > 0 && table.some(isDocument) ? names : ["value"];
   });
-  const raw = $derived(view === "raw" ? print(run.rows) : "");
+  const raw = $derived(view === "raw" ? print(page) : "");
+
+  $effect.pre(() => {
+    void [run, run.text];
+    first = 0;
+  });
 
   // A first batch can be empty although there are more rows.
   $effect(() => {
     if (run.rows.length === 0 && run.more) untrack(() => run.fetchMore());
   });
 
-  function print(rows: Json[]): string {
-    const shown = rows.slice(0, RAW_ROWS_MAX);
+  function print(shown: Json[]): string {
     return JSON.stringify(run.grouped ? groupedData(shown) : single ? shown[0] : shown, null, 2) ?? "";
   }
 
@@ -133,7 +142,7 @@
       <button class="button" type="button" onclick={() => run.pause()}><Pause />Pause</button>
     {/if}
   {/if}
-  {#if run.more && run.kind === "sequence" && run.rows.length < ROWS_MAX}
+  {#if !isPaged && run.more && run.kind === "sequence" && run.rows.length < ROWS_MAX}
     <button class="button" type="button" onclick={() => run.fetchMore()}>More rows</button>
   {/if}
   {#if run.status !== "running" && !run.error && !run.auth}<SaveAsView text={run.text} database={run.database} />{/if}
@@ -144,7 +153,7 @@
 
 <Decisions {run} />
 <div class="body" class:column={view === "chart" && run.aggregate} role="tabpanel" aria-labelledby="view-{view}">
-  {#if run.error}<ErrorReport error={run.error} text={run.text} />{/if}
+  {#if located.error}<ErrorReport error={located.error} text={located.text} />{/if}
   {#if run.gap}<p class="notice info">The connection was lost for too long: changes in between are missing.</p>{/if}
   {#if view === "plan"}
     <!-- A query that just failed has no plan, and its error is already visible. -->
@@ -162,7 +171,7 @@
       </div>
     {/if}
   {:else if view === "tree"}
-    <Tree values={run.rows} label="Result" />
+    {#key first}<Tree values={page} {first} label="Result" />{/key}
   {:else if view === "table"}
     <Grid
       label="Result"
@@ -181,12 +190,10 @@
   {:else if view === "map"}
     <Coverage {run}>{#snippet children(missing)}<MapView rows={table} {missing} onopen={(index) => (opened = index)} />{/snippet}</Coverage>
   {:else}
-    <div class="raw">
-      <Omissions notes={[run.rows.length > RAW_ROWS_MAX ? `Only the first ${formatCount(RAW_ROWS_MAX)} rows are shown. Export saves all of them.` : null]} />
-      <div class="text"><CodeEditor value={raw} label="Result as JSON" readOnly /></div>
-    </div>
+    {#key first}<CodeEditor value={raw} label="Result as JSON" readOnly />{/key}
   {/if}
 </div>
+{#if isPaged}<Pager {run} bind:first />{/if}
 {#if opened !== null && table[opened] !== undefined}
   <Dialog title="Row {opened + 1}" side onclose={() => (opened = null)}>
     <CodeEditor value={printNotation(table[opened] ?? null)} label="Row" readOnly />
@@ -229,17 +236,6 @@
 
   .body > .notice {
     margin: var(--space-2) var(--space-3);
-  }
-
-  .raw {
-    display: flex;
-    flex-direction: column;
-    height: 100%;
-  }
-
-  .text {
-    flex: 1;
-    min-height: 0;
   }
 
   .empty {

@@ -1,5 +1,6 @@
 <script lang="ts">
-  import type { Document } from "../api/types";
+  import type { Document, Json } from "../api/types";
+  import { camelCase } from "../connect/dialects";
   import { isDocument } from "../lib/values";
 
   /** The plan of a query. */
@@ -9,7 +10,8 @@
     const items = plan[name];
     return Array.isArray(items) ? items.filter(isDocument) : [];
   };
-  const stages = $derived(listed("stages"));
+  const methodOf = (term: Json | undefined): string => (term === "FUNCALL" ? "do" : camelCase(String(term).toLowerCase()));
+  const stages = $derived(listed("stages").filter(({ term }) => term !== "DB"));
   const reads = $derived(listed("reads"));
 </script>
 
@@ -18,7 +20,7 @@
     {#each stages as stage, index (index)}
       <li>
         <span class="step figures">{index + 1}</span>
-        <code>{stage["term"]}</code>
+        <code>{methodOf(stage["term"])}</code>
         <span class="soft">{stage["does"]}</span>
       </li>
     {/each}
@@ -31,7 +33,7 @@
       <li>
         <code>{read["table"]}</code>
         <span class="soft">{read["does"]}</span>
-        {#if "within" in read}<span class="soft">(in the function of <code>{read["within"]}</code>)</span>{/if}
+        {#if "within" in read}<span class="soft">(in the function of <code>{methodOf(read["within"])}</code>)</span>{/if}
       </li>
     {/each}
   </ul>

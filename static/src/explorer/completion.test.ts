@@ -4,7 +4,7 @@ import { complete, optionName, type Knowledge } from "./completion";
 import { enclosingCall } from "./context";
 
 function term(name: string, on: string | null, options: string[] = []): Term {
-  return { name, on, options, signature: on ? `${on}.${name}(...)` : `r.expr(value)`, doc: `About ${name}.` };
+  return { name, id: 0, arguments_min: 0, on, options, signature: on ? `${on}.${name}(...)` : `r.expr(value)`, doc: `About ${name}.` };
 }
 
 const TABLES: Record<string, string[]> = { test: ["users", "orders"], shop: ["goods"] };

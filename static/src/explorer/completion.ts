@@ -1,6 +1,7 @@
 import type { Term } from "../api/types";
 import { fieldOf } from "../lib/values";
 import { contextAt, type Names } from "./context";
+import { variablesOf } from "./statements";
 
 /** Information about the server for completion. */
 export interface Knowledge {
@@ -73,7 +74,8 @@ export function complete(text: string, position: number, knowledge: Knowledge): 
     }
     case "start": {
       if (context.typed === "") return null;
-      return { from: context.from, proposals: [{ label: "r", kind: "term", doc: "The start of every query." }] };
+      const variables = variablesOf(text.slice(0, context.from)).map((label): Proposal => ({ label, kind: "term", doc: "A variable." }));
+      return { from: context.from, proposals: [{ label: "r", kind: "term", doc: "The start of every query." }, ...variables] };
     }
     case "none":
       return null;

@@ -1,7 +1,7 @@
 import { recall, remember } from "../lib/storage";
 import { SqlRun } from "../sql/run.svelte";
 import { languageOf, type Language } from "../sql/text";
-import { QueryRun } from "./run.svelte";
+import { ScriptRun } from "./script.svelte";
 import { mayContainPassword } from "./secrets";
 
 export interface HistoryEntry {
@@ -26,7 +26,7 @@ const FIRST_TEXT = 'r.db("rethinkdb").table("server_status")';
 /** A tab with a query. */
 export class Tab {
   text = $state("");
-  readonly run = new QueryRun();
+  readonly run = new ScriptRun();
   readonly sqlRun = new SqlRun();
   /** The language while the text does not show one. */
   chosenLanguage = $state<Language>("ReQL");

@@ -83,13 +83,19 @@ export class QueryRun {
     try {
       this.auth = parseAuth(as);
     } catch (error) {
-      this.error = { kind: "Run as", message: messageOf(error) };
-      this.status = "failed";
+      this.refuse(text, { kind: "Run as", message: messageOf(error) });
       return;
     }
     // The decisions of the rules are a part of the profile.
     this.#options = this.auth ? { ...options, auth: this.auth, profile: true } : options;
     this.#open(text, this.#options, onEnd);
+  }
+
+  /** Shows why a query was not started. */
+  refuse(text: string, error: ErrorBody): void {
+    this.text = text;
+    this.error = error;
+    this.status = "failed";
   }
 
   #open(text: string, options: QueryOptions, onEnd: (run: QueryRun) => void): void {

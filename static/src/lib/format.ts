@@ -28,6 +28,11 @@ export function formatShort(value: number): string {
   return Math.round(value).toString();
 }
 
+/** Formats a fraction as a percentage that is 0 or 100 only if it is exact. */
+export function formatShare(share: number): string {
+  return share > 0 && share < 0.01 ? "< 1 %" : `${share > 0.99 && share < 1 ? 99 : Math.round(share * 100)} %`;
+}
+
 export function formatBytes(bytes: number): string {
   const power = bytes < 1 ? 0 : Math.min(Math.floor(Math.log2(bytes) / 10), UNITS.length - 1);
   const scaled = bytes / 1024 ** power;

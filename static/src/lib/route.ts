@@ -5,13 +5,16 @@ export interface Route {
   parameters: URLSearchParams;
 }
 
+/** Values by their names, or pairs of a name and a value if names repeat. */
+export type RouteParameters = Record<string, string> | string[][];
+
 export function parseRoute(hash: string): Route {
-  const [path = "", parameters = ""] = hash.replace(/^#\/?/, "").split("?", 2);
+  const [path = "", parameters = ""] = hash.replace(/^#\/?/, "").split(/\?(.*)/s, 2);
   const decoded = path.split("/").filter(Boolean).map(decode);
   return { path: decoded, parameters: new URLSearchParams(parameters) };
 }
 
-export function href(path: string[], parameters: Record<string, string> = {}): string {
+export function href(path: string[], parameters: RouteParameters = {}): string {
   const query = new URLSearchParams(parameters).toString();
   return `#/${path.map(encodeURIComponent).join("/")}${query ? `?${query}` : ""}`;
 }

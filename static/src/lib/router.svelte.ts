@@ -1,4 +1,4 @@
-import { href, parseRoute, type Route } from "./route";
+import { href, parseRoute, type Route, type RouteParameters } from "./route";
 import { confirmLeaving } from "./unsaved.svelte";
 
 class Router {
@@ -12,7 +12,13 @@ class Router {
     });
   }
 
-  go(path: string[], parameters: Record<string, string> = {}): void {
+  /** Changes the parameters of the current page, without a step in the browser's history. */
+  replace(parameters: RouteParameters): void {
+    history.replaceState(null, "", href(this.route.path, parameters));
+    this.route = parseRoute(location.hash);
+  }
+
+  go(path: string[], parameters: RouteParameters = {}): void {
     location.hash = href(path, parameters);
   }
 }

@@ -1,5 +1,7 @@
 import type { Document, Json } from "../api/types";
-import { isDocument, printShort } from "../lib/values";
+import { rankColumns } from "../grid/layout";
+import { fieldOf, isDocument, printShort } from "../lib/values";
+import { pointsIn } from "./coordinates";
 import { projectLine, type Point } from "./projection";
 
 /** A shape on the map and the row that contains it. */
@@ -25,6 +27,8 @@ export interface Drawing {
 
 /** Maximum number of shapes. */
 export const SHAPES_MAX = 100_000;
+/** Number of rows that decide which field labels the shapes. */
+const SAMPLE_ROWS = 50;
 
 /**
  * GeoJSON's types with coordinates, and the depth of the arrays around their positions. Collections and features contain
@@ -44,21 +48,34 @@ type Position = [longitude: number, latitude: number];
 /** Returns all geometry in some rows, including nested values: that of ReQL, and objects in the form of GeoJSON. */
 export function drawingOf(rows: readonly Json[], shapes_max = SHAPES_MAX): Drawing {
   const drawing: Drawing = { shapes: [], placeless: 0, invalid: 0, excess: 0 };
+  const sample = rows.slice(0, SAMPLE_ROWS);
+  const titleField = rankColumns(sample).find((name) => sample.some((row) => isDocument(row) && typeof fieldOf(row, name) === "string")) ?? "id";
   for (const [row, value] of rows.entries()) {
-    const geometries = [...geometriesIn(value)];
+    const geometries = placesOf(value);
     if (geometries.length === 0) drawing.placeless += 1;
     for (const geometry of geometries) {
       const shape = shapeOf(geometry);
       if (!shape) drawing.invalid += 1;
       else if (drawing.shapes.length >= shapes_max) drawing.excess += 1;
-      else drawing.shapes.push({ ...shape, row, label: labelOf(value, geometry) });
+      else drawing.shapes.push({ ...shape, row, label: labelOf(value, geometry, titleField) });
     }
   }
   return drawing;
 }
 
 export function hasGeometry(rows: readonly Json[]): boolean {
-  return rows.some((row) => !geometriesIn(row).next().done);
+  return rows.some((row) => placesOf(row).length > 0);
+}
+
+/** Fields of latitude and longitude count only in rows without geometry, which they usually repeat. */
+function placesOf(row: Json): Document[] {
+  const geometries = [...geometriesIn(row)];
+  return geometries.length > 0 ? geometries : pairsIn(row);
+}
+
+function pairsIn(value: Json): Document[] {
+  if (typeof value !== "object" || value === null) return [];
+  return [...(isDocument(value) ? pointsIn(value) : []), ...Object.values(value).flatMap(pairsIn)];
 }
 
 function* geometriesIn(value: Json): Generator<Document> {
@@ -87,9 +104,9 @@ function hasPositions(value: Json, depth: number): boolean {
   return typeof longitude === "number" && typeof latitude === "number" && Math.abs(longitude) <= 360 && Math.abs(latitude) < 90.001;
 }
 
-/** Returns a label for a row: a field with a name, otherwise its key. */
-function labelOf(row: Json, geometry: Document): string {
+/** Returns a label for a row: a field with a name, otherwise `titleField`. */
+function labelOf(row: Json, geometry: Document, titleField: string): string {
   const properties = isDocument(row) && isDocument(row["properties"]) ? row["properties"] : {};
-  const name = isDocument(row) ? (row["name"] ?? row["title"] ?? properties["name"] ?? row["id"]) : undefined;
+  const name = isDocument(row) ? (row["name"] ?? row["title"] ?? properties["name"] ?? fieldOf(row, titleField)) : undefined;
   return name === undefined || name === null ? printShort(geometry) : printShort(name, 60);
 }

@@ -13,11 +13,13 @@
 
 <script lang="ts">
   import CircleCheck from "@lucide/svelte/icons/circle-check";
+  import Plug from "@lucide/svelte/icons/plug";
   import TriangleAlert from "@lucide/svelte/icons/triangle-alert";
   import Access from "../components/Access.svelte";
   import Members from "../components/Members.svelte";
   import PollFailure from "../components/PollFailure.svelte";
   import Tour from "../components/Tour.svelte";
+  import ConnectDialog from "../connect/ConnectDialog.svelte";
   import Load from "../history/Load.svelte";
   import { catalog } from "../lib/catalog.svelte";
   import { quantile } from "../lib/metrics";
@@ -31,6 +33,7 @@
   const PERIOD_MS = 1000;
   const MEGABYTE = 1024 * 1024;
 
+  let connecting = $state(false);
   let columns = $state.raw(series.columns());
 
   const SYNC_MEANING =
@@ -88,20 +91,20 @@
       </p>
     </div>
     <span class="spacer"></span>
-    {#if poll.denied}
-      <span class="tag">No permission</span>
-    {:else if poll.failure}
+    {#if poll.failure && !poll.denied}
       <span class="tag bad"><span class="dot"></span>Unknown</span>
     {:else if now && now.issues.length > 0}
       <span class="tag {critical ? "bad" : "warn"}"><span class="dot"></span>{now.issues.length} {now.issues.length === 1 ? "issue" : "issues"}</span>
     {:else if now && seesIssues}
       <span class="tag good"><span class="dot"></span>Healthy</span>
     {/if}
+    <button class="button" type="button" onclick={() => (connecting = true)}><Plug />Connect</button>
   </header>
 
-  {#if poll.denied}<Access />{/if}
-  <PollFailure {poll} what="the status of the server" />
-  {#if !poll.denied}
+  {#if poll.denied}
+    <Access />
+  {:else}
+    <PollFailure {poll} what="the status of the server" />
     <Tour tables={catalog.tables.length} />
 
     <div class="tiles figures">
@@ -160,6 +163,7 @@
     </div>
   {/if}
 </div>
+{#if connecting}<ConnectDialog onclose={() => (connecting = false)} />{/if}
 
 <style>
   .tiles {

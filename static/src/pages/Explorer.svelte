@@ -1,13 +1,19 @@
 <script lang="ts">
   import { Compartment } from "@codemirror/state";
   import { EditorView, placeholder } from "@codemirror/view";
+  import Code from "@lucide/svelte/icons/code";
   import History from "@lucide/svelte/icons/history";
   import Play from "@lucide/svelte/icons/play";
   import Save from "@lucide/svelte/icons/save";
   import Square from "@lucide/svelte/icons/square";
   import UserRound from "@lucide/svelte/icons/user-round";
-  import { untrack } from "svelte";
+  import { onDestroy, untrack } from "svelte";
   import CodeEditor from "../components/CodeEditor.svelte";
+  import Confirm from "../components/Confirm.svelte";
+  import Menu from "../components/Menu.svelte";
+  import CodeDialog from "../connect/CodeDialog.svelte";
+  import ConnectDialog from "../connect/ConnectDialog.svelte";
+  import type { DriverLanguage } from "../connect/dialects";
   import { markError, reqlSupport } from "../editor/reql";
   import { sqlSupport } from "../editor/sql";
   import { writtenName } from "../explorer/completion";
@@ -15,8 +21,11 @@
   import { knowledgeOf } from "../explorer/knowledge";
   import { notebook } from "../explorer/notebook.svelte";
   import Notes from "../explorer/Notes.svelte";
+  import type { Place } from "../explorer/place";
   import Results, { type View } from "../explorer/Results.svelte";
   import SaveQuery from "../explorer/SaveQuery.svelte";
+  import StatementList from "../explorer/StatementList.svelte";
+  import { statementsOf } from "../explorer/statements";
   import TabBar from "../explorer/TabBar.svelte";
   import { catalog } from "../lib/catalog.svelte";
   import { isCommand } from "../lib/keys";
@@ -26,16 +35,23 @@
   import { terms } from "../lib/terms.svelte";
   import { toasts } from "../lib/toasts.svelte";
   import AuthInput from "../rules/AuthInput.svelte";
+  import { sqlLossesOf } from "../sql/losses";
   import SqlResults from "../sql/SqlResults.svelte";
 
   terms.load();
 
   const EDITOR_MIN_PX = 90;
+  const DRIVER_LANGUAGES: DriverLanguage[] = ["Python", "JavaScript"];
 
   let view = $state<View>(recall<View>("view", "tree"));
   let notesShown = $state(recall("notes", false));
   let editor_px = $state(recall("editor", 220));
   let saving = $state(false);
+  let connecting = $state(false);
+  let copyingAs = $state<DriverLanguage | null>(null);
+  /** The question whether whole tables may be deleted. */
+  let warning = $state.raw<{ losses: string[]; answer: (agrees: boolean) => void } | null>(null);
+  let selection = $state.raw<Place>({ from: 0, to: 0 });
   let helpFor = $state<string | null>(null);
   let editor = $state.raw<EditorView>();
 
@@ -43,6 +59,10 @@
   const isSql = $derived(tab.language === "SQL");
   const run = $derived(isSql ? tab.sqlRun : tab.run);
   const runAs = $derived(session.actsAsOthers ? notebook.runAs : null);
+  const part = $derived(selection.to > selection.from ? selection : { from: 0, to: tab.text.length });
+  const statements = $derived(statementsOf(tab.text, part));
+  /** The statement at the cursor. */
+  const planned = $derived(statements.findLast(({ pieces }) => (pieces.at(-1)?.from ?? 0) <= selection.from) ?? statements[0]);
   const help = $derived(helpFor && !isSql ? terms.list.find((term) => writtenName(term) === helpFor) : undefined);
 
   const languages = {
@@ -55,6 +75,7 @@
     EditorView.updateListener.of((update) => {
       if (update.docChanged) notebook.keep();
       if (update.docChanged || update.selectionSet) {
+        selection = update.state.selection.main;
         helpFor = enclosingCall(update.state.doc.toString(), update.state.selection.main.head);
       }
     }),
@@ -71,7 +92,7 @@
     if (router.page !== "explorer" || !(text || as)) return;
     if (text) notebook.show(text);
     if (as) notebook.runAs = as;
-    router.go(["explorer"]);
+    router.replace({});
   });
 
   $effect(() => {
@@ -96,11 +117,16 @@
   $effect(() => remember("notes", notesShown));
   $effect(() => remember("editor", editor_px));
 
-  function start(extra: { profile?: boolean } = {}): void {
-    const selection = editor?.state.selection.main;
-    const chosen = selection && !selection.empty ? editor?.state.sliceDoc(selection.from, selection.to) : undefined;
-    const text = (chosen ?? tab.text).trim() === "" ? "" : (chosen ?? tab.text);
-    if (!text) return;
+  onDestroy(() => warning?.answer(false));
+
+  function confirm(losses: string[]): Promise<boolean> {
+    return new Promise<boolean>((answer) => (warning = { losses, answer })).finally(() => (warning = null));
+  }
+
+  async function start(extra: { profile?: boolean } = {}): Promise<void> {
+    const { run: script, sqlRun } = tab;
+    const text = tab.text.slice(part.from, part.to);
+    if (text.trim() === "") return;
     const options = { db: notebook.database, ...(extra.profile || view === "profile" ? { profile: true } : {}) };
     const onEnd = (time_ms: number | null, rows: number | null, live = false): void => {
       notebook.note({ text, at_ms: Date.now(), time_ms, rows, live });
@@ -108,11 +134,16 @@
       if (/create|alter|truncate|drop|config|rename/i.test(text)) void catalog.load();
     };
     if (!isSql) {
-      tab.run.start(text, options, ({ time_ms, status, rows, kind }) => onEnd(time_ms, status === "failed" ? null : rows.length, kind === "feed"), runAs ?? "");
+      if (statements.length === 0) return toasts.fail("There is no query to run. A variable only names a part of one: use it on a further line.");
+      if (!(await script.start({ script: tab.text, statements, options, as: runAs ?? "", confirm }))) return;
+      const { time_ms, status, rows, kind } = script.run;
+      onEnd(time_ms, status === "failed" ? null : rows.length, kind === "feed");
     } else if (runAs?.trim()) {
       toasts.fail(new Error("Only ReQL can run as another user."));
     } else {
-      void tab.sqlRun.start(text, notebook.database, (answer) => onEnd(answer?.took ?? null, answer?.results.at(-1)?.row_count ?? null));
+      const losses = sqlLossesOf(text);
+      if (losses.length > 0 && !(await confirm(losses))) return;
+      await sqlRun.start(text, notebook.database, (answer) => onEnd(answer?.took ?? null, answer?.results.at(-1)?.row_count ?? null));
     }
   }
 
@@ -124,7 +155,7 @@
     if (!isCommand(event) || event.key !== "Enter" || document.querySelector("dialog[open]")) return;
     event.preventDefault();
     event.stopPropagation();
-    if (!event.repeat) start();
+    if (!event.repeat) void start();
   }
 
   function pressed(event: KeyboardEvent): void {
@@ -170,7 +201,7 @@
           language="reql"
           extensions={support}
           autofocus
-          onready={(made) => (editor = made)}
+          onready={(made) => ((editor = made), (selection = made.state.selection.main))}
         />
       {/key}
     </div>
@@ -196,12 +227,19 @@
         {#if help}<code>{help.signature}</code> <span class="soft">{help.doc}</span>{/if}
       </p>
       {#if session.actsAsOthers}
-        <button class="button quiet labelled" type="button" title="Run queries as a restricted user" aria-pressed={runAs !== null} onclick={() => (notebook.runAs = runAs === null ? "" : null)}>
+        <button class="button quiet" type="button" title="Run queries as a restricted user" aria-pressed={runAs !== null} onclick={() => (notebook.runAs = runAs === null ? "" : null)}>
           <UserRound /><span>As user</span>
         </button>
       {/if}
-      <button class="button quiet labelled" type="button" aria-label="Save" title="Ctrl or ⌘ S" onclick={() => (saving = true)}><Save /><span>Save</span></button>
-      <button class="button quiet labelled" type="button" aria-label="History" title="History" aria-pressed={notesShown} onclick={() => (notesShown = !notesShown)}>
+      <Menu label="Code" about="for your program">
+        {#snippet icon()}<Code />{/snippet}
+        {#each isSql ? [] : DRIVER_LANGUAGES as name (name)}
+          <button type="button" role="menuitem" onclick={() => (copyingAs = name)}>Copy as {name}…</button>
+        {/each}
+        <button type="button" role="menuitem" onclick={() => (connecting = true)}>Connect a client…</button>
+      </Menu>
+      <button class="button quiet" type="button" aria-label="Save" title="Ctrl or ⌘ S" onclick={() => (saving = true)}><Save /><span>Save</span></button>
+      <button class="button quiet" type="button" aria-label="History" title="History" aria-pressed={notesShown} onclick={() => (notesShown = !notesShown)}>
         <History /><span>History</span>
       </button>
     </div>
@@ -231,11 +269,22 @@
     {#if isSql}
       <SqlResults run={tab.sqlRun} />
     {:else}
-      <Results run={tab.run} bind:view query={tab.text} database={notebook.database} onprofile={() => start({ profile: true })} />
+      {#if view !== "plan" || tab.run.skipped > 0}<StatementList script={tab.run} />{/if}
+      <Results run={tab.run.run} located={tab.run} bind:view query={planned?.text ?? tab.text} database={notebook.database} onprofile={() => start({ profile: true })} />
     {/if}
   </section>
   {#if notesShown}<Notes onclose={() => (notesShown = false)} />{/if}
 </div>
+{#if connecting}<ConnectDialog database={notebook.database} onclose={() => (connecting = false)} />{/if}
+{#if copyingAs}<CodeDialog language={copyingAs} queries={statements.map(({ text }) => text)} database={notebook.database} onclose={() => (copyingAs = null)} />{/if}
+{#if warning}
+  <Confirm title="Delete a whole table?" action="Run and delete" onconfirm={async () => warning?.answer(true)} onclose={() => warning?.answer(false)}>
+    <div class="stack">
+      {#each warning.losses as loss, at (at)}<p class="notice warn" class:code={isSql}>{loss}</p>{/each}
+      <p>This cannot be undone. Nothing has run yet.</p>
+    </div>
+  </Confirm>
+{/if}
 {#if saving}<SaveQuery text={tab.text} onclose={() => (saving = false)} />{/if}
 
 <style>
@@ -336,11 +385,15 @@
 
   @media (width < 480px) {
     .help {
-      margin-right: calc(-1 * var(--space-2));
+      margin-right: calc(-1 * var(--space-1));
       padding: 0;
     }
 
-    .bar .labelled {
+    .bar {
+      gap: var(--space-1);
+    }
+
+    .bar :global(.button.quiet) {
       flex-direction: column;
       gap: 1px;
       height: 38px;

@@ -1,4 +1,6 @@
 <script lang="ts">
+  import Columns from "@lucide/svelte/icons/columns-3";
+  import Pencil from "@lucide/svelte/icons/pencil";
   import Plus from "@lucide/svelte/icons/plus";
   import Redo from "@lucide/svelte/icons/redo-2";
   import RefreshCw from "@lucide/svelte/icons/refresh-cw";
@@ -7,56 +9,64 @@
   import Undo from "@lucide/svelte/icons/undo-2";
   import { onDestroy, untrack } from "svelte";
   import type { Document } from "../api/types";
-  import CodeEditor from "../components/CodeEditor.svelte";
   import ExportMenu from "../components/ExportMenu.svelte";
-  import Grid from "../components/Grid.svelte";
   import Loading from "../components/Loading.svelte";
-  import { reqlSupport } from "../editor/reql";
-  import { knowledgeOf } from "../explorer/knowledge";
+  import Menu from "../components/Menu.svelte";
+  import { isFiltering } from "../grid/address";
+  import BulkDialog from "../grid/BulkDialog.svelte";
+  import ColumnsDialog from "../grid/ColumnsDialog.svelte";
+  import FilterBar from "../grid/FilterBar.svelte";
+  import { TableRows } from "../grid/rows.svelte";
+  import type { GridSettings } from "../grid/settings.svelte";
+  import Sheet from "../grid/Sheet.svelte";
   import { catalog, isWritable, type TableInfo } from "../lib/catalog.svelte";
   import { formatCount, plural } from "../lib/format";
   import { isCommand, isTyping } from "../lib/keys";
-  import { terms } from "../lib/terms.svelte";
   import { session } from "../lib/session.svelte";
   import { toasts } from "../lib/toasts.svelte";
+  import { identityOf } from "../lib/values";
   import DropArea from "../import/DropArea.svelte";
   import DocumentPanel from "./DocumentPanel.svelte";
   import { deletion, editing } from "./editing.svelte";
   import type { TableName } from "./edits";
   import type { IndexStatus } from "./indexes";
-  import { FILTERED_ROWS_MAX, TableRows } from "./rows.svelte";
 
-  let { place, info, indexes = [] }: { place: TableName; info: TableInfo; indexes?: IndexStatus[] } = $props();
+  interface Props {
+    place: TableName;
+    info: TableInfo;
+    settings: GridSettings;
+    /** Some documents of the table, whatever the filter is. */
+    sample: Document[];
+    indexes: IndexStatus[];
+  }
 
-  terms.load();
+  let { place, info, settings, sample, indexes }: Props = $props();
 
   // svelte-ignore state_referenced_locally
   const rows = new TableRows(place, info.primary_key);
   onDestroy(() => rows.close());
 
-  let typed = $state("");
+  let bar = $state<FilterBar>();
+  let dialog = $state<"Columns" | "Change" | "Delete" | null>(null);
   /** The selected documents by position. They are kept even if their rows are no longer loaded. */
   let chosen = $state.raw<ReadonlyMap<number, Document>>(new Map());
   let opened = $state.raw<{ document: Document | null; index: number } | null>(null);
-  /** Indexes that are searched have no order. */
-  const ordered = $derived(indexes.filter(({ ready, geo, kind }) => ready && !geo && !kind));
-  const sortable = $derived([info.primary_key, ...ordered.map(({ index }) => index)]);
+  const filtering = $derived(isFiltering(settings.filter));
   const writable = $derived(isWritable(info));
   const exported = $derived.by(() => {
-    const isCounted = !rows.loading && !rows.failure && !rows.more;
-    if (rows.filter) return isCounted ? `The ${plural(rows.count, "document")} found` : "All documents found";
+    const isCounted = !rows.loading && !rows.failure;
+    if (filtering) return isCounted ? `The ${plural(rows.count, "document")} found` : "All documents found";
     return isCounted ? `All ${formatCount(rows.count)} documents` : "All documents";
   });
-  const found = $derived.by(() => {
-    if (!rows.filter || rows.loading || rows.failure) return "";
-    const rest = rows.more && rows.count >= FILTERED_ROWS_MAX ? ", the rest is not shown" : "";
-    return `${formatCount(rows.count)}${rows.more ? "+" : ""} found${rest}`;
+
+  $effect(() => {
+    const { filter, sort } = settings;
+    untrack(() => rows.show(filter, sort));
   });
 
-  // Load at the beginning and after each edit.
+  const firstVersion = editing.version;
   $effect(() => {
-    void editing.version;
-    untrack(() => void rows.reload());
+    if (editing.version !== firstVersion) untrack(() => void rows.reload());
   });
 
   // The positions of the selected documents change with each reload, order and filter.
@@ -68,13 +78,6 @@
   $effect(() => {
     if (rows.columns.length > 0) catalog.learnFields(place.database, place.table, rows.columns);
   });
-
-  // Complete the fields of this table in the filter.
-  const filterSupport = reqlSupport(() => ({ ...knowledgeOf(place.database), thisTable: place.table }));
-
-  function orderBy(name: string): void {
-    rows.setOrder(name, ordered.some(({ index, multi }) => index === name && multi));
-  }
 
   function choose(index: number): void {
     const next = new Map(chosen);
@@ -88,10 +91,16 @@
     if (document) opened = { document, index };
   }
 
+  /** A cell of a selected document may have been edited since. */
+  function currentVersion(index: number, ticked: Document): Document {
+    const shown = rows.row(index);
+    return shown && identityOf(shown, info.primary_key) === identityOf(ticked, info.primary_key) ? shown : ticked;
+  }
+
   async function remove(): Promise<void> {
     if (chosen.size === 0) return;
     try {
-      await editing.make(deletion(place, info.primary_key, [...chosen.values()]));
+      await editing.make(deletion(place, info.primary_key, [...chosen].map(([index, ticked]) => currentVersion(index, ticked))));
     } catch (error) {
       toasts.fail(error);
       void rows.reload();
@@ -115,82 +124,56 @@
 <DropArea place={writable ? place : null}>
 {#snippet children(chooseFile)}
 <div class="documents">
-  <div class="bar">
-    <div class="filter input">
-      <CodeEditor
-        bind:value={typed}
-        label="Filter"
-        language="reql"
-        single
-        placeholder={'Filter: { city: "Oslo" } or r.row("age").gt(21)'}
-        extensions={filterSupport}
-        onrun={() => rows.setFilter(typed)}
-      />
-    </div>
-    {#if rows.filter}
-      <button class="button" type="button" onclick={() => ((typed = ""), rows.setFilter(""))}>Clear</button>
-    {:else}
-      <button class="button" type="button" disabled={typed.trim() === ""} onclick={() => rows.setFilter(typed)}>Filter</button>
-    {/if}
-    <label class="row sort">
-      <span class="soft">order by</span>
-      <select class="input" aria-label="Order by" value={rows.order.index} onchange={(event) => orderBy(event.currentTarget.value)}>
-        {#each sortable as index (index)}<option value={index}>{index}</option>{/each}
-      </select>
-    </label>
-    <span class="spacer"></span>
-    <p class="soft figures count" role="status">{rows.loading && rows.count > 0 ? "Loading…" : found}</p>
+  <FilterBar bind:this={bar} {settings} sort={settings.sort} sample={() => [...sample, ...rows.loaded()]}>
     <div class="row actions">
       {#if chosen.size > 0}
-        <button class="button danger" type="button" disabled={!session.may("delete", place)} title="Delete the ticked documents (Delete)" onclick={remove}><Trash />Delete {formatCount(chosen.size)}</button>
+        <button class="button danger" type="button" disabled={!session.may("delete", place)} title="Delete the selected documents (Delete)" onclick={remove}><Trash />Delete {formatCount(chosen.size)}</button>
       {/if}
       {#if writable}
         <button class="button quiet tool" type="button" aria-label="Undo" title="Undo (Ctrl Z)" disabled={!editing.canUndo} onclick={() => editing.undo()}><Undo /><span>Undo</span></button>
         <button class="button quiet tool" type="button" aria-label="Redo" title="Redo (Ctrl Shift Z)" disabled={!editing.canRedo} onclick={() => editing.redo()}><Redo /><span>Redo</span></button>
       {/if}
       <button class="button quiet tool" type="button" aria-label="Reload" title="Reload" onclick={() => rows.reload()}><RefreshCw /><span>Reload</span></button>
-      {#if writable}<button class="button quiet tool" type="button" aria-label="Import" title="Import a file, or drop it here" onclick={chooseFile}><Upload /><span>Import</span></button>{/if}
-      <ExportMenu bare what={exported} name={place.table} rows={() => rows.everything()} />
-      {#if writable}
-        <button class="button primary" type="button" aria-label="Document" title="Insert a document (n)" onclick={() => (opened = { document: null, index: -1 })}><Plus /><span>Document</span></button>
-      {/if}
-    </div>
-  </div>
-  {#if rows.failure}<p class="notice" role="alert">{rows.failure}</p>{/if}
-  <div class="grid">
-    {#if rows.count === 0}
-      <div class="empty">
-        {#if rows.loading}
-          <Loading text={rows.filter ? "Searching…" : "Loading…"} />
-        {:else if rows.failure}
-          <button class="button" type="button" onclick={() => rows.reload()}>Try again</button>
-        {:else if rows.filter}
-          <p class="soft">No documents match this filter.</p>
-        {:else}
-          <p class="soft">No documents yet.</p>
-          {#if writable}<button class="button" type="button" onclick={() => (opened = { document: null, index: -1 })}><Plus />Insert the first one</button>{/if}
+      <div class="named">
+        <button class="button quiet tool" type="button" onclick={() => (dialog = "Columns")}><Columns /><span>Columns</span></button>
+        {#if writable}
+          <Menu label="Edit all" bare>
+            {#snippet icon()}<Pencil />{/snippet}
+            <button type="button" role="menuitem" onclick={() => (dialog = "Change")}><Pencil />Change all {filtering ? "matches" : "documents"}…</button>
+            {#if session.may("delete", place)}<button type="button" role="menuitem" onclick={() => (dialog = "Delete")}><Trash />Delete all {filtering ? "matches" : "documents"}…</button>{/if}
+          </Menu>
+          <button class="button quiet tool" type="button" title="Import a file, or drop it here" onclick={chooseFile}><Upload /><span>Import</span></button>
+        {/if}
+        <ExportMenu bare what={exported} name={place.table} rows={() => rows.everything()} />
+        {#if writable}
+          <button class="button primary tool" type="button" aria-label="New document" title="Insert a document (n)" onclick={() => (opened = { document: null, index: -1 })}><Plus /><span>New <span class="noun">document</span></span></button>
         {/if}
       </div>
-    {:else}
-      <Grid
-        label="Documents of {place.table}"
-        columns={rows.columns}
-        count={rows.count}
-        row={(index) => rows.row(index)}
-        onview={(first, end) => rows.look(first, end)}
-        onopen={open}
-        {sortable}
-        sorted={{ column: rows.order.index, descending: rows.order.descending }}
-        onsort={orderBy}
-        chosen={writable ? chosen : undefined}
-        onchoose={choose}
-        active={opened?.index ?? -1}
-      />
-    {/if}
-  </div>
+    </div>
+  </FilterBar>
+  {#if rows.failure}<p class="notice" role="alert">{rows.failure}</p>{/if}
+  <Sheet {rows} {settings} chosen={writable ? chosen : undefined} active={opened?.index ?? -1} onchoose={choose} onopen={open} onfilter={(column) => bar?.addCondition(column)}>
+    <div class="empty">
+      {#if rows.loading}
+        <Loading text={filtering ? "Searching…" : "Loading…"} />
+      {:else if rows.failure}
+        <button class="button" type="button" onclick={() => rows.reload()}>Try again</button>
+      {:else if filtering}
+        <p class="soft">No documents match this filter.</p>
+      {:else}
+        <p class="soft">No documents yet.</p>
+        {#if writable}<button class="button" type="button" onclick={() => (opened = { document: null, index: -1 })}><Plus />Insert the first one</button>{/if}
+      {/if}
+    </div>
+  </Sheet>
 </div>
 {/snippet}
 </DropArea>
+{#if dialog === "Columns"}
+  <ColumnsDialog {settings} columns={rows.columns} onclose={() => (dialog = null)} />
+{:else if dialog}
+  <BulkDialog verb={dialog} {rows} filter={settings.filter} onclose={() => (dialog = null)} />
+{/if}
 {#if opened}
   {#key opened}
     <DocumentPanel {place} {indexes} primaryKey={info.primary_key} document={opened.document} readOnly={!writable} onclose={() => (opened = null)} onopen={(document) => (opened = { document, index: -1 })} />
@@ -205,55 +188,45 @@
     background: var(--surface);
   }
 
-  .bar {
-    display: flex;
+  .actions {
     flex-wrap: wrap;
-    align-items: center;
-    gap: var(--space-2);
-    padding: var(--space-2) var(--space-3);
-    border-bottom: 1px solid var(--line);
+    gap: 2px;
   }
 
-  .filter {
-    flex: 1 1 260px;
-    max-width: 560px;
-    padding: 0;
-    overflow: hidden;
+  .named {
+    display: contents;
   }
 
-  .filter :global(.editor) {
-    height: 28px;
-  }
+  @media (width >= 760px) {
+    .named :global(.button.tool) {
+      width: auto;
+      padding: 0 10px;
+    }
 
-  .sort {
-    gap: 6px;
-    white-space: nowrap;
-  }
-
-  .sort select {
-    max-width: 150px;
+    .named :global(.button.tool > span) {
+      display: inline;
+    }
   }
 
   @media (width < 760px) {
     .actions {
       justify-content: space-between;
-      gap: 2px;
+      gap: 0;
       width: 100%;
     }
 
     .actions :global(.button.tool) {
-      min-width: 40px;
-      padding: 0 2px;
+      min-width: 36px;
+      padding: 0 1px;
+    }
+
+    .noun {
+      display: none;
     }
   }
 
   .notice {
     margin: var(--space-2) var(--space-3);
-  }
-
-  .grid {
-    flex: 1;
-    min-height: 0;
   }
 
   .empty {

@@ -40,19 +40,19 @@
 
 <div class="page">
   <header>
-    <p class="soft">Indexes find and sort documents by their fields.</p>
+    <p class="soft">Indexes make filters and sorting fast, and search texts and vectors.</p>
     <span class="spacer"></span>
     {#if configurable}
       <div class="row creation">
         <QuickIndex {place} onmade={() => indexes.refresh()} />
-        <button class="button" type="button" title="Several fields or a function; unique, multi and geospatial indexes" onclick={() => (creating = true)}><Plus />Other index</button>
+        <button class="button" type="button" title="Several fields or a function; unique, multi and geospatial indexes" onclick={() => (creating = true)}><Plus />Text, vector or other index</button>
       </div>
     {/if}
   </header>
   {#if indexes.failure}<p class="notice" role="alert">{indexes.failure}</p>{/if}
   <div class="card scroll-x">
     <table class="table">
-      <thead><tr><th>Index</th><th>Of</th><th>Kind</th><th class="state">State</th><th><span class="unseen">Actions</span></th></tr></thead>
+      <thead><tr><th>Index</th><th>Indexed value</th><th>Kind</th><th class="state">State</th><th><span class="unseen">Actions</span></th></tr></thead>
       <tbody>
         <tr>
           <td><strong>{info.primary_key}</strong></td><td><code>row("{info.primary_key}")</code></td>

@@ -1,8 +1,12 @@
 <script lang="ts">
-  import { batchesOf, messageOf, run } from "../api/client";
-  import { reql, tableQuery } from "../api/reql";
+  import { batchesOf, messageOf } from "../api/client";
+  import { reql } from "../api/reql";
   import type { Document } from "../api/types";
   import Loading from "../components/Loading.svelte";
+  import type { Filter } from "../grid/address";
+  import FilterBar from "../grid/FilterBar.svelte";
+  import { select } from "../grid/selection";
+  import type { GridSettings } from "../grid/settings.svelte";
   import { isWritable, type TableInfo } from "../lib/catalog.svelte";
   import { formatCount } from "../lib/format";
   import MapView from "../map/MapView.svelte";
@@ -10,7 +14,7 @@
   import { editing } from "./editing.svelte";
   import type { TableName } from "./edits";
 
-  let { place, info }: { place: TableName; info: TableInfo } = $props();
+  let { place, info, settings }: { place: TableName; info: TableInfo; settings: GridSettings } = $props();
 
   /** Maximum number of documents on the map, and their maximum length as JSON. */
   const DOCUMENTS_MAX = 100_000;
@@ -20,26 +24,31 @@
   let failure = $state<string | null>(null);
   let opened = $state.raw<Document | null>(null);
 
-  async function load(signal: AbortSignal): Promise<NonNullable<typeof loaded>> {
-    const table = tableQuery(place.database, place.table);
+  async function load(filter: Filter, signal: AbortSignal): Promise<NonNullable<typeof loaded>> {
+    const { rows, count } = await select(place, filter, signal);
     const documents: Document[] = [];
     let length = 0;
-    for await (const batch of batchesOf(reql`${table}.limit(${DOCUMENTS_MAX})`, {}, signal)) {
+    for await (const batch of batchesOf(reql`${rows}.limit(${DOCUMENTS_MAX})`, {}, signal)) {
       documents.push(...(batch as Document[]));
       length += JSON.stringify(batch).length;
       if (length >= LENGTH_MAX) break;
     }
     const isCut = length >= LENGTH_MAX || documents.length >= DOCUMENTS_MAX;
-    const total = isCut ? await run<number>(reql`${table}.count()`, {}, signal) : 0;
-    const missing = total > documents.length ? `Only the first ${formatCount(documents.length)} of ${formatCount(total)} documents are shown.` : null;
+    const missing = isCut && count > documents.length ? `Only the first ${formatCount(documents.length)} of ${formatCount(count)} documents are shown.` : null;
     return { documents, missing };
   }
+
+  // The places of another filter are outdated.
+  $effect(() => {
+    void settings.filter;
+    loaded = null;
+  });
 
   // Load at the beginning and after each edit.
   $effect(() => {
     void editing.version;
     const leaving = new AbortController();
-    load(leaving.signal).then(
+    load(settings.filter, leaving.signal).then(
       (result) => !leaving.signal.aborted && ([loaded, failure] = [result, null]),
       (error: unknown) => !leaving.signal.aborted && ([loaded, failure] = [null, messageOf(error)]),
     );
@@ -48,6 +57,7 @@
 </script>
 
 <div class="places">
+  <FilterBar {settings} sample={() => loaded?.documents ?? []} />
   {#if failure}
     <p class="notice" role="alert">{failure}</p>
   {:else if loaded}

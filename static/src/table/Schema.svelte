@@ -1,14 +1,22 @@
 <script lang="ts">
   import RefreshCw from "@lucide/svelte/icons/refresh-cw";
+  import { untrack } from "svelte";
   import { messageOf, run } from "../api/client";
-  import { reql, tableQuery } from "../api/reql";
+  import { reql } from "../api/reql";
   import type { Document } from "../api/types";
+  import { isFiltering, type Filter } from "../grid/address";
+  import type { Condition } from "../grid/conditions";
+  import FilterBar from "../grid/FilterBar.svelte";
+  import { select } from "../grid/selection";
+  import type { GridSettings } from "../grid/settings.svelte";
   import type { TableInfo } from "../lib/catalog.svelte";
-  import { formatCount, plural } from "../lib/format";
+  import { formatCount, formatShare, plural } from "../lib/format";
+  import { href } from "../lib/route";
+  import Distribution from "./Distribution.svelte";
   import type { TableName } from "./edits";
   import { FIELDS_MAX, ITEMS, summarize, type FieldSummary } from "./schema";
 
-  let { place, info }: { place: TableName; info: TableInfo } = $props();
+  let { place, info, settings }: { place: TableName; info: TableInfo; settings: GridSettings } = $props();
 
   /** Number of evenly spaced positions at which documents are sampled. */
   const SLICES = 20;
@@ -18,43 +26,46 @@
   let total = $state(0);
   let failure = $state<string | null>(null);
   const fields = $derived(documents ? summarize(documents) : []);
+  const noun = $derived(isFiltering(settings.filter) ? "matching document" : "document");
+  let rounds = $state(0);
 
-  // Skipping in the order of the key does not read the skipped documents.
-  async function look(): Promise<void> {
-    const table = tableQuery(place.database, place.table);
-    const ordered = reql`${table}.orderBy({index: ${info.primary_key}})`;
-    try {
-      total = await run<number>(reql`${table}.count()`);
-      documents =
-        total <= SLICES * SLICE_ROWS
-          ? await run<Document[]>(reql`${ordered}.coerceTo("array")`)
-          : await run<Document[]>(
-              reql`r.range(${SLICES}).concatMap(n => ${ordered}.skip(n.mul(${Math.floor(total / SLICES)})).limit(${SLICE_ROWS}).coerceTo("array")).coerceTo("array")`,
-            );
-      failure = null;
-    } catch (error) {
-      failure = messageOf(error);
-    }
+  async function look(filter: Filter, signal: AbortSignal): Promise<void> {
+    const { rows, count } = await select(place, filter, signal);
+    // Skipping in the order of the key does not read the skipped documents.
+    const slices = reql`r.range(${SLICES}).concatMap(n => ${rows}.orderBy({index: ${info.primary_key}}).skip(n.mul(${Math.floor(count / SLICES)})).limit(${SLICE_ROWS}).coerceTo("array"))`;
+    const sample = count <= SLICES * SLICE_ROWS ? rows : isFiltering(filter) ? reql`${rows}.sample(${SLICES * SLICE_ROWS})` : slices;
+    documents = await run<Document[]>(reql`${sample}.coerceTo("array")`, {}, signal);
+    total = count;
   }
 
-  void look();
+  $effect(() => {
+    void rounds;
+    const leaving = new AbortController();
+    documents = null;
+    failure = null;
+    const { filter } = settings;
+    untrack(() => look(filter, leaving.signal)).catch((error: unknown) => leaving.signal.aborted || (failure = messageOf(error)));
+    return () => leaving.abort();
+  });
 
-  const percent = (share: number): string => (share > 0 && share < 0.01 ? "< 1 %" : `${share > 0.99 && share < 1 ? 99 : Math.round(share * 100)} %`);
+  const linkTo = (...conditions: Condition[]): string => href(["tables", place.database, place.table], settings.parameters({ filter: settings.narrowed(...conditions) }));
   const nameOf = ({ path }: FieldSummary): string => (path.at(-1) === ITEMS ? "each item" : (path.at(-1) ?? ""));
 </script>
 
+<FilterBar {settings} sample={() => documents ?? []} />
 <div class="page">
   <header>
     <p class="soft" role="status">
       {#if documents === null}{failure ? "" : "Reading documents…"}
-      {:else if documents.length < total}{plural(fields.length, "field")} in a sample of {formatCount(documents.length)} of {plural(total, "document")}
-      {:else}{plural(fields.length, "field")} in {plural(documents.length, "document")}{/if}{fields.length >= FIELDS_MAX ? "; there are more" : ""}
+      {:else if documents.length < total}{plural(fields.length, "field")} in a sample of {formatCount(documents.length)} of {plural(total, noun)}
+      {:else}{plural(fields.length, "field")} in {plural(documents.length, noun)}{/if}{fields.length >= FIELDS_MAX ? "; there are more" : ""}
     </p>
     <span class="spacer"></span>
-    <button class="button" type="button" onclick={look}><RefreshCw />{documents && documents.length < total ? "Read again" : "Reload"}</button>
+    {#if fields.length > 0}<p class="soft">Click a bar or a value to see its documents.</p>{/if}
+    <button class="button" type="button" onclick={() => (rounds += 1)}><RefreshCw />Reload</button>
   </header>
   {#if failure}<p class="notice" role="alert">{failure}</p>{/if}
-  {#if documents?.length === 0}<p class="soft">The table is empty. Its fields appear here once it has documents.</p>{/if}
+  {#if documents?.length === 0 && !isFiltering(settings.filter)}<p class="soft">The table is empty. Its fields appear here once it has documents.</p>{/if}
   {#if fields.length > 0}
     <!-- svelte-ignore a11y_no_noninteractive_tabindex -->
     <div class="card scroll-x" tabindex="0" role="region" aria-label="Fields">
@@ -67,20 +78,15 @@
                 <code class:item={field.path.at(-1) === ITEMS}>{nameOf(field)}</code>
                 {#if field.path.length === 1 && field.path[0] === info.primary_key}<span class="tag accent">primary key</span>{/if}
               </td>
-              <td class="number">{percent(field.share)}</td>
+              <td class="number">{formatShare(field.share)}</td>
               <td>
                 <span class="types">
                   {#each field.types as { type, share } (type)}
-                    <span class="type {type}"><span class="part" style:width="{Math.max(share * 60, 3)}px"></span>{type}{#if share < 1}&nbsp;<span class="soft">{percent(share)}</span>{/if}</span>
+                    <a class="type {type}" href={linkTo({ path: field.path, operator: "type", value: type })}><span class="part" style:width="{Math.max(share * 60, 3)}px"></span>{type}{#if share < 1}&nbsp;<span class="soft">{formatShare(share)}</span>{/if}</a>
                   {/each}
                 </span>
               </td>
-              <td class="values">
-                {#if field.range}<span class="figures">{field.range[0]}{#if field.range[1] !== field.range[0]}&nbsp;– {field.range[1]}{/if}</span>
-                {:else if field.values.length > 0}
-                  {#each field.values as { text, share } (text)}<span class="tag" title={text}>{text || "(empty)"} · {percent(share)}</span>{/each}
-                {:else if field.unique}<span class="soft">all different</span>{/if}
-              </td>
+              <td class="values"><Distribution {field} {linkTo} /></td>
             </tr>
           {/each}
         </tbody>
@@ -108,6 +114,7 @@
   .type {
     display: inline-flex;
     align-items: center;
+    color: inherit;
     white-space: nowrap;
   }
 
@@ -132,12 +139,5 @@
 
   .values {
     min-width: 320px;
-  }
-
-  .values .tag {
-    max-width: 260px;
-    margin: 1px 4px 1px 0;
-    overflow: hidden;
-    text-overflow: ellipsis;
   }
 </style>

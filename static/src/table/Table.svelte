@@ -3,8 +3,10 @@
   import Terminal from "@lucide/svelte/icons/terminal";
   import { messageOf, run } from "../api/client";
   import { reql, tableQuery } from "../api/reql";
-  import type { Json } from "../api/types";
+  import type { Document } from "../api/types";
   import Loading from "../components/Loading.svelte";
+  import { filtered, sorted } from "../grid/queries";
+  import { GridSettings } from "../grid/settings.svelte";
   import { catalog } from "../lib/catalog.svelte";
   import { formatCount } from "../lib/format";
   import { Poll } from "../lib/poll.svelte";
@@ -48,10 +50,11 @@
   const tab = $derived(TABS.some(([name]) => name === wanted) ? wanted : "documents");
   const PERIOD_MS = 3000;
   /** Number of documents that decide which tabs are useful. */
-  const SAMPLE_ROWS = 20;
+  const SAMPLE_ROWS = 50;
 
   // svelte-ignore state_referenced_locally
   const place = { database, table };
+  const settings = new GridSettings(place);
   const info = $derived(catalog.find(database, table));
   /** Whether the names have been reloaded since this page was opened. */
   let looked = $state(false);
@@ -72,7 +75,7 @@
 
   // Some tabs are only shown for tables with places, with times and numbers, with a text index, or with several shards or servers.
   // The sample and the indexes are null until they are loaded.
-  let sample = $state.raw<Json[] | null>(null);
+  let sample = $state.raw<Document[] | null>(null);
   let indexes = $state.raw<IndexStatus[] | null>(null);
   let sampleFailure = $state<string | null>(null);
   let indexFailure = $state<string | null>(null);
@@ -90,7 +93,7 @@
     // Also after edits, and when the first documents arrive.
     void [editing.version, isEmpty];
     if (!id || !session.may("read", place)) return;
-    run<Json[]>(reql`${tableQuery(place.database, place.table)}.limit(${SAMPLE_ROWS})`).then(
+    run<Document[]>(reql`${tableQuery(place.database, place.table)}.limit(${SAMPLE_ROWS})`).then(
       (rows) => ([sample, sampleFailure] = [rows, null]),
       (error: unknown) => (sampleFailure = messageOf(error)),
     );
@@ -120,7 +123,8 @@
     return () => clearTimeout(timer);
   });
 
-  const query = $derived(`r.db(${JSON.stringify(database)}).table(${JSON.stringify(table)})`);
+  const matches = $derived(filtered(tableQuery(database, table), settings.filter));
+  const query = $derived((info && settings.sort.length > 0 ? sorted(matches, settings.sort, info.primary_key) : matches).text);
 
   // In a narrow window, not all tabs are visible.
   let bar: HTMLElement | undefined = $state();
@@ -142,12 +146,12 @@
       <h1>{table}</h1>
       {#if count.value !== undefined}<span class="tag figures">{formatCount(count.value)}</span>{/if}
       <span class="spacer"></span>
-      <a class="button" href={href(["explorer"], { query })}><Terminal />Query</a>
+      <a class="button" href={href(["explorer"], { query })}><Terminal />Open as query</a>
     </div>
     {#if info?.view}<ViewNotice {place} source={info.view.source} query={info.view.query} />{/if}
     <nav class="tabs" aria-label="Parts of the table" bind:this={bar}>
       {#each tabs as [name, label] (name)}
-        <a href={href(["tables", database, table, name])} aria-current={tab === name ? "page" : undefined}>{label}</a>
+        <a href={href(["tables", database, table, name], settings.parameters())} aria-current={tab === name ? "page" : undefined}>{label}</a>
       {/each}
     </nav>
   </header>
@@ -157,18 +161,18 @@
         <div class="page"><p class="notice info">User {session.user} may not {TABS.some(([name, , right]) => name === tab && right === "config") ? "configure" : "read"} this table.</p></div>
       {:else if tab === "search"}
         {#if indexes}<Search {place} {info} {indexes} />{:else}{@render pending(indexFailure)}{/if}
-      {:else if tab === "schema"}<Schema {place} {info} />
+      {:else if tab === "schema"}<Schema {place} {info} {settings} />
       {:else if tab === "series"}
         {#if sample && indexes && count.value !== undefined}<Series {place} {sample} {indexes} count={count.value} />
         {:else}{@render pending(sampleFailure ?? indexFailure ?? count.failure)}{/if}
-      {:else if tab === "map"}<Places {place} {info} />
+      {:else if tab === "map"}<Places {place} {info} {settings} />
       {:else if tab === "indexes"}<Indexes {place} {info} />
       {:else if tab === "views"}<Views {place} {info} sample={sampleFailure || !session.may("read", place) ? [] : sample} />
       {:else if tab === "rules"}<Rules {place} />
       {:else if tab === "shards"}<Shards {place} />
       {:else if tab === "changes"}<Changes {place} {info} />
       {:else if tab === "settings"}<TableSettings {place} {info} />
-      {:else}<Documents {place} {info} indexes={indexes ?? []} />{/if}
+      {:else}<Documents {place} {info} {settings} sample={sample ?? []} indexes={indexes ?? []} />{/if}
     {:else if looked && !catalog.failure}
       <div class="page"><p class="notice info">There is no table “{table}” in the database “{database}”.<a href="#/tables">All tables</a></p></div>
     {:else}

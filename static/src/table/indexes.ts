@@ -1,4 +1,24 @@
 import { Query, reql } from "../api/reql";
+import type { Document } from "../api/types";
+import { binaryLength, fieldOf, typeOf } from "../lib/values";
+
+/** The languages of text indexes. */
+export const LANGUAGES =
+  "Arabic Danish Dutch English Finnish French German Greek Hungarian Italian Norwegian Portuguese Romanian Russian Spanish Swedish Tamil Turkish".split(" ");
+
+/** The metrics of vector indexes, with their labels. */
+export const METRICS = { cosine: "Cosine: the usual choice for embeddings", l2: "Euclidean (l2)", dot: "Dot product" };
+
+/** Returns the length of the first vector in a field: an array of numbers, or binary data of 32-bit floats. */
+export function dimensionsOf(documents: readonly Document[], field: string): number | null {
+  for (const document of documents) {
+    const value = fieldOf(document, field) ?? null;
+    if (Array.isArray(value) && value.length > 0 && value.every((item) => typeof item === "number")) return value.length;
+    const floats = typeOf(value) === "binary" ? binaryLength(value as Document) / Float32Array.BYTES_PER_ELEMENT : 0;
+    if (floats > 0 && Number.isInteger(floats)) return floats;
+  }
+  return null;
+}
 
 /** A row of `indexStatus`. */
 export interface IndexStatus {
@@ -47,7 +67,7 @@ export function functionOfHook(query: string): string {
 }
 
 /** Converts a field name to a term. Dots select nested fields (`address.city`), unless the table is known to have a field of this name. */
-export function fieldQuery(path: string, known: readonly string[] = []): Query {
+export function fieldQuery(path: string, known: readonly string[] = [], document = "r.row"): Query {
   const whole = [path, path.trim()].find((name) => known.includes(name));
-  return (whole === undefined ? path.trim().split(".") : [whole]).reduce((row, part) => reql`${row}(${part})`, new Query("r.row"));
+  return (whole === undefined ? path.trim().split(".") : [whole]).reduce((row, part) => reql`${row}(${part})`, new Query(document));
 }

@@ -181,7 +181,7 @@ test("wrong rules are refused and stay in the editor", async ({ page, request })
   await expect(page.getByText("This table has no rules")).toBeVisible();
 
   await open(page, "explorer?as=%7Buid");
-  await type(page, "ReQL query", 'r.table("posts").delete()');
+  await type(page, "ReQL query", 'r.table("posts").limit(3).delete()');
   await page.getByRole("button", { name: "Run", exact: true }).click();
   await expect(page.getByRole("alert")).toContainText("The auth cannot be read");
   await page.getByLabel("Run as").fill("ann");

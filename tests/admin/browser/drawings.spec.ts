@@ -19,7 +19,7 @@ test("a chart counts all rows of a result, and says what it leaves out", async (
   await page.getByRole("button", { name: "Histogram" }).click();
   await expect(note).toHaveCount(0);
   await page.getByRole("tab", { name: "Raw" }).click();
-  await expect(note).toContainText("Only the first 2,000 rows are shown.");
+  await expect(page.getByRole("group", { name: "Pages of the result" })).toContainText("1 to 1,000 of 20,000");
 });
 
 test("a chart of a result that is too long says how much it shows", async ({ page }) => {

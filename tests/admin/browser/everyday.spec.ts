@@ -1,5 +1,5 @@
 import type { Page } from "@playwright/test";
-import { expect, expectAccessible, expectFits, fillPeople, open, query, test, type } from "./support";
+import { expect, expectAccessible, expectFits, fillPeople, open, openRow, query, test, type } from "./support";
 
 /**
  * An everyday job, from the dashboard to its result, for a user who knows no shortcuts. Clicks and choices in
@@ -48,7 +48,7 @@ job("find a document by its fields", 3, async (page) => {
 
 job("correct a document", 4, async (page, ask) => {
   await openPeople(page);
-  await page.getByRole("gridcell", { name: "Person 3", exact: true }).click();
+  await openRow(page, "Person 3");
   const dialog = page.getByRole("dialog");
   await dialog.getByRole("group", { name: "name", exact: true }).getByLabel("name", { exact: true }).fill("Ann Lee");
   await dialog.getByRole("button", { name: "Save" }).click();
@@ -58,8 +58,8 @@ job("correct a document", 4, async (page, ask) => {
 
 job("delete documents, and take it back", 6, async (page, ask) => {
   await openPeople(page);
-  await page.getByRole("checkbox", { name: "Choose row 1", exact: true }).check();
-  await page.getByRole("checkbox", { name: "Choose row 2", exact: true }).check();
+  await page.getByRole("checkbox", { name: "Select row 1", exact: true }).check();
+  await page.getByRole("checkbox", { name: "Select row 2", exact: true }).check();
   await page.getByRole("button", { name: "Delete 2" }).click();
   await expect(page.getByText("Deleted 2 documents of people.")).toBeVisible();
   expect(await ask(`${people}.count()`)).toBe(PEOPLE - 2);
@@ -207,6 +207,7 @@ job("back up, and restore a table that was dropped", 4, async (page, ask) => {
   await expect(page.getByText(/The last backup took/)).toBeVisible();
   await ask('r.db("test").tableDrop("orders")');
   await page.getByRole("button", { name: "Restore a table" }).click();
+  await expect(page.locator('option[value="test.orders"]')).toHaveText("dropped");
   await page.getByRole("dialog").getByLabel(/^Table/).fill("test.orders");
   await expect(page.getByRole("dialog").getByLabel(/^Restore as/)).toHaveValue("test.orders");
   await expectAccessible(page, "restore a table");

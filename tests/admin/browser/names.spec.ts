@@ -1,5 +1,5 @@
 import type { Locator, Page } from "@playwright/test";
-import { createTable, expect, explore, exportAs, open, query, showJson, test, type } from "./support";
+import { createTable, expect, explore, exportAs, open, openRow, query, showJson, test, type } from "./support";
 
 /** Names that JavaScript's objects inherit or treat specially. */
 const INHERITED = ["__proto__", "constructor", "hasOwnProperty", "toJSON", "toString", "valueOf"];
@@ -60,7 +60,7 @@ test("every field name can be added, edited and watched", async ({ page, request
   await open(watcher, "tables/test/fields/changes");
   await expect(watcher.getByText("Live", { exact: true })).toBeVisible();
   await open(page, "tables/test/fields");
-  await cell(page, "3").click();
+  await openRow(page, "3");
   for (const name of INHERITED) {
     await page.getByLabel("Name of the new field").fill(name);
     await page.getByRole("button", { name: "Add", exact: true }).click();
@@ -82,13 +82,13 @@ test("tables, primary keys and keys can have any name", async ({ page, request }
     await open(page, "tables");
     await page.reload();
     await page.getByRole("link", { name, exact: true }).click();
-    await cell(page, "toString").click();
+    await openRow(page, "toString");
     await page.getByRole("group", { name: "text" }).getByLabel("text", { exact: true }).fill("other words");
     await page.getByRole("button", { name: "Save" }).click();
     await expect(cell(page, "other words")).toBeVisible();
 
     // A new document gets a generated key.
-    await page.getByRole("button", { name: "Document", exact: true }).click();
+    await page.getByRole("button", { name: "New document", exact: true }).click();
     await type(page, "Document as JSON", '{"text": "new words"}');
     await page.getByRole("button", { name: "Insert", exact: true }).click();
     await expect(cell(page, "new words")).toBeVisible();

@@ -2,25 +2,23 @@ import type { Page } from "@playwright/test";
 import { createTable, expect, exportAs, open, query, test, type } from "./support";
 
 const COUNT = 1500;
-/** Fields for the documents in turn. Only the first four have a value that an index can contain. */
-const RATINGS = '[{rating: 7}, {rating: 7}, {rating: "high"}, {rating: [1]}, {rating: null}, {}, {rating: {a: 1}}, {rating: [[null]]}, {rating: r.point(1, 2)}, {rating: null}]';
+/** Fields for the documents in turn. An index cannot contain all of them. */
+const RATINGS = '[{rating: 7}, {rating: 7}, {rating: "high"}, {rating: [1]}, {rating: null}, {}, {rating: {a: 1}}, {rating: [[null]]}, {rating: true}, {rating: null}]';
 const TAGS = '[{tags: ["b", "a", "a"]}, {tags: []}, {tags: ["c", "b"]}, {}, {tags: "z"}]';
 
 const ids = Array.from({ length: COUNT }, (_, id) => id);
 const withRest = (period: number, ...rests: number[]): number[] => ids.filter((id) => rests.includes(id % period));
 
-/** For each index: the groups of its documents in ascending and in descending order, without the documents that it lacks. */
-const ORDERS: Record<string, [number[][], number[][]]> = {
-  rating: [[withRest(10, 3), withRest(10, 0, 1), withRest(10, 2)], [withRest(10, 2), withRest(10, 0, 1), withRest(10, 3)]],
-  tags: [[withRest(5, 0), withRest(5, 2), withRest(5, 4)], [withRest(5, 4), withRest(5, 2), withRest(5, 0)]],
-  // Its function fails for everything but strings.
-  upper: [[withRest(10, 2)], [withRest(10, 2)]],
-  absent: [[], []],
+/** For each column: the groups of documents with equal values in ascending order. Only the index of `third` is complete. */
+const ORDERS: Record<string, number[][]> = {
+  rating: [withRest(10, 7), withRest(10, 3), withRest(10, 8), withRest(10, 0, 1), withRest(10, 6), withRest(10, 2)],
+  tags: [withRest(5, 1), withRest(5, 0), withRest(5, 2), withRest(5, 4)],
+  third: [withRest(3, 0), withRest(3, 1), withRest(3, 2)],
 };
 
 test.beforeAll(async ({ request }) => {
-  await createTable(request, "films", `r.range(${COUNT}).map(n => r.expr({id: n}).merge(r.expr(${RATINGS}).nth(n.mod(10)), r.expr(${TAGS}).nth(n.mod(5))))`);
-  for (const index of ['"rating"', '"tags", {multi: true}', '"upper", row => row("rating").upcase()', '"absent"']) {
+  await createTable(request, "films", `r.range(${COUNT}).map(n => r.expr({id: n, third: n.mod(3)}).merge(r.expr(${RATINGS}).nth(n.mod(10)), r.expr(${TAGS}).nth(n.mod(5))))`);
+  for (const index of ['"rating"', '"tags", {multi: true}', '"third"']) {
     await query(request, `r.table("films").indexCreate(${index})`);
   }
   await query(request, 'r.table("films").indexWait().count()');
@@ -50,14 +48,15 @@ async function exportedKeys(page: Page): Promise<number[]> {
   return (JSON.parse(await exportAs(page, "JSON")) as { id: number }[]).map(({ id }) => id);
 }
 
-for (const [index, directions] of Object.entries(ORDERS)) {
-  test(`ordering by ${index} keeps every document once`, async ({ page }) => {
+for (const [column, ascending] of Object.entries(ORDERS)) {
+  test(`ordering by ${column} keeps every document once`, async ({ page }) => {
     await open(page, "tables/test/films");
-    for (const [direction, groups] of directions.entries()) {
+    for (const [direction, groups] of [ascending, ascending.toReversed()].entries()) {
       const indexed = new Set(groups.flat());
       const expected = [...groups, ids.filter((id) => !indexed.has(id))].flatMap((group) => (direction === 0 ? group : group.toReversed()));
-      // Choosing the same index again reverses the order.
-      await page.getByRole("combobox", { name: "Order by" }).selectOption(index);
+      // Choosing the same column again reverses the order.
+      await page.getByRole("button", { name: column, exact: true }).click();
+      await expect(page.getByRole("columnheader", { name: column })).toHaveAttribute("aria-sort", direction === 0 ? "ascending" : "descending");
       expect(await keysInGrid(page, COUNT)).toEqual(expected);
       expect(await exportedKeys(page)).toEqual(expected);
 
@@ -84,9 +83,19 @@ test("a long filtered list ends with the documents that the index lacks", async 
   }).toPass();
 });
 
+test("sorting and filtering load only the rows around those in view", async ({ page }) => {
+  let received = 0;
+  page.on("websocket", (socket) => socket.on("framereceived", ({ payload }) => (received += String(payload).split('"third"').length - 1)));
+  await open(page, "tables/test/films?asc=rating&filter=true");
+  await page.getByRole("grid").press("ControlOrMeta+End");
+  await expect(page.getByRole("gridcell", { name: "1499", exact: true })).toBeVisible();
+  expect(received).toBeGreaterThan(0);
+  expect(received).toBeLessThan(COUNT / 3);
+});
+
 test("ticks do not move to other documents when the order changes", async ({ page }) => {
   await open(page, "tables/test/films");
-  await page.getByRole("checkbox", { name: "Choose row 1", exact: true }).check();
+  await page.getByRole("checkbox", { name: "Select row 1", exact: true }).check();
   await expect(page.getByRole("button", { name: "Delete 1" })).toBeVisible();
   await page.getByRole("button", { name: "id", exact: true }).click();
   await expect(page.getByRole("gridcell", { name: "1499", exact: true })).toBeVisible();

@@ -71,7 +71,7 @@ for (const [role, pages] of [
     await expect(page.getByRole("main")).toContainText(role === "service" ? "Only admin and users with the role dba or system" : "user app");
     await open(page, "tables/test/notes");
     await expect(page.getByRole("gridcell", { name: "Milk" })).toBeVisible();
-    await expect(page.getByRole("button", { name: "Document", exact: true })).toBeVisible();
+    await expect(page.getByRole("button", { name: "New document", exact: true })).toBeVisible();
     await expect(page.getByRole("link", { name: "Rules" })).toHaveCount(role === "service" ? 0 : 1);
   });
 }

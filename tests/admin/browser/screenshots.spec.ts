@@ -1,5 +1,5 @@
 import type { APIRequestContext, Page } from "@playwright/test";
-import { expect, open, query, settle, test, type } from "./support";
+import { expect, open, openRow, query, settle, test, type } from "./support";
 
 /** Where the pictures go; the test crate names it. */
 const FOLDER = process.env["PHOTONDB_SCREENSHOTS"] ?? "pictures";
@@ -97,8 +97,15 @@ test("feed", async ({ page, request }) => {
 });
 
 test("tables", async ({ page }) => {
-  await open(page, "tables/shop/orders");
-  await expect(page.getByRole("gridcell", { name: "customer-37", exact: true }).first()).toBeVisible();
+  await open(page, "tables/shop/orders/schema");
+  await expect(page.getByText(/fields in a sample/)).toBeVisible();
+  await shoot(page, "schema-light");
+  await page.getByRole("link", { name: /^paid/ }).click();
+  await page.getByRole("button", { name: "Menu of total" }).click();
+  await page.getByRole("menuitem", { name: "Sort descending" }).click();
+  await expect(page.getByText("Sorted by total")).toBeVisible();
+  await expect(page.getByText("2,400 found")).toBeVisible();
+  await page.getByRole("gridcell", { name: /^customer-/ }).nth(3).click();
   await shoot(page, "documents-light");
   await open(page, "tables/shop/branches/map");
   await expect(page.getByRole("application", { name: /^Map of 8 places/ })).toHaveAttribute("aria-busy", "false");
@@ -118,7 +125,7 @@ test("slow queries", async ({ page, request }) => {
 
 test("document", async ({ page }) => {
   await open(page, "tables/shop/customers");
-  await page.getByRole("gridcell", { name: "customer-1", exact: true }).click();
+  await openRow(page, "customer-1");
   await expect(page.getByRole("group", { name: "joined" })).toBeVisible();
   await shoot(page, "document-light");
 });

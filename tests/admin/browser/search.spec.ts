@@ -14,8 +14,6 @@ test("texts are searched, and similar documents found", async ({ page, request }
   await query(request, 'r.db("test").table("articles").indexWait()');
 
   await page.reload();
-  // Indexes without an order cannot sort the documents.
-  await expect(page.getByRole("combobox", { name: "Order by" }).getByRole("option")).toHaveText(["id"]);
   await page.getByRole("link", { name: "Search", exact: true }).click();
   await page.getByRole("searchbox", { name: "Search" }).fill("rust store");
   await expect(page.getByRole("status").filter({ hasText: "2 documents" })).toBeVisible();

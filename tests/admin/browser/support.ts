@@ -109,6 +109,11 @@ export async function createTable(request: APIRequestContext, name: string, docu
   expect(await query(request, `r.table("${name}").insert(${documents})("errors")`)).toBe(0);
 }
 
+/** Opens the document of the row that has a cell with this text. */
+export async function openRow(page: Page, name: string): Promise<void> {
+  await page.getByRole("row").filter({ has: page.getByRole("gridcell", { name, exact: true }) }).getByRole("button", { name: /^Open row/ }).click();
+}
+
 /** Shows the open document as JSON instead of fields. */
 export async function showJson(page: Page): Promise<void> {
   await page.getByRole("dialog").getByRole("button", { name: "JSON", exact: true }).click();

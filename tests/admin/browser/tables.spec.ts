@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import type { Locator, Page } from "@playwright/test";
-import { expect, expectAccessible, expectComplaint, expectFits, fillPeople, open, query, showJson, test, type } from "./support";
+import { expect, expectAccessible, expectComplaint, expectFits, fillPeople, open, openRow, query, showJson, test, type } from "./support";
 
 const PEOPLE = 100_000;
 
@@ -47,7 +47,7 @@ test("documents are inserted, edited, deleted, and all of it undone", async ({ p
   await query(request, 'r.db("test").tableCreate("notes")');
   const notes = (): Promise<unknown> => query(request, 'r.db("test").table("notes").orderBy({index: "id"}).coerceTo("array")');
   await open(page, "tables/test/notes");
-  await page.getByRole("button", { name: "Document", exact: true }).click();
+  await page.getByRole("button", { name: "New document", exact: true }).click();
   const dialog = page.getByRole("dialog");
   await type(page, "Document as JSON", '{"id": 1, "text": "first"');
   await expect(dialog.getByText("This is not valid JSON")).toBeVisible();
@@ -58,7 +58,7 @@ test("documents are inserted, edited, deleted, and all of it undone", async ({ p
   await expect(page.getByRole("gridcell", { name: "first" })).toBeVisible();
   expect(await notes()).toEqual([{ id: 1, text: "first" }]);
 
-  await page.getByRole("gridcell", { name: "first" }).click();
+  await openRow(page, "first");
   await showJson(page);
   await type(page, "Document as JSON", '{"id": 2, "text": "first"}');
   await expect(dialog.getByText("cannot be changed")).toBeVisible();
@@ -67,7 +67,7 @@ test("documents are inserted, edited, deleted, and all of it undone", async ({ p
   await expect(page.getByRole("gridcell", { name: "second" })).toBeVisible();
   await expect(page.getByRole("gridcell", { name: "1970-01-01 00:00:00.000Z" })).toBeVisible();
 
-  await page.getByRole("checkbox", { name: "Choose row 1" }).check();
+  await page.getByRole("checkbox", { name: "Select row 1" }).check();
   await page.getByRole("button", { name: "Delete 1" }).click();
   await expect(page.getByText("No documents yet.")).toBeVisible();
   expect(await notes()).toEqual([]);
@@ -96,7 +96,7 @@ test("times, places and binary data are read and edited as ReQL writes them", as
   for (const text of ["2026-01-31 12:00:00.000+01:00", "Point 59.91° N, 10.75° E", '<binary, 5 B: "Hello">', "Polygon, 3 corners"]) {
     await expect(page.getByRole("gridcell", { name: text })).toBeVisible();
   }
-  await page.getByRole("gridcell", { name: "1", exact: true }).click();
+  await openRow(page, "1");
   await showJson(page);
   const editor = page.getByRole("textbox", { name: "Document as JSON" });
   await expect(editor).toContainText('"at": r.ISO8601("2026-01-31T12:00:00.000+01:00")');
@@ -123,7 +123,7 @@ test("fields are edited by their types", async ({ page, request }) => {
   await query(request, `r.db("test").table("typed").insert({id: "a", at: r.ISO8601("2026-01-31T12:00:00+01:00"), name: "Lamp", note: null,
     price: 12.5, sold: false, tags: ["x"]})`);
   await open(page, "tables/test/typed");
-  await page.getByRole("gridcell", { name: "Lamp" }).click();
+  await openRow(page, "Lamp");
   const dialog = page.getByRole("dialog");
   const field = (name: string): Locator => dialog.getByRole("group", { name, exact: true }).getByLabel(name, { exact: true });
   await expect(field("id")).not.toBeEditable();
@@ -155,8 +155,8 @@ test("the key Delete deletes the ticked documents", async ({ page, request }) =>
   await query(request, 'r.db("test").tableCreate("ticked")');
   await query(request, 'r.db("test").table("ticked").insert(r.range(5).map(n => ({id: n})))');
   await open(page, "tables/test/ticked");
-  await page.getByRole("checkbox", { name: "Choose row 2" }).check();
-  await page.getByRole("checkbox", { name: "Choose row 4" }).check();
+  await page.getByRole("checkbox", { name: "Select row 2" }).check();
+  await page.getByRole("checkbox", { name: "Select row 4" }).check();
   // The focus is still on the last box.
   await page.keyboard.press("Delete");
   await expect(page.getByText("Deleted 2 documents of ticked.")).toBeVisible();
@@ -292,7 +292,7 @@ test("the page shows the building of an index", async ({ page, request }) => {
   expect(await query(request, 'r.db("test").table("people").getAll(7, {index: "age"}).count()')).toBe(1250);
 
   await open(page, "tables/test/people");
-  await page.getByRole("combobox", { name: "Order by" }).selectOption("age");
+  await page.getByRole("button", { name: "age", exact: true }).click();
   await expect(page.getByRole("columnheader", { name: "age" })).toHaveAttribute("aria-sort", "ascending");
 
   await open(page, "tables/test/people/indexes");

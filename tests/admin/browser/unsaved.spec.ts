@@ -1,5 +1,5 @@
 import type { Locator, Page } from "@playwright/test";
-import { createTable, expect, expectAccessible, expectComplaint, open, query, test, type } from "./support";
+import { createTable, expect, expectAccessible, expectComplaint, open, openRow, query, test, type } from "./support";
 
 const field = (page: Page, name: string): Locator => page.getByRole("group", { name, exact: true }).getByLabel(name, { exact: true });
 const button = (page: Page, name: string): Locator => page.getByRole("dialog").getByRole("button", { name, exact: true });
@@ -8,7 +8,7 @@ const question = (page: Page): Locator => page.getByRole("dialog", { name: "Disc
 async function edit(page: Page, table: string): Promise<void> {
   await open(page, "tables");
   await open(page, `tables/test/${table}`);
-  await page.getByRole("gridcell", { name: "Lamp" }).click();
+  await openRow(page, "Lamp");
   await field(page, "name").fill("Desk lamp");
 }
 
@@ -35,7 +35,7 @@ test("closing an edited document needs a confirmation", async ({ page, request }
   await expect(page.getByRole("dialog")).toHaveCount(0);
   expect(await query(request, 'r.table("closed").get(1)')).toEqual({ id: 1, name: "Lamp", price: 3 });
 
-  await page.getByRole("gridcell", { name: "Lamp" }).click();
+  await openRow(page, "Lamp");
   await page.keyboard.press("Escape");
   await expect(page.getByRole("dialog")).toHaveCount(0);
 });
@@ -89,7 +89,7 @@ test("the changes of another user are shown and merged", async ({ page, request 
   await expect(page.getByRole("dialog")).toHaveCount(0);
   expect(await query(request, 'r.table("shared").get(1)')).toEqual({ id: 1, name: "Desk lamp", price: 3, size: { height: 45 } });
 
-  await page.getByRole("gridcell", { name: "Desk lamp" }).click();
+  await openRow(page, "Desk lamp");
   await field(page, "price").fill("4");
   await query(request, 'r.table("shared").get(1).update({price: 5})');
   await button(page, "Save").click();
@@ -105,7 +105,7 @@ test("the changes of another user are shown and merged", async ({ page, request 
   await expect(page.getByRole("dialog")).toHaveCount(0);
   expect(await query(request, 'r.table("shared").get(1)("price")')).toBe(6);
 
-  await page.getByRole("button", { name: "Document", exact: true }).click();
+  await page.getByRole("button", { name: "New document", exact: true }).click();
   await type(page, "Document as JSON", '{"id": 1}');
   await button(page, "Insert").click();
   await expect(page.getByRole("alert")).toHaveText("A document with this key already exists.");

@@ -1,4 +1,4 @@
-import { expect, expectAccessible, expectComplaint, open, query, showJson, test, type } from "./support";
+import { expect, expectAccessible, expectComplaint, open, openRow, query, showJson, test, type } from "./support";
 
 test.describe.configure({ mode: "serial" });
 
@@ -121,6 +121,7 @@ test("users with a single table can edit it, whatever its primary key", async ({
   const access = page.getByRole("region", { name: "Your permissions" });
   await expect(access.getByRole("link", { name: "test.goods" })).toBeVisible();
   await expect(access.getByRole("row")).toHaveCount(2);
+  await expect(page.getByText("You do not have permission")).toHaveCount(0);
   await expect(page.getByRole("navigation", { name: "Pages" }).getByRole("link")).toHaveText(["Dashboard", "Explorer", "Tables", "Settings"]);
   await expectAccessible(page, "access");
 
@@ -128,10 +129,10 @@ test("users with a single table can edit it, whatever its primary key", async ({
   await expect(page.getByRole("gridcell", { name: "Lamp" })).toBeVisible();
   await expect(page.getByRole("columnheader", { name: "code" })).toHaveAttribute("aria-sort", "ascending");
   // Users who can only read see no controls for writing.
-  await expect(page.getByRole("button", { name: "Document", exact: true })).toHaveCount(0);
+  await expect(page.getByRole("button", { name: "New document", exact: true })).toHaveCount(0);
   await expect(page.getByRole("checkbox")).toHaveCount(0);
   await expect(page.getByRole("link", { name: "Settings" })).toHaveCount(1);
-  await page.getByRole("gridcell", { name: "Lamp" }).click();
+  await openRow(page, "Lamp");
   await expect(page.getByRole("dialog").getByRole("button", { name: "Save" })).toHaveCount(0);
   await page.getByRole("dialog").getByRole("button", { name: "Close" }).last().click();
   await open(page, "tables");
@@ -145,7 +146,7 @@ test("users with a single table can edit it, whatever its primary key", async ({
   await admin('r.db("test").table("goods").grant("bob", {write: true, config: true})');
   await open(page, "tables/test/goods");
   await page.reload();
-  await page.getByRole("gridcell", { name: "Chair" }).click();
+  await openRow(page, "Chair");
   await showJson(page);
   await type(page, "Document as JSON", '{"code": "b2", "name": "Bench"}');
   await page.keyboard.press("ControlOrMeta+s");

@@ -44,7 +44,7 @@ test("a view is created from the example, cannot be edited, and is removed", asy
   await dialog.getByRole("button", { name: "Remove view" }).click();
   await expect(page.getByText("No views read this table.")).toBeVisible();
   await open(page, "tables/test/orders_by_city");
-  await expect(page.getByRole("button", { name: "Document", exact: true })).toBeVisible();
+  await expect(page.getByRole("button", { name: "New document", exact: true })).toBeVisible();
   await expect(about).toHaveCount(0);
 });
 
@@ -92,6 +92,6 @@ test("a user who may not see the source cannot edit a view either", async ({ pag
   await page.getByRole("button", { name: "Log in" }).click();
   await expect(page.getByRole("region", { name: "About this view" })).toHaveText("A read-only view of wages. ready");
   await expect(page.getByRole("row", { name: /Rome/ })).toBeVisible();
-  await expect(page.getByRole("button", { name: "Document", exact: true })).toHaveCount(0);
+  await expect(page.getByRole("button", { name: "New document", exact: true })).toHaveCount(0);
   await expect(page.getByRole("link", { name: "Views" })).toHaveCount(0);
 });

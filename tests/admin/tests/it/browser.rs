@@ -9,16 +9,21 @@ use std::time::Duration;
 
 use photondb_admin::{Browser, Specs};
 use photondb_test_support::redis_program;
-use photondb_test_support::{Server, ServerOptions, free_port, server_binary, workspace_root};
+use photondb_test_support::{
+    JavascriptClient, PythonClient, Server, ServerOptions, free_port, server_binary, workspace_root,
+};
 
 const TIMEOUT: Duration = Duration::from_secs(1800);
 const SAMPLE: [&str; 7] = [
     "auth.spec.ts",
     "backups.spec.ts",
+    "code.spec.ts",
     "everyday.spec.ts",
+    "grid.spec.ts",
     "keyboard.spec.ts",
     "pages.spec.ts",
     "readme.spec.ts",
+    "scripts.spec.ts",
     "trees.spec.ts",
 ];
 
@@ -31,6 +36,28 @@ fn pages() {
 #[test]
 fn explorer() {
     run("explorer.spec.ts");
+}
+
+#[test]
+fn grid() {
+    run("grid.spec.ts");
+}
+
+#[test]
+fn scripts() {
+    let guide = workspace_root().join("docs/guide/workbench.md");
+    run_with("scripts.spec.ts", &[("PHOTONDB_GUIDE", guide.as_ref())]);
+}
+
+/// Runs the code that the pages write, with the official drivers.
+#[test]
+fn copied_code() {
+    let python = PythonClient::fetch().expect("the Python driver").command();
+    let node = JavascriptClient::fetch().expect("the JavaScript driver").command();
+    let port = free_port().expect("a port").to_string();
+    let paths = python.get_envs().chain(node.get_envs()).filter_map(|(name, value)| name.to_str().zip(value));
+    let variables: Vec<_> = paths.chain([("PHOTONDB_TEST_RESP_PORT", OsStr::new(&port))]).collect();
+    run_with_server("code.spec.ts", &["--resp-port", &port], &variables);
 }
 
 #[test]

@@ -2,5 +2,4 @@
 
 mod browser;
 mod bundle;
-mod guide;
 mod schema;

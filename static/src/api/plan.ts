@@ -1,0 +1,25 @@
+import type { Json } from "./types";
+
+/** A node of a plan: a term, a constant, a function with its `body`, or a variable. */
+export interface Operation {
+  term?: string;
+  arguments?: Operation[];
+  options?: Record<string, Operation>;
+  constant?: Json;
+  body?: Operation;
+}
+
+export interface Explanation {
+  writes: boolean;
+  plan: Operation;
+}
+
+/** Returns an operation and all that it contains. */
+export function operationsIn(root: Operation): Operation[] {
+  const all = [root];
+  for (const { arguments: parts = [], options = {}, body } of all) {
+    for (const part of [...parts, ...Object.values(options)]) all.push(part);
+    if (body) all.push(body);
+  }
+  return all;
+}

@@ -1,0 +1,96 @@
+import { messageOf } from "../api/client";
+import { Query } from "../api/reql";
+import { PhotonError } from "../api/sdk";
+import { explain } from "../api/socket";
+import type { QueryOptions } from "../api/types";
+import { isDocument } from "../lib/values";
+import { lossesOf, mayDelete } from "./losses";
+import { QueryRun } from "./run.svelte";
+import { locate, type Statement } from "./statements";
+
+export interface ScriptRequest {
+  script: string;
+  statements: Statement[];
+  options: QueryOptions;
+  /** The user as whom the statements run, or an empty text. */
+  as: string;
+  /** Asks whether whole tables may be deleted. */
+  confirm: (losses: string[]) => Promise<boolean>;
+}
+
+/** A write reports the documents that it has refused in its result. */
+function hasFailed({ status, kind, rows: [summary] }: QueryRun): boolean {
+  return status === "failed" || (kind === "atom" && isDocument(summary) && "first_error" in summary && "inserted" in summary);
+}
+
+/** Statements of ReQL that run one after the other, and their results. */
+export class ScriptRun {
+  /** The text that contains the statements. */
+  text = $state("");
+  steps = $state.raw<{ statement: Statement; run: QueryRun }[]>([]);
+  /** The position of the statement whose result is shown. */
+  shown = $state(0);
+  #isRunning = $state(false);
+  #current = new AbortController();
+  readonly #idle = new QueryRun();
+
+  readonly run = $derived(this.steps[this.shown]?.run ?? this.#idle);
+  readonly active = $derived(this.#isRunning || this.steps.some(({ run }) => run.active));
+  /** Number of statements that did not run because another one failed or was stopped. */
+  readonly skipped = $derived(this.#isRunning ? 0 : this.steps.filter(({ run }) => run.status === "idle").length);
+  /** The error of the shown statement, with its position in `text`. */
+  readonly error = $derived.by(() => {
+    const step = this.steps[this.shown];
+    return step?.run.error ? locate(step.run.error, step.statement, this.text) : null;
+  });
+
+  /** Runs statements up to the first that fails. Returns false if the user has stopped them. */
+  async start(request: ScriptRequest): Promise<boolean> {
+    this.abort();
+    const { signal } = (this.#current = new AbortController());
+    this.text = request.script;
+    this.steps = request.statements.map((statement) => ({ statement, run: new QueryRun() }));
+    this.shown = 0;
+    this.#isRunning = true;
+    const losses = await this.#check(request.options, signal);
+    if (losses?.length && !(await request.confirm(losses))) this.abort();
+    if (losses) await this.#runAll(request, signal);
+    if (!signal.aborted) this.#isRunning = false;
+    return !signal.aborted;
+  }
+
+  abort(): void {
+    this.#current.abort();
+    this.#isRunning = false;
+    for (const { run } of this.steps) run.abort();
+  }
+
+  /** Returns the whole tables that the statements delete, or null if one is invalid, so that none may run. */
+  async #check(options: QueryOptions, signal: AbortSignal): Promise<string[] | null> {
+    const db = String(options["db"]);
+    const losses: string[] = [];
+    for (const [at, { statement, run }] of this.steps.entries()) {
+      if (this.steps.length === 1 && !mayDelete(statement.text)) break;
+      try {
+        losses.push(...lossesOf((await explain(new Query(statement.text), signal, { db })).plan, db));
+      } catch (error) {
+        if (signal.aborted) return null;
+        run.refuse(statement.text, error instanceof PhotonError ? error.body : { kind: "Error", message: messageOf(error) });
+        this.shown = at;
+        return null;
+      }
+    }
+    return losses;
+  }
+
+  async #runAll({ options, as }: ScriptRequest, signal: AbortSignal): Promise<void> {
+    const stopped = new Promise((resolve) => signal.addEventListener("abort", resolve));
+    for (const [at, { statement, run }] of this.steps.entries()) {
+      if (signal.aborted) return;
+      this.shown = at;
+      const answered = new Promise((resolve) => run.start(statement.text, options, resolve, as));
+      if (run.active) await Promise.race([answered, stopped]);
+      if (hasFailed(run)) return;
+    }
+  }
+}

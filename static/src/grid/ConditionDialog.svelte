@@ -1,0 +1,68 @@
+<script lang="ts">
+  import type { Document } from "../api/types";
+  import FormDialog from "../components/FormDialog.svelte";
+  import type { FieldKind } from "../document/fields";
+  import { printShort, type ValueType } from "../lib/values";
+  import { summarize } from "../table/schema";
+  import { OPERATORS, printPath, takesValue, TYPE_NAMES, type Condition, type FieldPath } from "./conditions";
+  import { draftOf, parseDraft } from "./draft";
+  import type { GridSettings } from "./settings.svelte";
+  import ValueInput from "./ValueInput.svelte";
+
+  interface Props {
+    settings: GridSettings;
+    /** Documents whose fields are proposed. */
+    sample: readonly Document[];
+    /** A condition of the filter to change, or the beginning of a new one. */
+    initial: Partial<Condition>;
+    onclose: () => void;
+  }
+
+  let { settings, sample, initial, onclose }: Props = $props();
+
+  const KINDS: Partial<Record<ValueType, FieldKind>> = { number: "number", bool: "switch", time: "time", object: "code" };
+  const id = $props.id();
+  // svelte-ignore state_referenced_locally
+  const fields = summarize(sample).sort((left, right) => left.path.length - right.path.length);
+  // svelte-ignore state_referenced_locally
+  const { path: firstPath, operator: firstOperator = "eq", value: firstValue } = initial;
+
+  let name = $state(printPath(firstPath ?? []));
+  let operator = $state(firstOperator);
+  let type = $state(firstOperator === "type" ? printShort(firstValue ?? null) : "string");
+  let draft = $state.raw(draftOf(firstOperator === "type" ? null : firstValue, kindOfField()));
+
+  function kindOfField(): FieldKind {
+    const usual = fields.find(({ path }) => printPath(path) === name)?.types.find((share) => share.type !== "null");
+    return KINDS[usual?.type ?? "string"] ?? "text";
+  }
+
+  /** A dot selects a nested field, unless a known field has one in its name. */
+  function pathOfField(): FieldPath {
+    return [firstPath, ...fields.map(({ path }) => path)].find((path) => path && printPath(path) === name) ?? name.split(".");
+  }
+
+  async function apply(): Promise<void> {
+    const value = operator === "type" ? type : takesValue(operator) ? parseDraft(draft) : null;
+    const { conditions, text } = settings.narrowed({ path: pathOfField(), operator, value });
+    settings.setFilter({ conditions: conditions.filter((condition) => condition !== initial), text });
+  }
+</script>
+
+<FormDialog title="Show documents where" action="Apply" onsubmit={apply} {onclose}>
+  <label class="field">
+    <span>Field</span>
+    <!-- svelte-ignore a11y_autofocus -->
+    <input class="input" list={id} required={!firstPath} autofocus spellcheck="false" autocomplete="off" bind:value={() => name, (text) => ((name = text), (draft = { ...draft, kind: kindOfField() }))} />
+  </label>
+  <datalist {id}>{#each fields as field (field)}<option value={printPath(field.path)}></option>{/each}</datalist>
+  <select class="input" aria-label="Comparison" bind:value={operator}>
+    {#each Object.entries(OPERATORS) as [value, label] (value)}<option {value}>{label}</option>{/each}
+  </select>
+  {#if operator === "type"}
+    <select class="input" aria-label="Type" bind:value={type}>{#each Object.keys(TYPE_NAMES) as option (option)}<option>{option}</option>{/each}</select>
+  {:else if takesValue(operator)}
+    <ValueInput bind:draft />
+  {/if}
+  {#if operator === "contains"}<p class="soft">Finds a part of a text, in upper or lower case, or an item of an array.</p>{/if}
+</FormDialog>

@@ -1,0 +1,178 @@
+<script lang="ts">
+  import { untrack, type Snippet } from "svelte";
+  import type { Document } from "../api/types";
+  import Grid from "../components/Grid.svelte";
+  import { plural } from "../lib/format";
+  import { isCommand } from "../lib/keys";
+  import { fieldOf, printShort } from "../lib/values";
+  import ActionMenu from "./ActionMenu.svelte";
+  import { cellActions, columnActions, type Action } from "./actions";
+  import { isFiltering, nextSort } from "./address";
+  import CellEditor from "./CellEditor.svelte";
+  import { arrange, move } from "./layout";
+  import type { TableRows } from "./rows.svelte";
+  import type { GridSettings } from "./settings.svelte";
+
+  /** The grid of a table, with the actions on its cells and columns. */
+  interface Props {
+    rows: TableRows;
+    settings: GridSettings;
+    /** The selected rows; undefined if the user cannot write. */
+    chosen: ReadonlyMap<number, Document> | undefined;
+    /** The row that is open next to the grid. */
+    active: number;
+    onchoose: (index: number) => void;
+    onopen: (index: number) => void;
+    onfilter: (column: string) => void;
+    /** Shown instead of a grid without rows. */
+    children: Snippet;
+  }
+
+  let { rows, settings, chosen, active, onchoose, onopen, onfilter, children }: Props = $props();
+
+  /** Documents that are used as dictionaries can have any number of fields. */
+  const COLUMNS_MAX = 200;
+
+  let grid = $state<Grid>();
+  let cursor = $state.raw({ row: 0, column: 0 });
+  let menu = $state.raw<{ label: string; at: { x: number; y: number }; actions: Action[] } | null>(null);
+  let edited = $state.raw<{ document: Document; column: string; box: DOMRect; moves: boolean } | null>(null);
+
+  const columns = $derived(arrange(rows.columns, settings.layout).filter((name) => !settings.layout.hidden.includes(name)).slice(0, COLUMNS_MAX));
+  const sorted = $derived(settings.sort.length > 0 ? settings.sort : [{ column: rows.primaryKey, descending: false }]);
+  const column = $derived(columns[cursor.column]);
+  const current = $derived(rows.count > 0 ? rows.row(cursor.row) : undefined);
+  const value = $derived(current && column !== undefined ? fieldOf(current, column) : undefined);
+  const isEditable = $derived(chosen !== undefined && column !== rows.primaryKey);
+  const actions = $derived(current && column !== undefined ? cellActions(settings, column, value, isEditable ? edit : null) : []);
+  const status = $derived.by(() => {
+    if (rows.loading) return rows.count > 0 ? "Loading…" : "";
+    if (rows.failure) return "";
+    const hidden = rows.columns.length - columns.length;
+    const count = isFiltering(settings.filter) ? plural(rows.count, "found", "found") : plural(rows.count, "document");
+    return hidden > 0 ? `${count}, ${plural(hidden, "column")} hidden` : count;
+  });
+
+  $effect(() => {
+    void [settings.filter, settings.sort];
+    untrack(() => grid?.rewind());
+  });
+
+  function edit(): void {
+    const box = grid?.revealCursor();
+    if (!isEditable || column === undefined) onopen(cursor.row);
+    else if (current && box) edited = { document: current, column, box, moves: isFiltering(settings.filter) || sorted.some((key) => key.column === column) };
+  }
+
+  const sortBy = (name: string, adds: boolean): void => settings.setSort(nextSort(adds ? settings.sort : sorted, name, adds));
+
+  function openColumnMenu(name: string, { x, bottom }: DOMRect): void {
+    menu = { label: `Column ${name}`, at: { x, y: bottom }, actions: columnActions(settings, name, rows.columns, columns, () => onfilter(name)) };
+  }
+
+  function openCellMenu({ x, bottom }: DOMRect): void {
+    if (actions.length > 0) menu = { label: "Cell", at: { x, y: bottom }, actions };
+  }
+
+  function pressed(event: KeyboardEvent): void {
+    const key = `${isCommand(event) ? "Ctrl " : ""}${event.key}`;
+    if (column === undefined || event.altKey) return;
+    const action = actions.find((each) => each.key === key);
+    const box = key === "m" ? grid?.revealCursor() : undefined;
+    if (action) action.run();
+    else if (box) openColumnMenu(column, box);
+    else if (key.toLowerCase() === "o") sortBy(column, event.shiftKey);
+    else return;
+    event.preventDefault();
+  }
+</script>
+
+<div class="sheet" aria-busy={rows.loading}>
+  {#if rows.count === 0}
+    {@render children()}
+  {:else}
+    <Grid
+      bind:this={grid}
+      bind:cursor
+      label="Documents of {rows.place.table}"
+      {columns}
+      count={rows.count}
+      row={(index) => rows.row(index)}
+      onview={(first, end) => rows.look(first, end)}
+      tools={{
+        sorted,
+        pinned: settings.layout.pinned,
+        onsort: sortBy,
+        onmove: (name, target) => settings.setLayout(move(settings.layout, rows.columns, name, target)),
+        oncolumnmenu: openColumnMenu,
+        oncellmenu: openCellMenu,
+        onedit: edit,
+      }}
+      onkeydown={pressed}
+      {onopen}
+      {chosen}
+      {onchoose}
+      {active}
+    />
+  {/if}
+</div>
+<div class="foot">
+  <p class="figures label" role="status">{status}</p>
+  {#if actions.length > 0}
+    <p class="soft cell">{column}: {value === undefined ? "(missing)" : printShort(value)}</p>
+    <div class="actions" role="group" aria-label="Selected cell">
+      {#each actions as action (action.label)}
+        <button class="button quiet" type="button" title="Key: {action.key}" onclick={action.run}><action.icon />{action.label}</button>
+      {/each}
+    </div>
+  {/if}
+</div>
+{#if menu}<ActionMenu {...menu} onclose={() => (menu = null)} />{/if}
+{#if edited}<CellEditor {rows} {...edited} onclose={() => (edited = null)} />{/if}
+
+<style>
+  .sheet {
+    flex: 1;
+    min-height: 0;
+  }
+
+  /* The rows of the previous filter or order stay until the new ones arrive. */
+  .sheet[aria-busy="true"] :global([role="rowgroup"]) {
+    opacity: 0.4;
+    transition: opacity 100ms 200ms;
+  }
+
+  .foot {
+    display: flex;
+    flex-wrap: wrap;
+    align-items: center;
+    gap: 0 var(--space-4);
+    min-height: 39px;
+    padding: var(--space-1) var(--space-3);
+    border-top: 1px solid var(--line);
+  }
+
+  .cell {
+    flex: 1 1 0;
+    order: 1;
+    overflow: hidden;
+    text-overflow: ellipsis;
+    white-space: nowrap;
+  }
+
+  .actions {
+    display: flex;
+  }
+
+  @media (width < 760px) {
+    .actions {
+      justify-content: space-between;
+      order: 2;
+      width: 100%;
+    }
+
+    .button {
+      padding: 0 var(--space-1);
+    }
+  }
+</style>

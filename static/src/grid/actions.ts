@@ -1,0 +1,66 @@
+import ArrowDown from "@lucide/svelte/icons/arrow-down";
+import ArrowLeft from "@lucide/svelte/icons/arrow-left";
+import ArrowRight from "@lucide/svelte/icons/arrow-right";
+import ArrowUp from "@lucide/svelte/icons/arrow-up";
+import Copy from "@lucide/svelte/icons/copy";
+import EyeOff from "@lucide/svelte/icons/eye-off";
+import Funnel from "@lucide/svelte/icons/funnel";
+import FunnelX from "@lucide/svelte/icons/funnel-x";
+import Pencil from "@lucide/svelte/icons/pencil";
+import Pin from "@lucide/svelte/icons/pin";
+import type { Component } from "svelte";
+import type { Json } from "../api/types";
+import { copyText } from "../lib/clipboard";
+import { toasts } from "../lib/toasts.svelte";
+import { conditionOfCell } from "./conditions";
+import { draftOf } from "./draft";
+import { mark, move } from "./layout";
+import type { GridSettings } from "./settings.svelte";
+
+export interface Action {
+  label: string;
+  icon: Component;
+  /** The key that runs it in the grid. */
+  key?: string;
+  run: () => void;
+}
+
+/** What can be done with a cell. `edit` is null if it cannot be changed. */
+export function cellActions(settings: GridSettings, column: string, value: Json | undefined, edit: (() => void) | null): Action[] {
+  const narrow = (keeps: boolean): void => settings.setFilter(settings.narrowed(conditionOfCell(column, value, keeps)));
+  const copy = (): void =>
+    void copyText(typeof value === "string" ? value : draftOf(value).text).then(
+      () => toasts.say("Copied the value."),
+      (error: unknown) => toasts.fail(error),
+    );
+  return [
+    { label: "Only this value", icon: Funnel, key: "f", run: () => narrow(true) },
+    { label: "Exclude", icon: FunnelX, key: "x", run: () => narrow(false) },
+    ...(edit ? [{ label: "Edit", icon: Pencil, key: "F2", run: edit }] : []),
+    { label: "Copy", icon: Copy, key: "Ctrl c", run: copy },
+  ];
+}
+
+/** What can be done with a column. `filter` opens the form for a condition on it. */
+export function columnActions(settings: GridSettings, column: string, all: string[], visible: string[], filter: () => void): Action[] {
+  const { layout, sort } = settings;
+  const isPinned = layout.pinned.includes(column);
+  const others = sort.filter((key) => key.column !== column);
+  const sorting = (label: string, first: typeof sort): Action[] => [
+    { label: `${label} ascending`, icon: ArrowUp, run: () => settings.setSort([...first, { column, descending: false }]) },
+    { label: `${label} descending`, icon: ArrowDown, run: () => settings.setSort([...first, { column, descending: true }]) },
+  ];
+  const moving = (label: string, icon: Component, step: number): Action[] => {
+    const target = visible[visible.indexOf(column) + step];
+    return target === undefined ? [] : [{ label, icon, run: () => settings.setLayout(move(layout, all, column, target)) }];
+  };
+  return [
+    ...sorting("Sort", []),
+    ...(others.length > 0 ? sorting("Sort ties", others) : []),
+    { label: "Filter…", icon: Funnel, run: filter },
+    { label: isPinned ? "Unpin" : "Pin to the left", icon: Pin, run: () => settings.setLayout(mark(layout, "pinned", column, !isPinned)) },
+    ...moving("Move left", ArrowLeft, -1),
+    ...moving("Move right", ArrowRight, 1),
+    { label: "Hide", icon: EyeOff, run: () => settings.setLayout(mark(layout, "hidden", column, true)) },
+  ];
+}

@@ -1,0 +1,93 @@
+import { Query, reql } from "../api/reql";
+import type { Json } from "../api/types";
+import { fieldOf, printShort, typeOf, type ValueType } from "../lib/values";
+
+/** The names that lead to a nested field. Null selects the items of an array. */
+export type FieldPath = (string | null)[];
+
+/** The operators with their labels. */
+export const OPERATORS = {
+  eq: "is",
+  ne: "is not",
+  contains: "contains",
+  gt: ">",
+  ge: "≥",
+  lt: "<",
+  le: "≤",
+  empty: "is null or missing",
+  present: "has a value",
+  type: "has the type",
+} as const;
+
+export type Operator = keyof typeof OPERATORS;
+
+export interface Condition {
+  path: FieldPath;
+  operator: Operator;
+  value: Json;
+}
+
+/** The results of ReQL's `typeOf`. */
+export const TYPE_NAMES: Record<ValueType, string> = {
+  string: "STRING",
+  number: "NUMBER",
+  bool: "BOOL",
+  time: "PTYPE<TIME>",
+  array: "ARRAY",
+  object: "OBJECT",
+  geometry: "PTYPE<GEOMETRY>",
+  binary: "PTYPE<BINARY>",
+  null: "NULL",
+};
+
+export const takesValue = (operator: Operator): boolean => operator !== "empty" && operator !== "present";
+
+/** The condition that keeps the documents with the value of a cell, or all others. */
+export function conditionOfCell(column: string, value: Json | undefined, keeps: boolean): Condition {
+  if (value === undefined || value === null) return { path: [column], operator: keeps ? "empty" : "present", value: null };
+  return { path: [column], operator: keeps ? "eq" : "ne", value };
+}
+
+export function printPath(path: FieldPath): string {
+  return path.map((name, at) => (name === null ? "[]" : at === 0 ? name : `.${name}`)).join("");
+}
+
+export function printCondition({ path, operator, value }: Condition): string {
+  const shown = typeof value === "string" && operator !== "type" ? `“${value}”` : printShort(value);
+  return `${printPath(path)} ${OPERATORS[operator]}${takesValue(operator) ? ` ${shown}` : ""}`;
+}
+
+/** Returns a function for `filter`. It fails for no document, whatever types its fields have. */
+export function predicateOf({ path, operator, value }: Condition): Query {
+  const test = descend(reql`row(${path[0] ?? ""})`, path.slice(1), (field) => compare(field, operator, value));
+  return operator === "ne" || operator === "empty" ? reql`row => ${test}.default(false).not()` : reql`row => ${test}`;
+}
+
+const hasType = (field: Query, type: string): Query => reql`${field}.typeOf().eq(${fieldOf(TYPE_NAMES, type) ?? type})`;
+
+function descend(field: Query, [name, ...rest]: FieldPath, test: (field: Query) => Query): Query {
+  if (name === undefined) return test(field);
+  if (name !== null) return reql`${hasType(field, "object")}.and(${descend(reql`${field}(${name})`, rest, test)})`;
+  return reql`${hasType(field, "array")}.and(${field}.contains(item => ${descend(reql`item`, rest, test)}.default(false)))`;
+}
+
+/** Returns the test of an operator; for `ne` and `empty`, that of its opposite. */
+function compare(field: Query, operator: Operator, value: Json): Query {
+  switch (operator) {
+    case "eq":
+    case "ne":
+      return reql`${field}.eq(${value})`;
+    case "empty":
+    case "present":
+      return reql`${field}.ne(null)`;
+    case "type":
+      return hasType(field, printShort(value));
+    case "contains": {
+      const pattern = `(?i)${printShort(value, Infinity).replaceAll(/[\\^$.*+?()[\]{}|]/g, "\\$&")}`;
+      return reql`r.branch(${hasType(field, "string")}, ${field}.match(${pattern}).ne(null), ${hasType(field, "array")}.and(${field}.contains(${value})))`;
+    }
+    default:
+      // ReQL orders values of different types, so every text would be greater than a number.
+      return reql`${field}.${new Query(operator)}(${value}).and(${hasType(field, typeOf(value))})`;
+  }
+}

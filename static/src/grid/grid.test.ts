@@ -1,0 +1,49 @@
+import { expect, it } from "vitest";
+import type { Json } from "../api/types";
+import { href, parseRoute } from "../lib/route";
+import { nextSort, parseState, printState, type GridState } from "./address";
+import { draftOf, parseDraft } from "./draft";
+import { arrange, DEFAULT_LAYOUT, mark, move, rankColumns } from "./layout";
+
+it.each(["", "a.b", "-a,b", "?&#=%+ ", "__proto__", '"]', "eq", "é😀"])("keeps the name %j in the address", (name) => {
+  const state: GridState = {
+    filter: { conditions: [{ path: [name, null, name], operator: "ne", value: [name] }], text: "{a: '?'}" },
+    sort: [{ column: name, descending: true }, { column: "b", descending: false }],
+    layout: { order: [name, "b"], hidden: [name], pinned: [name] },
+  };
+  expect(parseState(parseRoute(href(["tables"], printState(state))).parameters)).toEqual({ ...state, damaged: 0 });
+});
+
+it.each(["", "[", "1", "[]", '["eq",1]', '["a","delete",1]', '["a","constructor",1]', '["a",{},"eq",1]'])("reports the damaged condition %j", (where) => {
+  expect(parseState(new URLSearchParams({ where }))).toMatchObject({ filter: { conditions: [] }, damaged: 1 });
+});
+
+it("sorts ascending, descending, then not at all", () => {
+  const both = nextSort(nextSort([], "a", false), "b", true);
+  expect(nextSort(both, "a", true)).toEqual([{ column: "a", descending: true }, { column: "b", descending: false }]);
+  expect(nextSort(nextSort(both, "b", false), "b", false)).toEqual([]);
+});
+
+it("moves and pins columns, and appends new ones", () => {
+  const moved = move(DEFAULT_LAYOUT, ["a", "b", "c"], "a", "c");
+  expect(arrange(["new", "a", "b"], moved)).toEqual(["b", "a", "new"]);
+  const pinned = move(mark(moved, "pinned", "c", true), ["a", "b", "c"], "a", "c");
+  expect(arrange(["a", "b", "c"], pinned)).toEqual(["a", "c", "b"]);
+});
+
+it("puts a generated key last, and a chosen one first", () => {
+  const rows = [1, 2, 3].map((n) => ({ _id: `65a1b2c3d4e5f60718293a4${n}`, a: null, b: {}, n, titel: `Film ${n}` }));
+  expect(rankColumns(rows, "_id")).toEqual(["titel", "n", "b", "_id", "a"]);
+  expect(rankColumns(rows, "n")[0]).toBe("n");
+});
+
+it("reads back the draft of every value", () => {
+  const time = { $reql_type$: "TIME", epoch_time: 1.5, timezone: "-05:00" };
+  const values: Json[] = ["007", "", "null", " a\r\nb", -1e-9, 1e21, 2 ** 62, false, time, [time, { a: null }], { $reql_type$: "BINARY", data: "AP8=" }];
+  expect(values.map((value) => parseDraft(draftOf(value)))).toEqual(values);
+});
+
+it("refuses drafts that would become another value", () => {
+  for (const text of ["", "1,5", "9007199254740993"]) expect(() => parseDraft({ kind: "number", text })).toThrow(/number/);
+  for (const text of ["2026-02-30", "1/2/2026"]) expect(() => parseDraft({ kind: "time", text })).toThrow(/Write a time/);
+});
