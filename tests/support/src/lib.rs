@@ -32,7 +32,7 @@ pub use process::Process;
 pub use resp::{RespClient, redis_program};
 pub use script::{Script, ScriptOutput};
 pub use server::{Server, ServerOptions};
-pub use workspace::{server_binary, target_root, workspace_root};
+pub use workspace::{installed_program, server_binary, target_root, workspace_root};
 
 /// An error while preparing or running a test.
 #[derive(Debug, thiserror::Error)]

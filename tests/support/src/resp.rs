@@ -5,7 +5,7 @@ use std::net::{Ipv4Addr, TcpStream};
 use std::path::PathBuf;
 use std::time::Duration;
 
-use crate::target_root;
+use crate::installed_program;
 
 /// Far longer than any reply takes.
 const PATIENCE: Duration = Duration::from_secs(120);
@@ -113,12 +113,5 @@ impl RespClient {
 
 /// A program of Redis, such as `redis-server`, in the build folder or in `PATH`. Says so if a test must be skipped.
 pub fn redis_program(name: &str) -> Option<PathBuf> {
-    let path = std::env::var_os("PATH").unwrap_or_default();
-    let folders = std::iter::once(target_root().join("tools/redis/bin")).chain(std::env::split_paths(&path));
-    let found = folders.map(|folder| folder.join(name)).find(|program| program.is_file());
-    if found.is_none() {
-        // The test harness would capture `eprintln!`.
-        drop(writeln!(io::stderr(), "skipped: `{name}` is not installed; `.ci/run` installs it"));
-    }
-    found
+    installed_program("redis", name)
 }
