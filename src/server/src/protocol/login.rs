@@ -214,8 +214,14 @@ impl Logins {
         let email = password.user.to_lowercase();
         self.check_allowed(client.ip(), &email)?;
         let print = self.print(&email, password.password);
-        if let Some(identity) = self.recall(&email, &print).filter(Identity::has_lease) {
-            return Ok(identity);
+        if let Some(identity) = self.recall(&email, &print) {
+            if identity.has_lease() {
+                return Ok(identity);
+            }
+            // No client has its refresh token, so the session is of no further use.
+            if let Some(session) = identity.session() {
+                accounts.end_session(session).await.map_err(|error| LoginError::Busy(error.to_string()))?;
+            }
         }
         let grant = Grant::Password { email: email.clone(), password: password.password.to_owned() };
         let tokens = accounts.log_in(grant, client.ip()).await.map_err(|error| match error {

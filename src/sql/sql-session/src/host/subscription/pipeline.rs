@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use photondb_sql_exec::{Context, Evaluator, PreparedExpressions, Row, Statistics};
 use photondb_sql_plan::{
-    Column, Comparison, Expr, ExprKind, Field, Limit, Plan, Scan, SortKey, Table, TableKind,
+    Column, Comparison, Expr, ExprKind, Field, Limit, Plan, RowSet, Scan, SortKey, Table, TableKind,
 };
 use photondb_sql_value::{Error, Kind, Result, Type, Value};
 use photondb_table::UPDATED_COLUMN;
@@ -92,6 +92,7 @@ fn split(mut plan: &Plan) -> Result<(&Scan, Vec<&Plan>)> {
     Err(match plan {
         Plan::Scan(Scan { search: Some(_), .. }) => refusal("a text search"),
         Plan::Scan(scan) if scan.table.kind == TableKind::System => refusal("a system table"),
+        Plan::Scan(scan) if scan.table.rows != RowSet::Live => refusal("reading deleted rows"),
         Plan::Scan(scan) => return Ok((scan, operators)),
         Plan::Sort(..) | Plan::Limit(..) => refusal("ORDER BY or LIMIT")
             .with_hint("The option last_rows limits the initial rows to the newest ones."),
