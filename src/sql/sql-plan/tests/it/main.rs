@@ -3,6 +3,7 @@
 mod binding;
 mod limits;
 mod parsing;
+mod table_options;
 
 use std::sync::Arc;
 

@@ -7,6 +7,8 @@ mod random_writes;
 mod rule_reads;
 mod rule_writes;
 mod shards;
+mod table_types;
+mod two_users;
 mod writes;
 
 use photondb_reql::text::TextQuery;
@@ -87,12 +89,15 @@ fn check(client: &mut Client, script: &str) {
         let (sql, expected) =
             line.split_once(" =>").map_or((line, None), |(sql, rest)| (sql, Some(rest.trim())));
         let found = outcome(client, sql);
-        let is_expected = match expected {
-            None => !found.starts_with("error"),
-            Some(error) if error.starts_with("error") => found.starts_with(error),
-            Some(expected) => found == expected,
-        };
-        assert!(is_expected, "{line}\nbut found: {found}");
+        assert!(is_expected(&found, expected), "{line}\nbut found: {found}");
+    }
+}
+
+fn is_expected(found: &str, expected: Option<&str>) -> bool {
+    match expected {
+        None => !found.starts_with("error"),
+        Some(error) if error.starts_with("error") => found.starts_with(error),
+        Some(expected) => found == expected,
     }
 }
 
