@@ -23,7 +23,8 @@ const GROUPS_PER_READ: usize = 16;
 
 /// The caches of all storages. A file is identified by its checksum, which depends on all of its content.
 pub(crate) struct Caches {
-    footers: Cache<u128, Footer>,
+    /// By storage and file, so that the first read after a change of settings finds out whether they work.
+    footers: Cache<(u64, u128), Footer>,
     /// By file, row group and column.
     chunks: Cache<(u128, usize, usize), Cells>,
 }
@@ -63,14 +64,15 @@ pub(crate) struct FileReader<'a> {
 impl<'a> FileReader<'a> {
     pub(crate) fn open(
         storage: &'a dyn Storage,
+        storage_number: u64,
         caches: &'a Caches,
         file: &'a ColdFile,
     ) -> Result<Self, FileError> {
-        let footer = match caches.footers.get(&file.checksum) {
+        let footer = match caches.footers.get(&(storage_number, file.checksum)) {
             Some(footer) => footer,
             None => {
                 let footer = read_footer(storage, file)?;
-                caches.footers.insert(file.checksum, footer.memory_bytes(), footer)
+                caches.footers.insert((storage_number, file.checksum), footer.memory_bytes(), footer)
             }
         };
         Ok(Self { storage, caches, file, footer })

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use bytes::Bytes;
 use photondb_datum::Text;
@@ -18,6 +19,7 @@ use crate::storage::{self, Storage};
 #[derive(Default)]
 pub struct ParquetStores {
     caches: Arc<Caches>,
+    next_number: AtomicU64,
 }
 
 impl ColdStores for ParquetStores {
@@ -29,6 +31,7 @@ impl ColdStores for ParquetStores {
         let storage = storage::open(definition, root)?;
         Ok(Arc::new(ParquetStore {
             name: definition.name.clone(),
+            number: self.next_number.fetch_add(1, Ordering::Relaxed),
             storage,
             caches: Arc::clone(&self.caches),
         }))
@@ -37,6 +40,7 @@ impl ColdStores for ParquetStores {
 
 struct ParquetStore {
     name: Text,
+    number: u64,
     storage: Box<dyn Storage>,
     caches: Arc<Caches>,
 }
@@ -57,7 +61,7 @@ impl ParquetStore {
     }
 
     fn reader<'a>(&'a self, file: &'a ColdFile) -> Result<FileReader<'a>, FileError> {
-        FileReader::open(&*self.storage, &self.caches, file)
+        FileReader::open(&*self.storage, self.number, &self.caches, file)
     }
 }
 
