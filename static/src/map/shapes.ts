@@ -48,7 +48,7 @@ type Position = [longitude: number, latitude: number];
 /** Returns all geometry in some rows, including nested values: that of ReQL, and objects in the form of GeoJSON. */
 export function drawingOf(rows: readonly Json[], shapes_max = SHAPES_MAX): Drawing {
   const drawing: Drawing = { shapes: [], placeless: 0, invalid: 0, excess: 0 };
-  const sample = rows.slice(0, SAMPLE_ROWS);
+  const sample = rows.slice(0, SAMPLE_ROWS).filter((row) => isDocument(row) && !("coordinates" in row || "geometry" in row));
   const titleField = rankColumns(sample).find((name) => sample.some((row) => isDocument(row) && typeof fieldOf(row, name) === "string")) ?? "id";
   for (const [row, value] of rows.entries()) {
     const geometries = placesOf(value);
@@ -104,9 +104,9 @@ function hasPositions(value: Json, depth: number): boolean {
   return typeof longitude === "number" && typeof latitude === "number" && Math.abs(longitude) <= 360 && Math.abs(latitude) < 90.001;
 }
 
-/** Returns a label for a row: a field with a name, otherwise `titleField`. */
+/** Returns a label for a row: a field with a name, otherwise `titleField` or its key. */
 function labelOf(row: Json, geometry: Document, titleField: string): string {
   const properties = isDocument(row) && isDocument(row["properties"]) ? row["properties"] : {};
-  const name = isDocument(row) ? (row["name"] ?? row["title"] ?? properties["name"] ?? fieldOf(row, titleField)) : undefined;
+  const name = isDocument(row) ? (row["name"] ?? row["title"] ?? properties["name"] ?? fieldOf(row, titleField) ?? row["id"]) : undefined;
   return name === undefined || name === null ? printShort(geometry) : printShort(name, 60);
 }

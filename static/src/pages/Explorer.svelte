@@ -90,7 +90,8 @@
   $effect(() => {
     const [text, as] = [router.route.parameters.get("query"), router.route.parameters.get("as")];
     if (router.page !== "explorer" || !(text || as)) return;
-    if (text) notebook.show(text);
+    // The state of a tab that was created inside this effect would end with it.
+    if (text) queueMicrotask(() => notebook.show(text));
     if (as) notebook.runAs = as;
     router.replace({});
   });

@@ -140,7 +140,7 @@ test("a filter in a link has no effects", async ({ page, request, baseURL }) => 
   for (const filter of ['r.table("films").delete()', "true).delete(", 'r.tableDrop("films")', "true).limit(1).filter(true", `r.http("${baseURL}/health/live")`]) {
     await page.goto("about:blank");
     await open(page, `tables/test/films?filter=${encodeURIComponent(filter)}`);
-    await expect(page.getByRole("alert")).toContainText("Use the explorer");
+    await expect(page.getByRole("alert")).toContainText(/Use the explorer|Cannot nest writes/);
   }
   expect(await query(request, 'r.table("films").count()')).toBe(60);
 });

@@ -3,6 +3,7 @@ import type { Page } from "@playwright/test";
 import { createTable, expect, expectAccessible, explore, open, query, test, type } from "./support";
 
 async function run(page: Page, text: string): Promise<void> {
+  for (const key of ["ControlOrMeta+a", "Delete"]) await page.getByRole("textbox", { name: "ReQL query" }).press(key);
   await type(page, "ReQL query", text);
   await page.keyboard.press("ControlOrMeta+Enter");
 }

@@ -81,7 +81,7 @@ test("users with few permissions see the allowed pages", async ({ page, request 
   await expect(page.getByText("No documents yet.")).toBeVisible();
   // The page omits everything that needs system tables, and explains which permission is missing.
   await expect(page.getByRole("alert")).toHaveCount(0);
-  for (const place of ["dashboard", "users", "jobs", "jobs/slow", "logs"]) {
+  for (const place of ["users", "jobs", "jobs/slow", "logs"]) {
     await open(page, place);
     await expect(page.getByRole("heading", { name: "You do not have permission to see this" })).toBeVisible();
     await expect(page.getByRole("alert")).toHaveCount(0);

@@ -14,7 +14,7 @@ use photondb_test_support::{
 };
 
 const TIMEOUT: Duration = Duration::from_secs(1800);
-const SAMPLE: [&str; 7] = [
+const SAMPLE: &[&str] = &[
     "auth.spec.ts",
     "backups.spec.ts",
     "code.spec.ts",
