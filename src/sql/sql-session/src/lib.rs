@@ -30,7 +30,6 @@ pub use reply::{CopyIn, Notice, Prepared, Reply, Tag};
 pub use session::{Canceller, Rows, SqlSession, TransactionStatus};
 pub use settings::Settings;
 pub use statement::Statement;
-pub use wire::reencode_message;
 
 /// Lets a server run SQL, also for the clients of other servers. Every server needs this, whichever ports it opens.
 pub fn register(process: &ProcessState) {

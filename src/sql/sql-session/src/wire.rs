@@ -35,16 +35,6 @@ pub(crate) enum Answer {
     NotLeader,
 }
 
-/// Reads bytes as a call between servers, or else as an answer, and writes that again. For the tests of this format.
-#[doc(hidden)]
-pub fn reencode_message(bytes: &[u8], is_call: bool) -> Result<Bytes> {
-    if is_call {
-        Ok(Message::from_bytes(bytes)?.to_bytes())
-    } else {
-        Ok(Answer::from_bytes(bytes)?.to_bytes())
-    }
-}
-
 /// A value that can be sent.
 pub(crate) trait Wire: Sized {
     fn write(&self, output: &mut Vec<u8>);
