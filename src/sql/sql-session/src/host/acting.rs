@@ -29,7 +29,8 @@ pub(super) fn is_account_uid(name: &str) -> bool {
     name.contains(':') || Uuid::try_parse(name).is_ok_and(|id| id.to_string() == name)
 }
 
-fn principal(state: &State, caller: &Principal, name: &str) -> Result<Principal> {
+/// The principal with which a caller acts as a user, if it may.
+pub(crate) fn principal(state: &State, caller: &Principal, name: &str) -> Result<Principal> {
     if caller.uid().as_deref() == Some(name) {
         return Ok(caller.clone());
     }

@@ -36,6 +36,7 @@ use photondb_server::{Context, EnteredDatabase, RecordedQuery, guarded};
 use photondb_sql_value::{Error, Result, SqlState};
 use photondb_table::{Acknowledgement, Durability};
 
+pub(crate) use self::acting::principal as acting_principal;
 pub(crate) use self::administration::result_columns;
 use self::descriptions::Descriptions;
 use self::execution::Runner;

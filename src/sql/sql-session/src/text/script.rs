@@ -198,11 +198,14 @@ async fn refer_to_socket(
     let prepared = session.prepare(query.as_ref().clone().into(), &[]).await?;
     parameters(&request.params, prepared.parameters(), session.environment())?;
     let options = [("last_rows", last_rows), ("batch_size", batch_size)].into_iter();
+    // `USE` sets the search path.
+    let schema =
+        session.settings().search_path().iter().map(String::as_str).find(|schema| *schema != "$user");
     let id = if form == SqlForm::Versioned { "id" } else { "query_id" };
     let fields = json!({
         id: Uuid::new_v4().to_string(),
         "sql": query.text,
-        "namespace_id": session.database(),
+        "namespace_id": schema.filter(|schema| *schema != "public").unwrap_or(session.database()),
         "options": options.filter_map(|(name, count)| Some((name, (*count)?))).collect::<serde_json::Value>(),
     });
     let values: Vec<_> = request.params.iter().map(|value| value.get()).collect();

@@ -88,7 +88,8 @@ fn execute_as(cursor: &mut Cursor<'_>) -> Result<Command> {
     }
     let source = inside.remaining_source()?;
     let syntax = syntax(source, inside.rest.to_vec())?;
-    if matches!(&syntax, Syntax::Command(command) if !matches!(command, Command::Administer(_))) {
+    if matches!(&syntax, Syntax::Command(command) if !matches!(command, Command::Administer(_) | Command::Subscribe(_)))
+    {
         return Err(refused());
     }
     Ok(Command::ExecuteAs(user, Box::new(Statement { text: source.text.to_owned(), syntax })))

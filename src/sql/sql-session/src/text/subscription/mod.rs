@@ -24,8 +24,8 @@ use self::definition::Definition;
 use super::json::{Failure, parameters};
 use crate::Settings;
 use crate::errors::{cancelled, from_reql};
-use crate::host::Host;
 use crate::host::subscription::{InitialRows, Subscription, SubscriptionRequest};
+use crate::host::{Host, acting_principal};
 use crate::request::SessionFacts;
 use crate::statement::outline;
 
@@ -237,12 +237,4 @@ fn feed_failure(error: ReqlError) -> Failure {
         }
         _ => from_reql(error).into(),
     }
-}
-
-fn acting_principal(
-    _: &photondb_catalog::State,
-    _: &photondb_catalog::Principal,
-    _: &str,
-) -> Result<photondb_catalog::Principal, Error> {
-    Err(Error::unsupported("EXECUTE AS in a subscription"))
 }
