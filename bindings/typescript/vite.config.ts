@@ -6,7 +6,7 @@ export default defineConfig({
     // Applications minify their own bundles, and readable names help in stack traces.
     minify: false,
     lib: { entry: { index: "src/index.ts", react: "src/react.ts" }, formats: ["es"] },
-    rolldownOptions: { external: ["react"], output: { comments: false } },
+    rolldownOptions: { external: ["react"], output: { comments: false, minify: { compress: true, mangle: false, codegen: { removeWhitespace: false } } } },
   },
   test: {
     include: ["test/*.test.ts"],

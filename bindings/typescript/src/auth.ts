@@ -15,6 +15,8 @@ export interface Auth {
   /** Creates an account, and logs in. */
   signUp(email: string, password: string): Promise<User>;
   logIn(email: string, password: string): Promise<User>;
+  /** Logs in as a database user, such as one of `CREATE USER`. The server must allow the origin of a page with `--cors`. */
+  logInAsUser(name: string, password: string): Promise<User>;
   /** Creates an account without a password, which lasts as long as its session. */
   logInAsGuest(): Promise<User>;
   /** Logs in with an ID token that the application has got from a provider. */
@@ -87,6 +89,11 @@ export function createAuth(connection: Connection, session: Session, name: strin
     },
     signUp: (email, password) => begin(postOnce(connection, "signup", { email, password })),
     logIn: (email, password) => logIn({ grant_type: "password", email, password }),
+    async logInAsUser(user, password) {
+      const { refresh_token } = await post<Tokens>(connection, "../../v1/api/auth/login", { user, password }, LOGIN_PATIENCE);
+      // This answer describes the user as all later ones do.
+      return logIn({ grant_type: "refresh_token", refresh_token });
+    },
     logInAsGuest: () => begin(postOnce(connection, "signup", { guest: true })),
     logInWithIdToken: (provider, idToken) => logIn({ grant_type: "id_token", provider, id_token: idToken }),
     resetPassword: (code, password) => begin(postOnce(connection, "token", { grant_type: "reset_code", code, password })),

@@ -9,6 +9,8 @@ import { planOf, type Tables } from "./plan.js";
 import { type Run, Runner, USER_CHANGED } from "./runner.js";
 import type { AnySchema, Client, SchemaOf } from "./schema.js";
 import { Session, storageOf, type Tokens, type TokenStorage, type User } from "./session.js";
+import { createSql } from "./sql.js";
+import { SQL_DIALECT } from "./sql-socket.js";
 import { Subscriptions } from "./subscriptions.js";
 import type { LiveOptions, RunOptions } from "./types.js";
 import { encodeOptions, isWrite, toJson, WIRE, type Wire } from "./wire.js";
@@ -69,7 +71,7 @@ export function createClient<Schema extends SchemaOf<Schema> = AnySchema>(option
       return client;
     },
   });
-  const client = { ...functions, auth: core.auth, close: () => core.close() } as unknown as Client<Schema>;
+  const client = { ...functions, auth: core.auth, sql: core.sql, close: () => core.close() } as unknown as Client<Schema>;
   return client;
 }
 
@@ -79,8 +81,9 @@ class Core {
   readonly subscriptions: Subscriptions;
   readonly runner: Runner;
   readonly auth;
+  readonly sql;
   readonly #options: ClientOptions;
-  readonly #connection: Connection;
+  readonly #connections: Connection[];
   readonly #session: Session;
   readonly #cache: Cache | undefined;
   readonly #closing = new AbortController();
@@ -90,10 +93,12 @@ class Core {
 
   constructor(options: ClientOptions) {
     const { urls, timeoutMs, db = "test", primaryKeys = {} } = options;
-    const connection = new Connection({ urls, timeoutMs, credential: (refused) => this.#credential(refused) });
+    const credential = (refused?: string): Promise<string | null> => this.#credential(refused);
+    const connection = new Connection({ urls, timeoutMs, credential });
+    const sqlConnection = new Connection({ urls, timeoutMs, credential, dialect: SQL_DIALECT });
     const name = `photondb ${options.name ?? connection.servers.urls.toSorted().join(" ")}`;
     this.#options = options;
-    this.#connection = connection;
+    this.#connections = [connection, sqlConnection];
     this.#cache = options.offline && globalThis.document ? new Cache(name) : undefined;
     this.#session = new Session({
       name,
@@ -104,15 +109,16 @@ class Core {
     this.#mayBeAnonymous = options.cookie ?? (!globalThis.document && !this.#session.user);
     this.tables = { db, primaryKeys };
     const owner = (): string => this.#session.user?.uid ?? "";
-    this.subscriptions = new Subscriptions({ connection, cache: this.#cache, options: { db }, owner });
+    this.subscriptions = new Subscriptions({ connection, sqlConnection, cache: this.#cache, options: { db }, owner });
     this.runner = new Runner(connection, this.subscriptions, this.tables);
     this.auth = createAuth(connection, this.#session, name, () => this.#clearing);
-    if (!globalThis.document) return;
     const { signal } = this.#closing;
+    this.sql = createSql({ db, auth: this.auth, servers: sqlConnection.servers, subscriptions: this.subscriptions, closing: signal, credential });
+    if (!globalThis.document) return;
     addEventListener("storage", () => this.#session.sync(), { signal });
     // A page that returns from the back-forward cache has missed the events of the storage.
     addEventListener("pageshow", () => this.#session.sync(), { signal });
-    addEventListener("offline", () => connection.drop("The device is offline."), { signal });
+    addEventListener("offline", () => this.#connections.forEach((each) => each.drop("The device is offline.")), { signal });
     addEventListener("online", () => this.subscriptions.resume(), { signal });
   }
 
@@ -121,7 +127,7 @@ class Core {
     this.#closing.abort(error);
     this.#session.close();
     this.subscriptions.stop(error);
-    this.#connection.close(error.body);
+    for (const connection of this.#connections) connection.close(error.body);
   }
 
   async #credential(refused?: string): Promise<string | null> {
@@ -133,12 +139,12 @@ class Core {
   }
 
   #changed(before: User | null, tokens: Tokens | null): void {
-    if (tokens && tokens.user.uid === before?.uid) return this.#connection.renew(tokens.access_token);
+    if (tokens && tokens.user.uid === before?.uid) return this.#connections.forEach((each) => each.renew(tokens.access_token));
     if (!tokens && !before) return;
     this.#mayBeAnonymous = this.#options.cookie ?? false;
     this.runner.epoch++;
     this.subscriptions.stop();
-    this.#connection.close({ kind: USER_CHANGED, message: "The user has changed." });
+    for (const connection of this.#connections) connection.close({ kind: USER_CHANGED, message: "The user has changed." });
     if (before && this.#cache) this.#clearing = this.#cache.clear(before.uid);
     this.subscriptions.restart();
   }

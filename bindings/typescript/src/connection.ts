@@ -35,7 +35,22 @@ export interface RowsMessage {
   profile?: Json[];
 }
 
-type ServerMessage =
+/** A message of the client, in the form of `/api/ws`. */
+export type ClientMessage =
+  | (QueryRequest & { type: "query"; id: number })
+  | { type: "more" | "cancel"; id: number }
+  | { type: "auth"; token: string | null | undefined }
+  | { type: "ping" };
+
+/** Translates to the messages of another WebSocket, which always begins with a login. */
+export interface Dialect {
+  /** Relative to `/api/`. */
+  path: string;
+  encode(message: ClientMessage): object;
+  decode(text: string): ServerMessage;
+}
+
+export type ServerMessage =
   | RowsMessage
   | { type: "error"; id?: number; error: ErrorBody }
   | { type: "done"; id: number }
@@ -66,6 +81,7 @@ export interface ConnectionOptions {
   credential?(refused?: string): Promise<string | null>;
   /** How long a server may take to accept a connection or to answer a ping. The default is 10,000. */
   timeoutMs?: number | undefined;
+  dialect?: Dialect;
 }
 
 /** The close code for a refused credential. */
@@ -92,6 +108,7 @@ export class Connection {
   readonly servers: Servers;
   readonly timeoutMs: number;
   readonly #credential: ConnectionOptions["credential"];
+  readonly #dialect: Dialect | undefined;
   readonly #entries = new Map<number, Entry>();
   #socket: Socket | null = null;
   #url = "";
@@ -107,12 +124,13 @@ export class Connection {
     this.servers = new Servers(options.urls);
     this.timeoutMs = options.timeoutMs ?? 10_000;
     this.#credential = options.credential;
+    this.#dialect = options.dialect;
   }
 
   /** Runs a query. No handler is called before this returns. */
   open(request: QueryRequest, handlers: StreamHandlers): Stream {
     const id = this.#nextId++;
-    const entry = { handlers, text: JSON.stringify({ ...request, id, type: "query" }), isAnswered: false };
+    const entry = { handlers, text: this.#encode({ ...request, id, type: "query" }), isAnswered: false };
     this.#entries.set(id, entry);
     if (this.#state === "open") this.#start(entry);
     else if (this.#state === "closed") void this.#connect();
@@ -175,8 +193,12 @@ export class Connection {
     this.#end(RESUMABLE, { kind: UNREACHABLE, message: `The connection to the server was lost. ${reason}`.trim() });
   }
 
-  #send(message: object): void {
-    if (this.#state === "open") this.#socket?.send(JSON.stringify(message));
+  #encode(message: ClientMessage): string {
+    return JSON.stringify(this.#dialect?.encode(message) ?? message);
+  }
+
+  #send(message: ClientMessage): void {
+    if (this.#state === "open") this.#socket?.send(this.#encode(message));
   }
 
   #start(entry: Entry): void {
@@ -215,15 +237,16 @@ export class Connection {
         resolve();
       };
       const isCurrent = (): boolean => this.#socket === socket;
-      const socket = openSocket(`${url.replace("http", "ws")}ws${token ? "?auth=message" : ""}`, {
+      const path = this.#dialect?.path ?? (token ? "ws?auth=message" : "ws");
+      const socket = openSocket(new URL(path, url).href.replace("http", "ws"), {
         open: () => {
           if (!isCurrent()) return;
-          if (token) socket.send(JSON.stringify({ type: "auth", token }));
+          if (token || this.#dialect) socket.send(this.#encode({ type: "auth", token }));
           else begin();
         },
         message: (text) => {
           if (!isCurrent()) return;
-          const message = JSON.parse(text) as ServerMessage;
+          const message = this.#dialect?.decode(text) ?? (JSON.parse(text) as ServerMessage);
           if (this.#state === "open") this.#receive(message);
           else if (message.type === "authenticated") begin();
         },
@@ -268,7 +291,7 @@ export class Connection {
     if (message.type === "rows") return entry.handlers.rows(message);
     this.#entries.delete(message.id!);
     if (message.type !== "error") return entry.handlers.done();
-    const isOutage = message.error.kind === "ReqlOpFailedError" && OUTAGE.test(message.error.message);
+    const isOutage = message.error.kind === "NoLeader" || (message.error.kind === "ReqlOpFailedError" && OUTAGE.test(message.error.message));
     // Queries that wait for their answers keep the connection, because their outcome would be unknown.
     if (isOutage && this.servers.urls.length > 1 && [...this.#entries.values()].every((other) => other.isAnswered)) {
       this.servers.leave(this.#url);

@@ -8,6 +8,13 @@ export interface ErrorBody {
   span?: { start: number; end: number };
   /** The query as text. */
   query?: string;
+  /** For SQL: the code of the HTTP interface, such as `TABLE_NOT_FOUND`, and the fields of PostgreSQL's errors. */
+  code?: string;
+  sqlstate?: string;
+  detail?: string;
+  hint?: string;
+  /** The position of the error in a text of SQL, from 1. */
+  character?: number | undefined;
 }
 
 /** The kind of errors that mean that no server could be reached, or that the connection was lost. */

@@ -7,4 +7,5 @@ export { apiUrl, errorOfAnswer, request, type RequestOptions } from "./http.js";
 export type { Live, LiveState } from "./live.js";
 export type { AnySchema, Client, Database, NewRow, Range, SchemaOf, Selection, Single, Table, TableSchema } from "./schema.js";
 export type { TokenStorage, User } from "./session.js";
+export type { Sql, SqlQuery, SqlResult, SqlValue } from "./sql.js";
 export type { Argument, Change, Groups, Input, LiveOptions, LiveQuery, Ordering, Query, RunOptions, Value, WriteResult } from "./types.js";

@@ -33,7 +33,7 @@ export interface Live<T> {
 export const LOADING: LiveState<never> = { status: "loading", data: undefined, error: undefined };
 
 /** The errors that another attempt would repeat. */
-const FINAL = /^(Reql(?!Op)|Unauthorized|Forbidden|BadRequest|TooLarge|Closed)/;
+const FINAL = /^(Reql(?!Op)|SqlError|Unauthorized|Forbidden|BadRequest|TooLarge|Closed)/;
 /** The limits that are reached only for a moment. */
 const PASSING_LIMIT = /^Too many|Try again|at most \d+ open changefeeds/;
 const RULES_CHANGED = "The rules have changed";
@@ -43,6 +43,7 @@ const CONFIRMED_MS = 3000;
 /** What the live queries of a client share. */
 export interface LiveContext {
   connection: Connection;
+  sqlConnection: Connection;
   cache: Cache | undefined;
   /** The run options. */
   options: Record<string, Json>;
@@ -128,8 +129,10 @@ export class Subscription {
   #open(): void {
     const request = { query: toJson(this.#plan.feed), options: this.#context.options };
     let isNew = !this.#token;
-    this.#stream = this.#context.connection.open(isNew ? request : { ...request, resume: this.#token, restart: true }, {
+    const connection = this.#plan.isSql ? this.#context.sqlConnection : this.#context.connection;
+    this.#stream = connection.open(isNew ? request : { ...request, resume: this.#token, restart: true }, {
       rows: (message) => {
+        if (message.kind === "sequence") this.#stream?.more();
         this.#receive(message, isNew || message.restarted === true);
         isNew = false;
       },
@@ -142,7 +145,7 @@ export class Subscription {
   #receive(message: RowsMessage, isNew: boolean): void {
     const { isSingle, hasOffsets, isCapped } = this.#plan;
     if (isNew) {
-      this.#rows = isSingle ? new SingleRow() : hasOffsets ? new OrderedRows() : new UnorderedRows();
+      this.#rows = isSingle ? new SingleRow() : hasOffsets ? new OrderedRows() : new UnorderedRows(this.#plan.isSql);
       this.#isComplete = false;
     }
     const rows = this.#rows!;
@@ -172,7 +175,7 @@ export class Subscription {
       return this.stop(error);
     }
     if (error.kind !== UNREACHABLE) this.#token = undefined;
-    const hasNewRules = error.message.startsWith(RULES_CHANGED);
+    const hasNewRules = error.message.startsWith(RULES_CHANGED) || error.kind === "TableChanged";
     if (hasNewRules) void this.#context.cache?.clear(this.#context.owner(), this.#key);
     // These are normal events. The result is replaced without a pause, and without being marked as old.
     const isRoutine = hasNewRules || error.kind === "ChangesSkipped";

@@ -28,6 +28,8 @@ export interface Tables {
 
 export interface Plan {
   feed: Wire;
+  /** Whether `feed` is a subscription of SQL. */
+  isSql?: boolean;
   /** Whether the result is one value instead of an array. */
   isSingle: boolean;
   /** Whether the server sends the positions of rows. */

@@ -49,6 +49,12 @@ interface Slot {
 export class UnorderedRows implements Rows {
   readonly #slots = new Set<Slot>();
   readonly #byJson = new Map<string, Slot[]>();
+  readonly #isSql: boolean;
+
+  /** The rows of SQL are plain JSON. Their changes may concern rows that `last_rows` has left out. */
+  constructor(isSql = false) {
+    this.#isSql = isSql;
+  }
 
   apply({ old_val: before = null, new_val: after = null }: Change): boolean {
     let slot: Slot | undefined;
@@ -56,11 +62,11 @@ export class UnorderedRows implements Rows {
       const json = JSON.stringify(before);
       const equal = this.#byJson.get(json);
       slot = equal?.pop();
-      if (!slot) return false;
+      if (!slot && !this.#isSql) return false;
       if (equal?.length === 0) this.#byJson.delete(json);
     }
     if (after === null) return !slot || this.#slots.delete(slot);
-    slot = Object.assign(slot ?? {}, { row: decode(after) });
+    slot = Object.assign(slot ?? {}, { row: this.#isSql ? after : decode(after) });
     this.#slots.add(slot);
     const json = JSON.stringify(after);
     if (!this.#byJson.get(json)?.push(slot)) this.#byJson.set(json, [slot]);

@@ -17,6 +17,7 @@ const tools = dirname(dirname(createRequire(import.meta.url).resolve("react/pack
 const read = (...path: string[]) => readFileSync(join(...path), "utf8");
 const [manual, tutorial] = ["sdk.md", "app.md"].map((page) => read(sources, "../../docs/guide", page)) as [string, string];
 const blocksOf = (page: string, kinds: string) => [...page.matchAll(new RegExp(`^\`\`\`(?:${kinds})\\n([^]*?)^\`\`\``, "gm"))].map((match) => match[1]!);
+const printedBy = (code: string) => [...code.matchAll(/console\.log.*; \/\/ (.*\n)/g)].map((match) => match[1]).join("");
 const exampleFiles = ["", "src", "public"].flatMap((folder) =>
   readdirSync(join(sources, "example", folder)).filter((name) => name.includes(".")).map((name) => join(folder, name)),
 );
@@ -55,6 +56,12 @@ test("the code of the README runs in Node, which exits after close()", async () 
   await server.run("r.tableDrop('notes')");
 });
 
+test("the chat of the guide prints what its comments say", async () => {
+  const code = blocksOf(read(sources, "../../docs/guide/chat.md"), "js").join("").replace("http://localhost:8080", server.url);
+  writeFileSync(join(app, "chat.mjs"), code);
+  expect(await run("node", "chat.mjs")).toBe(printedBy(code));
+});
+
 /** Adds the packages that an application would install itself. */
 function addPackages(): void {
   for (const name of ["react", "react-dom", "@types"]) {
@@ -71,8 +78,7 @@ test("the code of the manual compiles, and prints what its comments say", async 
   const mistake = `// @ts-expect-error The installed declarations know the schema.\nnotes.pluck("txt");\n`;
   writeFileSync(join(app, "manual.tsx"), code + mistake + rendering);
   await run(join(tools, ".bin/tsc"), "manual.tsx", "--strict", "--module", "nodenext", "--target", "es2023", "--jsx", "react-jsx", "--skipLibCheck");
-  const expected = [...(code + rendering).matchAll(/console\.log.*; \/\/ (.*\n)/g)].map((match) => match[1]);
-  expect(await run("node", "manual.js")).toBe(expected.join(""));
+  expect(await run("node", "manual.js")).toBe(printedBy(code + rendering));
 });
 
 test("Vite builds the example with the installed package", async () => {

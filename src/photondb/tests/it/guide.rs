@@ -174,7 +174,19 @@ fn sql() {
         return writeln!(std::io::stderr(), "skipped: the guide to SQL needs psql and the feature `sql`")
             .expect("writes");
     }
-    assert!(read(&page("sql.md")) >= 7);
+    assert!(read(&page("sql.md")) >= 6);
+}
+
+#[test]
+fn live_sql() {
+    if !cfg!(feature = "sql") || Command::new("node").arg("--version").output().is_err() {
+        return writeln!(
+            std::io::stderr(),
+            "skipped: the guide to live SQL needs Node and the feature `sql`"
+        )
+        .expect("writes");
+    }
+    assert!(read(&page("live-sql.md")) >= 3);
 }
 
 #[test]

@@ -11,7 +11,7 @@ fn types_are_sound() {
 
 #[test]
 fn queries_and_logins() {
-    Package::open().run("vitest", &["run", "queries", "auth"]);
+    Package::open().run("vitest", &["run", "queries", "auth", "sql.test"]);
 }
 
 #[test]

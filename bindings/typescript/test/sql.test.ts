@@ -1,0 +1,69 @@
+import { expect, expectTypeOf, test } from "vitest";
+import { clientOf, failureOf, relayTo, useServer, watch } from "./support.js";
+
+const server = useServer();
+const PASSWORD = "a long password";
+
+test("values are parameters, and rows have their types", async () => {
+  const { sql } = clientOf(server);
+  const text = "'; DROP TABLE t; -- $2";
+  const rows = await sql<{ text: string }>`SELECT ${text} AS text`.run();
+  expectTypeOf(rows).toEqualTypeOf<{ text: string }[]>();
+  expect(rows).toEqual([{ text }]);
+  const query = sql`SELECT ${[2n ** 60n]}::bigint[] a, ${new Uint8Array([0, 255])}::bytea b, ${new Date(0)}::timestamptz c, ${{ n: null }}::jsonb d, '1' ~ '\d' e`;
+  expect(await query.run()).toEqual([{ a: [String(2n ** 60n)], b: "\\x00ff", c: "1970-01-01T00:00:00+00:00", d: { n: null }, e: true }]);
+  expect(await sql("SELECT $1::int n", [7]).results()).toMatchObject([{ columns: ["n"], rows: [{ n: 7 }], row_count: 1 }]);
+  expect((await failureOf(sql`SELECT * FROM absent`.run())).body).toMatchObject({ kind: "SqlError", code: "TABLE_NOT_FOUND", sqlstate: "42P01" });
+  // @ts-expect-error A missing value is a mistake.
+  expect(() => sql`SELECT ${undefined}`).toThrow("undefined");
+});
+
+test("queries are repeated at other servers, and writes are not", async () => {
+  const relay = await relayTo(server);
+  relay.cut();
+  for (let round = 0; round < 8; round++) {
+    expect(await clientOf(server, { urls: [relay.url, server.url] }).sql`SELECT 1 n;`.run()).toEqual([{ n: 1 }]);
+  }
+  for (const text of ["DELETE FROM t", "SELECT 1; DELETE FROM t", "SELECT nextval('s')"]) {
+    expect((await failureOf(clientOf(relay).sql(text).run())).kind).toBe("OutcomeUnknown");
+  }
+});
+
+test("a subscription outlives its connection and changes of its table", async () => {
+  const { sql } = clientOf(server);
+  const relay = await relayTo(server);
+  await sql`CREATE TABLE items (id INT PRIMARY KEY); INSERT INTO items SELECT generate_series(1, 4)`.run();
+  const { shows, live } = watch(clientOf(relay).sql`SUBSCRIBE TO items WHERE id < ${9} OPTIONS (last_rows = 2, batch_size = 1)`);
+  await shows([{ id: 3 }, { id: 4 }]);
+  await sql`DELETE FROM items WHERE id IN (1, 3)`.run();
+  await shows([{ id: 4 }]);
+  relay.cut();
+  await shows([{ id: 4 }], "stale");
+  await sql`DELETE FROM items; INSERT INTO items VALUES (5), (9)`.run();
+  relay.isDown = false;
+  await shows([{ id: 5 }]);
+  await sql`ALTER TABLE items ADD note TEXT`.run();
+  await shows([{ id: 5, note: null }]);
+  await sql`DROP TABLE items`.run();
+  await shows(undefined, "failed");
+  expect(live.state.error?.body.code).toBe("TABLE_NOT_FOUND");
+});
+
+test("a subscription follows the logged-in user", async () => {
+  const { sql } = clientOf(server);
+  await sql`CREATE USER TABLE notes (owner TEXT)`.run();
+  const client = clientOf(server);
+  const { shows } = watch(client.sql`SUBSCRIBE TO notes`);
+  for (const name of ["ann", "bob"]) {
+    await sql(`CREATE USER '${name}' WITH PASSWORD '${PASSWORD}' ROLE user`).run();
+    expect(await client.auth.logInAsUser(name, PASSWORD)).toMatchObject({ uid: name, provider: "database" });
+    await shows([]);
+    await client.sql`INSERT INTO notes VALUES (CURRENT_USER())`.run();
+    await shows([{ owner: name }]);
+  }
+  await sql`ALTER USER 'bob' SET PASSWORD 'another password'`.run();
+  await shows(undefined, "failed");
+  expect((await failureOf(client.sql`SELECT 1`.run())).kind).toBe("Unauthorized");
+  expect((await failureOf(client.auth.logInAsUser("bob", PASSWORD))).status).toBe(401);
+  await expect.poll(() => server.feeds()).toBe(0);
+});
