@@ -17,6 +17,7 @@
   import ViewNotice from "../views/ViewNotice.svelte";
   import Views from "../views/Views.svelte";
   import Changes from "./Changes.svelte";
+  import ColdStatus from "./ColdStatus.svelte";
   import Documents from "./Documents.svelte";
   import { editing } from "./editing.svelte";
   import Indexes from "./Indexes.svelte";
@@ -149,6 +150,7 @@
       <a class="button" href={href(["explorer"], { query })}><Terminal />Open as query</a>
     </div>
     {#if info?.view}<ViewNotice {place} source={info.view.source} query={info.view.query} />{/if}
+    {#if info?.cold && session.sees("cold_status")}<ColdStatus id={info.id} />{/if}
     <nav class="tabs" aria-label="Parts of the table" bind:this={bar}>
       {#each tabs as [name, label] (name)}
         <a href={href(["tables", database, table, name], settings.parameters())} aria-current={tab === name ? "page" : undefined}>{label}</a>
