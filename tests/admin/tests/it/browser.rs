@@ -66,6 +66,11 @@ fn sql() {
 }
 
 #[test]
+fn cold_tier() {
+    run("cold.spec.ts");
+}
+
+#[test]
 fn tables() {
     run("tables.spec.ts");
 }
