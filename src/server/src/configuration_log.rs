@@ -73,6 +73,15 @@ pub(crate) fn changes(old: &State, new: &State) -> Vec<Change> {
     for (before, after) in differences(old.users(), new.users(), |user| user.name.clone()) {
         user(old, before.map(Arc::as_ref), new, after.map(Arc::as_ref), &mut changes);
     }
+    for (before, after) in differences(old.storages(), new.storages(), |storage| storage.name.clone()) {
+        let (storage, done) = match (before, after) {
+            (None, Some(storage)) => (storage, "created"),
+            (Some(storage), None) => (storage, "dropped"),
+            (Some(before), Some(storage)) if before != storage => (storage, "changed"),
+            _ => continue,
+        };
+        changes.push("storage", format!("Storage `{}` was {done}.", storage.name));
+    }
     changes.0
 }
 
@@ -129,7 +138,17 @@ fn settings(table: &Table) -> impl PartialEq + '_ {
     let rollups: Vec<_> = table.rollups.iter().map(|rollup| &rollup.rule).collect();
     let views: Vec<_> = table.views().map(|view| &view.rule).collect();
     let rules = table.rules.as_ref().map(|rules| rules.version);
-    (table.durability, table.write_acks, &table.shards, &table.expiry, rollups, views, rules, &table.data)
+    (
+        table.durability,
+        table.write_acks,
+        &table.shards,
+        &table.expiry,
+        &table.cold,
+        rollups,
+        views,
+        rules,
+        &table.data,
+    )
 }
 
 fn user(old: &State, before: Option<&User>, new: &State, after: Option<&User>, changes: &mut Changes) {

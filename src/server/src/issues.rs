@@ -44,6 +44,7 @@ pub fn issues(sources: &Sources) -> Vec<Issue> {
     issues.extend(stopped_rollups(sources));
     issues.extend(empty_rollups(sources));
     issues.extend(of_views(sources));
+    issues.extend(sources.cold.issues());
     issues.extend(sources.backups.as_ref().and_then(|backups| of_backups(&backups.last()?)));
     issues.sort_by_key(|issue| !issue.is_critical);
     issues

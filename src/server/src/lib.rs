@@ -23,6 +23,7 @@ mod backend;
 pub mod backups;
 pub mod batch;
 mod box_future;
+pub mod cold;
 mod configuration_log;
 pub mod connections;
 mod context;

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use photondb_base::{TableId, TreeId};
 use photondb_storage::StorageError;
-use photondb_storage::stub::is_stub;
+use photondb_storage::stub::is_shard_stub;
 
 use crate::fetch::Silent;
 use crate::key_set::KeySet;
@@ -85,7 +85,7 @@ impl Sharding {
         while let Some(start) = next.clone().filter(|_| keys.len() < count) {
             let lost = on_all(&self.stubs_on(tree, reachable)?).and(&KeySet::range(start, None));
             let Some(range) = lost.ranges().next() else { return Ok((keys, None)) };
-            let step = Step::read(self.engine.snapshot().as_ref(), tree, range, is_stub)?;
+            let step = Step::read(self.engine.snapshot().as_ref(), tree, range, is_shard_stub)?;
             // Servers keep the newest documents of other shards for a while.
             let documents = self.fetch(tree, &step.entries, Silent::Skipped)?;
             let missing = step.entries.iter().zip(documents).filter(|(_, document)| document.is_none());

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use photondb_storage::StorageError;
-use photondb_storage::stub::is_stub;
+use photondb_storage::stub::is_shard_stub;
 
 use crate::key_set::KeySet;
 use crate::mover::Step;
@@ -23,7 +23,7 @@ impl Sharding {
                 let snapshot = self.engine.snapshot();
                 let left = KeySet::stubs(snapshot.as_ref(), tree)?.and(&KeySet::range(start, None));
                 let Some((start, end)) = left.ranges().next() else { break };
-                let step = Step::read(snapshot.as_ref(), tree, (start.clone(), end), is_stub)?;
+                let step = Step::read(snapshot.as_ref(), tree, (start.clone(), end), is_shard_stub)?;
                 drop(snapshot);
                 let documents = self.fetch_from_all(tree, &step.entries, &survivors)?;
                 let examined = KeySet::range(start, step.end.clone());

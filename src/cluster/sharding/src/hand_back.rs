@@ -6,7 +6,7 @@ use std::collections::HashMap;
 
 use bytes::Bytes;
 use photondb_base::TreeId;
-use photondb_storage::stub::{Stubbed, is_stub, is_value_of};
+use photondb_storage::stub::{Stubbed, is_shard_stub, is_stub, is_value_of};
 use photondb_storage::{Snapshot, StorageError};
 use photondb_table::Evaluator;
 use photondb_table::byte_form::{decode, encode};
@@ -78,7 +78,7 @@ impl Sharding {
             let lost = reports.iter().fold(own, |lost, report| lost.and(&report.stubs(map.tree)));
             let shard = lost.ranges().next().map(|(start, _)| KeySet::of_shard(&map, map.shard_of(&start)));
             if let Some((start, end)) = shard.and_then(|shard| lost.and(&shard).ranges().next()) {
-                let step = Step::read(snapshot.as_ref(), map.tree, (start.clone(), end), is_stub)?;
+                let step = Step::read(snapshot.as_ref(), map.tree, (start.clone(), end), is_shard_stub)?;
                 return Ok(Some((map.tree, (start, step.end), step.entries)));
             }
         }
@@ -93,7 +93,7 @@ impl Sharding {
         keys: (Bytes, Option<Bytes>),
         documents: Vec<(Bytes, Bytes)>,
     ) -> Result<u64, StorageError> {
-        let step = Step::read(self.engine.snapshot().as_ref(), tree, keys.clone(), is_stub)?;
+        let step = Step::read(self.engine.snapshot().as_ref(), tree, keys.clone(), is_shard_stub)?;
         let mut documents: HashMap<Bytes, Bytes> = documents.into_iter().collect();
         let with_document = |(key, stub): Stubbed| {
             let document = documents.remove(&key).filter(|document| is_value_of(&stub, document));

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use photondb_base::TreeId;
-use photondb_storage::stub::{FETCH_BYTES_MAX, Stubbed, is_stub, stub_of, value_bytes};
+use photondb_storage::stub::{FETCH_BYTES_MAX, Stubbed, is_shard_stub, stub_of, value_bytes};
 use photondb_storage::{Direction, Snapshot, StorageError};
 use photondb_table::ShardMap;
 
@@ -197,8 +197,12 @@ impl Sharding {
         let Some((start, end)) = pass.next_range(missing, map, self.clock.monotonic_us()) else {
             return Ok(());
         };
-        let step =
-            Step::read(self.engine.snapshot().as_ref(), map.tree, (start.clone(), end.clone()), is_stub)?;
+        let step = Step::read(
+            self.engine.snapshot().as_ref(),
+            map.tree,
+            (start.clone(), end.clone()),
+            is_shard_stub,
+        )?;
         let documents = self.fetch(map.tree, &step.entries, Silent::Skipped)?;
         let examined = KeySet::range(start, step.end.clone());
         let is_complete =

@@ -1,6 +1,6 @@
 //! Keeping the documents of a server whose data is replaced by a copy of another server's.
 
-use photondb_storage::stub::{is_stub, is_value_of};
+use photondb_storage::stub::{is_shard_stub, is_value_of};
 use photondb_storage::{Engine, Snapshot, StorageError};
 
 use crate::key_set::KeySet;
@@ -16,7 +16,8 @@ pub fn rescue_documents(old: &dyn Snapshot, copy: &dyn Engine) -> Result<(), Sto
         for (start, end) in all.without(&lacked).ranges().chain(all.and(&lacked).ranges()) {
             let mut next = Some(start);
             while let Some(start) = next {
-                let step = Step::read(copy.snapshot().as_ref(), tree, (start.clone(), end.clone()), is_stub)?;
+                let step =
+                    Step::read(copy.snapshot().as_ref(), tree, (start.clone(), end.clone()), is_shard_stub)?;
                 let (count, mut documents) = (step.entries.len(), Vec::new());
                 for (key, stub) in step.entries {
                     match lookup.get(&key) {

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
 use photondb_base::{Clock, LogPosition, TreeId};
+use photondb_storage::cold::{COLD_FILES, COLD_GENERATION, has_cold_stubs, without_cold_stubs};
 use photondb_storage::stub::{Fetcher, STUB_RANGES, first_keys, has_stubs, is_exchange};
 use photondb_storage::{
     Batch, Cursor, Direction, Engine, KeyRange, LogHistory, LogMark, Snapshot, StorageError,
@@ -38,7 +39,7 @@ enum Source {
     Log { history: LogHistory, end: LogPosition },
 }
 
-/// What a base contains for values that other servers store.
+/// What a base contains for values in cold files and on other servers.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Stubs {
     Fetched,
@@ -65,7 +66,7 @@ impl Entries {
 }
 
 impl BackupStream {
-    /// Begins a base with the current state of all trees, including the values that other servers store. Waits until that
+    /// Begins a base with the current state of all trees, including the values of stubs. Waits until that
     /// state is durable.
     pub fn base(engine: &dyn Engine, clock: &dyn Clock) -> Result<Self, BackupError> {
         Self::of_trees(engine, clock, Stubs::Fetched)
@@ -82,7 +83,9 @@ impl BackupStream {
         let (snapshot, mark) = durable_snapshot(engine)?;
         let time_ms = now_ms(clock);
         let mut trees = snapshot.trees()?;
-        trees.retain(|(tree, _)| *tree != STUB_RANGES || stubs == Stubs::Kept);
+        trees.retain(|(tree, _)| {
+            ![STUB_RANGES, COLD_FILES, COLD_GENERATION].contains(tree) || stubs == Stubs::Kept
+        });
         let items = trees.iter().map(|(_, entries)| entries).sum();
         let header = FileHeader { kind: BackupKind::Base, start: mark, end: mark, time_ms, items };
         let left = trees.iter().map(|(tree, _)| *tree).collect();
@@ -168,7 +171,8 @@ impl BackupStream {
                     put_tree(&mut self.content, tree);
                     self.totals.trees += 1;
                     let cursor = snapshot.range(tree, KeyRange::all(), Direction::Forward);
-                    let fetches = *stubs == Stubs::Fetched && has_stubs(snapshot.as_ref(), tree)?;
+                    let fetches = *stubs == Stubs::Fetched
+                        && (has_stubs(snapshot.as_ref(), tree)? || has_cold_stubs(snapshot.as_ref(), tree)?);
                     *entries =
                         Some(Box::new(Entries { tree, cursor, fetcher: fetches.then(Fetcher::default) }));
                     return Ok(true);
@@ -196,7 +200,11 @@ impl BackupStream {
                         self.totals.first_time_ms = time_ms;
                     }
                 }
-                let record = if is_exchange(&entry.record) { record_without_effect()? } else { entry.record };
+                let record = match without_cold_stubs(&entry.record) {
+                    Some(rest) if !rest.is_empty() => rest.seal()?,
+                    None if !is_exchange(&entry.record) => entry.record,
+                    _ => record_without_effect()?,
+                };
                 put_record(&mut self.content, &record);
             }
         }

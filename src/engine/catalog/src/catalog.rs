@@ -363,6 +363,7 @@ fn create(engine: &dyn Engine, random: &dyn Random, options: &CatalogOptions) ->
         users: Arc::new([(admin.name.clone(), admin.clone())].into()),
         linked_users: Arc::default(),
         plugins: Arc::default(),
+        storages: crate::cold::built_in_storages(),
         next_tree: FIRST_TREE,
         position: LogPosition(0),
         members: Arc::default(),

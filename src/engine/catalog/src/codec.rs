@@ -15,6 +15,7 @@ use photondb_scram::ScramCredentials;
 use photondb_storage::{Batch, Snapshot};
 use photondb_table::{DeclarationLayout, Durability, RollupSetup, ViewLayout};
 
+use crate::cold;
 use crate::declarations::Proposal;
 use crate::error::CatalogError;
 use crate::expiry::{Expiry, TimeToLive};
@@ -56,6 +57,8 @@ pub(crate) const FORMAT_VERSION_LONG_KEYS: u64 = 4;
 pub(crate) const FORMAT_VERSION_DECLARATIONS: u64 = 4;
 /// The version since which plugins can be installed.
 pub(crate) const FORMAT_VERSION_PLUGINS: u64 = 4;
+/// The version since which there are storages and cold documents.
+pub(crate) const FORMAT_VERSION_COLD_TIER: u64 = 4;
 pub(crate) const HEADER: u8 = 0;
 pub(crate) const DATABASE: u8 = 1;
 pub(crate) const TABLE: u8 = 2;
@@ -130,7 +133,9 @@ pub(crate) fn put_table(batch: &mut Batch, table: &Table) {
     let long_keys = table.long_keys.then_some(("long_keys", Datum::Bool(true)));
     let declared = table.declared.as_ref().map(|declared| ("declared", declared.encode()));
     let proposal = table.proposal.as_ref().map(|proposal| ("proposal", proposal.record()));
-    let optional = [declared, long_keys, proposal, rollups, rules, view, dependents];
+    let cold = table.cold.as_ref().map(|policy| ("cold", policy.describe()));
+    let tiered = table.is_tiered.then_some(("tiered", Datum::Bool(true)));
+    let optional = [cold, tiered, declared, long_keys, proposal, rollups, rules, view, dependents];
     let record = Datum::object(fields.into_iter().chain(optional.into_iter().flatten()));
     put(batch, id_key(TABLE, table.id.0), &record);
 }
@@ -269,6 +274,7 @@ pub(crate) fn read_header(fields: &Fields<'_>) -> Result<State> {
         databases_by_id: Default::default(),
         tables: Default::default(),
         users: Default::default(),
+        storages: cold::built_in_storages(),
         linked_users: Arc::default(),
         plugins: Arc::default(),
         next_tree: fields.whole("next_tree")?,
@@ -283,6 +289,7 @@ pub(crate) fn read_database(fields: &Fields<'_>) -> Result<Database> {
 
 fn read_table(fields: &Fields<'_>) -> Result<Table> {
     Ok(Table {
+        cold: cold::read_policy(fields.find("cold"))?,
         data: fields.field("data")?.to_datum(),
         database: DatabaseId(fields.uuid("database")?),
         declared: fields.find("declared").map(read_declared).transpose()?,
@@ -313,6 +320,7 @@ fn read_table(fields: &Fields<'_>) -> Result<Table> {
         write_acks: if fields.bool("single_ack")? { WriteAcks::Single } else { WriteAcks::Majority },
         durability: if fields.bool("soft")? { Durability::Soft } else { Durability::Hard },
         tree: TreeId(fields.whole("tree")?),
+        is_tiered: fields.find("tiered").is_some(),
         view: fields
             .find("view")
             .map(|view| ViewLayout::decode(&view.to_datum()).ok_or(CatalogError::Damaged("a view")))

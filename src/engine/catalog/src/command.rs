@@ -7,6 +7,7 @@ use photondb_base::{DatabaseId, IndexId, TableId, TreeId};
 use photondb_datum::Text;
 use photondb_scram::ScramCredentials;
 use photondb_storage::{Batch, Engine};
+use photondb_table::cold::StorageDefinition;
 
 use crate::declarations::{self, Definition};
 use crate::error::CatalogError;
@@ -21,8 +22,8 @@ use crate::state::State;
 use crate::tables::{TableEdit, TableOptions};
 use crate::view::ViewDefinition;
 use crate::{
-    databases, indexes, levels, replica_moves, rollup_targets, server, shard_maps, staging, tables, users,
-    views,
+    cold, databases, indexes, levels, replica_moves, rollup_targets, server, shard_maps, staging, tables,
+    users, views,
 };
 
 /// A change of the metadata. It contains everything that is random, so that the same command turns
@@ -202,6 +203,12 @@ pub enum Command {
     InstallPlugin(Arc<Plugin>, Bytes),
     /// Removes the version of a plugin with this id.
     RemovePlugin(Text),
+    /// Adds or replaces a storage.
+    PutStorage(Box<StorageDefinition>),
+    /// Removes a storage.
+    DropStorage(Text),
+    /// Sets whether a table can have cold documents.
+    SetTiered(TableId, bool),
     /// Adds a user without permissions.
     CreateUser {
         /// The name.
@@ -366,6 +373,9 @@ impl Command {
             Self::SetWriteHook { table, hook } => indexes::set_write_hook(edit, table, hook),
             Self::InstallPlugin(plugin, code) => plugins::install(edit, plugin, &code),
             Self::RemovePlugin(id) => plugins::remove(edit, &id),
+            Self::PutStorage(storage) => cold::put_storage(edit, *storage),
+            Self::DropStorage(name) => cold::drop_storage(edit, &name),
+            Self::SetTiered(table, is_tiered) => cold::set_tiered(edit, table, is_tiered),
             Self::CreateUser { name, password } => users::create(edit, name, password),
             Self::SetPassword { name, password } => users::set_password(edit, &name, password),
             Self::PutUser { name, password, role, deleted_at_ms } => {

@@ -46,6 +46,7 @@ impl State {
         if let Some(expiry) = &table.expiry {
             fields.push(("ttl", expiry.ttl.describe()));
         }
+        fields.extend(table.flush_policy().map(|policy| ("cold", policy.describe())));
         if !table.rollups.is_empty() {
             fields.push(("rollups", rollup::describe(&table.rollups)));
         }

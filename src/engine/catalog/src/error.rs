@@ -2,6 +2,7 @@
 
 use photondb_storage::StorageError;
 use photondb_table::TableError;
+use photondb_table::cold::ColdError;
 use thiserror::Error;
 
 use crate::names::NameKind;
@@ -246,6 +247,23 @@ pub enum CatalogError {
         /// Number of available servers.
         servers: usize,
     },
+    /// There is no storage with this name.
+    #[error("Storage `{0}` does not exist.")]
+    NoStorage(String),
+    /// A storage with that name exists.
+    #[error("Storage `{0}` already exists.")]
+    StorageExists(String),
+    /// A storage that is dropped has files of a table, or is in its flush policy.
+    #[error("Storage `{storage}` is used by table `{table}`.")]
+    StorageInUse {
+        /// The storage.
+        storage: String,
+        /// The full name of the table.
+        table: String,
+    },
+    /// A storage or a flush policy is invalid.
+    #[error(transparent)]
+    Cold(#[from] ColdError),
     /// There is no user with this name.
     #[error("User `{0}` not found.")]
     NoUser(String),

@@ -10,8 +10,8 @@ use photondb_storage::{Batch, Engine, Snapshot};
 
 use crate::catalog::{Applied, Catalog};
 use crate::codec::{
-    FORMAT_VERSION_ACCESS, FORMAT_VERSION_DECLARATIONS, FORMAT_VERSION_LONG_KEYS, FORMAT_VERSION_PLUGINS,
-    put_header,
+    FORMAT_VERSION_ACCESS, FORMAT_VERSION_COLD_TIER, FORMAT_VERSION_DECLARATIONS, FORMAT_VERSION_LONG_KEYS,
+    FORMAT_VERSION_PLUGINS, put_header,
 };
 use crate::command::{Command, Edit};
 use crate::error::CatalogError;
@@ -35,6 +35,8 @@ const LEVEL_ACCESS: u64 = 2;
 const LEVEL_LONG_KEYS: u64 = 2;
 /// The level since which servers know declarations.
 const LEVEL_DECLARATIONS: u64 = 2;
+/// The level since which servers know storages and cold stubs.
+const LEVEL_COLD_TIER: u64 = 2;
 /// The level since which servers know the calls of procedures.
 const LEVEL_PROCEDURES: u64 = 2;
 /// The level since which servers run plugins.
@@ -60,6 +62,13 @@ impl Edit {
     pub(crate) fn require_plugins_level(&mut self) -> Result<(), CatalogError> {
         self.state.require_level(LEVEL_PLUGINS, "Plugins")?;
         self.state.require_format(FORMAT_VERSION_PLUGINS);
+        Ok(())
+    }
+
+    /// The same for storages and flush policies. An earlier version could not read cold documents.
+    pub(crate) fn require_cold_tier_level(&mut self) -> Result<(), CatalogError> {
+        self.state.require_level(LEVEL_COLD_TIER, "Storages and flush policies")?;
+        self.state.require_format(FORMAT_VERSION_COLD_TIER);
         Ok(())
     }
 

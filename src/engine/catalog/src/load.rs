@@ -11,6 +11,7 @@ use photondb_datum::{DatumRef, Text};
 use photondb_storage::{Direction, Engine, KeyRange, Snapshot};
 
 use crate::codec::{DATABASE, HEADER, METADATA_TREE, TABLE, USER, read_database, read_header, read_user};
+use crate::cold::{STORAGE, read_storage};
 use crate::directory_record;
 use crate::error::CatalogError;
 use crate::record::{Fields, decode, view};
@@ -73,6 +74,7 @@ fn load_others(snapshot: &dyn Snapshot) -> Result<Option<State>> {
             let fields = &Fields::of(record.view());
             match key.first() {
                 Some(&DATABASE) => state.put_database(Arc::new(read_database(fields)?)),
+                Some(&STORAGE) => state.put_storage(read_storage(&record)?),
                 Some(&USER) => {
                     let user = read_user(fields)?;
                     users.insert(user.name.clone(), Arc::new(user));
@@ -134,7 +136,11 @@ fn read_entry(key: &[u8], record: Bytes) -> Result<TableEntry> {
     let is_ready = is_ready && fields.find("proposal").is_none() && !crate::staging::is_staged(name);
     let has_rollups = fields.find("rollups").is_some_and(|rollups| !rollups.is_null());
     let is_ready = is_ready && !fields.find("rules").is_some_and(rules::has_unfinished_index);
-    let is_settled = is_ready && !expires && !has_rollups && fields.find("view").is_none();
+    let is_settled = is_ready
+        && !expires
+        && !has_rollups
+        && fields.find("tiered").is_none()
+        && fields.find("view").is_none();
     let name =
         Text::from_utf8(record.slice_ref(name.as_bytes())).map_err(|_| CatalogError::Damaged("name"))?;
     let id = TableId(id.ok_or(CatalogError::Damaged("the key of a table"))?);

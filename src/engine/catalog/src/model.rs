@@ -8,6 +8,7 @@ use bytes::Bytes;
 use photondb_base::{DatabaseId, IndexId, IndexKind, TableId, TreeId};
 use photondb_datum::{Datum, Text};
 use photondb_scram::ScramCredentials;
+use photondb_table::cold::FlushPolicy;
 use photondb_table::{DeclarationLayout, Durability, IndexLayout, TableLayout, ViewLayout};
 
 use crate::declarations::Proposal;
@@ -83,6 +84,11 @@ pub struct Table {
     pub declared: Option<Arc<DeclarationLayout>>,
     /// The change of its declarations that is being verified.
     pub proposal: Option<Proposal>,
+    /// When and where its documents are flushed.
+    pub cold: Option<FlushPolicy>,
+    /// Whether it can have cold documents. With a policy that only flushes on request, that begins at the first flush. After the
+    /// removal of the policy, it lasts until all documents are back.
+    pub is_tiered: bool,
     /// Arbitrary data that the user stores with the table's settings. Null unless set.
     pub data: Datum,
 }
@@ -124,6 +130,7 @@ impl Table {
             write_hook: self.write_hook.as_ref().map(|hook| hook.function.clone()),
             expiry: self.expiry.as_ref().map(Expiry::layout),
             declarations: self.declared.clone(),
+            is_tiered: self.is_tiered,
         }
     }
 }

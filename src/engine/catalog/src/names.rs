@@ -15,6 +15,8 @@ pub enum NameKind {
     Server,
     /// A tag that groups servers.
     ServerTag,
+    /// A place for cold files.
+    Storage,
 }
 
 impl fmt::Display for NameKind {
@@ -24,6 +26,7 @@ impl fmt::Display for NameKind {
             Self::Table => "Table",
             Self::Server => "Server",
             Self::ServerTag => "Server tag",
+            Self::Storage => "Storage",
         })
     }
 }

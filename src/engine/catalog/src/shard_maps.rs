@@ -9,7 +9,7 @@ use bytes::Bytes;
 use photondb_base::{IndexId, TableId, TreeId};
 use photondb_datum::Datum;
 use photondb_datum::key::encode_primary_bound;
-use photondb_storage::stub::is_stub;
+use photondb_storage::stub::is_shard_stub;
 use photondb_storage::{KeyRange, Snapshot};
 use photondb_table::{Shard, ShardMap};
 
@@ -115,7 +115,7 @@ pub(crate) fn erase(
     let mut lookup = edit.engine.snapshot().lookup(table.tree);
     for key in keys {
         // Otherwise, a replica has returned meanwhile.
-        if lookup.get(key)?.is_some_and(|stored| is_stub(&stored)) {
+        if lookup.get(key)?.is_some_and(|stored| is_shard_stub(&stored)) {
             edit.batch.delete(table.tree, key);
         }
     }

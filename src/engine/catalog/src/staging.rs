@@ -58,8 +58,8 @@ impl Catalog {
     }
 }
 
-/// Gives a staged table its name. It inherits the grants, the rules, the write hook, the expiry and the views of the table
-/// that it replaces.
+/// Gives a staged table its name. It inherits the grants, the rules, the write hook, the expiry, the flush policy
+/// and the views of the table that it replaces.
 pub(crate) fn publish(edit: &mut Edit, id: TableId, name: Text, replaced: Option<TableId>) -> Result<()> {
     check_name(NameKind::Table, &name)?;
     let find = |edit: &Edit, id| edit.state.table_by_id(id).cloned().ok_or(CatalogError::TableGone);
@@ -74,6 +74,7 @@ pub(crate) fn publish(edit: &mut Edit, id: TableId, name: Text, replaced: Option
         table.durability = old.durability;
         table.write_acks = old.write_acks;
         table.data = old.data.clone();
+        settings.cold = Some(table.cold.clone().or_else(|| old.cold.clone()));
         settings.ttl = Some(old.expiry.as_ref().map(|expiry| expiry.ttl.clone()));
         let rules =
             old.rules.as_ref().map(|stored| Rules::parse(&stored.rules.describe(), &table.primary_key));

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use photondb_base::{DatabaseId, LogPosition, TableId};
 use photondb_datum::Text;
+use photondb_table::cold::StorageDefinition;
 
 use crate::error::CatalogError;
 use crate::model::{ClusterConfig, Database, Index, Server, ServerId, Table, User};
@@ -47,6 +48,7 @@ pub struct State {
     pub(crate) users: Arc<BTreeMap<Text, Arc<User>>>,
     pub(crate) linked_users: Arc<LinkedUsers>,
     pub(crate) plugins: PluginList,
+    pub(crate) storages: Arc<BTreeMap<Text, Arc<StorageDefinition>>>,
     pub(crate) next_tree: u64,
     /// The log position of the command that created the state. 0 if it was loaded.
     pub(crate) position: LogPosition,
@@ -173,7 +175,7 @@ impl State {
         self.tables.all().filter_map(|entry| entry.table())
     }
 
-    /// The views, and the tables with unfinished indexes, expiring documents, rollups or proposals.
+    /// The views, and the tables with unfinished indexes, expiring or cold documents, rollups or proposals.
     pub fn unsettled_tables(&self) -> impl Iterator<Item = &Arc<Table>> {
         self.tables.unsettled().filter_map(|entry| entry.table())
     }

@@ -20,7 +20,7 @@ pub(crate) struct TableEntry {
     pub(crate) id: TableId,
     pub(crate) database: DatabaseId,
     pub(crate) name: Text,
-    /// Whether all indexes are ready, no documents expire, there are no rollups or proposals and it is neither a view nor staged, so that the
+    /// Whether all indexes are ready, no documents expire or are cold, there are no rollups or proposals and it is neither a view nor staged, so that the
     /// table need not be opened before its first use.
     pub(crate) is_settled: bool,
     record: Record,
@@ -49,6 +49,7 @@ impl TableEntry {
             is_settled: table.expiry.is_none()
                 && table.rollups.is_empty()
                 && table.view.is_none()
+                && !table.is_tiered
                 && table.proposal.is_none()
                 && !is_staged(&table.name)
                 && table.rule_indexes().iter().all(|index| index.ready)

@@ -5,10 +5,12 @@ use std::sync::Arc;
 
 use photondb_base::{DatabaseId, IndexId, TableId};
 use photondb_datum::{Datum, Text};
+use photondb_table::cold::FlushPolicy;
 use photondb_table::{Durability, RollupRule};
 
 use crate::catalog::{Applied, Catalog, CatalogEditor, new_uuid};
 use crate::codec;
+use crate::cold;
 use crate::command::{Command, Edit, TableChoice};
 use crate::declarations::{self, Definition};
 use crate::error::CatalogError;
@@ -46,6 +48,8 @@ pub struct TableOptions {
     pub data: Datum,
     /// How documents expire, if they do.
     pub ttl: Option<TimeToLive>,
+    /// When and where documents are flushed.
+    pub cold: Option<FlushPolicy>,
     /// The tables with aggregates of this one.
     pub rollups: Vec<RollupRule>,
     /// The views whose source it is.
@@ -69,6 +73,7 @@ impl Default for TableOptions {
             write_acks: WriteAcks::default(),
             data: Datum::Null,
             ttl: None,
+            cold: None,
             rollups: Vec::new(),
             views: Vec::new(),
             rules: None,
@@ -96,6 +101,8 @@ pub struct TableEdit {
     pub data: Option<Datum>,
     /// How documents expire. The inner `None` means never.
     pub ttl: Option<Option<TimeToLive>>,
+    /// When and where documents are flushed. The inner `None` brings the cold ones back.
+    pub cold: Option<Option<FlushPolicy>>,
     /// The tables with aggregates of this one.
     pub rollups: Option<Vec<RollupRule>>,
     /// The views whose source it is.
@@ -268,10 +275,13 @@ pub(crate) fn create(
         rules: None,
         declared: None,
         proposal: None,
+        cold: None,
+        is_tiered: false,
         data: options.data,
     };
     declarations::set_initial(edit, &mut table, options.declarations)?;
     rules::set(edit, &mut table, options.rules, true)?;
+    cold::set_policy(edit, &mut table, options.cold)?;
     rollup::set(edit, &mut table, options.rollups, rollups)?;
     rollup_targets::bind(&edit.state, None, &mut table)?;
     shard_maps::update(edit, &table, Starts::Kept)?;
@@ -322,6 +332,7 @@ pub(crate) fn configure(
         }
         table.expiry = ttl.map(|ttl| Expiry { ttl, id: expiry, tree: edit.new_tree(), ready: false });
     }
+    changes.cold.map_or(Ok(()), |policy| cold::set_policy(edit, &mut table, policy))?;
     if let Some(rules) = changes.rollups {
         rollup::set(edit, &mut table, rules, rollups)?;
     }

@@ -11,7 +11,7 @@ use crate::error::StorageError;
 use crate::handle::Handle;
 use crate::node::{Body, NodeRef, Value, child_index};
 use crate::read_set::Span;
-use crate::stub::{is_stub, is_value_of};
+use crate::stub::{self, is_stub, is_value_of};
 use crate::view::{View, malformed_catalog};
 
 /// A part of a tree that has not been compared yet.
@@ -40,7 +40,7 @@ pub(crate) fn have_same_entries(
             (None, None) => return Ok(true),
             (Some(Part::Node(left, ..)), Some(Part::Node(right, ..))) if is_same_node(left, right) => {}
             (Some(Part::Entry(left_key, left)), Some(Part::Entry(right_key, right))) => {
-                if left_key != right_key || !is_same_value((old.view, left), (new.view, right))? {
+                if left_key != right_key || !is_same_value(tree, (old.view, left), (new.view, right))? {
                     return Ok(false);
                 }
             }
@@ -67,14 +67,19 @@ fn is_same_node(left: &NodeRef, right: &NodeRef) -> bool {
     }
 }
 
-/// A stub equals the value that it replaces.
-fn is_same_value(left: (&View, &Value), right: (&View, &Value)) -> Result<bool, StorageError> {
+/// A stub equals the value that it replaces, and other stubs of it.
+fn is_same_value(tree: TreeId, left: (&View, &Value), right: (&View, &Value)) -> Result<bool, StorageError> {
     match (left.1, right.1) {
         (Value::Slot(left), Value::Slot(right)) if left == right => return Ok(true),
         (Value::Large(left), Value::Large(right)) if Arc::ptr_eq(left, right) => return Ok(true),
         _ => {}
     }
+    let view = right.0;
     let (left, right) = (left.0.bytes(left.1.clone())?, right.0.bytes(right.1.clone())?);
+    if left != right && is_stub(&left) && is_stub(&right) {
+        // In other trees, any value can look like a stub.
+        return Ok(stub::is_same_value(&left, &right) && view.has_cold_stubs(tree)?);
+    }
     let replaces = |stub: &[u8], value: &[u8]| is_stub(stub) && is_value_of(stub, value);
     Ok(left == right || replaces(&left, &right) || replaces(&right, &left))
 }

@@ -95,6 +95,9 @@ pub enum StorageError {
     // Applications recognise the words of RethinkDB.
     #[error("primary replica for shard of the table not available, and no other replica can be reached")]
     Unreachable,
+    /// A cold file or its storage cannot be used.
+    #[error("cold documents are not available: {0}")]
+    Cold(Arc<str>),
     /// A key is above the limit.
     #[error("a key of {bytes} bytes is above the limit of {bytes_max}")]
     KeyTooLarge {

@@ -9,15 +9,17 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use bytes::Bytes;
 use photondb_base::TreeId;
 
+use crate::cold::{self, is_cold};
 use crate::engine::Snapshot;
 use crate::error::StorageError;
 use crate::handle::Handle;
 use crate::leaf_list::LeafList;
-use crate::node::{Body, Root};
+use crate::node::{Body, Root, Value};
 use crate::page::StoredValue;
 use crate::range::KeyRange;
 use crate::store::DATA;
-use crate::view::View;
+use crate::stub::{FETCH_BYTES_MAX, value_bytes};
+use crate::view::{TreeSnapshot, View};
 
 /// The groups of one tree in a snapshot. Holds the snapshot. In a fork, only [`LeafGroups::record`] records a read.
 pub struct LeafGroups {
@@ -29,6 +31,7 @@ pub struct LeafGroups {
 /// The leaves below one node of level 1. None of them is read until one of its values is needed.
 pub struct LeafGroup {
     view: Arc<View>,
+    tree: TreeId,
     node: Handle,
     identity: u64,
     lower_bound: Bytes,
@@ -38,6 +41,46 @@ pub struct LeafGroup {
     leaf: Option<(Handle, usize, Range<usize>)>,
     /// The last value, if it could not be borrowed from its leaf.
     fetched: Bytes,
+    cold: ColdValues,
+}
+
+/// The values of consecutive cold stubs in one leaf.
+#[derive(Default)]
+struct ColdValues {
+    /// The position of the first one in the group.
+    start: usize,
+    values: Vec<Option<Bytes>>,
+}
+
+impl ColdValues {
+    /// The value at a position in the group, which is at `index` in its leaf. Reads further ahead the longer the reader
+    /// takes all values.
+    #[cold]
+    fn get(
+        &mut self,
+        view: &Arc<View>,
+        tree: TreeId,
+        (leaf, index): (&Handle, usize),
+        position: usize,
+    ) -> Result<Bytes, StorageError> {
+        let known = position.checked_sub(self.start).and_then(|offset| self.values.get(offset)?.clone());
+        if let Some(value) = known {
+            return Ok(value);
+        }
+        let count = if position == self.start + self.values.len() { 4 * self.values.len() + 1 } else { 1 };
+        let (mut stubs, mut bytes) = (Vec::new(), 0);
+        for index in (index..leaf.count()).take(count) {
+            let Some(Value::Inline(stub)) = leaf.value(index) else { break };
+            if !is_cold(&stub) || bytes > FETCH_BYTES_MAX {
+                break;
+            }
+            bytes += value_bytes(&stub);
+            stubs.push(stub);
+        }
+        let stubs: Vec<&[u8]> = stubs.iter().map(|stub| &stub[..]).collect();
+        *self = Self { start: position, values: cold::fetch(Arc::clone(view), tree, &stubs)? };
+        self.values.first().cloned().flatten().ok_or_else(wrong_count)
+    }
 }
 
 impl LeafGroups {
@@ -98,6 +141,8 @@ impl LeafGroups {
             leaves: OnceCell::new(),
             leaf: None,
             fetched: Bytes::new(),
+            tree: self.tree,
+            cold: ColdValues::default(),
         }))
     }
 }
@@ -145,18 +190,37 @@ impl LeafGroup {
         Arc::clone(list)
     }
 
+    /// Its snapshot, in which single keys are read without a record, and its tree.
+    pub fn origin(&self) -> (impl Snapshot + use<>, TreeId) {
+        (TreeSnapshot(Arc::clone(&self.view)), self.tree)
+    }
+
     /// The value at a position in the group. Ascending positions are the cheapest.
     #[inline]
     pub fn value(&mut self, position: usize) -> Result<StoredValue<'_>, StorageError> {
+        self.read::<false>(position)
+    }
+
+    /// The same, but with the value of a cold stub instead of the stub.
+    #[inline]
+    pub fn resolved_value(&mut self, position: usize) -> Result<StoredValue<'_>, StorageError> {
+        self.read::<true>(position)
+    }
+
+    #[inline]
+    fn read<const RESOLVES: bool>(&mut self, position: usize) -> Result<StoredValue<'_>, StorageError> {
         if !self.leaf.as_ref().is_some_and(|(_, _, entries)| entries.contains(&position)) {
             self.enter_leaf(position)?;
         }
         let (leaf, _, entries) = self.leaf.as_ref().ok_or_else(wrong_count)?;
         let index = position - entries.start;
-        if let Some(value) = leaf.stored(index) {
+        if let Some(value) = leaf.stored(index).filter(|value| !(RESOLVES && is_cold(value.bytes))) {
             return Ok(value);
         }
         self.fetched = self.view.bytes(leaf.value(index).ok_or_else(wrong_count)?)?;
+        if RESOLVES && is_cold(&self.fetched) {
+            self.fetched = self.cold.get(&self.view, self.tree, (leaf, index), position)?;
+        }
         Ok(StoredValue { bytes: &self.fetched, storage: &self.fetched })
     }
 

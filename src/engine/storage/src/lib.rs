@@ -15,6 +15,7 @@ mod batch;
 mod cache_budget;
 mod check;
 mod checkpoint;
+pub mod cold;
 mod compaction;
 mod comparison;
 mod counter;

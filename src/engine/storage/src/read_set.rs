@@ -9,6 +9,7 @@ use parking_lot::Mutex;
 use photondb_base::TreeId;
 
 use crate::batch::{OperationRef, OperationRefs};
+use crate::cold::without_cold_stubs;
 use crate::comparison::have_same_entries;
 use crate::engine::Snapshot;
 use crate::error::StorageError;
@@ -193,6 +194,12 @@ impl ReadSet {
 
     /// Whether an encoded batch writes to something that was read.
     pub fn is_changed_by(&self, record: &[u8]) -> bool {
+        // A flush changes no value.
+        let rest = || without_cold_stubs(record)?.seal().ok();
+        self.is_written_by(record) && rest().is_none_or(|rest| self.is_written_by(&rest))
+    }
+
+    fn is_written_by(&self, record: &[u8]) -> bool {
         OperationRefs::new(record).any(|operation| match operation {
             OperationRef::Put { tree, key, .. } | OperationRef::Delete { tree, key } => {
                 self.contains(tree, key)

@@ -6,6 +6,7 @@ use bytes::Bytes;
 use photondb_base::{LogPosition, TreeId};
 
 use crate::batch::{OperationRef, OperationRefs};
+use crate::cold::{COLD_GENERATION, Generation};
 use crate::error::StorageError;
 use crate::held::{self, SweepGuard};
 use crate::node::{Freed, Root, Value};
@@ -28,6 +29,7 @@ pub(crate) struct State {
     pub epoch: u64,
     guard: Arc<EpochGuard>,
     sweep: Arc<SweepGuard>,
+    generation: Arc<Generation>,
     /// Slots that the trees have stopped using since the last checkpoint began.
     pub freed: Vec<Freed>,
     pub dirty_bytes: u64,
@@ -55,6 +57,7 @@ impl State {
             epoch: 1,
             guard: Arc::default(),
             sweep: Arc::default(),
+            generation: Arc::default(),
             freed: Vec::new(),
             dirty_bytes: 0,
             dropped_next: position.0.wrapping_mul(1 << 16),
@@ -73,6 +76,7 @@ impl State {
             epoch: u64::MAX,
             guard: view._guard.clone(),
             sweep: view._sweep.clone(),
+            generation: view.generation.clone(),
             freed: Vec::new(),
             dirty_bytes: 0,
             dropped_next: 0,
@@ -89,6 +93,7 @@ impl State {
             broken: self.broken.clone(),
             _guard: self.guard.clone(),
             _sweep: self.sweep.clone(),
+            generation: self.generation.clone(),
             roots: Default::default(),
             reads: None,
         }
@@ -116,6 +121,10 @@ impl State {
                 OperationRef::DropTree { tree } => {
                     self.drop_tree(tree)?;
                     continue;
+                }
+                OperationRef::Put { tree: COLD_GENERATION, value, .. } => {
+                    Generation::advance(&mut self.generation, value);
+                    COLD_GENERATION
                 }
                 OperationRef::Put { tree, .. } | OperationRef::Delete { tree, .. } => tree,
             };

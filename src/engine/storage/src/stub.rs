@@ -1,4 +1,4 @@
-//! Stubs: short placeholders for values that other servers of a cluster store.
+//! Stubs: short placeholders for values that other servers of a cluster store, or that are in [cold files](crate::cold).
 //!
 //! A stub consists of a tag, the length of its value (4 bytes, little endian) and a hash of it (16 bytes). To the engine,
 //! it is a value like any other. Only trees whose other values never begin with the tag can contain stubs.
@@ -11,9 +11,11 @@ use photondb_base::{TreeId, inline_budget};
 use twox_hash::XxHash3_128;
 
 use crate::batch::{OperationRef, OperationRefs};
+use crate::cold::{self, is_cold};
 use crate::engine::Snapshot;
 use crate::error::StorageError;
 use crate::range::{Direction, KeyRange};
+use crate::view::View;
 
 /// For each tree with stubs, the ranges of keys that can have them. Unlike all other trees, it differs between the servers
 /// of a cluster.
@@ -23,6 +25,7 @@ pub const FETCH_BYTES_MAX: usize = 4 * 1024 * 1024;
 
 const TAG: u8 = 0xff;
 pub(crate) const STUB_BYTES: usize = 21;
+pub(crate) const COLD_STUB_BYTES: usize = STUB_BYTES + 8;
 /// Number of keys that a reader looks ahead at first, and at most. Many reads need only a few values.
 const AHEAD_KEYS_MIN: usize = 16;
 const AHEAD_KEYS_MAX: usize = 4096;
@@ -46,13 +49,27 @@ pub fn stub_of(value: &[u8]) -> Bytes {
 
 /// Whether a stored value is the one that a stub replaces.
 pub fn is_value_of(stub: &[u8], stored: &[u8]) -> bool {
-    !is_stub(stored) && stored.len() == value_bytes(stub) && stub_of(stored) == stub
+    !is_stub(stored) && stored.len() == value_bytes(stub) && stub.starts_with(&stub_of(stored))
 }
 
-/// Whether a stored value is a stub.
+/// Whether a stored value is the one that a stub replaces, or another stub of it.
+pub fn is_same_value(stub: &[u8], stored: &[u8]) -> bool {
+    if is_stub(stored) {
+        stub.get(..STUB_BYTES) == stored.get(..STUB_BYTES)
+    } else {
+        is_value_of(stub, stored)
+    }
+}
+
+/// Whether a stored value is a stub of either kind.
 #[inline]
 pub fn is_stub(stored: &[u8]) -> bool {
-    stored.len() == STUB_BYTES && stored.first() == Some(&TAG)
+    matches!(stored.len(), STUB_BYTES | COLD_STUB_BYTES) && stored.first() == Some(&TAG)
+}
+
+/// Whether a stored value is a stub whose value other servers store.
+pub fn is_shard_stub(stored: &[u8]) -> bool {
+    stored.len() == STUB_BYTES && is_stub(stored)
 }
 
 /// The length of a value in bytes, even if only its stub is stored.
@@ -66,12 +83,12 @@ pub fn ranges_key(tree: TreeId) -> [u8; 8] {
     tree.0.to_be_bytes()
 }
 
-/// Whether a tree can contain stubs.
+/// Whether a tree can contain stubs of shards.
 pub fn has_stubs(snapshot: &dyn Snapshot, tree: TreeId) -> Result<bool, StorageError> {
     Ok(snapshot.get(STUB_RANGES, &ranges_key(tree))?.is_some())
 }
 
-/// Up to `count` keys of a tree whose values are stubs, in order and beginning at `start`.
+/// Up to `count` keys of a tree whose values are stubs of shards, in order and beginning at `start`.
 pub fn stub_keys(
     snapshot: &dyn Snapshot,
     tree: TreeId,
@@ -85,7 +102,7 @@ pub fn stub_keys(
             && let Some((key, stored)) = cursor.next()?
         {
             // A copy, because a slice would keep the whole page in memory.
-            keys.extend(is_stub(&stored).then(|| Bytes::copy_from_slice(&key)));
+            keys.extend(is_shard_stub(&stored).then(|| Bytes::copy_from_slice(&key)));
         }
     }
     Ok(keys)
@@ -189,7 +206,7 @@ impl Fetcher {
             }
         }
         ahead.keys_max = (ahead.keys_max * 4).min(AHEAD_KEYS_MAX);
-        let values = snapshot.fetch(tree, &wanted)?;
+        let values = fetch_all(snapshot, tree, &mut wanted)?;
         for ((key, stub), value) in wanted.into_iter().zip(values) {
             let Some(value) = value else { continue };
             if let Some(cache) = cache.filter(|_| self.fills_cache) {
@@ -201,7 +218,26 @@ impl Fetcher {
     }
 }
 
-/// The value of a key, fetched from another server if necessary.
+/// The values of stubs of both kinds, which it reorders. Only the first one is needed.
+fn fetch_all(
+    snapshot: &dyn Snapshot,
+    tree: TreeId,
+    wanted: &mut Vec<Stubbed>,
+) -> Result<Vec<Option<Bytes>>, StorageError> {
+    let needs_cold = wanted.first().is_some_and(|(_, stub)| is_cold(stub));
+    let of_shards: Vec<Stubbed> = wanted.extract_if(.., |(_, stub)| !is_cold(stub)).collect();
+    // Waiting for a storage is only worth it if one of its values is needed.
+    wanted.retain(|_| needs_cold);
+    let stubs: Vec<&[u8]> = wanted.iter().map(|(_, stub)| &stub[..]).collect();
+    let mut values = if needs_cold { cold::fetch(View::behind(snapshot), tree, &stubs)? } else { Vec::new() };
+    if !of_shards.is_empty() {
+        values.extend(snapshot.fetch(tree, &of_shards)?);
+    }
+    wanted.extend(of_shards);
+    Ok(values)
+}
+
+/// The value of a key, fetched from another server or a file if necessary.
 #[inline]
 pub fn get(snapshot: &dyn Snapshot, tree: TreeId, key: &[u8]) -> Result<Option<Bytes>, StorageError> {
     match snapshot.get(tree, key)? {

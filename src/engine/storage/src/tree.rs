@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
+use crate::cold::is_cold;
 use crate::descent::{leaf_of, store_of};
 use crate::error::StorageError;
 use crate::internal::{Child, Internal};
@@ -90,6 +91,7 @@ impl Writer<'_> {
             *root = Root { node: Some(NodeRef::Memory(Arc::new(leaf))), count: 1 };
             return Ok(1);
         };
+        let may_merge = is_cold_stub(&value);
         let inserted = self.insert(node, key, value, run, None)?;
         root.count += inserted.added;
         if let Some(split) = inserted.split
@@ -104,6 +106,9 @@ impl Writer<'_> {
             let top = MemoryNode::internal(self.epoch, level, Internal::of_two(left, &split.key, right));
             self.account(0, top.memory_bytes());
             root.node = Some(NodeRef::Memory(Arc::new(top)));
+        }
+        if may_merge {
+            self.collapse(root)?;
         }
         Ok(inserted.added)
     }
@@ -266,9 +271,13 @@ impl Writer<'_> {
                 let Some((child, child_end)) = internal.child_with_end(index) else {
                     return Ok(Inserted { added: 0, split: None });
                 };
+                let may_merge = is_cold_stub(&value);
                 let inserted = self.insert(&mut child.node, key, value, run, child_end.or(end))?;
                 child.count += inserted.added;
                 let Some(split) = inserted.split else {
+                    if may_merge && index > 0 {
+                        self.merge_if_small(internal, index - 1);
+                    }
                     return Ok(Inserted { added: inserted.added, split: None });
                 };
                 child.count -= split.count;
@@ -356,17 +365,21 @@ impl Writer<'_> {
                     && internal.count() > 1
                 {
                     let left = if index + 1 < internal.count() { index } else { index - 1 };
-                    // If a neighbour cannot be read, the nodes stay unmerged. Queries that need the
-                    // neighbour will report the error.
-                    if let Ok(true) = self.fits_merged(internal, left)
-                        && let Err(error) = self.merge(internal, left)
-                    {
-                        tracing::debug!(%error, "two small nodes could not be merged");
-                    }
+                    self.merge_if_small(internal, left);
                 }
             }
         }
         Ok(())
+    }
+
+    /// Merges a child with its right neighbour if they fit into one node. If one cannot be read, they stay apart, and queries
+    /// that need it report the error.
+    fn merge_if_small(&mut self, internal: &mut Internal, left: usize) {
+        if let Ok(true) = self.fits_merged(internal, left)
+            && let Err(error) = self.merge(internal, left)
+        {
+            tracing::debug!(%error, "two small nodes could not be merged");
+        }
     }
 
     fn fits_merged(&self, internal: &Internal, left: usize) -> Result<bool, StorageError> {
@@ -425,6 +438,12 @@ impl Writer<'_> {
         }
         Ok(())
     }
+}
+
+/// A flush replaces documents in ascending order, and would leave nearly empty leaves behind.
+#[inline]
+fn is_cold_stub(value: &Value) -> bool {
+    matches!(value, Value::Inline(bytes) if is_cold(bytes))
 }
 
 /// Splits a node around an insertion. Ascending and descending inserts leave full nodes. Otherwise

@@ -6,6 +6,7 @@ use std::sync::{Arc, OnceLock};
 use bytes::Bytes;
 use photondb_base::{LogPosition, TreeId};
 
+use crate::cold::Generation;
 use crate::cursor::Cursor;
 use crate::descent::{FoundLeaf, leaf_of, store_of};
 use crate::engine::Snapshot;
@@ -37,6 +38,8 @@ pub(crate) struct View {
     pub _guard: Arc<EpochGuard>,
     /// Shows that written nodes may still be in memory because of this view.
     pub _sweep: Arc<SweepGuard>,
+    /// Keeps cold files from being deleted.
+    pub generation: Arc<Generation>,
     /// Cached roots. Each place belongs to some trees and keeps the first one that is requested.
     pub roots: [OnceLock<(TreeId, Root)>; ROOTS],
     /// Where lookups and cursors record what they read, if this is the view of a fork.

@@ -97,6 +97,7 @@ impl TableError {
         match self {
             Self::NoTable(_) | Self::NoIndex(_) | Self::IndexNotReady(_) | Self::IndexBroken { .. } => true,
             Self::Conflict | Self::ReadOnly => true,
+            Self::Storage(StorageError::Cold(_)) => true,
             Self::Storage(error) => error.is_full() || self.is_shard_lost(),
             Self::Remote(error) => error.kind == RemoteErrorKind::Unavailable,
             Self::IndexQuery(_)

@@ -30,6 +30,8 @@ pub struct TableLayout {
     pub expiry: Option<ExpiryLayout>,
     /// The declarations that concern its writes, if there are any.
     pub declarations: Option<Arc<DeclarationLayout>>,
+    /// Whether it can have [cold](crate::cold) documents, so that writes must note which ones are hot.
+    pub is_tiered: bool,
 }
 
 /// Provides the layouts of tables.

@@ -18,6 +18,7 @@
 //! * A [`Transaction`] is committed as one batch, and only if nothing that it has read has changed.
 //! * A batch that changes a table contains notes for all its views and rollups.
 //! * A [`ColumnBatch`] has exactly the values of the documents in the snapshot of its read.
+//! * A row of a [cold] file is alive exactly while a stub refers to it. The batch that removes a stub notes that.
 //! * A function runs once per document and write. The log contains its effects.
 //! * Every document meets the current [`Declarations`] of its table. A write that concerns a foreign key is a transaction.
 //! * [`WriteRules`] judge the stored row under its latch, before any function receives it.

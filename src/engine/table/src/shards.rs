@@ -7,6 +7,7 @@ use photondb_datum::{Datum, Text};
 use photondb_storage::Acknowledgement;
 
 use crate::change::{Subscriber, Subscription};
+use crate::cold::MovableTable;
 use crate::columns::ColumnStatistics;
 use crate::declarations::Declarations;
 use crate::error::{RowError, TableError};
@@ -174,6 +175,9 @@ pub trait Tables: Send + Sync {
     /// Waits until no write runs in some tables, and makes further ones wait until the result is dropped. Reads and
     /// changes of the metadata go on.
     fn freeze(&self, tables: &[TableId]) -> Result<WritePause, TableError>;
+
+    /// Opens a table in order to move its documents to or from cold files.
+    fn movable(&self, table: TableId) -> Result<MovableTable, TableError>;
 
     /// Takes the next number of an identity column, which is at least `start` unless it was set lower.
     fn next_identity(&self, table: TableId, column: &Text, start: u64) -> Result<u64, TableError>;

@@ -1,11 +1,12 @@
 //! Ends the threads of a database, and releases its directory.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use photondb_storage::Engine;
 use photondb_table::Tables;
 
 use crate::backups::Backups;
+use crate::cold::Worker;
 
 /// Shuts a database down when it is dropped. The database, its servers and its unfinished results share it, so this
 /// happens on the thread that drops the last of them. Otherwise a background thread could be the last owner of the
@@ -14,13 +15,17 @@ pub struct Closer {
     pub(crate) engine: Arc<dyn Engine>,
     pub(crate) tables: Arc<dyn Tables>,
     pub(crate) backups: Option<Arc<Backups>>,
+    pub(crate) cold: OnceLock<Option<Arc<Worker>>>,
 }
 
 impl Closer {
-    /// Ends backups, changefeeds, index builds, expiry, views and rollups, and waits for their threads.
+    /// Ends backups, flushes, changefeeds, index builds, expiry, views and rollups, and waits for their threads.
     pub(crate) fn stop_background_work(&self) {
         if let Some(backups) = &self.backups {
             backups.shut_down();
+        }
+        if let Some(Some(worker)) = self.cold.get() {
+            worker.stop();
         }
         self.tables.shut_down();
     }

@@ -33,6 +33,7 @@ pub use query_memory::{MemorySize, MemorySizeError, QueryMemory};
 
 use crate::audit::AuditObserver;
 use crate::backups::Backups;
+use crate::cold::{self, ColdTier};
 use crate::configuration_log::ConfigurationLog;
 use crate::procedures::CallQueues;
 use crate::process::ProcessState;
@@ -70,6 +71,8 @@ pub struct OpenDatabase {
     pub catalog: Arc<Catalog>,
     /// The storage engine with its log.
     pub engine: Arc<dyn Engine>,
+    /// Flushes, compactions and storages.
+    pub cold: Arc<ColdTier>,
     /// All changefeeds.
     pub feeds: Arc<Feeds>,
     /// The data of the system tables.
@@ -131,6 +134,7 @@ impl DatabaseOwner {
         role: DatabaseRole,
         open_tables: impl FnOnce(Arc<dyn Engine>, Arc<dyn Evaluator>, Arc<dyn Clock>) -> Arc<T>,
     ) -> Result<(Self, Arc<T>), OpenError> {
+        cold::prepare(engine.as_ref(), &options.place)?;
         let clock: Arc<dyn Clock> = Arc::new(SystemClock::default());
         let plugins = open_plugins(process.extensions.get().cloned().unwrap_or_default(), &engine)?;
         let evaluator = Arc::new(StoredFunctions::with_plugins(Arc::clone(&clock), Arc::clone(&plugins)));
@@ -149,6 +153,7 @@ impl DatabaseOwner {
             engine: Arc::clone(&engine),
             tables: Arc::clone(&tables),
             backups: backups.clone(),
+            cold: OnceLock::new(),
         });
         let catalog =
             Catalog::open(Arc::clone(&engine), tables, Arc::clone(&random), catalog_options(options, role))?;
@@ -163,7 +168,10 @@ impl DatabaseOwner {
         process.add_tables(&shards);
         let (limits, metrics) = (&process.transaction_limits, &process.transaction_metrics);
         let transactions = Transactions::new(Arc::clone(&clock), Arc::clone(limits), Arc::clone(metrics));
+        let cold = ColdTier::new(&engine, &catalog, &shards, &clock, &process);
+        closer.cold.get_or_init(|| cold.start(is_read_replica));
         let sources = Arc::new(Sources {
+            cold: Arc::clone(&cold),
             plugins: Arc::clone(&plugins),
             transactions: Arc::clone(&transactions),
             catalog: Arc::clone(&catalog),
@@ -204,6 +212,7 @@ impl DatabaseOwner {
         let call_queues = CallQueues::default();
         let database = OpenDatabase {
             executor,
+            cold,
             catalog,
             engine,
             feeds,

@@ -64,8 +64,8 @@ pub(super) fn mentions_password(wire: &[u8]) -> bool {
     PASSWORD_WORDS.iter().any(|word| wire.windows(word.len()).any(|part| part.eq_ignore_ascii_case(word)))
 }
 
-/// Whether the query writes, and uses a table that may be `rethinkdb.users`. A password can reach that table through
-/// any term, so all values of such a query are suspect.
+/// Whether the query writes, and uses a table that may be `rethinkdb.users` or `storages`. A password can reach them
+/// through any term, so all values of such a query are suspect.
 fn may_set_password(query: &StartQuery) -> bool {
     let ast = &query.ast;
     let may_be = |name: Option<&str>, wanted: &str| name.is_none_or(|name| name == wanted);
@@ -75,7 +75,7 @@ fn may_set_password(query: &StartQuery) -> bool {
             [database, name] => (Some(database), name),
             _ => return true,
         };
-        may_be(ast.constant(name).and_then(Datum::as_str), "users")
+        ["users", "storages"].iter().any(|wanted| may_be(ast.constant(name).and_then(Datum::as_str), wanted))
             && database.is_some_and(|database| may_be(database_name(ast, database), SYSTEM_DATABASE))
     };
     ast.terms().any(|(_, term)| term.info().effect == Effect::Write)
@@ -135,6 +135,7 @@ mod tests {
             (format!("r.table(r.args([r.add('us', 'ers')])).update(r.object({field}, 'hunter2'))"), None),
             ("r.table('accounts').filter(a => a('newPassword').eq('hunter2'))".to_owned(), None),
             ("r.table('providers').insert({secret: 'hunter2'})".to_owned(), Some("photondb_auth")),
+            ("r.table('storages').insert({credentials: {key: 'hunter2'}})".to_owned(), Some("rethinkdb")),
             ("r.table('accounts').insert({pwd: 'hunter2'})".to_owned(), None),
             ("r.http('http://ann:hunter2@localhost/')".to_owned(), None),
             ("r.http('http://localhost/?key=hunter2')".to_owned(), None),

@@ -16,7 +16,7 @@ use crate::protocol::ClientSession;
 /// The name of the procedure that collects reports.
 pub(crate) const ALL_REPORTS: &str = "reports";
 
-/// Answers a question about this server with rows. It must not block.
+/// Answers a question about this server with rows. It must not block, unless only the leader asks for it.
 pub type Report = dyn Fn(&Datum) -> Vec<Datum> + Send + Sync;
 
 impl ProcessState {

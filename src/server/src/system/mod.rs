@@ -3,6 +3,7 @@
 
 mod audit_log;
 mod cluster_config;
+mod cold;
 mod connections;
 mod current_issues;
 mod db_config;
@@ -46,6 +47,7 @@ use photondb_table::{Shards, TableError, TableStatistics};
 use uuid::Uuid;
 
 use crate::backups::Backups;
+use crate::cold::ColdTier;
 use crate::disclosure::disclose;
 use crate::process::ProcessState;
 pub use audit_log::audit_records;
@@ -64,6 +66,8 @@ pub struct Sources {
     pub shards: Arc<dyn Shards>,
     /// The plugins and their counters.
     pub plugins: Arc<Plugins>,
+    /// The cold tier.
+    pub cold: Arc<ColdTier>,
     /// The open transactions.
     pub transactions: Arc<Transactions>,
     /// The storage engine.
@@ -156,15 +160,17 @@ const LISTED: [&str; 12] = [
 
 /// Tables that `tableList` does not return: one for debugging, and those that RethinkDB does not
 /// have.
-const UNLISTED: [&str; 8] = [
+const UNLISTED: [&str; 10] = [
     "_debug_scratch",
     "audit_log",
+    "cold_status",
     "connections",
     "plugin_code",
     "plugins",
     "replication",
     "slow_queries",
     "stats_history",
+    "storages",
 ];
 
 /// Returns the ids of the tables for which users may have permissions.
@@ -179,6 +185,8 @@ impl SystemCatalog {
             Box::new(debug_scratch::DebugScratch::default()),
             Box::new(audit_log::AuditLogTable(Arc::clone(&sources))),
             Box::new(cluster_config::ClusterConfigTable(Arc::clone(&sources))),
+            Box::new(cold::ColdStatus(Arc::clone(&sources))),
+            Box::new(cold::StoragesTable(Arc::clone(&sources))),
             Box::new(connections::ConnectionsTable(Arc::clone(&sources))),
             Box::new(current_issues::CurrentIssues(Arc::clone(&sources))),
             Box::new(db_config::DbConfig(Arc::clone(&sources))),

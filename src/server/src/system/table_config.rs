@@ -10,6 +10,7 @@ use photondb_catalog::{
 use photondb_datum::{Datum, Text};
 use photondb_exec::{DeclarationTarget, SystemWrite};
 use photondb_reql::ReqlError;
+use photondb_table::cold::FlushPolicy;
 use photondb_table::{Declarations, Durability, RollupRule};
 
 use super::fields::{self, Fields, within, wrong_format};
@@ -33,6 +34,7 @@ struct Row {
     durability: Option<Durability>,
     data: Datum,
     ttl: Option<TimeToLive>,
+    cold: Option<FlushPolicy>,
     rollups: Vec<RollupRule>,
     views: Vec<ViewRule>,
     rules: Datum,
@@ -116,6 +118,7 @@ impl TableConfig {
             write_acks: row.write_acks.unwrap_or_default(),
             data: row.data,
             ttl: row.ttl,
+            cold: row.cold,
             rollups: row.rollups,
             views,
             rules,
@@ -169,6 +172,7 @@ impl TableConfig {
             shards: row.shards.filter(|shards| *shards != state.placement(table)),
             data: (row.data != table.data).then_some(row.data),
             ttl: (row.ttl.as_ref() != ttl).then_some(row.ttl),
+            cold: (row.cold != table.cold).then_some(row.cold),
             rollups: (!has_rollups).then_some(row.rollups),
             views,
             rules: (rules.as_ref() != stored_rules(table)).then_some(rules),
@@ -228,6 +232,8 @@ impl Row {
         let data = fields.take("data").unwrap_or(Datum::Null);
         let ttl = TimeToLive::parse(&fields.take("ttl").unwrap_or(Datum::Null))
             .map_err(|error| ReqlError::op_failed(error.to_string()))?;
+        let cold = FlushPolicy::parse(&fields.take("cold").unwrap_or(Datum::Null))
+            .map_err(|error| ReqlError::op_failed(error.0))?;
         let rollups = RollupRule::parse_all(&fields.take("rollups").unwrap_or(Datum::Null))
             .map_err(|error| ReqlError::op_failed(error.to_string()))?;
         let views = ViewRule::parse_all(&fields.take("views").unwrap_or(Datum::Null))
@@ -245,6 +251,7 @@ impl Row {
             durability,
             data,
             ttl,
+            cold,
             rollups,
             views,
             rules,

@@ -25,6 +25,7 @@ impl TableLayouts for Layout {
         Some(TableLayout {
             id,
             primary_key: "id".into(),
+            is_tiered: false,
             long_keys: false,
             declarations: None,
             tree: DOCUMENTS,

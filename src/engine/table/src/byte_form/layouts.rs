@@ -10,7 +10,7 @@ use crate::declarations::DeclarationLayout;
 use crate::layout::{ExpiryLayout, IndexLayout, TableLayout};
 
 byte_form_of_fields! {
-    TableLayout { id, primary_key, long_keys, tree, durability, indexes, write_hook, expiry, declarations }
+    TableLayout { id, primary_key, long_keys, tree, durability, indexes, write_hook, expiry, declarations, is_tiered }
     IndexLayout { id, name, tree, kind, function, ready }
     ExpiryLayout { id, tree, field, after_seconds, ready }
 }

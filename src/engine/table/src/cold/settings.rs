@@ -91,7 +91,7 @@ impl StorageDefinition {
                 .ok_or_else(|| ColdError("`type` must be `filesystem`, `s3`, `gcs` or `azure`.".into()))?,
             path: required("path")?,
             credentials: match datum.get("credentials") {
-                Some(object @ Datum::Object(_)) => Some(photondb_datum::json::to_string(&object)),
+                Some(object @ Datum::Object(_)) => photondb_datum::json::to_string(&object).ok(),
                 _ => text(datum, "credentials")?,
             },
             description: text(datum, "description")?,

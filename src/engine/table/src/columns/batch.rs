@@ -56,10 +56,10 @@ impl ColumnBatch<'_> {
     }
 }
 
-/// The document at a position of a group. Fails for a stub.
+/// The document at a position of a group. Fails for a stub of a shard.
 #[inline]
 pub(super) fn read_row(group: &mut LeafGroup, position: usize) -> Result<Row<'_>, TableError> {
-    let value = group.value(position)?;
+    let value = group.resolved_value(position)?;
     inline_budget::before_row(value.bytes.len()).map_err(StorageError::from)?;
     Ok(Row { document: packed::view(value.bytes)?, storage: value.storage, index_value: None })
 }

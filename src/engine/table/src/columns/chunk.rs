@@ -4,12 +4,13 @@ use std::iter::Peekable;
 use std::sync::Arc;
 use std::vec;
 
-use photondb_datum::FieldLookup;
 use photondb_datum::column::{Column, ColumnBuilder};
+use photondb_datum::{FieldLookup, packed};
+use photondb_storage::cold::is_cold;
 use photondb_storage::{LeafGroup, LeafList, SharedRun};
 
 use super::FieldPath;
-use super::batch::read_row;
+use super::cold::ColdColumns;
 
 /// The values of one field in one version of a group of leaves.
 pub(super) struct Chunk {
@@ -35,6 +36,11 @@ impl Draft<'_> {
         }
         self.builder.rows()
     }
+
+    /// The position of the next row that can be copied.
+    fn next_shared(&mut self) -> Option<usize> {
+        Some(self.source.as_mut()?.1.peek()?.entries.start)
+    }
 }
 
 /// Builds a chunk for each field, reusing another version if there is one. Reads each document at most once, after
@@ -52,19 +58,31 @@ pub(super) fn build(
         source: source.map(|source| (source, leaves.shared_with(&source.leaves).into_iter().peekable())),
     });
     let mut drafts: Vec<_> = drafts.collect();
+    let chunk = |column| Chunk { leaves: Arc::clone(&leaves), column };
+    let mut cold = ColdColumns::default();
     while let Some(next) = drafts.iter_mut().map(Draft::advance).min().filter(|next| *next < rows) {
         if !may_read() {
             return None;
         }
-        let document = read_row(group, next).ok()?.document;
+        if let Some((columns, row)) = cold.get(next) {
+            let waiting = drafts.iter_mut().zip(columns).filter(|(draft, _)| draft.builder.rows() == next);
+            waiting.for_each(|(draft, column)| draft.builder.push_row(column, row));
+            continue;
+        }
+        let stored = group.value(next).ok()?.bytes;
+        if is_cold(stored) {
+            let end = drafts.iter_mut().map(|draft| draft.next_shared().unwrap_or(rows)).max()?;
+            let paths: Vec<_> = fields.iter().map(|(path, _)| *path).collect();
+            cold = ColdColumns::read(group, next..end, &paths).ok()?;
+            match cold.take_whole(rows) {
+                Some(columns) => return Some(columns.into_iter().map(chunk).collect()),
+                None => continue,
+            }
+        }
+        let document = packed::view(stored).ok()?;
         for draft in drafts.iter_mut().filter(|draft| draft.builder.rows() == next) {
             draft.builder.push_field(document, &draft.path);
         }
     }
-    Some(
-        drafts
-            .into_iter()
-            .map(|draft| Chunk { leaves: Arc::clone(&leaves), column: draft.builder.finish() })
-            .collect(),
-    )
+    Some(drafts.into_iter().map(|draft| chunk(draft.builder.finish())).collect())
 }

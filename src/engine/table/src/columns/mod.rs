@@ -7,6 +7,7 @@
 mod batch;
 mod cache;
 mod chunk;
+mod cold;
 mod scan;
 
 use photondb_datum::Text;

@@ -8,6 +8,7 @@ use bytes::Bytes;
 use photondb_base::{TreeId, inline_budget};
 use photondb_datum::Datum;
 use photondb_datum::column::Tag;
+use photondb_storage::cold::has_cold_stubs;
 use photondb_storage::{KeyRange, LeafGroup, LeafGroups, Snapshot, StorageError};
 
 use super::FieldPath;
@@ -40,6 +41,8 @@ pub(crate) struct ColumnRead {
     values: Option<ValueRange>,
     /// `None` in the first scan of a field.
     admission: Option<Admission>,
+    /// Whether documents can be cold. Then columns are cheaper than documents, even if they are not cached.
+    is_tiered: bool,
     returns_rows: bool,
     rows_total: u64,
     rows_scanned: AtomicU64,
@@ -53,6 +56,8 @@ pub(crate) struct ColumnScan {
     rows: usize,
     /// The lower bound of the last group whose chunks could not be built.
     failed_group: Option<Bytes>,
+    /// The chunks of the last group that was built for a tiered table, in case they have not fit into the cache.
+    last_built: Vec<Option<Arc<Chunk>>>,
 }
 
 /// How far a call of [`ColumnScan::run`] has come.
@@ -86,7 +91,12 @@ impl ColumnRead {
         let rows_total = Some(positions.end - positions.start).filter(|rows| *rows >= rows_min)?;
         let mut fields = Some(program.fields()).filter(|fields| !fields.is_empty())?;
         fields.extend(values.map(ValueRange::path));
+        let is_tiered = has_cold_stubs(snapshot, tree).ok()?;
+        if is_tiered && cache.admit(tree, &fields).is_none() {
+            cache.note_scan(tree, &fields, 0, false);
+        }
         Some(Arc::new(Self {
+            is_tiered,
             cache: Arc::clone(cache),
             tree,
             admission: cache.admit(tree, &fields),
@@ -114,7 +124,7 @@ impl Drop for ColumnRead {
 
 impl ColumnScan {
     pub(crate) fn new(read: Arc<ColumnRead>) -> Self {
-        Self { read, rows: 0, failed_group: None }
+        Self { read, rows: 0, failed_group: None, last_built: Vec::new() }
     }
 
     /// Whether it may use the cache. Otherwise, it only counts rows.
@@ -225,11 +235,19 @@ impl ColumnScan {
         if stale.is_empty() {
             return Ok(chunks.into_iter().collect());
         }
+        if self.last_built.iter().flatten().filter(|chunk| group.has_leaves(&chunk.leaves)).count()
+            == chunks.len()
+        {
+            return Ok(self.last_built.iter().cloned().collect());
+        }
         let new_bytes = chunks.iter().filter(|chunk| chunk.is_none()).count() * group.count() * ROW_BYTES;
         let fits = || {
             new_bytes == 0 || !read.is_cache_full.load(Ordering::Relaxed) && read.cache.make_room(new_bytes)
         };
-        if !may_build || self.failed_group.as_ref() == Some(group.lower_bound()) || !fits() {
+        if !may_build
+            || self.failed_group.as_ref() == Some(group.lower_bound())
+            || !(read.is_tiered || fits())
+        {
             return Ok(None);
         }
         inline_budget::before_waiting().map_err(StorageError::from)?;
@@ -248,6 +266,9 @@ impl ColumnScan {
             if !read.cache.put(admission.fields[field], group.lower_bound(), chunk) {
                 read.is_cache_full.store(true, Ordering::Relaxed);
             }
+        }
+        if read.is_tiered {
+            self.last_built.clone_from(&chunks);
         }
         Ok(chunks.into_iter().collect())
     }

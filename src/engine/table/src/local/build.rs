@@ -30,6 +30,7 @@ pub use self::upkeep::{IndexChange, IndexUpkeep};
 use super::entry::Entry;
 use super::outdated::Versions;
 use super::table::{BuildFailure, OpenIndex, OpenTable};
+use crate::cold::Ledger;
 use crate::error::{RowError, TableError};
 use crate::index_method::{IndexMethod, IndexReader};
 use crate::limits::{INDEX_BUILD_ROWS_MAX, INDEX_BUILD_THREADS_MAX};
@@ -114,7 +115,10 @@ impl Builder {
     /// as it has been added or the table has been opened.
     pub(crate) fn build_soon(self: &Arc<Self>, table: Arc<OpenTable>, index: Arc<OpenIndex>) {
         let rows = self.engine.snapshot().count(table.state().layout.tree, &KeyRange::all());
-        if rows.is_ok_and(|rows| rows <= INDEX_BUILD_ROWS_MAX as u64) {
+        // The catalog must not wait for a storage.
+        let cold = Ledger(table.state().layout.tree).totals(self.engine.snapshot().as_ref());
+        if rows.is_ok_and(|rows| rows <= INDEX_BUILD_ROWS_MAX as u64) && cold.is_ok_and(|cold| cold.rows == 0)
+        {
             let build = Build { builder: self, table: &table, index: &index };
             match guarded(|| build.run(AT_ONCE_BATCHES_MAX)) {
                 Ok(Built::Whole) => {
@@ -352,11 +356,13 @@ impl Build<'_> {
         Ok(work())
     }
 
-    /// Repeats some work until the shards that it needs can be reached.
+    /// Repeats some work until the shards and files that it needs can be reached.
     fn patiently<T>(&self, mut work: impl FnMut() -> Result<T, TableError>) -> Result<T, TableError> {
         loop {
             match work() {
-                Err(TableError::Storage(StorageError::Unreachable)) => std::thread::sleep(INDEX_BUILD_RETRY),
+                Err(TableError::Storage(StorageError::Unreachable | StorageError::Cold(_))) => {
+                    std::thread::sleep(INDEX_BUILD_RETRY)
+                }
                 result => return result,
             }
             self.check_wanted()?;

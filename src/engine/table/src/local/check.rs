@@ -1,12 +1,15 @@
 //! Checking stored tables: every document has its entries in all indexes, and every entry has its
 //! document.
 
+use std::collections::HashSet;
 use std::fmt;
+use std::ops::Bound;
 use std::sync::Arc;
 
 use bytes::Bytes;
 use photondb_datum::{Datum, Text, packed};
-use photondb_storage::stub::is_stub;
+use photondb_storage::cold::ColdPlace;
+use photondb_storage::stub::{Fetcher, first_keys, is_shard_stub, is_stub};
 use photondb_storage::{Direction, KeyRange, Snapshot, StorageError};
 
 use super::effect::{Scratch, entries_for};
@@ -42,6 +45,11 @@ pub enum TableProblem {
     Document {
         /// Its primary key.
         key: String,
+    },
+    /// A cold file that cannot be read.
+    ColdFile {
+        /// The reason.
+        reason: String,
     },
     /// A document that is not stored under its primary key.
     Key {
@@ -85,6 +93,7 @@ impl fmt::Display for TableProblem {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Document { key } => write!(f, "the document with the primary key `{key}` cannot be read"),
+            Self::ColdFile { reason } => write!(f, "cold documents cannot be read: {reason}"),
             Self::Key { key } => {
                 write!(f, "the document that is stored at the primary key `{key}` has another one")
             }
@@ -182,16 +191,18 @@ impl Check<'_> {
         progress: &mut dyn FnMut(u64),
     ) -> Result<(), TableError> {
         let mut cursor = self.snapshot.range(self.state.layout.tree, KeyRange::all(), Direction::Forward);
+        let (mut fetcher, mut unreadable) = (Fetcher::default(), HashSet::new());
         while let Some((key, bytes)) = cursor.next()? {
             self.report.documents += 1;
             if self.report.documents.is_multiple_of(CHECK_PROGRESS_ROWS) {
                 progress(self.report.documents);
             }
-            if is_stub(&bytes) {
+            if is_shard_stub(&bytes) {
                 // Other servers have the document, and can check it.
                 self.has_stubs = true;
                 continue;
             }
+            let Some(bytes) = self.resolve(&mut fetcher, &mut unreadable, &key, bytes)? else { continue };
             let Ok(document) = packed::decode(bytes) else {
                 self.problem(TableProblem::Document { key: shown_key(&key) });
                 continue;
@@ -205,6 +216,32 @@ impl Check<'_> {
             }
         }
         Ok(())
+    }
+
+    /// A document, even if it is cold. `None` if its file is among the `unreadable` ones, each of which is reported once.
+    fn resolve(
+        &mut self,
+        fetcher: &mut Fetcher,
+        unreadable: &mut HashSet<u32>,
+        key: &Bytes,
+        stored: Bytes,
+    ) -> Result<Option<Bytes>, StorageError> {
+        let Some(place) = ColdPlace::of(&stored) else { return Ok(Some(stored)) };
+        if unreadable.contains(&place.file) {
+            return Ok(None);
+        }
+        let (snapshot, tree) = (self.snapshot.as_ref(), self.state.layout.tree);
+        let rest = || KeyRange::new(Bound::Excluded(key.clone()), Bound::Unbounded);
+        match fetcher.resolve(snapshot, tree, key, stored, &|count| {
+            first_keys(snapshot, tree, rest(), Direction::Forward, count)
+        }) {
+            Err(StorageError::Cold(reason)) => {
+                unreadable.insert(place.file);
+                self.problem(TableProblem::ColdFile { reason: reason.to_string() });
+                Ok(None)
+            }
+            document => document.map(Some),
+        }
     }
 
     /// Looks up the entries of a document. Returns how many were found.
@@ -231,7 +268,7 @@ impl Check<'_> {
             match duplicate(self.snapshot, self.state.layout.tree, index, entry, key, document) {
                 Ok(Some(duplicate)) => problems
                     .push(TableProblem::Duplicate { error: RowError::new(duplicate.description(index)) }),
-                Ok(None) | Err(TableError::Storage(StorageError::Unreachable)) => {}
+                Ok(None) | Err(TableError::Storage(StorageError::Unreachable | StorageError::Cold(_))) => {}
                 Err(error) => return Err(error),
             }
         }
@@ -247,7 +284,7 @@ impl Check<'_> {
             let Some(entry) = FoundEntry::parse(key, &value) else { continue };
             let document = || self.snapshot.get(self.state.layout.tree, &entry.primary());
             count += u64::from(
-                entry.is_of_index() || (self.has_stubs && document()?.as_deref().is_some_and(is_stub)),
+                entry.is_of_index() || (self.has_stubs && document()?.as_deref().is_some_and(is_shard_stub)),
             );
         }
         Ok(count)

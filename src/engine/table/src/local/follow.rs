@@ -8,6 +8,7 @@ use photondb_datum::Text;
 use photondb_storage::{Batch, KeyRange};
 
 use super::LocalShards;
+use super::cold::MovableTable;
 use super::freeze::freeze;
 use super::outdated::{prepare_build, prepare_indexes};
 use super::table::{OpenIndex, OpenTable, TableState};
@@ -62,6 +63,10 @@ impl Tables for LocalShards {
 
     fn freeze(&self, tables: &[TableId]) -> Result<WritePause, TableError> {
         Ok(freeze(tables.iter().map(|table| self.table(*table)).collect::<Result<_, _>>()?))
+    }
+
+    fn movable(&self, table: TableId) -> Result<MovableTable, TableError> {
+        self.table(table).map(MovableTable)
     }
 
     fn next_identity(&self, table: TableId, column: &Text, start: u64) -> Result<u64, TableError> {
@@ -169,6 +174,7 @@ impl LocalShards {
             }
             state.layout.durability = layout.durability;
             state.layout.long_keys = layout.long_keys;
+            state.layout.is_tiered = layout.is_tiered;
             Ok(added)
         })?;
         Ok((table, added))
@@ -238,6 +244,7 @@ impl TableState {
             && self.layout.declarations == layout.declarations
             && self.layout.durability == layout.durability
             && self.layout.long_keys == layout.long_keys
+            && self.layout.is_tiered == layout.is_tiered
     }
 }
 

@@ -3,6 +3,7 @@
 mod build;
 mod cached_scan;
 mod check;
+mod cold;
 mod declared;
 mod documents;
 mod effect;
@@ -56,6 +57,7 @@ use photondb_storage::{Acknowledgement, Engine, KeyRange, Snapshot, StorageError
 use self::build::Builder;
 pub use self::build::{IndexChange, IndexUpkeep};
 pub use self::check::{TableProblem, TableReport, check_table};
+pub use self::cold::{MovableTable, Moved, Mover, Target};
 pub use self::declared::{DrawnIdentity, delete_sequences, observe_identities};
 pub(crate) use self::documents::{Documents, first};
 pub(crate) use self::entry::{FoundEntry, payload_of};

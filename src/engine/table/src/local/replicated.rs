@@ -9,6 +9,7 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use photondb_base::{LogPosition, TableId, TreeId};
 use photondb_datum::{Datum, packed};
+use photondb_storage::cold::is_cold;
 use photondb_storage::stub::Fetcher;
 use photondb_storage::{Batch, Engine, Operation, Operations, StorageError};
 
@@ -30,7 +31,7 @@ struct Affected {
     /// The documents that the batch has changed so far.
     latest: HashMap<Bytes, Option<Datum>>,
     fetcher: Fetcher,
-    /// Whether an old document could not be fetched from other servers.
+    /// Whether an old document could not be fetched from other servers or a file.
     is_incomplete: bool,
 }
 
@@ -127,6 +128,8 @@ fn collect(engine: &dyn Engine, batch: &Batch, affected: &mut [Affected]) -> Res
     let mut operations = batch.operations();
     while let Some(operation) = operations.next() {
         let (tree, key, new) = match operation {
+            // A flush changes no document.
+            Operation::Put { value, .. } if is_cold(&value) => continue,
             Operation::Put { tree, key, value } => (tree, key, document(value)),
             Operation::Delete { tree, key } => (tree, key, None),
             Operation::DropTree { .. } => continue,
@@ -140,7 +143,7 @@ fn collect(engine: &dyn Engine, batch: &Batch, affected: &mut [Affected]) -> Res
                 let resolve =
                     |stored| table.fetcher.resolve(snapshot.as_ref(), tree, &key, stored, &upcoming);
                 match snapshot.get(tree, &key)?.map(resolve).transpose() {
-                    Err(StorageError::Unreachable) => {
+                    Err(StorageError::Unreachable | StorageError::Cold(_)) => {
                         table.is_incomplete = true;
                         continue;
                     }
@@ -148,7 +151,8 @@ fn collect(engine: &dyn Engine, batch: &Batch, affected: &mut [Affected]) -> Res
                 }
             }
         };
-        if old.is_some() || new.is_some() {
+        // They are equal if a cold document is brought back.
+        if old.as_ref().map(packed::encode) != new.as_ref().map(packed::encode) {
             table.effects.push(Effect { key, old, new });
         }
     }

@@ -6,6 +6,7 @@ use std::sync::{Arc, OnceLock};
 use parking_lot::Mutex;
 use photondb_base::Clock;
 use photondb_datum::Datum;
+use photondb_storage::cold::has_cold_stubs;
 use photondb_storage::{Engine, Snapshot};
 
 use super::position::{Position, Sweeper};
@@ -272,7 +273,8 @@ impl LocalStream {
         error: TableError,
     ) -> Result<bool, TableError> {
         let (walk, key) = scan.return_to_stub().ok_or(error)?;
-        if self.is_shared {
+        // Each cold stub would end the part that another server runs.
+        if self.is_shared && !has_cold_stubs(snapshot.as_ref(), walk.tree())? {
             let program = self.program.as_deref();
             self.remote = self.remote.take().or_else(|| RemoteScan::new(program).map(Box::new));
             if let Some(remote) = &mut self.remote

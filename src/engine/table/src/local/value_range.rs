@@ -63,8 +63,8 @@ impl ValueRange {
         {
             return Ok(None);
         }
-        if stub::has_stubs(snapshot.as_ref(), state.layout.tree)? {
-            // All documents would have to be fetched from other servers.
+        if state.layout.is_tiered || stub::has_stubs(snapshot.as_ref(), state.layout.tree)? {
+            // All documents would have to be fetched from other servers or files.
             return Ok(None);
         }
         let instant = is_time.then(|| FieldLookup::new(EPOCH_TIME.into()));

@@ -20,6 +20,7 @@ pub(super) use self::foreign_keys::write_for_foreign_key;
 pub(super) use self::new_row::Refusal;
 use self::pending::Pending;
 use super::LocalShards;
+use super::cold::note_writes;
 use super::effect::Effect;
 use super::expiry::NEVER_DUE;
 use super::in_flight::StageLocks;
@@ -425,6 +426,9 @@ impl<'a> Writer<'a> {
             pending.touched.put(&mut pending.batch, &snapshot, (self.engine.applied(), number))?;
         }
         let mut batch = std::mem::take(&mut pending.batch);
+        if pending.state.layout.is_tiered {
+            note_writes(self.engine, pending.state, &effects, &mut batch)?;
+        }
         if durability == Durability::Hard {
             batch.expect_sync();
         }

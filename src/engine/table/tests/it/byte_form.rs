@@ -184,6 +184,7 @@ fn layout() -> TableLayout {
     TableLayout {
         id: TABLE,
         primary_key: Text::from("id"),
+        is_tiered: false,
         long_keys: false,
         declarations: None,
         tree: TreeId(16),

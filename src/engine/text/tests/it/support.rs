@@ -142,6 +142,7 @@ impl Table {
         TableLayout {
             id: TABLE,
             primary_key: "id".into(),
+            is_tiered: false,
             long_keys: false,
             declarations: None,
             tree: TreeId(16),

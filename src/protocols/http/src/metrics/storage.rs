@@ -1,6 +1,7 @@
 //! Metrics of the cache, the log, checkpoints, data files and tables.
 
 use photondb_server::EngineStatistics;
+use photondb_server::cold::ColdStatistics;
 use photondb_server::database::OpenDatabase;
 use photondb_server::issues;
 
@@ -141,6 +142,22 @@ pub(super) fn log(database: &OpenDatabase, families: &mut Families) {
     );
 }
 
+fn cold_files(statistics: ColdStatistics, labels: &[(&str, &str)], families: &mut Families) {
+    for (name, help, value) in [
+        ("photondb_table_hot_documents", "Documents of a table that are not flushed.", statistics.hot_rows),
+        ("photondb_table_cold_documents", "Documents of a table in cold files.", statistics.cold_rows),
+        ("photondb_table_cold_files", "Cold files of a table.", statistics.files),
+        ("photondb_table_cold_bytes", "Size of the cold files of a table.", statistics.cold_bytes),
+        (
+            "photondb_table_last_flush_timestamp_seconds",
+            "When a table was last flushed, or 0.",
+            statistics.last_flush_ms.unwrap_or(0) / 1000,
+        ),
+    ] {
+        families.gauge(name, help, labels, value as f64);
+    }
+}
+
 /// Adds the sizes and operations of tables, up to a maximum number of tables.
 pub(super) fn tables(database: &OpenDatabase, families: &mut Families) {
     let state = database.catalog.state();
@@ -152,6 +169,11 @@ pub(super) fn tables(database: &OpenDatabase, families: &mut Families) {
         let database_name = state.database_name(table);
         let labels = [("db", database_name.as_str()), ("table", table.name.as_str())];
         families.gauge("photondb_table_documents", "Documents of a table.", &labels, statistics.rows as f64);
+        if table.is_tiered
+            && let Ok(statistics) = database.cold.statistics(table.id)
+        {
+            cold_files(statistics, &labels, families);
+        }
         if let Ok(sizes) = database.sources.shards.sizes(table.id) {
             let (bytes, entries) = (sizes.document_bytes as f64, sizes.index_entries as f64);
             families.gauge(

@@ -48,6 +48,7 @@ impl Fixture {
         let layout = TableLayout {
             id: TABLE,
             primary_key: "id".into(),
+            is_tiered: false,
             long_keys: false,
             declarations: None,
             tree: TreeId(16),

@@ -15,6 +15,7 @@ use rustc_hash::FxHashMap;
 
 use super::{Progress, Quotas, Transaction, Write};
 use crate::error::TableError;
+use crate::local::cold::note_writes;
 use crate::local::effect::{Effect, Scratch};
 use crate::local::expiry::NEVER_DUE;
 use crate::local::rollup::Touched;
@@ -194,6 +195,9 @@ impl TableChanges {
             effect.prepare(&self.state, &mut scratch).map_err(TableError::IndexQuery)?;
             claims.extend_from_slice(&scratch.claims);
             due = due.min(effect.apply(&self.state, batch, &scratch, &mut touched, false));
+        }
+        if self.state.layout.is_tiered {
+            note_writes(engine, &self.state, &self.effects, batch)?;
         }
         let changes_windows = !touched.is_empty();
         if changes_windows {

@@ -167,6 +167,7 @@ pub fn layout() -> TableLayout {
     TableLayout {
         id: TABLE,
         primary_key: Text::from("id"),
+        is_tiered: false,
         long_keys: false,
         declarations: None,
         tree: TREE,

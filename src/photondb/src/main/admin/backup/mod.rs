@@ -143,6 +143,7 @@ fn take_of_directory(
     // Keep the whole log, because the server's own limit is unknown here.
     let options = OpenOptions { log_keep_bytes: u64::MAX, ..OpenOptions::new(disk) };
     let engine = Arc::new(DiskEngine::open(options).map_err(fail)?);
+    photondb_server::cold::attach(engine.as_ref(), Some(data)).map_err(fail)?;
     let mut source = EngineSource::new(engine, Arc::new(SystemClock::default()));
     take_into(arguments, directory, &mut source, progress)
 }

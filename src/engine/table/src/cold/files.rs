@@ -1,0 +1,202 @@
+//! The end of cold files: counting their dead rows, retiring them, and deleting them.
+
+use bytes::Bytes;
+use photondb_datum::Text;
+use photondb_storage::cold::{COLD_FILES, next_generation};
+use photondb_storage::stub::first_keys;
+use photondb_storage::{Batch, Direction, Engine, KeyRange, LogPosition, Purpose, StorageError};
+
+use super::ledger::{FileRecord, Kind, Summary, damaged, file_number};
+use super::{Ledger, Storages};
+use crate::error::TableError;
+
+/// Number of documents or entries that one batch changes.
+pub(crate) const STEP_ROWS: usize = 512;
+
+/// The files of a table, which may have been dropped. Only one thread at a time may work on them.
+#[derive(Clone, Copy)]
+pub struct Files<'a> {
+    /// The engine, which must accept writes.
+    pub engine: &'a dyn Engine,
+    /// Its storages.
+    pub storages: &'a Storages,
+    /// The table's ledger.
+    pub ledger: Ledger,
+    /// Asked between steps.
+    pub is_cancelled: &'a dyn Fn() -> bool,
+}
+
+impl Files<'_> {
+    pub(crate) fn check_cancelled(&self) -> Result<(), TableError> {
+        if (self.is_cancelled)() { Err(TableError::Cancelled) } else { Ok(()) }
+    }
+
+    /// Stores bookkeeping, which is needed to free space on a full disk, too.
+    pub(crate) fn commit(&self, mut batch: Batch) -> Result<LogPosition, StorageError> {
+        batch.set_purpose(Purpose::Maintaining);
+        self.engine.commit(batch)
+    }
+
+    pub(crate) fn summary(&self) -> Result<Summary, StorageError> {
+        self.ledger.summary(self.engine.snapshot().as_ref())?.ok_or_else(damaged)
+    }
+
+    pub(crate) fn count(&self, kind: Kind) -> Result<u64, StorageError> {
+        self.ledger.count(self.engine.snapshot().as_ref(), kind)
+    }
+
+    /// The keys of a kind for the next step.
+    pub(crate) fn keys(&self, kind: Kind, start: &[u8]) -> Result<Vec<Bytes>, TableError> {
+        self.check_cancelled()?;
+        Ok(self.ledger.keys(self.engine.snapshot().as_ref(), kind, start, STEP_ROWS)?)
+    }
+
+    /// The file whose number ends a key.
+    pub(crate) fn record(&self, key: &[u8]) -> Result<FileRecord, StorageError> {
+        self.ledger.file(self.engine.snapshot().as_ref(), file_number(key))
+    }
+
+    /// Visits the file of each entry of a kind. `visit` may change the entries.
+    pub(crate) fn for_each(
+        &self,
+        kind: Kind,
+        mut visit: impl FnMut(FileRecord) -> Result<(), TableError>,
+    ) -> Result<(), TableError> {
+        let mut start = Bytes::new();
+        loop {
+            self.check_cancelled()?;
+            let next = self.ledger.keys(self.engine.snapshot().as_ref(), kind, &start, 1)?.pop();
+            let Some(key) = next else { return Ok(()) };
+            visit(self.record(&key)?)?;
+            start = after(&key);
+        }
+    }
+
+    /// Subtracts the rows that have lost their stubs. Their files become pending, or are retired if they have no others.
+    pub(crate) fn subtract_dead_rows(&self) -> Result<(), TableError> {
+        let mut start = Bytes::new();
+        loop {
+            let keys = self.keys(Kind::Dead, &start)?;
+            let Some(last) = keys.last() else { return Ok(()) };
+            start = after(last);
+            let (mut batch, mut summary, mut empty) = (Batch::new(), self.summary()?, Vec::new());
+            for of_file in keys.chunk_by(|left, right| left.first_chunk::<4>() == right.first_chunk()) {
+                let mut record = self.record(of_file[0].first_chunk::<4>().ok_or_else(damaged)?)?;
+                record.live_rows = record.live_rows.checked_sub(of_file.len() as u32).ok_or_else(damaged)?;
+                of_file.iter().for_each(|key| self.ledger.delete(&mut batch, Kind::Dead, key));
+                self.ledger.put_file(&mut batch, &record);
+                self.ledger.put(&mut batch, Kind::Pending, &record.key(), &[]);
+                empty.extend((record.live_rows == 0).then_some(record));
+            }
+            summary.live_rows = summary.live_rows.saturating_sub(keys.len() as u64);
+            self.ledger.put_summary(&mut batch, &summary);
+            self.commit(batch)?;
+            empty.into_iter().try_for_each(|record| self.retire(record))?;
+        }
+    }
+
+    /// Queues a file for deletion. The newest snapshot must have no stub for it.
+    pub(crate) fn retire(&self, mut record: FileRecord) -> Result<(), TableError> {
+        let _alone = self.storages.retiring.lock();
+        let (mut batch, mut summary) = (Batch::new(), self.summary()?);
+        let generation = next_generation(self.engine.snapshot().as_ref(), &mut batch)?;
+        summary.bytes = summary.bytes.saturating_sub(record.file.bytes);
+        summary.live_rows = summary.live_rows.saturating_sub(std::mem::take(&mut record.live_rows).into());
+        self.ledger.put_summary(&mut batch, &summary);
+        self.ledger.put_file(&mut batch, &record);
+        self.ledger.delete(&mut batch, Kind::Pending, &record.key());
+        self.ledger.delete(&mut batch, Kind::Class, &record.class_key());
+        self.ledger.put(
+            &mut batch,
+            Kind::Retired,
+            &[&generation.to_be_bytes()[..], &record.key()].concat(),
+            &[],
+        );
+        Ok(self.commit(batch).map(drop)?)
+    }
+
+    /// Retires all files, if the table has been dropped.
+    pub fn retire_all(&self) -> Result<(), TableError> {
+        // The catalog also omits a table whose record cannot be read.
+        if self.engine.snapshot().count(self.ledger.0, &KeyRange::all())? > 0 {
+            return Ok(());
+        }
+        [Kind::Class, Kind::Pending]
+            .into_iter()
+            .try_for_each(|kind| self.for_each(kind, |record| self.retire(record)))
+    }
+
+    /// Deletes the retired files that no snapshot can read. `oldest` returns the lowest generation of any snapshot on any
+    /// server. A storage that fails does not hold up the others.
+    pub fn delete_retired(
+        &self,
+        oldest: impl FnOnce() -> Result<u64, StorageError>,
+    ) -> Result<(), TableError> {
+        if self.count(Kind::Retired)? == 0 {
+            return Ok(());
+        }
+        // Otherwise, a power failure could bring their stubs back.
+        self.engine.wait_durable(self.engine.applied())?;
+        let oldest = oldest()?.to_be_bytes();
+        let (mut start, mut failures) = (Bytes::new(), Vec::<(Text, StorageError)>::new());
+        loop {
+            let mut keys = self.keys(Kind::Retired, &start)?;
+            keys.retain(|key| key.first_chunk() <= Some(&oldest));
+            let Some(last) = keys.last() else {
+                return failures.pop().map_or(Ok(()), |(_, error)| Err(error.into()));
+            };
+            start = after(last);
+            for key in keys {
+                self.check_cancelled()?;
+                let record = self.record(&key)?;
+                if failures.iter().all(|(storage, _)| *storage != record.storage)
+                    && let Err(error) = self.delete(&key, &record)
+                {
+                    failures.push((record.storage, error));
+                }
+            }
+        }
+    }
+
+    fn delete(&self, retired: &[u8], record: &FileRecord) -> Result<(), StorageError> {
+        // A storage can be dropped if all writes to it have failed.
+        if self.storages.exists(self.engine.snapshot().as_ref(), &record.storage)? {
+            let store = self.storages.named(self.engine.snapshot().as_ref(), &record.storage)?;
+            store.delete(&record.file.path)?;
+        }
+        let mut batch = Batch::new();
+        self.ledger.delete(&mut batch, Kind::Retired, retired);
+        self.ledger.delete(&mut batch, Kind::File, &record.key());
+        self.commit(batch).map(drop)
+    }
+
+    /// Removes the ledger if it has no files. Returns whether that is so. The summary goes first, so an interrupted
+    /// removal does not look like a complete list of hot documents.
+    pub fn remove_ledger(&self) -> Result<bool, TableError> {
+        if self.count(Kind::File)? > 0 {
+            return Ok(false);
+        }
+        let all = KeyRange::prefix(self.ledger.summary_key().to_vec());
+        loop {
+            self.check_cancelled()?;
+            let keys = first_keys(
+                self.engine.snapshot().as_ref(),
+                COLD_FILES,
+                all.clone(),
+                Direction::Forward,
+                STEP_ROWS,
+            )?;
+            let mut batch = Batch::new();
+            keys.iter().for_each(|key| batch.delete(COLD_FILES, key));
+            self.commit(batch)?;
+            if keys.len() < STEP_ROWS {
+                return Ok(true);
+            }
+        }
+    }
+}
+
+/// The smallest key after a key.
+pub(crate) fn after(key: &[u8]) -> Bytes {
+    [key, &[0]].concat().into()
+}

@@ -1,0 +1,133 @@
+//! The open storages of one data directory.
+
+use std::any::Any;
+use std::collections::HashMap;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use bytes::Bytes;
+use parking_lot::Mutex;
+use photondb_base::TreeId;
+use photondb_datum::Text;
+use photondb_datum::column::Column;
+use photondb_storage::cold::{self, ColdSource};
+use photondb_storage::{Snapshot, StorageError};
+
+use super::ledger::damaged;
+use super::{ColdError, ColdFile, ColdStore, ColdStores, Ledger, StorageDefinition};
+use crate::columns::FieldPath;
+
+/// Reads the definition of a storage from the metadata in a snapshot.
+pub type FindStorage = fn(&dyn Snapshot, &str) -> Result<Option<StorageDefinition>, StorageError>;
+
+type OpenStorage = (StorageDefinition, Arc<dyn ColdStore>);
+
+/// Opens the storages of one engine, and reads their files.
+pub struct Storages {
+    stores: Arc<dyn ColdStores>,
+    root: Option<PathBuf>,
+    find: FindStorage,
+    open: Mutex<HashMap<Text, OpenStorage>>,
+    /// For each tree, the file and the rows of the last read that has failed.
+    failed_reads: Mutex<HashMap<TreeId, (u32, Vec<u32>)>>,
+    /// Held from choosing the next generation until it is stored.
+    pub(super) retiring: Mutex<()>,
+}
+
+impl From<ColdError> for StorageError {
+    fn from(error: ColdError) -> Self {
+        Self::Cold(error.0.into())
+    }
+}
+
+impl Storages {
+    /// Lets all snapshots of an engine read cold documents. Later calls for the same engine have no effect.
+    pub fn attach(
+        snapshot: &dyn Snapshot,
+        stores: Arc<dyn ColdStores>,
+        root: Option<PathBuf>,
+        find: FindStorage,
+    ) {
+        let (open, failed_reads, retiring) = Default::default();
+        cold::attach(snapshot, Arc::new(Self { stores, root, find, open, failed_reads, retiring }));
+    }
+
+    /// Those of a snapshot's engine. Fails if the program has no cold tier.
+    pub fn of(snapshot: &dyn Snapshot) -> Result<Arc<Self>, StorageError> {
+        let source: Arc<dyn Any + Send + Sync> = cold::source(snapshot)?;
+        source.downcast().map_err(|_| damaged())
+    }
+
+    /// The directory below which storages of the kind `filesystem` are.
+    pub fn root(&self) -> Option<&Path> {
+        self.root.as_deref()
+    }
+
+    /// Opens a storage that need not be in the catalog.
+    pub fn open(&self, storage: &StorageDefinition) -> Result<Arc<dyn ColdStore>, ColdError> {
+        self.stores.open(storage, self.root())
+    }
+
+    pub(super) fn exists(&self, snapshot: &dyn Snapshot, name: &str) -> Result<bool, StorageError> {
+        Ok((self.find)(snapshot, name)?.is_some())
+    }
+
+    /// A storage as a snapshot defines it.
+    pub fn named(&self, snapshot: &dyn Snapshot, name: &str) -> Result<Arc<dyn ColdStore>, StorageError> {
+        let storage = (self.find)(snapshot, name)?
+            .ok_or_else(|| ColdError(format!("storage `{name}` does not exist")))?;
+        let mut open = self.open.lock();
+        if let Some((_, store)) = open.get(name).filter(|(known, _)| *known == storage) {
+            return Ok(Arc::clone(store));
+        }
+        let store = self.open(&storage)?;
+        open.insert(storage.name.clone(), (storage, Arc::clone(&store)));
+        Ok(store)
+    }
+
+    fn file(
+        &self,
+        snapshot: &dyn Snapshot,
+        tree: TreeId,
+        number: u32,
+    ) -> Result<(Arc<dyn ColdStore>, ColdFile), StorageError> {
+        let record = Ledger(tree).file(snapshot, number)?;
+        Ok((self.named(snapshot, &record.storage)?, record.file))
+    }
+
+    /// A column for each field, with the values in ascending rows of a file.
+    pub(crate) fn read_columns(
+        &self,
+        snapshot: &dyn Snapshot,
+        tree: TreeId,
+        file: u32,
+        rows: &[u32],
+        fields: &[&FieldPath],
+    ) -> Result<Vec<Column<'static>>, StorageError> {
+        let (store, file) = self.file(snapshot, tree, file)?;
+        Ok(store.read_columns(&file, rows, fields)?)
+    }
+
+    /// Repeats the last read of a tree that has failed, unless its file is no longer used.
+    pub fn repeat_failed_read(&self, snapshot: &dyn Snapshot, tree: TreeId) -> Result<(), StorageError> {
+        let Some((file, rows)) = self.failed_reads.lock().remove(&tree) else { return Ok(()) };
+        if Ledger(tree).find_file(snapshot, file)?.is_some_and(|record| record.live_rows > 0) {
+            self.read(snapshot, tree, file, &rows)?;
+        }
+        Ok(())
+    }
+}
+
+impl ColdSource for Storages {
+    fn read(
+        &self,
+        snapshot: &dyn Snapshot,
+        tree: TreeId,
+        file: u32,
+        rows: &[u32],
+    ) -> Result<Vec<Bytes>, StorageError> {
+        let read =
+            self.file(snapshot, tree, file).and_then(|(store, file)| Ok(store.read_rows(&file, rows)?));
+        read.inspect_err(|_| drop(self.failed_reads.lock().insert(tree, (file, rows.to_vec()))))
+    }
+}

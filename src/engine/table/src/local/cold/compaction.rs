@@ -1,0 +1,163 @@
+//! Rewriting files that are half dead or small, and bringing documents back into the tree.
+
+use photondb_datum::packed;
+use photondb_storage::cold::{ColdPlace, ColdSource};
+use photondb_storage::stub::is_value_of;
+use photondb_storage::{Batch, Purpose, StorageError};
+
+use super::{FILE_BYTES, FILE_ROWS, Moved, Mover, Row, Target};
+use crate::cold::files::STEP_ROWS;
+use crate::cold::ledger::{CLASS_FILES, FileRecord, Kind};
+use crate::cold::{ColdError, Files};
+use crate::error::TableError;
+use crate::limits::WRITE_CHUNK_BYTES_MAX;
+
+/// Files with fewer bytes of documents are merged without a request. It is the lower bound of a class.
+const SMALL_FILE_BYTES: u64 = 2 * 1024 * 1024;
+
+impl Mover<'_> {
+    /// Looks at the files that are new or have lost rows. Retires the empty ones, which includes those of interrupted
+    /// flushes, rewrites those that are half dead, and merges small ones of similar size. So a row is rewritten only a few
+    /// times.
+    pub fn review(&self, target: &Target<'_>) -> Result<(), TableError> {
+        self.files.subtract_dead_rows()?;
+        let mut outcome = Ok(());
+        self.files.for_each(Kind::Pending, |record| {
+            if record.live_rows == 0 {
+                return self.files.retire(record);
+            }
+            // Empty files are still retired after a failure.
+            if outcome.is_ok() {
+                outcome = self.review_file(target, record);
+            }
+            Ok(())
+        })?;
+        outcome
+    }
+
+    fn review_file(&self, target: &Target<'_>, record: FileRecord) -> Result<(), TableError> {
+        let Files { engine, ledger, .. } = self.files;
+        if record.live_rows <= record.rows / 2 {
+            return self.rewrite(target, &[record], &mut Moved::default());
+        }
+        let class = record.class();
+        let mut similar =
+            ledger.keys(engine.snapshot().as_ref(), Kind::Class, &class, CLASS_FILES as usize)?;
+        similar.retain(|key| key.starts_with(&class));
+        if record.document_bytes < SMALL_FILE_BYTES && similar.len() as u64 == CLASS_FILES {
+            let records: Vec<_> =
+                similar.iter().map(|key| self.files.record(key)).collect::<Result<_, _>>()?;
+            self.rewrite(target, &records, &mut Moved::default())?;
+        }
+        let mut batch = Batch::new();
+        ledger.delete(&mut batch, Kind::Pending, &record.key());
+        Ok(self.files.commit(batch).map(drop)?)
+    }
+
+    /// Rewrites all files that have dead rows, are in another storage, or fit together with others.
+    pub fn compact(&self, target: &Target<'_>) -> Result<Moved, TableError> {
+        self.prepare()?;
+        self.files.subtract_dead_rows()?;
+        let first_new = self.files.summary()?.next_file;
+        let (mut moved, mut group, mut bytes, mut rows) = (Moved::default(), Vec::<FileRecord>::new(), 0, 0);
+        let mut finish = |group: &[FileRecord]| match group {
+            [only] if only.live_rows == only.rows && only.storage == target.storage => Ok(()),
+            _ => self.rewrite(target, group, &mut moved),
+        };
+        self.files.for_each(Kind::Class, |record| {
+            if record.number >= first_new {
+                return Ok(());
+            }
+            let is_full =
+                bytes + record.document_bytes > FILE_BYTES || rows + record.live_rows as usize > FILE_ROWS;
+            if group.first().is_some_and(|first| is_full || first.user != record.user) {
+                finish(&std::mem::take(&mut group))?;
+                (bytes, rows) = (0, 0);
+            }
+            bytes += record.document_bytes;
+            rows += record.live_rows as usize;
+            group.push(record);
+            Ok(())
+        })?;
+        finish(&group)?;
+        Ok(moved)
+    }
+
+    /// Moves the live rows of some files of one user into a new one.
+    fn rewrite(
+        &self,
+        target: &Target<'_>,
+        records: &[FileRecord],
+        moved: &mut Moved,
+    ) -> Result<(), TableError> {
+        let mut rows = Vec::new();
+        for record in records {
+            rows.append(&mut self.live_rows(record)?);
+        }
+        rows.sort_by(|left, right| left.0.cmp(&right.0));
+        self.write_file(target, records.first().and_then(|record| record.user.clone()), rows, moved)?;
+        self.files.subtract_dead_rows()
+    }
+
+    /// The rows of a file to which stubs refer.
+    fn live_rows(&self, record: &FileRecord) -> Result<Vec<Row>, TableError> {
+        let Files { engine, storages, ledger, .. } = self.files;
+        self.files.check_cancelled()?;
+        if record.live_rows == 0 {
+            return Ok(Vec::new());
+        }
+        let (snapshot, state) = (engine.snapshot(), self.table.0.state());
+        let damaged = || StorageError::from(ColdError(format!("the file {} is damaged", record.file.path)));
+        let all: Vec<u32> = (0..record.rows).collect();
+        let (mut lookup, mut rows) = (snapshot.lookup(ledger.0), Vec::new());
+        for (document, row) in
+            storages.read(snapshot.as_ref(), ledger.0, record.number, &all)?.into_iter().zip(all)
+        {
+            let key = packed::decode(document.clone())
+                .ok()
+                .and_then(|document| document.get(&state.layout.primary_key));
+            let key = key.and_then(|key| state.key(&key).ok()).ok_or_else(damaged)?;
+            match lookup
+                .get(&key)?
+                .filter(|stored| ColdPlace::of(stored) == Some(ColdPlace { file: record.number, row }))
+            {
+                Some(stub) if is_value_of(&stub, &document) => rows.push((key, document)),
+                Some(_) => return Err(damaged().into()),
+                None => {}
+            }
+        }
+        Ok(rows)
+    }
+
+    /// Brings cold documents back into the tree and retires their files, while `is_wanted` returns `true`.
+    pub fn recall(&self, is_wanted: impl Fn() -> bool) -> Result<(), TableError> {
+        self.files.subtract_dead_rows()?;
+        self.files.for_each(Kind::Pending, |record| {
+            if record.live_rows == 0 { self.files.retire(record) } else { Ok(()) }
+        })?;
+        self.files.for_each(Kind::Class, |record| {
+            if !is_wanted() {
+                return Err(TableError::Cancelled);
+            }
+            let rows = self.live_rows(&record)?;
+            let longest = rows.iter().map(|(_, document)| document.len()).max().unwrap_or(1);
+            rows.chunks((WRITE_CHUNK_BYTES_MAX / longest).clamp(1, STEP_ROWS))
+                .try_for_each(|rows| self.store_documents(rows))?;
+            self.files.subtract_dead_rows()
+        })
+    }
+
+    fn store_documents(&self, rows: &[Row]) -> Result<(), TableError> {
+        let ledger = self.files.ledger;
+        self.with_latches(rows.iter().map(|(key, _)| key), |batch, stored| {
+            batch.set_purpose(Purpose::Adding);
+            for ((key, document), stored) in rows.iter().zip(stored) {
+                // Only this thread stores stubs, so a document that is still cold is unchanged.
+                let Some(place) = stored.as_deref().and_then(ColdPlace::of) else { continue };
+                batch.put(ledger.0, key, document);
+                ledger.set_hot(batch, key, Some(document.len()));
+                ledger.note_dead(batch, place);
+            }
+        })
+    }
+}

@@ -1,0 +1,151 @@
+//! What the leader asks the other members: whether they reach a storage, and which files they may still read.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use photondb_base::TableId;
+use photondb_catalog::{ServerId, State};
+use photondb_datum::Datum;
+use photondb_storage::StorageError;
+use photondb_storage::cold::oldest_generation;
+use photondb_table::cold::{ColdError, StorageDefinition};
+use uuid::Uuid;
+
+use super::storages::Reach;
+use super::{ColdTier, TierError};
+
+const GENERATION_REPORT: &str = "cold_generation";
+const PROBE_REPORT: &str = "cold_probe";
+/// A member may not have applied the definition of a storage yet, so it is asked several times.
+const PROBE_ATTEMPTS: usize = 3;
+const PROBE_PAUSE: Duration = Duration::from_millis(200);
+
+/// A storage, and the members that have read a probe from it.
+pub(super) type SharedStorage = (Arc<StorageDefinition>, Vec<ServerId>);
+
+type Answer = fn(&ColdTier, &Datum) -> Result<Datum, TierError>;
+
+impl ColdTier {
+    /// Makes this process answer the questions of its leader.
+    pub(crate) fn answer_leader(self: &Arc<Self>) {
+        let answers: [(_, Answer); 2] =
+            [(GENERATION_REPORT, Self::own_generation), (PROBE_REPORT, Self::read_probe)];
+        for (name, answer) in answers {
+            let tier = Arc::downgrade(self);
+            let report = move |question: &Datum| {
+                let Some(tier) = tier.upgrade() else { return Vec::new() };
+                let server = Datum::string(tier.catalog.state().server().id.to_string());
+                let answer = answer(&tier, question).unwrap_or_else(|error| Datum::string(error.to_string()));
+                vec![Datum::object([("server", server), ("answer", answer)])]
+            };
+            self.process.reports.register(name, Arc::new(report));
+        }
+    }
+
+    /// The answer of each other member. A string is an error.
+    fn ask(&self, state: &State, report: &str, question: &Datum) -> Vec<(ServerId, Datum)> {
+        let rows = self.process.peers().map(|peers| peers.reports(report, question)).unwrap_or_default();
+        let others = state.members().iter().map(|member| member.id).filter(|id| *id != state.server().id);
+        let answer = |id: ServerId| {
+            let row = rows.iter().find(|row| row.get("server") == Some(Datum::string(id.to_string())));
+            row.and_then(|row| row.get("answer")).unwrap_or_else(|| "it has not answered".into())
+        };
+        others.map(|id| (id, answer(id))).collect()
+    }
+
+    /// Whether this is a new leader that does not know its members yet.
+    pub(super) fn lacks_members(&self, state: &State) -> bool {
+        self.engine.is_replicated() && state.members().is_empty()
+    }
+
+    fn own_generation(&self, _question: &Datum) -> Result<Datum, TierError> {
+        Ok(Datum::Number(oldest_generation(self.engine.snapshot().as_ref())? as f64))
+    }
+
+    /// The lowest generation of any snapshot in the cluster. A member that does not answer keeps all files, because an
+    /// emergency repair may continue with its data.
+    pub(super) fn oldest_generation(&self) -> Result<u64, StorageError> {
+        let state = self.catalog.state();
+        if self.lacks_members(&state) {
+            return Ok(0);
+        }
+        let own = oldest_generation(self.engine.snapshot().as_ref())?;
+        let others = self.ask(&state, GENERATION_REPORT, &Datum::Null).into_iter();
+        Ok(others.map(|(_, answer)| answer.as_number().unwrap_or(0.0) as u64).fold(own, u64::min))
+    }
+
+    fn read_probe(&self, question: &Datum) -> Result<Datum, TierError> {
+        let text = |name| question.get(name).and_then(|value| value.as_text().cloned()).unwrap_or_default();
+        let leader = ServerId(TableId::parse(&text("leader")).map_or(0, |id| id.0));
+        let store = self.storages()?.named(self.engine.snapshot().as_ref(), &text("storage"))?;
+        if store.read_probe(&probe_path(leader))? != text("content").as_bytes() {
+            return Err(ColdError("the probe has another content than was written".into()).into());
+        }
+        Ok(Datum::Null)
+    }
+
+    /// Writes a probe, lets each server read it, and deletes it. The caller holds the lock of `shared`.
+    pub(super) fn probe(&self, state: &State, storage: &StorageDefinition) -> Vec<(ServerId, Reach)> {
+        let (own, content) = (state.server(), Uuid::new_v4().to_string());
+        let question = Datum::object([
+            ("storage", Datum::String(storage.name.clone())),
+            ("leader", Datum::string(own.id.to_string())),
+            ("content", Datum::from(content.as_str())),
+        ]);
+        let mut answers = Vec::new();
+        let written = self.open_store(storage).and_then(|store| {
+            store.write_probe(&probe_path(own.id), content.as_bytes())?;
+            let read = self.read_probe(&question);
+            for _ in 0..PROBE_ATTEMPTS {
+                answers = self.ask(state, PROBE_REPORT, &question);
+                if answers.iter().all(|(id, answer)| answer.is_null() || !state.is_connected(*id)) {
+                    break;
+                }
+                std::thread::sleep(PROBE_PAUSE);
+            }
+            store.delete(&probe_path(own.id))?;
+            read.map(drop)
+        });
+        let others = answers.into_iter().filter_map(|(id, answer)| {
+            let result = answer.as_str().map_or(Ok(()), |error| Err(ColdError(error.to_owned())));
+            Some((id, (state.member(id)?.name.clone(), result)))
+        });
+        let written = written.map_err(|error| ColdError(error.to_string()));
+        std::iter::once((own.id, (own.name.clone(), written))).chain(others).collect()
+    }
+
+    /// Fails unless all ready members read what this one writes to a storage. Each is asked once.
+    pub(super) fn check_shared(
+        &self,
+        state: &State,
+        storage: &Arc<StorageDefinition>,
+    ) -> Result<(), ColdError> {
+        let ready = state.members().iter().filter(|member| member.is_ready && member.id != state.server().id);
+        let ready: Vec<ServerId> = ready.map(|member| member.id).collect();
+        if ready.is_empty() {
+            return Ok(());
+        }
+        let mut shared = self.shared.lock();
+        let is_known = |(known, members): &SharedStorage| {
+            known == storage && ready.iter().all(|id| members.contains(id))
+        };
+        if shared.get(&storage.name).is_some_and(is_known) {
+            return Ok(());
+        }
+        for (id, (server, result)) in self.probe(state, storage) {
+            if let Some(error) = result.err().filter(|_| id == state.server().id || ready.contains(&id)) {
+                let name = &storage.name;
+                return Err(ColdError(format!(
+                    "All servers must share storage `{name}`, but `{server}` cannot use it: {error}"
+                )));
+            }
+        }
+        shared.insert(storage.name.clone(), (Arc::clone(storage), ready));
+        Ok(())
+    }
+}
+
+/// Always the same for a server, so that its next probe removes what a crash has left.
+fn probe_path(leader: ServerId) -> String {
+    format!("_probe-{leader}")
+}
