@@ -22,6 +22,7 @@ use photondb_storage::{Engine, ReservePolicy, StorageError};
 use photondb_table::{Budget, Evaluator, Shards, Tables};
 
 use crate::error::RunError;
+use crate::extension::{NewListener, Registry};
 use crate::rows::Rows;
 use crate::server::{Server, ServerOptions};
 use crate::table_copier::TableCopier;
@@ -36,24 +37,39 @@ pub(crate) const START_QUERY_TYPE: u8 = 1;
 /// An open database.
 pub struct Database {
     pub(crate) core: DatabaseOwner,
+    /// The protocols of the registry.
+    protocols: Vec<NewListener>,
 }
 
 impl Database {
     /// Opens or creates a database.
     pub fn open(options: &DatabaseOptions) -> Result<Self, OpenError> {
+        Self::open_with_registry(options, Registry::default())
+    }
+
+    /// Opens or creates a database with the functions, analyzers, kinds of indexes and protocols of this program.
+    pub fn open_with_registry(options: &DatabaseOptions, registry: Registry) -> Result<Self, OpenError> {
         if let Place::Directory(directory) = &options.place
             && directory.join(CLUSTER).exists()
         {
             let directory = directory.display().to_string();
             return Err(StorageError::OfCluster { directory }.into());
         }
-        Self::open_on(open_engine(options, ReservePolicy::Enforce)?, options)
+        Self::open_local(open_engine(options, ReservePolicy::Enforce)?, options, registry)
     }
 
     /// Opens the database that an engine contains, for the packages of other languages.
     #[doc(hidden)]
     pub fn open_on(engine: Arc<dyn Engine>, options: &DatabaseOptions) -> Result<Self, OpenError> {
-        Self::open_single(engine, options, |engine, evaluator, clock| {
+        Self::open_local(engine, options, Registry::default())
+    }
+
+    fn open_local(
+        engine: Arc<dyn Engine>,
+        options: &DatabaseOptions,
+        registry: Registry,
+    ) -> Result<Self, OpenError> {
+        Self::open_single(engine, options, registry, |engine, evaluator, clock| {
             Arc::new(local_tables(engine, evaluator, clock))
         })
     }
@@ -65,17 +81,21 @@ impl Database {
         open_tables: impl FnOnce(Arc<dyn Evaluator>, Arc<dyn Clock>) -> Arc<T>,
     ) -> Result<Self, OpenError> {
         let engine = open_engine(options, ReservePolicy::Enforce)?;
-        Self::open_single(engine, options, |_, evaluator, clock| open_tables(evaluator, clock))
+        Self::open_single(engine, options, Registry::default(), |_, evaluator, clock| {
+            open_tables(evaluator, clock)
+        })
     }
 
     fn open_single<T: Shards + Tables + 'static>(
         engine: Arc<dyn Engine>,
         options: &DatabaseOptions,
+        registry: Registry,
         open_tables: impl FnOnce(Arc<dyn Engine>, Arc<dyn Evaluator>, Arc<dyn Clock>) -> Arc<T>,
     ) -> Result<Self, OpenError> {
         let process = ProcessState::new(options);
+        process.extensions.get_or_init(|| registry.evaluator);
         let (core, _) = DatabaseOwner::assemble(engine, options, process, DatabaseRole::Single, open_tables)?;
-        Ok(Self::new(core))
+        Ok(Self { protocols: registry.protocols, ..Self::new(core) })
     }
 
     /// Wraps a database that has just been opened.
@@ -83,7 +103,7 @@ impl Database {
         if let Some(backups) = &core.sources.backups {
             backups.set_restorer(Box::new(TableCopier::new(&core.executor, &core.engine)));
         }
-        Self { core }
+        Self { core, protocols: Vec::new() }
     }
 
     /// Where protocols register their procedures. See [`Server::open_protocol`](crate::Server::open_protocol).
@@ -211,9 +231,9 @@ impl Database {
         issues::issues(&self.core.sources)
     }
 
-    /// Starts serving drivers and HTTP. Must be called within a Tokio runtime.
+    /// Starts serving drivers, HTTP and the protocols of the registry. Must be called within a Tokio runtime.
     pub async fn serve(&self, options: &ServerOptions) -> Result<Server, ServerError> {
-        Server::start(&self.core, options)
+        Server::start(&self.core, options, self.protocols.iter().map(|listener| listener()).collect())
     }
 
     /// Ends changefeeds and background work, and writes all changes to the data file, so that the next start is fast.

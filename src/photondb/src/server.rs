@@ -47,6 +47,8 @@ pub struct Server {
     protocols: photondb_server::Server,
     addresses: Vec<IpAddr>,
     ports: ListenerFacts,
+    /// The ports that were opened at the start, by the names of their protocols.
+    named_ports: Vec<(&'static str, u16)>,
     /// Keeps the database open.
     _closer: Arc<Closer>,
 }
@@ -110,11 +112,16 @@ pub(crate) fn context(database: &DatabaseOwner) -> Arc<Context> {
 
 impl Server {
     /// Starts serving the database of a single server.
-    pub(crate) fn start(database: &DatabaseOwner, options: &ServerOptions) -> Result<Self, ServerError> {
-        let (listeners, ports) = bind(options, Vec::new())?;
+    pub(crate) fn start(
+        database: &DatabaseOwner,
+        options: &ServerOptions,
+        further: Vec<Listener>,
+    ) -> Result<Self, ServerError> {
+        let (listeners, ports) = bind(options, further)?;
         database.sources.process.listeners.write().clone_from(&ports);
         let context = context(database);
         Ok(Self {
+            named_ports: listeners.iter().map(|listener| (listener.name(), listener.port())).collect(),
             protocols: photondb_server::Server::start(context, listeners),
             addresses: options.addresses.clone(),
             ports,
@@ -171,6 +178,11 @@ impl Server {
     /// The port for HTTP, if it is enabled.
     pub fn http_port(&self) -> Option<u16> {
         self.ports.http_port
+    }
+
+    /// The port of a protocol of the [`Registry`](crate::Registry).
+    pub fn protocol_port(&self, name: &str) -> Option<u16> {
+        self.named_ports.iter().rfind(|(known, _)| *known == name).map(|(_, port)| *port)
     }
 
     /// The addresses of all ports.

@@ -1,10 +1,19 @@
 //! The paths of an archive's members: `DUMP/DATABASE/TABLE.json` and `DUMP/DATABASE/TABLE.info`. The
-//! first folder may be missing.
+//! first folder may be missing. A plugin is `DUMP/NAME@VERSION.plugin`, which RethinkDB's tools ignore.
 
 use crate::error::ArchiveError;
 
 /// The folder in which macOS stores attributes of files.
 const MAC_FOLDER: &str = "__MACOSX";
+
+/// Ends the path of a plugin.
+pub(crate) const PLUGIN_SUFFIX: &str = ".plugin";
+
+/// Whether a member contains the manifest and the code of a plugin.
+pub(crate) fn is_plugin(path: &str) -> bool {
+    path.ends_with(PLUGIN_SUFFIX)
+        && path.rsplit('/').next().is_some_and(|name| name.contains('@') && !name.starts_with('.'))
+}
 
 /// The kind of a member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -6,15 +6,17 @@ use std::io::{self, BufRead, BufReader, Read};
 use std::path::{Path, PathBuf};
 
 use flate2::bufread::MultiGzDecoder;
+use photondb_datum::json::{self, ParseLimits};
+use photondb_datum::{Datum, Object};
 
 use crate::description::TableDescription;
 use crate::documents::Documents;
 use crate::error::ArchiveError;
-use crate::member::{Content, Member};
+use crate::member::{Content, Member, is_plugin};
 
 /// Maximum number of tables in an archive.
 const TABLES_MAX: usize = 1_000_000;
-/// Maximum length of a table's description in bytes.
+/// Maximum length of a table's description or of a plugin in bytes.
 const DESCRIPTION_BYTES_MAX: u64 = 64 * 1024 * 1024;
 const GZIP_MAGIC: [u8; 2] = [0x1f, 0x8b];
 
@@ -30,6 +32,7 @@ pub struct Archive {
     name: String,
     open: Open,
     tables: Vec<ArchivedTable>,
+    plugins: usize,
 }
 
 /// A table of an archive.
@@ -59,8 +62,8 @@ impl Archive {
         name: String,
         open: impl Fn() -> io::Result<Box<dyn Read>> + Send + Sync + 'static,
     ) -> Result<Self, ArchiveError> {
-        let mut archive = Self { name, open: Box::new(open), tables: Vec::new() };
-        archive.tables = archive.look()?;
+        let mut archive = Self { name, open: Box::new(open), tables: Vec::new(), plugins: 0 };
+        (archive.tables, archive.plugins) = archive.look()?;
         Ok(archive)
     }
 
@@ -69,10 +72,14 @@ impl Archive {
         &self.tables
     }
 
-    fn look(&self) -> Result<Vec<ArchivedTable>, ArchiveError> {
+    /// Returns the tables, and the number of plugins.
+    fn look(&self) -> Result<(Vec<ArchivedTable>, usize), ArchiveError> {
         let mut tables: BTreeMap<(String, String), ArchivedTable> = BTreeMap::new();
         let mut with_documents = Vec::new();
-        self.members(|member, path, length, source| {
+        let mut plugins = 0;
+        self.files(|path, length, source| {
+            plugins += usize::from(is_plugin(path));
+            let Some(member) = Member::parse(path)? else { return Ok(true) };
             let key = (member.database.clone(), member.table.clone());
             if tables.len() >= TABLES_MAX && !tables.contains_key(&key) {
                 return Err(ArchiveError::TooMany("a million tables"));
@@ -88,16 +95,18 @@ impl Archive {
                     table.documents_bytes = length;
                     with_documents.push(key);
                 }
-                Content::Description => table.description = Some(describe(path, source)?),
+                Content::Description => {
+                    table.description = Some(TableDescription::parse(path, &read_whole(path, source)?)?)
+                }
             }
-            Ok(())
+            Ok(true)
         })?;
         with_documents.sort_unstable();
         tables.retain(|key, _| with_documents.binary_search(key).is_ok());
         if tables.is_empty() {
             return Err(ArchiveError::NoTables);
         }
-        Ok(tables.into_values().collect())
+        Ok((tables.into_values().collect(), plugins))
     }
 
     /// Calls `visit` with the documents of each table, in the order of the archive. Documents that
@@ -106,22 +115,43 @@ impl Archive {
         &self,
         mut visit: impl FnMut(&ArchivedTable, Documents<&mut dyn Read>) -> Result<(), E>,
     ) -> Result<(), E> {
-        self.members(|member, path, _, source| {
+        self.files(|path, _, source| {
+            let Some(member) = Member::parse(path)? else { return Ok(true) };
             let is_it =
                 |table: &&ArchivedTable| table.database == member.database && table.table == member.table;
             match self.tables.iter().find(is_it) {
                 Some(table) if member.content == Content::Documents => {
-                    visit(table, Documents::new(path, source))
+                    visit(table, Documents::new(path, source)).map(|()| true)
                 }
-                _ => Ok(()),
+                _ => Ok(true),
             }
         })
     }
 
-    /// Calls `visit` for each member that belongs to a table.
-    fn members<E: From<ArchiveError>>(
+    /// Calls `visit` with the manifest of each plugin, which includes its code.
+    pub fn each_plugin<E: From<ArchiveError>>(
         &self,
-        mut visit: impl FnMut(Member, &str, u64, &mut dyn Read) -> Result<(), E>,
+        mut visit: impl FnMut(Object) -> Result<(), E>,
+    ) -> Result<(), E> {
+        let mut left = self.plugins;
+        self.files(|path, _, source| {
+            if left > 0 && is_plugin(path) {
+                let Ok(Datum::Object(plugin)) =
+                    json::parse(&read_whole(path, source)?, ParseLimits::default())
+                else {
+                    return Err(ArchiveError::member(path, "is not a JSON object").into());
+                };
+                visit(plugin)?;
+                left -= 1;
+            }
+            Ok(left > 0)
+        })
+    }
+
+    /// Calls `visit` with the path, the length and the content of each file, as long as it returns `true`.
+    fn files<E: From<ArchiveError>>(
+        &self,
+        mut visit: impl FnMut(&str, u64, &mut dyn Read) -> Result<bool, E>,
     ) -> Result<(), E> {
         let failed = |operation| ArchiveError::io(operation, self.name.clone());
         let mut source = BufReader::new((self.open)().map_err(failed("open"))?);
@@ -143,20 +173,20 @@ impl Archive {
             }
             let path = String::from_utf8_lossy(&entry.path_bytes()).into_owned();
             let length = entry.size();
-            if let Some(member) = Member::parse(&path)? {
-                visit(member, &path, length, &mut entry)?;
+            if !visit(&path, length, &mut entry)? {
+                break;
             }
         }
         Ok(())
     }
 }
 
-fn describe(path: &str, source: &mut dyn Read) -> Result<TableDescription, ArchiveError> {
+fn read_whole(path: &str, source: &mut dyn Read) -> Result<Vec<u8>, ArchiveError> {
     let mut text = Vec::new();
     let read = source.take(DESCRIPTION_BYTES_MAX + 1).read_to_end(&mut text);
     read.map_err(ArchiveError::io("read", path))?;
     if text.len() as u64 > DESCRIPTION_BYTES_MAX {
         return Err(ArchiveError::member(path, format!("is longer than {DESCRIPTION_BYTES_MAX} bytes")));
     }
-    TableDescription::parse(path, &text)
+    Ok(text)
 }

@@ -10,7 +10,7 @@ use photondb_datum::{Datum, json};
 
 use crate::description::TableDescription;
 use crate::error::ArchiveError;
-use crate::member::{Content, Member};
+use crate::member::{Content, Member, PLUGIN_SUFFIX};
 
 /// Compression level. It achieves most of the best level's compression in a third of the time.
 const COMPRESSION_LEVEL: u32 = 3;
@@ -85,6 +85,13 @@ impl<W: Write> ArchiveWriter<W> {
         self.append(description, Content::Documents, length, file)
     }
 
+    /// Adds the manifest of a plugin with its code. `label` is `NAME@VERSION`.
+    pub fn add_plugin(&mut self, label: &str, plugin: &Datum) -> Result<(), ArchiveError> {
+        let path = format!("{}/{label}{PLUGIN_SUFFIX}", self.top);
+        let text = json::to_string(plugin).map_err(|error| ArchiveError::member(&path, error.to_string()))?;
+        self.append_file(path, text.len() as u64, text.as_bytes())
+    }
+
     fn append(
         &mut self,
         description: &TableDescription,
@@ -94,6 +101,10 @@ impl<W: Write> ArchiveWriter<W> {
     ) -> Result<(), ArchiveError> {
         let (database, table) = (description.database.clone(), description.table.clone());
         let path = Member { database, table, content }.path(&self.top);
+        self.append_file(path, length, source)
+    }
+
+    fn append_file(&mut self, path: String, length: u64, source: impl Read) -> Result<(), ArchiveError> {
         let mut header = tar::Header::new_gnu();
         header.set_size(length);
         header.set_mode(MEMBER_MODE);

@@ -25,6 +25,7 @@ use crate::admin::user::{self, UserArguments};
 use crate::admin::{self, AdminArguments};
 use crate::command_error::EXIT_CODES;
 use crate::config::{self, ConfigArguments};
+use crate::plugin::{self, PluginArguments};
 use crate::serve::access_arguments::AccessArguments;
 use crate::serve::protocol_arguments::ProtocolArguments;
 use crate::serve::proxy::{self, ProxyArguments};
@@ -135,6 +136,9 @@ pub enum Command {
     /// Rebuild outdated indexes
     #[command(after_help = with_exit_codes(index_rebuild::EXAMPLES))]
     IndexRebuild(Box<IndexRebuildArguments>),
+    /// Create, test, install and upgrade plugins
+    #[command(after_help = with_exit_codes(plugin::EXAMPLES))]
+    Plugin(Box<PluginArguments>),
     /// Create and drop users, change their passwords, roles and permissions
     #[command(after_help = with_exit_codes(user::EXAMPLES))]
     User(Box<UserArguments>),

@@ -10,6 +10,7 @@ mod confirm;
 mod file_size_limit;
 mod output;
 mod password;
+mod plugin;
 mod printable;
 mod progress;
 mod secret;
@@ -87,6 +88,7 @@ fn run(command_line: CommandLine, words: &[OsString]) -> ExitCode {
         Some(Command::Table(arguments)) => schema::run_table(&arguments),
         Some(Command::Index(arguments)) => index::run(&arguments),
         Some(Command::IndexRebuild(arguments)) => index_rebuild::run(&arguments),
+        Some(Command::Plugin(arguments)) => plugin::run(&arguments),
         Some(Command::User(arguments)) => user::run(&arguments),
         Some(Command::Key(arguments)) => key::run(&arguments),
         Some(Command::Account(arguments)) => account::run(&arguments),

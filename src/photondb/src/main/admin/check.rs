@@ -10,7 +10,9 @@ use photondb::CacheSize;
 use photondb_base::SystemClock;
 use photondb_catalog::{CheckProgress, CheckReport, incomplete_tables};
 use photondb_exec::StoredFunctions;
+use photondb_exec::plugin::Registry;
 use photondb_mesh::MemberFiles;
+use photondb_server::database::open_plugins;
 use photondb_storage::{Disk, DiskEngine, Engine, OpenOptions, RealDisk, StorageError, accept_loss, check};
 use photondb_table::Evaluator;
 use thiserror::Error;
@@ -91,8 +93,10 @@ fn check_meaning(directory: &Path) -> Result<(CheckReport, AbsentDocuments), Mea
     let cache_bytes_max = CacheSize::Automatic.bytes();
     // Keep the whole log, because incremental backups may need it.
     let options = OpenOptions { cache_bytes_max, log_keep_bytes: u64::MAX, ..OpenOptions::new(disk) };
-    let engine = DiskEngine::open(options)?;
-    let evaluator: Arc<dyn Evaluator> = Arc::new(StoredFunctions::new(Arc::new(SystemClock::default())));
+    let engine: Arc<dyn Engine> = Arc::new(DiskEngine::open(options)?);
+    let plugins = open_plugins(Registry::default(), &engine)?;
+    let evaluator: Arc<dyn Evaluator> =
+        Arc::new(StoredFunctions::with_plugins(Arc::new(SystemClock::default()), plugins));
     let mut last_printed = Instant::now();
     let mut progress = |progress: CheckProgress<'_>| {
         if last_printed.elapsed() >= PROGRESS_PERIOD {

@@ -25,7 +25,7 @@ The old index is used for queries until the new one is complete and replaces it.
 
 const SYSTEM_DATABASE: &str = "rethinkdb";
 /// Prefix of the names of indexes that are being rebuilt, as in RethinkDB's tool.
-const DRAFT_PREFIX: &str = "$reql_temp_index$_";
+pub const DRAFT_PREFIX: &str = "$reql_temp_index$_";
 
 /// Arguments of `photondb index-rebuild`.
 #[derive(Debug, Args)]

@@ -14,6 +14,7 @@ use photondb_reql::{ErrorKind, TermType};
 use crate::admin::moment::{moment_name, now_ms};
 use crate::command_error::{self, CommandError};
 use crate::output::{counted, number};
+use crate::plugin;
 use crate::progress::Progress;
 use crate::session::{Session, SessionPool};
 use crate::transfer::deleted_rows;
@@ -98,7 +99,8 @@ fn dump(arguments: &DumpArguments) -> Result<(), CommandError> {
     }
     let pool = arguments.tool.session.pool()?;
     let mut session = pool.open()?;
-    let mut tables = describe_tables(&mut session, &arguments.db.choices(&arguments.export)?, "--export")?;
+    let choices = arguments.db.choices(&arguments.export)?;
+    let mut tables = describe_tables(&mut session, &choices, "--export")?;
     deleted_rows::add(&mut session, &mut tables)?;
     drop(session);
     let estimate = tables.iter().filter_map(TableDescription::documents_estimate).sum();
@@ -106,6 +108,7 @@ fn dump(arguments: &DumpArguments) -> Result<(), CommandError> {
     let archive_to = |out: &mut dyn Write| {
         let out = BufWriter::with_capacity(BUFFER_BYTES, out);
         let mut archive = ArchiveWriter::new(out, &top, begun_ms / 1000);
+        plugin::dump::add(&mut pool.open()?, &tables, choices.is_empty(), &mut archive)?;
         let indexes = add_tables(&pool, &tables, arguments, &path, &progress, &mut archive)?;
         archive.finish()?.flush().map_err(CommandError::file("write", &path))?;
         Ok::<u64, CommandError>(indexes)

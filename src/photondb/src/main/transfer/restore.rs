@@ -11,6 +11,7 @@ use photondb_datum::Datum;
 use crate::admin::restore_backup::{self, RestoreBackupArguments};
 use crate::command_error::{self, CommandError};
 use crate::output::{counted, number};
+use crate::plugin;
 use crate::progress::Progress;
 use crate::session::Session;
 use crate::transfer::loader::{Conflict, LoadOptions, Loader};
@@ -97,10 +98,13 @@ pub fn run(arguments: &RestoreArguments) -> ExitCode {
 
 fn restore(arguments: &RestoreArguments) -> Result<(), CommandError> {
     let archive = Archive::open(&arguments.file)?;
-    let mut targets = choose(&archive, &arguments.db.choices(&arguments.import)?)?;
+    let choices = arguments.db.choices(&arguments.import)?;
+    let mut targets = choose(&archive, &choices)?;
     let mut session = arguments.tool.session.open()?;
     target::look(&mut session, &mut targets)?;
     target::check(&mut session, &targets, arguments.force)?;
+    let descriptions = targets.iter().filter_map(|target| target.description.as_ref());
+    plugin::dump::restore(&mut session, &archive, descriptions, choices.is_empty())?;
     target::create(&mut session, &targets, &arguments.placement)?;
     let bytes = archive.tables().iter().filter(|archived| find(&targets, archived).is_some());
     let progress =
