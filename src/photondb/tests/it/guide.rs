@@ -136,7 +136,7 @@ fn read(page: &Path) -> usize {
             }
             "output" => assert_eq!(last, block.text, "{place}"),
             // `tests/e2e` and `tests/clients` run the programs.
-            "python" | "toml" | "js" | "javascript" => {}
+            "python" | "toml" | "js" | "javascript" | "text" => {}
             other => panic!("{place}: what is a block of {other:?}?"),
         }
     }

@@ -101,7 +101,10 @@ impl SqlSession {
             Syntax::Command(Command::Administer(syntax)) => {
                 Box::pin(self.administer(&statement, syntax)).await
             }
-            _ => Box::pin(self.define(&statement)).await,
+            Syntax::Command(command) => {
+                Box::pin(self.run_command(&statement, command, inputs, is_last)).await
+            }
+            Syntax::Definition(_) => Box::pin(self.define(&statement)).await,
         };
         self.environment.facts.acting_user = None;
         reply
