@@ -84,7 +84,10 @@ fn find(administrator: &Administrator<'_>, name: &TableName) -> Result<Arc<Table
     table.ok_or_else(|| Error::new(SqlState::UNDEFINED_TABLE, format!("relation \"{name}\" does not exist")))
 }
 
-fn find_stored<'a>(administrator: &'a Administrator<'_>, name: &TableName) -> Result<&'a Arc<StoredTable>> {
+pub(super) fn find_stored<'a>(
+    administrator: &'a Administrator<'_>,
+    name: &TableName,
+) -> Result<&'a Arc<StoredTable>> {
     let table = administrator.names().state.table_by_id(TableId(find(administrator, name)?.id));
     table.ok_or_else(|| Error::new(SqlState::WRONG_OBJECT_TYPE, format!("\"{name}\" is not a stored table")))
 }

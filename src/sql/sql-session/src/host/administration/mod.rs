@@ -2,6 +2,7 @@
 
 mod backups;
 mod inspection;
+mod storages;
 mod users;
 
 use std::sync::Arc;
@@ -50,7 +51,7 @@ impl Report {
 /// The columns of a statement's result, which follow from its syntax.
 pub(crate) fn result_columns(statement: &Administration) -> Option<Vec<OutputColumn>> {
     let columns: Columns = match statement {
-        Administration::Storage(statement) => &[],
+        Administration::Storage(statement) => storages::columns(statement),
         Administration::Inspect(statement) => inspection::columns(statement),
         Administration::Backup(_) => backups::COLUMNS,
         Administration::User(_) | Administration::KillJob(_) | Administration::KillLiveQuery(_) => &[],
@@ -119,7 +120,7 @@ impl Administrator<'_> {
         match statement {
             Administration::Inspect(statement) => inspection::run(self, statement),
             Administration::User(statement) => users::run(self, statement),
-            Administration::Storage(statement) => Err(Error::unsupported("this statement")),
+            Administration::Storage(statement) => storages::run(self, statement),
             Administration::Backup(statement) => backups::run(self, statement),
             Administration::KillJob(id) => kill_job(self.names(), id).map(|()| Report::done("KILL")),
             Administration::KillLiveQuery(id) => {
