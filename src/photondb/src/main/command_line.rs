@@ -324,6 +324,11 @@ pub struct ServeArguments {
     #[arg(long, value_name = "DIR", env = "PHOTONDB_BACKUP_DIR")]
     pub backup_dir: Option<PathBuf>,
 
+    /// Directory below which the cold tier may write files, shared by all servers of a cluster; by default
+    /// the last one that was given, or `storage` in the data directory
+    #[arg(long, value_name = "DIR", env = "PHOTONDB_STORAGE_ROOT")]
+    pub storage_root: Option<PathBuf>,
+
     /// Name of this server; generated for a new directory by default
     #[arg(short = 'n', long, value_name = "NAME", env = "PHOTONDB_SERVER_NAME")]
     pub server_name: Option<String>,

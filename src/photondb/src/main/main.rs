@@ -74,8 +74,24 @@ fn main() -> ExitCode {
     }
 }
 
+/// Lets every command that opens a data directory use Parquet files.
+#[cfg(feature = "sql")]
+fn install_cold_tier(command_line: &CommandLine) {
+    let storage_root = match &command_line.command {
+        None => command_line.serve.storage_root.clone(),
+        Some(Command::Serve(arguments)) => arguments.storage_root.clone(),
+        Some(_) => None,
+    };
+    photondb_server::cold::install(
+        std::sync::Arc::new(photondb_cold::ParquetStores::default()),
+        storage_root,
+    );
+}
+
 /// Runs the command of the command line.
 fn run(command_line: CommandLine, words: &[OsString]) -> ExitCode {
+    #[cfg(feature = "sql")]
+    install_cold_tier(&command_line);
     match command_line.command {
         None => serve::run(&command_line.serve),
         Some(Command::Serve(arguments)) => serve::run(&arguments),

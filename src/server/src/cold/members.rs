@@ -122,7 +122,10 @@ impl ColdTier {
     ) -> Result<(), ColdError> {
         let ready = state.members().iter().filter(|member| member.is_ready && member.id != state.server().id);
         let ready: Vec<ServerId> = ready.map(|member| member.id).collect();
-        if ready.is_empty() {
+        if self.lacks_members(state) {
+            return Err(ColdError("The new leader does not know the other servers yet.".into()));
+        }
+        if ready.is_empty() && state.members().iter().filter(|member| member.votes).count() <= 1 {
             return Ok(());
         }
         let mut shared = self.shared.lock();
@@ -132,8 +135,13 @@ impl ColdTier {
         if shared.get(&storage.name).is_some_and(is_known) {
             return Ok(());
         }
-        for (id, (server, result)) in self.probe(state, storage) {
-            if let Some(error) = result.err().filter(|_| id == state.server().id || ready.contains(&id)) {
+        let results = self.probe(state, storage);
+        // Right after an election, no member is known to be ready. One must still read it.
+        let is_alone = results.iter().filter(|(_, (_, result))| result.is_ok()).count() <= 1;
+        for (id, (server, result)) in results {
+            if let Some(error) =
+                result.err().filter(|_| is_alone || id == state.server().id || ready.contains(&id))
+            {
                 let name = &storage.name;
                 return Err(ColdError(format!(
                     "All servers must share storage `{name}`, but `{server}` cannot use it: {error}"

@@ -107,15 +107,16 @@ impl Ledger {
         })
     }
 
-    /// A completely written file in a storage. With `is_live`, one that documents refer to.
+    /// The newest completely written file in a storage. With `is_live`, one that documents refer to.
     pub fn file_in(
         self,
         snapshot: &dyn Snapshot,
         storage: &str,
         is_live: bool,
     ) -> Result<Option<FileRecord>> {
-        for entry in self.entries(snapshot, Kind::File, &[]) {
-            let (key, value) = entry?;
+        let mut cursor =
+            snapshot.range(COLD_FILES, KeyRange::prefix(self.key(Kind::File, &[])), Direction::Backward);
+        while let Some((key, value)) = cursor.next()? {
             let record = FileRecord::decode(file_number(&key), value).ok_or_else(damaged)?;
             if record.storage.as_str() == storage
                 && record.file.bytes > 0
