@@ -37,7 +37,7 @@ impl Draft<'_> {
             rules: Rules::parse(&self.initial_rules(), &self.stored_primary_key())
                 .map_err(|error| Error::internal(error.to_string()))?,
             ttl: self.settings.ttl(),
-            long_keys: false,
+            cold: self.settings.flush_policy.clone(),
             durability: if is_stream { Durability::Soft } else { Durability::Hard },
             ..TableOptions::default()
         })
@@ -61,8 +61,12 @@ impl Draft<'_> {
 
     /// The command that changes the settings of an existing table.
     pub fn settings_command(&self) -> Option<Command> {
-        let edit = TableEdit { ttl: self.settings.ttl().map(Some), name: None, ..TableEdit::default() };
-        (self.old.is_some() && (edit.ttl.is_some() || edit.name.is_some())).then(|| Command::ConfigureTable {
+        let edit = TableEdit {
+            ttl: self.settings.ttl().map(Some),
+            cold: self.settings.flush_policy.clone().map(Some),
+            ..TableEdit::default()
+        };
+        (self.old.is_some() && (edit.ttl.is_some() || edit.cold.is_some())).then(|| Command::ConfigureTable {
             id: self.id,
             edit: Box::new(edit),
             expiry: IndexId(self.host.catalog().new_table_id().0),

@@ -37,7 +37,7 @@ pub fn table_options(state: &State, table: &Table) -> Vec<(&'static str, String)
     let lifetime_seconds = |table: &Table| table.expiry.as_ref()?.ttl.seconds;
     let table_type = table.declarations().table_type;
     let mut options = Vec::from_iter(table_type.map(|known| ("type", known.name().to_ascii_uppercase())));
-    if let Some(policy) = None::<&FlushPolicy> {
+    if let Some(policy) = table.flush_policy() {
         let rows = policy.rows.map(|rows| format!("rows:{rows}"));
         let limits: Vec<_> =
             rows.into_iter().chain(policy.seconds.map(|seconds| format!("interval:{seconds}"))).collect();
@@ -194,7 +194,7 @@ fn apply(draft: &mut Draft<'_>, name: &str, value: &str) -> Result<()> {
             draft.settings.retention_seconds = Some(seconds.ok_or_else(|| expected("a number of hours"))?);
         }
         ("storage_id", None | Some(TableType::User | TableType::Shared(_))) => {
-            if value != LOCAL_STORAGE {
+            if !draft.state.storages().any(|storage| storage.name == *value) {
                 return Err(Error::new(
                     SqlState::UNDEFINED_OBJECT,
                     format!("storage \"{value}\" does not exist"),
@@ -217,7 +217,7 @@ fn apply(draft: &mut Draft<'_>, name: &str, value: &str) -> Result<()> {
 }
 
 fn flush_policy<'a>(draft: &'a mut Draft<'_>) -> &'a mut FlushPolicy {
-    let old = draft.old.as_ref().and_then(|_| None);
+    let old = draft.old.as_ref().and_then(|old| old.flush_policy().cloned());
     draft.settings.flush_policy.get_or_insert(old.unwrap_or(FlushPolicy {
         storage: LOCAL_STORAGE.into(),
         rows: None,
