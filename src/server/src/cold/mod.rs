@@ -22,7 +22,7 @@ use uuid::Uuid;
 
 use self::members::SharedStorage;
 pub(crate) use self::setup::prepare;
-pub use self::setup::{attach, install};
+pub use self::setup::{attach, install, withhold};
 pub(crate) use self::worker::Worker;
 use crate::process::ProcessState;
 

@@ -4,8 +4,10 @@ use std::io;
 use std::path::{Path, PathBuf, absolute};
 use std::sync::{Arc, OnceLock};
 
+use bytes::Bytes;
 use photondb_catalog::stored_storage;
-use photondb_storage::{Engine, StorageError};
+use photondb_storage::cold::{self, ColdSource};
+use photondb_storage::{Engine, Snapshot, StorageError, TreeId};
 use photondb_table::cold::{ColdError, ColdStores, Ledger, Storages};
 
 use crate::database::Place;
@@ -45,6 +47,19 @@ pub(crate) fn prepare(engine: &dyn Engine, place: &Place) -> Result<(), StorageE
     match place {
         Place::Directory(directory) => attach(engine, Some(directory)),
         Place::Memory => attach(engine, None),
+    }
+}
+
+/// Keeps a temporary copy of a database from flushing, which would leave files behind. Call it before the database is opened.
+pub fn withhold(engine: &dyn Engine) {
+    cold::attach(engine.snapshot().as_ref(), Arc::new(NoFiles));
+}
+
+struct NoFiles;
+
+impl ColdSource for NoFiles {
+    fn read(&self, _: &dyn Snapshot, _: TreeId, _: u32, _: &[u32]) -> Result<Vec<Bytes>, StorageError> {
+        Err(ColdError("a temporary copy has no cold files".into()).into())
     }
 }
 

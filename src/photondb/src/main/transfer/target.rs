@@ -165,6 +165,9 @@ pub fn finish(
         set_declarations(session, target, &Declarations::OWN_SETTINGS, "declarations", progress)?;
         set_rules(session, target)?;
     }
+    for target in targets.iter().filter(|target| !target.existed) {
+        set_flush_policy(session, target, progress)?;
+    }
     // Each table gets its keys, even if those of another one refer to something that is missing.
     let results: Vec<_> = targets
         .iter()
@@ -233,6 +236,18 @@ fn set_rules(session: &mut Session, target: &Target) -> Result<(), CommandError>
     let rules = target.description.as_ref().and_then(TableDescription::rules);
     let Some(rules) = rules.filter(|_| !target.existed) else { return Ok(()) };
     configure(session, target, &Datum::object([("rules", rules)]), "rules")
+}
+
+/// A dump contains no storages, so a table stays hot if this server lacks its own.
+fn set_flush_policy(session: &mut Session, target: &Target, progress: &Progress) -> Result<(), CommandError> {
+    let settings = target.description.as_ref().and_then(|description| description.settings(&["cold"]));
+    match settings.map(|settings| configure(session, target, &settings, "flush settings")) {
+        Some(Err(CommandError::Refused(reason))) => {
+            progress.note(&format!("note: {reason}"));
+            Ok(())
+        }
+        result => result.unwrap_or(Ok(())),
+    }
 }
 
 /// Changes some settings of a table. `subject` names them in the error.

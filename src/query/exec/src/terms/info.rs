@@ -94,7 +94,7 @@ fn describe_table(call: &Invocation<'_>, table: &TableRef, set: &mut dyn FnMut(&
     if let Some(expiry) = config.and_then(|config| config.expiry.as_ref()) {
         set("ttl", expiry.ttl.describe());
     }
-    if let Some(policy) = config.and_then(|config| config.flush_policy() {
+    if let Some(policy) = config.and_then(|config| config.flush_policy()) {
         set("cold", policy.describe());
     }
     if let Some(stored) = config.and_then(|config| config.rules.as_ref()) {
