@@ -8,8 +8,8 @@ use photondb_datum::Datum;
 use photondb_exec::{ExactTimes, Executor, Principal};
 use photondb_reql::{ReqlError, TermType};
 use photondb_server::backups::{TablePlace, TableRestore, TableRestorer};
-use photondb_server::database::{CacheSize, DatabaseOptions};
-use photondb_storage::Engine;
+use photondb_server::database::{CacheSize, DatabaseOptions, open_engine};
+use photondb_storage::{Engine, ReservePolicy};
 use photondb_table::{Budget, Declarations};
 
 use crate::database::Database;
@@ -48,6 +48,7 @@ struct Source {
     write_hook: Datum,
     /// Its declarations and rules. Foreign keys are left out, because the other tables are not from the same time.
     settings: Datum,
+    flush_policy: Option<Datum>,
     times: Option<ExactTimes>,
     documents: u64,
 }
@@ -151,6 +152,12 @@ impl Target<'_> {
             self.run(&Term::call(TermType::SetWriteHook, &[table.clone(), hook.into()], &[]))?;
         }
         let config = Term::call(TermType::Config, std::slice::from_ref(table), &[]);
+        if let Some(policy) = &source.flush_policy
+            && let Err(error) =
+                check_written(&self.run(&config.update(Term::object(&[("cold", Term::from(policy))])))?)
+        {
+            tracing::warn!(%error, "a restored table does not get its flush policy");
+        }
         check_written(&self.run(&config.update(Term::from(&source.settings)))?)
     }
 }
@@ -188,7 +195,9 @@ impl Source {
     fn open(data: &Path, place: &TablePlace) -> Result<Self, String> {
         let options =
             DatabaseOptions { cache_size: CacheSize::Bytes(CACHE_BYTES), ..DatabaseOptions::directory(data) };
-        let database = Database::open(&options).map_err(|error| error.to_string())?;
+        let engine = open_engine(&options, ReservePolicy::Enforce).map_err(|error| error.to_string())?;
+        photondb_server::cold::withhold(engine.as_ref());
+        let database = Database::open_on(engine, &options).map_err(|error| error.to_string())?;
         let tables = database
             .run("r.db('rethinkdb').table('table_config').map(table => table('db').add('.').add(table('name')))")
             .map_err(text)?;
@@ -220,6 +229,7 @@ impl Source {
             indexes,
             write_hook,
             settings,
+            flush_policy: info.get("cold"),
             times: ExactTimes::from_info(&info),
             documents,
         })

@@ -94,6 +94,7 @@ fn check_meaning(directory: &Path) -> Result<(CheckReport, AbsentDocuments), Mea
     // Keep the whole log, because incremental backups may need it.
     let options = OpenOptions { cache_bytes_max, log_keep_bytes: u64::MAX, ..OpenOptions::new(disk) };
     let engine: Arc<dyn Engine> = Arc::new(DiskEngine::open(options)?);
+    photondb_server::cold::attach(engine.as_ref(), Some(directory))?;
     let plugins = open_plugins(Registry::default(), &engine)?;
     let evaluator: Arc<dyn Evaluator> =
         Arc::new(StoredFunctions::with_plugins(Arc::new(SystemClock::default()), plugins));
