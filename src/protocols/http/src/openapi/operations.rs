@@ -29,7 +29,7 @@ pub(super) enum Payload {
 /// Name, schema and description of a parameter in the query string.
 type QueryParameter = (&'static str, fn() -> Value, &'static str);
 
-pub(super) const QUERY_PARAMETERS: [QueryParameter; 34] = [
+pub(super) const QUERY_PARAMETERS: [QueryParameter; 38] = [
     (
         "filter",
         || json!({"type":"string","contentMediaType":"application/json"}),
