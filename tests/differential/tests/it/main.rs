@@ -2,5 +2,6 @@
 
 mod agreement;
 mod changes;
+mod cold;
 mod columns;
 mod rules;

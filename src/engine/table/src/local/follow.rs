@@ -137,6 +137,10 @@ impl LocalShards {
                 known.recorded.store(true, Ordering::Release);
             }
         }
+        if table.is_tiered.load(Ordering::Relaxed) != layout.is_tiered {
+            let _alone = table.gate.close();
+            table.is_tiered.store(layout.is_tiered, Ordering::Relaxed);
+        }
         if table.state().corresponds_to(&layout) {
             return Ok((table, Vec::new()));
         }
@@ -174,7 +178,6 @@ impl LocalShards {
             }
             state.layout.durability = layout.durability;
             state.layout.long_keys = layout.long_keys;
-            state.layout.is_tiered = layout.is_tiered;
             Ok(added)
         })?;
         Ok((table, added))
@@ -244,7 +247,6 @@ impl TableState {
             && self.layout.declarations == layout.declarations
             && self.layout.durability == layout.durability
             && self.layout.long_keys == layout.long_keys
-            && self.layout.is_tiered == layout.is_tiered
     }
 }
 

@@ -35,6 +35,8 @@ pub(crate) struct OpenTable {
     pub(crate) gate: Gate,
     /// Number of jobs that hold back its writes.
     pub(super) freezes: AtomicU64,
+    /// Replaces that of the layout, because a new state would make open transactions fail. Changes behind the closed gate.
+    pub(super) is_tiered: AtomicBool,
     state: RwLock<Arc<TableState>>,
     pub(crate) latches: Latches,
     /// Latches for the values of unique indexes. Created when needed, because most tables have
@@ -155,6 +157,7 @@ impl OpenTable {
             id: layout.id,
             gate: Gate::default(),
             freezes: AtomicU64::new(0),
+            is_tiered: AtomicBool::new(layout.is_tiered),
             state: RwLock::new(Arc::new(TableState::new(layout, evaluator))),
             latches: Latches::new(),
             value_latches: OnceLock::new(),

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use photondb_base::IndexKind;
 use photondb_datum::column::{Column, Tag};
 use photondb_datum::{Datum, DatumRef, FieldLookup, PseudoType};
-use photondb_storage::{KeyRange, Snapshot, stub};
+use photondb_storage::{KeyRange, Snapshot, cold, stub};
 
 use super::keys;
 use super::table::TableState;
@@ -63,7 +63,9 @@ impl ValueRange {
         {
             return Ok(None);
         }
-        if state.layout.is_tiered || stub::has_stubs(snapshot.as_ref(), state.layout.tree)? {
+        if cold::has_cold_stubs(snapshot.as_ref(), state.layout.tree)?
+            || stub::has_stubs(snapshot.as_ref(), state.layout.tree)?
+        {
             // All documents would have to be fetched from other servers or files.
             return Ok(None);
         }

@@ -426,7 +426,7 @@ impl<'a> Writer<'a> {
             pending.touched.put(&mut pending.batch, &snapshot, (self.engine.applied(), number))?;
         }
         let mut batch = std::mem::take(&mut pending.batch);
-        if pending.state.layout.is_tiered {
+        if self.table.is_tiered.load(Ordering::Relaxed) {
             note_writes(self.engine, pending.state, &effects, &mut batch)?;
         }
         if durability == Durability::Hard {

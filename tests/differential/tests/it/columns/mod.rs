@@ -3,8 +3,8 @@
 //! `PHOTONDB_DIFFERENTIAL_QUERIES=n` sets the number of queries, and `PHOTONDB_DIFFERENTIAL_FIRST_SEED=n` the seed.
 
 mod behaviour;
-mod scans;
-mod subject;
+pub mod scans;
+pub mod subject;
 
 use std::time::Duration;
 
@@ -16,9 +16,9 @@ use photondb_table::Shards;
 use crate::agreement::number;
 use subject::{OFF, ON, Subject, TINY, TINY_BYTES, shown, wire};
 
-const KEYS: u64 = 2400;
+pub const KEYS: u64 = 2400;
 
-fn seeds(sample: u64, all: u64) -> std::ops::Range<u64> {
+pub fn seeds(sample: u64, all: u64) -> std::ops::Range<u64> {
     let first = number("PHOTONDB_DIFFERENTIAL_FIRST_SEED").unwrap_or(1);
     first
         ..first
@@ -26,12 +26,12 @@ fn seeds(sample: u64, all: u64) -> std::ops::Range<u64> {
                 .unwrap_or_else(|| photondb_sample::size(sample, all, "queries"))
 }
 
-fn insert(dice: &Dice, keys: impl Iterator<Item = u64>) -> String {
+pub fn insert(dice: &Dice, keys: impl Iterator<Item = u64>) -> String {
     let documents: Vec<_> = keys.map(|key| scans::document(dice, key)).collect();
     format!("r.table('t').insert([{}], {{conflict: 'replace'}})", documents.join(", "))
 }
 
-fn write(dice: &Dice) -> String {
+pub fn write(dice: &Dice) -> String {
     let start = dice.below(KEYS);
     match dice.below(6) {
         0 => format!(
@@ -45,7 +45,7 @@ fn write(dice: &Dice) -> String {
 }
 
 /// Begins a transaction, and returns the options of its queries.
-fn begin(subject: &Subject) -> String {
+pub fn begin(subject: &Subject) -> String {
     let begun = subject.run("r.db('rethinkdb').table('transactions').insert({})('generated_keys')(0)");
     format!(r#"{{"read_mode":{{"transaction":"{}"}}}}"#, begun.as_text().unwrap())
 }

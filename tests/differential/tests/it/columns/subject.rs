@@ -22,7 +22,11 @@ pub struct Subject {
 
 impl Subject {
     pub fn open(options: &DatabaseOptions, columns: ColumnOptions) -> Self {
-        let disk = Arc::new(SimulatedDisk::new());
+        Self::on_disk(SimulatedDisk::new(), options, columns)
+    }
+
+    pub fn on_disk(disk: SimulatedDisk, options: &DatabaseOptions, columns: ColumnOptions) -> Self {
+        let disk = Arc::new(disk);
         let engine =
             Arc::new(DiskEngine::open(OpenOptions { background: false, ..OpenOptions::new(disk) }).unwrap());
         let mut tables = None;

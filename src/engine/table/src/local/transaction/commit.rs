@@ -196,7 +196,7 @@ impl TableChanges {
             claims.extend_from_slice(&scratch.claims);
             due = due.min(effect.apply(&self.state, batch, &scratch, &mut touched, false));
         }
-        if self.state.layout.is_tiered {
+        if self.table.is_tiered.load(Ordering::Relaxed) {
             note_writes(engine, &self.state, &self.effects, batch)?;
         }
         let changes_windows = !touched.is_empty();
