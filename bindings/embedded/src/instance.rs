@@ -1,0 +1,105 @@
+//! An open database, and the leases that keep it open.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use photondb::{CacheSize, Database, DatabaseOptions, RestrictedLimits};
+use photondb_firebase::service::Trees;
+use photondb_server::database::OpenDatabase;
+use photondb_server::{Context, Server};
+use photondb_storage::MemoryEngine;
+use tokio::sync::watch;
+
+use crate::error::{Error, Result};
+
+/// A database with the tasks of a server. It has no port until one is added.
+pub(crate) struct Instance {
+    pub(crate) server: Mutex<Server>,
+    pub(crate) context: Arc<Context>,
+    pub(crate) trees: Trees,
+    memory: Option<Arc<MemoryEngine>>,
+    database: Database,
+}
+
+impl Instance {
+    pub(crate) fn in_memory(engine: MemoryEngine) -> Result<Arc<Self>> {
+        let engine = Arc::new(engine);
+        Ok(Self::start(Database::open_on(engine.clone(), &DatabaseOptions::in_memory())?, Some(engine)))
+    }
+
+    pub(crate) fn in_directory(directory: &Path, cache_size: CacheSize) -> Result<Arc<Self>> {
+        let options = DatabaseOptions { cache_size, ..DatabaseOptions::directory(directory) };
+        Ok(Self::start(Database::open(&options)?, None))
+    }
+
+    fn start(database: Database, memory: Option<Arc<MemoryEngine>>) -> Arc<Self> {
+        // The program itself decides how often it acts for a user.
+        let mut limits = RestrictedLimits::default();
+        limits.queries_per_second_max = u32::MAX;
+        database.set_restricted_limits(limits);
+        let context = database.server_context();
+        let server = Mutex::new(Server::start(Arc::clone(&context), Vec::new()));
+        Arc::new(Self { server, trees: Trees::new(Arc::clone(&context), false), context, memory, database })
+    }
+
+    /// An independent copy, which shares unchanged data.
+    pub(crate) fn duplicate(&self) -> Result<Arc<Self>> {
+        let refusal = || Error::Invalid("Only a database in memory can be cloned.".to_owned());
+        Self::in_memory(self.memory.as_ref().ok_or_else(refusal)?.duplicate())
+    }
+
+    pub(crate) fn checkpoint(&self) -> Result<()> {
+        Ok(components(&self.context)?.engine.checkpoint()?)
+    }
+}
+
+/// The database of a single server.
+pub(crate) fn components(context: &Context) -> Result<Arc<OpenDatabase>> {
+    context.backend.database().ok_or(Error::Closed)
+}
+
+/// The result of one `open`. Its sessions, cursors and connections share it, and end when it is closed.
+pub(crate) struct Lease {
+    instance: Mutex<Option<Arc<Instance>>>,
+    is_closed: watch::Sender<bool>,
+}
+
+impl Lease {
+    pub(crate) fn new(instance: Arc<Instance>) -> Arc<Self> {
+        Arc::new(Self { instance: Mutex::new(Some(instance)), is_closed: watch::Sender::new(false) })
+    }
+
+    /// Lends the database. No reference escapes, so the last lease can close it.
+    pub(crate) fn with_instance<T>(&self, work: impl FnOnce(&Instance) -> T) -> Result<T> {
+        self.instance.lock().as_deref().map(work).ok_or(Error::Closed)
+    }
+
+    /// Becomes true when the lease is closed.
+    pub(crate) fn closing(&self) -> watch::Receiver<bool> {
+        self.is_closed.subscribe()
+    }
+
+    /// Runs work until the lease is closed.
+    pub(crate) async fn while_open<T>(&self, work: impl Future<Output = Result<T>>) -> Result<T> {
+        let is_closed = || *self.is_closed.borrow();
+        if is_closed() {
+            return Err(Error::Closed);
+        }
+        tokio::select! {
+            biased;
+            result = work => result.map_err(|error| if is_closed() { Error::Closed } else { error }),
+            () = async { drop(self.closing().wait_for(|is_closed| *is_closed).await) } => Err(Error::Closed),
+        }
+    }
+
+    /// Also closes the database, unless it has another lease.
+    pub(crate) async fn close(&self) -> Result<()> {
+        self.is_closed.send_replace(true);
+        let last = self.instance.lock().take().and_then(Arc::into_inner);
+        let Some(Instance { server, database, .. }) = last else { return Ok(()) };
+        // A query that outlasts the timeout fails when the engine is shut down.
+        server.into_inner().stop().await;
+        Ok(database.close()?)
+    }
+}

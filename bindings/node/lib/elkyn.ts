@@ -1,0 +1,136 @@
+// The interface of Elkyn's embedded store, on the default tree.
+
+import type { Subscription } from "./cursor";
+import { type Database, open } from "./database";
+import { PhotonError, refuseOptions } from "./error";
+import type { Tree, TreeEvent } from "./tree";
+
+type Token = string | null | undefined;
+
+/** A write to a store. */
+export interface ElkynEvent {
+  type: "change" | "delete";
+  /** From the root. */
+  path: string;
+  value: unknown;
+  /** When it was received, in milliseconds since 1970. */
+  timestamp: number;
+}
+
+/** The writes at and below a path. */
+export interface ElkynObservable {
+  subscribe(onEvent: (event: ElkynEvent) => void, onError?: (error: unknown) => void): Subscription;
+}
+
+const OWNER = "auth !== null && auth.uid === $uid";
+const DEFAULT_RULES = { rules: { users: { $uid: { ".read": OWNER, ".write": OWNER } } } };
+/** Programs compare these messages. */
+const MESSAGES: Record<string, string> = { Denied: "Access denied", Credential: "Authentication failed" };
+
+function toEvents(base: string, { type, path, data }: TreeEvent): ElkynEvent[] {
+  const writes: [string, unknown][] = type === "put" ? [["", data]] : Object.entries(data as object);
+  return writes.map(([child, value]) => ({
+    type: value === null ? "delete" : "change",
+    path: `/${`${base}/${path}/${child}`.split("/").filter(Boolean).join("/")}`,
+    value,
+    timestamp: Date.now(),
+  }));
+}
+
+/** A tree whose calls take a token. Until rules are enabled on this object, all calls are allowed. */
+export class ElkynStore {
+  /** The database that contains the tree. */
+  readonly database: Database;
+  readonly #tree: Tree;
+  #hasAuth = false;
+  #hasRules = false;
+
+  /** Without a directory, the store is in memory. */
+  constructor(place: string | { dataDir?: string; mode?: "standalone" } = {}) {
+    const { dataDir, mode = "standalone", ...unknown } = typeof place === "string" ? { dataDir: place } : place;
+    refuseOptions(unknown);
+    if (mode !== "standalone") throw new PhotonError("Invalid", "The only mode is `standalone`.");
+    this.database = open(dataDir);
+    this.#tree = this.database.tree();
+  }
+
+  /** Allows `createToken`. Tokens are signed with the database's own key, so the secret cannot sign any. */
+  enableAuth(_secret?: string): boolean {
+    return (this.#hasAuth = true);
+  }
+
+  /** Stores rules, and applies them to all further calls. */
+  enableRules(rules: string | { rules: object }): boolean {
+    for (const warning of this.#tree.setRules(rules)) process.emitWarning(warning, "RulesWarning");
+    return (this.#hasRules = true);
+  }
+
+  /** Enables rules that allow each user `/users/<uid>`, and nothing else. */
+  setupDefaultRules(): boolean {
+    return this.enableRules(DEFAULT_RULES);
+  }
+
+  /** Signs a token that is valid for an hour. */
+  createToken(uid: string, email?: string | null): string {
+    if (!this.#hasAuth) throw new PhotonError("Invalid", "Call `enableAuth` before `createToken`.");
+    return this.#tree.createToken(uid, email);
+  }
+
+  /** The value at a path, or null. */
+  get<T = unknown>(path: string, token?: Token): T | null {
+    return this.#as(token, (tree) => tree.get<T>(path));
+  }
+
+  /** Like {@link get}, but returns other values than strings as JSON. */
+  getString(path: string, token?: Token): string | null {
+    const value = this.get(path, token);
+    return value === null || typeof value === "string" ? value : JSON.stringify(value);
+  }
+
+  /** Replaces the value at a path. */
+  set(path: string, value: unknown, token?: Token): boolean {
+    this.#as(token, (tree) => tree.set(path, value));
+    return true;
+  }
+
+  /** Stores a string at a path. */
+  setString(path: string, value: string, token?: Token): boolean {
+    return this.set(path, value, token);
+  }
+
+  /** Removes the value at a path. */
+  delete(path: string, token?: Token): boolean {
+    return this.set(path, null, token);
+  }
+
+  /** Observes the writes at and below a path, which may end in a star. */
+  watch(pattern: string, token?: Token): ElkynObservable {
+    const base = pattern.replace(/(^|\/)\*{1,2}$/, "");
+    if (base.split("/").includes("*")) throw new PhotonError("Invalid", "A star must be the last key of a pattern.");
+    return {
+      subscribe: (onEvent, onError) => {
+        let isInitial = true;
+        return this.#as(token, (tree) => tree.watch(base)).subscribe((event) => {
+          if (!isInitial) for (const converted of toEvents(base, event)) onEvent(converted);
+          isInitial = false;
+        }, onError);
+      },
+    };
+  }
+
+  /** Ends the subscriptions, and closes the database. */
+  close(): void {
+    this.database.close();
+  }
+
+  #as<T>(token: Token, work: (tree: Tree) => T): T {
+    try {
+      // A token must be valid even if there are no rules.
+      const restricted = token || this.#hasRules ? this.database.as(token || null).tree() : this.#tree;
+      return work(this.#hasRules ? restricted : this.#tree);
+    } catch (error) {
+      const message = error instanceof PhotonError && MESSAGES[error.code];
+      throw message ? new PhotonError((error as PhotonError).code, message, { cause: error }) : error;
+    }
+  }
+}

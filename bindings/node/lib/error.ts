@@ -1,0 +1,27 @@
+/** The kind of an error. Those of queries have the names of the drivers' classes, such as `ReqlNonExistenceError`. */
+export type ErrorCode =
+  | "Closed"
+  | "Locked"
+  | "Denied"
+  | "Credential"
+  | "Invalid"
+  | "Failed"
+  | "Panic"
+  | `Reql${string}Error`;
+
+/** An error of the database. */
+export class PhotonError extends Error {
+  override readonly name = "PhotonError";
+  readonly code: ErrorCode;
+
+  constructor(code: ErrorCode, message: string, options?: ErrorOptions) {
+    super(message, options);
+    this.code = code;
+  }
+}
+
+/** Refuses misspelled options. */
+export function refuseOptions(unknown: object): void {
+  const [name] = Object.keys(unknown);
+  if (name !== undefined) throw new PhotonError("Invalid", `There is no option \`${name}\`.`);
+}
