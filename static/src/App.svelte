@@ -18,6 +18,7 @@
     trees: () => import("./pages/Trees.svelte"),
     users: () => import("./pages/Users.svelte"),
     auth: () => import("./pages/Auth.svelte"),
+    plugins: () => import("./pages/Plugins.svelte"),
     jobs: () => import("./pages/Jobs.svelte"),
     backups: () => import("./pages/Backups.svelte"),
     logs: () => import("./pages/Logs.svelte"),

@@ -8,6 +8,7 @@
   import LogOut from "@lucide/svelte/icons/log-out";
   import Monitor from "@lucide/svelte/icons/monitor";
   import Moon from "@lucide/svelte/icons/moon";
+  import Puzzle from "@lucide/svelte/icons/puzzle";
   import ScrollText from "@lucide/svelte/icons/scroll-text";
   import Settings from "@lucide/svelte/icons/settings";
   import Sun from "@lucide/svelte/icons/sun";
@@ -43,6 +44,7 @@
     { page: "trees", label: "Trees", icon: ListTree, key: "r", shown: () => session.seesTrees },
     { page: "users", label: "Users", icon: Users, key: "u", shown: () => session.sees("users", "permissions") },
     { page: "auth", label: "Auth", icon: KeyRound, key: "a", shown: () => session.managesAccounts },
+    { page: "plugins", label: "Plugins", icon: Puzzle, key: "p", shown: () => session.sees("plugins") },
     { page: "jobs", label: "Jobs", icon: Activity, key: "j", shown: () => session.sees("jobs") },
     { page: "backups", label: "Backups", icon: Archive, key: "b", shown: () => session.isAdmin },
     { page: "logs", label: "Logs", icon: ScrollText, key: "l", shown: () => session.sees("logs") },

@@ -18,6 +18,7 @@ const PLACES: [string, string | RegExp][] = [
   ["users", "Always has all permissions"],
   ["auth", "No accounts yet"],
   ["auth/settings", "Signing key"],
+  ["plugins", "No plugins yet"],
   ["jobs", "Nothing is running"],
   ["jobs/slow", "Slow queries"],
   ["jobs/connections", "127.0.0.1:"],
@@ -57,7 +58,7 @@ for (const colorScheme of THEMES) {
 test("all pages can be reached in a narrow window", async ({ page }) => {
   await page.setViewportSize({ width: 360, height: 740 });
   await open(page, "dashboard");
-  for (const name of ["Explorer", "Tables", "Trees", "Users", "Auth", "Jobs", "Backups", "Logs", "Settings"]) {
+  for (const name of ["Explorer", "Tables", "Trees", "Users", "Auth", "Plugins", "Jobs", "Backups", "Logs", "Settings"]) {
     await page.getByRole("navigation", { name: "Pages" }).getByRole("link", { name }).click();
     await expect(page.getByRole("heading", { level: 1 })).toContainText(name);
   }

@@ -21,6 +21,7 @@ const SAMPLE: &[&str] = &[
     "everyday.spec.ts",
     "grid.spec.ts",
     "keyboard.spec.ts",
+    "plugins.spec.ts",
     "pages.spec.ts",
     "readme.spec.ts",
     "scripts.spec.ts",
@@ -192,6 +193,11 @@ fn roles() {
 #[test]
 fn forms_of_auth_and_rules() {
     run("auth-forms.spec.ts");
+}
+
+#[test]
+fn plugins() {
+    run("plugins.spec.ts");
 }
 
 /// Restores the backup that the page has downloaded, and checks its documents.
