@@ -29,6 +29,7 @@ mod fluxion;
 mod json_oracle;
 mod lua;
 mod pieces;
+mod plugin;
 mod postgres;
 mod query_path;
 mod reql;
@@ -65,7 +66,7 @@ pub struct Target {
 }
 
 /// All targets.
-pub const TARGETS: [Target; 24] = [
+pub const TARGETS: [Target; 25] = [
     Target { name: "archive", check: archive::check, input_bytes_max: 8192 },
     Target { name: "backup", check: backup::check, input_bytes_max: 2048 },
     Target { name: "datum", check: datum::check, input_bytes_max: 2048 },
@@ -73,6 +74,7 @@ pub const TARGETS: [Target; 24] = [
     Target { name: "files", check: files::check, input_bytes_max: 2048 },
     Target { name: "fluxion", check: fluxion::check, input_bytes_max: 1024 },
     Target { name: "lua", check: lua::check, input_bytes_max: 512 },
+    Target { name: "plugin", check: plugin::check, input_bytes_max: 1024 },
     Target { name: "postgres", check: postgres::check, input_bytes_max: 1024 },
     Target { name: "reql", check: reql::check, input_bytes_max: 4096 },
     Target { name: "reql_text", check: reql_text::check, input_bytes_max: 4096 },

@@ -163,6 +163,11 @@ fn views() {
 }
 
 #[test]
+fn plugins() {
+    assert!(read(&page("plugins.md")) >= 8);
+}
+
+#[test]
 fn declarations() {
     assert!(read(&page("declarations.md")) >= 5);
 }

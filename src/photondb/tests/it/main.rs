@@ -23,6 +23,7 @@ mod migrate;
 mod permissions;
 mod protocol;
 mod query;
+mod registry;
 mod rollups;
 mod rule_feeds;
 mod rules;

@@ -30,6 +30,16 @@ fn javascript_airports() {
     run_javascript("airports.js");
 }
 
+#[test]
+fn python_plugins() {
+    run_python("plugins.py");
+}
+
+#[test]
+fn javascript_plugins() {
+    run_javascript("plugins.js");
+}
+
 fn run_python(script: &str) {
     let client = PythonClient::fetch().expect("the Python driver can be fetched");
     run(client.command(), script);

@@ -25,6 +25,7 @@ mod migrate;
 mod openapi;
 mod outcomes;
 mod packaging;
+mod plugins;
 mod process;
 mod proxy;
 mod readme;

@@ -1,0 +1,2 @@
+// The file that `photondb plugin new --language assemblyscript` creates.
+export * from "../../src/photondb/src/main/plugin/templates/photon";

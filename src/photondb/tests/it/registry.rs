@@ -1,0 +1,91 @@
+//! Directories whose indexes and hooks use the functions of a registry. The guide to extensions has an example of each trait.
+
+use std::path::Path;
+
+use photondb::extension::{Function, PluginError};
+use photondb::{Database, DatabaseOptions, Datum, Place, Registry};
+use photondb_table::index_limit_factor;
+
+const REFERENCE: &str = "plugin:own@1.0.0.same";
+const CALL: &str = "row('id').do(r.js('plugin:own.same'))";
+
+/// Returns its argument, if it has so many times the usual limits.
+struct Same {
+    cost: u32,
+}
+
+impl Function for Same {
+    fn call(&self, arguments: &[Datum]) -> Result<Datum, PluginError> {
+        if index_limit_factor() < self.cost {
+            Err(PluginError::Limit("too much".to_owned()))
+        } else {
+            Ok(arguments[0].clone())
+        }
+    }
+}
+
+/// Opens a directory, and compares the results or errors of some queries with parts of their texts.
+#[track_caller]
+fn session(directory: &Path, function: Option<Same>, steps: &[(&str, &str)]) {
+    let registry =
+        function.map(|function| Registry::default().with_function(REFERENCE, function).expect("a reference"));
+    let options =
+        DatabaseOptions { place: Place::Directory(directory.to_owned()), ..DatabaseOptions::in_memory() };
+    let database = Database::open_with_registry(&options, registry.unwrap_or_default()).expect("opens");
+    if database.is_new() {
+        database.run("[r.tableCreate('t'), r.table('t').insert({id: 1})]").expect("a table");
+    }
+    for (step, expected) in steps {
+        let result = database.run(&format!("r.table('t').{step}"));
+        let text = result.map_or_else(|error| error.to_string(), |rows| Datum::array(rows).print());
+        assert!(text.contains(expected), "{step}: {text}");
+    }
+    database.close().expect("closes");
+}
+
+fn directory_with(step: &str) -> tempfile::TempDir {
+    let folder = tempfile::tempdir().expect("a folder");
+    session(folder.path(), Some(Same { cost: 1 }), &[(step, "created"), ("indexWait()", "[")]);
+    folder
+}
+
+#[test]
+fn an_index_is_built_again_when_its_function_returns() {
+    let folder = directory_with(&format!("indexCreate('i', row => {CALL})"));
+    let read = "getAll(2, {index: 'i'})";
+    session(
+        folder.path(),
+        None,
+        &[("insert({id: 2})", "\"inserted\":\t1"), (read, "`own@1.0.0` is not installed")],
+    );
+    session(folder.path(), Some(Same { cost: 1 }), &[("indexWait()('ready')", "true"), (read, "\"id\":\t2")]);
+}
+
+#[test]
+fn a_unique_index_and_a_hook_refuse_writes_without_their_function() {
+    let index = format!("indexCreate('i', row => {CALL}, {{unique: true}})");
+    for step in [index, format!("setWriteHook((context, old, row) => row.merge({{a: {CALL}}}))")] {
+        let folder = directory_with(&step);
+        session(folder.path(), None, &[("insert({id: 2})('first_error')", "`own@1.0.0` is not installed")]);
+        session(folder.path(), Some(Same { cost: 1 }), &[("insert({id: 2})", "\"inserted\":\t1")]);
+    }
+}
+
+#[test]
+fn stored_documents_can_be_deleted_when_a_function_has_become_more_costly() {
+    let folder = directory_with(&format!("indexCreate('i', row => {CALL})"));
+    let steps = [
+        ("insert({id: 2})('first_error')", "too much"),
+        ("get(1).delete()", "\"deleted\":\t1"),
+        ("between(0, 9, {index: 'i'}).count().eq(0)", "true"),
+    ];
+    session(folder.path(), Some(Same { cost: 10 }), &steps);
+}
+
+#[test]
+fn references_have_a_version_and_are_unique() {
+    let registry = Registry::default().with_function(REFERENCE, Same { cost: 1 }).expect("a reference");
+    for wrong in [REFERENCE, "plugin:own.other", "own@1.0.0.other"] {
+        assert!(registry.clone().with_function(wrong, Same { cost: 1 }).is_err(), "{wrong}");
+    }
+}
