@@ -2,7 +2,7 @@
   import Play from "@lucide/svelte/icons/play";
   import Trash from "@lucide/svelte/icons/trash-2";
   import { formatBytes, formatCount, formatShort } from "../lib/format";
-  import { router } from "../lib/router.svelte";
+  import { href } from "../lib/route";
   import { callablesOf, labelOf, type Callable, type Plugin } from "./plugins";
 
   interface Props {
@@ -45,7 +45,7 @@
         {#if index === undefined}
           <span>the write hook of {db}.{table}</span>
         {:else}
-          <a href={router.href(["tables", db, table, "indexes"])}>index {index} of {db}.{table}</a>
+          <a href={href(["tables", db, table, "indexes"])}>index {index} of {db}.{table}</a>
         {/if}
       {/each}
     </p>
