@@ -204,6 +204,9 @@ pub fn catalog_error(error: CatalogError) -> Error {
         | CatalogError::IndexOfKey(_)
         | CatalogError::TableExists { .. }
         | CatalogError::DatabaseExists(_) => SqlState::SERIALIZATION_FAILURE,
+        CatalogError::NoStorage(_) => SqlState::UNDEFINED_OBJECT,
+        CatalogError::StorageExists(_) => SqlState::DUPLICATE_OBJECT,
+        CatalogError::StorageInUse { .. } => SqlState::DEPENDENT_OBJECTS_STILL_EXIST,
         CatalogError::InvalidName { .. } => SqlState::FEATURE_NOT_SUPPORTED,
         _ => match error.class() {
             ErrorClass::Permission => SqlState::INSUFFICIENT_PRIVILEGE,

@@ -29,6 +29,7 @@ pub fn access_error(error: impl Into<AccessError>) -> Error {
         }
         TableError::Limit { .. } => Error::new(SqlState::PROGRAM_LIMIT_EXCEEDED, error.to_string()),
         _ if error.is_full() => Error::new(SqlState::DISK_FULL, error.to_string()),
+        TableError::Storage(_) => Error::new(SqlState::IO_ERROR, error.to_string()),
         _ => Error::internal(error.to_string()),
     }
 }

@@ -36,7 +36,9 @@ pub(super) fn create(
     if_not_exists: bool,
     options: &[StorageOption],
 ) -> Result<()> {
-    if find(administrator, name).is_ok() {
+    // The built-in storage can be replaced.
+    if administrator.names().state.defines_storage(name) || if_not_exists && find(administrator, name).is_ok()
+    {
         let error = Error::new(SqlState::DUPLICATE_OBJECT, format!("storage \"{name}\" already exists"));
         return skip_if(if_not_exists, administrator, error);
     }
