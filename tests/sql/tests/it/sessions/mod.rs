@@ -1,6 +1,7 @@
 //! Sessions: their transactions, their limits, and their way through a cluster.
 
 mod cluster;
+mod cold_tier;
 mod conflicts;
 mod limits;
 mod objects;

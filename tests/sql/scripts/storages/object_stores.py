@@ -1,0 +1,75 @@
+"""Cold files in S3, Azure Blob Storage and a mock of Google Cloud Storage. Each storage has keys and a local endpoint."""
+
+import json
+import math
+import unittest
+
+from servers import SECRET, Azurite, GoogleMock, SeaweedFS, ServerTest, wait_for
+
+TOTAL = "SELECT sum(n), max(length(body)) FROM notes"
+
+
+class ObjectStores(ServerTest):
+    def prepare(self, service):
+        self.sql(f"CREATE STORAGE remote {service.definition} CREDENTIALS '{json.dumps(service.credentials)}'")
+        self.sql("CREATE USER TABLE notes (id int PRIMARY KEY, n int, body text) STORAGE remote")
+        self.sql("INSERT INTO notes SELECT i, i, repeat(md5(i::text), 1000) FROM generate_series(1, 100) i")
+        return service
+
+    def life_cycle(self, service):
+        self.prepare(service)
+        self.assertEqual(self.sql("STORAGE CHECK remote")[0][2:], ("healthy", None))
+        self.assertEqual(self.sql("FLUSH TABLE notes")[0][2:4], (100, 1))
+        self.assertRegex(" ".join(service.names()), r"^cold/test/notes/admin/\S+\.parquet$")
+        self.restart()
+
+        wrong = json.dumps(service.credentials).replace(SECRET, SECRET[::-1])
+        self.sql(f"ALTER STORAGE remote SET CREDENTIALS '{wrong}'")
+        self.refused(TOTAL, "403 Forbidden")
+        self.assertEqual(self.sql("STORAGE CHECK remote")[0][2], "unreachable")
+        self.sql(f"ALTER STORAGE remote SET CREDENTIALS '{json.dumps(service.credentials)}'")
+        self.assertEqual(self.sql(TOTAL), [(5050, 32000)])
+        self.assertNotIn(SECRET, str([self.sql(f"SELECT * FROM system.{name}") for name in ("storages", "jobs")]))
+
+        export = f"EXPORT USER 'admin' TO {service.definition.split()[-1].replace('/cold', '/cold/export')}"
+        self.assertEqual(self.sql(export)[0][2], 100)
+        self.refused(export, "is not empty")
+        self.sql("DROP TABLE notes")
+        wait_for(lambda: all(name.startswith("cold/export/") for name in service.names()))
+        self.assertEqual(len(service.names()), 2)
+
+    def test_s3(self):
+        self.life_cycle(SeaweedFS(self))
+
+    def test_azure(self):
+        self.life_cycle(Azurite(self))
+
+    def test_google(self):
+        self.life_cycle(GoogleMock(self))
+
+    def test_google_failures(self):
+        mock = self.prepare(GoogleMock(self))
+        mock.truncates = True
+        self.refused("FLUSH TABLE notes", "damaged")
+        mock.truncates = False
+        mock.failures_left = 2
+        self.assertEqual(self.sql("FLUSH TABLE notes")[0][2], 100)
+        wait_for(lambda: len(mock.names()) == 1)
+        self.restart()
+
+        mock.failures_left = math.inf
+        self.sql("INSERT INTO notes VALUES (101, 0, 'hot')")
+        self.assertEqual(self.sql("SELECT body FROM notes WHERE id = 101"), [("hot",)])
+        self.refused(TOTAL, r"503 Service Unavailable \(SlowDown\)")
+        self.refused("FLUSH TABLE notes", "503")
+        mock.failures_left = 0
+
+        name, content = mock.objects.popitem()
+        self.refused(TOTAL, "missing")
+        mock.objects[name] = content[:50] + bytes(20) + content[70:]
+        self.refused("SELECT _doc FROM notes", "damaged")
+        mock.objects[name] = content
+        self.assertEqual(self.sql(TOTAL), [(5050, 32000)])
+
+
+unittest.main()
