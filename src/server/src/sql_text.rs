@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use tokio::sync::{Notify, mpsc};
+use tokio::sync::{Notify, Semaphore, mpsc};
 
 use crate::box_future::BoxFuture;
 use crate::context::Context;
@@ -54,6 +54,8 @@ pub struct SqlSubscriber {
     pub definition: String,
     /// Notified when the client asks for the next batch of initial rows.
     pub next_batch: Arc<Notify>,
+    /// Limits the workers that the subscriptions of the WebSocket use at the same time.
+    pub workers: Arc<Semaphore>,
     /// The queue of the WebSocket.
     pub out: mpsc::Sender<SqlMessages>,
 }

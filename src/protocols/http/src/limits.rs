@@ -80,5 +80,7 @@ pub const RESUME_HANDOVER_MAX: Duration = Duration::from_secs(5);
 pub const SOCKET_LOGIN_TIMEOUT: Duration = Duration::from_secs(3);
 /// Maximum size of a message to a WebSocket of SQL, in bytes.
 pub const SQL_MESSAGE_BYTES_MAX: usize = 1024 * 1024;
+/// Maximum number of workers that the subscriptions of one WebSocket use at the same time.
+pub const WORKERS_PER_SOCKET_MAX: usize = 4;
 /// Maximum length of the id of a subscription, in bytes.
 pub const SUBSCRIPTION_ID_BYTES_MAX: usize = 256;

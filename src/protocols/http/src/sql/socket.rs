@@ -17,7 +17,7 @@ use futures_util::{FutureExt, SinkExt};
 use photondb_server::protocol::{ClientSession, Identity};
 use photondb_server::sql_text::{SqlForm, SqlLifetime, SqlMessages, SqlSubscriber};
 use serde_json::{Value, json};
-use tokio::sync::{Notify, mpsc};
+use tokio::sync::{Notify, Semaphore, mpsc};
 use tokio::task::AbortHandle;
 use tokio::time::{interval_at, timeout};
 use uuid::Uuid;
@@ -31,7 +31,7 @@ use crate::endpoint::Shared;
 use crate::error::HttpError;
 use crate::limits::{
     QUERIES_PER_SOCKET_MAX, SOCKET_MESSAGES_MAX, SOCKET_PING_INTERVAL, SOCKET_READ_BYTES,
-    SOCKET_SEND_TIMEOUT, SOCKET_SILENCE_MAX, SQL_MESSAGE_BYTES_MAX,
+    SOCKET_SEND_TIMEOUT, SOCKET_SILENCE_MAX, SQL_MESSAGE_BYTES_MAX, WORKERS_PER_SOCKET_MAX,
 };
 use crate::live::socket::{End, close, end_by, refuse, send};
 use crate::live::socket_login::{Refusal, UNAUTHORIZED, check, renew};
@@ -91,6 +91,7 @@ struct Connection {
     session: ClientSession,
     subscriptions: HashMap<Arc<str>, Subscription>,
     last_number: u64,
+    workers: Arc<Semaphore>,
     out: mpsc::Sender<SqlMessages>,
     outgoing: mpsc::Receiver<SqlMessages>,
 }
@@ -132,6 +133,7 @@ impl Connection {
             session,
             subscriptions: HashMap::new(),
             last_number: 0,
+            workers: Arc::new(Semaphore::new(WORKERS_PER_SOCKET_MAX)),
             out,
             outgoing,
         })
@@ -250,6 +252,7 @@ impl Connection {
             number,
             definition,
             next_batch: Arc::clone(&next_batch),
+            workers: Arc::clone(&self.workers),
             out: out.clone(),
         });
         let key = Arc::clone(&id);

@@ -216,6 +216,12 @@ async fn restricted_users_reach_documents_under_rules_and_learn_nothing_of_close
 const OPEN: &[&str] = &[
     "post /api/query",
     "post /v1/api/sql",
+    "post /api/sql",
+    "post /v1/api/auth/login",
+    "post /v1/api/auth/refresh",
+    "post /v1/api/auth/logout",
+    "get /v1/api/auth/me",
+    "get /v1/api/healthcheck",
     "get /api/cursors/{id}",
     "delete /api/cursors/{id}",
     "get /api/changes",

@@ -95,6 +95,7 @@ async fn open(
     {
         context.backend.check_ready().await.map_err(unavailable)?;
     }
+    let _permit = Arc::clone(&subscriber.workers).acquire_owned().await;
     let _admitted = context.admission.admit(subscriber.definition.len(), async || ()).await;
     context
         .on_worker(&principal, limits, || Delivery::open(client, subscriber, cancel))
@@ -203,6 +204,7 @@ impl Delivery {
     ) -> Result<T, Error> {
         let subscription = Arc::clone(&self.subscription);
         let caller = self.subscription.caller();
+        let _permit = self.subscriber.workers.acquire().await;
         let work = move || work(&subscription);
         self.client
             .context()
