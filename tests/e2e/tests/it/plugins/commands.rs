@@ -7,7 +7,7 @@ use std::process::Command;
 use photondb_test_support::{JavascriptClient, Server};
 use serde_json::json;
 
-use super::{PLUGINS, Site, command, examples, install, plugin};
+use super::{NO_SERVER, PLUGINS, Site, command, examples, install, plugin};
 use crate::reql::{ask, connect};
 
 const COMPILER: &str = "assemblyscript@0.28.20";
@@ -33,7 +33,9 @@ fn the_examples_pass_and_their_modules_are_up_to_date() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     for name in ["cjk", "slug", "units"] {
         assert!(
-            command(&examples(), 1, &format!("plugin test {name}")).expect(name).contains("examples passed")
+            command(&examples(), NO_SERVER, &format!("plugin test {name}"))
+                .expect(name)
+                .contains("examples passed")
         );
         if let Ok(committed) = fs::read(examples().join(name).join("plugin.wasm")) {
             let built = folder.path().join("plugin.wasm");
@@ -49,7 +51,7 @@ fn the_examples_pass_and_their_modules_are_up_to_date() {
 #[test]
 fn the_templates_work() {
     let folder = tempfile::tempdir().expect("a temporary folder");
-    let run = |words: &str| command(folder.path(), 1, words);
+    let run = |words: &str| command(folder.path(), NO_SERVER, words);
     for language in ["javascript", "assemblyscript", "rust"] {
         run(&format!("plugin new {language} --language {language}")).expect("it is created");
     }

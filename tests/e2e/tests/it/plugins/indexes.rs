@@ -4,7 +4,7 @@ use photondb_base::{Random, SeededRandom};
 use photondb_test_support::{Cluster, Connection, Server};
 use serde_json::{Value, json};
 
-use super::{PLUGINS, Site, command, install, numeric, plugin};
+use super::{NO_SERVER, PLUGINS, Site, command, install, numeric, plugin};
 use crate::reql::{ask, connect};
 
 const INDEX: &str = "row => row('n').do(r.js('plugin:p.f'))";
@@ -175,8 +175,7 @@ fn no_entry_is_wrong_after_random_writes_upgrades_and_failovers() {
         }
     }
     for member in &mut cluster.members {
-        let mut server = member.server.take().expect("it runs");
-        server.kill().expect("killed");
-        command(&member.directory, server.port(), "check .").expect("no problems");
+        member.server.take().expect("it runs").kill().expect("killed");
+        command(&member.directory, NO_SERVER, "check .").expect("no problems");
     }
 }

@@ -14,6 +14,8 @@ use serde_json::{Value, json};
 
 use crate::reql::{Ask, connect};
 
+/// The port for commands that must work without a server.
+const NO_SERVER: u16 = 0;
 const PLUGINS: &str = "r.db('rethinkdb').table('plugins')";
 
 /// A server with an empty table `t`.
@@ -60,9 +62,9 @@ impl Site {
     }
 
     /// Kills the server, and compares its indexes with the documents.
-    fn check(mut self) {
+    fn check(self) {
         self.server.kill().expect("killed");
-        self.command("check data").expect("no problems");
+        command(self.folder.path(), NO_SERVER, "check data").expect("no problems");
     }
 }
 
