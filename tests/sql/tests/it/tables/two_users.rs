@@ -1,6 +1,6 @@
 //! Random statements of two users on the same user tables. Each must get the answers of tables that only they use.
 
-use photondb_base::{Random, SeededRandom};
+use fastrand::Rng;
 
 use super::{check, outcome, restricted_user, start_with};
 
@@ -48,15 +48,16 @@ const CONDITIONS: [&str; 9] = [
 const KEYS: [&str; 8] =
     ["1", "2", "3", "4", "-5", "9007199254740995", "9007199254740997", "-9007199254740995"];
 
-fn expand(choices: &[&str], random: &SeededRandom) -> String {
+fn expand(choices: &[&str], random: &mut Rng) -> String {
+    let template = choices[random.usize(..choices.len())];
     let part = |character| match character {
-        '#' => random.below(6).to_string(),
+        '#' => random.u8(..6).to_string(),
         '?' => expand(&["#", "#", "#", "NULL"], random),
         '$' => expand(&KEYS, random),
         '%' => expand(&CONDITIONS, random),
         other => other.to_string(),
     };
-    choices[random.below(choices.len() as u64) as usize].chars().map(part).collect()
+    template.chars().map(part).collect()
 }
 
 #[test]
@@ -74,10 +75,10 @@ fn each_user_gets_the_answers_of_private_tables() {
     });
     check(&mut users[1].0, "SET photondb.fast_path = off");
     let seed = photondb_sample::seed();
-    let random = SeededRandom::new(seed);
+    let random = &mut Rng::with_seed(seed);
     for _ in 0..photondb_sample::size(1000, 20_000, "statements") {
-        let (user, model) = &mut users[random.below(2) as usize];
-        let statement = expand(&STATEMENTS, &random);
+        let (user, model) = &mut users[random.usize(..2)];
+        let statement = expand(&STATEMENTS, random);
         let expected = outcome(model, &statement);
         assert!(!expected.starts_with("error") || expected.starts_with("error 2"), "{statement}: {expected}");
         assert_eq!(outcome(user, &statement), expected, "seed {seed}: {statement}");
