@@ -50,11 +50,13 @@
   /** Width of a checkbox or button before a row. */
   const CONTROL_PX = 28;
   /** The arrow and the menu in the head of a column. */
-  const TOOLS_PX = 26;
+  const TOOLS_PX = 32;
   /** Pinned columns scroll with the others if they would leave less than this. */
   const UNPINNED_MIN_PX = 100;
   /** Number of rows that determine the width of a column, and whether it contains numbers. */
   const SAMPLE_ROWS = 100;
+  /** How much of the free space a column takes, for longer values further down. */
+  const SPARE_MAX_PX = 48;
 
   /** The widths that the user has chosen. */
   const widths = new SvelteMap<string, number>();
@@ -66,11 +68,17 @@
   const body_px = $derived(Math.max(view_px - HEAD_PX, ROW_PX));
   const view = $derived(rowWindow(count, ROW_PX, scroll_px, body_px));
   const indexes = $derived(Array.from({ length: Math.max(view.end - view.first, 0) }, (_, at) => view.first + at));
+  /** The first row of the sample, which follows the view in steps. */
+  const sampled = $derived(view.first - (view.first % SAMPLE_ROWS));
   const samples = $derived(new Map(columns.map((name) => [name, sampleOf(name)])));
+  /** The widths that columns have needed so far in the current fonts. */
+  const needs = $derived({ fonts, widths: new Map<string, number>() });
   const lead_px = $derived(tools ? CONTROL_PX * (chosen ? 2 : 1) : 0);
   const natural = $derived.by(() => {
-    const fitted = fitWidths(columns.map(widthOf), width_px - lead_px - MARGIN_PX - columns.length, Math.min(COLUMN_LEAST_PX, width_px / 2));
-    return new Map(columns.map((name, at) => [name, Math.ceil(fitted[at] ?? 0)]));
+    const available_px = width_px - lead_px - MARGIN_PX - columns.length;
+    const fitted = fitWidths(columns.map(steadyWidthOf), available_px, Math.min(COLUMN_LEAST_PX, width_px / 2));
+    const spare_px = Math.min(Math.max(fitted.reduce((rest, width) => rest - width, available_px) / columns.length, 0), SPARE_MAX_PX);
+    return new Map(columns.map((name, at) => [name, Math.ceil((fitted[at] ?? 0) + spare_px)]));
   });
   const sizeOf = (name: string): number => widths.get(name) ?? natural.get(name) ?? COLUMN_MIN_PX;
   const template = $derived(`${tools ? `${lead_px}px ` : ""}${columns.map((name) => `${sizeOf(name)}px`).join(" ")} minmax(${MARGIN_PX}px, 1fr)`);
@@ -104,11 +112,20 @@
   });
 
   function sampleOf(name: string): Json[] {
-    const rows = Array.from({ length: Math.min(count, SAMPLE_ROWS) }, (_, index) => cellOf(row(index), name));
+    const rows = Array.from({ length: Math.min(count - sampled, SAMPLE_ROWS) }, (_, index) => cellOf(row(sampled + index), name));
     return rows.filter((value) => value !== undefined && value !== null);
   }
 
-  /** Returns the width that the name and the first rows of a column need. */
+  /** A head should stay under the pointer when it is clicked, so columns only grow: for numbers, and for much longer texts. */
+  function steadyWidthOf(name: string): number {
+    const before_px = needs.widths.get(name) ?? 0;
+    const need_px = widthOf(name);
+    const width = need_px > before_px * (tools && !isNumeric(name) ? 2 : 1) ? need_px : before_px;
+    needs.widths.set(name, width);
+    return width;
+  }
+
+  /** Returns the width that the name and the sample of a column need. */
   function widthOf(name: string): number {
     const head_px = textWidth(name, fonts.text) + (tools ? TOOLS_PX : 0);
     const cells = (samples.get(name) ?? []).map((value) => {
@@ -265,7 +282,7 @@
             {@const cell = cellOf(value, name)}
             <span
               class="cell"
-              class:number={isNumber(cell, name)}
+              class:number={cell === null ? isNumeric(name) : isNumber(cell, name)}
               class:cursor={cursor.row === index && cursor.column === column}
               class:pinned={pins.lefts[column]}
               style:left={pins.lefts[column]}

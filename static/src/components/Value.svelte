@@ -8,7 +8,11 @@
 {#if value !== undefined}<span class="value {isNumber && value !== null ? 'number' : typeOf(value)}">{printShort(value, length_max)}</span>{/if}
 
 <style>
-  .value.null,
+  .value.null {
+    color: var(--ink-faint);
+    font-style: italic;
+  }
+
   .value.bool {
     color: var(--code-atom);
   }

@@ -29,5 +29,6 @@
   select {
     width: auto;
     max-width: 100%;
+    text-overflow: ellipsis;
   }
 </style>

@@ -28,7 +28,7 @@
 
 <Dialog title="Columns" {onclose}>
   <div class="row">
-    <input class="input" type="search" aria-label="Find a column" placeholder="Find a column" bind:value={typed} />
+    <input class="input" type="search" aria-label="Find a column" placeholder="Find" bind:value={typed} />
     <button class="button" type="button" onclick={() => hideListed(false)}>Show all</button>
     <button class="button" type="button" onclick={() => hideListed(true)}>Hide all</button>
   </div>

@@ -62,7 +62,7 @@
   {#if operator === "type"}
     <select class="input" aria-label="Type" bind:value={type}>{#each Object.keys(TYPE_NAMES) as option (option)}<option>{option}</option>{/each}</select>
   {:else if takesValue(operator)}
-    <ValueInput bind:draft />
+    <div class="field"><span>Value</span><ValueInput bind:draft /></div>
   {/if}
   {#if operator === "contains"}<p class="soft">Finds a part of a text, in upper or lower case, or an item of an array.</p>{/if}
 </FormDialog>

@@ -20,11 +20,13 @@
     sample: () => readonly Document[];
     /** The order, if the page uses it. */
     sort?: SortKey[];
+    /** Takes the place of the conditions and the order, so that the first of them does not move the grid. */
+    hint?: string;
     /** Further controls. */
     children?: Snippet;
   }
 
-  let { settings, sample, sort = [], children }: Props = $props();
+  let { settings, sample, sort = [], hint, children }: Props = $props();
 
   terms.load();
 
@@ -80,6 +82,8 @@
         )}
       {/each}
     </ul>
+  {:else if hint}
+    <p class="faint">{hint}</p>
   {/if}
 </div>
 <Omissions notes={[settings.damaged > 0 ? `This link is damaged. The filter lacks ${plural(settings.damaged, "condition")} of it.` : null]} />
@@ -117,6 +121,12 @@
 
   ul {
     width: 100%;
+  }
+
+  p {
+    width: 100%;
+    font-size: var(--text-small);
+    line-height: 24px;
   }
 
   li {

@@ -69,6 +69,8 @@ class Session {
   }
 
   #take(answer: SessionAnswer): void {
+    // An open socket keeps the previous login.
+    if (this.answer && this.answer.csrf !== answer.csrf) socket.close();
     setCsrfToken(answer.csrf ?? null);
     this.answer = answer;
   }

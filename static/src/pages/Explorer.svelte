@@ -61,8 +61,12 @@
   const runAs = $derived(session.actsAsOthers ? notebook.runAs : null);
   const part = $derived(selection.to > selection.from ? selection : { from: 0, to: tab.text.length });
   const statements = $derived(statementsOf(tab.text, part));
-  /** The statement at the cursor. */
-  const planned = $derived(statements.findLast(({ pieces }) => (pieces.at(-1)?.from ?? 0) <= selection.from) ?? statements[0]);
+  /** The statement that is chosen in the list of results, or else the one at the cursor. */
+  const planned = $derived.by(() => {
+    const { steps, shown, text } = tab.run;
+    if (steps.length > 1 && text === tab.text) return steps[shown]?.statement;
+    return statements.findLast(({ pieces }) => (pieces.at(-1)?.from ?? 0) <= selection.from) ?? statements[0];
+  });
   const help = $derived(helpFor && !isSql ? terms.list.find((term) => writtenName(term) === helpFor) : undefined);
 
   const languages = {
@@ -270,7 +274,7 @@
     {#if isSql}
       <SqlResults run={tab.sqlRun} />
     {:else}
-      {#if view !== "plan" || tab.run.skipped > 0}<StatementList script={tab.run} />{/if}
+      <StatementList script={tab.run} />
       <Results run={tab.run.run} located={tab.run} bind:view query={planned?.text ?? tab.text} database={notebook.database} onprofile={() => start({ profile: true })} />
     {/if}
   </section>

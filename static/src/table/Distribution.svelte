@@ -29,6 +29,10 @@
 {:else if field.unique}<span class="soft">all different</span>{/if}
 
 <style>
+  .row {
+    flex-wrap: wrap;
+  }
+
   .bins {
     display: grid;
     flex: none;

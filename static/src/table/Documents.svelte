@@ -124,7 +124,7 @@
 <DropArea place={writable ? place : null}>
 {#snippet children(chooseFile)}
 <div class="documents">
-  <FilterBar bind:this={bar} {settings} sort={settings.sort} sample={() => [...sample, ...rows.loaded()]}>
+  <FilterBar bind:this={bar} {settings} sort={settings.sort} hint="Click a column to sort{writable ? ', double-click a cell to edit' : ''}." sample={() => [...sample, ...rows.loaded()]}>
     <div class="row actions">
       {#if chosen.size > 0}
         <button class="button danger" type="button" disabled={!session.may("delete", place)} title="Delete the selected documents (Delete)" onclick={remove}><Trash />Delete {formatCount(chosen.size)}</button>

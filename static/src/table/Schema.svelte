@@ -140,4 +140,27 @@
   .values {
     min-width: 320px;
   }
+
+  @media (width < 760px) {
+    tr {
+      display: grid;
+      grid-template-columns: minmax(0, 1fr) auto;
+      padding-block: var(--space-1);
+      border-bottom: 1px solid var(--line);
+    }
+
+    .table :is(th, td) {
+      min-width: 0;
+      padding: 2px var(--space-4);
+      border: 0;
+    }
+
+    th:nth-child(n + 3) {
+      display: none;
+    }
+
+    td:nth-child(n + 3) {
+      grid-column: 1 / -1;
+    }
+  }
 </style>

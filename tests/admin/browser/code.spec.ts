@@ -4,7 +4,7 @@ import { createTable, expect, expectAccessible, open, query, test, type } from "
 
 /** The forms in which the two drivers differ from the explorer. */
 const VALUES = [
-  'r.db("test").table("items").filter(r.row("n").gt(1).and(r.row("n").eq(3).not()).or(false), {default: true}).orderBy(r.desc("n")).limit(2)',
+  'r.db("test").table("items").filter(r.row("n").gt(1).and(r.row("n").eq(3).not()).or(false), {default: true}).orderBy(r.desc("n")).limit(2).coerceTo("array")',
   'items.between(1, r.maxval, {leftBound: "open"}).order_by({index: r.desc("id")})["n"].coerceTo("array")',
   'items.getAll(r.args([1, 2])).map(a => ({n: items.filter(b => b("n").lt(a("n"))).count()})).sum("n")',
   'items.group(function (item) { const n = item("n"); return n.mod(2); }).count().ungroup()',

@@ -1,10 +1,10 @@
 import { readFileSync } from "node:fs";
 import type { Page } from "@playwright/test";
-import { createTable, expect, expectAccessible, explore, open, query, test, type } from "./support";
+import { createTable, expect, expectAccessible, explore, open, query, test } from "./support";
 
 async function run(page: Page, text: string): Promise<void> {
-  for (const key of ["ControlOrMeta+a", "Delete"]) await page.getByRole("textbox", { name: "ReQL query" }).press(key);
-  await type(page, "ReQL query", text);
+  for (const key of ["ControlOrMeta+a", "Delete"]) await page.getByRole("textbox", { name: "query" }).press(key);
+  await page.keyboard.insertText(text);
   await page.keyboard.press("ControlOrMeta+Enter");
 }
 

@@ -174,7 +174,7 @@ async function drop(page: Page, name: string, text: string): Promise<void> {
   }, [name, text]);
   const area = page.locator(".area");
   await area.dispatchEvent("dragenter", { dataTransfer: transfer });
-  await expect(page.getByText("Drop the file to import it")).toBeVisible();
+  await expect(page.getByText("Drop files to import them")).toBeVisible();
   await area.dispatchEvent("dragover", { dataTransfer: transfer });
   await area.dispatchEvent("drop", { dataTransfer: transfer });
 }

@@ -93,10 +93,13 @@ test("users with few permissions see the allowed pages", async ({ page, request 
   await expectAccessible(page, "no right");
   await expect(page.locator(".tile")).toHaveCount(0);
   const allow = 'r.db("rethinkdb").grant("ann", {read: true})';
+  await open(page, "logs");
   await expect(page.getByText(allow)).toBeVisible();
   const granted = await request.post("/api/query", { data: { query: allow }, headers: { Authorization: `Basic ${btoa(`admin:${PASSWORD}`)}` } });
   expect(granted.ok()).toBe(true);
   await page.getByRole("button", { name: "Try again" }).click();
+  await expect(page.getByText(allow)).toHaveCount(0);
+  await open(page, "dashboard");
   await expect(page.locator(".tile").first()).toBeVisible();
 });
 

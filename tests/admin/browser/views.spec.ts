@@ -28,7 +28,7 @@ test("a view is created from the example, cannot be edited, and is removed", asy
   const about = page.getByRole("region", { name: "About this view" });
   await expect(about).toContainText("A read-only view of orders.");
   await expect(about).toContainText(example);
-  await page.getByRole("row", { name: /Oslo.*15/ }).click();
+  await page.getByRole("row", { name: /Oslo.*15/ }).getByRole("button").click();
   await showJson(page);
   await expect(dialog.getByRole("textbox", { name: "Document as JSON" })).toHaveAttribute("contenteditable", "false");
   await expect(dialog.getByRole("button", { name: /^(Save|Delete)$/ })).toHaveCount(0);
