@@ -91,7 +91,7 @@ fn script(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("scripts/drivers").join(name)
 }
 
-fn python(name: &str) -> Command {
+pub(crate) fn python(name: &str) -> Command {
     let packages = ["psycopg[binary]==3.3.10", "asyncpg==0.32.0"];
     let mut python = PythonClient::fetch_packages("psycopg-3.3.10-asyncpg-0.32.0", &packages)
         .expect("the packages")

@@ -1,5 +1,6 @@
 //! SQL through the port of a running server.
 
+mod administration;
 mod catalog;
 mod definitions;
 mod drivers;

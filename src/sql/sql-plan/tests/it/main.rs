@@ -1,5 +1,6 @@
 //! Tests of parsing and binding. The meaning of statements is compared with PostgreSQL in `tests/sql`.
 
+mod administration;
 mod binding;
 mod limits;
 mod parsing;
