@@ -60,11 +60,7 @@ def over_http(sql: str, user: str = "admin", login: str = "") -> list:
 
 
 def command(*arguments: str, user: str = "admin", text: str = "") -> str:
-    environment = {
-        "PHOTONDB_CONNECT": f"{HOST}:{os.environ['DRIVER_PORT']}",
-        "PHOTONDB_USER": user,
-        "PHOTONDB_PASSWORD": password_of(user),
-    }
+    environment = {"PHOTONDB_CONNECT": f"{HOST}:{os.environ['DRIVER_PORT']}", "PHOTONDB_USER": user}
     program = [os.environ["PHOTONDB_BINARY"], *arguments]
     ran = subprocess.run(program, input=text, env=environment, capture_output=True, text=True, check=False)
     if ran.returncode:
@@ -74,5 +70,6 @@ def command(*arguments: str, user: str = "admin", text: str = "") -> str:
 
 
 def over_command_line(sql: str, user: str = "admin") -> list:
-    lines = command("query", sql, "-o", "ndjson", user=user).splitlines()
+    login = ["--password-file", "/dev/stdin"] if password_of(user) else []
+    lines = command("query", sql, "-o", "ndjson", *login, user=user, text=password_of(user)).splitlines()
     return [json.loads(line).values() for line in lines if line.startswith("{")]

@@ -138,6 +138,9 @@ impl Environment for StatementEnvironment {
             }
             ("currval", [Value::Int(oid)]) => self.sequences.lock().current(&self.names, Some(column(oid)?)),
             ("lastval", []) => self.sequences.lock().current(&self.names, None),
+            ("current_user", []) if let Some(user) = &self.names.facts.acting_user => {
+                return Ok(Value::text(user));
+            }
             ("current_user_id", []) => {
                 return Ok(self
                     .names

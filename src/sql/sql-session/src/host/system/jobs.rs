@@ -261,9 +261,17 @@ fn live_queries(names: &Names) -> Result<Vec<Row>> {
 
 pub(in crate::host) fn kill_live_query(names: &Names, id: &str) -> Result<()> {
     let user = subscriber(names, Permission::Delete);
-    if names.leading_database()?.sources.process.kill_live_query(id, user.as_deref()) {
+    let process = &names.leading_database()?.sources.process;
+    let kill = |id: &str| process.kill_live_query(id, user.as_deref());
+    let kill_by_name = || {
+        let mut queries = process.list_live_queries(user.as_deref());
+        queries.retain(|query| query.subscription_id == id);
+        matches!(queries.as_slice(), [only] if kill(&only.id))
+    };
+    if kill(id) || kill_by_name() {
         return Ok(());
     }
-    Err(Error::new(SqlState::UNDEFINED_OBJECT, format!("live query \"{id}\" does not exist"))
-        .with_hint("Use a live_id from system.live_queries."))
+    Err(Error::new(SqlState::UNDEFINED_OBJECT, format!("live query \"{id}\" does not exist")).with_hint(
+        "Use a live_id from system.live_queries, or a subscription_id that occurs only once there.",
+    ))
 }

@@ -60,8 +60,11 @@ impl BackupDirectory {
                 Component::Normal(part) => part.to_string_lossy(),
                 _ => return Err(refused()),
             };
-            let is_nested =
-                if path == root { backups.set(&part).is_ok() } else { path.join(MANIFEST).exists() };
+            let is_nested = if path == root {
+                backups.set(&part).is_ok_and(|set| !set.files.is_empty())
+            } else {
+                path.join(MANIFEST).exists()
+            };
             path.push(&*part);
             if is_nested || part.starts_with('.') || part.contains(char::is_control) || path.is_symlink() {
                 return Err(refused());
