@@ -180,6 +180,7 @@ fn sql() {
             .expect("writes");
     }
     assert!(read(&page("sql.md")) >= 6);
+    assert!(read(&page("user-tables.md")) >= 3);
     assert!(read(&page("sql-admin.md")) >= 5);
 }
 
