@@ -40,6 +40,11 @@ async function main() {
   }
   check("a filter before a feed", await filtered.next(), 20);
   await checkError("a limit", scaled(r.expr({ n: -1 })).run(conn), "ReqlResourceLimitError", "fuel");
+  await load(plugins, [version(4)], conn);
+  const orphan = await table.filter(scaled).changes().run(conn);
+  await plugins.filter({ version: "4.0.0" }).delete().run(conn);
+  await load(table, [{ n: 30 }], conn);
+  await checkError("a feed of a removed version", orphan.next(), "ReqlOpFailedError", "is not installed");
   await Promise.all([first, second, filtered].map((feed) => feed.close()));
   await conn.close();
   finish();

@@ -9,7 +9,7 @@ use photondb_base::{IndexId, TableId};
 use photondb_datum::Datum;
 use photondb_plan::feed::{FeedDelivery, FeedRow, FeedTransform};
 use photondb_plan::feed_access::{FeedLimits, FeedView, FeedWatcher, ViewRoute, within_steps};
-use photondb_reql::ReqlError;
+use photondb_reql::{ErrorKind, ReqlError};
 use photondb_table::{Budget, Change, DatumRange, IndexValues, ReadOp, ShardStream};
 
 use crate::context::FeedContext;
@@ -179,15 +179,19 @@ impl Expression {
                 ranges.iter().map(found).sum()
             }
         };
-        let side = self.seen(document, if self.joins_hits { hits.min(1) } else { hits });
+        let side = self.seen(document, if self.joins_hits { hits.min(1) } else { hits })?;
         // A null row means that the document is not in the feed.
         Ok(if side.view.as_ref().is_some_and(Datum::is_null) { Side::default() } else { side })
     }
 
     /// A document that appears `hits` times.
-    pub(crate) fn seen(&self, document: &Datum, hits: usize) -> Side {
-        let view = if hits > 0 { self.view(document).unwrap_or(None) } else { None };
-        Side { hits: if view.is_some() { hits } else { 0 }, view }
+    pub(crate) fn seen(&self, document: &Datum, hits: usize) -> Result<Side, ReqlError> {
+        let view = match (hits > 0).then(|| self.view(document)) {
+            // Something is unavailable, such as a removed plugin, so it is unknown whether the document belongs to the feed.
+            Some(Err(error)) if error.kind == ErrorKind::OpFailed => return Err(error),
+            view => view.and_then(Result::ok).flatten(),
+        };
+        Ok(Side { hits: if view.is_some() { hits } else { 0 }, view })
     }
 
     /// The values of an index for a document. `known` are those of a change, if it has them.

@@ -221,7 +221,7 @@ impl Ranking {
             self.top.remove(place);
         }
         if let Some(new) = &last.new
-            && let Some(view) = self.expression().seen(new, 1).view
+            && let Some(view) = self.expression().seen(new, 1)?.view
         {
             let values = self.expression().values_of(last).map(|values| values.new.as_slice());
             for place in self.places(&last.key, new, values)? {
@@ -250,7 +250,7 @@ impl Ranking {
     fn reload(&mut self) -> Result<(), ReqlError> {
         let snapshot = self.reader.start()?;
         let positions = snapshot.positions().clone();
-        let view = |expression: &Expression, document: &Datum| Ok(expression.seen(document, 1).view);
+        let view = |expression: &Expression, document: &Datum| Ok(expression.seen(document, 1)?.view);
         let (entries, complete) = self.read_top(snapshot, view)?;
         self.top.replace(entries, complete);
         self.positions = positions;

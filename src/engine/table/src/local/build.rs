@@ -133,8 +133,11 @@ impl Builder {
         self.build(table, index);
     }
 
-    pub(crate) fn report_stale(self: &Arc<Self>, table: TableId, index: IndexId) {
-        self.enqueue(Job::Stale { table, index });
+    /// Reports the indexes whose functions cannot be loaded. Must follow every write, because writes ignore these.
+    pub(crate) fn report_stale(self: &Arc<Self>, table: &OpenTable) {
+        for index in table.state().indexes.iter().filter(|index| index.take_stale()) {
+            self.enqueue(Job::Stale { table: table.id, index: index.id });
+        }
     }
 
     /// Stops all builds. They start again when the tables are next opened. Finished indexes are

@@ -10,6 +10,7 @@ use photondb_base::Clock;
 use photondb_datum::{Datum, Text, pseudo};
 use photondb_storage::{Direction, Durability, Engine, KeyRange};
 
+use super::build::Builder;
 use super::entry::FoundEntry;
 use super::keys;
 use super::table::{OpenIndex, OpenTable};
@@ -99,6 +100,7 @@ impl WriteFunction for DeleteDue {
 pub(crate) struct Expirer {
     engine: Arc<dyn Engine>,
     clock: Arc<dyn Clock>,
+    builder: Arc<Builder>,
     watch: Watch,
 }
 
@@ -130,8 +132,8 @@ impl Watcher for Expirer {
 }
 
 impl Expirer {
-    pub(crate) fn new(engine: Arc<dyn Engine>, clock: Arc<dyn Clock>) -> Arc<Self> {
-        Arc::new(Self { engine, clock, watch: Watch::new("expiry") })
+    pub(crate) fn new(engine: Arc<dyn Engine>, clock: Arc<dyn Clock>, builder: Arc<Builder>) -> Arc<Self> {
+        Arc::new(Self { engine, clock, builder, watch: Watch::new("expiry") })
     }
 
     /// Deletes a batch of a table's expired documents. Returns whether there may be more.
@@ -180,6 +182,7 @@ impl Expirer {
             rules: None,
         };
         let summary = write::expire(self.engine.as_ref(), table, &op)?;
+        self.builder.report_stale(table);
         if let Some(error) = summary.first_error {
             tracing::warn!(table = %table.id, detail = error, "an expired document could not be deleted");
         }

@@ -182,6 +182,7 @@ impl Materializer {
         let update = Update { engine, worker: self, table, primary_key, index, view, program, inputs };
         let is_complete = update.run(Instant::now() + TURN)?;
         *idle_at = position.filter(|_| is_complete);
+        self.builder.report_stale(table);
         self.builder.keep_up_table(table);
         Ok(is_complete)
     }

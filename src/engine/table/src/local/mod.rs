@@ -128,7 +128,7 @@ impl LocalShards {
         let snapshot_us_max = options.cursor_snapshot_ms_max.saturating_mul(1000);
         let builder = Builder::new(engine.clone());
         let sweeper = Arc::new(Sweeper::new(clock.clone(), snapshot_us_max));
-        let expirer = Expirer::new(engine.clone(), clock.clone());
+        let expirer = Expirer::new(engine.clone(), clock.clone(), builder.clone());
         let tables = Arc::new(Served::default());
         let materializer =
             Materializer::new(engine.clone(), evaluator.clone(), tables.clone(), builder.clone());
@@ -233,15 +233,6 @@ impl LocalShards {
         let (snapshot, function) = (self.engine().snapshot(), definition.function.as_ref());
         definition.method.skipped(&IndexReader::new(&snapshot, index.tree, state.layout.tree, function))
     }
-
-    /// Reports indexes to the catalog that turned out to be unusable.
-    fn report_stale(&self, table: &OpenTable) {
-        for index in &table.state().indexes {
-            if index.take_stale() {
-                self.builder.report_stale(table.id, index.id);
-            }
-        }
-    }
 }
 
 /// Replaces the scan of a read if reading the whole table is cheaper. Returns the values that the documents must
@@ -342,7 +333,7 @@ impl Shards for LocalShards {
     fn write_in_parts(&self, op: WriteOp) -> Result<WriteSummary, (TableError, Acknowledgement)> {
         let table = self.table(op.table).map_err(|error| (error, Acknowledgement::default()))?;
         let summary = write::write(self.engine(), Some(self), &table, &op);
-        self.report_stale(&table);
+        self.builder.report_stale(&table);
         self.builder.keep_up_table(&table);
         summary
     }

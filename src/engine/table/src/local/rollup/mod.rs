@@ -120,6 +120,7 @@ impl Materializer {
             rules: None,
         };
         let summary = write::write(self.engine.as_ref(), None, target, &op).map_err(|(error, _)| error)?;
+        self.builder.report_stale(target);
         self.builder.keep_up_table(target);
         if let Some(error) = summary.first_error {
             tracing::warn!(table = %target.id, detail = error, "a window of a rollup could not be stored");

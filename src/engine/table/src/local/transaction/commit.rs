@@ -68,10 +68,7 @@ impl Transaction {
         let stored = store(self.shards.engine(), &tables, &mut changes, (reads, &quotas), durability)?;
         drop(gates);
         for table in &tables {
-            if self.closed.is_none() {
-                // This changes the catalog, which needs the gate.
-                self.shards.report_stale(table);
-            }
+            self.shards.builder.report_stale(table);
             self.shards.builder.keep_up_table(table);
         }
         stored.ok_or_else(|| self.conflict())
