@@ -378,5 +378,18 @@
       width: 14px;
       height: 14px;
     }
+
+    /* Eleven entries fit into two rows only without their icons. */
+    aside nav:has(a:nth-child(11)) {
+      grid-template-columns: repeat(6, auto);
+    }
+
+    aside nav:has(a:nth-child(11)) a:nth-child(n) {
+      grid-column: auto;
+    }
+
+    nav:has(a:nth-child(11)) a :global(svg) {
+      display: none;
+    }
   }
 </style>

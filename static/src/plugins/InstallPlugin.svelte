@@ -35,3 +35,15 @@
   <label class="field"><span>Code (.wasm or .js)</span><input type="file" accept=".wasm,.js" bind:files={codes} /></label>
   <p class="soft">Existing indexes and write hooks keep their versions until you run <code>photondb plugin upgrade</code>.</p>
 </FormDialog>
+
+<style>
+  ::file-selector-button {
+    margin-right: var(--space-3);
+    padding: var(--space-1) var(--space-3);
+    border: 1px solid var(--line);
+    border-radius: var(--radius);
+    background: none;
+    color: inherit;
+    font: inherit;
+  }
+</style>

@@ -1,4 +1,4 @@
-import { createTable, expect, expectAccessible, expectFits, open, query, test } from "./support";
+import { createTable, expect, expectAccessible, expectComplaint, expectFits, open, query, test } from "./support";
 
 const MANIFEST = {
   name: "math",
@@ -26,6 +26,7 @@ test("a plugin is installed, tried, used and removed", async ({ page, request })
   await dialog.getByRole("button", { name: "Call" }).click();
   await expect(dialog.getByLabel("Result")).toHaveText("1.5");
   await expectAccessible(page, "a result");
+  expectComplaint(/400/);
   await dialog.getByLabel("Argument 2").fill("0");
   await page.keyboard.press("Enter");
   await expect(dialog.getByRole("alert")).toContainText("no divisor");

@@ -25,6 +25,9 @@ pub(super) fn result<'js>(
     arguments: &[Datum],
 ) -> Result<Datum> {
     let wrong = |expected: &str| Exception::throw_message(ctx, &format!("its result must be {expected}"));
+    if value.is_promise() {
+        return Err(wrong("a value, and not a promise"));
+    }
     // An array can be sparse or repeat one large element, so it may be much longer than the memory of the script.
     let length = |array: &Object<'js>| array.get::<_, usize>("length");
     Ok(match kind {

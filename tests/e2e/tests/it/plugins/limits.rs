@@ -74,6 +74,7 @@ fn scripts_cannot_outlast_their_limits_or_find_the_time() {
         ("return Date.now()", "Date is not defined"),
         ("return performance.now()", "performance is not defined"),
         ("return Math.random()", "not a function"),
+        ("return Promise.resolve(1)", "not a promise"),
         ("return '1'", "must be a number"),
     ];
     assert_ended(
