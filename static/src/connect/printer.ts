@@ -5,6 +5,7 @@ import { DIALECTS, type Dialect, type DriverLanguage } from "./dialects";
 /** A term as drivers send it. */
 type WireTerm = [id: number, parts?: Json[], options?: Document];
 
+const DATUM = 1;
 const MAKE_ARRAY = 2;
 const MAKE_OBJECT = 3;
 const VARIABLE = 10;
@@ -49,6 +50,10 @@ export class Printer {
 
   /** Returns code on which methods of ReQL can be called. */
   query(wire: Json): string {
+    return this.#receiver(withoutDatumTerms(wire));
+  }
+
+  #receiver(wire: Json): string {
     const isNative = !Array.isArray(wire) || wire[0] === MAKE_ARRAY || wire[0] === MAKE_OBJECT || wire[0] === FUNCTION;
     return isNative ? `r.expr(${this.#value(wire)})` : this.#value(wire);
   }
@@ -89,13 +94,13 @@ export class Printer {
     const [first = null, ...rest] = parts;
     if (name === "row") return parameterName(this.#rowParameter);
     if (PROPERTIES.has(name)) return `r.${name}`;
-    if (name === "bracket") return this.#dialect.field(this.query(first), this.#list(rest));
-    if (name === "binary") return `r.binary(${this.query(first)})`;
+    if (name === "bracket") return this.#dialect.field(this.#receiver(first), this.#list(rest));
+    if (name === "binary") return `r.binary(${this.#receiver(first)})`;
     if (name === "do") return `r.do(${this.#list([...rest, first])})`;
     const method = this.#dialect.method(name);
     const form = this.#formOf(id, parts, options);
     if (form === "function") return `r.${method}(${this.#list(parts, options)})`;
-    if (form === "method") return `${this.query(first)}.${method}(${this.#list(rest, options)})`;
+    if (form === "method") return `${this.#receiver(first)}.${method}(${this.#list(rest, options)})`;
     this.usesHelper = true;
     return `term(${this.#list([id, [MAKE_ARRAY, parts]], options)})`;
   }
@@ -118,6 +123,16 @@ export class Printer {
     const named = Object.entries(options).map(([name, value]): [string, string] => [name, this.#value(value)]);
     return [...parts.map((part) => this.#value(part)), ...(named.length > 0 ? [this.#dialect.options(named)] : [])].join(", ");
   }
+}
+
+/** The server wraps literal arrays and objects in a term, inside of which arrays are plain. Drivers do not. */
+function withoutDatumTerms(wire: Json, isLiteral = false): Json {
+  const convert = (part: Json): Json => withoutDatumTerms(part, isLiteral);
+  if (isDocument(wire)) return Object.fromEntries(Object.entries(wire).map(([name, value]) => [name, convert(value)]));
+  if (!Array.isArray(wire)) return wire;
+  if (isLiteral) return [MAKE_ARRAY, wire.map(convert)];
+  const [id, parts = [], options = {}] = wire as WireTerm;
+  return id === DATUM ? withoutDatumTerms(parts, true) : [id, parts.map(convert), convert(options)];
 }
 
 const parameterName = (position: number): string => (position === 0 ? "row" : `row${position + 1}`);
