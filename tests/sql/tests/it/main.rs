@@ -7,6 +7,7 @@ mod drivers;
 mod interfaces;
 mod logic;
 mod sessions;
+mod storages;
 mod tables;
 mod tpch;
 
