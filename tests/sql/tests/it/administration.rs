@@ -27,7 +27,7 @@ fn run(server: &Server, mut script: Command) {
     let ports = [
         ("DRIVER_PORT", Some(server.port())),
         ("HTTP_PORT", server.http_port()),
-        ("POSTGRES_PORT", server.postgres_port()),
+        ("POSTGRES_PORT", server.postgres_port().ok()),
     ];
     script.envs(ports.into_iter().filter_map(|(name, port)| Some((name, port?.to_string()))));
     script.env("PHOTONDB_BINARY", server_binary()).env("PYTHONDONTWRITEBYTECODE", "1");
