@@ -68,7 +68,7 @@ impl Container {
                 ));
             }
             for table in change.state.tables_of(database.id) {
-                if self == Self::Schema {
+                if self == Self::Schema && !change.state.is_hidden_table(&database.name, &table.name) {
                     change.cascade(cascades, &format!("schema {name}"), &format!("{name}.{}", table.name))?;
                 }
                 tables.push(table.clone());
