@@ -5,6 +5,7 @@ import http.client
 import json
 import os
 import re
+import socket
 import subprocess
 from contextlib import closing
 
@@ -57,6 +58,28 @@ def over_http(sql: str, user: str = "admin", login: str = "") -> list:
     if "error" in answer:
         raise RefusedError(answer["error"]["sqlstate"]) from ValueError(answer)
     return answer["results"][-1]["rows"]
+
+
+def subscribe(table: str, user: str) -> socket.socket:
+    """Opens a WebSocket, and sends one short frame with a mask of zeros."""
+    port = int(os.environ["HTTP_PORT"])
+    headers = [f"Host: {HOST}:{port}", "Connection: Upgrade", "Upgrade: websocket", "Sec-WebSocket-Version: 13"]
+    headers += [f"Sec-WebSocket-Key: {'A' * 22}==", f"Authorization: {basic(user, password_of(user))}"]
+    connection = socket.create_connection((HOST, port), timeout=120)
+    connection.sendall("\r\n".join(["GET /v1/ws HTTP/1.1", *headers, "", ""]).encode())
+    read_until(connection, b"101 Switching")
+    message = json.dumps({"type": "subscribe", "subscription": {"id": table, "sql": f"SUBSCRIBE TO {table}"}})
+    connection.sendall(bytes([0x81, 0x80 | len(message), 0, 0, 0, 0]) + message.encode())
+    read_until(connection, b"initial_data_batch")
+    return connection
+
+
+def read_until(connection: socket.socket, wanted: bytes) -> None:
+    received = b""
+    while wanted not in received:
+        part = connection.recv(4096)
+        assert part, received
+        received += part
 
 
 def command(*arguments: str, user: str = "admin", text: str = "") -> str:

@@ -12,7 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import psycopg
-from clients import RefusedError, basic, command, connect, over_http, password_of, post
+from clients import RefusedError, basic, command, connect, over_http, password_of, post, read_until, subscribe
 from clients import over_postgres as sql
 
 BACKUPS = Path(os.environ["BACKUPS"])
@@ -141,6 +141,19 @@ class Jobs(Case):
                 self.refused("42704", f"KILL JOB '{job}'", user="idle")
                 sql(f"KILL JOB '{job}'", killer)
                 self.assertRaisesRegex(RefusedError, "57014", sleeping.result)
+
+    def test_only_its_user_and_administrators_end_a_subscription(self) -> None:
+        create_users("lea", "leo")
+        with subscribe("notes", "lea") as first, subscribe("notes", "leo") as second:
+            self.assertEqual(sql("SELECT user_id FROM system.live_queries", "leo"), [("leo",)])
+            other = first_value("SELECT live_id FROM system.live_queries WHERE user_id = 'lea'")
+            self.refused("42704", f"KILL LIVE QUERY '{other}'", user="leo")
+            self.refused("42704", "KILL LIVE QUERY 'notes'")
+            sql("KILL LIVE QUERY 'notes'", "leo")
+            read_until(second, b'"error"')
+            sql(f"KILL LIVE QUERY '{other}'")
+            read_until(first, b'"error"')
+            self.assertEqual(sql("SELECT * FROM system.live_queries"), [])
 
 
 class Backups(Case):
