@@ -61,7 +61,7 @@ impl Engine {
         let run = Mutex::new(Run { deadline: Instant::now(), cancel: Cancel::default() });
         let watch = Arc::new(Watch { run, timed_out: AtomicBool::new(false) });
         let watched = Arc::clone(&watch);
-        runtime.set_interrupt_handler(Some(Box::new(move || watched.is_over())));
+        memory.interrupt_when(&runtime, move || watched.is_over());
         let context = Context::full(&runtime)?;
         context.with(|ctx| set_random(&ctx))?;
         let is_reusable = memory.save();

@@ -14,6 +14,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use photondb_base::inline_budget;
+use rquickjs::Runtime;
 use rquickjs::allocator::Allocator;
 
 /// Size of the region for a new engine, in words. An engine takes about a third of it.
@@ -21,6 +22,9 @@ const REGION_WORDS: usize = 48 * 1024;
 const WORD_BYTES: usize = size_of::<u64>();
 /// Bytes that a script fills in one step of a computation.
 const STEP_BYTES: usize = 256;
+
+/// Memory beyond all limits for a script that was interrupted.
+const RESERVE_BYTES: usize = 256 << 10;
 
 /// Decides whether the memory may reach a size in bytes.
 type Admission = Box<dyn FnMut(usize) -> bool + Send>;
@@ -40,6 +44,8 @@ struct State {
     others: HashMap<usize, Vec<u64>>,
     other_words: usize,
     admit: Option<Admission>,
+    /// Up to this size, all allocations are admitted. Set by the first interrupt.
+    reserve_end: Option<usize>,
 }
 
 impl EngineMemory {
@@ -59,6 +65,7 @@ impl EngineMemory {
             saved: None,
             others: HashMap::new(),
             other_words: 0,
+            reserve_end: None,
             admit,
         };
         Self(Arc::new(Mutex::new(state)))
@@ -66,6 +73,21 @@ impl EngineMemory {
 
     pub(crate) fn used_bytes(&self) -> usize {
         self.0.lock().used_bytes()
+    }
+
+    /// Ends the scripts of a runtime when `is_over` returns `true`. QuickJS needs memory for the exception that cannot be
+    /// caught. Without any, it throws null, which a script could catch forever.
+    pub(crate) fn interrupt_when(&self, runtime: &Runtime, is_over: impl Fn() -> bool + Send + 'static) {
+        let memory = self.clone();
+        runtime.set_interrupt_handler(Some(Box::new(move || {
+            if !is_over() {
+                return false;
+            }
+            let mut state = memory.0.lock();
+            let end = state.used_bytes() + RESERVE_BYTES;
+            state.reserve_end.get_or_insert(end);
+            true
+        })));
     }
 
     /// Saves the state. Returns `false` if the engine does not fit into the region. No script may be
@@ -91,6 +113,7 @@ impl EngineMemory {
         unsafe { ptr::copy_nonoverlapping(saved.as_ptr(), region.as_mut_ptr(), saved.len()) };
         others.clear();
         state.other_words = 0;
+        state.reserve_end = None;
     }
 }
 
@@ -109,6 +132,7 @@ impl State {
         } else {
             let total = self.used_bytes().saturating_add(bytes);
             let is_admitted = match &mut self.admit {
+                _ if self.reserve_end.is_some_and(|end| total <= end) => true,
                 Some(admit) => admit(total),
                 // Scripts that need much memory take too long for some threads.
                 None => inline_budget::before_steps(bytes / STEP_BYTES).is_ok(),

@@ -19,8 +19,9 @@ use crate::QuickJs;
 use crate::engine::{IDLE_MAX, STACK_BYTES_MAX, THREAD_STACK_BYTES_MIN};
 use crate::memory::EngineMemory;
 
-/// Removes whatever depends on the time, on chance, or on the garbage collector.
-const PRELUDE: &str = "delete Math.random;
+/// Removes whatever depends on the time, on chance, or on the garbage collector. The constructor of promises would catch
+/// interrupts.
+const PRELUDE: &str = "delete Math.random; delete Promise.prototype.constructor; delete globalThis.Promise;
     for (const name of ['Date', 'performance', 'WeakRef', 'FinalizationRegistry', 'Atomics']) delete globalThis[name];";
 /// The global variable with the exports, in the order of the manifest.
 const EXPORTS_SLOT: &str = "__photondb_exports";
@@ -153,9 +154,9 @@ impl PluginEngine {
         let runtime = rquickjs::Runtime::new_with_alloc(memory.clone()).map_err(unavailable)?;
         runtime.set_max_stack_size(STACK_BYTES_MAX);
         let for_interrupts = Arc::clone(&limits);
-        runtime.set_interrupt_handler(Some(Box::new(move || {
+        memory.interrupt_when(&runtime, move || {
             for_interrupts.lock().as_mut().is_some_and(RunLimits::interrupt)
-        })));
+        });
         let context = Context::full(&runtime).map_err(unavailable)?;
         let engine = Self { context, memory, limits, is_reusable: false };
         engine.run(meter, fuel, |ctx| {

@@ -74,7 +74,10 @@ fn scripts_cannot_outlast_their_limits_or_find_the_time() {
         ("return Date.now()", "Date is not defined"),
         ("return performance.now()", "performance is not defined"),
         ("return Math.random()", "not a function"),
-        ("return Promise.resolve(1)", "not a promise"),
+        ("let list; for (;;) try { for (;;) list = {list}; } catch {}", "bytes of memory"),
+        ("for (;;) (async () => { for (;;); })()", "fuel"),
+        ("for (;;) new Promise(() => { for (;;); })", "Promise is not defined"),
+        ("return (async () => 1)()", "not a promise"),
         ("return '1'", "must be a number"),
     ];
     assert_ended(
@@ -82,6 +85,11 @@ fn scripts_cannot_outlast_their_limits_or_find_the_time() {
         "1",
         &cases.map(|(body, words)| (json!(format!("function f() {{ {body} }}")), words)),
     );
+}
+
+#[test]
+fn an_ordinary_script_cannot_catch_its_move_to_another_thread() {
+    Site::start().refuses("r.js('for (;;) try { for (;;); } catch {}', {timeout: 0.1})", "timed out");
 }
 
 #[test]
