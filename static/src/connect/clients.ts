@@ -34,7 +34,7 @@ export const CLIENTS: Client[] = [
     flags: "--http-port 8080",
     about: "Queries as text, and results as JSON. The TypeScript SDK connects browsers to this port, too.",
     example: ({ address, user, needsPassword }) =>
-      words("curl", quoted(new URL("api/query", address).href), needsPassword && `-u ${quoted(user)}:${PASSWORD}`, `-H 'Content-Type: application/json' -d '{"query": "r.dbList()"}'`),
+      words("curl -sS", quoted(new URL("api/query", address).href), needsPassword && `-u ${quoted(user)}:${PASSWORD}`, `-H 'Content-Type: application/json' -d '{"query": "r.dbList()"}'`),
   },
   {
     label: "PostgreSQL",

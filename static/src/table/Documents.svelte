@@ -128,13 +128,15 @@
     <div class="row actions">
       {#if chosen.size > 0}
         <button class="button danger" type="button" disabled={!session.may("delete", place)} title="Delete the selected documents (Delete)" onclick={remove}><Trash />Delete {formatCount(chosen.size)}</button>
+        <button class="button" type="button" onclick={() => (chosen = new Map())}>Deselect</button>
       {/if}
       {#if writable}
         <button class="button quiet tool" type="button" aria-label="Undo" title="Undo (Ctrl Z)" disabled={!editing.canUndo} onclick={() => editing.undo()}><Undo /><span>Undo</span></button>
         <button class="button quiet tool" type="button" aria-label="Redo" title="Redo (Ctrl Shift Z)" disabled={!editing.canRedo} onclick={() => editing.redo()}><Redo /><span>Redo</span></button>
       {/if}
       <button class="button quiet tool" type="button" aria-label="Reload" title="Reload" onclick={() => rows.reload()}><RefreshCw /><span>Reload</span></button>
-      <div class="named">
+      <!-- These do not act on the selected rows. -->
+      <div class="named" hidden={chosen.size > 0}>
         <button class="button quiet tool" type="button" onclick={() => (dialog = "Columns")}><Columns /><span>Columns</span></button>
         {#if writable}
           <Menu label="Edit all" bare>
@@ -193,7 +195,7 @@
     gap: 2px;
   }
 
-  .named {
+  .named:not([hidden]) {
     display: contents;
   }
 

@@ -7,7 +7,7 @@ export const LANGUAGES =
   "Arabic Danish Dutch English Finnish French German Greek Hungarian Italian Norwegian Portuguese Romanian Russian Spanish Swedish Tamil Turkish".split(" ");
 
 /** The metrics of vector indexes, with their labels. */
-export const METRICS = { cosine: "Cosine: the usual choice for embeddings", l2: "Euclidean (l2)", dot: "Dot product" };
+export const METRICS = { cosine: "Cosine (usual for embeddings)", l2: "Euclidean (l2)", dot: "Dot product" };
 
 /** Returns the length of the first vector in a field: an array of numbers, or binary data of 32-bit floats. */
 export function dimensionsOf(documents: readonly Document[], field: string): number | null {
