@@ -11,7 +11,7 @@ use crate::error::StorageError;
 use crate::pointer::read::array_at;
 use crate::pointer::{POINTER_BYTES, Pointer};
 use crate::slab::{
-    CLASS_EXTENT, CLASS_EXTENT_BODY, CLASS_FREE, CLASS_UNITS, Slab, UNIT_BYTES, old_slot_bytes,
+    CLASS_EXTENT, CLASS_EXTENT_BODY, CLASS_FREE, CLASS_UNITS, Slab, UNIT_BYTES, locate, old_slot_bytes,
 };
 use crate::space::Space;
 use crate::store::{DATA, read_checked};
@@ -131,8 +131,8 @@ impl SlabMap {
         planned
     }
 
-    /// Allocates new slots for pages whose content differs from what was written. Returns whether
-    /// there were none.
+    /// Allocates new slots for pages whose content differs from what was written, and for those that would keep a mostly
+    /// empty file long. Returns whether there were none.
     fn move_dirty_pages(
         &self,
         space: &mut Space,
@@ -148,7 +148,10 @@ impl SlabMap {
             }
             let content = encode_page(space, page as u32);
             let same = self.written.get(page).map_or(content.is_empty(), |written| *written == content);
-            if same {
+            let place = self.pages.get(page).and_then(|pointer| locate(pointer.as_ref()?.offset));
+            let is_far = space.is_roomy()
+                && place.is_some_and(|(slab, _)| slab >= space.slab_count() - space.free_slabs());
+            if same && !is_far {
                 continue;
             }
             is_stable = false;
@@ -257,4 +260,24 @@ fn decode_page(bytes: &[u8], slabs: usize, table: &mut Vec<Slab>) -> Option<()> 
         });
     }
     Some(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::slab::SLAB_BYTES;
+
+    #[test]
+    fn an_unchanged_page_does_not_keep_the_file_long() {
+        let mut space = Space::default();
+        let length = 3 * u64::from(PAGE_SLABS) * SLAB_BYTES;
+        let value = room_pointer(space.allocate(length), length);
+        // The value still takes its space while the map without it is written.
+        space.retire(&value);
+        let first = SlabMap::default().plan(&mut space);
+        space.release(&value);
+        first.map.plan(&mut space).retired.iter().for_each(|pointer| space.release(pointer));
+        space.truncate();
+        assert_eq!(space.slab_count(), 1);
+    }
 }

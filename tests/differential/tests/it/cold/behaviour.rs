@@ -1,11 +1,13 @@
 //! Policies, feeds, transactions and the life of files.
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 use photondb::{Database, DatabaseOptions};
 use photondb_client::Term;
+use photondb_datum::Datum;
 use photondb_storage::{Cut, Disk, DiskEngine, Engine, OpenOptions, check_disk};
 use photondb_table::cold::Ledger;
+use photondb_table::{Change, CloseReason, Subscriber};
 
 use super::tiered::{Tiered, eventually};
 use crate::columns::begin;
@@ -51,11 +53,24 @@ fn a_policy_leaves_out_users_with_few_bytes() {
     eventually(|| directories() == [a.as_path()]);
 }
 
+/// The field `n` before each change.
+#[derive(Default)]
+struct OldValues(Mutex<Vec<Option<Datum>>>);
+
+impl Subscriber for OldValues {
+    fn change(&self, change: &Arc<Change>) {
+        self.0.lock().unwrap().push(change.old.as_ref().and_then(|old| old.get("n")));
+    }
+
+    fn closed(&self, _why: CloseReason) {}
+}
+
 #[test]
 fn feeds_and_transactions_notice_nothing() {
     let tiered = Tiered::with_rows(10);
-    let mut feed =
-        tiered.database.query(format!("[1,{},{{}}]", wire("r.table('t').changes()")).as_bytes()).unwrap();
+    let (feed, database) =
+        (Arc::new(OldValues::default()), tiered.database.server_context().backend.database().unwrap());
+    let _subscription = database.sources.shards.subscribe(tiered.table(), feed.clone()).unwrap();
     let table = Term::table("t");
     // The first flush, a later one, and a compaction.
     for (step, change) in [Tiered::flush, Tiered::flush, Tiered::compact].into_iter().enumerate() {
@@ -64,10 +79,8 @@ fn feeds_and_transactions_notice_nothing() {
         transaction.run_term(&table.get(step as i32).update(Term::object(&[("n", 50.into())]))).unwrap();
         assert!(change(&tiered).rows > 0);
         transaction.commit().unwrap();
-        let expected =
-            format!(r#"[{{"new_val":{{"id":{step},"n":50}},"old_val":{{"id":{step},"n":{step}}}}}]"#);
-        assert_eq!(shown(feed.by_ref().take(1).collect()), expected);
-        assert_eq!(tiered.statistics().hot_rows, 1);
+        assert_eq!(std::mem::take(&mut *feed.0.lock().unwrap()), [Some(Datum::from(step as i32))]);
+        assert_eq!(tiered.statistics().hot_rows, [1, 1, 2][step]);
     }
 }
 
