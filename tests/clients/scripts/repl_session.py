@@ -121,7 +121,7 @@ def commands(repl):
     repl.type(".use test\r")
     repl.wait_for_prompt("test> ")
     repl.type(".explain r.table('people').filter({name: 'Bob'})\r")
-    sees("a plan", repl, "rows in the table: 2")
+    sees("a plan", repl, "Table test.people: reads every row")
     repl.wait_for_prompt("test> ")
     repl.type(".profile r.table('people').count()\r")
     sees("a profile", repl, '"description"')
