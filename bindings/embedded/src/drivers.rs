@@ -39,7 +39,7 @@ pub(crate) async fn listen(session: &Session, port: &str) -> Result<Reply> {
     let port = port
         .parse()
         .map_err(|_| Error::Invalid(format!("A port is a number from 0 to 65535, not {port}.")))?;
-    let identity = session.client().await?.identity();
+    let identity = session.client().await?.identity().clone();
     let password = format!("{:032x}", u128::from_le_bytes(random_bytes()));
     let login = EmbeddedLogin::with_password(identity.clone(), &password);
     let lease = Arc::clone(&session.lease);

@@ -1,7 +1,7 @@
 //! An open database, and the leases that keep it open.
 
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
 use photondb::{CacheSize, Database, DatabaseOptions, RestrictedLimits};
@@ -63,11 +63,48 @@ pub(crate) fn components(context: &Context) -> Result<Arc<OpenDatabase>> {
 pub(crate) struct Lease {
     instance: Mutex<Option<Arc<Instance>>>,
     is_closed: watch::Sender<bool>,
+    values: Mutex<Vec<Weak<dyn Release>>>,
+}
+
+/// A value that refers to the database until its lease is closed. Files and memory are then freed without waiting for the
+/// host's garbage collector.
+pub(crate) struct Leased<T>(Mutex<Option<T>>);
+
+trait Release: Send + Sync {
+    fn release(&self);
+}
+
+impl<T: Send> Release for Leased<T> {
+    fn release(&self) {
+        *self.0.lock() = None;
+    }
+}
+
+impl<T: Clone> Leased<T> {
+    pub(crate) fn get(&self) -> Result<T> {
+        self.0.lock().clone().ok_or(Error::Closed)
+    }
 }
 
 impl Lease {
     pub(crate) fn new(instance: Arc<Instance>) -> Arc<Self> {
-        Arc::new(Self { instance: Mutex::new(Some(instance)), is_closed: watch::Sender::new(false) })
+        Arc::new(Self {
+            instance: Mutex::new(Some(instance)),
+            is_closed: watch::Sender::new(false),
+            values: Mutex::default(),
+        })
+    }
+
+    pub(crate) fn keep<T: Send + 'static>(&self, value: T) -> Arc<Leased<T>> {
+        let leased = Arc::new(Leased(Mutex::new(Some(value))));
+        let mut values = self.values.lock();
+        if values.len() == values.capacity() {
+            values.retain(|value| value.strong_count() > 0);
+            let live = values.len();
+            values.reserve(live);
+        }
+        values.push(Arc::<Leased<T>>::downgrade(&leased));
+        leased
     }
 
     /// Lends the database. No reference escapes, so the last lease can close it.
@@ -96,6 +133,7 @@ impl Lease {
     /// Also closes the database, unless it has another lease.
     pub(crate) async fn close(&self) -> Result<()> {
         self.is_closed.send_replace(true);
+        self.values.lock().drain(..).filter_map(|value| value.upgrade()).for_each(|value| value.release());
         let last = self.instance.lock().take().and_then(Arc::into_inner);
         let Some(Instance { server, database, .. }) = last else { return Ok(()) };
         // A query that outlasts the timeout fails when the engine is shut down.

@@ -9,7 +9,7 @@ use tokio::sync::OnceCell;
 
 use crate::error::{Error, Result};
 use crate::handle::{Reply, Target};
-use crate::instance::{Instance, Lease, components};
+use crate::instance::{Instance, Lease, Leased, components};
 use crate::tree::Tree;
 use crate::{drivers, query};
 
@@ -35,7 +35,7 @@ pub(crate) struct Session {
     /// The run options in their wire form.
     pub(crate) options: Vec<u8>,
     /// Logged in at the first query, because the token of a tree is not valid for queries.
-    client: OnceCell<ClientSession>,
+    client: OnceCell<Arc<Leased<ClientSession>>>,
 }
 
 impl Session {
@@ -78,14 +78,14 @@ impl Session {
         }
     }
 
-    pub(crate) async fn client(&self) -> Result<&ClientSession> {
+    pub(crate) async fn client(&self) -> Result<ClientSession> {
         match self.client.get() {
-            Some(client) => Ok(client),
-            None => Box::pin(self.client.get_or_try_init(|| self.log_in())).await,
+            Some(client) => client.get(),
+            None => Box::pin(self.client.get_or_try_init(|| self.log_in())).await?.get(),
         }
     }
 
-    async fn log_in(&self) -> Result<ClientSession> {
+    async fn log_in(&self) -> Result<Arc<Leased<ClientSession>>> {
         let context = self.lease.with_instance(|instance| Arc::clone(&instance.context))?;
         let identity = match &self.credential {
             Credential::User(name) => Identity::current(&components(&context)?.catalog.state(), name)
@@ -94,6 +94,6 @@ impl Session {
             Credential::Visitor => Err(LoginError::Credential("Queries need a key or a token.".to_owned())),
         };
         let metrics = Arc::clone(&context.process.metrics.driver);
-        Ok(ClientSession::new(context, metrics, identity?, CLIENT))
+        Ok(self.lease.keep(ClientSession::new(context, metrics, identity?, CLIENT)))
     }
 }

@@ -14,7 +14,7 @@ use tokio::sync::Mutex;
 use crate::cursor::{Cursor, Source};
 use crate::error::{Error, Result};
 use crate::handle::{Reply, Target};
-use crate::instance::Lease;
+use crate::instance::{Lease, Leased};
 use crate::session::{CLIENT, Credential, Session};
 
 /// The rules of a new namespace. A server may open the directory later, so they allow nothing.
@@ -27,7 +27,7 @@ static CREATION: Mutex<()> = Mutex::const_new(());
 
 pub(crate) struct Tree {
     lease: Arc<Lease>,
-    caller: Caller,
+    caller: Arc<Leased<Caller>>,
 }
 
 impl Tree {
@@ -35,7 +35,7 @@ impl Tree {
     pub(crate) async fn open(session: &Session, namespace: &str) -> Result<Reply> {
         let trees = session.lease.with_instance(|instance| instance.trees.clone())?;
         let caller = match &session.credential {
-            Credential::User(_) => trees.caller_of(namespace, session.client().await?).await?,
+            Credential::User(_) => trees.caller_of(namespace, &session.client().await?).await?,
             Credential::Token(token) => trees.log_in(namespace, Some(token), None, CLIENT).await?,
             Credential::Visitor => trees.log_in(namespace, None, None, CLIENT).await?,
         };
@@ -45,7 +45,11 @@ impl Tree {
                 caller.set_rules(CLOSED_RULES, false).await?;
             }
         }
-        Ok(Target::Tree(Arc::new(Self { lease: Arc::clone(&session.lease), caller })).into())
+        Ok(Target::Tree(Arc::new(Self {
+            lease: Arc::clone(&session.lease),
+            caller: session.lease.keep(caller),
+        }))
+        .into())
     }
 
     pub(crate) async fn call(&self, operation: &str, text: &str, json: &str) -> Result<Reply> {
@@ -53,7 +57,7 @@ impl Tree {
     }
 
     async fn run(&self, operation: &str, text: &str, json: &str) -> Result<Reply> {
-        let caller = &self.caller;
+        let caller = self.caller.get()?;
         let path = || Path::parse(text);
         let put = || Node::from_json(json.as_bytes()).map(Change::Put);
         match operation {
@@ -85,16 +89,16 @@ impl Tree {
     }
 
     async fn write(&self, path: Path, change: Change) -> Result<Reply> {
-        self.caller.write(&path, change, WriteOptions::default()).await?;
+        self.caller.get()?.write(&path, change, WriteOptions::default()).await?;
         Ok(Reply::null())
     }
 
     /// Waits for the first value, so that a refusal is an error of this call, and every later write is a change.
     async fn watch(&self, path: Path, query: Query, whole: Option<Node>) -> Result<Reply> {
         let mut watcher =
-            Watcher::new(self.caller.clone(), WatchOptions { priorities: false, needs_index: false });
+            Watcher::new(self.caller.get()?, WatchOptions { priorities: false, needs_index: false });
         watcher.listen(path, query)?;
-        let mut watch = Box::new(Watch { caller: self.caller.clone(), watcher, whole });
+        let mut watch = Box::new(Watch { caller: self.caller.get()?, watcher, whole });
         let first = watch.next().await?;
         Ok(Cursor::start(&self.lease, Some(first), Source::Tree(watch)))
     }
