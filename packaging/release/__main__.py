@@ -3,7 +3,7 @@
     python3 packaging/release v0.1.0
 
 Writes an archive of the sources, an archive with the program, packages for Debian and Red Hat, a container
-image and their checksums into the folder `dist`.
+image, the packages for Python and Node.js, and their checksums into the folder `dist`.
 """
 
 from __future__ import annotations
@@ -21,6 +21,7 @@ from pathlib import Path
 
 import debian_base
 import dockerfile
+import embedded
 import packages
 from files import File, ReleaseError, archive, run
 from image import image
@@ -32,7 +33,8 @@ root:x:0:0:root:/:/bin/sh
 photondb:x:{USER}:{USER}:PhotonDB:/data:/usr/sbin/nologin
 """
 GROUP = f"root:x:0:\nphotondb:x:{USER}:\n"
-KINDS = ("sources", "archive", "deb", "rpm", "image")
+KINDS = ("sources", "archive", "deb", "rpm", "image", "wheel", "npm", "sdk")
+LIBRARIES = {"wheel": "photondb-python", "npm": "photondb-node"}
 
 
 def image_archive(
@@ -75,12 +77,20 @@ def make(arguments: argparse.Namespace, folder: Path) -> list[Path]:
             f"{name}.tar.gz",
             run("git", "archive", "--format=tar.gz", f"--prefix={name}/", arguments.tag, folder=PROJECT),
         )
-    if arguments.only == ["sources"]:
+    if "sdk" in arguments.only:
+        made.append(embedded.sdk_package(folder, output))
+    if set(arguments.only) <= {"sources", "sdk"}:
         return made
-    program: Path = arguments.program or build(folder, architecture)
-    files = installation(program, architecture, folder)
+    libraries = [crate for kind, crate in LIBRARIES.items() if kind in arguments.only]
+    program: Path = arguments.program or build(folder, architecture, libraries)
+    built = embedded.Build(folder, program, architecture, arguments.compression)
+    if "wheel" in arguments.only:
+        made.append(embedded.wheel(built, output))
+    if "npm" in arguments.only:
+        write(f"{name}-npm-linux-{architecture.node}.tgz", embedded.npm_package(built, version, seconds))
+    files = installation(program, architecture, folder) if {"archive", "deb", "rpm"} & set(arguments.only) else []
     if "archive" in arguments.only:
-        content = gzip.compress(archive(files, seconds), mtime=0)
+        content = gzip.compress(archive(files, seconds), arguments.compression, mtime=0)
         write(f"{name}-linux-{architecture.debian}.tar.gz", content)
     if "deb" in arguments.only:
         made.append(packages.debian(files, folder, version, architecture, c_library_version(program), output))
@@ -99,7 +109,10 @@ def main() -> int:
     parser = argparse.ArgumentParser(prog="packaging/release", description="Makes the files of a release.")
     parser.add_argument("tag", help="the tag or commit")
     parser.add_argument("--architecture", choices=ARCHITECTURES, default="amd64")
-    parser.add_argument("--program", type=Path, help="use this program instead of compiling one")
+    parser.add_argument("--program", type=Path, help="use this program and the libraries beside it; compile nothing")
+    parser.add_argument(
+        "--compression", type=int, choices=range(10), default=9, help="level for the archive, the wheel and npm"
+    )
     parser.add_argument("--output", type=Path, default=Path("dist"), help="folder for the files")
     parser.add_argument("--only", nargs="+", choices=KINDS, default=list(KINDS), help="make only these")
     arguments = parser.parse_args()

@@ -26,22 +26,24 @@ class Architecture:
     """The prefix of the compiler and its tools."""
     target: str
     """The name in Rust."""
+    node: str
 
 
 ARCHITECTURES = {
-    "amd64": Architecture("amd64", "x86_64", "x86_64-linux-gnu", "x86_64-unknown-linux-gnu"),
-    "arm64": Architecture("arm64", "aarch64", "aarch64-linux-gnu", "aarch64-unknown-linux-gnu"),
+    "amd64": Architecture("amd64", "x86_64", "x86_64-linux-gnu", "x86_64-unknown-linux-gnu", "x64"),
+    "arm64": Architecture("arm64", "aarch64", "aarch64-linux-gnu", "aarch64-unknown-linux-gnu", "arm64"),
 }
 
 
-def build(sources: Path, architecture: Architecture) -> Path:
-    """Compiles the program. The compiled files are kept in the project for the next time."""
+def build(sources: Path, architecture: Architecture, libraries: list[str]) -> Path:
+    """Compiles the program, and libraries beside it. The compiled files are kept in the project for the next time."""
     variable = f"CARGO_TARGET_{architecture.target.upper().replace('-', '_')}_LINKER"
     os.environ.setdefault(variable, f"{architecture.tools}-gcc")
     os.environ.setdefault(f"CC_{architecture.target}", f"{architecture.tools}-gcc")
     os.environ.setdefault(f"CXX_{architecture.target}", f"{architecture.tools}-g++")
     target = PROJECT / "target" / "packaging"
-    options = ["--profile", "published", "--locked", "--package", "photondb", "--features", "sql"]
+    options = ["--profile", "published", "--locked", "--package", "photondb", "--features", "photondb/sql"]
+    options += [f"--package={library}" for library in libraries]
     run("cargo", "build", *options, "--target", architecture.target, "--target-dir", target, folder=sources)
     return target / architecture.target / "published" / "photondb"
 
@@ -55,9 +57,9 @@ def stripped(program: Path, architecture: Architecture) -> bytes:
         return copy.read_bytes()
 
 
-def c_library_version(program: Path) -> str:
-    """The oldest version of the GNU C library with which the program runs."""
-    needed = run("readelf", "--wide", "--version-info", program).decode()
+def c_library_version(program: Path, *libraries: Path) -> str:
+    """The oldest version of the GNU C library with which the program and the libraries run."""
+    needed = run("readelf", "--wide", "--version-info", program, *libraries).decode()
     versions = [tuple(map(int, found.split("."))) for found in re.findall(r"GLIBC_([0-9.]+)", needed)]
     if not versions:
         raise ReleaseError(f"{program} is not a program for the GNU C library")
