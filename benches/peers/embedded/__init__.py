@@ -1,0 +1,1 @@
+"""Compares the packages for Python and Node.js with SQLite."""

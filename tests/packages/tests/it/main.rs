@@ -1,0 +1,10 @@
+//! Packs the packages for Node.js and Python, installs them outside the checkout, and runs the scripts of this crate there.
+//!
+//! Invariants: a sample compiles only the two libraries, with the dependencies that the workspace has built.
+//!
+//! Does not know about: the inside of the packages.
+
+mod node;
+mod project;
+mod python;
+mod workflow;
