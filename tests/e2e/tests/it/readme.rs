@@ -124,6 +124,8 @@ fn sessions(page: &str) -> Vec<Session> {
             _ => {}
         }
     }
+    // `tests/packages` runs those that need no server.
+    sessions.retain(|session| !session.code.contains("import photondb"));
     sessions
 }
 
