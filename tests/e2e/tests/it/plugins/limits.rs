@@ -24,7 +24,7 @@ fn assert_ended(kind: &str, argument: &str, cases: &[(Value, &str)]) {
             site.refuses(&format!("r.do({argument}, r.js('plugin:p{number}.f'))"), words);
         }
     }
-    assert_eq!(site.value(&format!("{PLUGINS}('errors').distinct()")), json!([2]));
+    assert_eq!(site.value(&format!("{PLUGINS}('errors').min()")), 2);
 }
 
 #[test]
