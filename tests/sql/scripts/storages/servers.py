@@ -134,7 +134,9 @@ class SeaweedFS:
         command = [os.environ["WEED"], "server", "-s3", f"-ip={HOST}", "-master.telemetry=false", "-s3.config=s3.json"]
         command += ["-dir=.", "-s3.port.iceberg=0", "-master.peers=none", "-volume.max=32", "-volume.minFreeSpace=0"]
         command += ["-filer.localSocket=filer.socket", "-s3.localSocket=s3.socket"]
-        program = test.spawn("weed", command + [f"{flag}={port}" for flag, port in zip(flags, ports, strict=True)])
+        command += [f"{flag}={port}" for flag, port in zip(flags, ports, strict=True)]
+        # A new server would delay uploads by 15 seconds to add further volumes.
+        program = test.spawn("weed", command, {"WEED_MASTER_VOLUME_GROWTH_COPY_1": "1"})
         program.wait_for("Start Seaweed S3 API Server")
         self.port = ports[0]
         test.assertEqual(request(ports[2], "POST", "/buckets/files/")[0], 201)

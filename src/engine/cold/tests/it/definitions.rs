@@ -57,6 +57,16 @@ fn keys_have_the_spellings_of_other_tools() {
 }
 
 #[test]
+fn replacing_keys_keeps_the_address() {
+    let mut credentials = Credentials::new(S3);
+    credentials.add(r#"{"key":"a","secret":"b","token":"c","endpoint":"http://invalid"}"#).unwrap();
+    assert!(credentials.has_identity());
+    credentials.clear_identity();
+    assert!(!credentials.has_identity());
+    assert_eq!(credentials.encode().unwrap(), r#"{"endpoint":"http://invalid"}"#);
+}
+
+#[test]
 fn mistakes_are_named_without_the_values() {
     for (kind, path, credentials, reason) in [
         (S3, "b", "hunter2", "JSON object"),
