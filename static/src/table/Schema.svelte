@@ -18,7 +18,9 @@
 
   let { place, info, settings }: { place: TableName; info: TableInfo; settings: GridSettings } = $props();
 
-  /** Number of evenly spaced positions at which documents are sampled. */
+  /** Tables up to this size get a random sample, which costs a scan but does not distort histograms. */
+  const SCANNED_MAX = 1_000_000;
+  /** Number of evenly spaced positions at which larger tables are sampled. */
   const SLICES = 20;
   const SLICE_ROWS = 50;
 
@@ -33,7 +35,7 @@
     const { rows, count } = await select(place, filter, signal);
     // Skipping in the order of the key does not read the skipped documents.
     const slices = reql`r.range(${SLICES}).concatMap(n => ${rows}.orderBy({index: ${info.primary_key}}).skip(n.mul(${Math.floor(count / SLICES)})).limit(${SLICE_ROWS}).coerceTo("array"))`;
-    const sample = count <= SLICES * SLICE_ROWS ? rows : isFiltering(filter) ? reql`${rows}.sample(${SLICES * SLICE_ROWS})` : slices;
+    const sample = count <= SLICES * SLICE_ROWS ? rows : count <= SCANNED_MAX || isFiltering(filter) ? reql`${rows}.sample(${SLICES * SLICE_ROWS})` : slices;
     documents = await run<Document[]>(reql`${sample}.coerceTo("array")`, {}, signal);
     total = count;
   }

@@ -69,7 +69,7 @@ job("delete documents, and take it back", 6, async (page, ask) => {
 
 job("see which values a field has", 3, async (page) => {
   await openPeople(page, "Schema");
-  await expect(page.getByRole("row", { name: /^city / })).toContainText(/Oslo · 2\d %/);
+  await expect(page.getByRole("row", { name: /^city / })).toContainText(/Oslo · [123]\d %/);
 });
 
 job("find a slow query and create its index", 4, async (page, ask) => {

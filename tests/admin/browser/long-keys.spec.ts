@@ -1,4 +1,4 @@
-import { expect, expectFits, open, query, test } from "./support";
+import { expect, expectFits, open, openRow, query, test } from "./support";
 
 const LONG = "k".repeat(1024);
 /** Keys in their order, of which each two differ only at the end. */
