@@ -137,9 +137,13 @@ impl Server {
         let log = NamedTempFile::new().map_err(while_doing("create the server's log"))?;
         let output = log.reopen().map_err(while_doing("open the server's log"))?;
         let errors = output.try_clone().map_err(while_doing("share the server's log"))?;
+        // This mode chooses the loopback addresses itself, and refuses `--bind`.
+        let is_dev_mode = options.arguments.iter().any(|argument| argument == "--dev-mode");
+        let bind: &[&str] = if is_dev_mode { &[] } else { &["--bind", "127.0.0.1"] };
         let child = Command::new(options.program.clone().unwrap_or_else(|| server_binary().into()))
             .args(command)
-            .args(["--bind", "127.0.0.1", "--driver-port", &port.to_string()])
+            .args(bind)
+            .args(["--driver-port", &port.to_string()])
             .args(http)
             .args(&options.arguments)
             .envs(options.environment.iter().map(|(name, value)| (name, value)))
