@@ -63,7 +63,9 @@ class Chat:
             before = processor_ns(self.process)
             for user in users:
                 self.last_id += 1
-                run(connection, as_user(user, f"INSERT INTO messages VALUES ({self.last_id}, 'lobby', 'Hello')"))
+                insert = as_user(user, "INSERT INTO messages VALUES ($1, 'lobby', 'Hello')")
+                # The text names the user. Without the comment, only a single writer would find it already parsed.
+                run(connection, f"{insert} -- {self.last_id}", self.last_id)
                 change = receive(self.sockets[user // USERS_PER_SOCKET], "change")
                 if (change["subscription_id"], change["rows"][0]["id"]) != (str(user), self.last_id):
                     raise BenchmarkError(f"the message {self.last_id} of user {user} arrived as {change}")
@@ -73,8 +75,9 @@ class Chat:
         return int(Path(f"/proc/{self.process}/status").read_text().partition("RssAnon:")[2].split()[0]) * 1024 / 1e6
 
 
-def run(connection: HTTPConnection, sql: str) -> None:
-    connection.request("POST", "/v1/api/sql", json.dumps({"sql": sql}).encode(), {"Content-Type": "application/json"})
+def run(connection: HTTPConnection, sql: str, *parameters: int) -> None:
+    body = json.dumps({"sql": sql, "params": parameters}).encode()
+    connection.request("POST", "/v1/api/sql", body, {"Content-Type": "application/json"})
     answer = json.load(connection.getresponse())
     if answer["status"] != "success":
         raise BenchmarkError(f"{sql}: {answer['error']['message']}")
