@@ -11,10 +11,8 @@ from __future__ import annotations
 import argparse
 import gzip
 import hashlib
-import io
 import os
 import sys
-import tarfile
 import tempfile
 import tomllib
 from pathlib import Path
@@ -57,9 +55,10 @@ def make(arguments: argparse.Namespace, folder: Path) -> list[Path]:
     """Makes the chosen kinds of files."""
     output: Path = arguments.output
     output.mkdir(parents=True, exist_ok=True)
-    sources = run("git", "archive", "--format=tar", arguments.tag, folder=PROJECT)
-    with tarfile.open(fileobj=io.BytesIO(sources)) as tar:
-        tar.extractall(folder, filter="data")
+    # The Python of Debian 12 lacks the extraction filters of `tarfile`.
+    with tempfile.NamedTemporaryFile() as sources:
+        run("git", "archive", "--format=tar", "--output", sources.name, arguments.tag, folder=PROJECT)
+        run("tar", "--extract", "--no-same-permissions", "--file", sources.name, folder=folder)
     version: str = tomllib.loads((folder / "Cargo.toml").read_text())["workspace"]["package"]["version"]
     if arguments.tag.startswith("v") and arguments.tag != f"v{version}":
         raise ReleaseError(f"the tag {arguments.tag} contains the version {version}")

@@ -2,7 +2,7 @@
 
 use photondb_datum::Datum;
 use photondb_datum::json::{self, ParseLimits};
-use photondb_reql::{ReqlError, TermType, encode_value};
+use photondb_reql::{ErrorKind, ReqlError, TermType, encode_value};
 use photondb_server::protocol::{QueryAnswer, RowCursor};
 
 use crate::cursor::{Cursor, JsonRows, Source};
@@ -41,7 +41,15 @@ pub(crate) async fn cursor(session: &Session, text: &str, arguments: &str) -> Re
 async fn start(session: &Session, text: &str, arguments: &str) -> Result<QueryAnswer> {
     let client = session.client().await?;
     let wire = Template::cached(text)?.fill(arguments, &session.options)?;
-    Ok(client.run_wire_on(components(client.context())?, wire.into()).await?.answer)
+    match client.run_wire_on(components(client.context())?, wire.into()).await {
+        // Only the arguments have not been parsed before.
+        Err(error) if error.kind == ErrorKind::Client && !arguments.is_empty() => {
+            let limits = ParseLimits { array_size_max: usize::MAX, ..ParseLimits::default() };
+            let reason = arguments.lines().find_map(|line| json::parse(line.as_bytes(), limits).err());
+            Err(reason.map_or(error.into(), |reason| Error::Invalid(format!("Invalid argument: {reason}"))))
+        }
+        reply => Ok(reply?.answer),
+    }
 }
 
 async fn read_all(first: Vec<Datum>, mut rest: Option<RowCursor>) -> Result<Reply> {

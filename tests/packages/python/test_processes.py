@@ -130,14 +130,21 @@ def test_a_panic_is_an_exception(db):
     assert db.run("r.table('t').count()") == 500
 
 
-def test_the_program_serves_the_same_directory(tmp_path):
+def test_the_program_serves_the_same_directory_and_its_keys_apply_row_rules(tmp_path):
     command = [Path(sys.executable).with_name("photondb"), "serve", "-d", tmp_path, "--driver-port", "0"]
     with photondb.open(tmp_path) as db:
         db.run("r.tableCreate('t')")
-    with subprocess.Popen([*command, "--no-http-admin"], stdout=subprocess.PIPE, text=True) as server:
+        db.run("r.table('t').insert([{id: 1, author: 'ann'}, {id: 2, author: 'bob'}])")
+        db.run("r.table('t').config().update({rules: {owner: 'author'}})")
+    with subprocess.Popen([*command, "--http-port", "0"], stdout=subprocess.PIPE, text=True) as server:
         try:
             port = next(found[1] for line in server.stdout if (found := re.search(r"driver.* port (\d+)", line)))
             assert r.table_list().run(r.connect("127.0.0.1", port)) == ["t"]
+            create = [command[0], "key", "create", "app", "--auth", "ann", "--connect", f"127.0.0.1:{port}"]
+            key = re.search(r"pdb_\w{20,}", subprocess.check_output(create, text=True))[0]
         finally:
             server.terminate()
         assert server.wait() == 0
+    with photondb.open(tmp_path) as db:
+        ann = db.as_token(key)
+        assert ann.run("r.table('t')('id')") == list(r.table("t")["id"].run(ann.connect())) == [1]

@@ -58,6 +58,9 @@ def test_times_bytes_and_groups(db):
     for wrong in [float("nan"), {1}, row["at"].replace(tzinfo=None), r.now()]:
         with pytest.raises((TypeError, ValueError)):
             db.run("x => x", wrong)
+    for wrong in ["\ud800", 10**400]:
+        with pytest.raises(photondb.Error, match="Invalid argument"):
+            db.run("x => x", wrong)
 
 
 @pytest.mark.parametrize(

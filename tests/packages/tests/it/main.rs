@@ -4,6 +4,9 @@
 //!
 //! Does not know about: the inside of the packages.
 
+// The release script makes files for Linux.
+#![cfg(target_os = "linux")]
+
 mod node;
 mod project;
 mod python;
