@@ -26,7 +26,7 @@ test("documents with binary and long keys are edited and deleted", async ({ page
   await page.setViewportSize({ width: 360, height: 740 });
   const dialog = page.getByRole("dialog");
   for (const at of [2, 4]) {
-    await cell(`value ${at}`).click();
+    await openRow(page, `value ${at}`);
     await dialog.getByRole("textbox", { name: "value" }).fill(`edited ${at}`);
     await expect(dialog.getByRole("button", { name: "Save" })).toBeInViewport({ ratio: 1 });
     await dialog.getByRole("button", { name: "Save" }).click();
@@ -34,7 +34,7 @@ test("documents with binary and long keys are edited and deleted", async ({ page
     await expect(page.getByRole("button", { name: "Undo" }).last()).toBeInViewport({ ratio: 1 });
     await expectFits(page, "long keys at 360 px");
   }
-  await cell("value 1").click();
+  await openRow(page, "value 1");
   await dialog.getByRole("button", { name: "Delete" }).click();
   await expect(cell("value 1")).toHaveCount(0);
   expect(await query(request, STORED)).toEqual(["value 0", "edited 2", "value 3", "edited 4"]);
