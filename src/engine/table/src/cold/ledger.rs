@@ -7,7 +7,7 @@ use photondb_base::TreeId;
 use photondb_datum::{Datum, Text, packed};
 use photondb_storage::cold::{COLD_FILES, ColdPlace};
 use photondb_storage::stub::hash_of;
-use photondb_storage::{Batch, Direction, KeyRange, Snapshot, StorageError};
+use photondb_storage::{Batch, Direction, KeyRange, LeafGroups, Snapshot, StorageError};
 
 use super::ColdFile;
 
@@ -126,6 +126,13 @@ impl Ledger {
             }
         }
         Ok(None)
+    }
+
+    /// Whether it has files that are not retired. A fork does not record this read.
+    pub(crate) fn has_files(self, snapshot: &dyn Snapshot) -> Result<bool> {
+        Ok(!LeafGroups::new(snapshot, COLD_FILES)?
+            .positions(&KeyRange::prefix(self.key(Kind::Class, &[])))?
+            .is_empty())
     }
 
     /// The key of the summary, with which all other keys begin.

@@ -6,17 +6,19 @@
 use std::ops::{Bound, RangeBounds};
 use std::sync::Arc;
 
-use photondb_base::IndexKind;
+use photondb_base::{IndexKind, TreeId, inline_budget};
 use photondb_datum::column::{Column, Tag};
 use photondb_datum::{Datum, DatumRef, FieldLookup, PseudoType};
-use photondb_storage::{KeyRange, Snapshot, cold, stub};
+use photondb_storage::{Direction, KeyRange, Snapshot, StorageError, cold, stub};
 
+use super::entry::FoundEntry;
 use super::keys;
 use super::table::TableState;
+use crate::cold::Ledger;
 use crate::columns::FieldPath;
 use crate::error::TableError;
 use crate::function::RowOrder;
-use crate::read::{ReadOp, Source};
+use crate::read::{DatumRange, ReadOp, Source};
 
 /// In smaller tables, counting the entries costs more than it saves.
 const TABLE_ROWS_MIN: u64 = 1000;
@@ -32,6 +34,29 @@ pub(crate) struct ValueRange {
     /// For times, the field with the number.
     instant: Option<FieldLookup>,
     range: (Bound<f64>, Bound<f64>),
+}
+
+/// Whether a table has cold files, but all documents in a range of an index are hot. Such a read must work while the storage
+/// fails.
+fn avoids_cold_files(
+    snapshot: &dyn Snapshot,
+    documents: TreeId,
+    index: TreeId,
+    range: &DatumRange,
+) -> Result<bool, TableError> {
+    if !Ledger(documents).has_files(snapshot)? {
+        return Ok(false);
+    }
+    let mut entries = snapshot.range(index, keys::secondary_range(range)?.keys, Direction::Forward);
+    let mut lookup = snapshot.lookup(documents);
+    while let Some((key, value)) = entries.next()? {
+        inline_budget::before_row(0).map_err(StorageError::from)?;
+        let Some(entry) = FoundEntry::parse(key, &value) else { continue };
+        if lookup.get(&entry.primary())?.is_some_and(|stored| cold::is_cold(&stored)) {
+            return Ok(false);
+        }
+    }
+    Ok(true)
 }
 
 impl ValueRange {
@@ -63,8 +88,8 @@ impl ValueRange {
         {
             return Ok(None);
         }
-        if cold::has_cold_stubs(snapshot.as_ref(), state.layout.tree)?
-            || stub::has_stubs(snapshot.as_ref(), state.layout.tree)?
+        if stub::has_stubs(snapshot.as_ref(), state.layout.tree)?
+            || avoids_cold_files(snapshot.as_ref(), state.layout.tree, index.tree, range)?
         {
             // All documents would have to be fetched from other servers or files.
             return Ok(None);

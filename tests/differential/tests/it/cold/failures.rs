@@ -94,3 +94,13 @@ fn only_what_needs_a_failed_storage_waits_or_fails() {
         ("[101]", 2)
     );
 }
+
+#[test]
+fn a_long_range_of_hot_documents_in_an_index_needs_no_file() {
+    let tiered = Tiered::with_rows(10);
+    tiered.run("[r.table('t').indexCreate('n'), r.table('t').indexWait()]");
+    tiered.flush();
+    fs::remove_file(&tiered.files()[0]).unwrap();
+    tiered.write("r.table('t').insert(r.range(10, 1210).map(id => ({id: id, n: 10})))");
+    assert_eq!(tiered.json("r.table('t').between(10, 20, {index: 'n'}).sum('n')"), "[12000]");
+}
