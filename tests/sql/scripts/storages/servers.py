@@ -41,11 +41,11 @@ def free_ports(count):
     return ports
 
 
-def request(port, method, path, headers=None):
+def request(port, method, path, headers=None, body=None):
     """The status and the body of a response, or None while the port is closed."""
     connection = http.client.HTTPConnection(HOST, port, timeout=TIMEOUT_SECONDS)
     try:
-        connection.request(method, path, headers=headers or {})
+        connection.request(method, path, body, headers or {})
         response = connection.getresponse()
         return response.status, response.read().decode()
     except ConnectionError:
@@ -135,10 +135,12 @@ class SeaweedFS:
         command += ["-dir=.", "-s3.port.iceberg=0", "-master.peers=none", "-volume.max=32", "-volume.minFreeSpace=0"]
         command += ["-filer.localSocket=filer.socket", "-s3.localSocket=s3.socket"]
         command += [f"{flag}={port}" for flag, port in zip(flags, ports, strict=True)]
-        # A new server would delay uploads by 15 seconds to add further volumes.
         program = test.spawn("weed", command, {"WEED_MASTER_VOLUME_GROWTH_COPY_1": "1"})
         program.wait_for("Start Seaweed S3 API Server")
         self.port = ports[0]
+        # A new server accepts one upload, and refuses others for about 15 seconds.
+        for _ in range(2):
+            wait_for(lambda: request(ports[2], "PUT", "/warm-up", body=b"1")[0] == 201)
         test.assertEqual(request(ports[2], "POST", "/buckets/files/")[0], 201)
         self.credentials = {**keys, "endpoint": f"http://{HOST}:{self.port}"}
 
