@@ -2,6 +2,7 @@
 //!
 //! The user or account goes last, so the next round completes one that was interrupted.
 
+use std::collections::BTreeMap;
 use std::ops::Bound;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -28,10 +29,10 @@ const PERIOD: Duration = Duration::from_secs(60);
 /// Number of accounts that are erased together.
 const ACCOUNTS_PER_STEP: u32 = 100;
 
-/// Deletes rows unless their owner has changed since they were read.
-const DELETE_ROWS: &str = "(db, table, path, rows) => rows.forEach(old => r.db(db).table(table).get(old('key')).replace(\
-    row => r.branch(path.fold(row, (value, name) => value(name)).default(null).eq(old('owner')), null, row), \
-    {ignoreWriteHook: true}))";
+/// Deletes rows, or merges a patch into them if that is not null. Skips those whose owner has changed since they were read.
+const CHANGE_ROWS: &str = "(db, table, path, rows, patch) => rows.forEach(old => r.db(db).table(table).get(old('key')).replace(\
+    row => r.branch(path.fold(row, (value, name) => value(name)).default(null).eq(old('owner')), \
+    r.branch(patch.eq(null), null, row.merge(patch)), row), {ignoreWriteHook: true}))";
 
 /// Erases what is due, from the start until the server stops.
 pub(crate) async fn erase_regularly(context: Arc<Context>, mut stopping: watch::Receiver<bool>) {
@@ -167,30 +168,63 @@ impl Eraser {
         Ok(erased)
     }
 
-    /// Deletes the rows of a uid in some tables. A foreign key may keep some until those of another table are gone, so
-    /// the tables that fail are tried again as long as they become fewer.
+    /// Deletes the rows of a uid in some tables. A foreign key may keep some until others are gone, so the tables that
+    /// fail are tried again as long as their rows become fewer.
     fn erase_owned(&self, state: &State, uid: &Text, includes: fn(&Table) -> bool) -> Result<(), ReqlError> {
         // A view follows its tables.
         let tables = state.tables().filter(|table| table.view.is_none() && includes(table));
         let mut left: Vec<_> =
             tables.filter_map(|table| Some((table, table.rules.as_ref()?.rules.owner.as_ref()?))).collect();
+        let mut found_before = None;
         loop {
-            let (before, mut failure) = (left.len(), None);
+            let (mut found, mut failure) = (0, None);
             left.retain(|(table, owner)| {
-                self.erase_rows(state, table, owner, uid).map_err(|error| failure = Some(error)).is_err()
+                let outcome = self.change_rows(state, table, owner, uid, &Datum::Null, &mut found);
+                outcome.map_err(|error| failure = Some(error)).is_err()
             });
-            if left.is_empty() || left.len() == before {
-                return failure.map_or(Ok(()), Err);
+            let Some(failure) = failure else { return Ok(()) };
+            match found_before {
+                None => {
+                    self.clear_references(state, &left, uid);
+                    found_before = Some(usize::MAX);
+                }
+                Some(before) if found < before => found_before = Some(found),
+                Some(_) => return Err(failure),
             }
         }
     }
 
-    fn erase_rows(
+    /// Sets the optional references between a user's rows in USER tables to null, which breaks up their cycles and chains.
+    /// Rows of other tables keep theirs, because they may have to stay for other users.
+    fn clear_references(&self, state: &State, tables: &[(&Arc<Table>, &RuleField)], uid: &Text) {
+        for (table, owner) in tables.iter().filter(|(table, _)| table.declarations().is_per_user()) {
+            let declared = table.declarations();
+            let keys = declared.foreign_keys.iter();
+            let nulls: BTreeMap<_, _> = keys
+                .filter(|key| tables.iter().any(|(other, _)| other.id == key.table))
+                .flat_map(|key| &key.columns)
+                .filter(|name| !declared.key_columns.contains(name))
+                .filter(|name| declared.column(name).is_none_or(|column| column.is_nullable))
+                .map(|name| (name.clone(), Datum::Null))
+                .collect();
+            if !nulls.is_empty()
+                && let Err(error) = self.change_rows(state, table, owner, uid, &Datum::object(nulls), &mut 0)
+            {
+                // A check may refuse the null. The deletion can still succeed, and otherwise reports its own error.
+                tracing::debug!(detail = error.message, "references could not be cleared before an erasure");
+            }
+        }
+    }
+
+    /// Runs [`CHANGE_ROWS`] for all rows of a uid, and adds their number to `found`.
+    fn change_rows(
         &self,
         state: &State,
         table: &Table,
         owner: &RuleField,
         uid: &Text,
+        patch: &Datum,
+        found: &mut usize,
     ) -> Result<(), ReqlError> {
         let failed = |error: photondb_table::TableError| ReqlError::op_failed(error.to_string());
         let Some(source) = rows_of(table, owner, uid)? else { return Ok(()) };
@@ -207,11 +241,12 @@ impl Eraser {
                 Some(Datum::object([("key", row.get(&table.primary_key)?), ("owner", value)]))
             };
             if !rows.is_empty() {
-                let names = [state.database_name(table), table.name.clone()].map(Datum::String);
-                let rows = Datum::array(rows.iter().filter_map(describe));
-                // Later rows may be those that refer to these.
-                outcome =
-                    outcome.and(self.query(DELETE_ROWS, &[names, [path.clone(), rows]].concat()).map(drop));
+                *found += rows.len();
+                let [database, name] = [state.database_name(table), table.name.clone()].map(Datum::String);
+                // Rows usually refer to earlier ones, so the last go first, and a failure does not skip later batches.
+                let rows = Datum::array(rows.iter().rev().filter_map(describe));
+                let arguments = [database, name, path.clone(), rows, patch.clone()];
+                outcome = outcome.and(self.query(CHANGE_ROWS, &arguments).map(drop));
             }
         }
         outcome

@@ -257,6 +257,10 @@ fn create_table(mut cursor: Cursor<'_>, result: &mut Vec<TokenWithSpan>) -> Resu
             }
             let ending = after.rest;
             after.one_of(&["on commit drop", "on commit preserve rows"]);
+            if after.words("with") {
+                return Err(Error::unsupported("LIKE for a table with a type or options")
+                    .with_hint("List the columns, or use CREATE TABLE … AS."));
+            }
             if !inside.rest.is_empty() || !after.rest.is_empty() {
                 return Err(Error::unsupported("LIKE with anything but INCLUDING"));
             }

@@ -18,6 +18,8 @@ pub(crate) struct Settings {
     /// For how long deleted rows are kept. With 0, they are not.
     pub retention_seconds: Option<f64>,
     pub flush_policy: Option<FlushPolicy>,
+    /// Whether a new plain view gets the rule `read`.
+    pub is_open_view: bool,
 }
 
 impl Settings {
@@ -52,6 +54,7 @@ impl Draft<'_> {
             Some(TableType::User) => Datum::object([owner]),
             // With an owner, they are erased together with their user.
             Some(TableType::DeletedRows) if self.is_per_user => Datum::object(writes(false).chain([owner])),
+            None if self.settings.is_open_view => Datum::object([("read", Datum::Bool(true))]),
             Some(TableType::DeletedRows) | None => Datum::Null,
             Some(TableType::Shared(_) | TableType::Stream { .. }) => {
                 Datum::object(writes(true).chain([("read", Datum::Bool(true))]))

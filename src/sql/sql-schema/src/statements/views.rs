@@ -13,7 +13,7 @@ use photondb_sql_plan::{
     qualified_text, table_name,
 };
 use photondb_sql_value::{Error, Result, SqlState};
-use photondb_table::{Check, Shards, ViewLayout};
+use photondb_table::{AccessLevel, Check, Shards, TableType, ViewLayout};
 
 use super::check_storage_parameters;
 use super::tables::{add_result_columns, fill_new_table};
@@ -72,11 +72,24 @@ fn set_note(draft: &mut Draft<'_>, query: String, is_materialized: bool) {
     draft.notes.view = Some(ViewNote { query, is_materialized, columns });
 }
 
+/// Whether a query reads tables, and only those whose type opens them to every user. The reader of a plain view still needs
+/// the right to read its tables.
+fn reads_open_tables(change: &Change<'_>, query: &BoundStatement) -> bool {
+    let is_open = |table: &Table| match table.declarations().table_type {
+        Some(TableType::User | TableType::Shared(AccessLevel::Public) | TableType::Stream { .. }) => true,
+        Some(_) => false,
+        None => RelationKind::View.check(table).is_ok() && table.rules.is_some(),
+    };
+    let mut stored = query.tables.iter().map(|table| change.state.table_by_id(TableId(table.id)));
+    !query.tables.is_empty() && stored.all(|table| table.is_some_and(|table| is_open(table)))
+}
+
 pub(super) fn create(change: &mut Change<'_>, create: &ast::CreateView) -> Result<()> {
     let (text, query) = bind(change.host, create)?;
     let name = view_name(create, &query)?;
     let database = change.lookup().target_schema(&name)?;
     let old = change.state.table_in(&database, &name.name).ok().filter(|_| create.or_replace);
+    let is_open = !is_temporary_database(&database.name) && reads_open_tables(change, &query);
     let draft = match old {
         Some(old) => RelationKind::View.check(old).and_then(|()| change.alter(old).map(Some))?,
         None => change.create(&name, create.if_not_exists)?,
@@ -88,6 +101,7 @@ pub(super) fn create(change: &mut Change<'_>, create: &ast::CreateView) -> Resul
             format!("view \"{name}\" would read itself"),
         ));
     }
+    draft.settings.is_open_view = is_open;
     draft.table.columns.clear();
     add_result_columns(draft, &query, create.columns.iter().map(|column| &column.name))?;
     let mut columns = draft.table.columns.iter();

@@ -107,6 +107,9 @@ fn inspection(cursor: &mut Cursor<'_>) -> Result<Option<Administration>> {
         Inspection::Namespaces
     } else if cursor.words("tables") {
         Inspection::Tables(cursor.optional_namespace()?)
+    } else if cursor.words("create table") {
+        return Err(Error::unsupported("SHOW CREATE TABLE")
+            .with_hint("Use DESCRIBE, and read the options in system.tables."));
     } else if cursor.words("storages") {
         Inspection::Storages
     } else if cursor.words("users") {

@@ -10,6 +10,7 @@ use photondb_sql_exec::Row;
 use photondb_sql_plan::{StorageStatement, TableSelection};
 use photondb_sql_schema::{Host, catalog_error, table_error};
 use photondb_sql_value::{Error, Kind, Result, SqlState, Value};
+use photondb_table::TableType;
 
 use super::inspection::find_stored;
 use super::{Administrator, Columns, Report};
@@ -97,11 +98,15 @@ fn move_rows(
     let mut rows = Vec::new();
     for table in tables {
         if table.flush_policy().is_none() {
+            let hint = match table.declarations().table_type {
+                Some(TableType::Stream { .. }) => "The rows of a stream table expire, and are never flushed.",
+                _ => "Give it a storage with ALTER TABLE … SET (STORAGE_ID = 'local').",
+            };
             return Err(Error::new(
                 SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE,
                 format!("table \"{}\" has no flush policy", table.name),
             )
-            .with_hint("Give it a storage with ALTER TABLE … SET (STORAGE_ID = 'local')."));
+            .with_hint(hint));
         }
         let moved = operation(&administrator.database.cold, table.id, administrator.runner.caller.cancel());
         let moved = moved.map_err(|error| tier_error(error, SqlState::IO_ERROR))?;
