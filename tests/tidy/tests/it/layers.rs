@@ -32,7 +32,7 @@ const ASYNCHRONOUS: [&str; 17] = [
 fn crates_have_a_layer() {
     for (folder, manifest) in manifests() {
         let layer = layer(&manifest);
-        if folder.starts_with("src/") || folder == "proto" {
+        if folder.starts_with("src/") || folder.starts_with("bindings/") || folder == "proto" {
             assert!(layer.is_some(), "{folder}/Cargo.toml: add [package.metadata] layer = N");
         } else {
             assert!(layer.is_none(), "{folder}/Cargo.toml: test and bench crates stand above all layers");

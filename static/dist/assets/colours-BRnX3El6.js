@@ -1,1 +1,0 @@
-function e(e,t){let n=document.createElement(`span`);n.style.color=`var(${t})`,e.append(n);let r=getComputedStyle(n).color;return n.remove(),r}export{e as t};
