@@ -24,7 +24,10 @@ fn guide_pages_are_short_and_in_the_index() {
 fn a_test_reads_each_page_with_examples() {
     let tests: Vec<Source> = sources()
         .into_iter()
-        .filter(|source| source.path.contains("test") && !source.has_extension("md"))
+        .filter(|source| {
+            (source.path.contains("test") || source.text.contains("cfg(doctest)"))
+                && !source.has_extension("md")
+        })
         .collect();
     let is_read = |name: &str| {
         tests

@@ -10,7 +10,7 @@ use super::location::is_host_part;
 
 /// A key of the JSON object.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Key {
+pub(super) enum Setting {
     Instance,
     Endpoint,
     AllowHttp,
@@ -29,7 +29,7 @@ pub(super) enum Key {
     BearerToken,
 }
 
-impl Key {
+impl Setting {
     fn all(kind: StorageKind) -> &'static [Self] {
         match kind {
             StorageKind::Filesystem => &[],
@@ -118,7 +118,7 @@ impl Key {
 /// The `credentials` of a storage.
 pub struct Credentials {
     pub(super) kind: StorageKind,
-    values: BTreeMap<Key, String>,
+    values: BTreeMap<Setting, String>,
 }
 
 impl Credentials {
@@ -129,7 +129,7 @@ impl Credentials {
 
     /// Adds `instance`, or the keys of a JSON object. Null removes a key.
     pub fn add(&mut self, text: &str) -> Result<(), ColdError> {
-        if text == Key::Instance.name() {
+        if text == Setting::Instance.name() {
             return self.set(text, Some("true"));
         }
         let object: Map<String, Value> = serde_json::from_str(text)
@@ -138,7 +138,7 @@ impl Credentials {
             && (object.contains_key("private_key")
                 || object.get("type").is_some_and(|name| name == "service_account"))
         {
-            return self.set(Key::ServiceAccount.name(), Some(text));
+            return self.set(Setting::ServiceAccount.name(), Some(text));
         }
         object.iter().try_for_each(|(name, value)| match value {
             Value::Null => self.set(name, None),
@@ -155,7 +155,7 @@ impl Credentials {
 
     /// Sets or removes one key.
     pub fn set(&mut self, name: &str, value: Option<&str>) -> Result<(), ColdError> {
-        let keys = Key::all(self.kind);
+        let keys = Setting::all(self.kind);
         if keys.is_empty() {
             return Err(ColdError("A directory has no credentials, region or endpoint.".into()));
         }
@@ -180,7 +180,7 @@ impl Credentials {
 
     /// Whether there is more than the address of the service.
     pub fn has_identity(&self) -> bool {
-        self.is_on(Key::Instance) || self.secrets().next().is_some()
+        self.is_on(Setting::Instance) || self.secrets().next().is_some()
     }
 
     /// Keeps only the address of the service, so that new keys are not sent to another one.
@@ -194,11 +194,11 @@ impl Credentials {
         (!self.values.is_empty()).then(|| object.to_string())
     }
 
-    pub(super) fn get(&self, key: Key) -> Option<&str> {
+    pub(super) fn get(&self, key: Setting) -> Option<&str> {
         self.values.get(&key).map(String::as_str)
     }
 
-    pub(super) fn is_on(&self, key: Key) -> bool {
+    pub(super) fn is_on(&self, key: Setting) -> bool {
         self.get(key) == Some("true")
     }
 
@@ -206,7 +206,7 @@ impl Credentials {
     pub(super) fn secrets(&self) -> impl Iterator<Item = &str> {
         self.values
             .iter()
-            .filter(|(key, _)| !key.is_address() && **key != Key::Instance)
+            .filter(|(key, _)| !key.is_address() && **key != Setting::Instance)
             .map(|(_, value)| value.as_str())
     }
 
@@ -223,9 +223,9 @@ impl Credentials {
                 _ => self.set(name, Some(value))?,
             }
         }
-        match (self.get(Key::Endpoint), self.get(Key::AccountName), suffix) {
+        match (self.get(Setting::Endpoint), self.get(Setting::AccountName), suffix) {
             (None, Some(account), Some(suffix)) => {
-                self.set(Key::Endpoint.name(), Some(&format!("{protocol}://{account}.blob.{suffix}")))
+                self.set(Setting::Endpoint.name(), Some(&format!("{protocol}://{account}.blob.{suffix}")))
             }
             _ => Ok(()),
         }

@@ -36,6 +36,8 @@ pub struct Mover<'a> {
     pub now_ms: u64,
 }
 
+type NewPath<'a> = dyn Fn(Option<&str>, u32) -> Result<String, ColdError> + 'a;
+
 /// Where new files go.
 pub struct Target<'a> {
     /// The name of the storage.
@@ -43,7 +45,7 @@ pub struct Target<'a> {
     /// Whether primary keys begin with a user, who gets separate files.
     pub is_per_user: bool,
     /// Returns a path that has never been used, for a user and the number of a file.
-    pub path: &'a dyn Fn(Option<&str>, u32) -> Result<String, ColdError>,
+    pub path: &'a NewPath<'a>,
 }
 
 /// What a flush or a compaction has written.
