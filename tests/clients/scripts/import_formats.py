@@ -20,7 +20,7 @@ from bson import json_util
 from harness import PORT, check, connect, finish, r
 from openpyxl.utils.datetime import CALENDAR_MAC_1904
 
-UTC = dt.timezone.utc
+UTC = dt.UTC
 MOMENT = dt.datetime(2024, 2, 29, 13, 5, 7, 250000, UTC)
 LONG_AGO = dt.datetime(1931, 5, 1, tzinfo=UTC)
 ID = uuid.UUID("6f1c2a9e-3b7d-4c55-9a10-0d2e8b7f4a63")
