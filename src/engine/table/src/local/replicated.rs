@@ -136,13 +136,16 @@ fn collect(engine: &dyn Engine, batch: &Batch, affected: &mut [Affected]) -> Res
         };
         let is_wanted = |table: &&mut Affected| table.state.layout.tree == tree && !table.is_incomplete;
         let Some(table) = affected.iter_mut().find(is_wanted) else { continue };
+        let mut was_cold = false;
         let old = match table.latest.insert(key.clone(), new.clone()) {
             Some(earlier) => earlier,
             None => {
                 let upcoming = |_| Ok(keys_in(operations.clone(), tree));
                 let resolve =
                     |stored| table.fetcher.resolve(snapshot.as_ref(), tree, &key, stored, &upcoming);
-                match snapshot.get(tree, &key)?.map(resolve).transpose() {
+                let stored = snapshot.get(tree, &key)?;
+                was_cold = stored.as_deref().is_some_and(is_cold);
+                match stored.map(resolve).transpose() {
                     Err(StorageError::Unreachable | StorageError::Cold(_)) => {
                         table.is_incomplete = true;
                         continue;
@@ -151,8 +154,9 @@ fn collect(engine: &dyn Engine, batch: &Batch, affected: &mut [Affected]) -> Res
                 }
             }
         };
-        // They are equal if a cold document is brought back.
-        if old.as_ref().map(packed::encode) != new.as_ref().map(packed::encode) {
+        let is_brought_back =
+            was_cold && old.as_ref().map(packed::encode) == new.as_ref().map(packed::encode);
+        if (old.is_some() || new.is_some()) && !is_brought_back {
             table.effects.push(Effect { key, old, new });
         }
     }
