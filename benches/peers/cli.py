@@ -1,10 +1,10 @@
 """Runs the benchmark, with the report on standard output and the progress on standard error."""
 
-import signal
 import sys
 from contextlib import closing
 
 from peers import chart, tables
+from peers.command import exit_status
 from peers.error import BenchmarkError
 from peers.options import Options, parse
 from peers.products.installed import find
@@ -13,16 +13,7 @@ from peers.schedule import Schedule
 
 def main() -> int:
     options = parse()
-    # Like Ctrl-C, this stops the servers and removes their data.
-    signal.signal(signal.SIGTERM, signal.default_int_handler)
-    try:
-        run(options)
-    except (BenchmarkError, OSError) as error:
-        print(f"error: {error}", file=sys.stderr)
-        return 1
-    except KeyboardInterrupt:
-        return 130
-    return 0
+    return exit_status(lambda: run(options))
 
 
 def run(options: Options) -> None:

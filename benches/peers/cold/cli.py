@@ -3,10 +3,8 @@
 import argparse
 import os
 import random
-import signal
 import statistics
 import subprocess
-import sys
 import tempfile
 import time
 from collections.abc import Iterator
@@ -18,8 +16,8 @@ import duckdb
 import psycopg
 
 from peers import cold, server, tables
+from peers.command import exit_status, new_parser, positive
 from peers.error import BenchmarkError
-from peers.options import TARGET
 from peers.processor import processor_ns
 from peers.sql.servers import SqlServer, connect
 
@@ -34,29 +32,19 @@ SETTLE_SECONDS = 1.5
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(description=cold.__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--photondb", type=Path, default=TARGET / "release/photondb", help="a program with SQL")
-    parser.add_argument("--rows", type=int, default=500_000, help="documents of 1 kB")
-    parser.add_argument("--runs", type=int, default=3, help="turns of each query, whose median counts")
+    parser = new_parser(cold.__doc__, runs=3)
+    parser.add_argument("--rows", type=positive, default=500_000, help="documents of 1 kB")
     options = parser.parse_args()
-    if min(options.rows, options.runs) < 1:
-        parser.error("numbers must be positive")
-    # Like Ctrl-C, this stops the server and removes its data.
-    signal.signal(signal.SIGTERM, signal.default_int_handler)
-    try:
-        with tempfile.TemporaryDirectory() as folder:
-            benchmark = Benchmark(options.photondb.absolute(), Path(folder))
-            benchmark.flush(options.rows)
-            benchmark.aggregates(options.runs)
-    except (BenchmarkError, OSError, subprocess.CalledProcessError, psycopg.Error, duckdb.Error) as error:
-        print(f"error: {error}", file=sys.stderr)
-        return 1
-    except KeyboardInterrupt:
-        return 130
-    print(
-        f"\n* {options.rows:,} rows, medians of {options.runs} turns, DuckDB {duckdb.__version__}\n* {tables.machine()}"
-    )
-    return 0
+    return exit_status(lambda: run(options), subprocess.CalledProcessError, psycopg.Error, duckdb.Error)
+
+
+def run(options: argparse.Namespace) -> None:
+    with tempfile.TemporaryDirectory() as folder:
+        benchmark = Benchmark(options.photondb.absolute(), Path(folder))
+        benchmark.flush(options.rows)
+        benchmark.aggregates(options.runs)
+    print(f"\n* {options.rows:,} rows, medians of {options.runs} turns, DuckDB {duckdb.__version__}")
+    print(f"* {tables.machine()}")
 
 
 class Benchmark:

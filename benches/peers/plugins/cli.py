@@ -1,9 +1,7 @@
 """Runs the measurements, and prints a table in Markdown."""
 
 import argparse
-import signal
 import statistics
-import sys
 import tempfile
 from pathlib import Path
 from typing import Any
@@ -11,8 +9,8 @@ from typing import Any
 from rethinkdb import r
 
 from peers import plugins, server, tables
+from peers.command import exit_status, new_parser, positive
 from peers.error import BenchmarkError
-from peers.options import TARGET
 from peers.processor import processor_ns
 
 MODULE = (
@@ -28,31 +26,22 @@ SHARED_CALLS_PER_FRESH_CALL = 20
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(description=plugins.__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--photondb", type=Path, default=TARGET / "release/photondb", help="the program")
-    parser.add_argument("--calls", type=int, default=50_000, help="calls with a fresh instance in each turn")
-    parser.add_argument("--runs", type=int, default=5, help="turns, whose median counts")
+    parser = new_parser(plugins.__doc__, runs=5)
+    parser.add_argument("--calls", type=positive, default=50_000, help="calls with a fresh instance in each turn")
     options = parser.parse_args()
-    if min(options.calls, options.runs) < 1:
-        parser.error("numbers must be positive")
-    # Like Ctrl-C, this stops the server and removes its data.
-    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    return exit_status(lambda: run(options), r.ReqlError)
+
+
+def run(options: argparse.Namespace) -> None:
     port = server.free_port()
     command = [str(options.photondb.absolute()), "serve", "--no-http-admin", "--driver-port", str(port)]
-    try:
-        with (
-            tempfile.TemporaryDirectory() as folder,
-            server.serving(command, Path(folder), port) as process,
-            r.connect(server.HOST, port) as connection,
-        ):
-            Benchmark(process, connection).report(options.calls, options.runs)
-    except (BenchmarkError, OSError, r.ReqlError) as error:
-        print(f"error: {error}", file=sys.stderr)
-        return 1
-    except KeyboardInterrupt:
-        return 130
+    with (
+        tempfile.TemporaryDirectory() as folder,
+        server.serving(command, Path(folder), port) as process,
+        r.connect(server.HOST, port) as connection,
+    ):
+        Benchmark(process, connection).report(options.calls, options.runs)
     print(f"\n* medians of {options.runs} turns\n* {tables.machine()}")
-    return 0
 
 
 class Benchmark:

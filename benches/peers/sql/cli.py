@@ -1,15 +1,12 @@
 """Runs the comparison, and prints a table in Markdown."""
 
 import argparse
-import signal
-import sys
 from pathlib import Path
 
 import psycopg
 
 from peers import sql, tables
-from peers.error import BenchmarkError
-from peers.options import TARGET
+from peers.command import exit_status, new_parser, positive
 from peers.sql.servers import photondb, postgresql
 from peers.sql.workloads import Comparison
 
@@ -17,28 +14,15 @@ WORKLOADS = ["transactions", "copy", "tpch"]
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(description=sql.__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--photondb", type=Path, default=TARGET / "release/photondb", help="a program with SQL")
+    parser = new_parser(sql.__doc__, runs=3)
     parser.add_argument("--tpch", type=Path, default="target/tpch", help="the folder with the files of TPC-H")
     parser.add_argument("--workloads", nargs="+", choices=WORKLOADS, default=WORKLOADS)
-    parser.add_argument("--runs", type=int, default=3, help="turns of each server, whose median counts")
-    parser.add_argument("--seconds", type=int, default=2, help="the length of a turn of pgbench")
-    parser.add_argument("--clients", type=int, default=1, help="connections of pgbench")
+    parser.add_argument("--seconds", type=positive, default=2, help="the length of a turn of pgbench")
+    parser.add_argument("--clients", type=positive, default=1, help="connections of pgbench")
     options = parser.parse_args()
-    if min(options.runs, options.seconds, options.clients) < 1:
-        parser.error("numbers must be positive")
     if "tpch" in options.workloads and not (options.tpch / "schema.sql").exists():
         parser.error(f"{options.tpch} lacks the files of TPC-H; --help shows how to write them")
-    # Like Ctrl-C, this stops the servers and removes their data.
-    signal.signal(signal.SIGTERM, signal.default_int_handler)
-    try:
-        run(options)
-    except (BenchmarkError, OSError, psycopg.Error) as error:
-        print(f"error: {error}", file=sys.stderr)
-        return 1
-    except KeyboardInterrupt:
-        return 130
-    return 0
+    return exit_status(lambda: run(options), psycopg.Error)
 
 
 def run(options: argparse.Namespace) -> None:

@@ -2,40 +2,21 @@
 
 import argparse
 import random
-import signal
-import sys
-from pathlib import Path
 from statistics import median
 
 import websocket
 
 from peers import subscriptions
-from peers.error import BenchmarkError
-from peers.options import TARGET
+from peers.command import exit_status, new_parser, positive
 from peers.subscriptions.chat import serving
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(
-        description=subscriptions.__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
-    )
-    parser.add_argument("--photondb", type=Path, default=TARGET / "release/photondb", help="a program with SQL")
-    parser.add_argument("--users", type=int, default=100_000, help="subscribed users of the second server")
-    parser.add_argument("--inserts", type=int, default=2000, help="inserts of a turn")
-    parser.add_argument("--runs", type=int, default=7, help="turns of each server, whose median counts")
+    parser = new_parser(subscriptions.__doc__, runs=7)
+    parser.add_argument("--users", type=positive, default=100_000, help="subscribed users of the second server")
+    parser.add_argument("--inserts", type=positive, default=2000, help="inserts of a turn")
     options = parser.parse_args()
-    if min(options.users, options.inserts, options.runs) < 1:
-        parser.error("numbers must be positive")
-    # Like Ctrl-C, this stops the servers and removes their data.
-    signal.signal(signal.SIGTERM, signal.default_int_handler)
-    try:
-        run(options)
-    except (BenchmarkError, OSError, websocket.WebSocketException) as error:
-        print(f"error: {error}", file=sys.stderr)
-        return 1
-    except KeyboardInterrupt:
-        return 130
-    return 0
+    return exit_status(lambda: run(options), websocket.WebSocketException)
 
 
 def run(options: argparse.Namespace) -> None:
