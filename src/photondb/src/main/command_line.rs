@@ -184,7 +184,7 @@ pub enum Command {
     /// Write tables to files of JSON or CSV
     #[command(after_help = with_exit_codes(&format!("{}\n\n{CONSISTENCY}", export::EXAMPLES)))]
     Export(Box<ExportArguments>),
-    /// Insert the documents of JSON or CSV files into tables
+    /// Insert the documents of CSV, JSON, Excel or Parquet files into tables
     #[command(after_help = with_exit_codes(import::EXAMPLES))]
     Import(Box<ImportArguments>),
     /// Copy the data of a running RethinkDB server
