@@ -4,6 +4,7 @@ mod api_key;
 mod bearer;
 mod erasure;
 mod lease;
+mod owned_rows;
 mod port_key;
 mod revocations;
 mod store;

@@ -1,0 +1,230 @@
+//! Deletes the rows that `owner` rules assign to a uid. Foreign keys hold after every step.
+
+use std::collections::HashSet;
+use std::ops::Bound;
+use std::sync::Arc;
+
+use photondb_catalog::{Catalog, FieldKind, RuleField, State, Table};
+use photondb_datum::key::encode_primary_in;
+use photondb_datum::{Datum, Text};
+use photondb_reql::ReqlError;
+use photondb_table::limits::{CASCADE_BYTES_MAX, TRANSACTION_ATTEMPTS_MAX};
+use photondb_table::{
+    Acknowledgement, Budget, DatumRange, Direction, ReadOp, ReturnChanges, RowError, Shards, Source,
+    TableError, Transaction, Verb, WriteFunction, WriteKind, WriteOp,
+};
+
+use super::now_ms;
+use crate::system::Sources;
+
+type Result<T> = std::result::Result<T, ReqlError>;
+
+/// Deletes the rows of a uid in some tables. Fails if its user was restored or created anew since `state`. Blocks.
+pub(super) fn erase_owned(
+    sources: &Sources,
+    state: &State,
+    uid: &Text,
+    includes: fn(&Table) -> bool,
+) -> Result<()> {
+    // A view follows its tables.
+    let tables = state.tables().filter(|table| table.view.is_none() && includes(table));
+    let owned = tables.filter_map(|table| {
+        Some(OwnedRows {
+            owner: table.rules.as_ref()?.rules.owner.clone()?,
+            table: Arc::clone(table),
+            uid: uid.clone(),
+            deleted_at_ms: state.user(uid).and_then(|user| user.deleted_at_ms),
+            catalog: Arc::clone(&sources.catalog),
+            cleared_columns: None,
+        })
+    });
+    let owned: Vec<_> = owned.collect();
+    let keys = owned.iter().flat_map(|rows| &rows.table.declarations().foreign_keys);
+    let targets: HashSet<_> = keys.map(|key| key.table).collect();
+    let (referenced, others): (Vec<_>, _) =
+        owned.into_iter().partition(|rows| targets.contains(&rows.table.id));
+    let outcome = delete_in_rounds(sources, others);
+    if let Err(error) = delete_together(sources, &referenced) {
+        tracing::debug!(detail = error.message, "rows could not be erased in one transaction");
+        clear_references(sources, &referenced);
+        delete_in_rounds(sources, referenced)?;
+    }
+    outcome
+}
+
+/// Deletes all rows in one statement, so they may refer to each other in chains and cycles.
+fn delete_together(sources: &Sources, tables: &[OwnedRows]) -> Result<()> {
+    let Some(first) = tables.first() else { return Ok(()) };
+    let attempt = |transaction: &Transaction| {
+        let statement = transaction.begin_statement(first.table.id, now_seconds());
+        for rows in tables {
+            rows.for_each_write(sources, |op| {
+                if transaction.memory_bytes() > CASCADE_BYTES_MAX {
+                    return Err(failed("The rows are too large for one transaction."));
+                }
+                transaction.write(op).map_err(failed)?.first_error.map_or(Ok(()), |error| Err(failed(error)))
+            })?;
+        }
+        statement.finish().map_err(failed)?.map_err(|error| failed(error.message))?;
+        wait(sources, transaction.commit().map_err(failed)?)
+    };
+    for _ in 0..TRANSACTION_ATTEMPTS_MAX {
+        let transaction = Arc::clone(&sources.shards).begin().ok_or_else(|| failed(TableError::ReadOnly))?;
+        let outcome = attempt(&transaction);
+        if !transaction.has_conflict() {
+            return outcome;
+        }
+    }
+    Err(failed(TableError::Conflict))
+}
+
+/// Deletes rows in batches. A foreign key may keep some until others are gone, so the tables that fail are retried as long as
+/// a round deletes anything.
+fn delete_in_rounds(sources: &Sources, mut tables: Vec<OwnedRows>) -> Result<()> {
+    loop {
+        let mut deleted = 0;
+        let mut failure = None;
+        tables.retain(|rows| {
+            rows.change(sources, &mut deleted).map_err(|error| failure = Some(error)).is_err()
+        });
+        if deleted == 0 {
+            return failure.map_or(Ok(()), Err);
+        }
+    }
+}
+
+/// Sets the optional references between a user's rows in USER tables to null, which breaks up their cycles and chains.
+/// Rows of other tables keep theirs, because they may have to stay for other users.
+fn clear_references(sources: &Sources, tables: &[OwnedRows]) {
+    for rows in tables.iter().filter(|rows| rows.table.declarations().is_per_user()) {
+        let declared = rows.table.declarations();
+        let keys = declared.foreign_keys.iter();
+        let columns: Vec<_> = keys
+            .filter(|key| tables.iter().any(|other| other.table.id == key.table))
+            .flat_map(|key| &key.columns)
+            .filter(|name| !declared.key_columns.contains(name))
+            .filter(|name| declared.column(name).is_none_or(|column| column.is_nullable))
+            .cloned()
+            .collect();
+        if columns.is_empty() {
+            continue;
+        }
+        let clearing = OwnedRows { cleared_columns: Some(columns), ..rows.clone() };
+        if let Err(error) = clearing.change(sources, &mut 0) {
+            // A check may refuse the null. The deletion can still succeed, and otherwise reports its own error.
+            tracing::debug!(detail = error.message, "references could not be cleared before an erasure");
+        }
+    }
+}
+
+/// The rows of a uid in one table, and how to change them.
+#[derive(Clone)]
+struct OwnedRows {
+    table: Arc<Table>,
+    owner: RuleField,
+    uid: Text,
+    /// When the user with this uid was deleted. `None` for an account.
+    deleted_at_ms: Option<u64>,
+    catalog: Arc<Catalog>,
+    /// The columns to set to null. `None` deletes the rows.
+    cleared_columns: Option<Vec<Text>>,
+}
+
+impl OwnedRows {
+    /// Changes all rows that can be changed, and counts the deleted ones.
+    fn change(&self, sources: &Sources, deleted: &mut u64) -> Result<()> {
+        let mut refusal = None;
+        self.for_each_write(sources, |op| {
+            let summary = sources.shards.write(op).map_err(failed)?;
+            *deleted += summary.deleted;
+            refusal = refusal.take().or(summary.first_error);
+            wait(sources, summary.acknowledgement)
+        })?;
+        refusal.map_or(Ok(()), |error| Err(failed(error)))
+    }
+
+    /// Passes a write for each batch of rows to `run`. Rows usually refer to earlier ones, so the last come first.
+    fn for_each_write(&self, sources: &Sources, mut run: impl FnMut(WriteOp) -> Result<()>) -> Result<()> {
+        let Some(source) = rows_of(&self.table, &self.owner, &self.uid)? else { return Ok(()) };
+        let read = ReadOp { direction: Direction::Backward, ..ReadOp::new(self.table.id, source) };
+        let mut stream = sources.shards.read(read).map_err(failed)?;
+        let verb = if self.cleared_columns.is_some() { Verb::Update } else { Verb::Delete };
+        let mut has_more = true;
+        while has_more {
+            TableError::check_cancelled().map_err(failed)?;
+            let mut rows = Vec::new();
+            has_more = stream.next_batch(Budget::default(), &mut rows).map_err(failed)?;
+            if rows.is_empty() {
+                continue;
+            }
+            let keys = rows.iter().filter_map(|row| row.get(&self.table.primary_key)).collect();
+            run(WriteOp {
+                table: self.table.id,
+                kind: WriteKind::Replace { keys, function: Arc::new(self.clone()), verb },
+                durability: None,
+                return_changes: ReturnChanges::No,
+                ignore_write_hook: true,
+                now_seconds: now_seconds(),
+                rules: None,
+            })?;
+        }
+        Ok(())
+    }
+
+    /// A row with several owners stays for the others.
+    fn is_only_owner(&self, row: &Datum) -> bool {
+        let mut owners = self.owner.values(row.view()).peekable();
+        owners.peek().is_some() && owners.all(|owner| owner.as_str() == Some(&self.uid))
+    }
+}
+
+impl WriteFunction for OwnedRows {
+    fn new_row(&self, old: &Datum) -> std::result::Result<Datum, RowError> {
+        if self.catalog.state().user(&self.uid).is_some_and(|user| user.deleted_at_ms != self.deleted_at_ms) {
+            return Err(RowError::new(format!("User `{}` has changed during the erasure.", self.uid)));
+        }
+        let Some(row) = old.as_object().filter(|_| self.is_only_owner(old)) else { return Ok(old.clone()) };
+        let Some(columns) = &self.cleared_columns else { return Ok(Datum::Null) };
+        Ok(Datum::Object(columns.iter().fold(row.clone(), |row, name| row.with(name.clone(), Datum::Null))))
+    }
+}
+
+fn wait(sources: &Sources, acknowledgement: Acknowledgement) -> Result<()> {
+    acknowledgement
+        .wait(sources.engine.as_ref())
+        .map_err(|error| ReqlError::op_indeterminate(error.to_string()))
+}
+
+fn now_seconds() -> f64 {
+    now_ms() as f64 / 1000.0
+}
+
+fn failed(error: impl ToString) -> ReqlError {
+    ReqlError::op_failed(error.to_string())
+}
+
+/// The rows that have a uid in the field of their owner. `None` if it is too long for the primary key.
+fn rows_of(table: &Table, owner: &RuleField, uid: &Text) -> Result<Option<Source>> {
+    let uid = Datum::String(uid.clone());
+    Ok(match owner.kind() {
+        FieldKind::PrimaryKey => {
+            encode_primary_in(&uid, || table.long_keys).is_ok().then(|| Source::PrimaryKeys(vec![uid]))
+        }
+        FieldKind::KeyPrefix => {
+            let first = Datum::array([uid.clone()]);
+            let last = Datum::array([uid, Datum::MaxVal]);
+            let is_key = encode_primary_in(&first, || table.long_keys).is_ok();
+            is_key.then(|| Source::Primary(DatumRange::new(Bound::Included(first), Bound::Included(last))))
+        }
+        FieldKind::Ordinary => {
+            let index =
+                table.rules.as_ref().and_then(|rules| rules.index_of(owner)).filter(|index| index.ready);
+            let building =
+                || ReqlError::op_failed(format!("The rules of table `{}` have no index yet.", table.name));
+            Some(Source::Index {
+                index: index.ok_or_else(building)?.id,
+                ranges: vec![DatumRange::point(uid)],
+            })
+        }
+    })
+}
