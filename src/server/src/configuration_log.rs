@@ -70,8 +70,8 @@ pub(crate) fn changes(old: &State, new: &State) -> Vec<Change> {
             (None, None) => {}
         }
     }
-    for (before, after) in differences(old.users(), new.users(), |user| user.name.clone()) {
-        user(old, before.map(Arc::as_ref), new, after.map(Arc::as_ref), &mut changes);
+    for (before, after) in old.changed_users(new) {
+        user(old, before, new, after, &mut changes);
     }
     for (before, after) in differences(old.storages(), new.storages(), |storage| storage.name.clone()) {
         let (storage, done) = match (before, after) {

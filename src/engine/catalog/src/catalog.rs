@@ -13,6 +13,7 @@ use photondb_table::{
     IndexObserver, ShardMap, TableLayout, TableLayouts, Tables, WritePause, delete_sequences,
 };
 
+use crate::chunked_map::ChunkedMap;
 use crate::codec::{self, METADATA_TREE};
 use crate::command::{Command, Edit};
 use crate::databases::FIRST_DATABASE;
@@ -360,7 +361,7 @@ fn create(engine: &dyn Engine, random: &dyn Random, options: &CatalogOptions) ->
         databases: Default::default(),
         databases_by_id: Default::default(),
         tables: Default::default(),
-        users: Arc::new([(admin.name.clone(), admin.clone())].into()),
+        users: Arc::new(ChunkedMap::from_sorted(vec![(admin.name.clone(), admin.clone())])),
         linked_users: Arc::default(),
         plugins: Arc::default(),
         storages: crate::cold::built_in_storages(),

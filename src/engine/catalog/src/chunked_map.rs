@@ -2,6 +2,7 @@
 
 use std::borrow::Borrow;
 use std::cmp::Ordering;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// Maximum number of entries in a chunk. A change copies one chunk, and copying the map copies the
@@ -19,6 +20,12 @@ pub(crate) struct ChunkedMap<K, V> {
 impl<K, V> Default for ChunkedMap<K, V> {
     fn default() -> Self {
         Self { chunks: Vec::new(), len: 0 }
+    }
+}
+
+impl<K: Ord + Clone, V: Clone> From<BTreeMap<K, V>> for ChunkedMap<K, V> {
+    fn from(map: BTreeMap<K, V>) -> Self {
+        Self::from_sorted(map.into_iter().collect())
     }
 }
 
@@ -193,7 +200,6 @@ impl<I: Iterator> ExactSizeIterator for Counted<I> {}
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeMap;
 
     use photondb_base::{Random, SeededRandom};
 

@@ -87,7 +87,7 @@ fn load_others(snapshot: &dyn Snapshot) -> Result<Option<State>> {
     read_others(KeyRange::half_open(vec![DATABASE], vec![TABLE]))?;
     read_others(KeyRange::new(Bound::Included(Bytes::from_static(&[TABLE + 1])), Bound::Unbounded))?;
     state.plugins = crate::plugins::stored(snapshot)?;
-    state.users = Arc::new(users);
+    state.users = Arc::new(users.into());
     state.linked_users = Arc::new(crate::profiles::linked_users(&state));
     state.others = server_record::stored_servers(snapshot)?.into();
     Ok(Some(state))

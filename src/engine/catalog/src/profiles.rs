@@ -6,6 +6,7 @@ use std::sync::Arc;
 use photondb_datum::{Datum, Text};
 
 use crate::catalog::{Applied, CatalogEditor, new_credentials};
+use crate::chunked_map::ChunkedMap;
 use crate::codec::whole;
 use crate::command::{Command, Edit};
 use crate::error::CatalogError;
@@ -18,7 +19,7 @@ use crate::users::{self, ADMIN};
 type Result<T> = std::result::Result<T, CatalogError>;
 
 /// The names of users by their providers and subjects.
-pub(crate) type LinkedUsers = BTreeMap<(Text, Text), Text>;
+pub(crate) type LinkedUsers = ChunkedMap<(Text, Text), Text>;
 
 /// The properties of a user that SQL sets.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -109,11 +110,14 @@ pub(crate) fn link(state: &mut State, name: &str, subject: Option<&(Text, Text)>
     if let Some(old) = old {
         linked.remove(old);
     }
-    linked.extend(subject.map(|subject| (subject.clone(), name.into())));
+    if let Some(subject) = subject {
+        linked.insert(subject.clone(), name.into());
+    }
 }
 
 pub(crate) fn linked_users(state: &State) -> LinkedUsers {
-    state.users().filter_map(|user| Some((user.profile.oauth.clone()?, user.name.clone()))).collect()
+    let linked = state.users().filter_map(|user| Some((user.profile.oauth.clone()?, user.name.clone())));
+    BTreeMap::from_iter(linked).into()
 }
 
 impl State {
@@ -124,8 +128,7 @@ impl State {
 
     /// The users that have lost their subject in a newer state. `None` if the two states link the same subjects.
     pub fn users_unlinked_in<'a>(&'a self, newer: &'a Self) -> Option<impl Iterator<Item = &'a Text>> {
-        let lost =
-            self.linked_users.iter().filter(|(subject, name)| newer.linked_users.get(subject) != Some(name));
-        (self.linked_users != newer.linked_users).then(|| lost.map(|(_, name)| name))
+        let changed = self.linked_users.differences(&newer.linked_users, Text::eq);
+        (!changed.is_empty()).then(|| changed.into_iter().filter_map(|(lost, _)| lost))
     }
 }

@@ -7,6 +7,7 @@ use photondb_base::{DatabaseId, LogPosition, TableId};
 use photondb_datum::Text;
 use photondb_table::cold::StorageDefinition;
 
+use crate::chunked_map::ChunkedMap;
 use crate::error::CatalogError;
 use crate::model::{ClusterConfig, Database, Index, Server, ServerId, Table, User};
 use crate::placement::Work;
@@ -45,7 +46,7 @@ pub struct State {
     pub(crate) databases: BTreeMap<Text, Arc<Database>>,
     pub(crate) databases_by_id: HashMap<DatabaseId, Arc<Database>>,
     pub(crate) tables: TableSet,
-    pub(crate) users: Arc<BTreeMap<Text, Arc<User>>>,
+    pub(crate) users: Arc<ChunkedMap<Text, Arc<User>>>,
     pub(crate) linked_users: Arc<LinkedUsers>,
     pub(crate) plugins: PluginList,
     pub(crate) storages: Arc<BTreeMap<Text, Arc<StorageDefinition>>>,

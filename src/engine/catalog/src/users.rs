@@ -124,7 +124,7 @@ impl CatalogEditor<'_> {
 }
 
 pub(crate) fn create(edit: &mut Edit, name: Text, password: NewPassword) -> Result<(), CatalogError> {
-    if edit.state.users.contains_key(&name) {
+    if edit.state.user(&name).is_some() {
         return Err(CatalogError::UserExists(name.to_string()));
     }
     let NewPassword { credentials, is_set } = password;
@@ -158,7 +158,7 @@ pub(crate) fn put(
     deleted_at_ms: Option<u64>,
 ) -> Result<(), CatalogError> {
     match password {
-        Some(password) if edit.state.users.contains_key(&name) => set_password(edit, &name, password)?,
+        Some(password) if edit.state.user(&name).is_some() => set_password(edit, &name, password)?,
         Some(password) => create(edit, name.clone(), password)?,
         None => {}
     }
@@ -267,9 +267,18 @@ impl State {
         self.user(name).filter(|user| user.deleted_at_ms.is_none())
     }
 
+    /// The users that differ in a newer state, before and after. The parts that both states share are skipped.
+    pub fn changed_users<'a>(
+        &'a self,
+        newer: &'a Self,
+    ) -> impl Iterator<Item = (Option<&'a User>, Option<&'a User>)> {
+        let changed = self.users.differences(&newer.users, |old, new| Arc::ptr_eq(old, new) || old == new);
+        changed.into_iter().map(|(old, new)| (old.map(Arc::as_ref), new.map(Arc::as_ref)))
+    }
+
     /// The names of the users that are dropped or deleted in a newer state, but not in this one.
     pub fn users_deleted_in<'a>(&'a self, newer: &'a Self) -> impl Iterator<Item = &'a Text> {
-        let users = (!Arc::ptr_eq(&self.users, &newer.users)).then(|| self.users()).into_iter().flatten();
+        let users = self.changed_users(newer).filter_map(|(old, _)| old);
         users
             .filter(|user| user.deleted_at_ms.is_none() && newer.active_user(&user.name).is_none())
             .map(|user| &user.name)
@@ -277,7 +286,7 @@ impl State {
 
     /// The users who have another password in a newer state.
     pub fn passwords_changed_in<'a>(&'a self, newer: &'a Self) -> impl Iterator<Item = &'a Text> {
-        let users = (!Arc::ptr_eq(&self.users, &newer.users)).then(|| self.users()).into_iter().flatten();
+        let users = self.changed_users(newer).filter_map(|(old, _)| old);
         users
             .filter(|user| newer.user(&user.name).is_some_and(|now| now.credentials != user.credentials))
             .map(|user| &user.name)
