@@ -33,6 +33,12 @@ pub enum Inspection {
     Storages,
     /// `SHOW USERS`
     Users,
+    /// `SHOW JOBS`
+    Jobs,
+    /// `SHOW LIVE QUERIES`
+    LiveQueries,
+    /// `SHOW BACKUPS`, of one database or of all.
+    Backups(Option<String>),
     /// `SHOW STATS FOR TABLE name`
     Statistics(TableName),
     /// `DESCRIBE name`

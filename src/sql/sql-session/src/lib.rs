@@ -30,6 +30,7 @@ pub use reply::{CopyIn, Notice, Prepared, Reply, Tag};
 pub use session::{Canceller, Rows, SqlSession, TransactionStatus};
 pub use settings::Settings;
 pub use statement::Statement;
+pub use wire::reencode_peer_message;
 
 /// Lets a server run SQL, also for the clients of other servers. Every server needs this, whichever ports it opens.
 pub fn register(process: &ProcessState) {

@@ -35,6 +35,15 @@ pub(crate) enum Answer {
     NotLeader,
 }
 
+/// Decodes a call or an answer of a peer and encodes it again, for fuzzing. `None` if it is malformed.
+pub fn reencode_peer_message(bytes: &[u8], is_answer: bool) -> Option<Bytes> {
+    if is_answer {
+        Some(Answer::from_bytes(bytes).ok()?.to_bytes())
+    } else {
+        Some(Message::from_bytes(bytes).ok()?.to_bytes())
+    }
+}
+
 /// A value that can be sent.
 pub(crate) trait Wire: Sized {
     fn write(&self, output: &mut Vec<u8>);

@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use photondb_catalog::{ADMIN, Permission, Scope};
+use photondb_catalog::{ADMIN, Permission, Role, Scope};
 use photondb_sql_plan::ast::{self, Action, GrantObjects, Privileges};
 use photondb_sql_plan::table_name;
 use photondb_sql_value::{Error, Result, SqlState};
+use photondb_table::{AccessLevel, TableType};
 
 use super::plain_name;
 use crate::change::Change;
@@ -57,10 +58,33 @@ fn set(
                     change.state.user(&user).and_then(|user| user.grants.at(*scope).get(Permission::Delete));
                 values.entry(Permission::Delete.name()).or_insert(was_granted.unwrap_or_default());
             }
+            if is_granted && let Some(reason) = why_ineffective(change, &user, *scope) {
+                change
+                    .host
+                    .notice(format!("the grant has no effect while \"{user}\" has the role user: {reason}"));
+            }
             queries.push(format!("{term}.grant({}, {})", quoted(&user), serde_json::json!(values)));
         }
     }
     queries.iter().try_for_each(|query| run_reql(change.host, query).map(drop))
+}
+
+/// Why a user with the role `user` cannot use an object despite a grant.
+fn why_ineffective(change: &Change<'_>, user: &str, scope: Scope) -> Option<String> {
+    // Only those who manage users may learn their roles.
+    if change.state.role(user) != Some(Role::User)
+        || !change.state.manages_credentials(change.host.principal())
+    {
+        return None;
+    }
+    let Scope::Table(_, id) = scope else { return Some("that role cannot define tables".to_owned()) };
+    let table = change.state.table_by_id(id)?;
+    let reason = match table.declarations().table_type {
+        Some(TableType::Shared(AccessLevel::Private)) => "is PRIVATE; set its ACCESS LEVEL to RESTRICTED",
+        _ if table.rules.is_none() => "has no row rules; add some, or use a SHARED table",
+        _ => return None,
+    };
+    Some(format!("\"{}\" {reason}", table.name))
 }
 
 fn permissions(privileges: &Privileges, is_about_rows: bool, is_granted: bool) -> Result<Vec<Permission>> {

@@ -182,7 +182,14 @@ fn apply(draft: &mut Draft<'_>, name: &str, value: &str) -> Result<()> {
             draft.settings.lifetime_seconds =
                 Some(seconds(value).ok_or_else(|| expected("a positive number of seconds"))? as f64);
         }
-        ("ephemeral", Some(TableType::Stream { is_ephemeral, .. })) => *is_ephemeral = flag()?,
+        ("ephemeral", Some(TableType::Stream { is_ephemeral, .. })) => {
+            *is_ephemeral = flag()?;
+            if *is_ephemeral && !draft.state.members().is_empty() {
+                draft
+                    .host
+                    .notice("a cluster keeps the rows of an EPHEMERAL stream until they expire".to_owned());
+            }
+        }
         ("max_buffer", Some(TableType::Stream { rows_max, .. })) => {
             *rows_max = (value != NONE)
                 .then(|| count(value).ok_or_else(|| expected("a positive number of rows")))

@@ -13,7 +13,7 @@ use crate::administration::{Administration, BackupStatement, Inspection};
 use crate::command::Command;
 
 /// Statements of KalamDB that have no counterpart.
-const REFUSED: [&str; 12] = [
+const REFUSED: [&str; 10] = [
     "ACK",
     "ALTER TOPIC",
     "CLEAR TOPIC",
@@ -21,8 +21,6 @@ const REFUSED: [&str; 12] = [
     "CREATE TOPIC",
     "DROP TOPIC",
     "RESET CONSUMER GROUP",
-    "SHOW BACKUP FOR",
-    "SHOW BACKUPS",
     "SHOW EXPORT",
     "SHOW MANIFEST",
     "CREATE USER MAPPING FOR",
@@ -36,6 +34,10 @@ const RULES: [Rule; 5] = [inspection, users::parse, storages::parse, backup, kil
 pub(super) fn parse(mut cursor: Cursor<'_>) -> Result<Option<Syntax>> {
     if let Some(name) = cursor.one_of(&REFUSED) {
         return Err(Error::unsupported(name));
+    }
+    if cursor.words("create policy") {
+        return Err(Error::unsupported("CREATE POLICY")
+            .with_hint("Use CREATE USER TABLE, or give the table row rules."));
     }
     if let Some(tokens) = namespace_as_schema(cursor) {
         return syntax(cursor.source, tokens).map(Some);
@@ -114,6 +116,14 @@ fn inspection(cursor: &mut Cursor<'_>) -> Result<Option<Administration>> {
         Inspection::Storages
     } else if cursor.words("users") {
         Inspection::Users
+    } else if cursor.words("jobs") {
+        Inspection::Jobs
+    } else if cursor.words("live queries") {
+        Inspection::LiveQueries
+    } else if cursor.one_of(&["backups for", "backup for"]).is_some() {
+        Inspection::Backups(Some(cursor.namespace()?))
+    } else if cursor.words("backups") {
+        Inspection::Backups(None)
     } else if cursor.one_of(&["stats for table", "stats for", "table stats"]).is_some() {
         Inspection::Statistics(cursor.table_name()?)
     } else if cursor.one_of(&["columns from", "columns in"]).is_some() {

@@ -9,9 +9,10 @@ use photondb_sql_plan::{Inspection, Schema, Table, TableName};
 use photondb_sql_value::Kind::{Bool, Int4, Int8, Text, Timestamptz};
 use photondb_sql_value::{Error, Result, SqlState};
 
-use super::{Administrator, Columns, Report};
+use super::{Administrator, Columns, Report, backups};
 use crate::errors::no_namespace;
 use crate::host::names::Names;
+use crate::host::system::jobs::{JOBS, LIVE_QUERIES};
 use crate::host::system::objects::{self, NAMESPACES, STORAGES, TABLE_SCHEMAS, USERS};
 use crate::host::system::{SYSTEM_NAMESPACE, row, timestamp};
 
@@ -42,6 +43,9 @@ pub(super) fn columns(statement: &Inspection) -> Columns {
         Inspection::Tables(_) => TABLES,
         Inspection::Storages => STORAGES.columns,
         Inspection::Users => USERS.columns,
+        Inspection::Jobs => JOBS.columns,
+        Inspection::LiveQueries => LIVE_QUERIES.columns,
+        Inspection::Backups(_) => backups::COLUMNS,
         Inspection::Statistics(_) => STATISTICS,
         Inspection::Columns(_) => COLUMNS,
         Inspection::History(_) => TABLE_SCHEMAS.columns,
@@ -55,6 +59,9 @@ pub(super) fn run(administrator: &Administrator<'_>, statement: &Inspection) -> 
         Inspection::Tables(namespace) => tables(names, namespace.as_deref())?,
         Inspection::Storages => (STORAGES.rows)(names)?,
         Inspection::Users => (USERS.rows)(names)?,
+        Inspection::Jobs => (JOBS.rows)(names)?,
+        Inspection::LiveQueries => (LIVE_QUERIES.rows)(names)?,
+        Inspection::Backups(database) => backups::list(administrator, database.as_deref())?,
         Inspection::Statistics(name) => vec![statistics(administrator, name)?],
         Inspection::Columns(name) => column_rows(&*find(administrator, name)?),
         Inspection::History(name) => objects::version_rows(names, find_stored(administrator, name)?)?,

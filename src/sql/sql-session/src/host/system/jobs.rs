@@ -23,7 +23,7 @@ use crate::host::names::Names;
 const HISTORY_MAX: usize = 1000;
 const RUNNING: &str = "running";
 
-pub(super) const JOBS: SystemTable = SystemTable {
+pub(in crate::host) const JOBS: SystemTable = SystemTable {
     name: "jobs",
     columns: &[
         ("job_id", Text),
@@ -42,7 +42,7 @@ pub(super) const JOBS: SystemTable = SystemTable {
     rows: jobs,
 };
 
-pub(super) const LIVE_QUERIES: SystemTable = SystemTable {
+pub(in crate::host) const LIVE_QUERIES: SystemTable = SystemTable {
     name: "live_queries",
     columns: &[
         ("live_id", Text),

@@ -39,7 +39,7 @@ pub(super) struct Manifest {
 /// The place of one backup.
 pub(super) struct BackupDirectory {
     /// The path as the statement has it.
-    name: String,
+    pub(super) name: String,
     root: PathBuf,
     path: PathBuf,
 }
@@ -71,6 +71,39 @@ impl BackupDirectory {
             }
         }
         if path == root { Err(refused()) } else { Ok(Self { name: name.to_owned(), root, path }) }
+    }
+
+    /// Finds the backups below the backup directory, without following links.
+    pub(super) fn all(backups: &Backups, cancel: &Cancel) -> Result<Vec<Self>> {
+        let root = std::path::absolute(backups.directory()).map_err(io_error)?;
+        let mut found = Vec::new();
+        let mut pending = vec![PathBuf::new()];
+        while let Some(name) = pending.pop() {
+            if cancel.is_cancelled() {
+                return Err(cancelled());
+            }
+            let path = root.join(&name);
+            if path != root && path.join(MANIFEST).exists() {
+                found.push(Self { name: name.display().to_string(), root: root.clone(), path });
+                continue;
+            }
+            let entries = match fs::read_dir(&path) {
+                // The directory is created with the first backup, and a volume may have a `lost+found`.
+                Err(error) if error.kind() == io::ErrorKind::NotFound || name.ends_with("lost+found") => {
+                    continue;
+                }
+                entries => entries.map_err(io_error)?,
+            };
+            for entry in entries {
+                let entry = entry.map_err(io_error)?;
+                if entry.file_type().map_err(io_error)?.is_dir()
+                    && !entry.file_name().to_string_lossy().starts_with('.')
+                {
+                    pending.push(name.join(entry.file_name()));
+                }
+            }
+        }
+        Ok(found)
     }
 
     pub(super) fn dump(&self) -> PathBuf {
@@ -120,6 +153,15 @@ impl BackupDirectory {
 
     /// Reads the manifest, and compares the dump with it.
     pub(super) fn verify(&self, cancel: &Cancel) -> Result<Manifest> {
+        let manifest = self.manifest()?;
+        let (bytes, sha256) = checksum(&self.dump(), cancel)?;
+        if bytes != manifest.bytes || sha256 != manifest.sha256 {
+            return Err(self.damaged(format!("{DUMP} has another checksum")));
+        }
+        Ok(manifest)
+    }
+
+    pub(super) fn manifest(&self) -> Result<Manifest> {
         if !self.path.is_dir() {
             return Err(Error::new(
                 SqlState::UNDEFINED_OBJECT,
@@ -135,10 +177,6 @@ impl BackupDirectory {
             .map_err(|error| self.damaged(format!("{MANIFEST}: {error}")))?;
         if manifest.format != FORMAT {
             return Err(Error::unsupported(format!("format {} of backups", manifest.format)));
-        }
-        let (bytes, sha256) = checksum(&self.dump(), cancel)?;
-        if bytes != manifest.bytes || sha256 != manifest.sha256 {
-            return Err(self.damaged(format!("{DUMP} has another checksum")));
         }
         Ok(manifest)
     }

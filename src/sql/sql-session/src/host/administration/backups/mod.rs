@@ -1,4 +1,4 @@
-//! `BACKUP DATABASE`, `RESTORE DATABASE` and `SHOW BACKUP`.
+//! `BACKUP DATABASE`, `RESTORE DATABASE`, `SHOW BACKUP` and `SHOW BACKUPS`.
 //!
 //! A backup is a directory with a dump of one snapshot, and a manifest with the dump's checksum.
 
@@ -6,10 +6,13 @@ mod directory;
 mod restore;
 mod snapshot;
 
+use std::sync::Arc;
+
 use photondb_archive::ArchiveError;
 use photondb_datum::Datum;
 use photondb_reql::TermType;
 use photondb_reql::text::TextQuery;
+use photondb_server::backups::Backups;
 use photondb_sql_exec::Row;
 use photondb_sql_plan::BackupStatement;
 use photondb_sql_schema::Host;
@@ -19,6 +22,7 @@ use photondb_sql_value::{Error, Result, SqlState};
 use self::directory::{BackupDirectory, Manifest};
 use super::{Administrator, Columns, Report};
 use crate::errors::from_reql;
+use crate::host::names::Names;
 use crate::host::system::{row, timestamp};
 
 pub(super) const COLUMNS: Columns = &[
@@ -37,16 +41,10 @@ const CONFIG: &str = "config";
 
 pub(super) fn run(administrator: &Administrator<'_>, statement: &BackupStatement) -> Result<Report> {
     let names = administrator.names();
-    if !names.state.manages_credentials(names.caller.principal()) {
-        return Err(Error::new(SqlState::INSUFFICIENT_PRIVILEGE, "permission denied for backups")
-            .with_hint("Log in with the password of a user with the role dba or system."));
-    }
     let (BackupStatement::Take { path, .. }
     | BackupStatement::Restore { path, .. }
     | BackupStatement::Show(path)) = statement;
-    let backups = names.leading_database()?.sources.backups.clone();
-    let backups =
-        backups.ok_or_else(|| Error::unsupported("a backup on a server without a data directory"))?;
+    let backups = permitted_backups(names)?;
     let directory = BackupDirectory::resolve(&backups, path)?;
     let (tag, outcome, skipped) = match statement {
         BackupStatement::Take { database, if_exists, .. } => (
@@ -68,6 +66,34 @@ pub(super) fn run(administrator: &Administrator<'_>, statement: &BackupStatement
         }
         outcome => Ok(Report { tag, rows: vec![summary(outcome?, path, &names.state.server().name)] }),
     }
+}
+
+/// Lists the backups of one database or of all, the oldest first. Their checksums are not verified.
+pub(super) fn list(administrator: &Administrator<'_>, database: Option<&str>) -> Result<Vec<Row>> {
+    let names = administrator.names();
+    let backups = permitted_backups(names)?;
+    let mut found = Vec::new();
+    for directory in BackupDirectory::all(&backups, names.caller.cancel())? {
+        match directory.manifest() {
+            Ok(manifest) => found.push((manifest, directory.name)),
+            Err(error) => administrator.definer.notice(format!("{}, skipping", error.message())),
+        }
+    }
+    found.retain(|(manifest, _)| database.is_none_or(|name| manifest.database == names.database_of(name)));
+    found.sort_by_key(|(manifest, _)| manifest.created_at_ms);
+    Ok(found
+        .into_iter()
+        .map(|(manifest, path)| summary(manifest, &path, &names.state.server().name))
+        .collect())
+}
+
+fn permitted_backups(names: &Names) -> Result<Arc<Backups>> {
+    if !names.state.manages_credentials(names.caller.principal()) {
+        return Err(Error::new(SqlState::INSUFFICIENT_PRIVILEGE, "permission denied for backups")
+            .with_hint("Log in with the password of a user with the role dba or system."));
+    }
+    let backups = names.leading_database()?.sources.backups.clone();
+    backups.ok_or_else(|| Error::unsupported("a backup on a server without a data directory"))
 }
 
 fn summary(manifest: Manifest, path: &str, server: &str) -> Row {
