@@ -6,7 +6,7 @@ import { copyFileSync, existsSync } from "node:fs";
 import { join } from "node:path";
 
 function compile() {
-  const options = { cwd: import.meta.dirname, stdio: ["ignore", "pipe", "inherit"] };
+  const options = { cwd: import.meta.dirname, stdio: ["ignore", "pipe", "inherit"], maxBuffer: Infinity };
   const cargo = (words) => execFileSync("cargo", words.split(" "), options);
   cargo("build --release --locked -p photondb -p photondb-node --features photondb/sql");
   const { target_directory } = JSON.parse(cargo("metadata --no-deps --format-version 1"));

@@ -4,6 +4,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 
 use photondb_catalog::ADMIN;
+use photondb_datum::json::{self, ParseLimits};
 use photondb_server::protocol::{ClientSession, Identity, LoginError};
 use tokio::sync::OnceCell;
 
@@ -25,8 +26,19 @@ pub(crate) enum Credential {
     User(String),
     /// An API key or a token.
     Token(String),
+    /// A token for trees, and the secret with which it must be signed.
+    Signed { token: String, secret: String },
     /// A visitor of trees who has not logged in.
     Visitor,
+}
+
+impl Credential {
+    fn signed(token: &str, secret_json: &str) -> Result<Self> {
+        match json::parse(secret_json.as_bytes(), ParseLimits::default())?.as_str() {
+            None | Some("") => Err(Error::Invalid("A secret must be a string that is not empty.".to_owned())),
+            Some(secret) => Ok(Self::Signed { token: token.to_owned(), secret: secret.to_owned() }),
+        }
+    }
 }
 
 pub(crate) struct Session {
@@ -64,6 +76,7 @@ impl Session {
             "options" => session(self.credential.clone(), query::encode_options(json)?),
             "user" => session(Credential::User(text.to_owned()), self.options.clone()),
             "token" => session(Credential::Token(text.to_owned()), self.options.clone()),
+            "signed" => session(Credential::signed(text, json)?, self.options.clone()),
             "visitor" => session(Credential::Visitor, self.options.clone()),
             "clone" => Ok(Self::open(self.lease.with_instance(Instance::duplicate)??)),
             // They would ignore the options, of which `auth` takes rights away.
@@ -91,7 +104,9 @@ impl Session {
             Credential::User(name) => Identity::current(&components(&context)?.catalog.state(), name)
                 .ok_or_else(|| LoginError::Credential(format!("The user `{name}` does not exist."))),
             Credential::Token(token) => context.logins.log_in_bearer(token, CLIENT).await,
-            Credential::Visitor => Err(LoginError::Credential("Queries need a key or a token.".to_owned())),
+            Credential::Signed { .. } | Credential::Visitor => {
+                Err(LoginError::Credential("Queries need a key or the token of an account.".to_owned()))
+            }
         };
         let metrics = Arc::clone(&context.process.metrics.driver);
         Ok(self.lease.keep(ClientSession::new(context, metrics, identity?, CLIENT)))

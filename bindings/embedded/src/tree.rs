@@ -37,6 +37,7 @@ impl Tree {
         let caller = match &session.credential {
             Credential::User(_) => trees.caller_of(namespace, &session.client().await?).await?,
             Credential::Token(token) => trees.log_in(namespace, Some(token), None, CLIENT).await?,
+            Credential::Signed { token, secret } => trees.log_in_signed(namespace, token, secret)?,
             Credential::Visitor => trees.log_in(namespace, None, None, CLIENT).await?,
         };
         if caller.is_administrator() {

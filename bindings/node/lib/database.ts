@@ -1,4 +1,5 @@
 import { Socket } from "node:net";
+import { fileURLToPath } from "node:url";
 
 import { Cursor } from "./cursor";
 import { connect, type Driver } from "./driver";
@@ -70,6 +71,10 @@ export class Session {
 
   /** A session for text queries with further options. It opens no trees or connections. */
   withOptions(options: RunOptions): Session {
+    // Leaving it out would lift the rules for a request without a user.
+    if ("auth" in options && options.auth === undefined) {
+      throw new TypeError("The option `auth` is undefined. A visitor is `{uid: null}`.");
+    }
     const all = { ...this.#options };
     for (const [name, value] of Object.entries(options)) all[name.replace(/[A-Z]/g, "_$&").toLowerCase()] = value;
     return new Session(call<Handle>(this.#handle, "options", "", encodeJson(all)), all);
@@ -107,6 +112,11 @@ export class Database extends Session {
     return new Session(call<Handle>(this.#handle, token === null ? "visitor" : "token", token === null ? "" : token));
   }
 
+  /** A session for trees, under the rules for a token that must be signed with HS256 and this secret. */
+  asSigned(token: string, secret: string): Session {
+    return new Session(call<Handle>(this.#handle, "signed", token, encodeJson(secret)));
+  }
+
   /** A session with the permissions of a user of the database. */
   asUser(name: string): Session {
     return new Session(call<Handle>(this.#handle, "user", name));
@@ -135,7 +145,7 @@ export class Database extends Session {
 }
 
 /** Opens or creates the database in a directory. Without one, it is in memory. */
-export function open(directory?: string, options: OpenOptions = {}): Database {
+export function open(directory?: string | URL, options: OpenOptions = {}): Database {
   if (directory === undefined || directory === ":memory:") {
     if (Object.keys(options).length > 0) throw new PhotonError("Invalid", "A database in memory has no options.");
     return new Database(call<Handle>(root, "memory", ""));
@@ -143,5 +153,6 @@ export function open(directory?: string, options: OpenOptions = {}): Database {
   const { cacheSize, lockTimeout, ...unknown } = options;
   refuseOptions(unknown);
   const json = encodeJson({ cache_size: cacheSize, lock_timeout: lockTimeout });
-  return new Database(call<Handle>(root, "open", directory, json));
+  const path = typeof directory === "string" ? directory : fileURLToPath(directory);
+  return new Database(call<Handle>(root, "open", path, json));
 }

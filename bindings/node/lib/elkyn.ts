@@ -1,7 +1,9 @@
 // The interface of Elkyn's embedded store, on the default tree.
 
+import { createHmac } from "node:crypto";
+
 import type { Subscription } from "./cursor";
-import { type Database, open } from "./database";
+import { type Database, open, type Session } from "./database";
 import { PhotonError, refuseOptions } from "./error";
 import type { Tree, TreeEvent } from "./tree";
 
@@ -22,6 +24,7 @@ export interface ElkynObservable {
   subscribe(onEvent: (event: ElkynEvent) => void, onError?: (error: unknown) => void): Subscription;
 }
 
+const TOKEN_SECONDS = 3600;
 const OWNER = "auth !== null && auth.uid === $uid";
 const DEFAULT_RULES = { rules: { users: { $uid: { ".read": OWNER, ".write": OWNER } } } };
 /** Programs compare these messages. */
@@ -37,12 +40,23 @@ function toEvents(base: string, { type, path, data }: TreeEvent): ElkynEvent[] {
   }));
 }
 
+function sign(claims: object, secret: string): string {
+  const parts = [{ alg: "HS256", typ: "JWT" }, claims];
+  const signed = parts.map((part) => Buffer.from(JSON.stringify(part)).toString("base64url")).join(".");
+  return `${signed}.${createHmac("sha256", secret).update(signed).digest("base64url")}`;
+}
+
+function checkFilled(name: string, text: unknown): string {
+  if (typeof text === "string" && text !== "") return text;
+  throw new PhotonError("Invalid", `A ${name} must be a string that is not empty.`);
+}
+
 /** A tree whose calls take a token. Until rules are enabled on this object, all calls are allowed. */
 export class ElkynStore {
   /** The database that contains the tree. */
   readonly database: Database;
   readonly #tree: Tree;
-  #hasAuth = false;
+  #secret: string | undefined;
   #hasRules = false;
 
   /** Without a directory, the store is in memory. */
@@ -54,9 +68,10 @@ export class ElkynStore {
     this.#tree = this.database.tree();
   }
 
-  /** Allows `createToken`. Tokens are signed with the database's own key, so the secret cannot sign any. */
-  enableAuth(_secret?: string): boolean {
-    return (this.#hasAuth = true);
+  /** Further calls accept only tokens that are signed with HS256 and this secret, which is not stored. */
+  enableAuth(secret: string): boolean {
+    this.#secret = checkFilled("secret", secret);
+    return true;
   }
 
   /** Stores rules, and applies them to all further calls. */
@@ -72,8 +87,10 @@ export class ElkynStore {
 
   /** Signs a token that is valid for an hour. */
   createToken(uid: string, email?: string | null): string {
-    if (!this.#hasAuth) throw new PhotonError("Invalid", "Call `enableAuth` before `createToken`.");
-    return this.#tree.createToken(uid, email);
+    if (!this.#secret) throw new PhotonError("Invalid", "Call `enableAuth` before `createToken`.");
+    const now = Math.floor(Date.now() / 1000);
+    const claims = { uid: checkFilled("uid", uid), email: email ?? undefined, iat: now, exp: now + TOKEN_SECONDS };
+    return sign(claims, this.#secret);
   }
 
   /** The value at a path, or null. */
@@ -123,10 +140,14 @@ export class ElkynStore {
     this.database.close();
   }
 
+  #session(token: Token): Session {
+    return token && this.#secret ? this.database.asSigned(token, this.#secret) : this.database.as(token || null);
+  }
+
   #as<T>(token: Token, work: (tree: Tree) => T): T {
     try {
       // A token must be valid even if there are no rules.
-      const restricted = token || this.#hasRules ? this.database.as(token || null).tree() : this.#tree;
+      const restricted = token || this.#hasRules ? this.#session(token).tree() : this.#tree;
       return work(this.#hasRules ? restricted : this.#tree);
     } catch (error) {
       const message = error instanceof PhotonError && MESSAGES[error.code];

@@ -42,8 +42,9 @@ function checked<T extends Reply>(reply: Reply): T {
 }
 
 function checkText(text: unknown): string {
-  if (typeof text !== "string") throw new TypeError(`Expected a string, but found ${typeof text}.`);
-  return text;
+  if (typeof text === "string") return text;
+  const hint = typeof text === "function" ? " A driver's term runs with `term.run(await db.connect(r))`." : "";
+  throw new TypeError(`Expected a string, but found ${typeof text}.${hint}`);
 }
 
 /** Runs an operation, and blocks until it has ended. */
@@ -93,5 +94,5 @@ export async function callAsync<T extends Reply = string>(
   json = "",
 ): Promise<T> {
   inbox ??= new Inbox();
-  return checked(await inbox.start(handle, operation, checkText(text), json));
+  return checked<T>(await inbox.start(handle, operation, checkText(text), json));
 }

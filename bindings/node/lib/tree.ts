@@ -26,6 +26,12 @@ export interface TreeEvent {
   data: unknown;
 }
 
+function encodeQuery(query: TreeQuery): string {
+  // Without it, the query would select all children.
+  if ("equalTo" in query && query.equalTo === undefined) throw new TypeError("`equalTo` is undefined.");
+  return encodeJson(query);
+}
+
 /** A JSON tree, as one user sees it. Writes block until they are durable. */
 export class Tree {
   readonly #handle: Handle;
@@ -36,7 +42,7 @@ export class Tree {
 
   /** The value at a path, or null. */
   get<T = unknown>(path = "/", query: TreeQuery = {}): T | null {
-    return JSON.parse(call(this.#handle, "get", path, encodeJson(query)));
+    return JSON.parse(call(this.#handle, "get", path, encodeQuery(query)));
   }
 
   /** Replaces the value at a path. */
@@ -61,12 +67,12 @@ export class Tree {
 
   /** A `put` with the current value, and then an event for each write. */
   watch(path = "/", query: TreeQuery = {}): Cursor<TreeEvent> {
-    return new Cursor(call<Handle>(this.#handle, "watch", path, encodeJson(query)));
+    return new Cursor(call<Handle>(this.#handle, "watch", path, encodeQuery(query)));
   }
 
   /** The whole value, now and after each write. */
   values<T = unknown>(path = "/", query: TreeQuery = {}): Cursor<T | null> {
-    return new Cursor(call<Handle>(this.#handle, "values", path, encodeJson(query)));
+    return new Cursor(call<Handle>(this.#handle, "values", path, encodeQuery(query)));
   }
 
   /** The text of the rules. */

@@ -1,10 +1,19 @@
 // Values as JSON, with ReQL's forms of times, binary data and groups.
 
+import { Blob } from "node:buffer";
 import { types } from "node:util";
 
 const TYPE = "$reql_type$";
 /** Deeper values are left to `JSON.stringify`, which detects cycles. */
 const PLAIN_DEPTH_MAX = 32;
+/** Objects whose content is not in their fields. The first test finds maps, sets and iterators. */
+const OPAQUE_TYPES: ((value: object) => boolean)[] = [
+  (value) => Symbol.iterator in value && !types.isTypedArray(value),
+  (value) => value instanceof Blob,
+  types.isNativeError,
+  types.isPromise,
+  types.isRegExp,
+];
 
 /** Whether a value needs no replacer, which makes `JSON.stringify` several times slower. */
 function isPlain(value: unknown, depth: number): boolean {
@@ -17,22 +26,38 @@ function isPlain(value: unknown, depth: number): boolean {
   return true;
 }
 
-/** Refuses what `JSON.stringify` would silently turn into something else. */
-function strict(this: unknown, _name: string, value: unknown): unknown {
+/** Whether `JSON.stringify` would silently turn a value into null or `{}`, which removes a node of a tree. */
+function isLost(value: unknown): boolean {
+  if (typeof value === "number") return !Number.isFinite(value);
+  if (typeof value !== "object" || value === null) return typeof value === "symbol";
+  return !Array.isArray(value) && OPAQUE_TYPES.some((hasType) => hasType(value));
+}
+
+function bytesOf(value: unknown): Buffer | undefined {
+  if (types.isAnyArrayBuffer(value)) return Buffer.from(value);
+  const isView = types.isUint8Array(value) || types.isDataView(value);
+  return isView ? Buffer.from(value.buffer, value.byteOffset, value.byteLength) : undefined;
+}
+
+/** A replacer that refuses what would be lost. `value` is the result of `toJSON`. */
+function strict(this: Record<string, unknown>, name: string, value: unknown): unknown {
+  const original = this[name];
   if (typeof value === "function") throw new TypeError("A function or a driver's term is not a value.");
-  const isLost = typeof value === "number" ? !Number.isFinite(value) : value === undefined && Array.isArray(this);
-  if (isLost || typeof value === "symbol" || types.isMap(value) || types.isSet(value) || types.isPromise(value)) {
-    throw new TypeError(`${String(value)} cannot be converted to JSON.`);
+  if (typeof value === "bigint") throw new TypeError("A BigInt cannot be stored. Convert it to a number or a string.");
+  if (bytesOf(original)) throw new TypeError("JSON has no binary data. Convert it to a string.");
+  if (isLost(value) || (value === undefined && Array.isArray(this)) || (value === null && types.isDate(original))) {
+    throw new TypeError(`${String(original)} cannot be converted to JSON.`);
   }
-  return value;
+  return types.isTypedArray(value) ? [...value] : value;
 }
 
 function withPseudotypes(this: Record<string, unknown>, name: string, value: unknown): unknown {
-  // `value` is the result of `toJSON`.
+  // Without the field, a filter would match more rows.
+  if (value === undefined) throw new TypeError(`The field \`${name}\` is undefined. Leave it out, or use null.`);
   const original = this[name];
   if (types.isDate(original)) return { [TYPE]: "TIME", epoch_time: original.getTime() / 1000, timezone: "+00:00" };
-  if (types.isUint8Array(original)) return { [TYPE]: "BINARY", data: Buffer.from(original).toString("base64") };
-  return strict.call(this, name, value);
+  const bytes = bytesOf(original);
+  return bytes ? { [TYPE]: "BINARY", data: bytes.toString("base64") } : strict.call(this, name, value);
 }
 
 function stringify(value: unknown, replacer: typeof withPseudotypes): string {

@@ -100,6 +100,10 @@ class Database(Session):
         """A session under the rules for a token or an API key, checked when it is used. None is a visitor of trees."""
         return Session(self._call("visitor") if token is None else self._call("token", token))
 
+    def as_signed(self, token: str, secret: str) -> Session:
+        """A session for trees, under the rules for a token that must be signed with HS256 and this secret."""
+        return Session(self._call("signed", token, encode_json(secret)))
+
     def as_user(self, name: str) -> Session:
         """A session with the permissions of a user of the database."""
         return Session(self._call("user", name))

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import base64
 import json
+from collections.abc import Mapping
 from datetime import datetime, timedelta, timezone
 from typing import Any
 
@@ -12,15 +13,26 @@ from ._errors import from_reply
 _TYPE = "$reql_type$"
 
 
-def _to_pseudotype(value: object) -> dict[str, Any]:
+def _to_plain(value: Any) -> object:
+    if isinstance(value, Mapping):
+        return dict(value)
+    # NumPy's booleans and numbers, and arrays of them. Its times would become bare integers.
+    if getattr(getattr(value, "dtype", None), "kind", None) in ("b", "i", "u", "f"):
+        return value.tolist()
+    raise TypeError(f"A value of the type {type(value).__name__} cannot be converted to JSON.")
+
+
+def _to_pseudotype(value: object) -> object:
     if isinstance(value, datetime):
         zone = value.strftime("%z")
         if not zone:
             raise TypeError("A datetime needs a time zone, such as datetime.timezone.utc.")
+        # Rounding to milliseconds would move `datetime.max` to a year that Python cannot read.
+        value = min(value, datetime.max.replace(microsecond=999_000, tzinfo=value.tzinfo))
         return {_TYPE: "TIME", "epoch_time": value.timestamp(), "timezone": f"{zone[:3]}:{zone[3:5]}"}
     if isinstance(value, (bytes, bytearray, memoryview)):
         return {_TYPE: "BINARY", "data": base64.b64encode(value).decode()}
-    raise TypeError(f"A value of the type {type(value).__name__} cannot be stored.")
+    return _to_plain(value)
 
 
 def _from_pseudotype(value: dict[str, Any]) -> Any:
@@ -36,7 +48,7 @@ def _from_pseudotype(value: dict[str, Any]) -> Any:
     return value
 
 
-encode_json = json.JSONEncoder(allow_nan=False, separators=(",", ":")).encode
+encode_json = json.JSONEncoder(allow_nan=False, separators=(",", ":"), default=_to_plain).encode
 _encode = json.JSONEncoder(allow_nan=False, separators=(",", ":"), default=_to_pseudotype).encode
 _decode_plain = json.JSONDecoder().raw_decode
 _decode_pseudotypes = json.JSONDecoder(object_hook=_from_pseudotype).raw_decode

@@ -1,6 +1,8 @@
 const assert = require("node:assert/strict");
+const { createHmac } = require("node:crypto");
 const { once } = require("node:events");
 const { test } = require("node:test");
+const { pathToFileURL } = require("node:url");
 
 const { ElkynStore, open } = require("photondb");
 const r = require("rethinkdb");
@@ -19,18 +21,38 @@ function withDatabase(name, work) {
 
 withDatabase("values return as they were sent", async (db) => {
   const row = { id: Buffer.from([0, 255]), at: new Date(1234567), list: [15, ["t"]], text: '"]\n\\😀' };
-  await db.run(INSERT, { ...row, absent: undefined });
+  await db.run(INSERT, row);
   assert.deepEqual(db.runSync("(table, id) => r.table(table).get(id)", "t", row.id), row);
   assert.deepEqual(await db.run("r.range(1).group(n => n).count()"), [{ group: 0, reduction: 1 }]);
   const cycle = {};
   cycle.cycle = cycle;
-  for (const wrong of [undefined, NaN, [undefined], new Map(), new Date(NaN), 1n, cycle, { at: r.now() }]) {
+  const opaque = [new Map(), new Set().keys(), /a/, new Error("a"), new Blob(["a"]), Promise.resolve()];
+  for (const wrong of [undefined, NaN, [undefined], new Date(NaN), 1n, cycle, { at: r.now() }, ...opaque]) {
     await assert.rejects(db.run("x => x", wrong), TypeError);
+    assert.throws(() => db.tree().set("/a", wrong), TypeError);
   }
+  const { buffer } = Uint8Array.of(1, 2);
+  const arrays = [buffer, new DataView(buffer, 1), Float32Array.of(0.5)];
+  assert.deepEqual(db.runSync("x => x", arrays), [Buffer.of(1, 2), Buffer.of(2), [0.5]]);
+  for (const bytes of [buffer, row.id]) assert.throws(() => db.tree().set("/a", bytes), /binary/);
   assert.equal(template.runSync("r.table('t').count()"), 0);
 });
 
+withDatabase("undefined never selects more", (db) => {
+  assert.throws(() => db.withOptions({ auth: undefined }), /visitor/);
+  assert.throws(() => db.runSync("x => r.table('t').filter(x).delete()", { owner: undefined }), /`owner`/);
+  assert.throws(() => db.tree().get("/", { orderBy: "owner", equalTo: undefined }), /`equalTo`/);
+});
+
+test("a directory can be a URL", () => {
+  const db = open(pathToFileURL("by url"));
+  db.tree().set("/a", 1);
+  db.close();
+  assert.equal(open("by url").tree().get("/a"), 1);
+});
+
 withDatabase("errors have codes", async (db) => {
+  await assert.rejects(db.run(r.now()), /db\.connect/);
   await assert.rejects(db.run("r.error('mine')"), { name: "PhotonError", code: "ReqlUserError", message: "mine" });
   await assert.rejects(db.withOptions({ arrayLimit: 1 }).run("r.range(2).coerceTo('array')"), /limit/);
   assert.throws(() => db.as("wrong").runSync("1"), { code: "Credential" });
@@ -115,5 +137,29 @@ test("ElkynStore", async () => {
   assert.throws(() => store.delete("/users/bob", token), { message: "Access denied" });
   assert.throws(() => store.get("/users/ann"), { message: "Access denied" });
   assert.throws(() => store.get("/users/ann", "wrong"), { message: "Authentication failed" });
+  store.close();
+});
+
+function sign(claims, secret = "secret", alg = "HS256") {
+  const signed = [{ alg }, claims].map((part) => Buffer.from(JSON.stringify(part)).toString("base64url")).join(".");
+  return `${signed}.${alg === "none" ? "" : createHmac("sha256", secret).update(signed).digest("base64url")}`;
+}
+
+test("ElkynStore accepts exactly the tokens of its secret", () => {
+  const store = new ElkynStore();
+  for (const wrong of [undefined, ""]) assert.throws(() => store.enableAuth(wrong), /secret/);
+  store.enableAuth("secret");
+  store.set("/a", 1);
+  const ann = { uid: "ann", email: "ann@example.com" };
+  const refuses = (token) => assert.throws(() => store.get("/a", token), { message: "Authentication failed" });
+  for (const claims of [{ exp: 1 }, { exp: "never" }, { nbf: 1e11 }, { uid: "" }]) refuses(sign({ ...ann, ...claims }));
+  [sign(ann, "other"), sign(ann, "", "none"), store.database.tree().createToken("ann")].forEach(refuses);
+  store.enableRules({ rules: { ".read": "auth.uid === 'ann' && auth.email === 'ann@example.com'" } });
+  const tokens = [store.createToken(ann.uid, ann.email), sign({ ...ann, sub: "7" }), sign({ sub: "ann", email: ann.email })];
+  for (const token of tokens) assert.equal(store.get("/a", token), 1);
+  assert.throws(() => store.get("/a", sign({ uid: "admin" })), { code: "Denied" });
+  assert.throws(() => store.database.asSigned(sign(ann), "secret").runSync("1"), { code: "Credential" });
+  store.enableAuth("another secret");
+  tokens.forEach(refuses);
   store.close();
 });

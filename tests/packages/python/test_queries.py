@@ -1,8 +1,12 @@
 import asyncio
+import base64
+import hmac
 import random
+from collections import ChainMap
 from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime, timedelta, timezone
 
+import numpy
 import photondb
 import pytest
 from rethinkdb import RethinkDB, errors, r
@@ -61,6 +65,19 @@ def test_times_bytes_and_groups(db):
     for wrong in ["\ud800", 10**400]:
         with pytest.raises(photondb.Error, match="Invalid argument"):
             db.run("x => x", wrong)
+
+
+def test_the_last_time_can_be_read(db):
+    last = datetime.max.replace(tzinfo=timezone.utc)
+    assert last - db.run("x => x", last) < timedelta(milliseconds=2)
+
+
+def test_numpy_and_mappings(db):
+    value = ChainMap({"count": numpy.int64(1), "vector": numpy.array([0.5, 2], "float32")})
+    db.tree().set("/", value)
+    assert db.run("x => x", value) == db.tree().get() == {"count": 1, "vector": [0.5, 2]}
+    with pytest.raises(TypeError, match="datetime64"):
+        db.run("x => x", numpy.datetime64(1, "ns"))
 
 
 @pytest.mark.parametrize(
@@ -141,6 +158,9 @@ def test_asyncio(db):
                     await asyncio.wait_for(endless, 0.02)
             await r.table("t").get(1).delete().run(conn)
             assert await of_driver.next() == await anext(of_text) == {"old_val": {"id": 1, "n": 1}, "new_val": None}
+        async with await db.cursor_async("r.range()") as numbers:
+            assert await anext(numbers) == 0
+        assert await anext(numbers, None) is None
         sums = await asyncio.gather(*(db.run_async("n => r.range(n).sum()", n) for n in range(100)))
         assert sums == [sum(range(n)) for n in range(100)]
         while db.run("r.db('rethinkdb').table('jobs').filter({type: 'query'}).count()") > 1:
@@ -186,3 +206,17 @@ def test_trees_with_rules(db):
         values.next()
     with pytest.raises(photondb.Error, match="limit"):
         tree.get("/", limit=1)
+
+
+def test_a_token_that_the_program_has_signed(db):
+    def encode(part):
+        return base64.urlsafe_b64encode(part).rstrip(b"=")
+
+    signed = encode(b'{"alg":"HS256"}') + b"." + encode(b'{"uid":"ann"}')
+    token = (signed + b"." + encode(hmac.digest(b"secret", signed, "sha256"))).decode()
+    db.tree().set_rules({"rules": {".write": "auth.uid === 'ann'"}})
+    db.as_signed(token, "secret").tree().set("/a", 1)
+    assert db.tree().get("/a") == 1
+    for wrong in ["other", "", None]:
+        with pytest.raises(photondb.Error, match="secret"):
+            db.as_signed(token, wrong).tree()

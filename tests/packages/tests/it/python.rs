@@ -7,6 +7,7 @@ use photondb_test_support::PythonClient;
 use crate::project::{Project, examples, run};
 
 const PYTHON: &str = "environment/bin/python";
+const TOOLS: [&str; 2] = ["pytest==9.2.0", "numpy==2.2.6"];
 
 /// Creates a virtual environment, and returns the command that installs into it.
 fn pip_install(project: &Project) -> Command {
@@ -36,7 +37,8 @@ fn the_wheel_of_a_release_works() {
         guide.into_iter().partition(|block| block.contains("import pytest"));
     project.run_examples(python(&project), "guide.py", &script);
     std::fs::write(project.path("test_guide.py"), tests.concat()).expect("written");
-    let pytest = PythonClient::fetch_packages("pytest-9.2.0", &["pytest==9.2.0"]).expect("fetched").command();
+    let pytest =
+        PythonClient::fetch_packages(&TOOLS.join("-").replace("==", "-"), &TOOLS).expect("fetched").command();
     let variables = pytest.get_envs().filter_map(|(name, value)| Some((name, value?)));
     run(python(&project).envs(variables).args(["-m", "pytest", "--quiet"]));
     project.check_recorded_answers(python(&project).arg("relay.py"));

@@ -40,9 +40,21 @@ impl Token {
         self.claims.get(claim)?.as_text().filter(|text| !text.is_empty()).cloned()
     }
 
+    /// A claim such as `exp`, in milliseconds since 1970.
+    pub(super) fn time_ms(&self, claim: &str) -> Result<Option<u64>> {
+        let Some(value) = self.claims.get(claim) else { return Ok(None) };
+        let refusal = || TreeError::InvalidToken(format!("The claim `{claim}` must be a number."));
+        Ok(Some((value.as_number().ok_or_else(refusal)? * 1000.0) as u64))
+    }
+
     /// The `auth` of a token that belongs to no account. `None` if it names no user.
     pub(super) fn into_auth(self) -> Option<Datum> {
-        let uid = self.text("sub").or_else(|| self.text("user_id")).or_else(|| self.text("uid"))?;
+        self.into_auth_by(&["sub", "user_id", "uid"])
+    }
+
+    /// Like [`Token::into_auth`]. The uid is the first of these claims that the token has.
+    pub(super) fn into_auth_by(self, uid_claims: &[&str]) -> Option<Datum> {
+        let uid = uid_claims.iter().find_map(|claim| self.text(claim))?;
         let provider = self.sign_in_provider().unwrap_or_else(|| CUSTOM.into());
         Some(auth(uid, provider, self.claims))
     }

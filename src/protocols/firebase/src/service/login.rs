@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use photondb_accounts::{AccountError, PORT_ISSUER};
+use photondb_accounts::{AccountError, Jwt, KeySet, PORT_ISSUER};
 use photondb_catalog::{ADMIN, APP, Principal};
 use photondb_datum::Datum;
 use photondb_server::auth::{SessionLease, TokenRefusal, now_ms};
@@ -104,6 +104,21 @@ impl Login {
             expires_at_ms: identity.expires_at_ms(),
             warrant: Warrant::Grants(context.logins.lease(&identity)),
         })
+    }
+
+    /// Checks a token that is signed with a shared secret. As in Elkyn, it need not expire.
+    pub(super) fn check_signed(text: &str, secret: &str, client: SocketAddr) -> Result<Self> {
+        if !KeySet::from_secret(secret).has_signed(&Jwt::parse(text).map_err(refused)?) {
+            return Err(TreeError::InvalidToken("The token is not signed with the secret.".to_owned()));
+        }
+        let token = Token::read(text).ok_or_else(invalid)?;
+        if token.time_ms("nbf")?.is_some_and(|start_ms| now_ms() < start_ms) {
+            return Err(TreeError::InvalidToken("The token is not valid yet.".to_owned()));
+        }
+        let expires_at_ms = token.time_ms("exp")?;
+        let auth = token.into_auth_by(&["uid", "sub"]).ok_or_else(invalid)?;
+        let login = Self::user(auth, expires_at_ms, client);
+        login.check_validity().map(|()| login)
     }
 
     pub(super) fn of_session(session: &ClientSession) -> Self {

@@ -117,6 +117,12 @@ impl Trees {
         }
     }
 
+    /// Checks a token that is signed with HS256. The secret must come from the embedding program, not from a client.
+    pub fn log_in_signed(&self, namespace: &str, token: &str, secret: &str) -> Result<Caller> {
+        check_namespace(namespace)?;
+        Caller::new(self, namespace, Login::check_signed(token, secret, NO_CLIENT)?, NO_CLIENT)
+    }
+
     /// The caller for a session of another protocol. Fails at a proxy, which does not know its rights.
     pub async fn caller_of(&self, namespace: &str, session: &ClientSession) -> Result<Caller> {
         check_namespace(namespace)?;
