@@ -40,6 +40,7 @@ mod sql_copy;
 mod sql_function;
 mod sql_text;
 mod sql_value;
+mod storage_definition;
 mod text_search;
 mod token;
 mod tree;
@@ -66,7 +67,7 @@ pub struct Target {
 }
 
 /// All targets.
-pub const TARGETS: [Target; 25] = [
+pub const TARGETS: [Target; 26] = [
     Target { name: "archive", check: archive::check, input_bytes_max: 8192 },
     Target { name: "backup", check: backup::check, input_bytes_max: 2048 },
     Target { name: "datum", check: datum::check, input_bytes_max: 2048 },
@@ -84,6 +85,7 @@ pub const TARGETS: [Target; 25] = [
     Target { name: "sql_function", check: sql_function::check, input_bytes_max: 256 },
     Target { name: "sql_text", check: sql_text::check, input_bytes_max: 2048 },
     Target { name: "sql_value", check: sql_value::check, input_bytes_max: 256 },
+    Target { name: "storage_definition", check: storage_definition::check, input_bytes_max: 512 },
     Target { name: "text_search", check: text_search::check, input_bytes_max: 1024 },
     Target { name: "token", check: token::check, input_bytes_max: 2048 },
     Target { name: "tree", check: tree::check, input_bytes_max: 2048 },

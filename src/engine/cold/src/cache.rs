@@ -31,6 +31,15 @@ impl<K: Eq + Hash, V> Cache<K, V> {
         Self(Mutex::new(unsync::Cache::with_weighter(ENTRIES_EXPECTED, bytes_max, ByBytes)))
     }
 
+    /// Changes the limit, and returns the memory of the entries that remain.
+    pub(crate) fn limit(&self, bytes_max: u64) -> u64 {
+        let mut entries = self.0.lock();
+        if entries.capacity() != bytes_max {
+            entries.set_capacity(bytes_max);
+        }
+        entries.weight()
+    }
+
     pub(crate) fn get(&self, key: &K) -> Option<Arc<V>> {
         self.0.lock().get(key).map(|entry| Arc::clone(&entry.value))
     }

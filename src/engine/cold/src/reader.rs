@@ -14,8 +14,12 @@ use crate::error::FileError;
 use crate::format::{Cells, FieldReader, Footer, RowGroup};
 use crate::storage::Storage;
 
-const FOOTER_CACHE_BYTES: u64 = 32 * 1024 * 1024;
-const CHUNK_CACHE_BYTES: u64 = 64 * 1024 * 1024;
+/// The limit of both caches together, until another one is set.
+const CACHE_BYTES_DEFAULT: u64 = 256 * 1024 * 1024;
+/// Footers take at most one of so many parts of the limit, and chunks what they leave.
+const FOOTER_PARTS: u64 = 3;
+/// The limit of the chunks changes in such steps, because the cache rounds its inner limits down with each change.
+const LIMIT_STEP_BYTES: u64 = 2 * 1024 * 1024;
 /// The first read of a file takes so much from its end, which includes most footers.
 const TAIL_BYTES: usize = 128 * 1024;
 /// So many row groups are requested from a storage together.
@@ -31,7 +35,17 @@ pub(crate) struct Caches {
 
 impl Default for Caches {
     fn default() -> Self {
-        Self { footers: Cache::new(FOOTER_CACHE_BYTES), chunks: Cache::new(CHUNK_CACHE_BYTES) }
+        let footer_bytes = CACHE_BYTES_DEFAULT / FOOTER_PARTS;
+        Self { footers: Cache::new(footer_bytes), chunks: Cache::new(CACHE_BYTES_DEFAULT - footer_bytes) }
+    }
+}
+
+impl Caches {
+    /// Changes their common limit, and returns their memory.
+    pub(crate) fn limit(&self, bytes_max: u64) -> u64 {
+        let footer_bytes = self.footers.limit(bytes_max / FOOTER_PARTS);
+        footer_bytes
+            + self.chunks.limit(bytes_max.saturating_sub(footer_bytes.next_multiple_of(LIMIT_STEP_BYTES)))
     }
 }
 

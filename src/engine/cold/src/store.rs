@@ -36,6 +36,10 @@ impl ColdStores for ParquetStores {
             caches: Arc::clone(&self.caches),
         }))
     }
+
+    fn limit_caches(&self, bytes_max: u64) -> u64 {
+        self.caches.limit(bytes_max)
+    }
 }
 
 struct ParquetStore {

@@ -14,6 +14,8 @@ use photondb_base::{TreeId, inline_budget};
 use crate::batch::{Batch, OperationRef, OperationRefs};
 use crate::engine::Snapshot;
 use crate::error::StorageError;
+use crate::memory_loan::MemoryLoan;
+use crate::shared::Shared as SharedEngine;
 use crate::stub::{COLD_STUB_BYTES, STUB_BYTES, is_stub, is_value_of, stub_of};
 use crate::view::{TreeSnapshot, View};
 
@@ -75,6 +77,8 @@ pub(crate) struct Generation(Arc<Shared>);
 #[derive(Default)]
 struct Shared {
     source: OnceLock<Arc<dyn ColdSource>>,
+    /// Not set for an engine in memory.
+    engine: OnceLock<Weak<SharedEngine>>,
     /// The earlier generations in order, each with its number.
     ended: Mutex<Vec<(u64, Weak<Generation>)>>,
 }
@@ -130,6 +134,31 @@ pub fn source(snapshot: &dyn Snapshot) -> Result<Arc<dyn ColdSource>, StorageErr
         )
     };
     View::behind(snapshot).generation.0.source.get().cloned().ok_or_else(missing)
+}
+
+/// Makes [`EngineCache::of`] find an engine.
+pub(crate) fn share_cache(engine: &Arc<SharedEngine>) {
+    engine.snapshot().0.generation.0.engine.get_or_init(|| Arc::downgrade(engine));
+}
+
+/// The cache of an engine, for a source that caches parts of files. Keeping it would keep the engine open.
+pub struct EngineCache(Arc<SharedEngine>);
+
+impl EngineCache {
+    /// `None` if the snapshot's engine is in memory or closed.
+    pub fn of(snapshot: &dyn Snapshot) -> Option<Self> {
+        View::behind(snapshot).generation.0.engine.get()?.upgrade().map(Self)
+    }
+
+    /// Its current limit.
+    pub fn bytes_max(&self) -> u64 {
+        self.0.budget.bytes()
+    }
+
+    /// See [`Engine::borrow_memory`](crate::Engine::borrow_memory).
+    pub fn borrow_memory(&self, bytes: u64) -> MemoryLoan {
+        self.0.borrow_memory(bytes)
+    }
 }
 
 /// Whether a tree can contain cold stubs. A fork does not record this read.

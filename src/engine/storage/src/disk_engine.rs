@@ -36,6 +36,7 @@ impl DiskEngine {
     /// everything up to the last complete record, durably.
     pub fn open(options: OpenOptions) -> Result<Self, StorageError> {
         let shared = Arc::new(open::open(options)?);
+        crate::cold::share_cache(&shared);
         let background = shared.options.background.then(|| Background::start(&shared)).transpose()?;
         Ok(Self { shared, background: Mutex::new(background) })
     }

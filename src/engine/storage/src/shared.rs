@@ -41,7 +41,7 @@ const CHECKPOINT_IDLE_LOG_BYTES_MIN: u64 = 256 * 1024;
 /// What the engine and its threads share.
 pub(crate) struct Shared {
     pub options: OpenOptions,
-    budget: CacheBudget,
+    pub budget: CacheBudget,
     pub poison: Poison,
     pub store: Arc<Store>,
     pub log: Log,
@@ -327,8 +327,10 @@ impl Shared {
     pub(crate) fn borrow_memory(self: &Arc<Self>, bytes: u64) -> MemoryLoan {
         self.counters.borrowed_bytes.fetch_add(bytes, Ordering::Relaxed);
         self.resize_page_cache();
-        let shared = Arc::clone(self);
+        // The engine itself owns the loan of its source of cold values.
+        let shared = Arc::downgrade(self);
         MemoryLoan::new(move || {
+            let Some(shared) = shared.upgrade() else { return };
             shared.counters.borrowed_bytes.fetch_sub(bytes, Ordering::Relaxed);
             shared.resize_page_cache();
         })

@@ -25,6 +25,8 @@ const TIMEOUT_SECONDS: usize = 20;
 const BYTES_PER_SECOND_MIN: usize = 256 * 1024;
 const PARALLEL_REQUESTS_MAX: usize = 16;
 const THREADS: usize = 2;
+/// Shorter keys occur in ordinary words, where hiding them would reveal them.
+const SECRET_BYTES_MIN: usize = 5;
 /// How `object_store` begins the description of a refusal. The status and the body follow.
 const REFUSAL: &str = "Server returned non-2xx status code: ";
 
@@ -103,9 +105,8 @@ impl Bucket {
             }
             None => cause.split(['<', '?', '\n']).next().unwrap_or_default().to_owned(),
         };
-        FileError::Service(
-            self.credentials.secrets().fold(summary, |text, secret| text.replace(secret, "***")),
-        )
+        let secrets = self.credentials.secrets().filter(|secret| secret.len() >= SECRET_BYTES_MIN);
+        FileError::Service(secrets.fold(summary, |text, secret| text.replace(secret, "***")))
     }
 
     fn read_failure(&self, error: &Error) -> FileError {

@@ -86,6 +86,11 @@ impl Setting {
         self.spellings()[0]
     }
 
+    fn has_name(self, name: &str) -> bool {
+        let name = normalized(name);
+        self.spellings().iter().any(|spelling| normalized(spelling) == name)
+    }
+
     /// Whether it says where the service is, and not who uses it.
     fn is_address(self) -> bool {
         matches!(
@@ -149,6 +154,9 @@ impl Credentials {
                 self.add_connection_string(text)
             }
             Value::String(text) => self.set(name, Some(text)),
+            Value::Array(_) | Value::Object(_) if !Setting::ServiceAccount.has_name(name) => {
+                Err(ColdError("The values of credentials must be strings.".into()))
+            }
             other => self.set(name, Some(&other.to_string())),
         })
     }
@@ -159,10 +167,7 @@ impl Credentials {
         if keys.is_empty() {
             return Err(ColdError("A directory has no credentials, region or endpoint.".into()));
         }
-        let name = normalized(name);
-        let Some(&key) =
-            keys.iter().find(|key| key.spellings().iter().any(|spelling| normalized(spelling) == name))
-        else {
+        let Some(&key) = keys.iter().find(|key| key.has_name(name)) else {
             let names: Vec<_> = keys.iter().map(|key| key.name()).collect();
             return Err(ColdError(format!(
                 "The credentials have an unknown key; those for `{}` are `{}`.",

@@ -75,6 +75,7 @@ fn mistakes_are_named_without_the_values() {
         (S3, "b", r#"{"key":"hunter2\n"}"#, "a line"),
         (S3, "b", r#"{"endpoint":"https://a:hunter2@invalid"}"#, "without a user"),
         (S3, "b", r#"{"region":"hunter2/"}"#, "`region` must"),
+        (S3, "b", r#"{"secret":["hunter2"]}"#, "must be strings"),
         (S3, "s3://a:hunter2@b", "{}", "s3://bucket/prefix"),
         (Gcs, "s3://b", "{}", "gs://bucket/prefix"),
         (Azure, "az://b/?sig=hunter2", "{}", "az://bucket/prefix"),

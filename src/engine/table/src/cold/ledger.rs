@@ -271,6 +271,11 @@ impl FileRecord {
         })
     }
 
+    /// The error for a row that does not match its stub.
+    pub(crate) fn damage(&self) -> StorageError {
+        StorageError::Cold(format!("the file {} is damaged", self.file.path).into())
+    }
+
     pub(crate) fn key(&self) -> [u8; 4] {
         self.number.to_be_bytes()
     }

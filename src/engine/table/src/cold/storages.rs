@@ -10,12 +10,18 @@ use parking_lot::Mutex;
 use photondb_base::TreeId;
 use photondb_datum::Text;
 use photondb_datum::column::Column;
-use photondb_storage::cold::{self, ColdSource};
-use photondb_storage::{Snapshot, StorageError};
+use photondb_storage::cold::{self, ColdSource, EngineCache};
+use photondb_storage::{MemoryLoan, Snapshot, StorageError};
 
 use super::ledger::damaged;
 use super::{ColdError, ColdFile, ColdStore, ColdStores, Ledger, StorageDefinition};
 use crate::columns::FieldPath;
+
+/// The caches of the stores may take one of so many parts of the engine's cache, but at least enough for a large footer.
+const CACHE_PARTS: u64 = 4;
+const CACHE_BYTES_MIN: u64 = 24 * 1024 * 1024;
+/// Their memory is borrowed in steps of this size.
+const LOAN_STEP_BYTES: u64 = 1024 * 1024;
 
 /// Reads the definition of a storage from the metadata in a snapshot.
 pub type FindStorage = fn(&dyn Snapshot, &str) -> Result<Option<StorageDefinition>, StorageError>;
@@ -30,6 +36,8 @@ pub struct Storages {
     open: Mutex<HashMap<Text, OpenStorage>>,
     /// For each tree, the file and the rows of the last read that has failed.
     failed_reads: Mutex<HashMap<TreeId, (u32, Vec<u32>)>>,
+    /// The memory that the engine has lent to the caches, and its size.
+    loan: Mutex<(MemoryLoan, u64)>,
     /// Held from choosing the next generation until it is stored.
     pub(super) retiring: Mutex<()>,
 }
@@ -48,8 +56,16 @@ impl Storages {
         root: Option<PathBuf>,
         find: FindStorage,
     ) {
-        let (open, failed_reads, retiring) = Default::default();
-        cold::attach(snapshot, Arc::new(Self { stores, root, find, open, failed_reads, retiring }));
+        let storages = Self {
+            stores,
+            root,
+            find,
+            open: Mutex::default(),
+            failed_reads: Mutex::default(),
+            loan: Mutex::default(),
+            retiring: Mutex::default(),
+        };
+        cold::attach(snapshot, Arc::new(storages));
     }
 
     /// Those of a snapshot's engine. Fails if the program has no cold tier.
@@ -85,14 +101,31 @@ impl Storages {
         Ok(store)
     }
 
-    fn file(
+    fn with_file<T>(
         &self,
         snapshot: &dyn Snapshot,
         tree: TreeId,
         number: u32,
-    ) -> Result<(Arc<dyn ColdStore>, ColdFile), StorageError> {
+        read: impl FnOnce(&dyn ColdStore, &ColdFile) -> Result<T, ColdError>,
+    ) -> Result<T, StorageError> {
         let record = Ledger(tree).file(snapshot, number)?;
-        Ok((self.named(snapshot, &record.storage)?, record.file))
+        let result = read(self.named(snapshot, &record.storage)?.as_ref(), &record.file);
+        self.resize_caches(snapshot);
+        Ok(result?)
+    }
+
+    /// Adapts the limit of the caches to that of the engine, and the loan to their size.
+    fn resize_caches(&self, snapshot: &dyn Snapshot) {
+        let Some(cache) = EngineCache::of(snapshot) else { return };
+        let (loan, lent_bytes) = &mut *self.loan.lock();
+        let bytes_max = (cache.bytes_max() / CACHE_PARTS).max(CACHE_BYTES_MIN);
+        let bytes = self.stores.limit_caches(bytes_max).next_multiple_of(LOAN_STEP_BYTES);
+        if bytes != *lent_bytes {
+            // With both loans at once, the engine would evict too many pages.
+            *loan = MemoryLoan::default();
+            *loan = cache.borrow_memory(bytes);
+            *lent_bytes = bytes;
+        }
     }
 
     /// A column for each field, with the values in ascending rows of a file.
@@ -104,8 +137,7 @@ impl Storages {
         rows: &[u32],
         fields: &[&FieldPath],
     ) -> Result<Vec<Column<'static>>, StorageError> {
-        let (store, file) = self.file(snapshot, tree, file)?;
-        Ok(store.read_columns(&file, rows, fields)?)
+        self.with_file(snapshot, tree, file, |store, file| store.read_columns(file, rows, fields))
     }
 
     /// Repeats the last read of a tree that has failed, unless its file is no longer used.
@@ -126,8 +158,7 @@ impl ColdSource for Storages {
         file: u32,
         rows: &[u32],
     ) -> Result<Vec<Bytes>, StorageError> {
-        let read =
-            self.file(snapshot, tree, file).and_then(|(store, file)| Ok(store.read_rows(&file, rows)?));
-        read.inspect_err(|_| drop(self.failed_reads.lock().insert(tree, (file, rows.to_vec()))))
+        self.with_file(snapshot, tree, file, |store, file| store.read_rows(file, rows))
+            .inspect_err(|_| drop(self.failed_reads.lock().insert(tree, (file, rows.to_vec()))))
     }
 }

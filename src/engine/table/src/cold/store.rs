@@ -34,6 +34,9 @@ pub trait ColdStores: Send + Sync {
     /// relative ones start there. Without a root, they are refused.
     fn open(&self, storage: &StorageDefinition, root: Option<&Path>)
     -> Result<Arc<dyn ColdStore>, ColdError>;
+
+    /// Limits the memory of the caches that its storages share, and returns how much they take now.
+    fn limit_caches(&self, bytes_max: u64) -> u64;
 }
 
 /// The files of one storage. Methods block for a limited time, and may be called on any thread. Documents are packed.

@@ -3,17 +3,17 @@
 use photondb_datum::packed;
 use photondb_storage::cold::{ColdPlace, ColdSource};
 use photondb_storage::stub::is_value_of;
-use photondb_storage::{Batch, Purpose, StorageError};
+use photondb_storage::{Batch, Purpose};
 
 use super::{FILE_BYTES, FILE_ROWS, Moved, Mover, Row, Target};
+use crate::cold::Files;
 use crate::cold::files::STEP_ROWS;
 use crate::cold::ledger::{CLASS_FILES, FileRecord, Kind};
-use crate::cold::{ColdError, Files};
 use crate::error::TableError;
 use crate::limits::WRITE_CHUNK_BYTES_MAX;
 
 /// Files with fewer bytes of documents are merged without a request. It is the lower bound of a class.
-const SMALL_FILE_BYTES: u64 = 2 * 1024 * 1024;
+const SMALL_FILE_BYTES: u64 = 16 * 1024 * 1024;
 
 impl Mover<'_> {
     /// Looks at the files that are new or have lost rows. Retires the empty ones, which includes those of interrupted
@@ -38,7 +38,7 @@ impl Mover<'_> {
     fn review_file(&self, target: &Target<'_>, record: FileRecord) -> Result<(), TableError> {
         let Files { engine, ledger, .. } = self.files;
         if record.live_rows <= record.rows / 2 {
-            return self.rewrite(target, &[record], &mut Moved::default());
+            return self.rewrite(target, &[record]);
         }
         let class = record.class();
         let mut similar =
@@ -47,55 +47,25 @@ impl Mover<'_> {
         if record.document_bytes < SMALL_FILE_BYTES && similar.len() as u64 == CLASS_FILES {
             let records: Vec<_> =
                 similar.iter().map(|key| self.files.record(key)).collect::<Result<_, _>>()?;
-            self.rewrite(target, &records, &mut Moved::default())?;
+            let merged = smallest_that_fit(records);
+            if merged.len() > 1 {
+                self.rewrite(target, &merged)?;
+            }
         }
         let mut batch = Batch::new();
         ledger.delete(&mut batch, Kind::Pending, &record.key());
         Ok(self.files.commit(batch).map(drop)?)
     }
 
-    /// Rewrites all files that have dead rows, are in another storage, or fit together with others.
-    pub fn compact(&self, target: &Target<'_>) -> Result<Moved, TableError> {
-        self.prepare()?;
-        self.files.subtract_dead_rows()?;
-        let first_new = self.files.summary()?.next_file;
-        let (mut moved, mut group, mut bytes, mut rows) = (Moved::default(), Vec::<FileRecord>::new(), 0, 0);
-        let mut finish = |group: &[FileRecord]| match group {
-            [only] if only.live_rows == only.rows && only.storage == target.storage => Ok(()),
-            _ => self.rewrite(target, group, &mut moved),
-        };
-        self.files.for_each(Kind::Class, |record| {
-            if record.number >= first_new {
-                return Ok(());
-            }
-            let is_full =
-                bytes + record.document_bytes > FILE_BYTES || rows + record.live_rows as usize > FILE_ROWS;
-            if group.first().is_some_and(|first| is_full || first.user != record.user) {
-                finish(&std::mem::take(&mut group))?;
-                (bytes, rows) = (0, 0);
-            }
-            bytes += record.document_bytes;
-            rows += record.live_rows as usize;
-            group.push(record);
-            Ok(())
-        })?;
-        finish(&group)?;
-        Ok(moved)
-    }
-
     /// Moves the live rows of some files of one user into a new one.
-    fn rewrite(
-        &self,
-        target: &Target<'_>,
-        records: &[FileRecord],
-        moved: &mut Moved,
-    ) -> Result<(), TableError> {
+    fn rewrite(&self, target: &Target<'_>, records: &[FileRecord]) -> Result<(), TableError> {
         let mut rows = Vec::new();
         for record in records {
             rows.append(&mut self.live_rows(record)?);
         }
         rows.sort_by(|left, right| left.0.cmp(&right.0));
-        self.write_file(target, records.first().and_then(|record| record.user.clone()), rows, moved)?;
+        let user = records.first().and_then(|record| record.user.clone());
+        self.write_file(target, user, rows, &mut Moved::default())?;
         self.files.subtract_dead_rows()
     }
 
@@ -107,7 +77,6 @@ impl Mover<'_> {
             return Ok(Vec::new());
         }
         let (snapshot, state) = (engine.snapshot(), self.table.0.state());
-        let damaged = || StorageError::from(ColdError(format!("the file {} is damaged", record.file.path)));
         let all: Vec<u32> = (0..record.rows).collect();
         let (mut lookup, mut rows) = (snapshot.lookup(ledger.0), Vec::new());
         for (document, row) in
@@ -116,13 +85,13 @@ impl Mover<'_> {
             let key = packed::decode(document.clone())
                 .ok()
                 .and_then(|document| document.get(&state.layout.primary_key));
-            let key = key.and_then(|key| state.key(&key).ok()).ok_or_else(damaged)?;
+            let key = key.and_then(|key| state.key(&key).ok()).ok_or_else(|| record.damage())?;
             match lookup
                 .get(&key)?
                 .filter(|stored| ColdPlace::of(stored) == Some(ColdPlace { file: record.number, row }))
             {
                 Some(stub) if is_value_of(&stub, &document) => rows.push((key, document)),
-                Some(_) => return Err(damaged().into()),
+                Some(_) => return Err(record.damage().into()),
                 None => {}
             }
         }
@@ -160,4 +129,17 @@ impl Mover<'_> {
             }
         })
     }
+}
+
+/// As many of the files as fit into one.
+fn smallest_that_fit(mut records: Vec<FileRecord>) -> Vec<FileRecord> {
+    records.sort_by_key(|record| record.document_bytes);
+    let mut bytes = 0;
+    let mut rows = 0;
+    records.retain(|record| {
+        bytes += record.document_bytes;
+        rows += record.live_rows as usize;
+        bytes <= FILE_BYTES && rows <= FILE_ROWS
+    });
+    records
 }

@@ -3,6 +3,7 @@
 
 mod compaction;
 mod flush;
+mod sorting;
 
 use std::sync::Arc;
 

@@ -20,6 +20,8 @@ use crate::value::TableRef;
 
 /// The system table with the rules of tables.
 const TABLE_CONFIG: &str = "table_config";
+/// The field of `storages` that can be written, but is only shown as `true`.
+const CREDENTIALS: &str = "credentials";
 
 /// A writable table of the `rethinkdb` database.
 pub(super) struct SystemRows<'a> {
@@ -65,7 +67,7 @@ impl<'a> SystemRows<'a> {
         let new = match (&old, conflict) {
             (Datum::Null, _) | (_, Conflict::Replace) => Ok(document),
             (old, Conflict::Function(function)) => function.resolve(old, &document),
-            (old, Conflict::Error) => Err(duplicate_key(primary_key, old, &document)),
+            (old, Conflict::Error) => Err(duplicate_key(primary_key, old, &without_credentials(&document))),
         };
         self.write(&key, key_is_generated, &old, new, summary)
     }
@@ -94,7 +96,7 @@ impl<'a> SystemRows<'a> {
         summary: &mut WriteSummary,
     ) -> Result<()> {
         let new = new.and_then(|new| {
-            check_replacement(old, &new, key, &self.table.primary_key)?;
+            check_replacement(old, &without_credentials(&new), key, &self.table.primary_key)?;
             Ok(new)
         });
         if self.table.is_transactions() {
@@ -168,6 +170,16 @@ impl<'a> SystemRows<'a> {
                 summary.first_error.get_or_insert(error.message);
             }
         }
+    }
+}
+
+/// A row as errors may quote it.
+fn without_credentials(row: &Datum) -> Datum {
+    match row {
+        Datum::Object(object) if row.get(CREDENTIALS).is_some() => {
+            Datum::Object(object.clone().with(CREDENTIALS.into(), Datum::Bool(true)))
+        }
+        _ => row.clone(),
     }
 }
 

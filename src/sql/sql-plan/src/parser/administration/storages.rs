@@ -2,7 +2,7 @@
 
 use std::collections::HashSet;
 
-use photondb_sql_value::{Error, Result};
+use photondb_sql_value::{Error, Result, SqlState};
 use sqlparser::tokenizer::Token;
 
 use super::{Cursor, redundant_option};
@@ -11,10 +11,11 @@ use crate::administration::{Administration, Secret, StorageOption, StorageStatem
 pub(super) fn parse(cursor: &mut Cursor<'_>) -> Result<Option<Administration>> {
     let statement = if cursor.words("create storage") {
         let if_not_exists = cursor.words("if not exists");
-        let name = cursor.name_or_string()?;
-        StorageStatement::Create { name, if_not_exists, options: options(cursor)? }
+        let (name, options) = definition(cursor)?;
+        StorageStatement::Create { name, if_not_exists, options }
     } else if cursor.words("alter storage") {
-        StorageStatement::Alter(cursor.name_or_string()?, options(cursor)?)
+        let (name, options) = definition(cursor)?;
+        StorageStatement::Alter(name, options)
     } else if cursor.words("drop storage") {
         let if_exists = cursor.words("if exists");
         StorageStatement::Drop { name: cursor.name_or_string()?, if_exists }
@@ -48,6 +49,17 @@ fn selection(cursor: &mut Cursor<'_>) -> Result<TableSelection> {
     }
     cursor.words("table");
     cursor.table_name().map(TableSelection::Table)
+}
+
+/// Reads a name and options. An error quotes no token, which could be a key. It has no field for the position either,
+/// because clients would add the text around it.
+fn definition(cursor: &mut Cursor<'_>) -> Result<(String, Vec<StorageOption>)> {
+    let parsed = cursor.name_or_string().and_then(|name| Ok((name, options(cursor)?)));
+    parsed.map_err(|error| match error.position() {
+        Some(position) => Error::new(SqlState::SYNTAX_ERROR, format!("syntax error at character {position}"))
+            .with_hint("An option of a storage is a name followed by a value in single quotes."),
+        None => error,
+    })
 }
 
 /// Reads at least one option. `SET`, `WITH`, commas, `=` and parentheses around the list are optional.
