@@ -7,7 +7,7 @@ import unittest
 from pathlib import Path
 
 import pandas as pd
-from servers import ServerTest, duck, wait_for
+from servers import SECRET, ServerTest, duck, wait_for
 
 VALUES = {
     "boolean": "true",
@@ -91,6 +91,8 @@ class Directories(ServerTest):
             ("CREATE STORAGE x TYPE filesystem PATH 'x' SPEED 'high'", "speed"),
             ("CREATE STORAGE x TYPE filesystem PATH 'x' REGION 'north'", "no credentials"),
             ("ALTER STORAGE x SET PATH 'y'", "does not exist"),
+            (f"ALTER STORAGE s SET '{SECRET}'", "syntax error at character 21"),
+            (f'ALTER STORAGE s SET CREDENTIALS "{SECRET}"', "single quotes"),
             ("DROP STORAGE x", "does not exist"),
             ("STORAGE CHECK x", "does not exist"),
             ("DROP STORAGE s", r"test\.t"),

@@ -80,6 +80,8 @@ class Program:
 class ServerTest(unittest.TestCase):
     """Each test has a server of its own."""
 
+    extra_flags = ("--no-http-admin",)
+
     def setUp(self):
         self.folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.root = self.folder / "cold"
@@ -91,8 +93,8 @@ class ServerTest(unittest.TestCase):
         return program
 
     def start(self):
-        flags = "serve --directory data --storage-root cold --no-http-admin --driver-port 0 --postgres-port 0"
-        self.server = self.spawn("photondb", [os.environ["PHOTONDB_BINARY"], *flags.split()])
+        flags = "serve --directory data --storage-root cold --driver-port 0 --postgres-port 0"
+        self.server = self.spawn("photondb", [os.environ["PHOTONDB_BINARY"], *flags.split(), *self.extra_flags])
         self.port = self.server.wait_for(r"PostgreSQL.* port (\d+)\D")[1]
         self.admin = self.connect("admin", "")
 

@@ -27,6 +27,11 @@ fn directories_and_the_guide() {
 }
 
 #[test]
+fn procedures_and_restored_tables() {
+    run(&["other_ports.py"], None);
+}
+
+#[test]
 fn s3() {
     if let Some(weed) = installed_program("seaweedfs", "weed") {
         run(&["object_stores.py", "ObjectStores.test_s3"], Some(("WEED", weed)));

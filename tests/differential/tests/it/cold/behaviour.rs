@@ -5,7 +5,8 @@ use std::sync::{Arc, Mutex};
 use photondb::{Database, DatabaseOptions};
 use photondb_client::Term;
 use photondb_datum::Datum;
-use photondb_storage::{Cut, Disk, DiskEngine, Engine, OpenOptions, check_disk};
+use photondb_storage::cold::ColdPlace;
+use photondb_storage::{Cut, Direction, Disk, DiskEngine, Engine, KeyRange, OpenOptions, check_disk};
 use photondb_table::cold::Ledger;
 use photondb_table::{Change, CloseReason, Subscriber};
 
@@ -132,6 +133,49 @@ fn small_and_half_dead_files_are_rewritten() {
 }
 
 #[test]
+fn compaction_separates_the_keys_of_files() {
+    let tiered = Tiered::with_table(ON);
+    // The long round has files that are too large to be merged.
+    let text = "x".repeat(photondb_sample::size(10, 60_000, "bytes of a document"));
+    for part in 0..3 {
+        tiered.write(&format!(
+            "r.table('t').insert(r.range(600).map(n => ({{id: n.mul(3).add({part}), n: 1, text: '{text}'}})))"
+        ));
+        tiered.flush();
+    }
+    let moved = tiered.compact();
+    assert_eq!(moved.rows, 1800);
+    let tree = tiered.database.state().table("test", "t").unwrap().tree;
+    let mut cursor = tiered.engine.snapshot().range(tree, KeyRange::all(), Direction::Forward);
+    assert!(
+        std::iter::from_fn(|| cursor.next().unwrap())
+            .map(|(_, stub)| ColdPlace::of(&stub).unwrap())
+            .is_sorted()
+    );
+    assert_eq!(tiered.statistics().cold_rows, 1800);
+    assert_eq!(tiered.compact().rows, 0);
+    assert_eq!(tiered.json(SUM), "[1800]");
+}
+
+#[test]
+fn the_caches_follow_that_of_the_engine() {
+    const MEBIBYTE: u64 = 1024 * 1024;
+    let tiered = Tiered::with_table(ON);
+    let text = "x".repeat(MEBIBYTE as usize);
+    tiered.write(&format!(
+        "r.table('t').insert(r.range(28).map(id => ({{id: id, data: r.expr('{text}').coerceTo('binary')}})))"
+    ));
+    tiered.flush();
+    let read_all = || tiered.json("r.range(28).map(id => r.table('t').get(id)('id')).sum()");
+    assert_eq!(read_all(), "[378]");
+    std::fs::remove_file(&tiered.files()[0]).unwrap();
+    assert_eq!(read_all(), "[378]");
+    tiered.engine.set_cache_bytes_max(100 * MEBIBYTE);
+    tiered.json("r.table('t').get(0)('id')");
+    assert!(read_all().contains("missing"));
+}
+
+#[test]
 fn a_file_stays_while_a_snapshot_can_read_it() {
     let tiered = Tiered::with_rows(10);
     tiered.flush();
@@ -224,6 +268,10 @@ fn storages_are_managed_through_a_system_table() {
     tiered.write(&format!(
         "{storages}.insert({{id: 'b', type: 's3', path: 's3://bucket', credentials: {credentials}}})"
     ));
+    for write in ["insert({id: 'b',", "get('b').replace({id: 'c',", "get('b').replace({"] {
+        let answer = tiered.json(&format!("{storages}.{write} credentials: {credentials}}})('first_error')"));
+        assert!(answer.contains("key `id`") && !answer.contains("hunter2"), "{answer}");
+    }
     tiered.write(&format!("{storages}.get('b').update({{description: 'kept'}})"));
     assert_eq!(tiered.json(&format!("{storages}('credentials')")), "[true,false]");
     let state = tiered.database.state();
