@@ -4,8 +4,37 @@ use photondb_datum::{Datum, ObjectBuilder, Text, pseudo};
 use photondb_reql::ReqlError;
 use rquickjs::{Array, Ctx, Function, IntoJs, Object, Value};
 
+use crate::built_ins::array_length;
+use crate::engine::Engine;
+
 /// Maximum nesting of arguments and results, as in RethinkDB.
 const DEPTH_MAX: usize = 500;
+/// Maximum size of a result. It can exceed the memory of its script by containing the same value many times.
+const RESULT_BYTES_MAX: usize = 256 << 20;
+/// The size of a value without its text and its elements.
+const VALUE_BYTES: usize = size_of::<Datum>();
+/// Bytes of a result between two checks of the time.
+const SLICE_BYTES: usize = 64 << 10;
+
+/// The limits of a result that is being converted.
+struct ResultLimits<'a> {
+    engine: &'a Engine,
+    array_size_max: usize,
+    bytes: usize,
+}
+
+impl ResultLimits<'_> {
+    fn add(&mut self, bytes: usize) -> Result<(), ReqlError> {
+        let ends_slice = self.bytes % SLICE_BYTES + bytes >= SLICE_BYTES;
+        self.bytes += bytes;
+        if self.bytes > RESULT_BYTES_MAX {
+            return Err(ReqlError::resource_limit(format!(
+                "The result of the script is larger than {RESULT_BYTES_MAX} bytes."
+            )));
+        }
+        if ends_slice && self.engine.is_over() { Err(crate::interrupted()) } else { Ok(()) }
+    }
+}
 
 fn check_depth(depth: usize) -> Result<(), ReqlError> {
     if depth > DEPTH_MAX {
@@ -59,18 +88,20 @@ fn convert_datum<'js>(ctx: &Ctx<'js>, datum: &Datum, depth: usize) -> Result<Val
 pub(crate) fn to_datum<'js>(
     ctx: &Ctx<'js>,
     value: &Value<'js>,
+    engine: &Engine,
     array_size_max: usize,
 ) -> Result<Datum, ReqlError> {
-    convert(ctx, value, array_size_max, 0)
+    convert(ctx, value, &mut ResultLimits { engine, array_size_max, bytes: 0 }, 0)
 }
 
 fn convert<'js>(
     ctx: &Ctx<'js>,
     value: &Value<'js>,
-    array_size_max: usize,
+    limits: &mut ResultLimits<'_>,
     depth: usize,
 ) -> Result<Datum, ReqlError> {
     check_depth(depth)?;
+    limits.add(VALUE_BYTES)?;
     if value.is_undefined() {
         return Err(ReqlError::logic("Cannot convert javascript `undefined` to ql::datum_t."));
     }
@@ -85,22 +116,24 @@ fn convert<'js>(
     }
     if let Some(text) = value.as_string() {
         let text = text.to_string().map_err(failed)?;
+        limits.add(text.len())?;
         return Ok(Datum::String(Text::from(text)));
     }
     if value.is_function() {
         return Err(ReqlError::logic("Cannot convert function to ql::datum_t."));
     }
     if let Some(array) = value.as_array() {
-        if array.len() > array_size_max {
+        let array_size_max = limits.array_size_max;
+        let length = array_length(array);
+        if length > array_size_max {
             return Err(ReqlError::resource_limit(format!(
                 "Array over size limit `{array_size_max}`.  To raise the number of allowed elements, modify the \
                  `array_limit` option to `.run` (not available in the Data Explorer), or use an index."
             )));
         }
-        let convert_item = |item: rquickjs::Result<Value<'js>>| {
-            convert(ctx, &item.map_err(failed)?, array_size_max, depth + 1)
-        };
-        let items = array.iter::<Value<'js>>().map(convert_item);
+        let convert_item =
+            |item: rquickjs::Result<Value<'js>>| convert(ctx, &item.map_err(failed)?, limits, depth + 1);
+        let items = (0..length).map(|position| array.get(position)).map(convert_item);
         return Ok(Datum::array(items.collect::<Result<Vec<_>, _>>()?));
     }
     let Some(object) = value.as_object() else {
@@ -118,7 +151,8 @@ fn convert<'js>(
     let mut builder = ObjectBuilder::new();
     for property in object.props::<String, Value<'js>>() {
         let (name, value) = property.map_err(failed)?;
-        builder.insert(Text::from(name), convert(ctx, &value, array_size_max, depth + 1)?);
+        limits.add(VALUE_BYTES + name.len())?;
+        builder.insert(Text::from(name), convert(ctx, &value, limits, depth + 1)?);
     }
     Ok(builder.into_datum()?)
 }

@@ -3,13 +3,15 @@
 //! Each use of `r.js` has its own engine with limits for memory, stack and time. It has no access to the
 //! machine: no files, network or modules.
 //!
-//! Invariants: every script ends within its time limit. Its result is a valid value. It finds no traces of
-//! earlier scripts.
+//! Invariants: a script makes no call or jump after it was interrupted. Its result is a valid value. It finds no
+//! traces of earlier scripts.
 //!
 //! Does not know about: queries, tables, sessions.
 
+mod built_ins;
 mod convert;
 mod engine;
+mod interrupts;
 mod memory;
 mod plugin;
 
@@ -34,20 +36,18 @@ pub struct QuickJs;
 impl Scripts for QuickJs {
     fn evaluate(&self, source: &str, limits: ScriptLimits) -> Result<Script, ReqlError> {
         let sandbox = Sandbox::new(source, limits)?;
-        let value = sandbox.run(|ctx| {
+        let value = sandbox.run(|ctx, engine| {
             let mut options = EvalOptions::default();
             options.strict = false;
-            let value: Value<'_> = ctx
-                .eval_with_options(source, options)
-                .catch(ctx)
-                .map_err(|error| sandbox.describe(&error))?;
+            let value: Value<'_> =
+                ctx.eval_with_options(source, options).catch(ctx).map_err(|error| describe(&error))?;
             match value.as_function() {
                 Some(function) => {
                     let kept = ctx.globals().set(FUNCTION_SLOT, function.clone());
-                    kept.catch(ctx).map_err(|error| sandbox.describe(&error))?;
+                    kept.catch(ctx).map_err(|error| describe(&error))?;
                     Ok(None)
                 }
-                None => convert::to_datum(ctx, &value, sandbox.limits.array_size_max).map(Some),
+                None => convert::to_datum(ctx, &value, engine, sandbox.limits.array_size_max).map(Some),
             }
         })?;
         Ok(match value {
@@ -63,15 +63,15 @@ struct SandboxedFunction(Sandbox);
 impl ScriptFunction for SandboxedFunction {
     fn call(&self, arguments: &[Datum]) -> Result<Datum, ReqlError> {
         let sandbox = &self.0;
-        sandbox.run(|ctx| {
-            let fail = |error: CaughtError<'_>| sandbox.describe(&error);
+        sandbox.run(|ctx, engine| {
+            let fail = |error: CaughtError<'_>| describe(&error);
             let function: Function<'_> = ctx.globals().get(FUNCTION_SLOT).catch(ctx).map_err(fail)?;
             let mut converted = Args::new(ctx.clone(), arguments.len());
             for argument in arguments {
                 converted.push_arg(convert::from_datum(ctx, argument)?).catch(ctx).map_err(fail)?;
             }
             let value: Value<'_> = function.call_arg(converted).catch(ctx).map_err(fail)?;
-            convert::to_datum(ctx, &value, sandbox.limits.array_size_max)
+            convert::to_datum(ctx, &value, engine, sandbox.limits.array_size_max)
         })
     }
 }
@@ -91,44 +91,48 @@ impl Sandbox {
     }
 
     /// Runs `work` within the time limit.
-    fn run<T>(&self, work: impl FnOnce(&Ctx<'_>) -> Result<T, ReqlError>) -> Result<T, ReqlError> {
+    fn run<T>(&self, work: impl FnOnce(&Ctx<'_>, &Engine) -> Result<T, ReqlError>) -> Result<T, ReqlError> {
         let engine = self.engine.as_ref().ok_or_else(|| unavailable(&rquickjs::Error::Unknown))?;
-        engine.run(self.limits.timeout, &self.limits.cancel, work)
-    }
-
-    /// Converts an error of a script to RethinkDB's text.
-    fn describe(&self, error: &CaughtError<'_>) -> ReqlError {
-        if self.engine.as_ref().is_some_and(Engine::has_timed_out) {
-            let (seconds, milliseconds) =
-                (self.limits.timeout.as_secs(), self.limits.timeout.subsec_millis());
-            return ReqlError::logic(format!(
-                "JavaScript query `{}` timed out after {seconds}.{milliseconds:03} seconds.",
-                self.source
-            ));
-        }
-        ReqlError::logic(match error {
-            CaughtError::Exception(exception) => {
-                let message = exception.message().unwrap_or_default();
-                let name: String = exception.as_object().get("name").unwrap_or_else(|_| "Error".to_owned());
-                // RethinkDB has an older version of QuickJS, with other messages.
-                match message.strip_suffix(" is not defined") {
-                    Some(variable) if name == "ReferenceError" => {
-                        format!("{name}: '{variable}' is not defined")
-                    }
-                    _ if message == "Maximum call stack size exceeded" => {
-                        "InternalError: stack overflow".to_owned()
-                    }
-                    _ => format!("{name}: {message}"),
-                }
+        let timeout = self.limits.timeout;
+        engine.run(timeout, &self.limits.cancel, |ctx| {
+            let result = work(ctx, engine);
+            if engine.has_timed_out() {
+                return Err(ReqlError::logic(format!(
+                    "JavaScript query `{}` timed out after {}.{:03} seconds.",
+                    self.source,
+                    timeout.as_secs(),
+                    timeout.subsec_millis()
+                )));
             }
-            // As JavaScript prints the value.
-            CaughtError::Value(value) => match Coerced::<String>::from_js(value.ctx(), value.clone()) {
-                Ok(text) => text.0,
-                Err(_) => "The script threw a value that cannot be printed.".to_owned(),
-            },
-            CaughtError::Error(error) => error.to_string(),
+            if engine.is_interrupted() { Err(interrupted()) } else { result }
         })
     }
+}
+
+/// Converts an error of a script to RethinkDB's text.
+fn describe(error: &CaughtError<'_>) -> ReqlError {
+    ReqlError::logic(match error {
+        CaughtError::Exception(exception) => {
+            let message = exception.message().unwrap_or_default();
+            let name: String = exception.as_object().get("name").unwrap_or_else(|_| "Error".to_owned());
+            // RethinkDB has an older version of QuickJS, with other messages.
+            match message.strip_suffix(" is not defined") {
+                Some(variable) if name == "ReferenceError" => {
+                    format!("{name}: '{variable}' is not defined")
+                }
+                _ if message == "Maximum call stack size exceeded" => {
+                    "InternalError: stack overflow".to_owned()
+                }
+                _ => format!("{name}: {message}"),
+            }
+        }
+        // As JavaScript prints the value.
+        CaughtError::Value(value) => match Coerced::<String>::from_js(value.ctx(), value.clone()) {
+            Ok(text) => text.0,
+            Err(_) => "The script threw a value that cannot be printed.".to_owned(),
+        },
+        CaughtError::Error(error) => error.to_string(),
+    })
 }
 
 impl Drop for Sandbox {
@@ -140,6 +144,10 @@ impl Drop for Sandbox {
             engine.give_back();
         }
     }
+}
+
+fn interrupted() -> ReqlError {
+    ReqlError::logic("InternalError: interrupted")
 }
 
 fn unavailable(error: &rquickjs::Error) -> ReqlError {
@@ -198,7 +206,9 @@ mod tests {
     fn limits_of_scripts_are_enforced() {
         assert_eq!(error("for (;;) {}"), "JavaScript query `for (;;) {}` timed out after 0.200 seconds.");
         assert!(error("(function f() { return f(); })()").contains("stack"));
-        assert!(error("var a = []; for (;;) a.push(new Array(10000).fill(1))").contains("out of memory"));
+        let growing =
+            QuickJs.evaluate("var a = []; for (;;) a.push(new Array(10000).fill(1))", limits(60_000));
+        assert!(growing.is_err_and(|error| error.message.contains("out of memory")));
         assert_eq!(error("undefined"), "Cannot convert javascript `undefined` to ql::datum_t.");
         assert_eq!(error("function() { return 1; }"), "SyntaxError: function name expected");
         assert_eq!(error("0 / 0"), "Number return value is not finite.");
@@ -218,6 +228,13 @@ mod tests {
                 value("[].left === undefined && Math.max(1, 2) + Object.keys({a: 1}).length"),
                 3.into()
             );
+        }
+    }
+
+    #[test]
+    fn a_script_can_replace_the_functions_of_the_server() {
+        for _ in 0..50 {
+            assert_eq!(value("Math.random(); Math.random = () => 2; Math.random()"), 2.into());
         }
     }
 
@@ -251,6 +268,43 @@ mod tests {
         assert_eq!(error("throw 'interrupted'"), "interrupted");
         // A script cannot catch the timeout.
         assert!(error("for (;;) { try { for (;;) {} } catch (e) {} }").contains("timed out"));
+    }
+
+    #[test]
+    fn built_in_functions_cannot_outlast_or_discard_a_timeout() {
+        let values = "const huge = Array(4e9), text = 'a'.repeat(1e6), pattern = text.slice(5e5) + 'b', spin = () => { for (;;); };";
+        for script in include_str!("../tests/data/endless.txt").lines() {
+            let error = QuickJs.evaluate(&format!("{values} {script}"), limits(20)).err().expect(script);
+            assert!(error.message.contains("timed out"), "{script}: {}", error.message);
+        }
+    }
+
+    #[test]
+    fn a_function_has_the_same_limits_after_a_timeout() {
+        let source = "bytes => { while (!bytes); return new ArrayBuffer(bytes).byteLength }";
+        let Ok(Script::Function(allocate)) = QuickJs.evaluate(source, limits(20)) else {
+            panic!("no function")
+        };
+        let call = |bytes: f64| allocate.call(&[Datum::Number(bytes)]).map_err(|error| error.message);
+        assert!(call(0.0).is_err_and(|message| message.contains("timed out")));
+        assert_eq!(call(1e6), Ok(Datum::Number(1e6)));
+        assert!(call(1e8).is_err_and(|message| message.contains("out of memory")));
+    }
+
+    #[test]
+    fn an_async_function_without_memory_is_ended() {
+        let fill = "for (let bytes = 2 ** 26; bytes >= 1; bytes /= 2) try { list = [list, new ArrayBuffer(bytes)] } catch {}";
+        let script = format!(
+            "let list; (async () => {{ {fill} try {{ for (;;) list = {{list}} }} catch {{}} for (;;); }})()"
+        );
+        assert!(error(&script).contains("timed out"));
+    }
+
+    #[test]
+    fn results_cannot_be_much_larger_than_the_memory_of_their_script() {
+        assert!(error("Array(4e9)").starts_with("Array over size limit"));
+        let repeated = QuickJs.evaluate("Array(1000).fill('a'.repeat(1e7))", limits(60_000));
+        assert!(repeated.is_err_and(|error| error.message.contains("is larger than")));
     }
 
     #[test]

@@ -4,8 +4,9 @@
 //! the engine is ready, and restored after each query. That takes a few microseconds, and also undoes
 //! whatever a script has changed, so that scripts stay isolated from one another.
 //!
-//! This module contains the crate's only unsafe code. It is sound because the engine only keeps pointers
-//! to its own memory, which is never moved, and because every allocation is preceded by its size.
+//! The unsafe code is sound because the engine only keeps pointers
+//! to its own memory, which is never moved, or to functions of [`keep_alive`], and because
+//! every allocation is preceded by its size.
 #![allow(unsafe_code)]
 
 use std::collections::HashMap;
@@ -14,37 +15,45 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use photondb_base::inline_budget;
-use rquickjs::Runtime;
+use rquickjs::Function;
 use rquickjs::allocator::Allocator;
 
-/// Size of the region for a new engine, in words. An engine takes about a third of it.
+/// Size of the region for a new engine, in words. An engine takes about half of it.
 const REGION_WORDS: usize = 48 * 1024;
 const WORD_BYTES: usize = size_of::<u64>();
 /// Bytes that a script fills in one step of a computation.
 const STEP_BYTES: usize = 256;
 
 /// Memory beyond all limits for a script that was interrupted.
-const RESERVE_BYTES: usize = 256 << 10;
+const RESERVE_BYTES: usize = 64 << 10;
 
 /// Decides whether the memory may reach a size in bytes.
 type Admission = Box<dyn FnMut(usize) -> bool + Send>;
+
+/// Prevents scripts from freeing a Rust function. It is outside of the engine's memory, so restoring would not bring it back.
+pub(crate) fn keep_alive<'js>(function: Function<'js>, name: &str) -> rquickjs::Result<Function<'js>> {
+    // Such a property can be neither changed nor deleted.
+    function.ctx().globals().prop(format!("__photondb_{name}"), function.clone())?;
+    Ok(function)
+}
 
 /// The memory of one engine. Clones refer to the same memory.
 #[derive(Clone)]
 pub(crate) struct EngineMemory(Arc<Mutex<State>>);
 
 struct State {
-    /// Contains all allocations until the state is saved. They are placed one after the other, and their
-    /// space is not reused.
+    /// Contains all allocations until the state is saved. They are placed one after the other.
     region: Vec<u64>,
     used_words: usize,
+    /// The offsets of freed allocations in the region, by their words. `None` if the region takes no more allocations.
+    gaps: Option<HashMap<usize, Vec<usize>>>,
     /// The saved content of the region.
     saved: Option<Vec<u64>>,
     /// All other allocations by their address.
     others: HashMap<usize, Vec<u64>>,
     other_words: usize,
     admit: Option<Admission>,
-    /// Up to this size, all allocations are admitted. Set by the first interrupt.
+    /// After an interrupt, allocations are admitted up to exactly this size.
     reserve_end: Option<usize>,
 }
 
@@ -62,6 +71,7 @@ impl EngineMemory {
         let state = State {
             region: vec![0; words],
             used_words: 0,
+            gaps: Some(HashMap::new()),
             saved: None,
             others: HashMap::new(),
             other_words: 0,
@@ -75,19 +85,15 @@ impl EngineMemory {
         self.0.lock().used_bytes()
     }
 
-    /// Ends the scripts of a runtime when `is_over` returns `true`. QuickJS needs memory for the exception that cannot be
-    /// caught. Without any, it throws null, which a script could catch forever.
-    pub(crate) fn interrupt_when(&self, runtime: &Runtime, is_over: impl Fn() -> bool + Send + 'static) {
-        let memory = self.clone();
-        runtime.set_interrupt_handler(Some(Box::new(move || {
-            if !is_over() {
-                return false;
-            }
-            let mut state = memory.0.lock();
-            let end = state.used_bytes() + RESERVE_BYTES;
-            state.reserve_end.get_or_insert(end);
-            true
-        })));
+    /// Admits a little more memory than is used now, whatever the limits are.
+    pub(crate) fn open_reserve(&self) {
+        let mut state = self.0.lock();
+        state.reserve_end = Some(state.used_bytes() + RESERVE_BYTES);
+    }
+
+    /// Applies the limits again.
+    pub(crate) fn close_reserve(&self) {
+        self.0.lock().reserve_end = None;
     }
 
     /// Saves the state. Returns `false` if the engine does not fit into the region. No script may be
@@ -101,7 +107,15 @@ impl EngineMemory {
         // SAFETY: the region is at least as long, and does not overlap with a new vector.
         unsafe { ptr::copy_nonoverlapping(state.region.as_ptr(), saved.as_mut_ptr(), saved.len()) };
         state.saved = Some(saved);
+        state.gaps = None;
         true
+    }
+
+    /// Saves a state that a later call of `save` can replace.
+    pub(crate) fn save_preliminary(&self) {
+        let gaps = self.0.lock().gaps.take();
+        self.save();
+        self.0.lock().gaps = gaps;
     }
 
     /// Restores the saved state. No script may be running, and there may be no references to values of
@@ -113,7 +127,7 @@ impl EngineMemory {
         unsafe { ptr::copy_nonoverlapping(saved.as_ptr(), region.as_mut_ptr(), saved.len()) };
         others.clear();
         state.other_words = 0;
-        state.reserve_end = None;
+        state.gaps = None;
     }
 }
 
@@ -122,20 +136,31 @@ impl State {
         (self.used_words + self.other_words) * WORD_BYTES
     }
 
+    /// Returns zeroed words of the region, if it has room for them.
+    fn take_from_region(&mut self, words: usize) -> Option<*mut u64> {
+        if let Some(offset) = self.gaps.as_mut()?.get_mut(&words).and_then(Vec::pop) {
+            let start = self.region.as_mut_ptr().wrapping_add(offset);
+            // SAFETY: these words were an allocation, which has been freed.
+            unsafe { start.write_bytes(0, words) };
+            return Some(start);
+        }
+        let offset = self.used_words;
+        self.used_words = Some(offset + words).filter(|end| *end <= self.region.len())?;
+        Some(self.region.as_mut_ptr().wrapping_add(offset))
+    }
+
     /// Returns zeroed memory after a word with its size.
     fn allocate(&mut self, bytes: usize) -> *mut u8 {
         let words = bytes.div_ceil(WORD_BYTES);
-        let start = if self.saved.is_none() && self.used_words + 1 + words <= self.region.len() {
-            let start = self.region.as_mut_ptr().wrapping_add(self.used_words);
-            self.used_words += 1 + words;
+        let start = if let Some(start) = self.take_from_region(1 + words) {
             start
         } else {
             let total = self.used_bytes().saturating_add(bytes);
-            let is_admitted = match &mut self.admit {
-                _ if self.reserve_end.is_some_and(|end| total <= end) => true,
-                Some(admit) => admit(total),
+            let is_admitted = match (self.reserve_end, &mut self.admit) {
+                (Some(end), _) => total <= end,
+                (None, Some(admit)) => admit(total),
                 // Scripts that need much memory take too long for some threads.
-                None => inline_budget::before_steps(bytes / STEP_BYTES).is_ok(),
+                (None, None) => inline_budget::before_steps(bytes / STEP_BYTES).is_ok(),
             };
             if !is_admitted {
                 return ptr::null_mut();
@@ -165,10 +190,14 @@ unsafe impl Allocator for EngineMemory {
     }
 
     unsafe fn dealloc(&mut self, start: *mut u8) {
-        // Memory in the region is freed when it is restored.
-        let mut state = self.0.lock();
-        if let Some(other) = state.others.remove(&start.addr().wrapping_sub(WORD_BYTES)) {
+        let state = &mut *self.0.lock();
+        let address = start.addr().wrapping_sub(WORD_BYTES);
+        if let Some(other) = state.others.remove(&address) {
             state.other_words -= other.len();
+        } else if let Some(gaps) = &mut state.gaps {
+            // SAFETY: the caller passes an allocation of this allocator.
+            let words = 1 + unsafe { Self::usable_size(start) } / WORD_BYTES;
+            gaps.entry(words).or_default().push((address - state.region.as_ptr().addr()) / WORD_BYTES);
         }
     }
 
@@ -221,6 +250,20 @@ mod tests {
             assert_eq!(first.read(), 7);
         }
         assert!(memory.0.lock().others.is_empty());
+    }
+
+    #[test]
+    fn garbage_does_not_enlarge_the_saved_state() {
+        let mut memory = EngineMemory::new();
+        for _ in 0..1000 {
+            let start = memory.calloc(1, 4000);
+            // SAFETY: it is an allocation, which is not used after it is freed.
+            unsafe {
+                assert_eq!(start.add(3999).replace(1), 0);
+                memory.dealloc(start);
+            }
+        }
+        assert_eq!(memory.used_bytes(), 4008);
     }
 
     #[test]

@@ -12,20 +12,24 @@ use photondb_base::inline_budget;
 use photondb_base::stack::with_stack;
 use photondb_datum::Datum;
 use photondb_exec::plugin::{Fuel, Instance, Manifest, MemoryMeter, Module, PluginError, Runtime};
+use rquickjs::context::EvalOptions;
 use rquickjs::function::Args;
 use rquickjs::{Array, Coerced, Context, Ctx, Exception, Function, Value};
 
 use crate::QuickJs;
-use crate::engine::{IDLE_MAX, STACK_BYTES_MAX, THREAD_STACK_BYTES_MIN};
+use crate::engine::{IDLE_MAX, THREAD_STACK_BYTES_MIN, new_context};
+use crate::interrupts::{Check, Interrupts};
 use crate::memory::EngineMemory;
 
-/// Removes whatever depends on the time, on chance, or on the garbage collector. The constructor of promises would catch
-/// interrupts.
+/// Removes whatever depends on the time, on chance, or on the garbage collector. The callbacks of promises would never
+/// run.
 const PRELUDE: &str = "delete Math.random; delete Promise.prototype.constructor; delete globalThis.Promise;
     for (const name of ['Date', 'performance', 'WeakRef', 'FinalizationRegistry', 'Atomics']) delete globalThis[name];";
 /// The global variable with the exports, in the order of the manifest.
 const EXPORTS_SLOT: &str = "__photondb_exports";
-/// The fuel of a call without interrupts. QuickJS interrupts a script after 10,000 calls and jumps, which count as a slice.
+/// The name of the script in stack traces.
+const FILE_NAME: &str = "plugin.js";
+/// The fuel of a call that is shorter than a slice.
 const CALL_FUEL: u64 = 500;
 /// Built-in functions cost the same fuel however long they take, so a call also has this much time, and more for each unit.
 const CALL_TIME_MIN: Duration = Duration::from_secs(5);
@@ -109,6 +113,7 @@ impl Drop for ScriptInstance {
 struct PluginEngine {
     context: Context,
     memory: EngineMemory,
+    interrupts: Interrupts,
     /// Present while the script runs.
     limits: Arc<Mutex<Option<RunLimits>>>,
     is_reusable: bool,
@@ -117,7 +122,7 @@ struct PluginEngine {
 struct RunLimits {
     fuel: Fuel,
     meter: MemoryMeter,
-    /// Set at the first interrupt.
+    /// Set at the first check.
     deadline: Option<Instant>,
     /// The first limit that was exceeded. It decides the result, even if the script catches an exception.
     error: Option<PluginError>,
@@ -125,15 +130,14 @@ struct RunLimits {
 
 impl RunLimits {
     /// Returns whether the script must end.
-    fn interrupt(&mut self) -> bool {
-        let now = Instant::now();
+    fn is_over(&mut self, Check { now, ends_slice }: Check) -> bool {
         let time =
             CALL_TIME_MIN + Duration::from_nanos(self.fuel.left().saturating_mul(NANOSECONDS_PER_FUEL));
         let is_late = now > *self.deadline.get_or_insert(now + time);
         if self.error.is_none() {
             let late =
                 || is_late.then(|| PluginError::Limit("it takes too long for its limit of fuel".to_owned()));
-            self.error = self.fuel.spend(Fuel::SLICE).err().or_else(late);
+            self.error = self.fuel.spend(if ends_slice { Fuel::SLICE } else { 0 }).err().or_else(late);
         }
         self.error.is_some()
     }
@@ -151,17 +155,17 @@ impl PluginEngine {
         let admit = move |bytes| for_memory.lock().as_mut().is_none_or(|limits| limits.admit(bytes));
         // The other half is for calls.
         let memory = EngineMemory::limited(script.manifest.limits.memory_bytes as usize / 2, Box::new(admit));
-        let runtime = rquickjs::Runtime::new_with_alloc(memory.clone()).map_err(unavailable)?;
-        runtime.set_max_stack_size(STACK_BYTES_MAX);
+        let context = new_context(&memory).map_err(unavailable)?;
         let for_interrupts = Arc::clone(&limits);
-        memory.interrupt_when(&runtime, move || {
-            for_interrupts.lock().as_mut().is_some_and(RunLimits::interrupt)
-        });
-        let context = Context::full(&runtime).map_err(unavailable)?;
-        let engine = Self { context, memory, limits, is_reusable: false };
+        let is_over = move |check| for_interrupts.lock().as_mut().is_some_and(|limits| limits.is_over(check));
+        let interrupts = Interrupts::install(&context, &memory, None, is_over).map_err(unavailable)?;
+        memory.save_preliminary();
+        let mut engine = Self { context, memory, interrupts, limits, is_reusable: false };
         engine.run(meter, fuel, |ctx| {
             ctx.eval::<(), _>(PRELUDE)?;
-            ctx.eval::<(), _>(script.source.clone())?;
+            let mut options = EvalOptions::default();
+            options.filename = Some(FILE_NAME.to_owned());
+            ctx.eval_with_options::<(), _>(script.source.clone(), options)?;
             let exports = Array::new(ctx.clone())?;
             for (position, export) in script.manifest.exports.iter().enumerate() {
                 // Names are identifiers. Unlike a property of the global object, this also finds a `const`.
@@ -173,7 +177,8 @@ impl PluginEngine {
             }
             ctx.globals().set(EXPORTS_SLOT, exports)
         })?;
-        Ok(Self { is_reusable: engine.memory.save(), ..engine })
+        engine.is_reusable = engine.memory.save();
+        Ok(engine)
     }
 
     fn run<T>(
@@ -186,7 +191,10 @@ impl PluginEngine {
         let lent = std::mem::replace(meter, MemoryMeter::new(0));
         *self.limits.lock() =
             Some(RunLimits { fuel: std::mem::take(fuel), meter: lent, deadline: None, error: None });
-        let run = |ctx: Ctx<'_>| work(&ctx).map_err(|error| describe(&ctx, &error));
+        let run = |ctx: Ctx<'_>| {
+            self.interrupts.begin(&ctx);
+            work(&ctx).map_err(|error| describe(&ctx, &error))
+        };
         let result = with_stack(THREAD_STACK_BYTES_MIN, || self.context.with(run));
         let Some(limits) = self.limits.lock().take() else { return result };
         *fuel = limits.fuel;
@@ -195,19 +203,41 @@ impl PluginEngine {
     }
 }
 
+impl Drop for PluginEngine {
+    fn drop(&mut self) {
+        // QuickJS can leak objects when a script exceeds a limit, and aborts the process if it finds any at its end.
+        self.memory.restore();
+    }
+}
+
 fn describe(ctx: &Ctx<'_>, error: &rquickjs::Error) -> PluginError {
+    if matches!(error, rquickjs::Error::Utf8(_)) {
+        return PluginError::Failed("its result contains half of a surrogate pair".to_owned());
+    }
     if !error.is_exception() {
         return PluginError::Failed(error.to_string());
     }
-    match ctx.catch().get::<Coerced<String>>() {
+    let thrown = ctx.catch();
+    match thrown.get::<Coerced<String>>() {
         Ok(Coerced(text))
             if text.ends_with("Maximum call stack size exceeded") || text.ends_with("stack overflow") =>
         {
             PluginError::stack_overflow()
         }
-        Ok(Coerced(text)) => PluginError::Failed(text.strip_prefix("Error: ").unwrap_or(&text).to_owned()),
+        Ok(Coerced(text)) => PluginError::Failed(match (text.strip_prefix("Error: "), line_of(&thrown)) {
+            // A plain `Error` is a message for the caller, and others are usually faults of the script.
+            (Some(message), _) => message.to_owned(),
+            (None, Some(line)) => format!("{text} (line {line})"),
+            (None, None) => text,
+        }),
         Err(_) => PluginError::Failed("it has thrown a value that cannot be printed".to_owned()),
     }
+}
+
+/// The line of the script in which an error was created.
+fn line_of(thrown: &Value<'_>) -> Option<u32> {
+    let stack = thrown.as_exception()?.stack()?;
+    stack.split_once(FILE_NAME)?.1.split(':').nth(1)?.parse().ok()
 }
 
 fn unavailable(error: impl ToString) -> PluginError {
