@@ -38,6 +38,7 @@ mod resp;
 mod rules;
 mod sql_copy;
 mod sql_function;
+mod sql_peer;
 mod sql_text;
 mod sql_value;
 mod storage_definition;
@@ -67,7 +68,7 @@ pub struct Target {
 }
 
 /// All targets.
-pub const TARGETS: [Target; 26] = [
+pub const TARGETS: [Target; 27] = [
     Target { name: "archive", check: archive::check, input_bytes_max: 8192 },
     Target { name: "backup", check: backup::check, input_bytes_max: 2048 },
     Target { name: "datum", check: datum::check, input_bytes_max: 2048 },
@@ -83,6 +84,7 @@ pub const TARGETS: [Target; 26] = [
     Target { name: "rules", check: rules::check, input_bytes_max: 1024 },
     Target { name: "sql_copy", check: sql_copy::check, input_bytes_max: 512 },
     Target { name: "sql_function", check: sql_function::check, input_bytes_max: 256 },
+    Target { name: "sql_peer", check: sql_peer::check, input_bytes_max: 1024 },
     Target { name: "sql_text", check: sql_text::check, input_bytes_max: 2048 },
     Target { name: "sql_value", check: sql_value::check, input_bytes_max: 256 },
     Target { name: "storage_definition", check: storage_definition::check, input_bytes_max: 512 },

@@ -27,6 +27,15 @@ fn replay_detects_faults() {
     (decoy.check)(b"phot");
 }
 
+#[test]
+fn seeds_of_sql_peers_are_valid_messages() {
+    let folder = Target::named("sql_peer").expect("a target").corpus();
+    for (name, is_answer) in [("execute", false), ("rows", true), ("error", true)] {
+        let bytes = fs::read(folder.join(name)).expect(name);
+        assert_eq!(photondb_sql_session::reencode_peer_message(&bytes, is_answer).expect(name), bytes);
+    }
+}
+
 fn inputs(target: &Target) -> Vec<PathBuf> {
     let folder = target.corpus();
     let entries = fs::read_dir(&folder).unwrap_or_else(|error| panic!("{}: {error}", folder.display()));
