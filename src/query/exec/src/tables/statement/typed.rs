@@ -64,7 +64,9 @@ impl StatementTable {
         let source = Source::Index { index: index.id, ranges: vec![DatumRange::all()] };
         let snapshot = Some(self.snapshot()?.clone());
         let op = ReadOp { direction: Direction::Backward, snapshot, ..ReadOp::new(self.config.id, source) };
-        if shards.estimate(&op)? <= rows_max {
+        // The estimate lacks the transaction's own writes. An exact count would conflict with every other writer.
+        let own_changes = shards.as_transaction().map_or(0, |transaction| transaction.changes() as u64);
+        if shards.estimate(&op)? + own_changes <= rows_max {
             return Ok(None);
         }
         let mut stream = shards.read(op)?;
