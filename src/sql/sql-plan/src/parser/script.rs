@@ -38,7 +38,8 @@ impl<'a> Source<'a> {
     }
 }
 
-/// Splits at the semicolons that are outside of literals, quoted names and comments.
+/// Splits at the semicolons that are outside of literals, quoted names and comments, except for one before a closing
+/// parenthesis, as in `EXECUTE AS USER u (SELECT 1;)`.
 pub(super) fn split(text: &str) -> Result<Vec<Source<'_>>> {
     let mut sources = Vec::new();
     let mut start = if text.starts_with('\u{feff}') { '\u{feff}'.len_utf8() } else { 0 };
@@ -49,7 +50,7 @@ pub(super) fn split(text: &str) -> Result<Vec<Source<'_>>> {
             sources.push(Source { text: &text[start..], offset });
             return Ok(sources);
         }
-        if text.as_bytes()[position] == b';' {
+        if text.as_bytes()[position] == b';' && !text[position + 1..].trim_start().starts_with(')') {
             sources.push(Source { text: &text[start..position], offset });
             offset += text[start..=position].chars().count();
             start = position + 1;

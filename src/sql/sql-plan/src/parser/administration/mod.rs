@@ -84,7 +84,12 @@ fn execute_as(cursor: &mut Cursor<'_>) -> Result<Command> {
     let refused = || Error::unsupported("EXECUTE AS of a statement that controls the session");
     cursor.words("user");
     let user = cursor.name_or_string()?;
-    let inside = cursor.parenthesized().ok_or_else(|| cursor.error())?;
+    let mut inside = cursor.parenthesized().ok_or_else(|| cursor.error())?;
+    if let [statement @ .., last] = inside.rest
+        && last.token == Token::SemiColon
+    {
+        inside.rest = statement;
+    }
     if { inside }.words("execute") {
         return Err(refused());
     }

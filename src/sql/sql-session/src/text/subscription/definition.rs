@@ -39,6 +39,17 @@ pub(super) struct Definition {
     pub batch_size: usize,
 }
 
+/// Also accepts `OPTIONS (…)` after a bare `SELECT`.
+fn parse_with_options(sql: &str) -> Result<Vec<photondb_sql_plan::Statement>, Error> {
+    let is_select = sql.split_whitespace().next().is_some_and(|word| word.eq_ignore_ascii_case("select"));
+    match photondb_sql_plan::parse(sql) {
+        Err(error) if is_select => photondb_sql_plan::parse(&format!("SUBSCRIBE TO {sql}"))
+            // Only the first error has a position in the client's text.
+            .map_err(|second| if second.position.is_some() { error } else { second }),
+        parsed => parsed,
+    }
+}
+
 impl Definition {
     /// The options of the message take precedence over those of the statement.
     pub(super) fn parse(json: &str) -> Result<Self, Failure> {
@@ -51,7 +62,7 @@ impl Definition {
         if options.batch_size == Some(0) {
             return Err(invalid_request("`batch_size` must be at least 1").into());
         }
-        let mut statements = photondb_sql_plan::parse(&sql)?;
+        let mut statements = parse_with_options(&sql)?;
         let mut query = statements.pop().ok_or_else(Failure::empty)?;
         if !statements.is_empty() {
             return Err(Error::new(SqlState::SYNTAX_ERROR, "a subscription has one statement").into());
