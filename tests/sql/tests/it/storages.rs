@@ -32,6 +32,11 @@ fn procedures_and_restored_tables() {
 }
 
 #[test]
+fn imports_of_parquet_files() {
+    run(&["imports.py"], None);
+}
+
+#[test]
 fn s3() {
     if let Some(weed) = installed_program("seaweedfs", "weed") {
         run(&["object_stores.py", "ObjectStores.test_s3"], Some(("WEED", weed)));
