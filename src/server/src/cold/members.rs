@@ -86,7 +86,8 @@ impl ColdTier {
 
     /// Writes a probe, lets each server read it, and deletes it. The caller holds the lock of `shared`.
     pub(super) fn probe(&self, state: &State, storage: &StorageDefinition) -> Vec<(ServerId, Reach)> {
-        let (own, content) = (state.server(), Uuid::new_v4().to_string());
+        let own = state.server();
+        let content = Uuid::new_v4().to_string();
         let question = Datum::object([
             ("storage", Datum::String(storage.name.clone())),
             ("leader", Datum::string(own.id.to_string())),

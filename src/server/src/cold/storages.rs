@@ -97,7 +97,8 @@ impl ColdTier {
             .definition(&storage.name)
             .is_ok_and(|old| (old.kind, old.base()) != (storage.kind, storage.base()))
         {
-            let (store, snapshot) = (self.open_store(&storage)?, self.engine.snapshot());
+            let store = self.open_store(&storage)?;
+            let snapshot = self.engine.snapshot();
             for table in self.catalog.state().tiered_tables() {
                 let Some(record) = Ledger(table.tree).file_in(snapshot.as_ref(), &storage.name, true)? else {
                     continue;

@@ -48,8 +48,10 @@ impl Worker {
     /// `None` if the program has no cold tier.
     pub(crate) fn start(tier: &Arc<ColdTier>) -> Option<Arc<Self>> {
         tier.storages().ok()?;
-        let (stopping, (wake, woken)) = (Cancel::default(), mpsc::sync_channel(1));
-        let (own, cancel) = (Arc::clone(tier), stopping.clone());
+        let stopping = Cancel::default();
+        let (wake, woken) = mpsc::sync_channel(1);
+        let own = Arc::clone(tier);
+        let cancel = stopping.clone();
         let thread = Builder::new().name("cold-tier".into()).stack_size(THREAD_STACK_BYTES);
         let thread = thread.spawn(move || own.work(&cancel, &woken));
         let thread = thread
@@ -207,7 +209,8 @@ impl ColdTier {
     /// An issue for each table with a problem, and one for dropped tables.
     pub(crate) fn issues(&self) -> Vec<Issue> {
         let issue = |description, info| Issue { kind: "cold_storage", is_critical: false, description, info };
-        let (state, mut of_dropped) = (self.catalog.state(), self.problems.lock().clone());
+        let state = self.catalog.state();
+        let mut of_dropped = self.problems.lock().clone();
         let mut issues = Vec::new();
         for table in state.tiered_tables() {
             of_dropped.remove(&table.tree);

@@ -35,7 +35,8 @@ impl SystemTable for StoragesTable {
 
 impl StoragesTable {
     fn change(&self, write: &SystemWrite<'_>) -> Result<(), TierError> {
-        let (tier, state) = (&self.0.cold, self.0.catalog.state());
+        let tier = &self.0.cold;
+        let state = self.0.catalog.state();
         let old = write.key.as_str().and_then(|name| state.storage(name));
         let Datum::Object(row) = write.new else {
             return old.map_or(Ok(()), |old| tier.drop_storage(write.principal, &old.name));

@@ -61,7 +61,7 @@ class OtherPorts(ServerTest):
         self.sql("FLUSH TABLE t")
         self.run_backup_task("", {"mode": "full"})
         [backup] = self.send("HTTP", "GET", "/api/backups")["sets"]
-        restore = f"/sets/{backup['id']}/restore"
+        restore = f"/sets/{backup['name']}/restore"
         self.run_backup_task(restore, {"table": "test.t", "into": "test.beside"})
         self.assertEqual(self.sql("FLUSH TABLE beside")[0][2], 100)
         self.assertEqual(self.sql("SELECT * FROM beside ORDER BY id"), self.sql("SELECT * FROM t ORDER BY id"))

@@ -79,7 +79,9 @@ impl Files<'_> {
             let keys = self.keys(Kind::Dead, &start)?;
             let Some(last) = keys.last() else { return Ok(()) };
             start = after(last);
-            let (mut batch, mut summary, mut empty) = (Batch::new(), self.summary()?, Vec::new());
+            let mut batch = Batch::new();
+            let mut summary = self.summary()?;
+            let mut empty = Vec::new();
             for of_file in keys.chunk_by(|left, right| left.first_chunk::<4>() == right.first_chunk()) {
                 let mut record = self.record(of_file[0].first_chunk::<4>().ok_or_else(damaged)?)?;
                 record.live_rows = record.live_rows.checked_sub(of_file.len() as u32).ok_or_else(damaged)?;
@@ -98,7 +100,8 @@ impl Files<'_> {
     /// Queues a file for deletion. The newest snapshot must have no stub for it.
     pub(crate) fn retire(&self, mut record: FileRecord) -> Result<(), TableError> {
         let _alone = self.storages.retiring.lock();
-        let (mut batch, mut summary) = (Batch::new(), self.summary()?);
+        let mut batch = Batch::new();
+        let mut summary = self.summary()?;
         let generation = next_generation(self.engine.snapshot().as_ref(), &mut batch)?;
         summary.bytes = summary.bytes.saturating_sub(record.file.bytes);
         summary.live_rows = summary.live_rows.saturating_sub(std::mem::take(&mut record.live_rows).into());
@@ -138,7 +141,8 @@ impl Files<'_> {
         // Otherwise, a power failure could bring their stubs back.
         self.engine.wait_durable(self.engine.applied())?;
         let oldest = oldest()?.to_be_bytes();
-        let (mut start, mut failures) = (Bytes::new(), Vec::<(Text, StorageError)>::new());
+        let mut start = Bytes::new();
+        let mut failures = Vec::<(Text, StorageError)>::new();
         loop {
             let mut keys = self.keys(Kind::Retired, &start)?;
             keys.retain(|key| key.first_chunk() <= Some(&oldest));

@@ -87,7 +87,8 @@ pub struct ColdTotals {
 impl Ledger {
     /// All ledgers with entries, including those of dropped tables.
     pub fn all(snapshot: &dyn Snapshot) -> Result<Vec<Self>> {
-        let (mut ledgers, mut rest) = (Vec::new(), KeyRange::all());
+        let mut ledgers = Vec::new();
+        let mut rest = KeyRange::all();
         while let Some(key) = snapshot.nth_key(COLD_FILES, &rest, 0)? {
             let tree = u64::from_be_bytes(*key.first_chunk().ok_or_else(damaged)?);
             ledgers.push(Self(TreeId(tree)));

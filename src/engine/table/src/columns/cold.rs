@@ -26,9 +26,11 @@ impl ColdColumns {
         positions: Range<usize>,
         fields: &[&FieldPath],
     ) -> Result<Self, StorageError> {
-        let (start, mut places) = (positions.start, Vec::with_capacity(positions.len()));
+        let start = positions.start;
+        let mut places = Vec::with_capacity(positions.len());
         // Files are sorted by key, so the rows of each ascend.
-        let (mut wanted, mut indexes) = (Vec::<(u32, Vec<u32>)>::new(), FxHashMap::default());
+        let mut wanted = Vec::<(u32, Vec<u32>)>::new();
+        let mut indexes = FxHashMap::default();
         for position in positions {
             places.push(ColdPlace::of(group.value(position)?.bytes).map(|place| {
                 let index = *indexes.entry(place.file).or_insert_with(|| {

@@ -76,9 +76,11 @@ impl Mover<'_> {
         if record.live_rows == 0 {
             return Ok(Vec::new());
         }
-        let (snapshot, state) = (engine.snapshot(), self.table.0.state());
+        let snapshot = engine.snapshot();
+        let state = self.table.0.state();
         let all: Vec<u32> = (0..record.rows).collect();
-        let (mut lookup, mut rows) = (snapshot.lookup(ledger.0), Vec::new());
+        let mut lookup = snapshot.lookup(ledger.0);
+        let mut rows = Vec::new();
         for (document, row) in
             storages.read(snapshot.as_ref(), ledger.0, record.number, &all)?.into_iter().zip(all)
         {

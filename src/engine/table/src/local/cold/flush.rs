@@ -29,7 +29,8 @@ impl Mover<'_> {
     /// Lists the documents that the table had before it became tiered, if that has not happened yet. Returns the number of
     /// hot documents, and the time of the last flush or else of the first call.
     pub fn prepare(&self) -> Result<(u64, u64), TableError> {
-        let (engine, ledger) = (self.files.engine, self.files.ledger);
+        let engine = self.files.engine;
+        let ledger = self.files.ledger;
         let new = || Summary { created_ms: self.now_ms, unlisted: Some(Bytes::new()), ..Summary::default() };
         let mut summary = ledger.summary(engine.snapshot().as_ref())?.unwrap_or_else(new);
         while let Some(start) = summary.unlisted.take() {
@@ -51,7 +52,9 @@ impl Mover<'_> {
         self.prepare()?;
         // Without an end, steady inserts would keep it writing small files.
         let end = self.files.ledger.last_hot_key(self.files.engine.snapshot().as_ref())?.unwrap_or_default();
-        let (mut start, mut moved, mut skipped) = (Bytes::new(), Moved::default(), 0);
+        let mut start = Bytes::new();
+        let mut moved = Moved::default();
+        let mut skipped = 0;
         while start <= end {
             let group = self.next_group(&start, target.is_per_user)?;
             let Some(last) = group.keys.last() else { break };
@@ -85,9 +88,12 @@ impl Mover<'_> {
 
     /// The documents of hot keys, wherever their shards are.
     fn read_hot(&self, keys: &[Bytes]) -> Result<Vec<Row>, TableError> {
-        let (snapshot, tree) = (self.files.engine.snapshot(), self.files.ledger.0);
-        let (mut lookup, mut fetcher) = (snapshot.lookup(tree), Fetcher::default());
-        let (mut rows, mut outdated) = (Vec::with_capacity(keys.len()), Vec::new());
+        let snapshot = self.files.engine.snapshot();
+        let tree = self.files.ledger.0;
+        let mut lookup = snapshot.lookup(tree);
+        let mut fetcher = Fetcher::default();
+        let mut rows = Vec::with_capacity(keys.len());
+        let mut outdated = Vec::new();
         for (position, key) in keys.iter().enumerate() {
             let Some(stored) = lookup.get(key)?.filter(|stored| !is_cold(stored)) else {
                 outdated.push(key.clone());

@@ -93,7 +93,8 @@ impl Mover<'_> {
         fill: impl FnOnce(&mut Batch, Vec<Option<Bytes>>),
     ) -> Result<(), TableError> {
         self.files.check_cancelled()?;
-        let (table, engine) = (&self.table.0, self.files.engine);
+        let table = &self.table.0;
+        let engine = self.files.engine;
         let _shared = table.gate.enter();
         let _latches = table.latches.lock(keys.clone());
         table.gate.in_flight.wait_for(keys.clone());
@@ -151,7 +152,8 @@ impl Mover<'_> {
         documents: &[Bytes],
     ) -> Result<FileRecord, StorageError> {
         let Files { engine, ledger, .. } = self.files;
-        let (mut batch, mut summary) = (Batch::new(), self.files.summary()?);
+        let mut batch = Batch::new();
+        let mut summary = self.files.summary()?;
         let number = summary.next_file;
         summary.next_file = number
             .checked_add(1)
@@ -175,7 +177,8 @@ impl Mover<'_> {
     /// Step 2: writes the file, and records its size and checksum.
     fn upload(&self, record: &mut FileRecord, documents: &[Bytes]) -> Result<(), StorageError> {
         let Files { engine, ledger, storages, .. } = self.files;
-        let (mut batch, mut summary) = (Batch::new(), self.files.summary()?);
+        let mut batch = Batch::new();
+        let mut summary = self.files.summary()?;
         let store = storages.named(engine.snapshot().as_ref(), &record.storage)?;
         let declarations = self.table.0.state().layout.declarations.clone();
         let declared = declarations.as_ref().map_or(&[][..], |layout| &layout.current.columns);
@@ -194,7 +197,8 @@ impl Mover<'_> {
 
     /// Step 3: stores the stubs of the documents that are unchanged.
     fn store_stubs(&self, record: &mut FileRecord, stubs: &[Row]) -> Result<(), TableError> {
-        let (ledger, mut summary) = (self.files.ledger, self.files.summary()?);
+        let ledger = self.files.ledger;
+        let mut summary = self.files.summary()?;
         self.with_latches(stubs.iter().map(|(key, _)| key), |batch, stored| {
             for ((key, stub), stored) in stubs.iter().zip(stored) {
                 let Some(stored) = stored.filter(|stored| is_same_value(stub, stored)) else { continue };
