@@ -1,4 +1,4 @@
-"""Imports files that openpyxl, LibreOffice, MongoDB's library and pyarrow have written."""
+"""Imports files that openpyxl, XlsxWriter, LibreOffice, MongoDB's library and pyarrow have written."""
 import datetime as dt
 import decimal
 import gzip
@@ -16,6 +16,7 @@ import bson
 import openpyxl
 import pyarrow as pa
 import pyarrow.parquet as pq
+import xlsxwriter
 from bson import json_util
 from harness import PORT, check, connect, finish, r
 from openpyxl.utils.datetime import CALENDAR_MAC_1904
@@ -28,9 +29,13 @@ os.chdir(os.environ["WORK_FOLDER"])
 conn = connect()
 
 
-def run(*arguments):
-    command = [os.environ["PHOTONDB_BINARY"], "import", "-c", f"127.0.0.1:{PORT}", *arguments]
+def photondb(verb, *arguments):
+    command = [os.environ["PHOTONDB_BINARY"], verb, "-c", f"127.0.0.1:{PORT}", *arguments]
     return subprocess.run(command, capture_output=True, text=True, check=False)
+
+
+def run(*arguments):
+    return photondb("import", *arguments)
 
 
 def imported(*arguments, key="id"):
@@ -104,6 +109,26 @@ def workbooks():
     check("or are converted", documents, [{"id": 1, "n": 5}, {"id": 2, "n": 6}, {"id": 3}])
 
 
+def imported_sheet(rows, merged=()):
+    with xlsxwriter.Workbook("sheet.xlsx") as book:
+        sheet = book.add_worksheet()
+        for area in merged:
+            sheet.merge_range(area, "")
+        for number, row in enumerate(rows):
+            sheet.write_row(number, 0, row)
+    return imported("sheet.xlsx")
+
+
+def layouts():
+    rows = [["Sales"], ["id", "Q1", None, 2024], [None, "in", "out", "in", "out"], [1, 2, 3, 4, 5]]
+    documents, _ = imported_sheet(rows, ["A2:A3", "B2:C2", "D2:E2"])
+    check("two rows of names", documents, [{"id": 1, "Q1 in": 2, "Q1 out": 3, "2024 in": 4, "2024 out": 5}])
+    documents, _ = imported_sheet([["Sales"], ["by", None, "Ann"], ["for", "Bob"], ["id", "a", "b"], [1, "x", 2]])
+    check("several texts above the names", documents, [{"id": 1, "a": "x", "b": 2}])
+    rows = [["id", "n", "date", "price"], ["a", "=1+1", 45322, "$5"], ["North Total", 2], ["b", 3, 45323, "$6"]]
+    says("doubtful cells", imported_sheet(rows)[1], "stored result 0", "(North Total)", "date:time", "price:number")
+
+
 def bad_workbooks():
     whole = Path("report.xlsx").read_bytes()
     Path("cut.xlsx").write_bytes(whole[: len(whole) // 2])
@@ -147,6 +172,36 @@ def mongodb():
     check("as written", documents[0]["_id"], {"$oid": str(oid)})
 
 
+def other_forms_of_mongodb():
+    Path("plain.json").write_text('{"_id": 1}')
+    says("no types", imported("plain.json", "--key-field", "k")[1], "--pkey _id", "`k` gets no keys")
+    dates = [{"$date": {"$numberLong": MOMENT.timestamp() * 1000}}, {"$date": str(MOMENT)}]
+    Path("loose.json").write_text(json.dumps({"id": 1, "at": dates, "x": {"$numberDecimal": "-inf"}}))
+    check("loose spellings", imported("loose.json")[0], [{"id": 1, "at": [MOMENT, MOMENT], "x": None}])
+    Path("a.bson").write_bytes(bson.encode({"_id": 1}))
+    refused(["a.bson"], "bsondump")
+    Path("shell.json").write_text('{_id: ObjectId("65a1b2c3d4e5f60718293a4b")}')
+    refused(["shell.json"], "mongoexport")
+
+
+def round_trips():
+    """Stored documents that look like Extended JSON come back unchanged."""
+    documents = [{"id": 1, "a": {"$oid": "65a1"}, "b": {"$date": "soon"}, "c": MOMENT, "n": 2.0**62},
+                 {"id": 2, "a": None, "c": MOMENT.isoformat()}]
+    r.table_create("own").run(conn)
+    r.table("own").insert(documents).run(conn)
+    for form in ["json", "ndjson", "csv"]:
+        photondb("export", "-e", "test.own", "-d", form, "--format", form)
+        check(form, imported(f"{form}/test/own.{form}")[0], documents)
+    says("times in CSV", Path("csv/test/own.csv").read_text(), ",2024-02-29T13:05:07.250+00:00,")
+    refused(["csv"], "is a folder")
+    photondb("dump", "-e", "test.own", "-f", "own.tar.gz")
+    for command in [["restore", "own.tar.gz"], ["import", "-d", "json"]]:
+        r.table_drop("own").run(conn)
+        photondb(*command)
+        check(command[0], r.table("own").order_by("id").run(conn), documents)
+
+
 def several_files():
     Path("a 1.csv").write_text("id,n\n1,2\n")
     Path("b.json").write_text(json.dumps({"data": [{"id": 2}], "total": 1}))
@@ -159,8 +214,8 @@ def several_files():
 
 def parquet():
     far = dt.datetime(9999, 1, 1, tzinfo=UTC)
-    rows = [{"id": n, "at": MOMENT, "far": far, "tags": ["a", None], "in": {"ok": True}, "bytes": b"\0", "none": None}
-            for n in range(200)]
+    rows = [{"id": n, "at": MOMENT, "far": far, "tags": ["a", None], "in": {"ok": True, "ends": [far]}, "bytes": b"\0",
+             "none": None} for n in range(200)]
     typed = {"f": (pa.float32(), 0.1, 0.1), "big": (pa.uint64(), 2**63, str(2**63)),
              "day": (pa.date32(), LONG_AGO.date(), LONG_AGO), "map": (pa.map_(pa.string(), pa.int8()), [("k", 1)], {"k": 1}),
              "price": (pa.decimal128(20, 2), decimal.Decimal("19.90"), 19.9), "uuid": (pa.uuid(), ID.bytes, str(ID)),

@@ -73,6 +73,8 @@ const BINARY: [(usize, &[u8], &str); 12] = [
     (0, b"\xff\xfe\0\0", UTF_32),
     (0, b"\0\0\xfe\xff", UTF_32),
 ];
+/// A document of BSON begins with its length and the type of its first field.
+const BSON_FIRST_NAME_OFFSET: usize = 5;
 /// The first words of SQL scripts, in lower case.
 const SQL_STATEMENTS: [&str; 13] = [
     "create table ",
@@ -176,6 +178,10 @@ pub(crate) fn refuse_binary(name: &str, head: &[u8]) -> Result<(), FileError> {
     let is_control = |byte: &u8| byte.is_ascii_control() && !byte.is_ascii_whitespace();
     match BINARY.iter().find(|(offset, signature, _)| has(*offset, signature)) {
         Some((.., advice)) if head.iter().any(is_control) => Err(FileError::whole(name, *advice)),
+        _ if has(BSON_FIRST_NAME_OFFSET, b"_id\0") => Err(FileError::whole(
+            name,
+            "this is BSON of mongodump: convert it with bsondump, or use mongoexport",
+        )),
         _ if has(0, b"%PDF-") => Err(FileError::whole(name, "this is a PDF document: save its table as CSV")),
         _ => Ok(()),
     }

@@ -2,40 +2,51 @@
 
 use arrow::array::{Array, AsArray, StructArray, downcast_dictionary_array};
 use arrow::datatypes::{
-    DataType, Date32Type, Date64Type, Float64Type, Int32Type, TimeUnit, TimestampMicrosecondType,
+    DataType, Date32Type, Date64Type, Float64Type, Int32Type, Int64Type, TimeUnit, TimestampMicrosecondType,
     TimestampMillisecondType, TimestampNanosecondType, TimestampSecondType,
 };
 use arrow::util::display::array_value_to_string;
-use parquet::basic::LogicalType;
+use parquet::basic::{ConvertedType, LogicalType};
+use parquet::schema::types::ColumnDescPtr;
 use photondb_datum::json::{self, ParseLimits};
 use photondb_datum::pseudo::{TIME_ZONE_UTC, time};
 use photondb_datum::{Datum, ObjectBuilder, Text};
 use photondb_files::{Message, Occurrences, exact_number};
 use uuid::Uuid;
 
+use crate::footer::take_leaves;
+
 const DAY_SECONDS: f64 = 86_400.0;
 
 /// Converts values, and counts those that change.
 #[derive(Default)]
 pub struct Converter {
+    /// Whether `bigint` and `numeric` get the forms in which declared columns store them.
+    has_declared_numbers: bool,
     line: u64,
     long_numbers: Occurrences,
     non_finite: Occurrences,
+    infinite_times: Occurrences,
     fine_times: Occurrences,
 }
 
 impl Converter {
+    /// Creates a converter for one file.
+    pub fn new(has_declared_numbers: bool) -> Self {
+        Self { has_declared_numbers, ..Self::default() }
+    }
+
     /// Returns the number of the next row, from 1.
     pub fn begin_row(&mut self) -> u64 {
         self.line += 1;
         self.line
     }
 
-    /// The value at a position of an array. Returns a message if it cannot be converted.
-    pub fn value(&mut self, array: &dyn Array, at: usize) -> Result<Datum, String> {
+    /// The value at a position of an array, which is stored in `leaves`. Returns a message if it is invalid.
+    pub fn value(&mut self, array: &dyn Array, at: usize, leaves: &[ColumnDescPtr]) -> Result<Datum, String> {
         let text = || array_value_to_string(array, at).map_err(|error| error.to_string());
         let binary = |bytes: &[u8]| Datum::Binary(bytes.to_vec().into());
-        Ok(match array.data_type() {
+        let value = match array.data_type() {
             _ if array.is_null(at) => Datum::Null,
             DataType::Null => Datum::Null,
             DataType::Boolean => Datum::Bool(array.as_boolean().value(at)),
@@ -43,32 +54,51 @@ impl Converter {
             DataType::Float64 => self.float(array.as_primitive::<Float64Type>().value(at)),
             // By way of the text, 0.1 does not become 0.10000000149.
             DataType::Float16 | DataType::Float32 => self.float(text()?.parse().unwrap_or(f64::NAN)),
+            DataType::Int64 if self.has_declared_numbers => {
+                bigint(array.as_primitive::<Int64Type>().value(at))
+            }
+            DataType::Decimal128(precision, _)
+                if self.has_declared_numbers && u32::from(*precision) > f64::DIGITS =>
+            {
+                Datum::string(text()?)
+            }
             kind if kind.is_numeric() => self.exact(text()?),
             DataType::Utf8 => Datum::string(array.as_string::<i32>().value(at)),
             DataType::Binary => binary(array.as_binary::<i32>().value(at)),
             DataType::LargeBinary => binary(array.as_binary::<i64>().value(at)),
             DataType::BinaryView => binary(array.as_binary_view().value(at)),
             DataType::FixedSizeBinary(_) => binary(array.as_fixed_size_binary().value(at)),
-            DataType::Date32 => {
-                time(f64::from(array.as_primitive::<Date32Type>().value(at)) * DAY_SECONDS, TIME_ZONE_UTC)
-            }
+            DataType::Date32 => match array.as_primitive::<Date32Type>().value(at) {
+                days if days.saturating_abs() == i32::MAX => self.infinite_time(),
+                days => time(f64::from(days) * DAY_SECONDS, TIME_ZONE_UTC),
+            },
             DataType::Date64 => {
                 time(array.as_primitive::<Date64Type>().value(at) as f64 / 1000.0, TIME_ZONE_UTC)
             }
             DataType::Timestamp(unit, _) => self.timestamp(array, at, *unit),
-            DataType::List(_) => self.items(&array.as_list::<i32>().value(at))?,
-            DataType::LargeList(_) => self.items(&array.as_list::<i64>().value(at))?,
-            DataType::ListView(_) => self.items(&array.as_list_view::<i32>().value(at))?,
-            DataType::LargeListView(_) => self.items(&array.as_list_view::<i64>().value(at))?,
-            DataType::FixedSizeList(..) => self.items(&array.as_fixed_size_list().value(at))?,
-            DataType::Struct(_) => self.fields(array.as_struct(), at)?,
-            DataType::Map(..) => self.entries(&array.as_map().value(at))?,
+            DataType::List(_) => self.items(&array.as_list::<i32>().value(at), leaves)?,
+            DataType::LargeList(_) => self.items(&array.as_list::<i64>().value(at), leaves)?,
+            DataType::ListView(_) => self.items(&array.as_list_view::<i32>().value(at), leaves)?,
+            DataType::LargeListView(_) => self.items(&array.as_list_view::<i64>().value(at), leaves)?,
+            DataType::FixedSizeList(..) => self.items(&array.as_fixed_size_list().value(at), leaves)?,
+            DataType::Struct(_) => self.fields(array.as_struct(), at, leaves)?,
+            DataType::Map(..) => self.entries(&array.as_map().value(at), leaves)?,
             _ => downcast_dictionary_array!(
-                array => self.value(array.values(), array.key(at).unwrap_or_default())?,
+                array => return self.value(array.values(), array.key(at).unwrap_or_default(), leaves),
                 // Other strings, times of day and durations.
                 _ => Datum::string(text()?)
             ),
-        })
+        };
+        match leaves {
+            [leaf] => with_logical_type(value, leaf),
+            _ => Ok(value),
+        }
+    }
+
+    /// DuckDB writes `infinity` as the highest number of days or ticks.
+    fn infinite_time(&mut self) -> Datum {
+        self.infinite_times.add(self.line, || "infinity".to_owned());
+        Datum::Null
     }
 
     fn float(&mut self, number: f64) -> Datum {
@@ -94,27 +124,42 @@ impl Converter {
                 (array.as_primitive::<TimestampNanosecondType>().value(at), 1_000_000_000)
             }
         };
+        if ticks.saturating_abs() == i64::MAX {
+            return self.infinite_time();
+        }
         if ticks % per_second * 1000 % per_second != 0 {
-            self.fine_times.add(self.line, || array_value_to_string(array, at).unwrap_or_default());
+            self.fine_times
+                .add(self.line, || format!("{} seconds since 1970", ticks as f64 / per_second as f64));
         }
         time(ticks as f64 / per_second as f64, TIME_ZONE_UTC)
     }
 
-    fn items(&mut self, items: &dyn Array) -> Result<Datum, String> {
-        (0..items.len()).map(|at| self.value(items, at)).collect::<Result<Vec<_>, _>>().map(Datum::array)
+    fn items(&mut self, items: &dyn Array, leaves: &[ColumnDescPtr]) -> Result<Datum, String> {
+        (0..items.len())
+            .map(|at| self.value(items, at, leaves))
+            .collect::<Result<Vec<_>, _>>()
+            .map(Datum::array)
     }
 
-    fn fields(&mut self, array: &StructArray, at: usize) -> Result<Datum, String> {
+    fn fields(
+        &mut self,
+        array: &StructArray,
+        at: usize,
+        mut leaves: &[ColumnDescPtr],
+    ) -> Result<Datum, String> {
         let columns = array.fields().iter().zip(array.columns());
-        let fields =
-            columns.map(|(field, column)| Ok((field.name().as_str().into(), self.value(column, at)?)));
+        let fields = columns.map(|(field, column)| {
+            let value = self.value(column, at, take_leaves(&mut leaves, field.data_type()))?;
+            Ok((field.name().as_str().into(), value))
+        });
         object(fields.collect::<Result<_, String>>()?)
     }
 
-    fn entries(&mut self, entries: &StructArray) -> Result<Datum, String> {
+    fn entries(&mut self, entries: &StructArray, mut leaves: &[ColumnDescPtr]) -> Result<Datum, String> {
+        take_leaves(&mut leaves, entries.column(0).data_type());
         let fields = (0..entries.len()).map(|at| {
             let key = array_value_to_string(entries.column(0), at).map_err(|error| error.to_string())?;
-            Ok((key.into(), self.value(entries.column(1), at)?))
+            Ok((key.into(), self.value(entries.column(1), at, leaves)?))
         });
         object(fields.collect::<Result<_, String>>()?)
     }
@@ -125,6 +170,7 @@ impl Converter {
             self.long_numbers
                 .note("numbers with more digits than ReQL holds", "these are imported as strings"),
             self.non_finite.note("numbers that are not finite", "these are imported as null"),
+            self.infinite_times.note("times that are not finite", "these are imported as null"),
             self.fine_times.note("times with digits below a millisecond", "these are rounded"),
         ];
         notes.into_iter().flatten().collect()
@@ -140,11 +186,32 @@ pub fn object(mut fields: Vec<(Text, Datum)>) -> Result<Datum, String> {
     object.into_datum().map_err(|error| error.to_string())
 }
 
-/// Parses the JSON or the UUID that a column stores as text or as bytes.
-pub fn with_logical_type(value: Datum, logical_type: Option<&LogicalType>) -> Result<Datum, String> {
-    match (logical_type, &value) {
-        (Some(LogicalType::Json), Datum::String(text)) => {
-            json::parse(text.as_bytes(), ParseLimits::default()).map_err(|error| error.to_string())
+/// Parses JSON with arrays of any length. Returns a message if it is invalid.
+pub fn parse_json(text: &str) -> Result<Datum, String> {
+    let limits = ParseLimits { array_size_max: usize::MAX, ..ParseLimits::default() };
+    json::parse(text.as_bytes(), limits).map_err(|error| error.to_string())
+}
+
+/// A number, or beyond 2^53 a string of 19 digits.
+fn bigint(integer: i64) -> Datum {
+    let sign = if integer < 0 { "-" } else { "" };
+    exact_number(&integer.to_string())
+        .unwrap_or_else(|| Datum::string(format!("{sign}{:019}", integer.unsigned_abs())))
+}
+
+/// An interval in ISO 8601, in which Arrow writes durations, too.
+fn interval(bytes: &[u8]) -> Option<Datum> {
+    let &[months, days, milliseconds] = bytes.as_chunks().0 else { return None };
+    let [months, days, milliseconds] = [months, days, milliseconds].map(u32::from_le_bytes);
+    Some(Datum::string(format!("P{months}M{days}DT{}S", f64::from(milliseconds) / 1000.0)))
+}
+
+/// Parses the JSON, UUID or interval that a column stores as text or as bytes.
+fn with_logical_type(value: Datum, leaf: &ColumnDescPtr) -> Result<Datum, String> {
+    match (leaf.logical_type_ref(), &value) {
+        (_, Datum::String(text)) if leaf.converted_type() == ConvertedType::JSON => parse_json(text),
+        (_, Datum::Binary(bytes)) if leaf.converted_type() == ConvertedType::INTERVAL => {
+            Ok(interval(bytes).unwrap_or(value))
         }
         (Some(LogicalType::Uuid), Datum::Binary(bytes)) => Uuid::from_slice(bytes)
             .map(|uuid| Datum::string(uuid.to_string()))
@@ -154,11 +221,13 @@ pub fn with_logical_type(value: Datum, logical_type: Option<&LogicalType>) -> Re
 }
 
 /// The name of the type that the values of a column get.
-pub fn type_name(kind: &DataType, logical_type: Option<&LogicalType>) -> &'static str {
-    match (logical_type, kind) {
-        (Some(LogicalType::Json), _) => "json",
-        (Some(LogicalType::Uuid), _) => "string",
-        (_, DataType::Dictionary(_, values)) => type_name(values, None),
+pub fn type_name(kind: &DataType, leaves: &[ColumnDescPtr]) -> &'static str {
+    match (leaves, kind) {
+        _ if kind.is_nested() => "json",
+        ([leaf], _) if leaf.converted_type() == ConvertedType::JSON => "json",
+        ([leaf], _) if leaf.converted_type() == ConvertedType::INTERVAL => "string",
+        ([leaf], _) if leaf.logical_type_ref() == Some(&LogicalType::Uuid) => "string",
+        (_, DataType::Dictionary(_, values)) => type_name(values, leaves),
         (_, DataType::Boolean) => "bool",
         (_, DataType::Date32 | DataType::Date64 | DataType::Timestamp(..)) => "time",
         (
@@ -166,7 +235,6 @@ pub fn type_name(kind: &DataType, logical_type: Option<&LogicalType>) -> &'stati
             DataType::Binary | DataType::LargeBinary | DataType::BinaryView | DataType::FixedSizeBinary(_),
         ) => "binary",
         _ if kind.is_numeric() => "number",
-        _ if kind.is_nested() => "json",
         _ => "string",
     }
 }

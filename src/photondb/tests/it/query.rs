@@ -68,11 +68,7 @@ fn results_are_printed_as_tables_and_csv() {
     let fixture = Fixture::start();
     let rows = "r.expr([{id: 2, b: [1], t: r.epochTime(0.5)}, {id: 1, a: 'x,y'}])";
     for (text, output, expected) in [
-        (
-            rows,
-            "csv",
-            "id,b,t,a\n2,[1],\"{\"\"$reql_type$\"\":\"\"TIME\"\",\"\"epoch_time\"\":0.5,\"\"timezone\"\":\"\"+00:00\"\"}\",\n1,,,\"x,y\"\n",
-        ),
+        (rows, "csv", "id,b,t,a\n2,[1],1970-01-01T00:00:00.500+00:00,\n1,,,\"x,y\"\n"),
         (
             rows,
             "table",

@@ -7,12 +7,12 @@ use photondb_test_support::PythonClient;
 
 use crate::python::run_with;
 
-const PACKAGES: [&str; 4] =
-    ["rethinkdb==2.4.10.post1", "openpyxl==3.1.5", "pymongo==4.20.3", "pyarrow==27.0.0"];
+const PACKAGES: [&str; 5] =
+    ["rethinkdb==2.4.10.post1", "openpyxl==3.1.5", "pymongo==4.20.3", "pyarrow==27.0.0", "xlsxwriter==3.3.7"];
 
 fn run(parts: &[&str], checks: usize) {
     let client =
-        PythonClient::fetch_packages("python-formats-1", &PACKAGES).expect("the packages can be fetched");
+        PythonClient::fetch_packages("python-formats-2", &PACKAGES).expect("the packages can be fetched");
     run_with(
         &client,
         "import_formats.py",
@@ -23,7 +23,12 @@ fn run(parts: &[&str], checks: usize) {
 
 #[test]
 fn workbooks_and_exports_of_mongodb() {
-    run(&["workbooks", "bad_workbooks", "mongodb", "several_files"], 24);
+    run(&["workbooks", "bad_workbooks", "layouts", "mongodb", "other_forms_of_mongodb", "several_files"], 31);
+}
+
+#[test]
+fn exports_and_dumps_are_not_converted() {
+    run(&["round_trips"], 7);
 }
 
 #[test]

@@ -23,13 +23,15 @@ class Imports(ServerTest):
         return json.loads(self.photondb("query", f"r.table('{table}').orderBy('id')").stdout)
 
     def test_cold_files(self):
-        self.sql("CREATE TABLE t (id bigint PRIMARY KEY, n numeric(30, 2), at timestamptz)")
-        self.sql("INSERT INTO t VALUES (-9007199254740993, 1.5, '2030-01-01 12:00Z'), (1, NULL, NULL)")
+        self.sql("CREATE TABLE t (id bigint PRIMARY KEY, n numeric(30, 2), at timestamptz, times timestamptz[])")
+        self.sql("INSERT INTO t (id, n, at) VALUES (-9007199254740993, 1.5, '2030-01-01 12:00Z')")
+        self.sql("INSERT INTO t (id, times) VALUES (1, ARRAY[timestamptz '2030-01-01 12:00:00.000123Z'])")
         loose = """{id: 2, x: 1, y: null, _rest: 1}, {id: 3, x: 2, y: [1], X: r.binary('a')},
                    {id: 4, x: 'other', zoned: r.now().inTimezone('+02:00')}"""
         self.photondb("query", f"r.table('t').insert([{loose}])")
         self.sql("ALTER TABLE t SET (STORAGE_ID = 'local')")
         self.assertEqual(self.sql("FLUSH TABLE t")[0][2], 5)
+        self.assertTrue(pd.read_parquet(self.files()[0])["_packed"].notna().any())
         self.photondb("import", "--table", "copy", "-f", *self.files())
         self.assertEqual(self.documents("copy"), self.documents("t"))
         self.photondb("import", "--table", "part", "--fields", "id,x", "-f", *self.files())

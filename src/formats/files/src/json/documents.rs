@@ -53,6 +53,8 @@ pub struct JsonDocuments {
     path_filter: Option<PathFilter>,
     /// The field for the keys of a map.
     key_field: Text,
+    /// Whether the user has chosen that field, and no document has come from a map.
+    is_key_field_unused: bool,
     /// The first document, while it is not known whether others follow.
     held: Option<HeldWrapper>,
     /// Whether the splitter is at a document that was not returned yet.
@@ -115,6 +117,7 @@ impl JsonDocuments {
             extended: (!is_as_written).then(ExtendedJson::default),
             path_filter: options.documents.clone().map(PathFilter::new),
             key_field: options.key_field.as_deref().unwrap_or(table_key).into(),
+            is_key_field_unused: options.key_field.is_some(),
             held: None,
             has_unread_document: false,
             bytes_pushed: 0,
@@ -228,7 +231,7 @@ impl JsonDocuments {
         self.non_finite = Occurrences::default();
         self.extended = Some(ExtendedJson::default());
         self.path_filter = Some(PathFilter::new(path));
-        self.splitter = Splitter::new(&self.name).with_document_bytes_max(text.len());
+        self.splitter = Splitter::new(&self.name).with_empty_allowed().with_document_bytes_max(text.len());
         self.push(&mut vec![b'\n'; row.line.saturating_sub(1) as usize]);
         self.push(&mut text);
         self.finish();
@@ -269,6 +272,7 @@ impl JsonDocuments {
             document = geometries.convert(document, line);
         }
         if let Some(key) = self.path_filter.as_mut().and_then(PathFilter::next_key) {
+            self.is_key_field_unused = false;
             document = self.with_key(document, key)?;
         }
         Ok(Row { document, line })
@@ -344,6 +348,10 @@ impl JsonDocuments {
             self.non_finite
                 .note("documents with numbers that JSON cannot express", "these are imported as null"),
             self.wrapper.clone(),
+            self.is_key_field_unused.then(|| {
+                Message::new(format!("`{}` gets no keys, because no map is read", self.key_field))
+                    .with(other_path())
+            }),
         ];
         let crs = self.filter.as_ref().and_then(FeatureFilter::crs);
         let geometries = self.geometries.iter().flat_map(|geometries| geometries.notes(crs.as_ref()));
@@ -379,5 +387,11 @@ pub fn explained(text: &[u8], first_line: u64, error: &DatumError) -> String {
         0 => String::new(),
         lines => format!(" on line {}", first_line + lines),
     };
-    format!("invalid JSON at `{found}`{place}: {kind}")
+    let is_from_shell = ["ObjectId(", "ISODate(", "NumberLong("].iter().any(|call| found.contains(call));
+    let hint = if is_from_shell {
+        " This is the syntax of MongoDB's shell: use mongoexport or EJSON.stringify."
+    } else {
+        ""
+    };
+    format!("invalid JSON at `{found}`{place}: {kind}{hint}")
 }

@@ -85,7 +85,7 @@ impl ExtendedJson {
         let invalid = || {
             format!(
                 "`{}` is not a valid {name} of MongoDB's Extended JSON",
-                excerpt(&inner.print_truncated())
+                excerpt(&inner.print_truncated().replace(['\n', '\t'], ""))
             )
         };
         converted.map(Some).ok_or_else(invalid)
@@ -93,7 +93,10 @@ impl ExtendedJson {
 
     fn number(&mut self, inner: &Datum, parse: fn(&str) -> Option<Datum>) -> Option<Datum> {
         let Some(text) = inner.as_str() else { return inner.as_number().map(Datum::Number) };
-        if matches!(text.trim_start_matches('-'), "NaN" | "Infinity") {
+        if ["NaN", "Inf", "Infinity"]
+            .iter()
+            .any(|name| name.eq_ignore_ascii_case(text.trim_start_matches(['-', '+'])))
+        {
             self.non_finite.add(self.line, || text.to_owned());
             return Some(Datum::Null);
         }
@@ -151,9 +154,14 @@ fn long_integer(word: &[u8]) -> Option<&str> {
 
 fn date(inner: &Datum) -> Option<Datum> {
     let milliseconds = match inner {
-        Datum::String(text) => return parse_iso8601(&with_colon_in_offset(text), Some(TIME_ZONE_UTC)).ok(),
+        Datum::String(text) => {
+            return parse_iso8601(&with_colon_in_offset(text).replacen(' ', "T", 1), Some(TIME_ZONE_UTC)).ok();
+        }
         Datum::Number(milliseconds) => *milliseconds,
-        _ => inner.get("$numberLong")?.as_str()?.parse::<i64>().ok()? as f64,
+        _ => match inner.get("$numberLong")? {
+            Datum::Number(milliseconds) => milliseconds,
+            text => text.as_str()?.parse::<i64>().ok()? as f64,
+        },
     };
     Some(time(milliseconds / 1000.0, TIME_ZONE_UTC))
 }

@@ -21,6 +21,11 @@ const PAGE_FIELDS: &str = "count cursor error errors hasmore limit links meta me
     nextpagetoken object odatacontext odatacount odatanextlink offset ok page pageinfo pages pagesize pagination paging \
     perpage prev previous skip status success total totalcount totalpages totalresults totalrows";
 
+/// The `status` of a page. Another text, such as `shipped`, is data.
+const PAGE_STATUSES: [&str; 3] = ["ok", "success", "200"];
+/// An empty array with one of these names is a page without documents.
+const RESULT_FIELDS: [&str; 6] = ["data", "items", "records", "results", "rows", "value"];
+
 /// An array or a map of documents inside a document.
 pub struct Collection {
     pub path: DocumentPath,
@@ -53,7 +58,9 @@ fn search(value: &Datum, path: &mut Vec<String>, is_whole_content: bool, found: 
     match value {
         Datum::Array(items) if items.iter().all(|item| item.is_plain_object() || item.is_null()) => {
             let documents = items.iter().filter(Datum::is_plain_object).count();
-            if documents > 0 {
+            let is_page =
+                is_whole_content && path.last().is_some_and(|name| RESULT_FIELDS.contains(&name.as_str()));
+            if documents > 0 || is_page {
                 add(documents, is_whole_content);
             }
         }
@@ -79,14 +86,23 @@ fn search_fields(
     if path.len() == DEPTH_MAX {
         return;
     }
-    let is_content = |name: &str, value: &Datum| {
-        !is_page_field(name) || value.as_array().is_some_and(|items| !items.is_empty())
-    };
     let content: Vec<_> = object.iter().filter(|(name, value)| is_content(name, value)).collect();
     for (name, value) in content.iter().filter(|(name, _)| name.len() <= NAME_BYTES_MAX) {
         path.push(name.to_string());
         search(value, path, is_whole_content && content.len() == 1, found);
         path.pop();
+    }
+}
+
+/// Whether a field holds data, and does not only describe a page of results.
+fn is_content(name: &str, value: &Datum) -> bool {
+    match value {
+        Datum::Array(items) if !items.is_empty() => true,
+        Datum::Number(amount) if amount.fract() != 0.0 => true,
+        Datum::String(status) if name.eq_ignore_ascii_case("status") => {
+            !PAGE_STATUSES.iter().any(|known| known.eq_ignore_ascii_case(status))
+        }
+        _ => !is_page_field(name),
     }
 }
 
@@ -107,7 +123,7 @@ fn are_documents_by_key(object: &Object) -> bool {
 
 /// The note for a value that is imported as one document, although it has these collections.
 pub fn note(value: &Datum, collections: &[Collection]) -> Option<Message> {
-    let largest = collections.first()?;
+    let largest = collections.first().filter(|largest| largest.documents > 0)?;
     if value.get("type").as_ref().and_then(Datum::as_str) == Some("FeatureCollection") {
         let advice =
             Advice::set(OptionName::Format, Format::GeoJson.name(), "import each feature as a document");

@@ -146,8 +146,6 @@ impl Conventions {
             let reason = format!("cells such as `{text}` on line {line} look like codes");
             return Ok(text_because(name, &reason, Some("import numbers")));
         }
-        let are_days =
-            |range: &RangeInclusive<f64>| range.contains(&facts.least) && range.contains(&facts.greatest);
         let as_times = |kind: TimeNumber, what: &str| {
             let note = Message::new(format!("`{name}` contains {what}, which are imported as times"));
             let advice = Advice::column_type(name, ColumnType::Number, "keep the numbers");
@@ -156,17 +154,16 @@ impl Conventions {
         if facts.compact_dates == facts.values && contains_dates(name) {
             return as_times(TimeNumber::Compact, "dates without separators");
         }
-        if are_days(&SERIAL_RANGE) && contains_dates(name) {
+        if are_within(facts, &SERIAL_RANGE) && contains_dates(name) {
             return as_times(TimeNumber::Days, "spreadsheet dates");
         }
         let Some(mark) = self.decimal_mark(name, &facts.numbers, false)? else {
             return Ok(text_because(name, "its numbers have different formats", None));
         };
-        let may_be_dates = (are_days(&SERIAL_RANGE_LIKELY) && may_contain_dates(name)).then(|| {
-            Message::new(format!("`{name}` contains numbers that could be spreadsheet dates"))
-                .with(Advice::column_type(name, ColumnType::Time, "import them as times"))
-        });
-        Ok((Reading::Number(mark), lost_spelling(name, facts, mark).or(may_be_dates)))
+        Ok((
+            Reading::Number(mark),
+            lost_spelling(name, facts, mark).or_else(|| serial_dates_note(name, facts)),
+        ))
     }
 
     /// How to convert the cells of a column whose type the user has specified.
@@ -344,4 +341,18 @@ fn odd_cell(name: &str, facts: &ColumnFacts) -> Option<Message> {
         "`{name}` is text because of `{}` on line {}; all other values have the type {what}",
         odd.text, odd.line
     )))
+}
+
+fn are_within(facts: &ColumnFacts, range: &RangeInclusive<f64>) -> bool {
+    range.contains(&facts.least) && range.contains(&facts.greatest)
+}
+
+/// The note for a column of numbers whose name and range suggest dates.
+pub fn serial_dates_note(name: &str, facts: &ColumnFacts) -> Option<Message> {
+    (are_within(facts, &SERIAL_RANGE_LIKELY) && (may_contain_dates(name) || contains_dates(name))).then(
+        || {
+            Message::new(format!("`{name}` contains numbers that could be spreadsheet dates"))
+                .with(Advice::column_type(name, ColumnType::Time, "import them as times"))
+        },
+    )
 }

@@ -107,7 +107,7 @@ impl TableRows {
         let options = ReadOptions { exported: Some(ExportedCells::default()), ..options };
         let (columns, column_notes) = typing::columns(name, source, &table, &facts, &options, None)?;
         let records = table.records(source.open().map_err(|error| FileError::reading(name, error))?);
-        let types = sheet::CellTypes::collect(&table, records)?;
+        let types = sheet::CellTypes::collect(&table, records, &mut notes)?;
         let mut description =
             Description { encoding: table.encoding.name(), sheet: Some(sheet), ..Description::default() };
         let mut type_notes = Vec::new();
@@ -193,8 +193,7 @@ fn ranks(names: &[String]) -> Vec<usize> {
 }
 
 /// The value of a cell in an export of this program. In text columns, quotes only distinguish empty
-/// text and `null` from missing values. In other columns, they mark text. Files for spreadsheets contain
-/// times as ISO 8601.
+/// text and `null` from missing values. In other columns, they mark text. Times are ISO 8601 or JSON.
 fn exact_value(column: &Column, cell: &str, is_quoted: bool, has_text_marks: bool) -> Option<Datum> {
     match (cell, is_quoted) {
         ("", false) => return None,
@@ -202,8 +201,7 @@ fn exact_value(column: &Column, cell: &str, is_quoted: bool, has_text_marks: boo
         _ => {}
     }
     let is_text = column.reading == column::Reading::Text || is_quoted && !cell.starts_with(['{', '[']);
-    let time = || if has_text_marks { parse_iso8601(cell, None).ok() } else { None };
-    let value = if is_text { None } else { literal(cell).or_else(time) };
+    let value = if is_text { None } else { literal(cell).or_else(|| parse_iso8601(cell, None).ok()) };
     let text = if has_text_marks { without_text_mark(cell) } else { cell };
     Some(value.unwrap_or_else(|| Datum::string(text)))
 }

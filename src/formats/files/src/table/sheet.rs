@@ -5,11 +5,14 @@ use photondb_datum::pseudo::{TIME_ZONE_UTC, parse_iso8601};
 
 use super::column::{Column, Reading};
 use super::facts::{ColumnFacts, Example, Sample};
+use super::inference::serial_dates_note;
+use super::layout::is_total_label;
+use super::meaning::is_redundant;
 use super::records::Record;
 use super::survey::{FileRecords, Table};
 use crate::destination::{Destination, type_name};
 use crate::error::FileError;
-use crate::message::{Advice, Message, excerpt};
+use crate::message::{Advice, Message, Occurrences, excerpt};
 use crate::value::ColumnType;
 
 /// Replaces line breaks, so that the lines of the table are the rows of the sheet. XML forbids this character.
@@ -48,16 +51,34 @@ pub fn value(column: &Column, cell: &str, is_quoted: bool) -> Result<Option<Datu
     }
 }
 
+/// The label of a row with only numbers after a text such as `Subtotal` or `North Total`.
+fn total_label(record: &Record) -> Option<&str> {
+    let mut cells = record.exact_cells().filter(|(cell, _)| !cell.is_empty());
+    let (label, _) = cells.next().filter(|(_, is_text)| *is_text)?;
+    let is_total =
+        |word: &str| is_total_label(word) || word.trim_end_matches(':').eq_ignore_ascii_case("subtotal");
+    (record.len() > 1 && cells.all(|(_, is_text)| !is_text) && label.split(' ').any(is_total))
+        .then_some(label)
+}
+
 /// The first cell of each type in a column.
 #[derive(Clone, Default)]
 pub struct CellTypes([Example; TYPES.len()]);
 
 impl CellTypes {
-    /// Examines all columns of a table.
-    pub fn collect(table: &Table, mut records: FileRecords) -> Result<Vec<Self>, FileError> {
+    /// Examines all columns of a table, and notes the totals among its rows.
+    pub fn collect(
+        table: &Table,
+        mut records: FileRecords,
+        notes: &mut Vec<Message>,
+    ) -> Result<Vec<Self>, FileError> {
         let mut columns = vec![Self::default(); table.names.len()];
         let mut record = Record::default();
+        let mut totals = Occurrences::default();
         while table.read_values(&mut records, &mut record)? {
+            if let Some(label) = total_label(&record) {
+                totals.add(record.line, || label.to_owned());
+            }
             for (Self(examples), (cell, is_quoted)) in columns.iter_mut().zip(record.exact_cells()) {
                 let found = own_value(cell, is_quoted).and_then(|value| type_name(&value));
                 if let Some(position) = TYPES.iter().position(|kind| Some(kind.name()) == found) {
@@ -65,6 +86,9 @@ impl CellTypes {
                 }
             }
         }
+        notes.extend(
+            totals.note("rows that may be totals", "these are imported, so sums may count values twice"),
+        );
         Ok(columns)
     }
 
@@ -81,7 +105,9 @@ impl CellTypes {
         let name = excerpt(&column.name);
         let conversion = if facts.missing > 0 || facts.code.is_some() || facts.rounded.is_some() {
             None
-        } else if facts.are_numbers() {
+        } else if facts.are_numbers()
+            || facts.with_unit == facts.values && is_redundant(&column.name, &facts.unit)
+        {
             Some(Advice::column_type(&column.name, ColumnType::Number, "import numbers"))
         } else {
             facts.are_dates().then(|| Advice::column_type(&column.name, ColumnType::Time, "import times"))
@@ -107,7 +133,9 @@ impl CellTypes {
                 (kind, Some(Message { text, advice: Vec::from_iter(conversion) }))
             }
             (Some((kind, _)), None) => {
-                (kind, destination.and_then(|known| known.mismatch(&column.name, kind)))
+                let dates =
+                    serial_dates_note(&column.name, facts).filter(|_| kind == ColumnType::Number.name());
+                (kind, destination.and_then(|known| known.mismatch(&column.name, kind)).or(dates))
             }
             (None, _) => (ColumnType::String.name(), None),
         }

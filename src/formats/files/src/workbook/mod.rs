@@ -2,6 +2,7 @@
 //! only strings have quotes. So names, units and totals are found as in any other table.
 
 mod cells;
+mod header;
 mod outline;
 mod package;
 
@@ -9,7 +10,7 @@ use std::fmt::Display;
 use std::io::{self, BufReader, BufWriter, Write};
 use std::ops::RangeInclusive;
 
-use calamine::{DataType, Reader, SheetType, SheetVisible, Xlsx};
+use calamine::{DataType, Dimensions, Reader, SheetType, SheetVisible, Xlsx};
 use photondb_base::Cancel;
 
 use crate::ReadOptions;
@@ -17,7 +18,8 @@ use crate::error::FileError;
 use crate::format::{ZIP, refuse_binary};
 use crate::message::{Advice, Message, Occurrences, OptionName, excerpt};
 use crate::source::{Seekable, Source, spool};
-use crate::table::TableRows;
+use crate::table::{TableRows, quote_sheet_text};
+use header::StackedHeader;
 use outline::Outline;
 
 /// Maximum number of sheets that a message offers.
@@ -46,13 +48,27 @@ pub fn open(name: &str, source: &mut Source, options: &ReadOptions) -> Result<Ta
     let sheet = choose_sheet(&mut workbook, options.sheet.as_deref(), &mut notes)
         .map_err(|message| FileError::Whole { name: name.to_owned(), message })?;
     let outline = Outline::read(&mut workbook, &sheet, &cancel).map_err(invalid)?;
-    let rows = outline.table_rows(options, &mut notes);
-    let rows = rows.ok_or_else(|| invalid(format!("the sheet `{}` is empty", excerpt(&sheet))))?;
-    notes.extend(merged_cells(&mut workbook, &sheet, &rows).map_err(invalid)?);
+    let merged = workbook.merge_cells_by_sheet_name(&sheet).map_err(|error| invalid(damaged(error)))?;
+    let header =
+        match outline.first_wide_row().filter(|_| options.header_line.is_none() && !options.no_header) {
+            Some(row) => StackedHeader::read(&mut workbook, &sheet, row, &merged)
+                .map_err(|error| invalid(damaged(error)))?,
+            None => None,
+        };
+    let rows = outline.table_rows(header.as_ref().map(|header| header.row), options, &mut notes);
+    let mut rows = rows.ok_or_else(|| invalid(format!("the sheet `{}` is empty", excerpt(&sheet))))?;
     let columns: Vec<u32> = outline.columns.into_iter().collect();
     let mut table = spool();
-    write_table(&mut workbook, &sheet, &rows, &columns, &cancel, BufWriter::new(&mut table))
-        .map_err(reading)?;
+    let mut writer = TableWriter::new(&columns, BufWriter::new(&mut table));
+    if let Some(header) = &header {
+        for (column, name) in &header.names {
+            writer.cell((header.row + 1, *column), &quote_sheet_text(name)).map_err(reading)?;
+        }
+        notes.push(header.note());
+        rows = header.row + 2..=*rows.end();
+    }
+    notes.extend(merged_cells(&merged, &rows));
+    write_rows(&mut workbook, &sheet, &rows, &cancel, writer).map_err(reading)?;
     drop(workbook);
     TableRows::open_sheet(name, &mut Source::from_spool(table).with_cancel(cancel), options, sheet, notes)
 }
@@ -110,62 +126,87 @@ fn has_values(workbook: &mut Workbook, sheet: &str) -> Result<bool, calamine::Xl
 }
 
 /// The note about cells that span several rows of the table.
-fn merged_cells(
-    workbook: &mut Workbook,
-    sheet: &str,
-    rows: &RangeInclusive<u32>,
-) -> Result<Option<Message>, String> {
+fn merged_cells(areas: &[Dimensions], rows: &RangeInclusive<u32>) -> Option<Message> {
     let mut merged = Occurrences::default();
-    for area in workbook.merge_cells_by_sheet_name(sheet).map_err(damaged)? {
+    for area in areas {
         if area.end.0 > area.start.0 && rows.contains(&area.start.0) {
             merged.add(u64::from(area.start.0) + 1, || {
                 format!("{}:{}", cell_name(area.start), cell_name(area.end))
             });
         }
     }
-    Ok(merged.note("cells that are merged across rows", "only the first of these rows gets the value"))
+    merged.note("cells that are merged across rows", "only the first of these rows gets the value")
 }
 
-fn write_table(
+fn write_rows(
     workbook: &mut Workbook,
     sheet: &str,
     rows: &RangeInclusive<u32>,
-    columns: &[u32],
     cancel: &Cancel,
-    mut out: impl Write,
+    mut writer: TableWriter<'_, impl Write>,
 ) -> io::Result<()> {
     let counts_from_1904 = workbook.has_1904_epoch();
     let mut cells = workbook.worksheet_cells_reader(sheet).map_err(io::Error::other)?;
     let formats = cells.styles().iter().map(|style| style.number_format.as_ref());
     let code_widths: Vec<Option<usize>> =
         formats.map(|format| cells::code_width(&format?.format_code)).collect();
-    let commas = vec![b','; columns.len().saturating_sub(1)];
-    let mut line = 0;
-    // Number of commas on this line, unless it is still empty.
-    let mut commas_written = None;
     while let Some((cell, style)) = cells.next_cell_with_style_id().map_err(io::Error::other)? {
         check_cancelled(cancel).map_err(io::Error::other)?;
-        let (row, column) = cell.get_position();
-        let Some(position) = columns.binary_search(&column).ok().filter(|_| rows.contains(&row)) else {
-            continue;
-        };
-        let text =
-            cells::written(cell.get_value(), code_widths.get(style).copied().flatten(), counts_from_1904);
-        if text.is_empty() {
-            continue;
+        if rows.contains(&cell.get_position().0) {
+            let code_width = code_widths.get(style).copied().flatten();
+            writer
+                .cell(cell.get_position(), &cells::written(cell.get_value(), code_width, counts_from_1904))?;
         }
-        while line < row {
-            out.write_all(&commas[commas_written.take().unwrap_or(commas.len())..])?;
-            out.write_all(b"\n")?;
-            line += 1;
-        }
-        out.write_all(
-            commas.get(commas_written.replace(position).unwrap_or(0)..position).unwrap_or_default(),
-        )?;
-        out.write_all(text.as_bytes())?;
     }
-    out.write_all(&commas[commas_written.unwrap_or(commas.len())..])?;
-    out.flush()
+    writer.finish()
+}
+
+/// Writes cells, which arrive in order, as CSV.
+struct TableWriter<'a, W> {
+    out: W,
+    columns: &'a [u32],
+    /// The commas of a whole line.
+    commas: Vec<u8>,
+    row: u32,
+    /// Number of commas on this line, unless it is still empty.
+    commas_written: Option<usize>,
+}
+
+impl<'a, W: Write> TableWriter<'a, W> {
+    fn new(columns: &'a [u32], out: W) -> Self {
+        Self {
+            out,
+            columns,
+            commas: vec![b','; columns.len().saturating_sub(1)],
+            row: 0,
+            commas_written: None,
+        }
+    }
+
+    fn cell(&mut self, (row, column): (u32, u32), text: &str) -> io::Result<()> {
+        let Some(position) = self.columns.binary_search(&column).ok().filter(|_| !text.is_empty()) else {
+            return Ok(());
+        };
+        while self.row < row {
+            self.end_line()?;
+        }
+        let written = self.commas_written.replace(position).unwrap_or(0);
+        self.out.write_all(self.commas.get(written..position).unwrap_or_default())?;
+        self.out.write_all(text.as_bytes())
+    }
+
+    fn end_line(&mut self) -> io::Result<()> {
+        if let Some(written) = self.commas_written.take() {
+            self.out.write_all(&self.commas[written..])?;
+        }
+        self.row += 1;
+        self.out.write_all(b"\n")
+    }
+
+    fn finish(mut self) -> io::Result<()> {
+        self.end_line()?;
+        self.out.flush()
+    }
 }
 
 /// The name of the cell in a row and a column, such as `B7`.

@@ -39,6 +39,9 @@ pub struct Outline {
     rows: Vec<RowShape>,
     text_bytes: u64,
     uncalculated: Occurrences,
+    /// XlsxWriter stores 0 for each formula.
+    zero_results: Occurrences,
+    has_other_results: bool,
     errors: Occurrences,
 }
 
@@ -70,6 +73,12 @@ impl Outline {
         let (row, column) = position;
         let text = value.get_string();
         match value {
+            DataRef::Float(0.0) | DataRef::Int(0) if has_formula => {
+                self.zero_results.add(u64::from(row) + 1, || cell_name(position))
+            }
+            DataRef::DateTime(time) if has_formula && time.as_f64() == 0.0 => {
+                self.zero_results.add(u64::from(row) + 1, || cell_name(position))
+            }
             DataRef::Empty if has_formula => {
                 self.uncalculated.add(u64::from(row) + 1, || cell_name(position))
             }
@@ -78,7 +87,7 @@ impl Outline {
             }
             DataRef::Empty => return,
             _ if text.is_some_and(|text| text.trim().is_empty()) => return,
-            _ => {}
+            _ => self.has_other_results |= has_formula,
         }
         self.columns.insert(column);
         self.text_bytes += text.map_or(0, str::len) as u64;
@@ -93,11 +102,24 @@ impl Outline {
         self.rows.push(shape);
     }
 
+    /// The first row with several cells, if it is near the top.
+    pub fn first_wide_row(&self) -> Option<u32> {
+        self.rows.iter().take(MARGIN_ROWS_MAX).find(|shape| shape.cells > 1).map(|shape| shape.row)
+    }
+
     /// The rows between the titles and the totals or remarks. `None` for an empty sheet. Other titles
-    /// and totals are recognised later, as in CSV.
-    pub fn table_rows(&self, options: &ReadOptions, notes: &mut Vec<Message>) -> Option<RangeInclusive<u32>> {
-        let is_header_known = options.header_line.is_some() || options.no_header;
-        let (titles, rest) = self.rows.split_at(if is_header_known { 0 } else { title_rows(&self.rows) });
+    /// and totals are recognised later, as in CSV. `header` is the first row, if it is known.
+    pub fn table_rows(
+        &self,
+        header: Option<u32>,
+        options: &ReadOptions,
+        notes: &mut Vec<Message>,
+    ) -> Option<RangeInclusive<u32>> {
+        let (titles, rest) = self.rows.split_at(match header {
+            Some(row) => self.rows.partition_point(|shape| shape.row < row),
+            None if options.header_line.is_some() || options.no_header => 0,
+            None => title_rows(&self.rows),
+        });
         let (table, below) =
             rest.split_at(if options.all_rows { rest.len() } else { self.table_length(rest) });
         let other_header = Advice::new(
@@ -112,6 +134,9 @@ impl Outline {
             "formulas without a stored result",
             "these cells are left out: open the workbook in a spreadsheet program and save it to calculate them",
         ));
+        if !self.has_other_results {
+            notes.extend(self.zero_results.note("formulas, all with the stored result 0", "they may never have been calculated: recalculate the workbook in a spreadsheet program and save it"));
+        }
         notes.extend(self.errors.note("cells with errors", "these are left out"));
         Some(table.first()?.row..=table.last()?.row)
     }
@@ -133,15 +158,20 @@ fn follows_gap(rows: &[RowShape], at: usize) -> bool {
     rows[at].row > rows[at - 1].row + 1
 }
 
-/// Number of rows above the first row of texts that follows an empty row and is wider than all of them.
+/// Number of rows above the first row of texts that is wider than all of them. It follows an empty row,
+/// or separates a narrow title and other texts from rows with values.
 fn title_rows(rows: &[RowShape]) -> usize {
     let rows = &rows[..rows.len().min(MARGIN_ROWS_MAX)];
     let width = rows.iter().map(|shape| shape.cells).max().unwrap_or(0);
     let is_header = |at: &usize| {
         let RowShape { cells, texts, .. } = rows[*at];
+        let ends_prose = cells == width
+            && 2 * rows[0].cells < width
+            && rows[..*at].iter().all(|above| above.texts == above.cells)
+            && rows[at + 1].texts < rows[at + 1].cells;
         texts == cells
             && 2 * cells > width
-            && follows_gap(rows, *at)
+            && (follows_gap(rows, *at) || ends_prose)
             && rows[..*at].iter().all(|above| above.cells < cells)
     };
     (1..rows.len().saturating_sub(1)).find(is_header).unwrap_or(0)

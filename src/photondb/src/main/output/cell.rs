@@ -58,18 +58,18 @@ fn nested_text(value: &Datum) -> String {
     }
 }
 
-/// Formats a value for CSV like RethinkDB's tools: strings without quotes, null as an empty cell,
+/// Formats a value for CSV: strings without quotes, null as an empty cell, times as ISO 8601,
 /// and everything else as JSON.
 pub fn csv_text(value: &Datum) -> String {
     match value {
         Datum::String(text) => text.as_str().to_owned(),
         Datum::Null => String::new(),
-        _ => json_text(value),
+        _ => exact_time(value).unwrap_or_else(|| json_text(value)),
     }
 }
 
 /// Formats a time as ISO 8601, if that is exact.
-pub fn exact_time(value: &Datum) -> Option<String> {
+fn exact_time(value: &Datum) -> Option<String> {
     let text = print_iso8601(value.as_object().filter(|_| value.is_time())?).ok()?;
     let is_exact = parse_iso8601(&text, None).as_ref() == Ok(value);
     is_exact.then_some(text)
@@ -106,11 +106,7 @@ mod tests {
             (Datum::Null, "null", ""),
             (Datum::Number(1.5), "1.5", "1.5"),
             (Datum::array([Datum::from("x")]), "[\"x\"]", "[\"x\"]"),
-            (
-                moment,
-                "1970-01-01T00:00:00.500+00:00",
-                "{\"$reql_type$\":\"TIME\",\"epoch_time\":0.5,\"timezone\":\"+00:00\"}",
-            ),
+            (moment, "1970-01-01T00:00:00.500+00:00", "1970-01-01T00:00:00.500+00:00"),
         ] {
             assert_eq!(plain_text(&value), shown);
             assert_eq!(csv_text(&value), field);

@@ -9,7 +9,7 @@ use photondb_datum::{Datum, json};
 use photondb_files::{ExportedCells, is_formula, write_record};
 
 use super::OutputFormat;
-use super::cell::{csv_text, exact_time, plain_text};
+use super::cell::{csv_text, plain_text};
 use crate::command_error::CommandError;
 
 /// Number of rows that determine the columns of a table and their widths.
@@ -67,10 +67,7 @@ impl CellStyle {
                 let is_quoted = !is_text_column || matches!(text.as_str(), "" | "null");
                 (self.marked(text.as_str()), is_quoted)
             }
-            other => match self.is_for_spreadsheet().then(|| exact_time(other)).flatten() {
-                Some(time) => (time, false),
-                None => (csv_text(other), false),
-            },
+            other => (csv_text(other), false),
         }
     }
 

@@ -26,6 +26,7 @@ use crate::transfer::exported_cells;
 use crate::transfer::nameless_file::NamelessFile;
 use crate::transfer::table_choice::{DatabaseOption, TableChoice};
 use crate::transfer::table_reader::read_tables;
+use crate::transfer::target::exact_times;
 use crate::transfer::tool_arguments::ToolArguments;
 
 pub const EXAMPLES: &str = "\
@@ -209,6 +210,9 @@ fn write_tables(
     let formulas = Arc::new(AtomicU64::new(0));
     let mut files = Vec::with_capacity(tables.len());
     for table in tables {
+        if exact_times(table).is_some() {
+            progress.note(&format!("note: the timestamps of {}.{} are rounded to milliseconds; `photondb dump` keeps microseconds", table.database, table.table));
+        }
         let mut file = TableFile { table, columns: arguments.fields.clone(), style: CellStyle::default() };
         if arguments.format == FileFormat::Csv {
             let fields = fields_of(session, table)?;

@@ -17,6 +17,7 @@ fn read_at(text: &str, path: Option<&str>) -> Result<(Datum, String), String> {
 fn a_wrapper_without_data_of_its_own_is_opened() {
     for (text, expected) in [
         (r#"{"total": 2, "data": [{"a": 1}, null, {"a": 2}], "links": {}}"#, r#"[{"a":1},{"a":2}]"#),
+        (r#"{"status": "OK", "total": 0, "data": []}"#, "[]"),
         (r#"{"-Nb": {"a": 1}, "-Na": {"a": 2}}"#, r#"[{"id":"-Nb","a":1},{"id":"-Na","a":2}]"#),
         (r#"{"users": {"1": {"id": 1}, "2": {"id": 2}}}"#, r#"[{"id":1},{"id":2}]"#),
     ] {
@@ -30,6 +31,9 @@ fn a_wrapper_without_data_of_its_own_is_opened() {
 fn a_doubtful_wrapper_stays_and_its_note_names_the_option() {
     for (text, note) in [
         (r#"{"took": 1, "hits": {"hits": [{"a": 1}]}}"#, "documents=hits.hits"),
+        (r#"{"status": "shipped", "items": [{"a": 1}]}"#, "documents=items"),
+        (r#"{"total": 19.9, "items": [{"a": 1}]}"#, "documents=items"),
+        (r#"{"tags": []}"#, ""),
         (r#"{"a.b": [{"a": 1}], "c": [{"a": 1}]}"#, "documents=/a.b"),
         (r#"{"billing": {"city": 1}, "shipping": {"city": 2}}"#, "documents=. "),
         (r#"{"id": 1, "items": [{"a": 1}]}"#, ""),

@@ -5,9 +5,10 @@ use crate::shell::sql::syntax::is_sql;
 /// Commands that can be written without a dot.
 const WORDS: [&str; 4] = ["exit", "quit", "help", "tables"];
 /// All commands with their descriptions.
-pub const COMMANDS: [(&str, &str); 10] = [
+pub const COMMANDS: [(&str, &str); 11] = [
     (".help", "lists these commands"),
     (".use DATABASE", "sets the default database"),
+    (".databases", "prints the databases"),
     (".tables", "prints the tables of the database"),
     (".next", "shows the next page of the last result of ReQL"),
     (".all QUERY", "runs a query and shows all of its rows, not only the first ones"),
@@ -25,6 +26,7 @@ pub enum Command<'a> {
     Run(&'a str, Mode),
     Help,
     Use(&'a str),
+    Databases,
     Tables,
     Next,
     Output(&'a str),
@@ -55,6 +57,9 @@ impl<'a> Command<'a> {
             // A number can begin with a dot, too.
             Some(command) if !command.starts_with(|first: char| first.is_ascii_digit()) => command,
             None if WORDS.contains(&word) => word,
+            // As in MongoDB's shell. As SQL, they would wait for a semicolon.
+            None if word == "show dbs" => "databases",
+            None if word == "show collections" => "tables",
             None if let Some(name) = used_database(text) => return Self::Use(name),
             _ => return Self::Run(text, Mode::FirstPage),
         };
@@ -64,6 +69,7 @@ impl<'a> Command<'a> {
             "quit" | "exit" => Self::Quit,
             "help" => Self::Help,
             "use" => Self::Use(rest),
+            "databases" => Self::Databases,
             "tables" => Self::Tables,
             "next" => Self::Next,
             "all" => Self::Run(rest, Mode::All),

@@ -158,6 +158,7 @@ impl Shell {
                 Command::Quit => return Ok(false),
                 Command::Help => write_all(&help())?,
                 Command::Use(name) => self.use_database(name)?,
+                Command::Databases => self.output.names("name", self.session.databases()?)?,
                 Command::Tables => {
                     let tables = self.session.names(&Term::db(&self.database).table_list())?;
                     self.output.names("name", tables)?;

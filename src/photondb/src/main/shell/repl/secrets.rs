@@ -51,7 +51,9 @@ pub fn are_harmless(statements: &[String], database: &str, definitions: &Definit
                 }
                 Command::Output(_) => words == 2,
                 Command::As(_) => words <= 2,
-                Command::Help | Command::Tables | Command::Next | Command::Quit => words == 1,
+                Command::Help | Command::Databases | Command::Tables | Command::Next | Command::Quit => {
+                    words == 1
+                }
                 Command::Unknown(_) => false,
             }
     })

@@ -148,7 +148,7 @@ pub struct ImportArguments {
     #[arg(long, value_name = "ORDER", requires = "file")]
     dates: Option<DateOrder>,
 
-    /// Also import the rows of a CSV file that contain units, totals or comments
+    /// Also import the rows of a CSV file or a sheet that contain units, totals or comments
     #[arg(long, requires = "file")]
     all_rows: bool,
 
@@ -161,7 +161,7 @@ pub struct ImportArguments {
     #[arg(long, value_name = "CHARACTER", requires = "file")]
     delimiter: Option<Delimiter>,
 
-    /// Line of CSV with the names of the columns, detected by default; the lines above it are skipped
+    /// Line of CSV or row of a sheet with the names of the columns, detected by default; the lines above it are skipped
     #[arg(long, value_name = "LINE", requires = "file", conflicts_with = "no_header")]
     header_line: Option<u64>,
 
@@ -358,19 +358,28 @@ fn examine(
         let hidden = Progress::start(0, true);
         let rows = job.open(session, target, if is_kept { progress } else { &hidden })?;
         let is_first_of_table = position == job.target;
-        if let Some(key) = rows
-            .primary_key()
-            .filter(|_| is_first_of_table && !target.existed && job.file.arguments.pkey.is_none())
-        {
-            progress.note(&format!(
-                "note: the primary key of {} is `{key}`; use --pkey to choose another",
-                target.name
-            ));
-            key.clone_into(&mut target.primary_key);
+        if is_first_of_table && !target.existed && job.file.arguments.pkey.is_none() {
+            choose_primary_key(target, &rows, progress);
         }
         job.rows = is_kept.then_some(rows);
     }
     Ok(())
+}
+
+/// Gives a new table the primary key that its documents had, or suggests it in case of doubt.
+fn choose_primary_key(target: &mut Target, rows: &FileRows, progress: &Progress) {
+    if let Some(key) = rows.primary_key() {
+        progress.note(&format!(
+            "note: the primary key of {} is `{key}`; use --pkey to choose another",
+            target.name
+        ));
+        key.clone_into(&mut target.primary_key);
+    } else if rows.begins_with_field("_id") && !rows.begins_with_field(&target.primary_key) {
+        progress.note(&format!(
+            "note: {} generates its keys; use --pkey _id to keep those of the file",
+            target.name
+        ));
+    }
 }
 
 fn import(arguments: &ImportArguments) -> Result<(), CommandError> {

@@ -28,6 +28,11 @@ pub struct FileRows {
 
 /// Opens a file or the standard input.
 pub fn source(path: &Path) -> Result<Source, CommandError> {
+    if path.is_dir() {
+        let text =
+            format!("{} is a folder: name its files, or use -d for the folder of an export", path.display());
+        return Err(CommandError::Refused(text));
+    }
     let opened = match path.as_os_str() == FROM_INPUT {
         true => Source::stream(io::stdin()),
         false => Source::path(path),
@@ -90,6 +95,11 @@ impl FileRows {
     /// The primary key that the documents had where they come from.
     pub fn primary_key(&self) -> Option<&'static str> {
         self.rows.description().primary_key
+    }
+
+    /// Whether the first document has a field. Only valid before that document is returned.
+    pub fn begins_with_field(&self, name: &str) -> bool {
+        self.first.as_ref().is_some_and(|row| row.document.get(name).is_some())
     }
 
     /// Returns the notes so far, as lines to print.
