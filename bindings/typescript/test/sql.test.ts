@@ -49,6 +49,18 @@ test("a subscription outlives its connection and changes of its table", async ()
   expect(live.state.error?.body.code).toBe("TABLE_NOT_FOUND");
 });
 
+test("a subscription recovers from a write that overflows its queue", async () => {
+  const { sql } = clientOf(server);
+  await sql(`CREATE SHARED TABLE pages (id INT PRIMARY KEY, body TEXT); CREATE USER 'pia' WITH PASSWORD '${PASSWORD}'`).run();
+  const client = clientOf(server);
+  await client.auth.logInAsUser("pia", PASSWORD);
+  const { shows, live } = watch(client.sql`SELECT id FROM pages OPTIONS (last_rows = 1)`);
+  await shows([]);
+  await sql`INSERT INTO pages SELECT generate_series(1, 2000), repeat('x', 4000)`.run();
+  await expect.poll(() => [live.state.status, live.state.data?.at(-1)]).toEqual(["live", { id: 2000 }]);
+  client.close();
+});
+
 test("a subscription follows the logged-in user", async () => {
   const { sql } = clientOf(server);
   await sql`CREATE USER TABLE notes (owner TEXT)`.run();

@@ -96,6 +96,22 @@ class Users(Case):
         create_users("rita")
         self.assertEqual(sql("SELECT id FROM notes", "rita"), [])
 
+    def test_concurrent_erasures_of_a_long_cycle_succeed(self) -> None:
+        create_users("cyril", role="service")
+        sql("CREATE USER TABLE ring (id int PRIMARY KEY, next int NOT NULL REFERENCES ring)")
+        sql("INSERT INTO ring SELECT i, i % 1100 + 1 FROM generate_series(1, 1100) i", "cyril")
+        with ThreadPoolExecutor() as pool:
+            list(pool.map(sql, ["DROP USER IF EXISTS 'cyril' PURGE"] * 2))
+        self.assertEqual(command("query", "r.table('ring').count()").strip(), "0")
+
+    def test_a_grant_without_effect_has_a_notice(self) -> None:
+        create_users("gus")
+        sql("CREATE TABLE closed (id int); CREATE SHARED TABLE opened (id int) ACCESS LEVEL restricted")
+        [result] = post("/v1/api/sql", {"sql": "GRANT SELECT ON closed, opened TO gus"})["results"]
+        [notice] = result["notices"]
+        self.assertIn('"closed" has no row rules', notice)
+        self.assertEqual(sql("SELECT id FROM opened", "gus"), [])
+
     def test_acting_users_share_a_transaction_and_its_replay(self) -> None:
         create_users("left", "right")
         with connect(autocommit=False) as admin:
@@ -118,6 +134,8 @@ class Users(Case):
     def test_records_have_no_secrets(self) -> None:
         sql("CREATE USER quiet IDENTIFIED BY $$hush-quiet$$ /* hush-comment */")
         self.refused("", "CREATE STORAGE s TYPE unknown PATH 'p' CREDENTIALS 'hush-storage'")
+        sql("CREATE USER TABLE twins (word text); INSERT INTO twins SELECT reverse('-hsuh') FROM generate_series(1, 2)")
+        self.refused("23505", "CREATE UNIQUE INDEX ON twins (word)")
         names = ["audit_log", "slow_queries", "logs"]
         records = "".join(command("query", f"r.db('rethinkdb').table('{name}')") for name in names)
         self.assertIn("User `quiet` was created", records)
@@ -175,6 +193,8 @@ class Backups(Case):
         dump = BACKUPS / "shop/dump.tar.gz"
         self.assertEqual(taken[0][5], hashlib.sha256(dump.read_bytes()).hexdigest())
         self.assertEqual(sql("SHOW BACKUP 'shop'"), taken)
+        self.assertEqual(sql(f"SHOW BACKUPS FOR DATABASE {taken[0][0]}"), taken)
+        self.assertIn(taken[0], sql("SHOW BACKUPS"))
         sql(f"RESTORE DATABASE copy FROM '{BACKUPS}/shop'")
         queries = [
             "SELECT * FROM {}.people",
