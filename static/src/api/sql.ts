@@ -34,10 +34,10 @@ export interface SqlError {
   position?: number;
 }
 
-/** Maximum number of rows of a result. */
-const ROWS_MAX = 10_000;
+/** The usual limit for the rows of a result. */
+export const FIRST_ROWS = 10_000;
 
 /** Runs statements in a session of their own. */
-export function runSql(sql: string, database: string, params: string[] = [], signal?: AbortSignal): Promise<SqlAnswer> {
-  return request<SqlAnswer>("POST", "../v1/api/sql", { sql, params, namespace_id: database, max_rows: ROWS_MAX, as_text: true }, signal);
+export function runSql(sql: string, database: string, params: string[] = [], signal?: AbortSignal, max_rows = FIRST_ROWS): Promise<SqlAnswer> {
+  return request<SqlAnswer>("POST", "../v1/api/sql", { sql, params, namespace_id: database, max_rows, as_text: true }, signal);
 }

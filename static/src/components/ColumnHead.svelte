@@ -23,7 +23,7 @@
   import ArrowUp from "@lucide/svelte/icons/arrow-up";
   import ChevronDown from "@lucide/svelte/icons/chevron-down";
 
-  let { name, isNumeric, tools }: { name: string; isNumeric: boolean; tools: GridTools } = $props();
+  let { name, type, isNumeric, tools }: { name: string; type: string | undefined; isNumeric: boolean; tools: GridTools } = $props();
 
   let head: HTMLElement;
   let isTarget = $state(false);
@@ -57,7 +57,7 @@
   {ondragover}
   {ondrop}
 >
-  <button class="sort" class:number={isNumeric} type="button" title="Sort by {name}" onclick={(event) => tools.onsort(name, event.shiftKey)}>
+  <button class="sort" class:number={isNumeric} type="button" title="Sort by {name}{type ? ` (${type})` : ''}" onclick={(event) => tools.onsort(name, event.shiftKey)}>
     <span>{name}</span>{#if key?.descending}<ArrowDown />{:else if key}<ArrowUp />{/if}
   </button><button type="button" tabindex="-1" aria-label="Menu of {name}" title="Sort, filter, pin, move or hide (m)" aria-haspopup="menu" onclick={openMenu}><ChevronDown /></button>
 </div>

@@ -124,6 +124,7 @@
   }
 
   footer {
+    flex-wrap: wrap;
     justify-content: flex-end;
     padding: var(--space-3) var(--space-5);
     border-top: 1px solid var(--line);

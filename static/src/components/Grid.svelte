@@ -13,7 +13,7 @@
     label: string;
     columns: string[];
     /** For columns whose types are known. Their labels may repeat, and their numbers may be texts. */
-    headings?: ReadonlyMap<string, { label: string; type: string; isNumeric: boolean }>;
+    headings?: ReadonlyMap<string, { label: string; type: string; isNumeric: boolean; show?: (value: Json) => Json }>;
     count: number;
     /** Returns the row at a position, or undefined while it is being fetched. */
     row: (index: number) => Json | undefined;
@@ -146,8 +146,9 @@
   }
 
   function cellOf(value: Json | undefined, name: string): Json | undefined {
-    if (isDocument(value)) return fieldOf(value, name);
-    return name === "value" ? value : undefined;
+    if (!isDocument(value)) return name === "value" ? value : undefined;
+    const cell = fieldOf(value, name);
+    return cell && (headings?.get(name)?.show?.(cell) ?? cell);
   }
 
   function clamp(row: number, column: number): typeof cursor {
@@ -249,7 +250,7 @@
         aria-label={tools && name}
         aria-sort={sorted?.column === name ? (sorted.descending ? "descending" : "ascending") : undefined}
       >
-        {#if tools}<ColumnHead {name} isNumeric={isNumeric(name)} {tools} />
+        {#if tools}<ColumnHead {name} type={headings?.get(name)?.type} isNumeric={isNumeric(name)} {tools} />
         {:else}<span class="name" title={headings?.get(name)?.type}>{headings?.get(name)?.label ?? name}</span>{/if}
         <span class="handle" aria-hidden="true" onpointerdown={(event) => resize(event, name)}></span>
       </div>

@@ -6,14 +6,25 @@
   import type { DriverLanguage } from "./dialects";
   import Example from "./Example.svelte";
   import { INSTALLING, translate } from "./program";
+  import { POSTGRES_PORT, SQL_INSTALLING, sqlProgramOf } from "./sql";
   import { currentTarget } from "./target";
 
-  let { language, queries, database, onclose }: { language: DriverLanguage; queries: string[]; database: string; onclose: () => void } = $props();
+  interface Props {
+    language: DriverLanguage;
+    /** The queries in ReQL, or one text of SQL. */
+    queries: string[] | string;
+    database: string;
+    onclose: () => void;
+  }
 
+  let { language, queries, database, onclose }: Props = $props();
+
+  const isSql = $derived(typeof queries === "string");
   const target = $derived(currentTarget(database));
 
   async function write(): Promise<string> {
     if (queries.length === 0) throw new Error("Write a query first.");
+    if (typeof queries === "string") return sqlProgramOf(language, target, queries);
     const parsed: Json[] = [];
     for (const query of queries) parsed.push((await request<{ term: Json }>("POST", "parse", { query })).term);
     return translate(language, target, parsed, await fetchTerms());
@@ -25,7 +36,8 @@
     <Loading />
   {:then code}
     <div class="stack">
-      <p>A program that runs as {target.user}, with RethinkDB's driver: <code>{INSTALLING[language]}</code></p>
+      <p>A program that runs as {target.user}, with {isSql ? "PostgreSQL" : "RethinkDB"}'s driver: <code>{(isSql ? SQL_INSTALLING : INSTALLING)[language]}</code></p>
+      {#if isSql && !target.ports["postgres"]}<p class="notice warn"><span>Its port is closed. Restart the server with <code>--postgres-port {POSTGRES_PORT}</code>.</span></p>{/if}
       <Example {code} />
     </div>
   {:catch error}

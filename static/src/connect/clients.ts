@@ -56,7 +56,7 @@ export const CLIENTS: Client[] = [
     label: "Firebase",
     protocol: "tree",
     flags: "--tree-port 9000",
-    about: "JSON trees, for the clients of Firebase's Realtime Database. The page Trees creates the namespace and its rules.",
+    about: "JSON trees, for the clients of Firebase's Realtime Database. First create the namespace “default” and its rules on the page Trees: until then, clients only wait.",
     example: ({ address }, { port, tls }) => `import { initializeApp } from "firebase/app";
 import { getDatabase } from "firebase/database";
 

@@ -19,13 +19,18 @@ const DRIVER_PORT = 28015;
 /** Returns the host without the brackets that URLs put around addresses of IPv6. */
 export const hostOf = ({ address }: Target): string => address.hostname.replace(/^\[(.*)\]$/, "$1");
 
+/** The options with which a driver logs in, as code. Drivers differ in the name of the one for the database. */
+export function loginOptions(language: DriverLanguage, target: Target, port: number, databaseOption: string): [string, string][] {
+  const values = Object.entries({ host: hostOf(target), port, [databaseOption]: target.database, user: target.user });
+  const options = values.map(([name, value]): [string, string] => [name, JSON.stringify(value)]);
+  if (target.needsPassword) options.push(["password", language === "Python" ? 'os.environ["PHOTONDB_PASSWORD"]' : "process.env.PHOTONDB_PASSWORD"]);
+  return options;
+}
+
 function connection(language: DriverLanguage, target: Target): string {
   const { port = DRIVER_PORT, tls = false } = target.ports["driver"] ?? {};
-  const isPython = language === "Python";
-  const values = Object.entries({ host: hostOf(target), port, db: target.database, user: target.user });
-  const options = values.map(([name, value]): [string, string] => [name, JSON.stringify(value)]);
-  if (target.needsPassword) options.push(["password", isPython ? 'os.environ["PHOTONDB_PASSWORD"]' : "process.env.PHOTONDB_PASSWORD"]);
-  if (tls) options.push(["ssl", isPython ? '{"ca_certs": "ca.pem"}' : '{ca: require("fs").readFileSync("ca.pem")}']);
+  const options = loginOptions(language, target, port, "db");
+  if (tls) options.push(["ssl", language === "Python" ? '{"ca_certs": "ca.pem"}' : '{ca: require("fs").readFileSync("ca.pem")}']);
   return `r.connect(${DIALECTS[language].options(options)})`;
 }
 

@@ -2,11 +2,13 @@
   import X from "@lucide/svelte/icons/x";
   import type { Document, Json } from "../api/types";
   import { parseNotation, printNotation } from "../lib/notation";
-  import { convert, KINDS, kindOf, localTimeOf, numberFrom, timeFrom, type FieldKind } from "./fields";
+  import { convert, KINDS, kindOf, localTimeOf, numberFrom, numberProblem, timeFrom, type FieldKind } from "./fields";
 
   interface Props {
     name: string;
     value: Json;
+    /** The input for a declared column. */
+    declared: FieldKind | undefined;
     /** Whether the field cannot be changed. */
     fixed: boolean;
     /** Whether the input has the focus at first. */
@@ -16,14 +18,18 @@
     onremove?: (() => void) | undefined;
   }
 
-  let { name, value, fixed, autofocus = false, onchange, onremove }: Props = $props();
+  let { name, value, declared, fixed, autofocus = false, onchange, onremove }: Props = $props();
 
   const ROWS_MAX = 8;
+  /** The input in which a null begins. It stays null while the input is empty, which a checkbox cannot be. */
+  // svelte-ignore state_referenced_locally
+  const blankKind = value === null && declared !== "switch" ? declared : undefined;
+  const placeholder = $derived(value === null ? "null" : "");
   // What is typed is kept as it is, because a value can be written in several ways.
   // svelte-ignore state_referenced_locally
-  let kind = $state(kindOf(value));
+  let kind = $state(blankKind ?? kindOf(value));
   // svelte-ignore state_referenced_locally
-  let text = $state(textOf(value));
+  let text = $state(blankKind ? "" : textOf(value));
   // svelte-ignore state_referenced_locally
   let zone = $state(zoneOf(value));
   let valid = $state(true);
@@ -46,7 +52,8 @@
   }
 
   function typed(): void {
-    if (kind === "number") send(numberFrom(text));
+    if (kind === blankKind && !text) send(null, true);
+    else if (kind === "number") send(numberFrom(text));
     else if (kind === "time") send(timeFrom({ text, zone }));
     else if (kind === "code") send(read(text), true);
     else send(text);
@@ -83,11 +90,11 @@
         <input class="input zone" aria-label="Time zone of {name}" placeholder="+00:00" readonly={fixed} aria-invalid={!valid} bind:value={zone} oninput={typed} />
       </div>
     {:else if kind === "number"}
-      <input id={uid} {autofocus} class="input figures" inputmode="decimal" autocomplete="off" readonly={fixed} aria-invalid={!valid} bind:value={text} oninput={typed} />
+      <input id={uid} {autofocus} class="input figures" inputmode="decimal" {placeholder} autocomplete="off" readonly={fixed} aria-invalid={!valid} bind:value={text} oninput={typed} />
     {:else}
-      <textarea id={uid} {autofocus} class="input" class:code={kind === "code"} {rows} spellcheck="false" readonly={fixed} aria-invalid={!valid} bind:value={text} oninput={typed}></textarea>
+      <textarea id={uid} {autofocus} class="input" class:code={kind === "code"} {rows} {placeholder} spellcheck="false" readonly={fixed} aria-invalid={!valid} bind:value={text} oninput={typed}></textarea>
     {/if}
-    {#if !valid}<small class="wrong">{kind === "number" ? "This is not a number." : kind === "time" ? "Enter a date, a time and a zone such as +01:00." : "This is not valid JSON."}</small>{/if}
+    {#if !valid}<small class="wrong">{kind === "number" ? numberProblem(text) : kind === "time" ? "Enter a date, a time and a zone such as +01:00." : "This is not valid JSON."}</small>{/if}
   </div>
   {#if !fixed}
     <select class="input kind" aria-label="Type of {name}" value={kind} onchange={(event) => choose(event.currentTarget.value as FieldKind)}>

@@ -1,11 +1,13 @@
 <script lang="ts">
   import Plus from "@lucide/svelte/icons/plus";
   import type { Document, Json } from "../api/types";
+  import { withoutFields } from "../lib/values";
+  import { declaredKind, inDeclaredOrder, isFixed, type Declarations } from "../table/declarations";
   import Field from "./Field.svelte";
 
   interface Props {
     document: Document;
-    primaryKey: string;
+    table: Declarations;
     /** Whether the document already exists, so that its key cannot be changed. */
     stored: boolean;
     readOnly: boolean;
@@ -15,16 +17,16 @@
     valid: boolean;
   }
 
-  let { document, primaryKey, stored, readOnly, onchange, valid = $bindable() }: Props = $props();
+  let { document, table, stored, readOnly, onchange, valid = $bindable() }: Props = $props();
 
   /** Fields whose input is not valid. */
   let wrong = $state.raw<ReadonlySet<string>>(new Set());
   let added = $state("");
-  const isFixed = (name: string): boolean => readOnly || (stored && name === primaryKey);
-  const names = $derived([...new Set([...(Object.hasOwn(document, primaryKey) ? [primaryKey] : []), ...Object.keys(document)])]);
+  const isLocked = (name: string): boolean => readOnly || (stored && isFixed(table, name));
+  const names = $derived(inDeclaredOrder(table, [table.primary_key, ...Object.keys(document)]).filter((name) => Object.hasOwn(document, name)));
 
   // svelte-ignore state_referenced_locally
-  const first = names.find((name) => !isFixed(name));
+  const first = names.find((name) => !isLocked(name));
 
   function mark(name: string, isWrong: boolean): void {
     const next = new Set(wrong);
@@ -41,7 +43,7 @@
 
   function remove(name: string): void {
     mark(name, false);
-    onchange(Object.fromEntries(Object.entries(document).filter(([other]) => other !== name)));
+    onchange(withoutFields(document, [name]));
   }
 
   function add(event: SubmitEvent): void {
@@ -53,8 +55,8 @@
 
 <div class="fields">
   {#each names as name (name)}
-    {@const fixed = isFixed(name)}
-    <Field {name} value={document[name] ?? null} {fixed} autofocus={name === first} onchange={(value) => change(name, value)} onremove={fixed ? undefined : () => remove(name)} />
+    {@const fixed = isLocked(name)}
+    <Field {name} value={document[name] ?? null} declared={declaredKind(table, name)} {fixed} autofocus={name === first} onchange={(value) => change(name, value)} onremove={fixed ? undefined : () => remove(name)} />
   {:else}<p class="soft">The document has no fields yet.</p>{/each}
   {#if !readOnly}
     <form class="row" onsubmit={add}>

@@ -41,8 +41,8 @@ export interface LocalTime {
 export function localTimeOf(value: Document): LocalTime {
   const [date = "", rest = ""] = printTime(value).split(" ");
   const zone = /(?:Z|[+-]\d\d:?\d\d)$/.exec(rest)?.[0] ?? "Z";
-  // Controls omit what is zero, as browsers do.
-  const time = rest.slice(0, rest.length - zone.length).replace(/\.000$/, "");
+  // Controls have no microseconds, and omit what is zero.
+  const time = rest.slice(0, rest.length - zone.length).replace(/(\.\d{3})\d+/, "$1").replace(/\.000$/, "");
   return { text: `${date}T${time}`, zone: zone === "Z" ? "+00:00" : zone };
 }
 
@@ -56,10 +56,20 @@ export function timeFrom({ text, zone }: LocalTime): Document | null {
   }
 }
 
-/** Parses a number as it is typed. Returns null if it is not one. */
+/** Parses a number as it is typed. Returns null if it is not one, or a whole number that would lose digits. */
 export function numberFrom(text: string): number | null {
   const number = Number(text);
-  return text.trim() === "" || !Number.isFinite(number) ? null : number;
+  return text.trim() === "" || !Number.isFinite(number) || losesDigits(text.trim()) ? null : number;
+}
+
+/** Says why `numberFrom` refuses a text. */
+export function numberProblem(text: string): string {
+  return losesDigits(text.trim()) ? "A number cannot keep so many digits. Choose the type Text." : "This is not a number. For other values, choose another type.";
+}
+
+function losesDigits(text: string): boolean {
+  const number = Number(text);
+  return /^-?\d+$/.test(text) && String(number) !== text && (!Number.isFinite(number) || BigInt(number) !== BigInt(text));
 }
 
 /** Converts a value to another kind, as far as possible. */
@@ -70,7 +80,7 @@ export function convert(value: Json, kind: FieldKind, now = new Date()): Json {
       return momentOf(value) ? printTime(value as Document) : text;
     case "number": {
       const moment = momentOf(value);
-      return moment ? moment.getTime() / 1000 : (numberFrom(text) ?? Number(value === true));
+      return moment ? moment.getTime() / 1000 : Number(Number.isFinite(Number(text)) ? text : value === true);
     }
     case "switch":
       return Boolean(value) && !["false", "no", "0"].includes(text.toLowerCase());

@@ -9,9 +9,10 @@ export interface Token {
   unfinished?: boolean;
 }
 
-const NAME = /[A-Za-z_$][\w$]*/y;
+const NAME = /[\p{Alphabetic}_$][\p{Alphabetic}\p{N}_$]*/uy;
 const NUMBER = /\d[\w.]*/y;
-const SPACE = /(?:\s|\/\/[^\n]*|\/\*[\s\S]*?\*\/)+/y;
+/** As in the server's parser, this includes characters without a width. */
+const SPACE = /[\s\u0085\u00ad\u200b\u2060]+|\/\/[^\n\r]*|\/\*[^]*?\*\//y;
 
 export function tokenize(text: string): Token[] {
   const tokens: Token[] = [];
@@ -39,6 +40,8 @@ export function tokenize(text: string): Token[] {
 
 function readMark(text: string, start: number): Token {
   const mark = text[start] ?? "";
+  // A comment that is not closed stays in its statement, so that the server reports it.
+  if (text.startsWith("/*", start)) return { kind: "mark", text: "/*", start, end: text.length };
   if (text.startsWith("=>", start)) return { kind: "mark", text: "=>", start, end: start + 2 };
   if (!`"'\``.includes(mark)) return { kind: "mark", text: mark, start, end: start + 1 };
   let end = start + 1;

@@ -1,15 +1,17 @@
 <script lang="ts">
   import { onDestroy } from "svelte";
-  import { messageOf, run, type WriteSummary } from "../api/client";
+  import { messageOf, type WriteSummary } from "../api/client";
   import { Query, reql } from "../api/reql";
   import FormDialog from "../components/FormDialog.svelte";
+  import { catalog } from "../lib/catalog.svelte";
   import { formatCount, plural } from "../lib/format";
   import { toasts } from "../lib/toasts.svelte";
-  import { fieldOf } from "../lib/values";
-  import { editing } from "../table/editing.svelte";
+  import CascadeNotice from "../table/CascadeNotice.svelte";
+  import { isFixed, writtenValue } from "../table/declarations";
+  import { editing, editsOf, summaryOf } from "../table/editing.svelte";
   import { isFiltering, type Filter } from "./address";
   import { printCondition } from "./conditions";
-  import { draftOf, parseDraft, usualKind } from "./draft";
+  import { draftOf, parseDraft } from "./draft";
   import type { TableRows } from "./rows.svelte";
   import { select } from "./selection";
   import ValueInput from "./ValueInput.svelte";
@@ -23,7 +25,8 @@
   // The filter stays the one that was counted, even if the address changes.
   // svelte-ignore state_referenced_locally
   const { verb, rows, filter, onclose } = props;
-  const { place, primaryKey } = rows;
+  const { place, table } = rows;
+  const cascades = verb === "Delete" && catalog.dependents(place.database, place.table).length > 0;
   const id = $props.id();
   const leaving = new AbortController();
   onDestroy(() => leaving.abort());
@@ -46,8 +49,8 @@
 
   function change(): Query {
     if (mode === "reql") return new Query(`${expression}\n`);
-    if (field === primaryKey) throw new Error("The primary key of a document cannot be changed.");
-    return reql`{${field}: r.literal(${mode === "set" ? parseDraft(draft) : reql``})}`;
+    if (isFixed(table, field)) throw new Error("The primary key, and fields that the server sets, cannot be changed.");
+    return reql`{${field}: r.literal(${mode === "set" ? writtenValue(table, field, parseDraft(draft)) : reql``})}`;
   }
 
   async function submit(): Promise<void> {
@@ -60,12 +63,13 @@
       wasRecounted = true;
       throw new Error(`The table has changed: now ${plural(count, "document matches", "documents match")}. Nothing was written. Confirm again to continue.`);
     }
-    report(await run<WriteSummary>(reql`${selection.rows}.${call}{returnChanges: ${isUndoable}})`).finally(() => editing.refresh()));
+    report(await summaryOf(reql`${selection.rows}.${call}{returnChanges: ${isUndoable}})`).finally(() => editing.refresh()));
   }
 
-  function report({ deleted, replaced, unchanged, errors, first_error, changes = [] }: WriteSummary): void {
+  function report(summary: WriteSummary): void {
+    const { deleted, replaced, unchanged, errors, first_error } = summary;
     const label = `${verb}d ${plural(deleted + replaced, "document")} of ${place.table}.${unchanged > 0 ? ` ${formatCount(unchanged)} needed no change.` : ""}`;
-    const edits = changes.map(({ old_val, new_val }) => ({ key: fieldOf(old_val ?? {}, primaryKey) ?? null, before: old_val, after: new_val }));
+    const edits = editsOf(summary);
     if (edits.length > 0) editing.record({ label, place, edits });
     else if (errors === 0) toasts.say(label);
     if (errors > 0) throw new Error(`${label} ${formatCount(errors)} failed. The first reason: ${first_error}`);
@@ -102,14 +106,15 @@
       <label class="field">
         <span>Field</span>
         <!-- svelte-ignore a11y_autofocus -->
-        <input class="input" list={id} required autofocus spellcheck="false" autocomplete="off" bind:value={() => field, (name) => ((field = name), (draft = { ...draft, kind: usualKind(rows.loaded(), name) }))} />
+        <input class="input" list={id} required autofocus spellcheck="false" autocomplete="off" bind:value={() => field, (name) => ((field = name), (draft = { ...draft, kind: rows.kindOf(name) }))} />
       </label>
       <datalist {id}>{#each rows.columns as name (name)}<option value={name}></option>{/each}</datalist>
       {#if mode === "set"}<div class="field"><span>New value</span><ValueInput bind:draft /></div>{/if}
     {/if}
   {/if}
-  {#if isUndoable}<p class="soft">You can undo this.</p>
-  {:else if count !== null}<p class="notice warn">This cannot be undone, because it affects more than {formatCount(UNDOABLE_MAX)} documents.</p>{/if}
+  {#if cascades}<CascadeNotice {place} />{/if}
+  {#if isUndoable && !cascades}<p class="soft">You can undo this.</p>
+  {:else if !isUndoable && count !== null}<p class="notice warn">This cannot be undone, because it affects more than {formatCount(UNDOABLE_MAX)} documents.</p>{/if}
   {#if needsName}
     <label class="field">
       <span>Type <code>{place.table}</code> to confirm</span>

@@ -1,12 +1,12 @@
 <script lang="ts">
-  import { messageOf, run } from "../api/client";
-  import { reql, tableQuery } from "../api/reql";
+  import { messageOf } from "../api/client";
   import type { Document } from "../api/types";
   import Overlay from "../components/Overlay.svelte";
   import { guardUnsaved } from "../lib/unsaved.svelte";
   import { equalJson, fieldOf, printShort } from "../lib/values";
-  import { editing } from "../table/editing.svelte";
-  import { draftOf, parseDraft, usualKind } from "./draft";
+  import { shownValue } from "../table/declarations";
+  import { editing, reread } from "../table/editing.svelte";
+  import { draftOf, parseDraft } from "./draft";
   import type { TableRows } from "./rows.svelte";
   import ValueInput from "./ValueInput.svelte";
 
@@ -29,7 +29,7 @@
   // svelte-ignore state_referenced_locally
   let seen = fieldOf(document, column);
   // svelte-ignore state_referenced_locally
-  const initial = draftOf(seen, usualKind(rows.loaded(), column));
+  const initial = draftOf(seen && shownValue(rows.table, column, seen), rows.kindOf(column));
   let draft = $state.raw(initial);
   let busy = $state(false);
   let failure = $state<string | null>(null);
@@ -38,17 +38,16 @@
 
   /** Changes one field of the current document, so that the edits of others to its other fields stay. */
   async function store(): Promise<void> {
-    const { place, primaryKey } = rows;
+    const { place } = rows;
     const value = parseDraft(draft);
-    const key = fieldOf(document, primaryKey) ?? null;
-    const before = await run<Document | null>(reql`${tableQuery(place.database, place.table)}.get(${key})`);
+    const before = await reread(place, document);
     if (!before) throw new Error("Another user has deleted this document.");
     if (!equalJson(fieldOf(before, column), seen)) {
       seen = fieldOf(before, column);
       rows.replace(before);
       throw new Error(`Another user has ${seen === undefined ? "removed this field" : `changed this value to “${printShort(seen)}”`}. Save again to overwrite it.`);
     }
-    const edit = { key, before, after: { ...before, [column]: value } };
+    const edit = { before, after: { ...before, [column]: value } };
     const [made] = await editing.make({ label: `Changed ${column}.`, place, edits: [edit] }, moves);
     if (made?.after) rows.replace(made.after);
   }

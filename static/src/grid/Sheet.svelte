@@ -1,10 +1,12 @@
 <script lang="ts">
   import { untrack, type Snippet } from "svelte";
-  import type { Document } from "../api/types";
+  import type { Document, Json } from "../api/types";
   import Grid from "../components/Grid.svelte";
   import { plural } from "../lib/format";
   import { isCommand } from "../lib/keys";
   import { fieldOf, printShort } from "../lib/values";
+  import { holdsNumbers, isFixed, shownValue } from "../table/declarations";
+  import { editing } from "../table/editing.svelte";
   import ActionMenu from "./ActionMenu.svelte";
   import { cellActions, columnActions, type Action } from "./actions";
   import { isFiltering, nextSort } from "./address";
@@ -39,13 +41,19 @@
   let edited = $state.raw<{ document: Document; column: string; box: DOMRect; moves: boolean } | null>(null);
 
   const columns = $derived(arrange(rows.columns, settings.layout).filter((name) => !settings.layout.hidden.includes(name)).slice(0, COLUMNS_MAX));
+  const table = $derived(rows.table);
+  const headings = $derived(
+    new Map(table.columns?.filter(({ type }) => !type.startsWith("json")).map(({ name, type }) => [name, { label: name, type, isNumeric: holdsNumbers(table, name), show: (cell: Json) => shownValue(table, name, cell) }])),
+  );
   const sorted = $derived(settings.sort.length > 0 ? settings.sort : [{ column: rows.primaryKey, descending: false }]);
   const column = $derived(columns[cursor.column]);
   const current = $derived(rows.count > 0 ? rows.row(cursor.row) : undefined);
   const value = $derived(current && column !== undefined ? fieldOf(current, column) : undefined);
-  const isEditable = $derived(chosen !== undefined && column !== rows.primaryKey);
-  const actions = $derived(current && column !== undefined ? cellActions(settings, column, value, isEditable ? edit : null) : []);
+  const shown = $derived(value && shownValue(table, column ?? "", value));
+  const isEditable = $derived(chosen !== undefined && !isFixed(table, column ?? ""));
+  const actions = $derived(current && column !== undefined ? cellActions(settings, column, value, shown, isEditable ? edit : null) : []);
   const status = $derived.by(() => {
+    if (editing.progress) return editing.progress;
     if (rows.loading) return rows.count > 0 ? "Loading…" : "";
     if (rows.failure) return "";
     const hidden = rows.columns.length - columns.length;
@@ -96,6 +104,7 @@
       bind:cursor
       label="Documents of {rows.place.table}"
       {columns}
+      {headings}
       count={rows.count}
       row={(index) => rows.row(index)}
       onview={(first, end) => rows.look(first, end)}
@@ -119,7 +128,7 @@
 <div class="foot">
   <p class="figures label" role="status">{status}</p>
   {#if actions.length > 0}
-    <p class="soft cell">{column}: {value === undefined ? "(missing)" : printShort(value)}</p>
+    <p class="soft cell">{column}: {shown === undefined ? "(missing)" : printShort(shown)}</p>
     <div class="actions" role="group" aria-label="Selected cell">
       {#each actions as action (action.label)}
         <button class="button quiet" type="button" title="Key: {action.key}" onclick={action.run}><action.icon />{action.label}</button>

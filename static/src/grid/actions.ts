@@ -26,10 +26,10 @@ export interface Action {
 }
 
 /** What can be done with a cell. `edit` is null if it cannot be changed. */
-export function cellActions(settings: GridSettings, column: string, value: Json | undefined, edit: (() => void) | null): Action[] {
+export function cellActions(settings: GridSettings, column: string, value: Json | undefined, shown: Json | undefined, edit: (() => void) | null): Action[] {
   const narrow = (keeps: boolean): void => settings.setFilter(settings.narrowed(conditionOfCell(column, value, keeps)));
   const copy = (): void =>
-    void copyText(typeof value === "string" ? value : draftOf(value).text).then(
+    void copyText(typeof shown === "string" ? shown : draftOf(shown).text).then(
       () => toasts.say("Copied the value."),
       (error: unknown) => toasts.fail(error),
     );

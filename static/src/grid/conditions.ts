@@ -1,6 +1,8 @@
 import { Query, reql } from "../api/reql";
-import type { Json } from "../api/types";
-import { fieldOf, printShort, typeOf, type ValueType } from "../lib/values";
+import type { Document, Json } from "../api/types";
+import { fieldOf, hasMicroseconds, printShort, typeOf, type ValueType } from "../lib/values";
+import { longNumbersOf, storedNumber, type Declarations } from "../table/declarations";
+import { compareTime, equals } from "../table/equality";
 
 /** The names that lead to a nested field. Null selects the items of an array. */
 export type FieldPath = (string | null)[];
@@ -58,8 +60,9 @@ export function printCondition({ path, operator, value }: Condition): string {
 }
 
 /** Returns a function for `filter`. It fails for no document, whatever types its fields have. */
-export function predicateOf({ path, operator, value }: Condition): Query {
-  const test = descend(reql`row(${path[0] ?? ""})`, path.slice(1), (field) => compare(field, operator, value));
+export function predicateOf({ path, operator, value }: Condition, table: Declarations): Query {
+  const form = path.length === 1 && operator !== "contains" ? longNumbersOf(table, path[0] ?? "") : null;
+  const test = descend(reql`row(${path[0] ?? ""})`, path.slice(1), (field) => (form ? compareLongNumber(field, operator, storedNumber(form, value)) : compare(field, operator, value)));
   return operator === "ne" || operator === "empty" ? reql`row => ${test}.default(false).not()` : reql`row => ${test}`;
 }
 
@@ -71,12 +74,24 @@ function descend(field: Query, [name, ...rest]: FieldPath, test: (field: Query) 
   return reql`${hasType(field, "array")}.and(${field}.contains(item => ${descend(reql`item`, rest, test)}.default(false)))`;
 }
 
+const MIRRORED: Partial<Record<Operator, Operator>> = { gt: "lt", ge: "le", lt: "gt", le: "ge" };
+
+/** Compares the nearest numbers. If these are equal, the texts decide, which are in reverse order below zero. */
+function compareLongNumber(field: Query, operator: Operator, stored: Json): Query {
+  const mirrored = MIRRORED[operator];
+  const number = typeof stored === "object" ? NaN : Number(stored);
+  if (!mirrored || !Number.isFinite(number)) return compare(field, operator, stored);
+  const nearest = reql`${field}.coerceTo("number")`;
+  const byText = reql`${field}.${new Query(number < 0 ? mirrored : operator)}(${stored})`;
+  return reql`${field}.ne(null).and(r.branch(${nearest}.eq(${number}), ${byText}, ${nearest}.${new Query(operator)}(${number})))`;
+}
+
 /** Returns the test of an operator; for `ne` and `empty`, that of its opposite. */
 function compare(field: Query, operator: Operator, value: Json): Query {
   switch (operator) {
     case "eq":
     case "ne":
-      return reql`${field}.eq(${value})`;
+      return equals(field, value);
     case "empty":
     case "present":
       return reql`${field}.ne(null)`;
@@ -87,6 +102,7 @@ function compare(field: Query, operator: Operator, value: Json): Query {
       return reql`r.branch(${hasType(field, "string")}, ${field}.match(${pattern}).ne(null), ${hasType(field, "array")}.and(${field}.contains(${value})))`;
     }
     default:
+      if (typeOf(value) === "time" && hasMicroseconds(value)) return compareTime(field, operator, value as Document);
       // ReQL orders values of different types, so every text would be greater than a number.
       return reql`${field}.${new Query(operator)}(${value}).and(${hasType(field, typeOf(value))})`;
   }

@@ -1,5 +1,5 @@
 import type { Document, Json } from "../api/types";
-import { kindOf, numberFrom, timeFrom, type FieldKind } from "../document/fields";
+import { kindOf, numberFrom, numberProblem, timeFrom, type FieldKind } from "../document/fields";
 import { parseNotation, printNotation } from "../lib/notation";
 import { fieldOf, printShort, printTime } from "../lib/values";
 
@@ -40,8 +40,7 @@ export function parseDraft({ kind, text }: Draft): Json {
 
 function parseNumber(text: string): number {
   const number = numberFrom(text);
-  if (number === null) throw new Error("This is not a number. For other values, choose another type.");
-  if (/^-?[1-9]\d*$/.test(text) && String(number) !== text && BigInt(number) !== BigInt(text)) throw new Error("A number cannot keep so many digits. Choose the type Text.");
+  if (number === null) throw new Error(numberProblem(text));
   return number;
 }
 

@@ -43,6 +43,11 @@ it("reads back the draft of every value", () => {
   expect(values.map((value) => parseDraft(draftOf(value)))).toEqual(values);
 });
 
+it.each([1.001, -0.000_001, 1_704_189_600.123_456, 1_704_189_600.999_999, 253_402_000_000.001])("keeps all digits of the time %d", (epoch_time) => {
+  const time = { $reql_type$: "TIME", epoch_time, timezone: "+05:30" };
+  expect(parseDraft(draftOf(time))).toEqual(time);
+});
+
 it("refuses drafts that would become another value", () => {
   for (const text of ["", "1,5", "9007199254740993"]) expect(() => parseDraft({ kind: "number", text })).toThrow(/number/);
   for (const text of ["2026-02-30", "1/2/2026"]) expect(() => parseDraft({ kind: "time", text })).toThrow(/Write a time/);

@@ -1,11 +1,12 @@
 import { operationsIn, type Explanation } from "../api/plan";
 import { Query, reql } from "../api/reql";
+import { longNumbersOf, type Declarations } from "../table/declarations";
 import type { Filter, SortKey } from "./address";
 import { predicateOf } from "./conditions";
 
 /** Applies a filter. Its text must have passed `checkFilter` before the query runs. */
-export function filtered(rows: Query, { conditions, text }: Filter): Query {
-  const matches = conditions.reduce((query, condition) => reql`${query}\n  .filter(${predicateOf(condition)})`, rows);
+export function filtered(rows: Query, { conditions, text }: Filter, table: Declarations): Query {
+  const matches = conditions.reduce((query, condition) => reql`${query}\n  .filter(${predicateOf(condition, table)})`, rows);
   // The line break ends a comment.
   return text ? reql`${matches}\n  .filter(${new Query(text.includes("//") ? `${text}\n` : text)})` : matches;
 }
@@ -25,11 +26,21 @@ export function inIndexOrder(table: Query, index: string, descending: boolean): 
 }
 
 /** Sorts without an index. Null and missing values come last in both directions, and the primary key breaks ties. */
-export function sorted(rows: Query, sort: readonly SortKey[], primaryKey: string): Query {
+export function sorted(rows: Query, sort: readonly SortKey[], table: Declarations): Query {
+  const primaryKey = table.primary_key;
   const isUnique = sort.some(({ column }) => column === primaryKey);
-  const all = isUnique ? sort : [...sort, { column: primaryKey, descending: sort[0]?.descending ?? false }];
-  const keys = all.map(({ column, descending }) =>
-    column === primaryKey ? directed(column, descending) : reql`row => row.hasFields(${column}).not(), ${directed(reql`row => row(${column}).default(null)`, descending)}`,
-  );
+  const keys = sort.flatMap(({ column, descending }) => {
+    const nullsLast = reql`row => row.hasFields(${column}).not()`;
+    if (longNumbersOf(table, column)) return [nullsLast, ...longNumberKeys(column, descending)];
+    return column === primaryKey ? directed(column, descending) : [nullsLast, directed(reql`row => row(${column}).default(null)`, descending)];
+  });
+  if (!isUnique) keys.push(directed(primaryKey, sort[0]?.descending ?? false));
   return reql`${rows}\n  .orderBy(${new Query(keys.join(", "))})`;
+}
+
+/** Sorts by the nearest number, and its ties by the text, which is in reverse order below zero. */
+function longNumberKeys(column: string, descending: boolean): Query[] {
+  const stored = reql`row(${column}).default(0)`;
+  const nearest = reql`${stored}.coerceTo("number")`;
+  return [directed(reql`row => ${nearest}.do(n => [n, r.branch(n.lt(0), 0, ${stored})])`, descending), directed(reql`row => ${stored}`, !descending)];
 }

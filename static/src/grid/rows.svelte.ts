@@ -2,9 +2,13 @@ import { messageOf } from "../api/client";
 import { reql, tableQuery } from "../api/reql";
 import { socketBatches, socketValue } from "../api/socket";
 import type { Document, Json } from "../api/types";
+import type { FieldKind } from "../document/fields";
+import { catalog } from "../lib/catalog.svelte";
 import { identityOf } from "../lib/values";
+import { declaredKind, inDeclaredOrder, type Declarations } from "../table/declarations";
 import type { TableName } from "../table/edits";
 import { NO_FILTER, type Filter, type SortKey } from "./address";
+import { usualKind } from "./draft";
 import { rankColumns } from "./layout";
 import { selectInOrder, type Selection } from "./selection";
 
@@ -44,6 +48,15 @@ export class TableRows {
     readonly place: TableName,
     readonly primaryKey: string,
   ) {}
+
+  get table(): Declarations {
+    return catalog.declarations(this.place);
+  }
+
+  /** The input for a new value in a column. */
+  kindOf(column: string): FieldKind {
+    return declaredKind(this.table, column) ?? usualKind(this.loaded(), column);
+  }
 
   row(index: number): Document | undefined {
     void this.#version;
@@ -96,7 +109,7 @@ export class TableRows {
       if (signal.aborted) return;
       this.#shown = reading;
       this.count = reading.count;
-      const current = new Set([sample, this.loaded()].flatMap((rows) => rankColumns(rows, this.primaryKey)));
+      const current = new Set(inDeclaredOrder(this.table, [sample, this.loaded()].flatMap((rows) => rankColumns(rows, this.primaryKey))));
       // Columns keep their positions.
       this.columns = [...new Set([...this.columns, ...current])].filter((name) => current.has(name));
       this.#version += 1;
@@ -120,7 +133,7 @@ export class TableRows {
   }
 
   #select(signal: AbortSignal): Promise<Selection> {
-    return selectInOrder(this.place, this.primaryKey, this.#filter, this.#sort, signal);
+    return selectInOrder(this.place, this.#filter, this.#sort, signal);
   }
 
   /** Fetches one page at a time, because each may cost the server a sort. Pages that were scrolled past are skipped. */

@@ -1,5 +1,7 @@
 import { reql, tableQuery, type Query } from "../api/reql";
 import { explain, socketValue } from "../api/socket";
+import { catalog } from "../lib/catalog.svelte";
+import { longNumbersOf, type LongNumbers } from "../table/declarations";
 import type { TableName } from "../table/edits";
 import { ordersBy, type IndexStatus } from "../table/indexes";
 import { isFiltering, type Filter, type SortKey } from "./address";
@@ -15,29 +17,38 @@ export interface Selection {
 }
 
 /** The text of a filter can come from a link, so the server's parser must confirm that it has no effects. */
-async function checkFilter(table: Query, text: string, signal: AbortSignal): Promise<void> {
-  const refusal = text && refusalOf(await explain(filtered(table, { conditions: [], text }), signal));
+async function checkFilter(query: Query, signal: AbortSignal): Promise<void> {
+  const refusal = refusalOf(await explain(query, signal));
   if (refusal) throw new Error(refusal);
 }
 
 /** Selects and counts the documents that match a filter. */
 export async function select(place: TableName, filter: Filter, signal: AbortSignal): Promise<Selection> {
   const table = tableQuery(place.database, place.table);
-  await checkFilter(table, filter.text, signal);
-  const rows = filtered(table, filter);
+  const declarations = catalog.declarations(place);
+  if (filter.text) await checkFilter(filtered(table, { ...filter, conditions: [] }, declarations), signal);
+  const rows = filtered(table, filter, declarations);
   return { rows, count: await socketValue<number>(reql`${rows}.count()`, signal) };
 }
 
 /** Like `select`, in an order. The server sorts, through an index if one contains every document. */
-export async function selectInOrder(place: TableName, primaryKey: string, filter: Filter, sort: readonly SortKey[], signal: AbortSignal): Promise<Selection> {
+export async function selectInOrder(place: TableName, filter: Filter, sort: readonly SortKey[], signal: AbortSignal): Promise<Selection> {
   const table = tableQuery(place.database, place.table);
   const { rows, count } = await select(place, filter, signal);
-  const { column, descending } = sort[0] ?? { column: primaryKey, descending: false };
-  if (column === primaryKey && (!isFiltering(filter) || count > SORTED_MATCHES_MAX)) {
-    return { rows: filtered(inIndexOrder(table, primaryKey, descending), filter), count };
+  const declarations = catalog.declarations(place);
+  const { column, descending } = sort[0] ?? { column: declarations.primary_key, descending: false };
+  let index: string | null = null;
+  if (column === declarations.primary_key && (!isFiltering(filter) || count > SORTED_MATCHES_MAX)) index = column;
+  else if (sort.length === 1 && !isFiltering(filter)) index = await completeIndex(table, column, signal);
+  if (index !== null && (await isInOrder(table, index, longNumbersOf(declarations, column), signal))) {
+    return { rows: filtered(inIndexOrder(table, index, descending), filter, declarations), count };
   }
-  const index = sort.length === 1 && !isFiltering(filter) ? await completeIndex(table, column, signal) : null;
-  return { rows: index === null ? sorted(rows, sort, primaryKey) : inIndexOrder(table, index, descending), count };
+  return { rows: sorted(rows, [{ column, descending }, ...sort.slice(1)], declarations), count };
+}
+
+/** An index sorts long numbers as texts. That is only right for a `bigint`, and only if no text begins with a minus. */
+async function isInOrder(table: Query, index: string, form: LongNumbers | null, signal: AbortSignal): Promise<boolean> {
+  return form === null || (form === "bigint" && (await socketValue<boolean>(reql`${table}.between("-", "0", {index: ${index}}).isEmpty()`, signal)));
 }
 
 /** An index lacks the documents whose value is missing, null or an object. */

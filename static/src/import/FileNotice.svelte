@@ -14,7 +14,7 @@
   const parts = $derived((message.text.charAt(0).toUpperCase() + message.text.slice(1)).split("`"));
 </script>
 
-<div class="notice" class:info={!isError} role={isError ? "alert" : "note"}>
+<div class="notice" class:info={!isError} class:warn={isError && message.advice.length > 0} class:choice={message.advice.length > 1} role={isError ? "alert" : "note"}>
   <p>{#each parts as part, index (index)}{#if index % 2 === 1}<code>{part}</code>{:else}{part}{/if}{/each}</p>
   {#if onfollow}
     {#each message.advice as advice, index (index)}
@@ -33,6 +33,7 @@
     flex: 1 1 60%;
   }
 
+  .choice p,
   .notice:not(.info) p {
     flex-basis: 100%;
   }

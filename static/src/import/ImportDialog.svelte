@@ -5,12 +5,13 @@
   import { PhotonError } from "../api/sdk";
   import Dialog from "../components/Dialog.svelte";
   import Grid from "../components/Grid.svelte";
+  import { rankColumns } from "../grid/layout";
   import { catalog } from "../lib/catalog.svelte";
   import { formatBytes, plural } from "../lib/format";
   import { router } from "../lib/router.svelte";
   import { session } from "../lib/session.svelte";
   import { toasts } from "../lib/toasts.svelte";
-  import { columnsOf, isDocument } from "../lib/values";
+  import { isDocument } from "../lib/values";
   import { editing } from "../table/editing.svelte";
   import { DETECTED, parametersOf, tableNameOf, withAdvice, type Advice, type FileMessage, type Preview } from "./file";
   import FileNotice from "./FileNotice.svelte";
@@ -51,8 +52,7 @@
     ["update", "are merged into the documents in the table"],
   ] as const;
 
-  // svelte-ignore state_referenced_locally
-  let table = $state(place.table ?? tableNameOf(file.name));
+  let chosenTable = $state<string | null>(null);
   // svelte-ignore state_referenced_locally
   let database = $state(series?.database ?? place.database);
   let chosenKey = $state<string | null>(null);
@@ -65,6 +65,7 @@
   /** The progress between 0 and 1; null if no import is running. */
   let sent = $state<number | null>(null);
   let summary = $state.raw<Summary | null>(null);
+  const table = $derived(place.table ?? chosenTable ?? tableNameOf(file.name, reading.options["sheet"]));
   const primaryKey = $derived(chosenKey ?? preview?.primary_key ?? "id");
   const isBusy = $derived(isLooking || failure !== null || sent !== null);
   const isNew = $derived(catalog.find(database, table) === undefined);
@@ -74,7 +75,7 @@
   const notes = $derived(failure ? [] : ((summary ?? preview)?.note_details ?? []));
   /** The columns of a tabular file. */
   const described = $derived(preview?.columns ?? []);
-  const columns = $derived(described.length > 0 ? described.map(({ name }) => name) : columnsOf(rows, primaryKey));
+  const columns = $derived(described.length > 0 ? described.map(({ name }) => name) : rankColumns(rows, primaryKey));
   const databases = $derived(catalog.databases.filter((name) => session.may("config", { database: name })));
   let abort = new AbortController();
 
@@ -168,13 +169,13 @@
 
 <Dialog title="Import {file.name}" side onclose={leave}>
   <form id="import" class="stack" onsubmit={submitted}>
-    <p class="soft figures">{formatBytes(file.size)}{#if preview?.sheet}, sheet <strong>{preview.sheet}</strong>{/if}{#if place.table}&nbsp;into <strong>{place.table}</strong>{/if}</p>
+    <p class="soft figures">{formatBytes(file.size)}{#if preview?.sheet}, sheet <strong>{preview.sheet}</strong>{/if}{#if place.table}&nbsp;into <strong>{place.table}</strong>{/if}{#if further > 0}. {plural(further, "more file follows", "more files follow")}.{/if}</p>
     {#if !place.table}
       <div class="pair">
         <label class="field"><span>Database</span>
           <select class="input" bind:value={database}>{#each databases as name (name)}<option>{name}</option>{/each}</select>
         </label>
-        <label class="field"><span>Table</span><input class="input" bind:value={table} required pattern="[A-Za-z0-9_\-]+" spellcheck="false" /></label>
+        <label class="field"><span>Table</span><input class="input" bind:value={() => table, (name) => (chosenTable = name)} required pattern="[A-Za-z0-9_\-]+" spellcheck="false" /></label>
       </div>
       {#if isNew}
         <label class="field"><span>Primary key</span>
@@ -182,6 +183,8 @@
           <small>The field by which a document is found. Documents without it get a generated key.</small>
         </label>
         <datalist id="import-fields">{#each columns as name (name)}<option value={name}></option>{/each}</datalist>
+      {:else if sent === null && !summary}
+        <p class="soft">This table exists already, so the documents are added to it.</p>
       {/if}
     {/if}
     {#if !isNew}
@@ -199,7 +202,10 @@
     {#each notes as note, index (index)}<FileNotice message={note} onfollow={summary || sent !== null ? undefined : follow} />{/each}
     {#if !summary}<ReadingOptions bind:this={controls} {reading} {preview} onchange={(changed) => (reading = changed)} />{/if}
     {#if isLooking && !preview}<p class="soft" role="status">Reading the file…</p>{/if}
-    {#if sent !== null}<progress class="progress" max="1" value={sent} aria-label="Sent to the server"></progress>{/if}
+    {#if sent !== null}
+      <progress class="progress" max="1" value={sent} aria-label="Sent to the server"></progress>
+      {#if sent === 1}<p class="soft" role="status">The file has been sent. The server is writing its documents…</p>{/if}
+    {/if}
   </form>
   {#if rows.length > 0}
     <h3>The first {rows.length === 1 ? "document" : plural(rows.length, "document")}{columns.length > COLUMNS_SHOWN_MAX ? `, with ${COLUMNS_SHOWN_MAX} of ${plural(columns.length, "field")}` : ""}</h3>

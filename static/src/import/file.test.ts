@@ -6,7 +6,8 @@ const advice = (parameter: string, value: string, purpose = ""): Advice => ({ pu
 describe("files to import", () => {
   it("determine the name of a table", () => {
     const files = ["People 2026.csv", "übersicht.json", "?.csv", "sales.csv.gz"];
-    expect(files.map(tableNameOf)).toEqual(["People_2026", "bersicht", "imported", "sales"]);
+    expect(files.map((file) => tableNameOf(file))).toEqual(["People_2026", "ubersicht", "imported", "sales"]);
+    expect(tableNameOf("Report (final).xlsx", "Q 1")).toBe("Report_final_Q_1");
   });
 
   it("are read as the server suggests", () => {

@@ -1,8 +1,9 @@
 import type { Json } from "../api/types";
 
-/** Derives the name of a table from that of a file. */
-export function tableNameOf(file: string): string {
-  return file.replace(/\.[^.]+(?:\.gz)?$/i, "").replaceAll(/[^A-Za-z0-9_-]+/g, "_").replaceAll(/^_+|_+$/g, "") || "imported";
+/** Derives the name of a table from that of a file. Each chosen sheet of a workbook gets a table of its own. */
+export function tableNameOf(file: string, sheet = ""): string {
+  const name = `${file.replace(/\.[^.]+(?:\.gz)?$/i, "")} ${sheet}`.normalize("NFKD").replaceAll(/\p{M}/gu, "");
+  return name.replaceAll(/[^A-Za-z0-9_-]+/g, "_").replaceAll(/^_+|_+$/g, "") || "imported";
 }
 
 /** A parameter that the server suggests. Without a value, the user has to supply one. */

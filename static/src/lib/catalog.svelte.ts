@@ -1,15 +1,15 @@
 import { isDenied, messageOf, run } from "../api/client";
 import { AUTH_DATABASE, Query, reql, SYSTEM_DATABASE, systemTable, tableQuery } from "../api/reql";
 import type { Document } from "../api/types";
+import type { Declarations } from "../table/declarations";
 import type { ViewRule } from "../views/views";
 import { session } from "./session.svelte";
 import { columnsOf } from "./values";
 
-export interface TableInfo {
+export interface TableInfo extends Declarations {
   id: string;
   db: string;
   name: string;
-  primary_key: string;
   /** Present if primary keys may be longer than in RethinkDB. */
   long_keys?: true;
   durability: "hard" | "soft";
@@ -71,6 +71,17 @@ class CatalogStore {
     return this.tables.find(({ db, name }) => db === database && name === table);
   }
 
+  /** The declarations of a table, or those of a plain one if it is unknown. */
+  declarations({ database, table }: { database: string; table: string }): Declarations {
+    return this.find(database, table) ?? USUAL;
+  }
+
+  /** The names of the tables whose foreign keys act on deletions in a table. */
+  dependents(database: string, table: string): string[] {
+    const depends = ({ db, foreign_keys = [] }: TableInfo): boolean => foreign_keys.some((key) => (key.db ?? db) === database && key.table === table && ["cascade", "set_null"].includes(key.on_delete));
+    return this.tables.filter(depends).map(({ db, name }) => (db === database ? name : `${db}.${name}`));
+  }
+
   tableNames(database: string): string[] {
     if (database === SYSTEM_DATABASE) return this.systemTables;
     return this.tables.filter(({ db }) => db === database).map(({ name }) => name);
@@ -112,7 +123,7 @@ class CatalogStore {
     })`;
     const answer = await run<{ databases: string[]; tables: TableInfo[]; system: string[] }>(query);
     this.databases = answer.databases.sort();
-    this.tables = markViews(answer.tables).sort(byName);
+    this.tables = markViews(answer.tables.filter(({ table_type }) => table_type?.kind !== "deleted_rows")).sort(byName);
     this.systemTables = answer.system;
   }
 

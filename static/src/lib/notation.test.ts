@@ -27,7 +27,7 @@ describe("the notation of documents", () => {
   });
 
   it("writes JSON if a call would change the value", () => {
-    for (const value of [time(0.00001), time(1e20), { $reql_type$: "TIME", epoch_time: 0, timezone: "+00:00", more: 1 }]) {
+    for (const value of [time(0.0000001), time(1e20), { $reql_type$: "TIME", epoch_time: 0, timezone: "+00:00", more: 1 }]) {
       expect(JSON.parse(printNotation(value as Json))).toEqual(value);
     }
   });

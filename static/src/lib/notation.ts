@@ -221,7 +221,8 @@ function timeOf(text: Json | undefined): Document | string {
   const timezone = zone === "Z" ? "+00:00" : zone.replace(/^(...)(\d\d)$/, "$1:$2");
   const moment_ms = Date.parse(`${date}T${time}${timezone}`);
   if (Number.isNaN(moment_ms)) return 'r.ISO8601 takes a date, a time and a time zone: r.ISO8601("2026-01-31T12:00:00+01:00").';
-  return { $reql_type$: "TIME", epoch_time: moment_ms / 1000, timezone };
+  const rest_us = Number(/\.\d{3}(\d{1,3})/.exec(time)?.[1]?.padEnd(3, "0") ?? 0);
+  return { $reql_type$: "TIME", epoch_time: rest_us === 0 ? moment_ms / 1000 : (moment_ms * 1000 + rest_us) / 1e6, timezone };
 }
 
 function isPoint(value: Json): boolean {

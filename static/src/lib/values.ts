@@ -15,6 +15,10 @@ export function fieldOf<T>(document: Readonly<Record<string, T>>, name: string):
   return Object.hasOwn(document, name) ? document[name] : undefined;
 }
 
+export function withoutFields(document: Document, names: readonly string[]): Document {
+  return Object.fromEntries(Object.entries(document).filter(([name]) => !names.includes(name)));
+}
+
 /** Returns the primary key of a document as text that differs for different keys, such as 1 and "1". */
 export function identityOf(document: Document, primaryKey: string): string {
   return JSON.stringify(fieldOf(document, primaryKey) ?? null);
@@ -32,7 +36,15 @@ export function typeOf(value: Json): ValueType {
 /** Converts a ReQL time to a date. */
 export function momentOf(value: Json | undefined): Date | null {
   if (!isDocument(value) || value["$reql_type$"] !== "TIME") return null;
-  return new Date(Number(value["epoch_time"]) * 1000);
+  return new Date(Math.round(Number(value["epoch_time"]) * 1000));
+}
+
+/** Whether a value contains a time with digits below milliseconds, as SQL writes them. */
+export function hasMicroseconds(value: Json): boolean {
+  if (typeof value !== "object" || value === null) return false;
+  if (typeOf(value) !== "time") return Object.values(value).some(hasMicroseconds);
+  const epoch = (value as Document)["epoch_time"];
+  return typeof epoch === "number" && Math.round(epoch * 1000) / 1000 !== epoch;
 }
 
 /** Formats a ReQL time in its own time zone as ISO 8601. */
@@ -41,9 +53,12 @@ export function printTime(value: Document): string {
   const zone = String(value["timezone"] ?? "+00:00");
   const match = /^([+-])(\d\d):?(\d\d)$/.exec(zone);
   const offset_s = match ? (match[1] === "-" ? -1 : 1) * (Number(match[2]) * 3600 + Number(match[3]) * 60) : 0;
-  const moment = new Date((epoch + offset_s) * 1000);
+  const second = Math.floor(epoch);
+  const fraction_us = hasMicroseconds(value) ? Math.round((epoch - second) * 1e6) : Math.round((epoch - second) * 1000) * 1000;
+  const moment = new Date((second + offset_s) * 1000 + Math.floor(fraction_us / 1000));
   if (Number.isNaN(moment.getTime())) return `epoch ${epoch}`;
-  return moment.toISOString().replace("Z", offset_s === 0 ? "Z" : zone).replace("T", " ");
+  const digits = fraction_us % 1000 === 0 ? "" : String(fraction_us % 1000).padStart(3, "0");
+  return moment.toISOString().replace("Z", digits + (offset_s === 0 ? "Z" : zone)).replace("T", " ");
 }
 
 /** Formats a value in one line of at most `length_max` characters. */

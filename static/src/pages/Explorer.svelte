@@ -238,7 +238,7 @@
       {/if}
       <Menu label="Code" about="for your program">
         {#snippet icon()}<Code />{/snippet}
-        {#each isSql ? [] : DRIVER_LANGUAGES as name (name)}
+        {#each DRIVER_LANGUAGES as name (name)}
           <button type="button" role="menuitem" onclick={() => (copyingAs = name)}>Copy as {name}…</button>
         {/each}
         <button type="button" role="menuitem" onclick={() => (connecting = true)}>Connect a client…</button>
@@ -272,7 +272,7 @@
       }}
     ></div>
     {#if isSql}
-      <SqlResults run={tab.sqlRun} />
+      {#key tab}<SqlResults run={tab.sqlRun} />{/key}
     {:else}
       <StatementList script={tab.run} />
       <Results run={tab.run.run} located={tab.run} bind:view query={planned?.text ?? tab.text} database={notebook.database} onprofile={() => start({ profile: true })} />
@@ -281,7 +281,7 @@
   {#if notesShown}<Notes onclose={() => (notesShown = false)} />{/if}
 </div>
 {#if connecting}<ConnectDialog database={notebook.database} onclose={() => (connecting = false)} />{/if}
-{#if copyingAs}<CodeDialog language={copyingAs} queries={statements.map(({ text }) => text)} database={notebook.database} onclose={() => (copyingAs = null)} />{/if}
+{#if copyingAs}<CodeDialog language={copyingAs} queries={isSql ? tab.text.slice(part.from, part.to).trim() : statements.map(({ text }) => text)} database={notebook.database} onclose={() => (copyingAs = null)} />{/if}
 {#if warning}
   <Confirm title="Delete a whole table?" action="Run and delete" onconfirm={async () => warning?.answer(true)} onclose={() => warning?.answer(false)}>
     <div class="stack">

@@ -7,7 +7,8 @@
   import Grid from "../components/Grid.svelte";
   import Loading from "../components/Loading.svelte";
   import ErrorReport from "../explorer/ErrorReport.svelte";
-  import { formatMilliseconds, plural } from "../lib/format";
+  import { ROWS_MAX } from "../explorer/run.svelte";
+  import { formatCount, formatMilliseconds, plural } from "../lib/format";
   import type { SqlRun } from "./run.svelte";
   import { documentsOf, drawnValue, exactValue, fileOf, isNumeric, jsonLinesOf, keysOf } from "./table";
 
@@ -18,8 +19,7 @@
   let view = $state<(typeof VIEWS)[number]>("Table");
   let opened = $state<number | null>(null);
   const results = $derived(run.answer?.results ?? []);
-  /** At first the last result with rows, so that a final COMMIT does not hide them. */
-  let result = $derived(results.findLast(({ message }) => !message) ?? results.at(-1));
+  const result = $derived(results[run.shown]);
   const notices = $derived([...new Set(results.flatMap((each) => each.notices ?? []))]);
   const documents = $derived(result ? documentsOf(result, exactValue) : []);
   const keys = $derived(keysOf(result?.schema ?? []));
@@ -35,8 +35,8 @@
     {#each VIEWS as name (name)}<button type="button" aria-pressed={view === name} onclick={() => (view = name)}>{name}</button>{/each}
   </div>
   {#if results.length > 1}
-    <select class="input" aria-label="Statement" bind:value={result}>
-      {#each results as each, at (each)}<option value={each}>{at + 1}: {summaryOf(each)}</option>{/each}
+    <select class="input" aria-label="Statement" bind:value={() => run.shown, (at) => (run.shown = at)}>
+      {#each results as each, at (at)}<option value={at}>{at + 1}: {summaryOf(each)}</option>{/each}
     </select>
   {/if}
   <p class="row figures" role="status">
@@ -59,12 +59,16 @@
 </div>
 {#if notices.length > 0}<p class="notice info">{notices.join("\n")}</p>{/if}
 {#if result?.truncated}
-  <p class="notice info"><span>The result is cut off after {plural(result.row_count, "row")}. <code>photondb query</code> returns all of them.</span></p>
+  {@const limit = run.nextLimit(result)}
+  <p class="notice info cut">
+    <span>The result is cut off after {plural(result.row_count, "row")}. <code>photondb query</code> returns all of them.</span>
+    {#if limit}<button class="button" type="button" title="Runs the query again" aria-disabled={run.active} onclick={() => run.loadUpTo(limit)}>Load up to {formatCount(limit)} rows</button>{/if}
+  </p>
 {/if}
 <div class="body">
   {#if run.error}
     <ErrorReport error={run.error} text={run.text} />
-  {:else if run.active}
+  {:else if run.active && !result}
     <div class="empty"><Loading text="Waiting for the result…" /></div>
   {:else if run.status === "aborted"}
     <p class="empty soft">The statements were stopped. What they have committed stays.</p>
@@ -78,9 +82,9 @@
     <!-- svelte-ignore a11y_no_noninteractive_tabindex -->
     <pre tabindex="0">{result.rows.join("\n")}</pre>
   {:else}
-    {#key result}
+    {#key run.shown}
       {#if view === "Chart"}
-        <ChartView rows={documentsOf(result, drawnValue)} missing={null} />
+        <ChartView rows={documentsOf({ ...result, rows: result.rows.slice(0, ROWS_MAX) }, drawnValue)} missing={result.row_count > ROWS_MAX ? `Only the first ${formatCount(ROWS_MAX)} of ${plural(result.row_count, "row")} are drawn.` : null} />
       {:else}
         <Grid label="Result" columns={keys} {headings} count={documents.length} row={(index) => documents[index]} onopen={(index) => (opened = index)} />
       {/if}
@@ -118,6 +122,12 @@
     margin: var(--space-2) var(--space-3);
     overflow: auto;
     white-space: pre-line;
+  }
+
+  .cut {
+    flex-wrap: wrap;
+    align-items: center;
+    justify-content: space-between;
   }
 
   .body {

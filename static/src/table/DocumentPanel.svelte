@@ -1,18 +1,20 @@
 <script lang="ts">
   import Trash from "@lucide/svelte/icons/trash-2";
-  import { messageOf, run } from "../api/client";
-  import { reql, tableQuery } from "../api/reql";
+  import { messageOf } from "../api/client";
   import { PhotonError } from "../api/sdk";
   import type { Document } from "../api/types";
   import CodeEditor from "../components/CodeEditor.svelte";
   import EditDialog from "../components/EditDialog.svelte";
   import Fields from "../document/Fields.svelte";
+  import { catalog } from "../lib/catalog.svelte";
   import { printNotation } from "../lib/notation";
   import { session } from "../lib/session.svelte";
   import { recall, remember } from "../lib/storage";
   import { equalJson, fieldOf, printShort } from "../lib/values";
   import Conflict from "./Conflict.svelte";
-  import { deletion, editing } from "./editing.svelte";
+  import { templateOf } from "./declarations";
+  import Deletion from "./Deletion.svelte";
+  import { deletion, editing, reread } from "./editing.svelte";
   import { CHANGED_MEANWHILE, parseDocument, type TableName } from "./edits";
   import type { IndexStatus } from "./indexes";
   import { mergeEdits } from "./merge";
@@ -34,16 +36,20 @@
 
   let { place, primaryKey, document: opened, readOnly = false, indexes = [], onclose, onopen }: Props = $props();
 
+  // svelte-ignore state_referenced_locally
+  const table = catalog.declarations(place);
+  const template = templateOf(table);
+  let remover: Deletion;
   /** The stored document on which the edit is based. After a conflict, it becomes that of the other user. */
   // svelte-ignore state_referenced_locally
   let shown = $state.raw(opened);
   /** The current document, or null if it was deleted, after the server has refused an edit of an outdated one. */
   let conflict = $state.raw<{ theirs: Document | null } | null>(null);
   // svelte-ignore state_referenced_locally
-  let text = $state(shown ? printNotation(shown) : "{\n  \n}");
-  /** A new document is usually pasted, so it begins as JSON. */
+  let text = $state(shown || table.columns ? printNotation(shown ?? template) : "{\n  \n}");
+  /** Without declared columns, a new document is usually pasted, so it begins as JSON. */
   // svelte-ignore state_referenced_locally
-  let view = $state<"fields" | "json" | "similar">(shown ? recall("document", "fields") : "json");
+  let view = $state<"fields" | "json" | "similar">(shown || table.columns ? recall("document", "fields") : "json");
   const vectors = $derived(shown && onopen ? indexes.filter(({ kind, ready }) => kind === "vector" && ready) : []);
   /** Whether all inputs of the fields are valid. */
   let valid = $state(true);
@@ -52,8 +58,9 @@
   /** Whether the user tried to save an invalid document. */
   let refused = $state(false);
   const typed = $derived(parseDocument(text, primaryKey, shown));
-  const changed = $derived(typed.problem !== undefined || !equalJson(typed.document, shown ?? {}));
-  const savable = $derived(changed && valid && !busy && !readOnly && !conflict);
+  const changed = $derived(typed.problem !== undefined || !equalJson(typed.document, shown ?? template));
+  /** Defaults can make up a whole new document. */
+  const savable = $derived((changed || (!shown && table.columns !== undefined)) && valid && !busy && !readOnly && !conflict);
   const merge = $derived(conflict?.theirs && shown ? mergeEdits(shown, typed.problem === undefined ? typed.document : shown, conflict.theirs) : null);
   const hasSpecial = $derived(/\b(?:r\.\w+|Buffer\.from)\(|\$reql_type\$/.test(text));
   const title = $derived(shown ? printShort(shown[primaryKey] ?? null, 60) : `New document in ${place.table}`);
@@ -79,7 +86,7 @@
       return;
     }
     try {
-      conflict = { theirs: await run<Document | null>(reql`${tableQuery(place.database, place.table)}.get(${shown[primaryKey] ?? null})`) };
+      conflict = { theirs: await reread(place, shown) };
       failure = null;
       editing.refresh();
     } catch (error) {
@@ -103,16 +110,14 @@
     }
     const after = typed.document;
     await attempt(async () => {
-      // Generate a key for a new document without one, as the server does.
-      const key = fieldOf(after, primaryKey) ?? (await run<string>(reql`r.uuid()`));
-      const edit = { key, before: shown, after: { ...after, [primaryKey]: key } };
-      await editing.make({ label: `${shown ? "Changed" : "Inserted"} ${printShort(key, 40)}.`, place, edits: [edit] });
+      const name = printShort(fieldOf(after, primaryKey) ?? "a document", 40);
+      await editing.make({ label: `${shown ? "Changed" : "Inserted"} ${name}.`, place, edits: [{ before: shown, after }] });
     });
   }
 
   const remove = (): Promise<void> =>
     attempt(async () => {
-      if (shown) await editing.make(deletion(place, primaryKey, [shown]));
+      if (shown) await editing.make(deletion(place, [shown]));
     });
 
   function pressed(event: KeyboardEvent): void {
@@ -150,7 +155,7 @@
     <Similar {place} {primaryKey} {vectors} document={shown} {onopen} locked={changed} />
   {:else if view === "fields" && typed.problem === undefined}
     {#key shown}
-      <Fields document={typed.document} {primaryKey} stored={shown !== null} {readOnly} onchange={(next) => (text = printNotation(next))} bind:valid />
+      <Fields document={typed.document} {table} stored={shown !== null} {readOnly} onchange={(next) => (text = printNotation(next))} bind:valid />
     {/key}
   {:else}
     <div class="edit card">
@@ -165,7 +170,7 @@
   {:else if typed.problem !== undefined && changed && text.trim().length > 3}<p class="soft problem">{typed.problem}</p>{/if}
   {#snippet buttons(cancel)}
     {#if shown && !readOnly}
-      <button class="button danger" type="button" disabled={busy || conflict !== null || !session.may("delete", place)} onclick={remove}><Trash />Delete</button>
+      <button class="button danger" type="button" disabled={busy || conflict !== null || !session.may("delete", place)} onclick={() => remover.start()}><Trash />Delete</button>
       <span class="spacer"></span>
     {/if}
     <button class="button" type="button" onclick={cancel}>{readOnly ? "Close" : "Cancel"}</button>
@@ -174,6 +179,7 @@
     </button>{/if}
   {/snippet}
 </EditDialog>
+<Deletion bind:this={remover} {place} ondelete={remove} />
 
 <style>
   .segments {

@@ -26,6 +26,7 @@
   import { toasts } from "../lib/toasts.svelte";
   import { identityOf } from "../lib/values";
   import DropArea from "../import/DropArea.svelte";
+  import Deletion from "./Deletion.svelte";
   import DocumentPanel from "./DocumentPanel.svelte";
   import { deletion, editing } from "./editing.svelte";
   import type { TableName } from "./edits";
@@ -46,6 +47,7 @@
   const rows = new TableRows(place, info.primary_key);
   onDestroy(() => rows.close());
 
+  let remover: Deletion;
   let bar = $state<FilterBar>();
   let dialog = $state<"Columns" | "Change" | "Delete" | null>(null);
   /** The selected documents by position. They are kept even if their rows are no longer loaded. */
@@ -98,9 +100,8 @@
   }
 
   async function remove(): Promise<void> {
-    if (chosen.size === 0) return;
     try {
-      await editing.make(deletion(place, info.primary_key, [...chosen].map(([index, ticked]) => currentVersion(index, ticked))));
+      await editing.make(deletion(place, [...chosen].map(([index, ticked]) => currentVersion(index, ticked))));
     } catch (error) {
       toasts.fail(error);
       void rows.reload();
@@ -115,7 +116,7 @@
     } else if (event.key === "n" && !isCommand(event) && !event.altKey) {
       event.preventDefault();
       opened = { document: null, index: -1 };
-    } else if (event.key === "Delete" || event.key === "Backspace") void remove();
+    } else if ((event.key === "Delete" || event.key === "Backspace") && chosen.size > 0) remover.start();
   }
 </script>
 
@@ -127,7 +128,7 @@
   <FilterBar bind:this={bar} {settings} sort={settings.sort} hint="Click a column to sort{writable ? ', double-click a cell to edit' : ''}." sample={() => [...sample, ...rows.loaded()]}>
     <div class="row actions">
       {#if chosen.size > 0}
-        <button class="button danger" type="button" disabled={!session.may("delete", place)} title="Delete the selected documents (Delete)" onclick={remove}><Trash />Delete {formatCount(chosen.size)}</button>
+        <button class="button danger" type="button" disabled={!session.may("delete", place)} title="Delete the selected documents (Delete)" onclick={() => remover.start()}><Trash />Delete {formatCount(chosen.size)}</button>
         <button class="button" type="button" onclick={() => (chosen = new Map())}>Deselect</button>
       {/if}
       {#if writable}
@@ -171,6 +172,7 @@
 </div>
 {/snippet}
 </DropArea>
+<Deletion bind:this={remover} {place} ondelete={remove} />
 {#if dialog === "Columns"}
   <ColumnsDialog {settings} columns={rows.columns} onclose={() => (dialog = null)} />
 {:else if dialog}

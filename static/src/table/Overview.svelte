@@ -134,10 +134,13 @@
                     {/if}
                     <td><code>{table.primary_key}</code></td>
                     <td class="indexes">{#if table.indexes.length > 0}<a class="soft" href={href(["tables", database, table.name, "indexes"])}>{plural(table.indexes.length, "index", "indexes")}</a>{/if}</td>
-                    <td>
+                    <td class="properties">
                       {#if table.view}<span class="tag accent">view</span>{/if}
+                      {#if table.table_type}<span class="tag accent">{table.table_type.kind} table</span>{/if}
+                      {#if table.cold}<span class="tag">cold tier</span>{/if}
                       {#if table.ttl}<span class="tag">expires</span>{/if}
-                      {#if table.long_keys}<span class="tag">long keys</span>{/if}
+                      {#if table.columns}<span class="tag">{plural(table.columns.length, "column")}</span>
+                      {:else if table.long_keys}<span class="tag">long keys</span>{/if}
                       {#if table.write_hook}<span class="tag">write hook</span>{/if}
                       {#if table.durability === "soft"}<span class="tag warn">soft</span>{/if}
                     </td>
@@ -206,7 +209,8 @@
     font-weight: 550;
   }
 
-  .indexes {
+  .indexes,
+  .properties {
     white-space: nowrap;
   }
 

@@ -124,8 +124,8 @@
     return () => clearTimeout(timer);
   });
 
-  const matches = $derived(filtered(tableQuery(database, table), settings.filter));
-  const query = $derived((info && settings.sort.length > 0 ? sorted(matches, settings.sort, info.primary_key) : matches).text);
+  const matches = $derived(filtered(tableQuery(database, table), settings.filter, catalog.declarations(place)));
+  const query = $derived((info && settings.sort.length > 0 ? sorted(matches, settings.sort, info) : matches).text);
 
   // In a narrow window, not all tabs are visible.
   let bar: HTMLElement | undefined = $state();

@@ -1,8 +1,10 @@
-import { messageOf, write } from "../api/client";
+import { messageOf, run, type WriteSummary } from "../api/client";
+import { reql, type Query } from "../api/reql";
 import type { Document } from "../api/types";
-import { plural } from "../lib/format";
+import { catalog } from "../lib/catalog.svelte";
+import { formatCount, plural } from "../lib/format";
 import { toasts } from "../lib/toasts.svelte";
-import { CHANGED_MEANWHILE, editQuery, type Edit, type TableName } from "./edits";
+import { CHANGED_MEANWHILE, editQuery, storedQuery, type Edit, type TableName } from "./edits";
 import { EditHistory, type Step } from "./history";
 
 /** Applies and undoes edits. Shared by all tables, so that edits can still be undone after leaving a page. */
@@ -11,6 +13,8 @@ class Editing {
   canRedo = $state(false);
   /** Increases with each change, so that pages know when to reload their rows. */
   version = $state(0);
+  /** How far a step with several edits is; null if none is running. */
+  progress = $state<string | null>(null);
   #history = new EditHistory();
   /** The notification with the button to undo the last step. */
   #offer = 0;
@@ -19,7 +23,13 @@ class Editing {
 
   /** Applies a step and returns the stored edits. Stops at the first edit that the server refuses. */
   async make(step: Step, reloads = true): Promise<Edit[]> {
-    const edits = await this.#apply(step);
+    const edits: Edit[] = [];
+    try {
+      for (const edit of this.#withProgress(step)) edits.push(...(await store(step.place, edit)));
+    } catch (error) {
+      if (edits.length > 0) this.record({ ...step, label: `Stopped after ${edits.length} of ${plural(step.edits.length, "document")}.`, edits });
+      throw error;
+    }
     this.record({ ...step, edits });
     if (reloads) this.refresh();
     return edits;
@@ -65,8 +75,8 @@ class Editing {
   /** Skips documents that have been changed since, unless that leaves none. */
   async #applyWherePossible(step: Step): Promise<void> {
     let skipped = 0;
-    for (const edit of step.edits) {
-      await write(editQuery(step.place, edit)).catch((error: unknown) => {
+    for (const edit of this.#withProgress(step)) {
+      await store(step.place, edit).catch((error: unknown) => {
         skipped += 1;
         if (messageOf(error) !== CHANGED_MEANWHILE || skipped === step.edits.length) throw error;
       });
@@ -74,15 +84,15 @@ class Editing {
     if (skipped > 0) toasts.fail(`Skipped ${plural(skipped, "document")} that had been changed in the meantime.`);
   }
 
-  /** Returns the edits with the stored documents, which a write hook may have changed. */
-  async #apply(step: Step): Promise<Edit[]> {
-    const made: Edit[] = [];
-    for (const edit of step.edits) {
-      const summary = await write(editQuery(step.place, edit));
-      const change = summary.changes?.[0];
-      made.push(change ? { key: edit.key, before: change.old_val, after: change.new_val } : edit);
+  *#withProgress({ edits }: Step): Generator<Edit> {
+    try {
+      for (const [at, edit] of edits.entries()) {
+        if (edits.length > 1) this.progress = `Writing ${formatCount(at + 1)} of ${plural(edits.length, "document")}…`;
+        yield edit;
+      }
+    } finally {
+      this.progress = null;
     }
-    return made;
   }
 
   #changed(): void {
@@ -93,8 +103,30 @@ class Editing {
 
 export const editing = new Editing();
 
+/** Returns the edits of a write. Their documents are the stored ones, after defaults and write hooks. */
+export function editsOf({ changes = [] }: WriteSummary): Edit[] {
+  return changes.map(({ old_val, new_val }) => ({ before: old_val, after: new_val }));
+}
+
+/** Runs a write that returns its changes. They travel as a text, because a follower rounds the times in the leader's results. */
+export async function summaryOf(write: Query): Promise<WriteSummary> {
+  return JSON.parse(await run<string>(reql`${write}.toJSON()`)) as WriteSummary;
+}
+
+async function store(place: TableName, edit: Edit): Promise<Edit[]> {
+  const summary = await summaryOf(editQuery(place, catalog.declarations(place), edit));
+  const reason = summary.first_error;
+  if (reason !== undefined) throw new Error(reason.startsWith("Duplicate primary key") ? CHANGED_MEANWHILE : reason);
+  return editsOf(summary);
+}
+
+/** Reads a document again. Null if it has been deleted. */
+export function reread(place: TableName, document: Document): Promise<Document | null> {
+  return run<Document | null>(reql`${storedQuery(place, catalog.declarations(place), document)}.default(null)`);
+}
+
 /** Returns a step that deletes some documents. */
-export function deletion(place: TableName, primaryKey: string, documents: Document[]): Step {
-  const edits = documents.map((before) => ({ key: before[primaryKey] ?? null, before, after: null }));
+export function deletion(place: TableName, documents: Document[]): Step {
+  const edits = documents.map((before) => ({ before, after: null }));
   return { label: `Deleted ${plural(documents.length, "document")} of ${place.table}.`, place, edits };
 }

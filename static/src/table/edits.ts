@@ -1,7 +1,9 @@
-import { reql, tableQuery, type Query } from "../api/reql";
+import { Query, reql, tableQuery } from "../api/reql";
 import type { Document, Json } from "../api/types";
 import { NotationError, parseNotation } from "../lib/notation";
-import { equalJson, fieldOf, typeOf } from "../lib/values";
+import { equalJson, fieldOf, hasMicroseconds, typeOf, withoutFields } from "../lib/values";
+import { computedFields, stampedFields, writtenValue, type Declarations } from "./declarations";
+import { byKey, equals } from "./equality";
 
 export interface TableName {
   database: string;
@@ -10,7 +12,6 @@ export interface TableName {
 
 /** A change of a document: its old and new value, null if it does not exist. */
 export interface Edit {
-  key: Json;
   before: Document | null;
   after: Document | null;
 }
@@ -21,13 +22,35 @@ export const CHANGED_MEANWHILE = "Another user has changed this document in the 
  * The query that makes an edit. It refuses when the document is no longer what it was, so
  * that neither an edit nor its undoing overwrites the change of another user.
  */
-export function editQuery({ database, table }: TableName, edit: Edit): Query {
-  const target = reql`${tableQuery(database, table)}.get(${edit.key})`;
-  return reql`${target}.replace(doc => r.branch(doc.eq(${edit.before}), ${edit.after}, r.error(${CHANGED_MEANWHILE})), {returnChanges: true})`;
+export function editQuery(place: TableName, table: Declarations, { before, after }: Edit): Query {
+  if (!before) {
+    const document = withoutFields(after ?? {}, computedFields(table));
+    return reql`${tableQuery(place.database, place.table)}.insert(${literalOf(table, document, {})}, {returnChanges: true})`;
+  }
+  // Undoing an edit renews these fields, which must not prevent undoing the one before.
+  const stamped = stampedFields(table);
+  const isCurrent = reql`doc.ne(null).and(${equals(stamped.length > 0 ? reql`doc.without(${stamped})` : reql`doc`, withoutFields(before, stamped))})`;
+  const refusal = reql`r.error(${CHANGED_MEANWHILE})`;
+  const next = after && literalOf(table, after, before);
+  return reql`${storedQuery(place, table, before)}.replace(doc => r.branch(${isCurrent}, ${next}, ${refusal}), {returnChanges: true}).default(${refusal})`;
 }
 
-export function inverse(edit: Edit): Edit {
-  return { key: edit.key, before: edit.after, after: edit.before };
+/** Selects the stored version of a document, as `byKey` does. */
+export function storedQuery(place: TableName, { primary_key }: Declarations, document: Document): Query {
+  return byKey(tableQuery(place.database, place.table), primary_key, fieldOf(document, primary_key) ?? null);
+}
+
+/** Writes a document. Its unchanged times with microseconds are taken from the variable `doc`. */
+function literalOf(table: Declarations, document: Document, before: Document): Query {
+  const fields = Object.entries(document).map(([name, value]) => {
+    const isKept = hasMicroseconds(value) && equalJson(value, fieldOf(before, name));
+    return reql`${name}:${isKept ? reql`doc(${name})` : writtenValue(table, name, value)}`;
+  });
+  return new Query(`{${fields.join(",")}}`);
+}
+
+export function inverse({ before, after }: Edit): Edit {
+  return { before: after, after: before };
 }
 
 /** Parses an edited document. Returns the document, or the problem and its position if known. */

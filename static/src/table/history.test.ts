@@ -7,8 +7,8 @@ const step = (label: string): Step => ({
   label,
   place: PLACE,
   edits: [
-    { key: 1, before: null, after: { id: 1, label } },
-    { key: 2, before: { id: 2 }, after: null },
+    { before: null, after: { id: 1, label } },
+    { before: { id: 2 }, after: null },
   ],
 });
 
@@ -20,8 +20,8 @@ describe("undo", () => {
     const undone = await history.undo(async (turned) => void applied.push(turned));
     expect(undone?.label).toBe("a");
     expect(applied[0]?.edits).toEqual([
-      { key: 2, before: null, after: { id: 2 } },
-      { key: 1, before: { id: 1, label: "a" }, after: null },
+      { before: null, after: { id: 2 } },
+      { before: { id: 1, label: "a" }, after: null },
     ]);
     expect([history.canUndo, history.canRedo]).toEqual([false, true]);
   });
@@ -56,13 +56,13 @@ describe("undo", () => {
 
 describe("edits", () => {
   it("can be inverted", () => {
-    const edit = { key: "k", before: { id: "k" }, after: null };
+    const edit = { before: { id: "k" }, after: null };
     expect(inverse(inverse(edit))).toEqual(edit);
   });
 
   it("become queries with escaped names", () => {
-    const query = editQuery({ database: 'a"b', table: "t" }, { key: "k", before: null, after: { id: "k", text: "`${x}`" } });
-    expect(query.text).toContain('r.db("a\\"b").table("t").get("k").replace(');
+    const query = editQuery({ database: 'a"b', table: "t" }, { primary_key: "id" }, { before: null, after: { id: "k", text: "`${x}`" } });
+    expect(query.text).toContain('r.db("a\\"b").table("t").insert(');
     expect(query.text).toContain('"text":"`${x}`"');
   });
 

@@ -101,6 +101,7 @@ test("the preview compares a file with an existing table", async ({ page, reques
   await query(request, 'r.db("test").table("shirts").insert({id: 1, size: "XL"})');
   const dialog = await choose(page, "more.csv", "id,size\n2,42\n");
   await dialog.getByLabel("Table", { exact: true }).fill("shirts");
+  await expect(dialog).toContainText("This table exists already");
   await expect(dialog.getByRole("note")).toContainText("size has the type number in this file, but string in the table");
   await dialog.getByRole("button", { name: "Keep the text" }).click();
   await expect(dialog.getByRole("note")).toHaveCount(0);

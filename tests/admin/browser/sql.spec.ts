@@ -1,3 +1,4 @@
+import { execFileSync } from "node:child_process";
 import type { Page } from "@playwright/test";
 import { expect, expectAccessible, expectComplaint, expectFits, exportAs, open, test } from "./support";
 
@@ -30,6 +31,32 @@ test("results keep their columns and digits", async ({ page }) => {
   await expect(page.getByText("The result is cut off after 10,000 rows.")).toBeVisible();
   await page.setViewportSize({ width: 360, height: 700 });
   await expectFits(page, "SQL on a phone");
+  await page.getByRole("button", { name: "Load up to 100,000 rows" }).click();
+  await expect(page.getByRole("grid")).toHaveAttribute("aria-rowcount", "10002");
+});
+
+test("loading more rows repeats no write", async ({ page }) => {
+  expectComplaint(/40\d/);
+  const more = page.getByRole("button", { name: /^Load up to/ });
+  await run(page, "CREATE TABLE counted (id serial PRIMARY KEY); SELECT generate_series(1, 10001)");
+  await expect(page.getByText("The result is cut off")).toBeVisible();
+  await expect(more).toBeHidden();
+  await run(page, "SELECT nextval('counted_id_seq'); SELECT generate_series(1, 10001)");
+  await more.click();
+  await expect(page.getByText("read-only transaction")).toBeVisible();
+});
+
+test("copied code runs with the drivers of PostgreSQL", async ({ page }) => {
+  await run(page, 'SET application_name = x; SELECT 40 + 2;\nSELECT upper(encode(convert_to(\'\\n`${a}""""%s\', \'UTF8\'), \'hex\')) AS "a"');
+  const expected = await page.getByRole("gridcell").innerText();
+  for (const [language, program] of Object.entries({ Python: "python3", JavaScript: "node" })) {
+    await page.getByRole("button", { name: /^Code/ }).click();
+    await page.getByRole("menuitem", { name: `Copy as ${language}` }).click();
+    const input = await page.getByRole("dialog").locator("pre").innerText();
+    await expect(page.getByText("Its port is closed")).toBeHidden();
+    expect(execFileSync(program, ["-"], { input, encoding: "utf8" }).match(/\w+/g)).toEqual(["SET", "42", expected]);
+    await page.keyboard.press("Escape");
+  }
 });
 
 test("an error shows its position, and a statement can be aborted", async ({ page }) => {

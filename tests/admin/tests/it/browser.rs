@@ -18,6 +18,7 @@ const SAMPLE: &[&str] = &[
     "auth.spec.ts",
     "backups.spec.ts",
     "code.spec.ts",
+    "declared.spec.ts",
     "everyday.spec.ts",
     "grid.spec.ts",
     "keyboard.spec.ts",
@@ -56,14 +57,27 @@ fn copied_code() {
     let python = PythonClient::fetch().expect("the Python driver").command();
     let node = JavascriptClient::fetch().expect("the JavaScript driver").command();
     let port = free_port().expect("a port").to_string();
-    let paths = python.get_envs().chain(node.get_envs()).filter_map(|(name, value)| name.to_str().zip(value));
+    let paths = variables_of(&python).chain(variables_of(&node));
     let variables: Vec<_> = paths.chain([("PHOTONDB_TEST_RESP_PORT", OsStr::new(&port))]).collect();
     run_with_server("code.spec.ts", &["--resp-port", &port], &variables);
 }
 
 #[test]
 fn sql() {
-    run("sql.spec.ts");
+    if photondb_sample::omits("sql.spec.ts") {
+        return;
+    }
+    let python = PythonClient::fetch_packages("psycopg-3.3.10", &["psycopg[binary]==3.3.10"]);
+    let python = python.expect("psycopg").command();
+    let node = JavascriptClient::fetch_packages("pg-8.23.1", &["pg@8.23.1"]).expect("pg").command();
+    let variables: Vec<_> = variables_of(&python).chain(variables_of(&node)).collect();
+    let port = free_port().expect("a port").to_string();
+    run_with_server("sql.spec.ts", &["--postgres-port", &port], &variables);
+}
+
+#[test]
+fn declared_tables() {
+    run("declared.spec.ts");
 }
 
 #[test]
@@ -228,6 +242,11 @@ fn backups() {
 fn pictures() {
     let port = free_port().expect("a port").to_string();
     run_with_server("screenshots.spec.ts", &["--tree-port", &port], &[]);
+}
+
+/// The environment variables by which a client's command finds its packages.
+fn variables_of(command: &Command) -> impl Iterator<Item = (&str, &OsStr)> {
+    command.get_envs().filter_map(|(name, value)| name.to_str().zip(value))
 }
 
 /// Runs a test file with its own server.

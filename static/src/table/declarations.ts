@@ -1,0 +1,97 @@
+import type { Document, Json } from "../api/types";
+import type { FieldKind } from "../document/fields";
+import { hasMicroseconds, printTime, typeOf } from "../lib/values";
+
+export interface DeclaredColumn {
+  name: string;
+  /** As in PostgreSQL, such as `numeric(8, 2)` or `text[]`. */
+  type: string;
+}
+
+/** What the configuration of a table says about its documents. */
+export interface Declarations {
+  primary_key: string;
+  columns?: DeclaredColumn[];
+  /** The columns from which the server forms the primary key. */
+  key_columns?: string[];
+  foreign_keys?: { db?: string; table: string; on_delete: string }[];
+  table_type?: { kind: "user" | "shared" | "stream" | "deleted_rows" };
+}
+
+const UPDATED = "_updated";
+/** The settings of a column by which the server fills it in. */
+const DEFAULTS = ["default", "default_function", "generator", "identity"];
+const KINDS: [RegExp, FieldKind][] = [
+  [/\[\]$|^json|^bytea/, "code"],
+  [/^(?:smallint|integer|bigint|real|double|numeric)/, "number"],
+  [/^(?:date|timestamp)/, "time"],
+  [/^boolean/, "switch"],
+];
+/** A `numeric` with a higher precision is stored as a text. */
+const NUMBER_DIGITS_MAX = 15;
+const BIGINT_DIGITS = 19;
+
+const typeOfColumn = ({ columns }: Declarations, name: string): string => columns?.find((column) => column.name === name)?.type ?? "";
+
+/** The fields that the server sets at each write. */
+export const stampedFields = ({ table_type }: Declarations): string[] => (table_type ? [UPDATED] : []);
+
+/** The fields that the server computes for a new document. */
+export const computedFields = (table: Declarations): string[] => [...stampedFields(table), ...(table.key_columns ? [table.primary_key] : [])];
+
+/** Whether users cannot change a field of a stored document. */
+export const isFixed = (table: Declarations, name: string): boolean => [table.primary_key, ...(table.key_columns ?? []), ...stampedFields(table)].includes(name);
+
+/** Returns the declared columns in their order, then other fields, then the computed ones. */
+export function inDeclaredOrder(table: Declarations, fields: readonly string[]): string[] {
+  const computed = computedFields(table);
+  const all = new Set([...(table.columns ?? []).map(({ name }) => name), ...fields]);
+  return [...all].sort((left, right) => computed.indexOf(left) - computed.indexOf(right));
+}
+
+/** The input for a declared column. */
+export function declaredKind(table: Declarations, name: string): FieldKind | undefined {
+  const type = typeOfColumn(table, name);
+  // An input for numbers would round the decimals.
+  if (type !== "bigint" && longNumbersOf(table, name)) return "text";
+  return type ? (KINDS.find(([pattern]) => pattern.test(type))?.[1] ?? "text") : undefined;
+}
+
+export const holdsNumbers = (table: Declarations, name: string): boolean => declaredKind(table, name) === "number" || longNumbersOf(table, name) !== null;
+
+/** A new document, with the declared columns that the server does not fill in. */
+export function templateOf(table: Declarations): Document {
+  const open = (table.columns ?? []).filter((column) => !DEFAULTS.some((setting) => setting in column) && !computedFields(table).includes(column.name));
+  return Object.fromEntries(open.map(({ name }) => [name, null]));
+}
+
+/** How a column stores numbers as texts: as a `bigint` beyond ±2^53, or always, with so many decimals. */
+export type LongNumbers = "bigint" | { scale: number };
+
+export function longNumbersOf(table: Declarations, name: string): LongNumbers | null {
+  const type = typeOfColumn(table, name);
+  const [, precision, scale] = /^numeric\((\d+), (\d+)\)$/.exec(type) ?? [];
+  if (Number(precision) > NUMBER_DIGITS_MAX) return { scale: Number(scale) };
+  return type === "bigint" ? type : null;
+}
+
+/** Returns a number or its digits as a column stores them. Other values stay as they are. */
+export function storedNumber(form: LongNumbers, value: Json): Json {
+  const [, sign, whole, decimals = ""] = (typeof value !== "object" && /^(-?)0*(\d+)(?:\.(\d*?)0*)?$/.exec(String(value).trim())) || [];
+  if (whole === undefined) return value;
+  if (form !== "bigint") return `${sign}${whole}.${decimals.padEnd(form.scale, "0")}`.replace(/\.$/, "");
+  return BigInt(whole) <= 2n ** 53n ? Number(value) : `${sign}${whole.padStart(BIGINT_DIGITS, "0")}`;
+}
+
+/** Returns a value as a reader expects it: a date without midnight, and a long number without padding. */
+export function shownValue(table: Declarations, name: string, value: Json): Json {
+  if (typeOf(value) === "time" && typeOfColumn(table, name) === "date") return printTime(value as Document).replace(/ .*/, "");
+  if (typeof value !== "string" || !longNumbersOf(table, name)) return value;
+  return value.includes(".") ? value.replace(/\.?0*$/, "") : value.replace(/^(-?)0+(?=\d)/, "$1");
+}
+
+/** Returns a value for a write. ReQL rounds times to milliseconds, but a declared timestamp keeps all digits of a text. */
+export function writtenValue(table: Declarations, name: string, value: Json): Json {
+  if (!hasMicroseconds(value) || !typeOfColumn(table, name).startsWith("timestamp")) return value;
+  return Array.isArray(value) ? value.map((item) => writtenValue(table, name, item)) : printTime(value as Document);
+}

@@ -1,0 +1,89 @@
+import type { APIRequestContext, Locator, Page } from "@playwright/test";
+import { expect, expectAccessible, expectComplaint, open, openRow, query, test } from "./support";
+
+const AT = "2024-01-02 10:00:00.123456";
+
+const cell = (page: Page, name: string): Locator => page.getByRole("gridcell", { name, exact: true }).first();
+const press = (within: Page | Locator, name: string): Promise<void> => within.getByRole("button", { name, exact: true }).first().click();
+
+/** Returns the values of the last result. */
+async function sql(request: APIRequestContext, text: string): Promise<unknown[]> {
+  const answer = await request.post("/v1/api/sql", { data: { sql: text, as_text: true } });
+  test.skip((await answer.text()).includes("built without SQL"), "the server was built without SQL");
+  expect(answer.ok(), await answer.text()).toBe(true);
+  return (await answer.json()).results.at(-1).rows.flat();
+}
+
+async function edit(page: Page, from: string, to: string): Promise<void> {
+  await cell(page, from).dblclick();
+  await page.getByLabel("Value", { exact: true }).fill(to);
+  await page.keyboard.press("Enter");
+  await expect(cell(page, to)).toBeVisible();
+}
+
+test("rows with microseconds, also in their key, are found, edited, deleted and restored", async ({ page, request }) => {
+  await sql(request, `CREATE USER TABLE notes (at timestamp PRIMARY KEY, title text); INSERT INTO notes VALUES ('${AT}', 'a'), ('2024-01-02 10:00:00.123457', 'z')`);
+  await open(page, "tables");
+  await expect(page.getByRole("row", { name: /notes/ })).toHaveText([/user table/]);
+  await open(page, "tables/test/notes");
+  await expect(page.getByRole("columnheader")).toHaveText(["Row", "at", "title", "_user", "_updated", "_key"]);
+  await cell(page, `${AT}Z`).click();
+  await press(page, "Only this value");
+  await expect(page.getByText("1 found")).toBeVisible();
+  await edit(page, "a", "b");
+  await edit(page, "b", "c");
+  await openRow(page, "c");
+  await press(page, "Delete");
+  await expect(page.getByText("0 found")).toBeVisible();
+  for (const title of ["c", "b", "a"]) {
+    await press(page, "Undo");
+    await expect(cell(page, title)).toBeVisible();
+  }
+  expect(await sql(request, "SELECT * FROM notes WHERE title <> 'z'")).toEqual([AT, "a"]);
+
+  expectComplaint(/400/);
+  await openRow(page, "a");
+  await sql(request, "DELETE FROM notes");
+  await press(page, "Delete");
+  await expect(page.getByRole("dialog")).toContainText("deleted");
+});
+
+test("long numbers are shown, sorted and compared as numbers", async ({ page, request }) => {
+  const ids = ["-900719925474099302", "-900719925474099301", "5", "900719925474099301", "900719925474099302"];
+  const totals = ["-20", "-3", "9.5", "100", "null"];
+  await sql(request, `CREATE TABLE sums (id bigint PRIMARY KEY, total numeric); INSERT INTO sums VALUES ${ids.map((id, at) => `(${id}, ${totals[at]})`).join()}`);
+  const cases: [string, number[]][] = [
+    ["", [0, 1, 2, 3, 4]],
+    ["desc=total", [3, 2, 1, 0, 4]],
+    ["desc=id", [4, 3, 2, 1, 0]],
+    ['where=["total","ge",9.5]', [2, 3]],
+    ['where=["total","eq","100"]', [3]],
+    [`where=["id","gt","${ids[0]}"]&where=["id","le","${ids[3]}"]`, [1, 2, 3]],
+  ];
+  for (const [parameters, rows] of cases) {
+    await open(page, `tables/test/sums?${parameters}`);
+    await expect(page.getByRole("gridcell"), parameters).toHaveText(rows.flatMap((at) => ["", ids[at] ?? "", totals[at] ?? ""]));
+  }
+});
+
+test("a new document gets its defaults, and deletions respect foreign keys", async ({ page, request }) => {
+  await sql(request, `CREATE TABLE orders (id serial PRIMARY KEY, amount int NOT NULL, day date DEFAULT '2024-01-02');
+    CREATE TABLE items (id int PRIMARY KEY REFERENCES orders ON DELETE CASCADE); CREATE TABLE bills (id int PRIMARY KEY REFERENCES orders)`);
+  await open(page, "tables/test/orders");
+  await press(page, "New document");
+  await page.getByRole("textbox", { name: "amount" }).fill("7");
+  await press(page, "Insert");
+  await expect(page.getByRole("gridcell")).toHaveText(["", "1", "7", "2024-01-02"]);
+
+  await sql(request, "INSERT INTO orders VALUES (2, 8); INSERT INTO bills VALUES (2)");
+  await press(page, "Reload");
+  await expect(cell(page, "8")).toBeVisible();
+  for (const row of [1, 2]) await page.getByLabel(`Select row ${row}`).check();
+  await press(page, "Delete 2");
+  await expect(page.getByRole("dialog")).toContainText("referring documents in items.");
+  await expectAccessible(page, "a deletion that cascades");
+  await press(page.getByRole("dialog"), "Delete");
+  await expect(page.getByText("Stopped after 1 of 2 documents.")).toBeVisible();
+  await press(page, "Undo");
+  await expect.poll(() => query(request, 'r.table("orders").count()')).toBe(2);
+});
