@@ -81,9 +81,19 @@ export default (isShortArray, shortLengthMax) => {
     if (isObject(rest[0])) rest[0] = { raw: interruptible(rest[0].raw) };
     return apply(original, undefined, rest);
   });
-  wrap(JSON, "stringify", (original) => (value, replacer, space) => (
-    original(value, isArray(replacer) ? new Proxy(replacer, traps) : replacer, space)
-  ));
+
+  // JSON: a value can contain the same object any number of times. A replacer is called for each.
+  const keepValue = (key, value) => value;
+  wrap(JSON, "stringify", (original) => (value, replacer, space) => {
+    if (!isArray(replacer)) return original(value, typeof replacer === "function" ? replacer : keepValue, space);
+    // A list of keys cannot be combined with a function, so the same values are visited with a function first.
+    const isListed = { __proto__: null, "": true };
+    forEach(replacer, (key) => (isListed[key] = true));
+    original(value, function (key, item) {
+      return isArray(this) || isListed[key] ? item : undefined;
+    });
+    return original(value, new Proxy(replacer, traps), space);
+  });
 
   // Iterators: the steps of a built-in one are not calls.
   const withCalls = (iterator) => mapIterator(iterator, (value) => value);

@@ -163,6 +163,7 @@ impl PluginEngine {
         let mut engine = Self { context, memory, interrupts, limits, is_reusable: false };
         engine.run(meter, fuel, |ctx| {
             ctx.eval::<(), _>(PRELUDE)?;
+            values::prepare(ctx)?;
             let mut options = EvalOptions::default();
             options.filename = Some(FILE_NAME.to_owned());
             ctx.eval_with_options::<(), _>(script.source.clone(), options)?;

@@ -3,7 +3,15 @@
 use photondb_base::limits::{ARRAY_SIZE_DEFAULT_MAX, VALUE_BYTES_MAX};
 use photondb_datum::Datum;
 use photondb_exec::plugin::{ValueType, Word, write_word};
-use rquickjs::{Ctx, Exception, IntoJs, Object, Result, TypedArray, Value};
+use rquickjs::{Ctx, Exception, Function, IntoJs, Object, Result, TypedArray, Value};
+
+/// The global variable with `JSON.stringify`. Unlike the function of QuickJS, its wrapper can be interrupted.
+const STRINGIFY_SLOT: &str = "__photondb_stringify";
+
+/// Must be called before a script can change the global objects.
+pub(super) fn prepare(ctx: &Ctx<'_>) -> Result<()> {
+    ctx.globals().prop(STRINGIFY_SLOT, ctx.eval::<Function<'_>, _>("JSON.stringify")?)
+}
 
 pub(super) fn argument<'js>(ctx: &Ctx<'js>, kind: ValueType, argument: &Datum) -> Result<Value<'js>> {
     match (kind, argument) {
@@ -34,7 +42,8 @@ pub(super) fn result<'js>(
         ValueType::Number => Datum::Number(value.as_number().ok_or_else(|| wrong("a number"))?),
         ValueType::String => Datum::string(value.as_string().ok_or_else(|| wrong("a string"))?.to_string()?),
         ValueType::Json => {
-            Datum::string(ctx.json_stringify(value)?.ok_or_else(|| wrong("JSON"))?.to_string()?)
+            let stringify: Function<'js> = ctx.globals().get(STRINGIFY_SLOT)?;
+            Datum::string(stringify.call::<_, Option<String>>((value,))?.ok_or_else(|| wrong("JSON"))?)
         }
         ValueType::Binary => {
             let array = value

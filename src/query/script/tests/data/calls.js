@@ -46,5 +46,5 @@ callAll(Iterator.prototype, () => [[1, 2, 3].values(), null], [[], [2], [-1], ["
 callAll(Set.prototype, () => [new Set([1, 2, 3])], [[], [[1]], [new Set([3, 1])], [new Set([5, 4, 3, 1])], [new Map([[2, 1]])]]);
 callAll(Math, () => [null], [[], [[0.1, 0.2]], [["a"]]], ["sumPrecise"]);
 callAll(String, () => [null], [[], [{}], [{ raw: ["a", "b"] }, 1], [{ raw: "ab" }, 1]], ["raw"]);
-callAll(JSON, () => [null], [[], [{ a: 1, b: 2 }, ["b"], 1], [1, (key, value) => value + 1]], ["stringify"]);
+callAll(JSON, () => [null], [[], [[new Date(0), Object(1), sparse()]], [{ a: 1, b: 2 }, ["b"], 1], [1, (key, value) => value + 1]], ["stringify"]);
 Object.freeze(lines);

@@ -17,14 +17,15 @@ fn assert_runs(command: &mut Command) {
     assert!(output.status.success(), "{output:?}");
 }
 
-fn compile(folder: &Path, module: &Path) {
+fn compile(folder: &Path, module: &Path, abort: &str) {
     let compiler =
         JavascriptClient::fetch_packages(COMPILER, &[COMPILER]).expect("the compiler can be fetched");
     let mut asc = Command::new(compiler.folder().join("node_modules/.bin/asc"));
     assert_runs(
         asc.current_dir(folder)
-            .args("plugin.ts --optimize --runtime stub --use abort= --outFile".split(' '))
-            .arg(module),
+            .args("plugin.ts --optimize --runtime stub --outFile".split(' '))
+            .arg(module)
+            .args(["--use", &format!("abort={abort}")]),
     );
 }
 
@@ -39,7 +40,7 @@ fn the_examples_pass_and_their_modules_are_up_to_date() {
         );
         if let Ok(committed) = fs::read(examples().join(name).join("plugin.wasm")) {
             let built = folder.path().join("plugin.wasm");
-            compile(&examples().join(name), &built);
+            compile(&examples().join(name), &built, "");
             assert!(
                 fs::read(built).expect("a module") == committed,
                 "run `npm run build` in examples/plugins"
@@ -65,7 +66,7 @@ fn the_templates_work() {
         "--target-dir",
         "target",
     ]));
-    compile(&folder.path().join("assemblyscript"), Path::new("plugin.wasm"));
+    compile(&folder.path().join("assemblyscript"), Path::new("plugin.wasm"), "photon/failAt");
     assert_eq!(
         run("plugin test assemblyscript").expect("it passes"),
         "assemblyscript@0.1.0: 2 examples passed\n"

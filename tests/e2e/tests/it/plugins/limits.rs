@@ -55,6 +55,7 @@ fn wild_addresses_and_invalid_results_are_errors() {
         (bytewise("(call $fail (i32.const -1) (i32.const -1)) unreachable"), "outside of its memory"),
     ];
     assert_ended("string", "'a'", &cases);
+    assert_ended("string", "'😀'", &[(json!("const f = (text) => text[0]"), "half of a surrogate pair")]);
     assert_ended(
         "json",
         "r.range(20000).coerceTo('array')",
@@ -78,6 +79,9 @@ fn scripts_cannot_outlast_their_limits_or_find_the_time() {
         ("for (;;) (async () => { for (;;); })()", "fuel"),
         ("for (;;) new Promise(() => { for (;;); })", "Promise is not defined"),
         ("return (async () => 1)()", "not a promise"),
+        ("Array.prototype.reverse.call({length: 2 ** 53 - 1})", "fuel"),
+        ("for (;;) (async function* () { for (;;); })().next()", "fuel"),
+        ("\n\nreturn missing", "missing is not defined (line 3)"),
         ("return '1'", "must be a number"),
     ];
     assert_ended(
@@ -85,6 +89,12 @@ fn scripts_cannot_outlast_their_limits_or_find_the_time() {
         "1",
         &cases.map(|(body, words)| (json!(format!("function f() {{ {body} }}")), words)),
     );
+}
+
+#[test]
+fn converting_the_result_of_a_script_uses_fuel() {
+    let code = "const f = (depth) => (depth ? Array(2).fill(f(depth - 1)) : [])";
+    assert_ended("json", "60", &[(json!(code), "fuel")]);
 }
 
 #[test]

@@ -29,6 +29,11 @@ export function failWith(message: string): void {
   fail(changetype<usize>(bytes), bytes.byteLength);
 }
 
+/** Ends the call after a `throw` or a failed check. The build passes this function to the compiler as `abort`. */
+export function failAt(message: string | null, file: string | null, line: u32, column: u32): void {
+  failWith(`${message === null ? "aborted" : message} (${file === null ? "" : file}:${line}:${column})`);
+}
+
 /** The result of an analyzer. */
 export class Words {
   private capacity: usize = 1024;

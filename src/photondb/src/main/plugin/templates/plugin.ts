@@ -1,6 +1,6 @@
 // Each function of plugin.json is exported here. A number is an f64, and any other value an address and a length.
 
-import { failWith, readString, stringResult } from "./photon";
+import { readString, stringResult } from "./photon";
 
 export { photon_alloc } from "./photon";
 
@@ -14,6 +14,6 @@ export function make(address: usize, length: i32): u64 {
     if (end > start) words.push(title.substring(start, end));
     start = end + 1;
   }
-  if (words.length == 0) failWith("the title has no letters or digits");
+  if (words.length == 0) throw new Error("the title has no letters or digits");
   return stringResult(words.join("-"));
 }
