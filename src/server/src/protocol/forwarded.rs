@@ -7,7 +7,7 @@ use std::task::{Context, Waker};
 
 use bytes::{Bytes, BytesMut};
 use photondb_datum::Datum;
-use photondb_datum::json::{ParseLimits, parse};
+use photondb_datum::json::{ParseLimits, parse_exact};
 use photondb_plan::feed::FeedKind;
 use photondb_reql::{Backtrace, ErrorKind, Frame, ReqlError, final_error};
 use photondb_wire::{Cause, QueryError, ResponseNote, ResponseType, Token, take_frame, write_frame};
@@ -149,7 +149,7 @@ impl Response {
     fn parse(body: &[u8]) -> Result<Self, QueryError> {
         let malformed = || ReqlError::internal("The gateway has sent a malformed response.");
         let limits = ParseLimits { array_size_max: usize::MAX, ..ParseLimits::default() };
-        let response = parse(body, limits).map_err(|_| malformed())?;
+        let response = parse_exact(body, limits).map_err(|_| malformed())?;
         let number = |name: &str| response.get(name)?.as_number();
         let list = |name: &str| match response.get(name) {
             Some(Datum::Array(items)) => items.to_vec(),
@@ -201,6 +201,13 @@ mod tests {
     use photondb_datum::Text;
 
     use super::*;
+
+    #[test]
+    fn times_keep_their_microseconds() {
+        let row = r#"{"at":{"$reql_type$":"TIME","epoch_time":1700000000.123456,"timezone":"+00:00"}}"#;
+        let response = Response::parse(format!(r#"{{"t":1,"r":[{row}]}}"#).as_bytes()).expect("a value");
+        assert_eq!(photondb_datum::json::to_string(&response.rows[0]).as_deref(), Ok(row));
+    }
 
     #[test]
     fn responses_are_read() {

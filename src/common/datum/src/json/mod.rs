@@ -49,7 +49,17 @@ impl Default for ParseLimits {
 
 /// Parses a single value. Pseudo-types are checked and normalised.
 pub fn parse(text: &[u8], limits: ParseLimits) -> Result<Datum, DatumError> {
+    read_whole(&mut Reader::with_limits(text, limits)?)
+}
+
+/// Like [`parse`], for text that [`write()`] has produced: times keep the microseconds that SQL stores.
+pub fn parse_exact(text: &[u8], limits: ParseLimits) -> Result<Datum, DatumError> {
     let mut reader = Reader::with_limits(text, limits)?;
+    reader.keeps_exact_times = true;
+    read_whole(&mut reader)
+}
+
+fn read_whole(reader: &mut Reader<'_>) -> Result<Datum, DatumError> {
     let value = reader.value()?;
     reader.finish()?;
     Ok(value)

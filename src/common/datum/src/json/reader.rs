@@ -49,6 +49,8 @@ pub struct Reader<'a> {
     fresh: bool,
     depth: usize,
     limits: ParseLimits,
+    /// Whether times in their usual form keep fractions of a millisecond.
+    pub(super) keeps_exact_times: bool,
 }
 
 /// Maximum length of the text that errors quote, in bytes.
@@ -77,7 +79,7 @@ impl<'a> Reader<'a> {
 
     /// Reads text that is known to be UTF-8.
     pub fn of_text(text: &'a str, limits: ParseLimits) -> Self {
-        Self { text, at: 0, fresh: false, depth: 0, limits }
+        Self { text, at: 0, fresh: false, depth: 0, limits, keeps_exact_times: false }
     }
 
     /// The current position. Must be called between values.

@@ -2,7 +2,7 @@
 
 use super::Reader;
 use crate::packed::{Writer, Zone};
-use crate::pseudo::is_normal_time;
+use crate::pseudo::{is_normal_time, is_normal_zone};
 
 impl Reader<'_> {
     /// Reads the object that begins with the next character into packed form, if it is a normalised time without white
@@ -32,6 +32,7 @@ impl Reader<'_> {
         let seconds = self.number().ok()?;
         self.take(br#","timezone":""#).then_some(())?;
         let zone: Zone = *self.upcoming()?;
-        (is_normal_time(seconds, &zone) && self.take(&zone) && self.take(br#""}"#)).then_some((seconds, zone))
+        let is_normal = is_normal_time(seconds, &zone) || self.keeps_exact_times && is_normal_zone(&zone);
+        (is_normal && self.take(&zone) && self.take(br#""}"#)).then_some((seconds, zone))
     }
 }

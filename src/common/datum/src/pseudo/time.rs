@@ -364,9 +364,12 @@ pub fn time_of_day(time: &Object) -> Result<f64, TimeError> {
 /// Whether [`sanitize`] accepts a time with these fields and changes nothing, as for nearly all that drivers send. `false`
 /// for some unusual valid zones.
 pub(crate) fn is_normal_time(seconds: f64, zone: &Zone) -> bool {
+    is_normal_zone(zone) && round_to_milliseconds(seconds) == seconds
+}
+
+pub(crate) fn is_normal_zone(zone: &Zone) -> bool {
     matches!(zone, [b'+' | b'-', b'0' | b'1', b'0'..=b'9', b':', b'0'..=b'5', b'0'..=b'9'])
         && zone != b"-00:00"
-        && round_to_milliseconds(seconds) == seconds
 }
 
 /// Checks the object form of a time. Returns the normalised time if it differs.
