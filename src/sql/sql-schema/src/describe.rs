@@ -1,5 +1,6 @@
 //! Describing the tables of the catalog as SQL sees them.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use photondb_catalog::{self as catalog, State};
@@ -17,6 +18,8 @@ use crate::types::column_type;
 pub const HIDDEN_KEY: &str = "_key";
 /// Maximum number of columns of a table.
 pub(crate) const COLUMNS_MAX: usize = 1600;
+/// Maximum number of different fields that are counted in a sample.
+const SAMPLED_FIELDS_MAX: usize = 100_000;
 /// Lower OIDs belong to the system.
 const FIRST_OID: u32 = 16_384;
 /// Higher OIDs belong to indexes and constraints.
@@ -163,28 +166,43 @@ fn string_literal(text: &str) -> String {
     format!("'{}'", text.replace('\'', "''"))
 }
 
+#[derive(Default)]
+struct SampledField {
+    ty: Option<Type>,
+    documents: usize,
+}
+
 /// Adds the undeclared fields: those of the primary key in front, and the others in the order of their names.
+/// If there are too many, the rarest are left out.
 fn add_inferred_columns(table: &catalog::Table, sample: &[Datum], columns: &mut Vec<TableColumn>) {
     let declarations = table.declarations();
     let key = key_columns(declarations, &table.primary_key);
-    let mut types: BTreeMap<Text, Option<Type>> = key.iter().map(|name| (name.clone(), None)).collect();
+    let mut fields: BTreeMap<Text, SampledField> =
+        key.iter().map(|name| (name.clone(), SampledField::default())).collect();
     for (name, value) in sample.iter().filter_map(Datum::as_object).flat_map(|document| document.iter()) {
-        if types.len() + columns.len() < COLUMNS_MAX || types.contains_key(&name) {
-            let known = types.entry(name).or_default();
-            *known = known.iter().copied().chain(stored::infer_type(&value)).reduce(stored::merge_types);
+        if fields.len() < SAMPLED_FIELDS_MAX || fields.contains_key(&name) {
+            let field = fields.entry(name).or_default();
+            field.documents += 1;
+            field.ty = field.ty.into_iter().chain(stored::infer_type(&value)).reduce(stored::merge_types);
         }
     }
-    types.retain(|name, _| {
+    fields.retain(|name, _| {
         declarations.column(name).is_none() && (*name != table.primary_key || key.contains(name))
     });
-    let column = |(name, ty): (Text, Option<Type>)| TableColumn {
+    let column = |(name, field): (Text, SampledField)| TableColumn {
         name: name.to_string(),
-        ty: ty.unwrap_or(Type::new(Kind::Jsonb)),
+        ty: field.ty.unwrap_or(Type::new(Kind::Jsonb)),
         is_inferred: true,
         ..TableColumn::default()
     };
-    columns.splice(..0, key.iter().filter_map(|name| types.remove_entry(name)).map(column));
-    columns.extend(types.into_iter().map(column));
+    columns.splice(..0, key.iter().filter_map(|name| fields.remove_entry(name)).map(column));
+    let room = COLUMNS_MAX.saturating_sub(columns.len());
+    if fields.len() > room {
+        let mut by_frequency: Vec<_> = fields.into_iter().collect();
+        by_frequency.sort_by_key(|(_, field)| Reverse(field.documents));
+        fields = by_frequency.into_iter().take(room).collect();
+    }
+    columns.extend(fields.into_iter().map(column));
 }
 
 /// The positions of some columns, if all exist.

@@ -155,7 +155,8 @@ fn long_integer(word: &[u8]) -> Option<&str> {
 fn date(inner: &Datum) -> Option<Datum> {
     let milliseconds = match inner {
         Datum::String(text) => {
-            return parse_iso8601(&with_colon_in_offset(text).replacen(' ', "T", 1), Some(TIME_ZONE_UTC)).ok();
+            return parse_iso8601(&with_colon_in_offset(text).replacen(' ', "T", 1), Some(TIME_ZONE_UTC))
+                .ok();
         }
         Datum::Number(milliseconds) => *milliseconds,
         _ => match inner.get("$numberLong")? {

@@ -23,6 +23,16 @@ fn prepared_statements_follow_their_tables() {
 }
 
 #[test]
+fn a_wide_document_does_not_hide_common_fields() {
+    let database = PhotonDb::start();
+    let server = &database.server;
+    reql(server, "r.tableCreate('t')");
+    let wide = "r.range(2000).map(n => [n.coerceTo('string'), n]).coerceTo('object').merge({id: 1})";
+    reql(server, &format!("r.table('t').insert([{wide}, {{id: 2, price: 3}}, {{id: 3, price: 4}}])"));
+    assert_eq!(run(&mut database.connect(), "SELECT sum(price), max(_doc->>'999') FROM t"), "7 999");
+}
+
+#[test]
 fn inferred_columns_follow_the_documents_that_a_user_may_read() {
     let database = PhotonDb::start();
     let server = &database.server;
