@@ -58,7 +58,8 @@ def make(arguments: argparse.Namespace, folder: Path) -> list[Path]:
     # The Python of Debian 12 lacks the extraction filters of `tarfile`.
     with tempfile.NamedTemporaryFile() as sources:
         run("git", "archive", "--format=tar", "--output", sources.name, arguments.tag, folder=PROJECT)
-        run("tar", "--extract", "--no-same-permissions", "--file", sources.name, folder=folder)
+        # With the commit's time, the files could be older than the last build, and Cargo would reuse another tag's code.
+        run("tar", "--extract", "--touch", "--no-same-permissions", "--file", sources.name, folder=folder)
     version: str = tomllib.loads((folder / "Cargo.toml").read_text())["workspace"]["package"]["version"]
     if arguments.tag.startswith("v") and arguments.tag != f"v{version}":
         raise ReleaseError(f"the tag {arguments.tag} contains the version {version}")

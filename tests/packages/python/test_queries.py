@@ -68,7 +68,7 @@ def test_times_bytes_and_groups(db):
 
 
 def test_the_last_time_can_be_read(db):
-    last = datetime.max.replace(tzinfo=timezone.utc)
+    last = datetime.max.replace(tzinfo=timezone(timedelta(hours=1)))
     assert last - db.run("x => x", last) < timedelta(milliseconds=2)
 
 

@@ -10,4 +10,5 @@
 mod node;
 mod project;
 mod python;
+mod release;
 mod workflow;

@@ -35,6 +35,12 @@ pub fn run(command: &mut Command) -> String {
     output.stdout
 }
 
+/// Writes an executable shell script.
+pub fn write_script(path: &Path, commands: &str) {
+    fs::write(path, format!("#!/bin/sh\n{commands}\n")).expect("written");
+    fs::set_permissions(path, fs::Permissions::from_mode(0o755)).expect("changed");
+}
+
 /// The folder with the program and both libraries.
 fn artifacts() -> &'static Path {
     static FOLDER: OnceLock<PathBuf> = OnceLock::new();
@@ -96,13 +102,19 @@ impl Project {
         format!("git+file://{}", self.repository().display())
     }
 
+    /// The release script, for one kind of file.
+    pub fn release_command(&self, kind: &str) -> Command {
+        let mut command = Command::new("python3");
+        command.current_dir(&self.scratch).env("GIT_DIR", self.repository());
+        command.arg(workspace_root().join("packaging/release")).args([TAG, "--only", kind]);
+        command
+    }
+
     /// Makes one file with the release script.
     pub fn release(&self, kind: &str) -> PathBuf {
-        let printed = run(Command::new("python3")
-            .current_dir(&self.scratch)
-            .env("GIT_DIR", self.repository())
-            .arg(workspace_root().join("packaging/release"))
-            .args([TAG, "--only", kind, "--compression", "0", "--program"])
+        let printed = run(self
+            .release_command(kind)
+            .args(["--compression", "0", "--program"])
             .arg(artifacts().join("photondb"))
             .args(["--architecture", if cfg!(target_arch = "aarch64") { "arm64" } else { "amd64" }]));
         self.scratch.path().join(printed.split(": ").next().expect("a name"))
@@ -117,8 +129,7 @@ impl Project {
         let folder = self.scratch.path();
         run(Command::new("strip").arg("-o").arg(folder.join(library)).arg(artifacts().join(library)));
         let real = artifacts().join("photondb").display().to_string().replace('\'', r"'\''");
-        fs::write(folder.join("photondb"), format!("#!/bin/sh\nexec '{real}' \"$@\"\n")).expect("written");
-        fs::set_permissions(folder.join("photondb"), fs::Permissions::from_mode(0o755)).expect("changed");
+        write_script(&folder.join("photondb"), &format!("exec '{real}' \"$@\""));
         (ARTIFACTS, folder.to_owned())
     }
 
