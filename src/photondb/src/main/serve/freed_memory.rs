@@ -37,7 +37,7 @@ pub fn watch(cache_bytes: u64, is_member: bool) -> io::Result<()> {
     if chosen != NARROW_KEEP_MS || resident_bytes().is_none() {
         return Ok(());
     }
-    thread::Builder::new().name("freed-memory".to_owned()).stack_size(64 * 1024).spawn(move || {
+    thread::Builder::new().name("freed-memory".to_owned()).spawn(move || {
         let mut current = None;
         while let Some(resident) = resident_bytes() {
             let wanted = keep_ms(resident, cache_bytes);
