@@ -1,6 +1,6 @@
 <script lang="ts">
   import { onDestroy } from "svelte";
-  import { messageOf, type WriteSummary } from "../api/client";
+  import { messageOf, run, type WriteSummary } from "../api/client";
   import { Query, reql } from "../api/reql";
   import FormDialog from "../components/FormDialog.svelte";
   import { catalog } from "../lib/catalog.svelte";
@@ -8,7 +8,7 @@
   import { toasts } from "../lib/toasts.svelte";
   import CascadeNotice from "../table/CascadeNotice.svelte";
   import { isFixed, writtenValue } from "../table/declarations";
-  import { editing, editsOf, summaryOf } from "../table/editing.svelte";
+  import { editing, editsOf } from "../table/editing.svelte";
   import { isFiltering, type Filter } from "./address";
   import { printCondition } from "./conditions";
   import { draftOf, parseDraft } from "./draft";
@@ -63,7 +63,7 @@
       wasRecounted = true;
       throw new Error(`The table has changed: now ${plural(count, "document matches", "documents match")}. Nothing was written. Confirm again to continue.`);
     }
-    report(await summaryOf(reql`${selection.rows}.${call}{returnChanges: ${isUndoable}})`).finally(() => editing.refresh()));
+    report(await run<WriteSummary>(reql`${selection.rows}.${call}{returnChanges: ${isUndoable}})`).finally(() => editing.refresh()));
   }
 
   function report(summary: WriteSummary): void {

@@ -1,5 +1,5 @@
 import { messageOf, run, type WriteSummary } from "../api/client";
-import { reql, type Query } from "../api/reql";
+import { reql } from "../api/reql";
 import type { Document } from "../api/types";
 import { catalog } from "../lib/catalog.svelte";
 import { formatCount, plural } from "../lib/format";
@@ -108,13 +108,8 @@ export function editsOf({ changes = [] }: WriteSummary): Edit[] {
   return changes.map(({ old_val, new_val }) => ({ before: old_val, after: new_val }));
 }
 
-/** Runs a write that returns its changes. They travel as a text, because a follower rounds the times in the leader's results. */
-export async function summaryOf(write: Query): Promise<WriteSummary> {
-  return JSON.parse(await run<string>(reql`${write}.toJSON()`)) as WriteSummary;
-}
-
 async function store(place: TableName, edit: Edit): Promise<Edit[]> {
-  const summary = await summaryOf(editQuery(place, catalog.declarations(place), edit));
+  const summary = await run<WriteSummary>(editQuery(place, catalog.declarations(place), edit));
   const reason = summary.first_error;
   if (reason !== undefined) throw new Error(reason.startsWith("Duplicate primary key") ? CHANGED_MEANWHILE : reason);
   return editsOf(summary);
