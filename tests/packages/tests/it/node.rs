@@ -53,6 +53,8 @@ fn the_tarball_of_a_release_works() {
 #[test]
 fn npm_installs_from_a_git_url() {
     let project = Project::new();
-    run(npm_install(&project).arg(project.git_url()).envs([project.build_variable("libphotondb_node.so")]));
+    run(npm_install(&project)
+        .args(["--allow-git=root", &project.git_url()])
+        .envs([project.build_variable("libphotondb_node.so")]));
     check_installation(&project);
 }
