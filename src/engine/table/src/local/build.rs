@@ -311,8 +311,8 @@ impl Build<'_> {
             let found =
                 if is_in_background { self.patiently(|| self.cover(&keys)) } else { self.cover(&keys) };
             if let Some(duplicate) = found? {
-                let failure = duplicate.failure(self.index);
-                tracing::warn!(table = %self.table.id, detail = failure.error.message, "an index cannot be unique");
+                let (table, index, failure) = (self.table.id, self.index.id, duplicate.failure(self.index));
+                tracing::warn!(%table, %index, detail = failure.with_values, "an index cannot be unique");
                 self.give_up(failure)?;
                 return Ok(Built::Failed);
             }
