@@ -54,7 +54,6 @@ struct Selection<'a> {
     group: usize,
     first_row: u32,
     rows: &'a [u32],
-    has_all_rows: bool,
     /// In ascending order.
     columns: Vec<usize>,
 }
@@ -63,14 +62,6 @@ impl Selection<'_> {
     fn rows_in_group(&self) -> impl Iterator<Item = usize> {
         self.rows.iter().map(|row| (row - self.first_row) as usize)
     }
-}
-
-/// Which decoded chunks a read adds to the cache.
-#[derive(Clone, Copy, PartialEq)]
-enum Caching {
-    All,
-    /// Only those with rows that a later read may need. The table's column cache keeps the values that were read.
-    PartlyRead,
 }
 
 /// For each column of a row group, its cells if they are needed.
@@ -105,7 +96,7 @@ impl<'a> FileReader<'a> {
         let selections = self.select(rows, |_| (0..self.footer.schema().column_count()).collect())?;
         let mut documents = Vec::with_capacity(rows.len());
         let mut writer = Writer::new();
-        self.visit(&selections, Caching::All, |group, selection| {
+        self.visit(&selections, |group, selection| {
             for row in selection.rows_in_group() {
                 documents.push(group.document(row, &mut writer)?);
             }
@@ -128,7 +119,7 @@ impl<'a> FileReader<'a> {
             columns.dedup();
             columns
         })?;
-        self.visit(&selections, Caching::PartlyRead, |group, selection| {
+        self.visit(&selections, |group, selection| {
             readers.iter_mut().try_for_each(|reader| reader.read(group, selection.rows_in_group()))
         })?;
         Ok(readers.into_iter().map(FieldReader::finish).collect())
@@ -148,7 +139,6 @@ impl<'a> FileReader<'a> {
                 group,
                 first_row: range.start,
                 rows: within,
-                has_all_rows: within.len() == range.len(),
                 columns: columns(group),
             });
             rows = later;
@@ -159,11 +149,10 @@ impl<'a> FileReader<'a> {
     fn visit(
         &self,
         selections: &[Selection<'_>],
-        caching: Caching,
         mut visit: impl FnMut(&RowGroup<'_>, &Selection<'_>) -> Result<(), FileError>,
     ) -> Result<(), FileError> {
         for batch in selections.chunks(GROUPS_PER_READ) {
-            for (selection, chunks) in batch.iter().zip(self.load(batch, caching)?) {
+            for (selection, chunks) in batch.iter().zip(self.load(batch)?) {
                 visit(
                     &RowGroup::new(self.footer.schema(), chunks.iter().map(Option::as_deref).collect()),
                     selection,
@@ -174,7 +163,7 @@ impl<'a> FileReader<'a> {
     }
 
     /// The chunks of each selection. Adjacent ones that are not cached are read as one range.
-    fn load(&self, selections: &[Selection<'_>], caching: Caching) -> Result<Vec<Chunks>, FileError> {
+    fn load(&self, selections: &[Selection<'_>]) -> Result<Vec<Chunks>, FileError> {
         let mut loaded = vec![vec![None; self.footer.schema().column_count()]; selections.len()];
         let mut ranges: Vec<Range<usize>> = Vec::new();
         let mut misses = Vec::new();
@@ -202,12 +191,7 @@ impl<'a> FileReader<'a> {
             let bytes = parts[part].split_to(self.footer.chunk_range(group, column).len());
             let cells = self.footer.decode_chunk(group, column, bytes)?;
             let key = (self.file.checksum, group, column);
-            loaded[position][column] =
-                Some(if caching == Caching::PartlyRead && selections[position].has_all_rows {
-                    Arc::new(cells)
-                } else {
-                    self.caches.chunks.insert(key, cells.memory_bytes(), cells)
-                });
+            loaded[position][column] = Some(self.caches.chunks.insert(key, cells.memory_bytes(), cells));
         }
         Ok(loaded)
     }
