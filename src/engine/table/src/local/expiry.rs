@@ -184,7 +184,8 @@ impl Expirer {
         let summary = write::expire(self.engine.as_ref(), table, &op)?;
         self.builder.report_stale(table);
         if let Some(error) = summary.first_error {
-            tracing::warn!(table = %table.id, detail = error, "an expired document could not be deleted");
+            let detail = table.may_be_quoted().then_some(error);
+            tracing::warn!(table = %table.id, detail, "an expired document could not be deleted");
         }
         Ok(next <= now && summary.deleted > 0)
     }

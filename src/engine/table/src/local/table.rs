@@ -179,6 +179,12 @@ impl OpenTable {
         self.state.read().clone()
     }
 
+    /// Whether log messages may quote its documents. Those of a user table would remain after their user is erased.
+    pub(crate) fn may_be_quoted(&self) -> bool {
+        let state = self.state();
+        !state.layout.declarations.iter().flat_map(|layout| layout.in_force()).any(|it| it.is_per_user())
+    }
+
     pub(crate) fn value_latches(&self) -> &Latches {
         self.value_latches.get_or_init(Latches::new)
     }

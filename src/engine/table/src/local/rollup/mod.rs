@@ -109,7 +109,7 @@ impl Materializer {
         self.table(target).map_err(|error| RowError::new(error.to_string()))
     }
 
-    fn write(&self, target: &Arc<OpenTable>, kind: WriteKind) -> Result<(), TableError> {
+    fn write(&self, source: &OpenTable, target: &Arc<OpenTable>, kind: WriteKind) -> Result<(), TableError> {
         let op = WriteOp {
             table: target.id,
             kind,
@@ -123,7 +123,8 @@ impl Materializer {
         self.builder.report_stale(target);
         self.builder.keep_up_table(target);
         if let Some(error) = summary.first_error {
-            tracing::warn!(table = %target.id, detail = error, "a window of a rollup could not be stored");
+            let detail = source.may_be_quoted().then_some(error);
+            tracing::warn!(table = %target.id, detail, "a window of a rollup could not be stored");
         }
         Ok(())
     }
@@ -226,7 +227,7 @@ impl Step<'_> {
         drop(snapshot);
         if !documents.is_empty() {
             let conflict = Conflict::Function(windows.clone());
-            self.worker.write(&target, WriteKind::Insert { documents, conflict })?;
+            self.worker.write(self.table, &target, WriteKind::Insert { documents, conflict })?;
         }
         if windows.has_met_foreign() {
             return Err(unusable(RowError::new(format!(
@@ -236,7 +237,11 @@ impl Step<'_> {
         }
         if !empty.is_empty() {
             let function = windows;
-            self.worker.write(&target, WriteKind::Replace { keys: empty, function, verb: Verb::Delete })?;
+            self.worker.write(
+                self.table,
+                &target,
+                WriteKind::Replace { keys: empty, function, verb: Verb::Delete },
+            )?;
         }
         self.settle(&changes.notes, totals, (before.as_ref() != Some(&next)).then_some(&next))?;
         Ok(true)
