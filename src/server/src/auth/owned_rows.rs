@@ -29,8 +29,9 @@ pub(super) fn erase_owned(
     // A view follows its tables.
     let tables = state.tables().filter(|table| table.view.is_none() && includes(table));
     let owned = tables.filter_map(|table| {
+        let owner = |table: &Arc<Table>| table.rules.as_ref()?.rules.owner.clone();
         Some(OwnedRows {
-            owner: table.rules.as_ref()?.rules.owner.clone()?,
+            owner: state.origin_of(table).and_then(owner).or_else(|| owner(table))?,
             table: Arc::clone(table),
             uid: uid.clone(),
             deleted_at_ms: state.user(uid).and_then(|user| user.deleted_at_ms),
@@ -154,6 +155,7 @@ impl OwnedRows {
             TableError::check_cancelled().map_err(failed)?;
             let mut rows = Vec::new();
             has_more = stream.next_batch(Budget::default(), &mut rows).map_err(failed)?;
+            rows.retain(|row| self.is_only_owner(row));
             if rows.is_empty() {
                 continue;
             }
@@ -203,7 +205,7 @@ fn failed(error: impl ToString) -> ReqlError {
     ReqlError::op_failed(error.to_string())
 }
 
-/// The rows that have a uid in the field of their owner. `None` if it is too long for the primary key.
+/// A source that contains the rows with a uid in the field of their owner. `None` if it is too long for the primary key.
 fn rows_of(table: &Table, owner: &RuleField, uid: &Text) -> Result<Option<Source>> {
     let uid = Datum::String(uid.clone());
     Ok(match owner.kind() {
@@ -216,6 +218,7 @@ fn rows_of(table: &Table, owner: &RuleField, uid: &Text) -> Result<Option<Source
             let is_key = encode_primary_in(&first, || table.long_keys).is_ok();
             is_key.then(|| Source::Primary(DatumRange::new(Bound::Included(first), Bound::Included(last))))
         }
+        FieldKind::Ordinary if table.holds_deleted_rows() => Some(Source::Primary(DatumRange::all())),
         FieldKind::Ordinary => {
             let index =
                 table.rules.as_ref().and_then(|rules| rules.index_of(owner)).filter(|index| index.ready);

@@ -43,7 +43,7 @@ impl State {
     }
 
     /// The table whose deleted rows a table has.
-    fn origin_of(&self, table: &Table) -> Option<&Arc<Table>> {
+    pub fn origin_of(&self, table: &Table) -> Option<&Arc<Table>> {
         let name = table.name.strip_suffix(DELETED_ROWS_SUFFIX).filter(|_| table.holds_deleted_rows())?;
         self.sibling(table, name).filter(|found| found.keeps_deleted_rows())
     }
