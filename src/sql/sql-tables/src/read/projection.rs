@@ -70,10 +70,8 @@ impl Projection {
         if let Some(known) = self.horizon.get() {
             return Ok(*known);
         }
-        let displaced = self.stored.displaced_until().map_err(access_error)?;
-        Ok(*self
-            .horizon
-            .get_or_init(|| displaced.into_iter().chain(self.stored.expired_until()).reduce(f64::max)))
+        let horizon = self.stored.horizon().map_err(access_error)?;
+        Ok(*self.horizon.get_or_init(|| horizon))
     }
 
     /// The fields of a document as a row.

@@ -114,12 +114,9 @@ impl Upsert<'_> {
                 None => destination
                     .current(writer, &proposed.get(destination.key_field()).unwrap_or(Datum::Null))?,
                 Some(index) => {
-                    destination.checked(writer.index_values(index, proposed).and_then(|values| {
-                        writer.find(Source::Index {
-                            index,
-                            ranges: values.into_iter().map(DatumRange::point).collect(),
-                        })
-                    }))?
+                    let values = destination.checked(writer.index_values(index, proposed))?;
+                    let ranges = values.into_iter().map(DatumRange::point).collect();
+                    destination.find(writer, Source::Index { index, ranges })?
                 }
             };
             if found.is_some() {

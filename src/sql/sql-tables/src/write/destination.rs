@@ -43,6 +43,9 @@ impl<'a> Destination<'a> {
     pub(super) fn open(tables: &'a Tables, table: &'a Table, verb: Verb) -> Result<Self> {
         let destination = Self { handle: &tables.handle, stored: tables.stored(table)?, table };
         destination.checked(destination.stored.check_write(verb))?;
+        if verb == Verb::Delete {
+            destination.checked(destination.stored.sweep_displaced())?;
+        }
         Ok(destination)
     }
 
@@ -91,8 +94,14 @@ impl<'a> Destination<'a> {
         if !self.stored.is_valid_key(key) {
             return Ok(None);
         }
-        let found = self.checked(writer.find(Source::PrimaryKeys(vec![key.clone()])))?;
-        Ok(found.filter(|document| !has_expired(document, self.stored.expired_until())))
+        self.find(writer, Source::PrimaryKeys(vec![key.clone()]))
+    }
+
+    /// The visible document with a unique value, after the writes so far.
+    pub(super) fn find(&self, writer: &StatementWriter<'_>, source: Source) -> Result<Option<Datum>> {
+        let Some(found) = self.checked(writer.find(source))? else { return Ok(None) };
+        let horizon = self.checked(self.stored.horizon())?;
+        Ok(Some(found).filter(|document| !has_expired(document, horizon)))
     }
 
     /// Updates one document, whose key may change. Returns its new key, and the document unless row rules hide it.
@@ -120,6 +129,14 @@ impl<'a> Destination<'a> {
         let stored = self.write_one(writer, insertion(vec![new]))?;
         writer.note_move();
         Ok((key, stored))
+    }
+
+    /// Inserts a deleted row again. It only gets the defaults of columns that cannot be null.
+    pub(super) fn recover(&self, writer: &StatementWriter<'_>, row: Object) -> Result<Datum> {
+        let columns = self.stored.config().declarations().columns.iter();
+        let nullable =
+            columns.filter(|column| column.is_nullable && !column.is_identity()).map(|column| &column.name);
+        self.write_one(writer, insertion(vec![Datum::Object(with_nulls(row, nullable))]))
     }
 
     /// The new version of a document, with the key that its columns form.

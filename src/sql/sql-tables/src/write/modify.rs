@@ -11,7 +11,7 @@ use photondb_sql_value::{Result, Value};
 use photondb_table::{RowError, TableError, Verb, WriteFunction, WriteKind, WriteSummary};
 
 use super::assignments::{Assignments, Patch, values};
-use super::destination::{Destination, deletion, insertion};
+use super::destination::{Destination, deletion};
 use super::parts::Part;
 use super::returning::{Reporter, Returning};
 use super::{Execution, UsedColumns, Written};
@@ -81,8 +81,7 @@ impl Modification {
                             patch(row)?,
                             &self.assignments.defaults,
                         )?;
-                        document =
-                            destination.write_one(writer, insertion(vec![Datum::Object(recovered)]))?;
+                        document = destination.recover(writer, recovered)?;
                     }
                     part.written.count += 1;
                     reporter.report(&document, row, &mut part.written)?;

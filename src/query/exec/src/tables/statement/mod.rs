@@ -1,6 +1,7 @@
 //! Documents for the statements of SQL. Every access goes through a table handle, so permissions and row rules apply.
 
 mod changes;
+mod horizon;
 mod reads;
 mod typed;
 mod writes;

@@ -1,4 +1,4 @@
-//! What statements need for user, shared and stream tables: the caller, deleted rows, and rows that have expired.
+//! What statements need for user and shared tables: the caller, and deleted rows.
 
 use std::sync::Arc;
 
@@ -6,8 +6,8 @@ use photondb_base::TableId;
 use photondb_catalog::Table;
 use photondb_datum::{Datum, Text};
 use photondb_table::{
-    Budget, Conflict, DatumRange, Direction, ReadOp, ReturnChanges, RowError, Source, TableType,
-    UPDATED_COLUMN, Verb, WriteFunction, WriteKind, WriteOp, WriteRules, WriteSummary, updated_seconds,
+    Conflict, ReturnChanges, RowError, UPDATED_COLUMN, Verb, WriteFunction, WriteKind, WriteOp, WriteRules,
+    WriteSummary,
 };
 
 use super::{AccessError, Result, StatementTable, StatementWriter};
@@ -41,39 +41,6 @@ impl StatementTable {
     fn deleted_rows_of(&self, table: TableId) -> Option<Arc<Table>> {
         let state = self.statement.catalog.get()?;
         state.deleted_rows_of(state.table_by_id(table)?).cloned()
-    }
-
-    /// The latest `_updated`, in seconds, at which a row of a stream or a deleted row has expired.
-    pub fn expired_until(&self) -> Option<f64> {
-        self.config.declarations().table_type.filter(|table_type| !table_type.keeps_deleted_rows())?;
-        let ttl = &self.config.expiry.as_ref()?.ttl;
-        (ttl.field == *UPDATED_COLUMN)
-            .then(|| self.statement.env.now_seconds() - ttl.seconds.unwrap_or_default())
-    }
-
-    /// The `_updated`, in seconds, of the newest row that exceeds the size of a stream.
-    pub fn displaced_until(&self) -> Result<Option<f64>> {
-        let Some(TableType::Stream { rows_max: Some(rows_max), .. }) = self.config.declarations().table_type
-        else {
-            return Ok(None);
-        };
-        let Some(index) = self.config.indexes.get(UPDATED_COLUMN).filter(|index| index.ready) else {
-            return Ok(None);
-        };
-        let shards = &self.statement.env.query()?.services.tables.shards;
-        let source = Source::Index { index: index.id, ranges: vec![DatumRange::all()] };
-        let snapshot = Some(self.snapshot()?.clone());
-        let op = ReadOp { direction: Direction::Backward, snapshot, ..ReadOp::new(self.config.id, source) };
-        // The estimate lacks the transaction's own writes. An exact count would conflict with every other writer.
-        let own_changes = shards.as_transaction().map_or(0, |transaction| transaction.changes() as u64);
-        if shards.estimate(&op)? + own_changes <= rows_max {
-            return Ok(None);
-        }
-        let mut stream = shards.read(op)?;
-        stream.skip(rows_max)?;
-        let mut rows = Vec::new();
-        while rows.is_empty() && stream.next_batch(Budget { rows_max: 1, ..Budget::default() }, &mut rows)? {}
-        Ok(rows.first().and_then(updated_seconds))
     }
 
     /// Stores the rows that the statement has deleted from a table. Their `_updated` becomes the time of the deletion.

@@ -93,7 +93,30 @@ impl StatementTable {
         Ok(result)
     }
 
+    /// In a stream, a key may be taken by a row that only waits for its deletion. Then the write is repeated without such rows.
     fn write_in(
+        &self,
+        env: &Environment,
+        kind: WriteKind,
+        return_changes: ReturnChanges,
+    ) -> Result<WriteSummary> {
+        if !self.can_sweep() {
+            return self.write_once(env, kind, return_changes);
+        }
+        // Without a transaction, a statement writes a single row, so there is nothing to undo.
+        let transaction = env.query()?.services.tables.shards.as_transaction();
+        let start = transaction.map(|transaction| (transaction, transaction.savepoint()));
+        let result = self.write_once(env, kind.clone(), return_changes);
+        if !matches!(&result, Err(AccessError::Refused(message)) if message.starts_with("Duplicate ")) {
+            return result;
+        }
+        if let Some((transaction, savepoint)) = start {
+            transaction.roll_back_to(savepoint);
+        }
+        if self.sweep(env, self.horizon()?)? { self.write_once(env, kind, return_changes) } else { result }
+    }
+
+    fn write_once(
         &self,
         env: &Environment,
         kind: WriteKind,
