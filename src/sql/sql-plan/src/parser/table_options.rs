@@ -31,7 +31,8 @@ const CLAUSES: [(&str, &str); 8] = [
 
 /// Whether the last token is the number of a duration in a definition, which a unit may follow without a blank.
 pub(super) fn ends_with_duration(mut cursor: Cursor<'_>) -> bool {
-    let mut clause = Cursor { rest: &cursor.rest[cursor.rest.len().saturating_sub(2)..], ..cursor };
+    let last = |count| Cursor { rest: &cursor.rest[cursor.rest.len().saturating_sub(count)..], ..cursor };
+    let mut clause = if last(2).symbol(&Token::Eq) { last(3) } else { last(2) };
     cursor.one_of(&["create", "alter"]).is_some()
         && clause.one_of(&FLUSH_TIMES).or_else(|| clause.one_of(&LIFETIMES)).is_some()
 }

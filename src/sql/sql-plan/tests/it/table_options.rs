@@ -4,7 +4,7 @@ use photondb_sql_plan::{Syntax, parse};
 
 const CLAUSES: [(&str, &str); 6] = [
     ("STORAGE 'a''b'", "storage_id = 'a''b'"),
-    ("FLUSH INTERVAL 5s ROWS 7", "flush_policy = 'interval:5s,rows:7'"),
+    ("FLUSH INTERVAL=5s ROWS 7", "flush_policy = 'interval:5s,rows:7'"),
     ("RETENTION 2 days", "ttl_seconds = '2days'"),
     ("EPHEMERAL", "ephemeral = 'true'"),
     ("MAX_BUFFER 3", "max_buffer = '3'"),
