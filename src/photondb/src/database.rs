@@ -95,7 +95,7 @@ impl Database {
         let process = ProcessState::new(options);
         process.extensions.get_or_init(|| registry.evaluator);
         let (core, _) = DatabaseOwner::assemble(engine, options, process, DatabaseRole::Single, open_tables)?;
-        Ok(Self { protocols: registry.protocols, ..Self::new(core) })
+        Ok(Self { protocols: registry.protocols.into_values().collect(), ..Self::new(core) })
     }
 
     /// Wraps a database that has just been opened.

@@ -3,6 +3,7 @@
 //! [`Function`] and [`Analyzer`] are stable. The modules [`index`] and [`protocol`] are the interfaces of the built-in indexes and
 //! protocols, and may change in any version.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use photondb_datum::Datum;
@@ -33,6 +34,9 @@ pub trait Protocol: Send + Sync + 'static {
     fn serve(&self, listener: protocol::ProtocolListener) -> impl Future<Output = ()> + Send;
 }
 
+/// Also those that this build lacks.
+const BUILT_IN_PROTOCOLS: [&str; 7] = ["driver", "fluxion", "http", "postgres", "resp", "rpc", "tree"];
+
 /// Creates the listener of a protocol for a server.
 pub(crate) type NewListener = Arc<dyn Fn() -> Listener + Send + Sync>;
 
@@ -41,7 +45,7 @@ pub(crate) type NewListener = Arc<dyn Fn() -> Listener + Send + Sync>;
 #[must_use]
 pub struct Registry {
     pub(crate) evaluator: photondb_exec::plugin::Registry,
-    pub(crate) protocols: Vec<NewListener>,
+    pub(crate) protocols: BTreeMap<&'static str, NewListener>,
 }
 
 impl Registry {
@@ -65,28 +69,40 @@ impl Registry {
     }
 
     /// Adds a kind of index. An index has it if its function returns an object literal with a field of this name. `open`
-    /// receives an object with the other fields, which are the options of the index.
+    /// receives an object with the other fields, which are the options of the index. Fails if the name is taken.
     pub fn with_index_method<M: index::IndexMethod + 'static>(
         self,
         name: &str,
         open: impl Fn(&Datum) -> Result<M, index::RowError> + Send + Sync + 'static,
-    ) -> Self {
-        Self {
+    ) -> Result<Self, PluginError> {
+        check_new(name, self.evaluator.has_index_method(name))?;
+        Ok(Self {
             evaluator: self.evaluator.with_index_method(name, move |options| Ok(Arc::new(open(options)?))),
             ..self
-        }
+        })
     }
 
     /// Adds a protocol, whose port [`Database::serve`](crate::Database::serve) opens; 0 selects a free one. The name is a label of
-    /// the metrics.
-    pub fn with_protocol(mut self, name: &'static str, port: u16, protocol: impl Protocol) -> Self {
+    /// the metrics. Fails if it is taken.
+    pub fn with_protocol(
+        mut self,
+        name: &'static str,
+        port: u16,
+        protocol: impl Protocol,
+    ) -> Result<Self, PluginError> {
+        check_new(name, BUILT_IN_PROTOCOLS.contains(&name) || self.protocols.contains_key(name))?;
         let protocol = Arc::new(protocol);
-        self.protocols.push(Arc::new(move || {
+        let new_listener = move || {
             let protocol = Arc::clone(&protocol);
             Listener::tcp(name, port, |listener| async move { protocol.serve(listener).await })
-        }));
-        self
+        };
+        self.protocols.insert(name, Arc::new(new_listener));
+        Ok(self)
     }
+}
+
+fn check_new(name: &str, is_taken: bool) -> Result<(), PluginError> {
+    if is_taken { Err(PluginError::Failed(format!("The name `{name}` is taken."))) } else { Ok(()) }
 }
 
 #[cfg(doctest)]

@@ -2,7 +2,9 @@
 
 use std::path::Path;
 
-use photondb::extension::{Function, PluginError};
+use photondb::extension::index::{IndexMethod, IndexValue, RowError};
+use photondb::extension::protocol::ProtocolListener;
+use photondb::extension::{Analyzer, Function, PluginError, Protocol, Word};
 use photondb::{Database, DatabaseOptions, Datum, Place, Registry};
 use photondb_table::index_limit_factor;
 
@@ -88,4 +90,76 @@ fn references_have_a_version_and_are_unique() {
     for wrong in [REFERENCE, "plugin:own.other", "own@1.0.0.other"] {
         assert!(registry.clone().with_function(wrong, Same { cost: 1 }).is_err(), "{wrong}");
     }
+}
+
+#[test]
+fn no_plugin_can_take_over_the_index_of_a_function() {
+    let folder = directory_with(&format!("indexCreate('i', row => {CALL})"));
+    let install = |version| {
+        format!(
+            "count().do(_ => r.db('rethinkdb').table('plugins').insert({{name: 'own', version: '{version}', abi: 1, \
+             code: 'function same(n) {{ return -n }}', functions: {{same: {{parameters: ['number'], result: 'number'}}}}}}))"
+        )
+    };
+    session(
+        folder.path(),
+        None,
+        &[(&install("1.0.0"), "from the registry"), (&install("1.0.1"), "\"inserted\":\t1")],
+    );
+}
+
+/// An extension of each kind that does nothing right.
+struct Faulty;
+
+impl Function for Faulty {
+    fn call(&self, arguments: &[Datum]) -> Result<Datum, PluginError> {
+        Ok(match arguments[0].as_str() {
+            Some("number") => Datum::array([Datum::object([("n", Datum::Number(f64::NAN))])]),
+            Some("time") => Datum::object([("$reql_type$", Datum::from("TIME"))]),
+            _ => panic!("a faulty function"),
+        })
+    }
+}
+
+impl Analyzer for Faulty {
+    fn words(&self, _: &str) -> Result<Vec<Word>, PluginError> {
+        panic!("a faulty analyzer")
+    }
+}
+
+impl IndexMethod for Faulty {
+    fn entries(&self, _: Datum, _: &mut Vec<IndexValue>) -> Result<(), RowError> {
+        Err(RowError::new("a faulty index"))
+    }
+}
+
+impl Protocol for Faulty {
+    async fn serve(&self, _: ProtocolListener) {}
+}
+
+#[test]
+fn invalid_results_and_panics_are_errors() -> Result<(), PluginError> {
+    let registry = Registry::default()
+        .with_function("plugin:own@1.0.0.f", Faulty)?
+        .with_analyzer("plugin:own@1.0.0.a", Faulty)?;
+    let database = Database::open_with_registry(&DatabaseOptions::in_memory(), registry).expect("opens");
+    for (export, argument, expected) in
+        [("f", "number", "invalid"), ("f", "time", "invalid"), ("f", "", "panicked"), ("a", "", "panicked")]
+    {
+        let query = format!("r.expr('{argument}').do(r.js('plugin:own.{export}'))");
+        let error = database.run(&query).expect_err(&query).to_string();
+        assert!(error.contains(expected), "{error}");
+    }
+    Ok(())
+}
+
+#[test]
+fn names_of_kinds_and_protocols_are_unique() -> Result<(), PluginError> {
+    let registry =
+        Registry::default().with_index_method("own", |_| Ok(Faulty))?.with_protocol("own", 0, Faulty)?;
+    for (kind, protocol) in [("own", "own"), ("text", "http")] {
+        assert!(registry.clone().with_index_method(kind, |_| Ok(Faulty)).is_err(), "{kind}");
+        assert!(registry.clone().with_protocol(protocol, 0, Faulty).is_err(), "{protocol}");
+    }
+    Ok(())
 }

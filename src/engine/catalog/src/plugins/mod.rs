@@ -223,6 +223,14 @@ pub(crate) fn install(edit: &mut Edit, plugin: Arc<Plugin>, code: &[u8]) -> Resu
             "Plugin `{label}` is already installed.  Versions are immutable, so a change needs a new one."
         )));
     }
+    if let Some(dependent) = edit.state.plugin_dependents().find(|dependent| dependent.uses(&plugin.manifest))
+    {
+        return Err(refused(format!(
+            "Table `{}.{}` uses `{label}` from the registry of a program.  Choose another version.",
+            edit.state.database_name(dependent.table),
+            dependent.table.name
+        )));
+    }
     let bytes = installed.iter().map(|other| other.code_bytes).sum::<u64>() + plugin.code_bytes;
     if installed.len() >= VERSIONS_MAX || bytes > ALL_CODE_BYTES_MAX {
         return Err(refused(format!(

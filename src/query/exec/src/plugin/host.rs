@@ -12,7 +12,7 @@ use photondb_storage::Engine;
 use photondb_text::{AnalyzerError, CustomAnalyzer, Word};
 
 use super::loaded::{CallStatistics, Caller, LoadedPlugin};
-use super::registry::Native;
+use super::registry::{Native, guarded};
 use super::{Fuel, MemoryMeter, PluginError, Registry, Runtime, ValueType, values};
 
 type Result<T> = std::result::Result<T, PluginError>;
@@ -185,7 +185,7 @@ impl Callee {
                 let records = loaded.call(*export, &[Datum::string(text)], caller)?;
                 values::read_words(records.as_binary().ok_or_else(|| self.no_analyzer())?, text)
             }
-            Body::Native(Native::Analyzer(analyzer)) => analyzer.words(text),
+            Body::Native(Native::Analyzer(analyzer)) => guarded(|| analyzer.words(text)),
             Body::Native(Native::Function(_)) => Err(self.no_analyzer()),
         }
     }

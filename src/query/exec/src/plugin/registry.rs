@@ -1,6 +1,7 @@
 //! What a program adds to the evaluator: functions, analyzers, kinds of indexes, and the runtimes of installed plugins.
 
 use std::collections::{BTreeMap, HashMap};
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
 use photondb_catalog::plugins::{Reference, Version};
@@ -11,7 +12,7 @@ use photondb_vector::VectorMethod;
 
 use super::{CodeKind, PluginError, Plugins, Runtime};
 
-/// A function in Rust. Its result must depend on nothing but its arguments, or indexes become wrong.
+/// A function in Rust. Its result must depend on nothing but its arguments, or indexes become wrong. It must not run queries.
 pub trait Function: Send + Sync {
     /// Checks the arguments, and computes the result.
     fn call(&self, arguments: &[Datum]) -> Result<Datum, PluginError>;
@@ -36,6 +37,12 @@ type OpenIndexMethod = dyn Fn(&Datum, &Plugins) -> Result<Arc<dyn IndexMethod>, 
 pub(super) enum Native {
     Function(Arc<dyn Function>),
     Analyzer(Arc<dyn Analyzer>),
+}
+
+/// Calls an extension. Its panic is an error that fails a write, so that no index omits the document.
+pub(super) fn guarded<T>(call: impl FnOnce() -> Result<T, PluginError>) -> Result<T, PluginError> {
+    catch_unwind(AssertUnwindSafe(call))
+        .unwrap_or_else(|_| Err(PluginError::Unavailable("it has panicked".to_owned())))
 }
 
 /// The extensions of the evaluator. The default has text and vector indexes.
@@ -80,6 +87,11 @@ impl Registry {
     ) -> Self {
         self.index_methods.insert(name.into(), Arc::new(move |options, _| open(options)));
         self
+    }
+
+    /// Whether a kind of index has this name.
+    pub fn has_index_method(&self, name: &str) -> bool {
+        self.index_methods.contains_key(name)
     }
 
     /// Sets what runs the installed plugins with a kind of code.

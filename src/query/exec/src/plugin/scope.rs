@@ -12,7 +12,7 @@ use smallvec::SmallVec;
 
 use super::host::{Body, Callee};
 use super::loaded::{Caller, InstancePool};
-use super::registry::Native;
+use super::registry::{Native, guarded};
 use super::{PluginError, Plugins, values};
 use crate::encoding::Encoder;
 use crate::environment::Environment;
@@ -108,7 +108,9 @@ impl NativeFunction for PluginFunction {
             Err(cancelled) => cancelled.into_abort(),
         };
         let result = match &self.callee.body {
-            Body::Native(Native::Function(function)) => function.call(arguments).map_err(failed)?,
+            Body::Native(Native::Function(function)) => {
+                guarded(|| function.call(arguments)).and_then(values::check).map_err(failed)?
+            }
             Body::Installed(loaded, export) if !self.callee.is_analyzer() => {
                 let parameters = &loaded.plugin.manifest.exports[*export].parameters;
                 self.check_count(parameters.len(), arguments)?;

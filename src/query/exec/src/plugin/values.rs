@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use photondb_datum::json::{self, ParseLimits};
-use photondb_datum::{Datum, Text, limits};
+use photondb_datum::{Datum, DatumError, ObjectBuilder, Text, limits, pseudo};
 use photondb_text::Word;
 use photondb_vector::read_vector;
 
@@ -49,6 +49,28 @@ pub(super) fn decode(kind: ValueType, result: Datum) -> std::result::Result<Datu
         _ => Ok(result),
     };
     decoded.map_err(invalid)
+}
+
+/// Checks the result of a function in Rust, which can build values that ReQL does not have.
+pub(super) fn check(result: Datum) -> std::result::Result<Datum, PluginError> {
+    result.check_depth().and_then(|()| normalized(result)).map_err(|error| invalid(error.to_string()))
+}
+
+fn normalized(value: Datum) -> std::result::Result<Datum, DatumError> {
+    match value {
+        Datum::Number(number) => Datum::number(number),
+        Datum::Array(items) => {
+            items.iter().map(normalized).collect::<std::result::Result<Vec<_>, _>>().map(Datum::array)
+        }
+        Datum::Object(fields) => {
+            let mut object = ObjectBuilder::with_capacity(fields.len());
+            for (name, value) in fields.iter() {
+                object.insert(name, normalized(value)?);
+            }
+            pseudo::sanitize(object.build())
+        }
+        other => Ok(other),
+    }
 }
 
 pub(super) fn invalid(problem: String) -> PluginError {
