@@ -302,23 +302,26 @@ fn loses_trees(old: Option<&Arc<Table>>, new: Option<&Arc<Table>>) -> bool {
 struct ReadyRecorder(Weak<Catalog>);
 
 impl ReadyRecorder {
-    fn record(&self, table: TableId, index: IndexId, ready: bool) {
-        let Some(catalog) = self.0.upgrade() else { return };
-        // Not awaited: if a crash loses this record, the next start only builds the index again.
-        if let Err(error) = catalog.edit().execute(Command::MarkIndex { table, index, ready }) {
-            // The index can be used until a restart, which rebuilds it.
+    /// Returns whether the log contains the record.
+    fn record(&self, table: TableId, index: IndexId, ready: bool) -> bool {
+        let Some(catalog) = self.0.upgrade() else { return false };
+        // Not awaited: a crash that loses this record also loses all later writes.
+        let done = catalog.edit().execute(Command::MarkIndex { table, index, ready });
+        if let Err(error) = &done {
             tracing::warn!(%table, %index, ready, %error, "could not record the state of an index");
         }
+        done.is_ok()
     }
 }
 
 impl IndexObserver for ReadyRecorder {
     fn index_ready(&self, table: TableId, index: IndexId) {
+        // Without the record, the index can be used until a restart, which builds it again.
         self.record(table, index, true);
     }
 
-    fn index_stale(&self, table: TableId, index: IndexId) {
-        self.record(table, index, false);
+    fn index_stale(&self, table: TableId, index: IndexId) -> bool {
+        self.record(table, index, false)
     }
 }
 

@@ -182,6 +182,9 @@ pub trait Tables: Send + Sync {
     /// Takes the next number of an identity column, which is at least `start` unless it was set lower.
     fn next_identity(&self, table: TableId, column: &Text, start: u64) -> Result<u64, TableError>;
 
+    /// The number that [`Tables::next_identity`] would take.
+    fn peek_identity(&self, table: TableId, column: &Text, start: u64) -> Result<u64, TableError>;
+
     /// Lets an identity column continue with `next`, even if that is below its declared `start`. Does not wait for the log.
     fn set_identity(&self, table: TableId, column: &Text, start: u64, next: u64) -> Result<(), TableError>;
 
@@ -243,8 +246,8 @@ pub trait IndexObserver: Send + Sync {
     fn index_ready(&self, table: TableId, index: IndexId);
 
     /// The tree of the index is out of date, because its function cannot be loaded and writes
-    /// ignore the index. It must be rebuilt before it is used again.
-    fn index_stale(&self, table: TableId, index: IndexId);
+    /// ignore the index. It must be rebuilt before it is used again. Returns whether the log contains that.
+    fn index_stale(&self, table: TableId, index: IndexId) -> bool;
 }
 
 /// The progress of building an index.

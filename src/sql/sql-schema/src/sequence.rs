@@ -3,6 +3,7 @@
 use std::ops::RangeInclusive;
 
 use photondb_catalog::{Catalog, Table};
+use photondb_datum::Datum;
 use photondb_sql_value::stored::MAX_EXACT_INTEGER;
 use photondb_sql_value::{Error, Result, SqlState};
 use photondb_table::{Column, ColumnDefault, ScalarType};
@@ -29,6 +30,29 @@ impl<'a> Sequence<'a> {
     /// The sequence of a column, if that has one.
     pub fn of_column(table: &'a Table, column: &str) -> Option<Self> {
         Self::all(table).find(|sequence| sequence.column.name == *column)
+    }
+
+    /// An object with the next number of each identity column of a table.
+    pub fn save_all(table: &'a Table, catalog: &Catalog) -> Result<Datum> {
+        let numbers = Self::all(table).map(|Self { column, declared_start, .. }| {
+            let next = catalog
+                .tables()
+                .peek_identity(table.id, &column.name, declared_start)
+                .map_err(table_error)?;
+            Ok((column.name.clone(), Datum::Number(next as f64)))
+        });
+        numbers.collect::<Result<_>>().map(Datum::Object)
+    }
+
+    /// Continues with the numbers of [`Sequence::save_all`].
+    pub fn restore_all(table: &'a Table, catalog: &Catalog, saved: &Datum) -> Result<()> {
+        for sequence in Self::all(table) {
+            if let Some(next) = saved.get(&sequence.column.name).and_then(|next| next.as_number()) {
+                let (next, last) = (next as i64, *sequence.range().end());
+                sequence.set(catalog, next.min(last), next > last)?;
+            }
+        }
+        Ok(())
     }
 
     /// Its name, without the schema.

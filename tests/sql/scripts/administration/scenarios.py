@@ -96,6 +96,15 @@ class Users(Case):
         create_users("rita")
         self.assertEqual(sql("SELECT id FROM notes", "rita"), [])
 
+    def test_erasure_includes_deleted_rows_of_shared_tables(self) -> None:
+        create_users("otto", "otis")
+        sql("CREATE SHARED TABLE drafts (id serial PRIMARY KEY, author text)")
+        command("query", "r.table('drafts').config().update({rules: r.literal({owner: 'author'})})")
+        for user in ("otto", "otis"):
+            sql("INSERT INTO drafts (author) VALUES (CURRENT_USER()); DELETE FROM drafts", user)
+        sql("DROP USER 'otto' PURGE")
+        self.assertEqual(sql("SELECT author FROM drafts WHERE _deleted"), [("otis",)])
+
     def test_concurrent_erasures_of_a_long_cycle_succeed(self) -> None:
         create_users("cyril", role="service")
         sql("CREATE USER TABLE ring (id int PRIMARY KEY, next int NOT NULL REFERENCES ring)")
@@ -175,6 +184,18 @@ class Jobs(Case):
 
 
 class Backups(Case):
+    def test_identities_continue_as_in_the_original(self) -> None:
+        sql("""
+            CREATE NAMESPACE counted; USE counted;
+            CREATE SHARED TABLE items (id serial PRIMARY KEY, n serial, word text);
+            INSERT INTO items (word) VALUES ('kept'), ('deleted'); DELETE FROM items WHERE id = 2;
+            SELECT setval('items_n_seq', 1000)""")
+        sql("BACKUP DATABASE counted TO 'counted'")
+        sql("RESTORE DATABASE recounted FROM 'counted'")
+        for name in ("counted", "recounted"):
+            self.assertEqual(sql(f"INSERT INTO {name}.items DEFAULT VALUES RETURNING id, n"), [(3, 1001)])
+            sql(f"DROP NAMESPACE {name} CASCADE")
+
     def test_a_copy_has_all_definitions_and_exact_values(self) -> None:
         sql("""
             CREATE NAMESPACE shop; USE shop;

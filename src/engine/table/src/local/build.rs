@@ -21,7 +21,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use parking_lot::{Mutex, RwLock};
 use photondb_base::limits::THREAD_STACK_BYTES;
-use photondb_base::{IndexId, TableId, TreeId};
+use photondb_base::{IndexId, TableId, TreeId, inline_budget};
 use photondb_storage::{Batch, Direction, Engine, KeyRange, Purpose, StorageError};
 
 pub(crate) use self::sorted::ChangedKeys;
@@ -79,8 +79,6 @@ enum Job {
     /// Report that an index is ready. Done on this thread, because the caller that added the index
     /// may hold a lock that the observer needs.
     Ready { table: TableId, index: IndexId },
-    /// Report that an index is out of date.
-    Stale { table: TableId, index: IndexId },
 }
 
 impl Builder {
@@ -133,11 +131,17 @@ impl Builder {
         self.build(table, index);
     }
 
-    /// Reports the indexes whose functions cannot be loaded. Must follow every write, because writes ignore these.
-    pub(crate) fn report_stale(self: &Arc<Self>, table: &OpenTable) {
-        for index in table.state().indexes.iter().filter(|index| index.take_stale()) {
-            self.enqueue(Job::Stale { table: table.id, index: index.id });
+    /// Has the catalog record the indexes whose functions cannot be loaded. Writes ignore these, so the record must precede
+    /// them in the log. The caller holds no gate, because the catalog may wait for it.
+    pub(crate) fn record_stale(&self, table: &OpenTable) -> Result<(), TableError> {
+        for index in table.state().indexes.iter().filter(|index| index.check_writable().is_err()) {
+            inline_budget::before_waiting().map_err(StorageError::from)?;
+            if self.observer().is_none_or(|observer| observer.index_stale(table.id, index.id)) {
+                index.note_stale_recorded();
+            }
+            index.check_writable()?;
         }
+        Ok(())
     }
 
     /// Stops all builds. They start again when the tables are next opened. Finished indexes are
@@ -192,18 +196,17 @@ impl Builder {
             match &job {
                 Job::Build { table, index } => self.build_and_report(table, index),
                 Job::Convert { table, index } => Build { builder: self, table, index }.convert_and_report(),
-                Job::Ready { .. } | Job::Stale { .. } => self.report(&job),
+                Job::Ready { .. } => self.report(&job),
             }
         }
     }
 
-    /// Reports a finished or outdated index to the observer. Builds nothing.
+    /// Reports a finished index to the observer. Builds nothing.
     fn report(&self, job: &Job) {
         let Some(observer) = self.observer() else { return };
         match job {
             Job::Build { .. } | Job::Convert { .. } => {}
             Job::Ready { table, index } => observer.index_ready(*table, *index),
-            Job::Stale { table, index } => observer.index_stale(*table, *index),
         }
     }
 

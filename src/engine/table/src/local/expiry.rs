@@ -181,8 +181,8 @@ impl Expirer {
             now_seconds: 0.0,
             rules: None,
         };
+        self.builder.record_stale(table)?;
         let summary = write::expire(self.engine.as_ref(), table, &op)?;
-        self.builder.report_stale(table);
         if let Some(error) = summary.first_error {
             let detail = table.may_be_quoted().then_some(error);
             tracing::warn!(table = %table.id, detail, "an expired document could not be deleted");

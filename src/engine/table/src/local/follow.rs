@@ -74,6 +74,11 @@ impl Tables for LocalShards {
         table.sequences.next(self.engine(), table.state().layout.tree, column, start)
     }
 
+    fn peek_identity(&self, table: TableId, column: &Text, start: u64) -> Result<u64, TableError> {
+        let table = self.table(table)?;
+        table.sequences.peek(self.engine(), table.state().layout.tree, column, start)
+    }
+
     fn set_identity(&self, table: TableId, column: &Text, start: u64, next: u64) -> Result<(), TableError> {
         let table = self.table(table)?;
         table.sequences.set(self.engine(), table.state().layout.tree, column, start, next)

@@ -168,6 +168,7 @@ impl Materializer {
         index: &OpenIndex,
         view: &OpenView,
     ) -> Result<bool, TableError> {
+        self.builder.record_stale(table)?;
         let Some(mut idle_at) = view.updating.try_lock_for(POLL) else { return Ok(false) };
         let engine = self.engine.as_ref();
         let position = Some(engine.applied());
@@ -182,7 +183,6 @@ impl Materializer {
         let update = Update { engine, worker: self, table, primary_key, index, view, program, inputs };
         let is_complete = update.run(Instant::now() + TURN)?;
         *idle_at = position.filter(|_| is_complete);
-        self.builder.report_stale(table);
         self.builder.keep_up_table(table);
         Ok(is_complete)
     }

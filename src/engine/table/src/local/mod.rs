@@ -332,8 +332,8 @@ impl Shards for LocalShards {
 
     fn write_in_parts(&self, op: WriteOp) -> Result<WriteSummary, (TableError, Acknowledgement)> {
         let table = self.table(op.table).map_err(|error| (error, Acknowledgement::default()))?;
+        self.builder.record_stale(&table).map_err(|error| (error, Acknowledgement::default()))?;
         let summary = write::write(self.engine(), Some(self), &table, &op);
-        self.builder.report_stale(&table);
         self.builder.keep_up_table(&table);
         summary
     }

@@ -428,9 +428,16 @@ impl OpenIndex {
         Ok(values.into_iter().filter_map(key).collect())
     }
 
-    /// Whether it has just turned out that the tree is out of date. Returns `true` once.
-    pub(crate) fn take_stale(&self) -> bool {
-        self.stale.load(Ordering::Acquire) && self.stale.swap(false, Ordering::AcqRel)
+    /// Fails if writes would ignore the index, although the catalog has it as complete.
+    pub(crate) fn check_writable(&self) -> Result<(), TableError> {
+        if self.definition().is_err() && self.stale.load(Ordering::Acquire) {
+            self.usable_definition()?;
+        }
+        Ok(())
+    }
+
+    pub(crate) fn note_stale_recorded(&self) {
+        self.stale.store(false, Ordering::Release);
     }
 
     /// Ends builds and streams of the index.

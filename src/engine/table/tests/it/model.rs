@@ -277,8 +277,9 @@ impl IndexObserver for IndexEvents {
         self.ready.store(true, Ordering::SeqCst);
     }
 
-    fn index_stale(&self, _table: photondb_base::TableId, _index: photondb_base::IndexId) {
-        self.stale.store(true, Ordering::SeqCst);
+    fn index_stale(&self, _table: photondb_base::TableId, _index: photondb_base::IndexId) -> bool {
+        // The first attempt fails.
+        self.stale.swap(true, Ordering::SeqCst)
     }
 }
 
@@ -323,21 +324,19 @@ fn nothing_is_written_after_a_table_is_closed() {
 }
 
 #[test]
-fn a_function_that_cannot_be_loaded_is_reported() {
+fn a_function_that_cannot_be_loaded_is_recorded_before_any_write() {
     let fixture = Fixture::over(Arc::new(MemoryEngine::new()));
     let rows = Arc::new(IndexEvents::default());
     fixture.shards.observe_indexes(rows.clone());
     let mut table = layout();
     table.indexes.push(IndexLayout { ready: true, ..index(1, "broken", false) });
     fixture.open(table);
+    let before = fixture.engine.applied();
+    let refused = fixture.shards.write(random_write(&SeededRandom::new(1)));
+    assert!(matches!(refused, Err(TableError::IndexBroken { .. })));
+    assert!(rows.stale.load(Ordering::SeqCst));
+    assert_eq!(fixture.engine.applied(), before);
     assert_eq!(fixture.insert(vec![row(1, &[])]).inserted, 1);
     let source = Source::Index { index: photondb_base::IndexId(1), ranges: vec![DatumRange::all()] };
     assert!(matches!(fixture.shards.read(ReadOp::new(TABLE, source)), Err(TableError::IndexBroken { .. })));
-    for _ in 0..1000 {
-        if rows.stale.load(Ordering::SeqCst) {
-            return;
-        }
-        thread::sleep(Duration::from_millis(1));
-    }
-    panic!("the observer was not called");
 }

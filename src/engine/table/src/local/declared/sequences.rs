@@ -42,7 +42,7 @@ pub fn observe_identities<T>(writes: impl FnOnce() -> T) -> (T, Vec<DrawnIdentit
 #[derive(Default)]
 pub(crate) struct Sequences(Mutex<FxHashMap<Text, Block>>);
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Block {
     /// The reserved numbers that have not been used.
     numbers: Range<u64>,
@@ -87,6 +87,21 @@ impl Sequences {
         block.prepare(Record { engine, documents, column }, start, IDENTITY_BLOCK_NUMBERS)?;
         block.numbers.start += 1;
         Ok(block.numbers.start - 1)
+    }
+
+    /// The number that [`Sequences::next`] would take.
+    pub(crate) fn peek(
+        &self,
+        engine: &dyn Engine,
+        documents: TreeId,
+        column: &Text,
+        start: u64,
+    ) -> Result<u64, TableError> {
+        let blocks = self.0.lock();
+        let unused = blocks.get(column).filter(|block| !block.numbers.is_empty()).cloned();
+        let mut block = unused.map_or_else(|| Record { engine, documents, column }.read(), Ok)?;
+        block.skip_to(start);
+        Ok(block.numbers.start)
     }
 
     /// Makes sure that no number below `start` is handed out any more.

@@ -119,8 +119,8 @@ impl Materializer {
             now_seconds: 0.0,
             rules: None,
         };
+        self.builder.record_stale(target)?;
         let summary = write::write(self.engine.as_ref(), None, target, &op).map_err(|(error, _)| error)?;
-        self.builder.report_stale(target);
         self.builder.keep_up_table(target);
         if let Some(error) = summary.first_error {
             let detail = source.may_be_quoted().then_some(error);

@@ -46,7 +46,10 @@ impl Transaction {
         drop(fork);
         let tables: Vec<Arc<OpenTable>> = changes.iter().map(|changes| Arc::clone(&changes.table)).collect();
         let gates = match &self.closed {
-            None => self.enter_gates(&tables)?,
+            None => {
+                tables.iter().try_for_each(|table| self.shards.builder.record_stale(table))?;
+                self.enter_gates(&tables)?
+            }
             Some(closed) if tables.iter().all(|table| closed.contains(&table.id)) => Vec::new(),
             // Waiting for another gate now would break the order of locks.
             Some(_) => return Err(self.conflict()),
@@ -63,12 +66,12 @@ impl Transaction {
             if !Arc::ptr_eq(state, &table.state()) {
                 return Err(self.conflict());
             }
+            state.indexes.iter().try_for_each(|index| index.check_writable())?;
         }
         let durability = if is_hard { Durability::Hard } else { Durability::Soft };
         let stored = store(self.shards.engine(), &tables, &mut changes, (reads, &quotas), durability)?;
         drop(gates);
         for table in &tables {
-            self.shards.builder.report_stale(table);
             self.shards.builder.keep_up_table(table);
         }
         stored.ok_or_else(|| self.conflict())

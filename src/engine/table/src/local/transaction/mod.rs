@@ -115,6 +115,8 @@ impl Transaction {
             return attempt(self.restart());
         }
         let used = self.used.lock().clone();
+        // If this fails for a table that is written, the commit fails too.
+        used.values().for_each(|table| drop(self.shards.builder.record_stale(table)));
         let _gates = commit::pass_gates(used.values(), |table| table.gate.close_unless_paused());
         attempt(Self { closed: Some(used.keys().copied().collect()), ..self.restart() })
     }

@@ -38,6 +38,8 @@ pub(super) const COLUMNS: Columns = &[
 
 /// The field in the description of a table that has its row of `table_config`.
 const CONFIG: &str = "config";
+/// The field with the next number of each identity column.
+const IDENTITIES: &str = "next_identities";
 
 pub(super) fn run(administrator: &Administrator<'_>, statement: &BackupStatement) -> Result<Report> {
     let names = administrator.names();

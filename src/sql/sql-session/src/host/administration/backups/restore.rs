@@ -8,12 +8,12 @@ use photondb_base::DatabaseId;
 use photondb_catalog::{AUTH_DATABASE, NameKind, Permission, SYSTEM_DATABASE, Scope, check_name};
 use photondb_datum::Datum;
 use photondb_exec::ExactTimes;
-use photondb_sql_schema::{Host, catalog_error, notes_in_schema, table_error};
+use photondb_sql_schema::{Host, Sequence, catalog_error, notes_in_schema, table_error};
 use photondb_sql_value::{Error, Result, SqlState};
 use photondb_table::{Conflict, Declarations, Durability, ReturnChanges, WriteKind, WriteOp};
 
 use super::directory::{BackupDirectory, Manifest};
-use super::{Administrator, CONFIG, archive_error, call, refusal};
+use super::{Administrator, CONFIG, IDENTITIES, archive_error, call, refusal};
 use crate::host::system::SYSTEM_NAMESPACE;
 
 /// Maximum number of documents in one write.
@@ -170,6 +170,7 @@ impl Restorer<'_> {
     /// Foreign keys and views need the indexes of other tables, and rules may name the database.
     fn complete(&mut self, tables: &[&TableDescription], name: &str) -> Result<()> {
         tables.iter().try_for_each(|table| self.declare(table, name))?;
+        tables.iter().try_for_each(|table| self.set_identities(table))?;
         tables.iter().try_for_each(|table| self.configure(table, &["foreign_keys"]))?;
         tables.iter().try_for_each(|table| self.configure(table, &["views"]))?;
         for view in self.host.catalog().state().tables_of(self.database).filter(|table| table.view.is_some())
@@ -199,6 +200,13 @@ impl Restorer<'_> {
             settings = settings.with("sql".into(), notes_in_schema(notes, &table.database, final_name)?);
         }
         self.call(table, "config().update(value)", Datum::Object(settings))
+    }
+
+    fn set_identities(&self, table: &TableDescription) -> Result<()> {
+        let saved = table.settings(&[IDENTITIES]).and_then(|settings| settings.get(IDENTITIES));
+        let state = self.host.catalog().state();
+        let table = state.table(&self.name, &table.table).map_err(catalog_error)?;
+        saved.map_or(Ok(()), |saved| Sequence::restore_all(table, self.host.catalog(), &saved))
     }
 
     fn open(&self, table: &TableDescription) -> Result<()> {

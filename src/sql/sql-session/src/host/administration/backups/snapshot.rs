@@ -9,12 +9,12 @@ use photondb_base::IdentifierFormat;
 use photondb_catalog::{AUTH_DATABASE, State, Table, is_temporary_database};
 use photondb_datum::{Datum, Text};
 use photondb_server::auth::now_ms;
-use photondb_sql_schema::{Host, table_error};
+use photondb_sql_schema::{Host, Sequence, table_error};
 use photondb_sql_value::{Error, FixedEnvironment, Kind, Result, SqlState, Type, Value, stored, to_text};
 use photondb_table::{Budget, ReadOp, ReadSnapshot, ScalarType};
 
 use super::directory::{BackupDirectory, DUMP, Manifest, io_error};
-use super::{Administrator, CONFIG, archive_error, call};
+use super::{Administrator, CONFIG, IDENTITIES, archive_error, call};
 use crate::errors::no_namespace;
 
 pub(super) fn take(
@@ -30,10 +30,11 @@ pub(super) fn take(
     let database = names.state.database(name).map_err(|_| no_namespace(name))?;
     let tables: Vec<_> = names.state.tables_of(database.id).collect();
     tables.iter().try_for_each(|table| names.check_readable(table))?;
-    let descriptions: Vec<_> =
-        tables.iter().map(|table| describe(host, &names.state, table)).collect::<Result<_>>()?;
     let snapshot =
         tables.first().map(|table| host.shards().snapshot(table.id)).transpose().map_err(table_error)?;
+    // After the snapshot, so that identities continue beyond its rows.
+    let descriptions: Vec<_> =
+        tables.iter().map(|table| describe(host, &names.state, table)).collect::<Result<_>>()?;
     let definition = |table: &Arc<Table>| (table.id, table.name.clone(), table.declared.clone());
     if !host
         .catalog()
@@ -65,6 +66,7 @@ fn describe(host: &dyn Host, state: &State, table: &Table) -> Result<TableDescri
         call(host, &format!("(db, table) => r.db(db).table(table).{method}()"), names)
     };
     let info = ask("info")?.as_object().cloned().unwrap_or_default();
+    let info = info.with(IDENTITIES.into(), Sequence::save_all(table, host.catalog())?);
     let info = Datum::Object(info.with(CONFIG.into(), state.describe_table(table, IdentifierFormat::Name)));
     TableDescription::new(&info, ask("indexStatus")?, ask("getWriteHook")?).map_err(archive_error)
 }
