@@ -1,6 +1,6 @@
 <script lang="ts">
   import { onDestroy } from "svelte";
-  import { messageOf, run, type WriteSummary } from "../api/client";
+  import { messageOf, type WriteSummary } from "../api/client";
   import { Query, reql } from "../api/reql";
   import FormDialog from "../components/FormDialog.svelte";
   import { catalog } from "../lib/catalog.svelte";
@@ -10,6 +10,7 @@
   import { isFixed, writtenValue } from "../table/declarations";
   import { editing, editsOf } from "../table/editing.svelte";
   import { isFiltering, type Filter } from "./address";
+  import { writeMatches } from "./bulk";
   import { printCondition } from "./conditions";
   import { draftOf, parseDraft } from "./draft";
   import type { TableRows } from "./rows.svelte";
@@ -54,7 +55,7 @@
   }
 
   async function submit(): Promise<void> {
-    const call = verb === "Delete" ? reql`delete(` : reql`update(${change()}, `;
+    const update = verb === "Delete" ? null : change();
     const selection = await select(place, filter, leaving.signal);
     const hasGrown = selection.count > (count ?? 0);
     count = selection.count;
@@ -63,7 +64,7 @@
       wasRecounted = true;
       throw new Error(`The table has changed: now ${plural(count, "document matches", "documents match")}. Nothing was written. Confirm again to continue.`);
     }
-    report(await run<WriteSummary>(reql`${selection.rows}.${call}{returnChanges: ${isUndoable}})`).finally(() => editing.refresh()));
+    report(await writeMatches(place, filter, update, isUndoable, leaving.signal).finally(() => editing.refresh()));
   }
 
   function report(summary: WriteSummary): void {

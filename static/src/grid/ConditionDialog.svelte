@@ -2,9 +2,10 @@
   import type { Document } from "../api/types";
   import FormDialog from "../components/FormDialog.svelte";
   import type { FieldKind } from "../document/fields";
+  import { catalog } from "../lib/catalog.svelte";
   import { printShort, type ValueType } from "../lib/values";
   import { summarize } from "../table/schema";
-  import { OPERATORS, printPath, takesValue, TYPE_NAMES, type Condition, type FieldPath } from "./conditions";
+  import { OPERATORS, printPath, problemOf, takesValue, TYPE_NAMES, type Condition, type FieldPath } from "./conditions";
   import { draftOf, parseDraft } from "./draft";
   import type { GridSettings } from "./settings.svelte";
   import ValueInput from "./ValueInput.svelte";
@@ -44,7 +45,10 @@
 
   async function apply(): Promise<void> {
     const value = operator === "type" ? type : takesValue(operator) ? parseDraft(draft) : null;
-    const { conditions, text } = settings.narrowed({ path: pathOfField(), operator, value });
+    const added = { path: pathOfField(), operator, value };
+    const problem = problemOf(added, catalog.declarations(settings.place));
+    if (problem) throw new Error(problem);
+    const { conditions, text } = settings.narrowed(added);
     settings.setFilter({ conditions: conditions.filter((condition) => condition !== initial), text });
   }
 </script>

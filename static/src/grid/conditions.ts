@@ -1,7 +1,7 @@
 import { Query, reql } from "../api/reql";
 import type { Document, Json } from "../api/types";
 import { fieldOf, hasMicroseconds, printShort, typeOf, type ValueType } from "../lib/values";
-import { longNumbersOf, storedNumber, type Declarations } from "../table/declarations";
+import { longNumbersOf, storedNumber, type Declarations, type LongNumbers } from "../table/declarations";
 import { compareTime, equals } from "../table/equality";
 
 /** The names that lead to a nested field. Null selects the items of an array. */
@@ -59,9 +59,25 @@ export function printCondition({ path, operator, value }: Condition): string {
   return `${printPath(path)} ${OPERATORS[operator]}${takesValue(operator) ? ` ${shown}` : ""}`;
 }
 
-/** Returns a function for `filter`. It fails for no document, whatever types its fields have. */
-export function predicateOf({ path, operator, value }: Condition, table: Declarations): Query {
-  const form = path.length === 1 && operator !== "contains" ? longNumbersOf(table, path[0] ?? "") : null;
+/** The form of the long numbers that a condition compares with its value, if it does. */
+function comparedForm({ path, operator, value }: Condition, table: Declarations): LongNumbers | null {
+  const compares = takesValue(operator) && operator !== "contains" && operator !== "type" && value !== null;
+  return compares && path.length === 1 ? longNumbersOf(table, path[0] ?? "") : null;
+}
+
+/** Returns why the value of a condition does not suit its column, or null. */
+export function problemOf(condition: Condition, table: Declarations): string | null {
+  const form = comparedForm(condition, table);
+  if (!form || storedNumber(form, condition.value) !== null) return null;
+  return `“${printShort(condition.value)}” is not a number. Compare ${printPath(condition.path)} with one like 1000, 0.5 or 1e-7.`;
+}
+
+/** Returns a function for `filter`. It fails if the condition has a problem, but never because of the types of fields. */
+export function predicateOf(condition: Condition, table: Declarations): Query {
+  const problem = problemOf(condition, table);
+  if (problem) return reql`row => r.error(${problem})`;
+  const { path, operator, value } = condition;
+  const form = comparedForm(condition, table);
   const test = descend(reql`row(${path[0] ?? ""})`, path.slice(1), (field) => (form ? compareLongNumber(field, operator, storedNumber(form, value)) : compare(field, operator, value)));
   return operator === "ne" || operator === "empty" ? reql`row => ${test}.default(false).not()` : reql`row => ${test}`;
 }
@@ -79,8 +95,8 @@ const MIRRORED: Partial<Record<Operator, Operator>> = { gt: "lt", ge: "le", lt: 
 /** Compares the nearest numbers. If these are equal, the texts decide, which are in reverse order below zero. */
 function compareLongNumber(field: Query, operator: Operator, stored: Json): Query {
   const mirrored = MIRRORED[operator];
-  const number = typeof stored === "object" ? NaN : Number(stored);
-  if (!mirrored || !Number.isFinite(number)) return compare(field, operator, stored);
+  if (!mirrored) return compare(field, operator, stored);
+  const number = Number(stored);
   const nearest = reql`${field}.coerceTo("number")`;
   const byText = reql`${field}.${new Query(number < 0 ? mirrored : operator)}(${stored})`;
   return reql`${field}.ne(null).and(r.branch(${nearest}.eq(${number}), ${byText}, ${nearest}.${new Query(operator)}(${number})))`;

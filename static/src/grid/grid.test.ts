@@ -1,7 +1,9 @@
 import { expect, it } from "vitest";
 import type { Json } from "../api/types";
 import { href, parseRoute } from "../lib/route";
+import { storedNumber } from "../table/declarations";
 import { nextSort, parseState, printState, type GridState } from "./address";
+import { predicateOf, problemOf } from "./conditions";
 import { draftOf, parseDraft } from "./draft";
 import { arrange, DEFAULT_LAYOUT, mark, move, rankColumns } from "./layout";
 
@@ -51,4 +53,17 @@ it.each([1.001, -0.000_001, 1_704_189_600.123_456, 1_704_189_600.999_999, 253_40
 it("refuses drafts that would become another value", () => {
   for (const text of ["", "1,5", "9007199254740993"]) expect(() => parseDraft({ kind: "number", text })).toThrow(/number/);
   for (const text of ["2026-02-30", "1/2/2026"]) expect(() => parseDraft({ kind: "time", text })).toThrow(/Write a time/);
+});
+
+it("reads every notation of a long number without rounding", () => {
+  const cases = { ".5": "0.50", " +5. ": "5.00", "-.50": "-0.50", "-0": "0.00", "5E3": "5000.00", "0012.5e-1": "1.25", "1.2345678901234567891e17": "123456789012345678.91" };
+  for (const [text, stored] of Object.entries(cases)) expect(storedNumber({ scale: 2 }, text), text).toBe(stored);
+  expect(storedNumber({ scale: 2 }, 1e-7)).toBe("0.0000001");
+  expect(["1e3", "-1e17", "9007199254740993.5"].map((text) => storedNumber("bigint", text))).toEqual([1000, "-0100000000000000000", "0009007199254740993.5"]);
+});
+
+it.each(["1,000", "", ".", "e5", "0x10", "1e999", "Infinity", true, {}])("refuses to compare a long number with %j", (value) => {
+  const table = { primary_key: "id", columns: [{ name: "n", type: "numeric(20, 2)" }] };
+  for (const operator of ["eq", "ne", "gt"] as const) expect(predicateOf({ path: ["n"], operator, value }, table).text).toMatch(/^row => r.error.*not a number/);
+  for (const operator of ["contains", "type", "empty"] as const) expect(problemOf({ path: ["n"], operator, value }, table)).toBeNull();
 });

@@ -30,6 +30,8 @@ const KINDS: [RegExp, FieldKind][] = [
 /** A `numeric` with a higher precision is stored as a text. */
 const NUMBER_DIGITS_MAX = 15;
 const BIGINT_DIGITS = 19;
+/** The exponent is short, because its zeros are written out. */
+const DECIMAL = /^([+-]?)(?=\.?\d)(\d*)(?:\.(\d*))?(?:e([+-]?\d{1,3}))?$/i;
 
 const typeOfColumn = ({ columns }: Declarations, name: string): string => columns?.find((column) => column.name === name)?.type ?? "";
 
@@ -75,12 +77,23 @@ export function longNumbersOf(table: Declarations, name: string): LongNumbers | 
   return type === "bigint" ? type : null;
 }
 
-/** Returns a number or its digits as a column stores them. Other values stay as they are. */
-export function storedNumber(form: LongNumbers, value: Json): Json {
-  const [, sign, whole, decimals = ""] = (typeof value !== "object" && /^(-?)0*(\d+)(?:\.(\d*?)0*)?$/.exec(String(value).trim())) || [];
-  if (whole === undefined) return value;
-  if (form !== "bigint") return `${sign}${whole}.${decimals.padEnd(form.scale, "0")}`.replace(/\.$/, "");
-  return BigInt(whole) <= 2n ** 53n ? Number(value) : `${sign}${whole.padStart(BIGINT_DIGITS, "0")}`;
+/** Returns a number or its text as a column stores it, but never rounded to the scale. Null for other values. */
+export function storedNumber(form: LongNumbers, value: Json): string | number | null {
+  const parts = typeof value === "object" ? null : DECIMAL.exec(String(value).trim());
+  if (!parts || !Number.isFinite(Number(value))) return null;
+  const [, prefix, before = "", after = "", exponent = "0"] = parts;
+  const [whole, decimals] = splitDigits(before + after, before.length + Number(exponent));
+  const sign = prefix === "-" && (whole !== "0" || decimals !== "") ? "-" : "";
+  if (form === "bigint" && BigInt(whole) <= 2n ** 53n) return Number(value);
+  const digits = form === "bigint" ? `${whole.padStart(BIGINT_DIGITS, "0")}.${decimals}` : `${whole}.${decimals.padEnd(form.scale, "0")}`;
+  return sign + digits.replace(/\.$/, "");
+}
+
+/** Returns the digits before and after a point, which may lie outside of them, without needless zeros. */
+function splitDigits(digits: string, point: number): [string, string] {
+  const at = Math.max(point, 1);
+  const padded = ("0".repeat(at - point) + digits).padEnd(at, "0");
+  return [padded.slice(0, at).replace(/^0+(?=\d)/, ""), padded.slice(at).replace(/0+$/, "")];
 }
 
 /** Returns a value as a reader expects it: a date without midnight, and a long number without padding. */

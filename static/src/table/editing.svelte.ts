@@ -1,11 +1,14 @@
-import { messageOf, run, type WriteSummary } from "../api/client";
+import { messageOf, run, write, type WriteSummary } from "../api/client";
 import { reql } from "../api/reql";
 import type { Document } from "../api/types";
 import { catalog } from "../lib/catalog.svelte";
 import { formatCount, plural } from "../lib/format";
 import { toasts } from "../lib/toasts.svelte";
-import { CHANGED_MEANWHILE, editQuery, storedQuery, type Edit, type TableName } from "./edits";
+import { CHANGED_MEANWHILE, editQuery, insertQuery, storedQuery, type Edit, type TableName } from "./edits";
 import { EditHistory, type Step } from "./history";
+
+/** The server has refused one document, as opposed to the whole request. */
+class Refusal extends Error {}
 
 /** Applies and undoes edits. Shared by all tables, so that edits can still be undone after leaving a page. */
 class Editing {
@@ -72,15 +75,33 @@ class Editing {
     this.refresh();
   }
 
-  /** Skips documents that have been changed since, unless that leaves none. */
+  /**
+   * Skips documents that have been changed since, unless that leaves none. Foreign and unique keys can make an
+   * edit depend on a later one, so refused edits are tried again as long as others succeed.
+   */
   async #applyWherePossible(step: Step): Promise<void> {
     let skipped = 0;
-    for (const edit of this.#withProgress(step)) {
-      await store(step.place, edit).catch((error: unknown) => {
-        skipped += 1;
-        if (messageOf(error) !== CHANGED_MEANWHILE || skipped === step.edits.length) throw error;
-      });
+    let edits = step.edits;
+    while (edits.length > 0) {
+      const refused = new Map<Edit, Refusal>();
+      for (const edit of this.#withProgress({ ...step, edits })) {
+        await store(step.place, edit).catch((error: unknown) => {
+          if (messageOf(error) === CHANGED_MEANWHILE) skipped += 1;
+          else if (error instanceof Refusal) refused.set(edit, error);
+          else throw error;
+        });
+      }
+      if (refused.size === edits.length) {
+        // Deleted documents that refer to each other in a cycle can only return together.
+        const deleted = edits.flatMap(({ before, after }) => (!before && after ? [after] : []));
+        if (deleted.length < edits.length) throw [...refused.values()][0];
+        await write(insertQuery(step.place, catalog.declarations(step.place), deleted));
+        break;
+      }
+      // Reversed, a chain that was in the wrong order needs only one more round.
+      edits = [...refused.keys()].reverse();
     }
+    if (skipped > 0 && skipped === step.edits.length) throw new Error(CHANGED_MEANWHILE);
     if (skipped > 0) toasts.fail(`Skipped ${plural(skipped, "document")} that had been changed in the meantime.`);
   }
 
@@ -111,7 +132,7 @@ export function editsOf({ changes = [] }: WriteSummary): Edit[] {
 async function store(place: TableName, edit: Edit): Promise<Edit[]> {
   const summary = await run<WriteSummary>(editQuery(place, catalog.declarations(place), edit));
   const reason = summary.first_error;
-  if (reason !== undefined) throw new Error(reason.startsWith("Duplicate primary key") ? CHANGED_MEANWHILE : reason);
+  if (reason !== undefined) throw new Refusal(reason.startsWith("Duplicate primary key") ? CHANGED_MEANWHILE : reason);
   return editsOf(summary);
 }
 

@@ -23,16 +23,19 @@ export const CHANGED_MEANWHILE = "Another user has changed this document in the 
  * that neither an edit nor its undoing overwrites the change of another user.
  */
 export function editQuery(place: TableName, table: Declarations, { before, after }: Edit): Query {
-  if (!before) {
-    const document = withoutFields(after ?? {}, computedFields(table));
-    return reql`${tableQuery(place.database, place.table)}.insert(${literalOf(table, document, {})}, {returnChanges: true})`;
-  }
+  if (!before) return insertQuery(place, table, [after ?? {}]);
   // Undoing an edit renews these fields, which must not prevent undoing the one before.
   const stamped = stampedFields(table);
   const isCurrent = reql`doc.ne(null).and(${equals(stamped.length > 0 ? reql`doc.without(${stamped})` : reql`doc`, withoutFields(before, stamped))})`;
   const refusal = reql`r.error(${CHANGED_MEANWHILE})`;
   const next = after && literalOf(table, after, before);
   return reql`${storedQuery(place, table, before)}.replace(doc => r.branch(${isCurrent}, ${next}, ${refusal}), {returnChanges: true}).default(${refusal})`;
+}
+
+/** Inserts documents in one write, so they may refer to each other. */
+export function insertQuery(place: TableName, table: Declarations, documents: Document[]): Query {
+  const literals = documents.map((document) => literalOf(table, withoutFields(document, computedFields(table)), {}));
+  return reql`${tableQuery(place.database, place.table)}.insert([${new Query(literals.join(","))}], {returnChanges: true})`;
 }
 
 /** Selects the stored version of a document, as `byKey` does. */

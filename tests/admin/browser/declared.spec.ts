@@ -57,6 +57,7 @@ test("long numbers are shown, sorted and compared as numbers", async ({ page, re
     ["desc=total", [3, 2, 1, 0, 4]],
     ["desc=id", [4, 3, 2, 1, 0]],
     ['where=["total","ge",9.5]', [2, 3]],
+    ['where=["total","gt",".95e1"]', [3]],
     ['where=["total","eq","100"]', [3]],
     [`where=["id","gt","${ids[0]}"]&where=["id","le","${ids[3]}"]`, [1, 2, 3]],
   ];
@@ -64,6 +65,25 @@ test("long numbers are shown, sorted and compared as numbers", async ({ page, re
     await open(page, `tables/test/sums?${parameters}`);
     await expect(page.getByRole("gridcell"), parameters).toHaveText(rows.flatMap((at) => ["", ids[at] ?? "", totals[at] ?? ""]));
   }
+  await open(page, 'tables/test/sums?where=["total","gt","1,000"]');
+  await expect(page.getByRole("alert")).toContainText("“1,000” is not a number");
+  await press(page, "total > “1,000”");
+  await press(page, "Apply");
+  await expect(page.getByRole("dialog").getByRole("alert")).toContainText("not a number");
+});
+
+test("Undo restores rows that refer to each other, in any order and in a cycle", async ({ page, request }) => {
+  await sql(request, `CREATE TABLE emp (id int PRIMARY KEY, boss int REFERENCES emp (id));
+    INSERT INTO emp VALUES (1, null), (2, 1), (3, 2), (4, 5), (5, 3), (6, 7), (7, 6)`);
+  const before = await sql(request, "SELECT * FROM emp ORDER BY id");
+  await open(page, 'tables/test/emp?where=["id","gt",0]');
+  await press(page, "Edit all");
+  await page.getByRole("menuitem", { name: "Delete all" }).click();
+  await press(page, "Delete 7 documents");
+  await expect(page.getByText("0 found")).toBeVisible();
+  await press(page, "Undo");
+  await expect(page.getByText("Undone: Deleted 7 documents")).toBeVisible();
+  expect(await sql(request, "SELECT * FROM emp ORDER BY id")).toEqual(before);
 });
 
 test("a new document gets its defaults, and deletions respect foreign keys", async ({ page, request }) => {

@@ -1,5 +1,5 @@
 import type { Locator, Page } from "@playwright/test";
-import { createTable, expect, expectAccessible, expectFits, exportAs, open, query, test, type } from "./support";
+import { createTable, expect, expectAccessible, expectComplaint, expectFits, exportAs, open, query, test, type } from "./support";
 
 const FILMS = `r.range(60).map(n => ({Award: null, Budget: n.mul(10), Code: "007", Genre: r.expr(["Drama", "Comedy", null]).nth(n.mod(3)),
   Title: r.expr("Film ").add(n.coerceTo("string")), latitude: n, longitude: -89.23450472, look: [n, 1, 2]}))`;
@@ -115,6 +115,45 @@ test("all matches are changed and deleted after a count", async ({ page, request
   await choose(page, "Edit all", "Delete all documents");
   await expect(button(page, "Delete 61 documents")).toBeDisabled();
 });
+
+for (const [filter, fallsBack] of [
+  ['where=["state","eq","r.row"]', false],
+  ['filter=r.row("state").eq("r.row") // comment', false],
+  ['filter=r.row("state").eq("r.row"), {default: true}', true],
+  ['filter=job => job("state").eq("r.row").and(r.table("films").count().gt(0))', true],
+] as const) {
+  test(`a document that stops matching during a write is spared: ${filter}`, async ({ page, request }) => {
+    const jobs = (): Promise<unknown> => query(request, 'r.table("jobs").orderBy("id")("n")');
+    await createTable(request, "jobs", '[{id: 1, state: "r.row", n: 1}, {id: 2, state: "keep", n: 2}]');
+    if (fallsBack) expectComplaint(/400/);
+    // Each write gets a stale selection, in which the second document still matches.
+    await page.route("**/api/query", (route) => {
+      const body = route.request().postDataJSON();
+      const stale = body.query
+        .replace(/^[^]*\.filter\([^]*(?=\.forEach\()/, 'r.table("jobs").merge({state: "r.row"})')
+        .replace(/^[^]*\.filter\([^]*(?=\.(?:replace|update|delete)\()/, 'r.table("jobs")');
+      return route.continue({ postData: { ...body, query: stale } });
+    });
+    await open(page, `tables/test/jobs?${encodeURI(filter)}`);
+    await choose(page, "Edit all", "Change all matches");
+    await button(page, "ReQL").click();
+    for (const [change, outcome] of [["job => null", "1 needed no change."], ['{n: r.row("n").add(10)}', "Changed 1 document of jobs."]] as const) {
+      await page.getByLabel("Object or function").fill(change);
+      await button(page, "Change 1 document").click();
+      await expect(page.getByRole("alert")).toContainText(`${outcome} 1 failed. The first reason: Another user`);
+    }
+    expect(await jobs()).toEqual([11, 2]);
+
+    await button(page, "Cancel").click();
+    await choose(page, "Edit all", "Delete all matches");
+    await button(page, "Delete 1 document").click();
+    await expect(page.getByRole("alert")).toContainText("Deleted 1 document of jobs. 1 failed.");
+    expect(await jobs()).toEqual([2]);
+    await button(page, "Cancel").click();
+    await button(page, "Undo").first().click();
+    await expect.poll(jobs).toEqual([11, 2]);
+  });
+}
 
 test("conditions work for any name and any mixture of types", async ({ page, request }) => {
   const name = 'a.b")&#?[]';
