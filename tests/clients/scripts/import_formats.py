@@ -127,6 +127,24 @@ def layouts():
     check("several texts above the names", documents, [{"id": 1, "a": "x", "b": 2}])
     rows = [["id", "n", "date", "price"], ["a", "=1+1", 45322, "$5"], ["North Total", 2], ["b", 3, 45323, "$6"]]
     says("doubtful cells", imported_sheet(rows)[1], "stored result 0", "(North Total)", "date:time", "price:number")
+    documents, _ = imported_sheet([["id", "name"], ["a", "b"], ["c", "d"], [], ["e", "f", "check"], ["g", "h"]])
+    check("a remark beside a row", [document["id"] for document in documents], ["a", "c", "e", "g"])
+
+
+def number_formats():
+    day = dt.datetime(2024, 1, 1, tzinfo=UTC)
+    cells = [("#,##0.00 EUR", 1234.5, 1234.5), ("0.0 km", 0.5, 0.5), ("CHF 0", 7, 7), ("00.00", 7, 7),
+             (r"00000\-0000", 21341234, "02134-1234"), ("00000;@", 2134, "02134"), ("00", 123, "123"),
+             ("h:mm", 1.0625, "25:30:00"), ("mm:ss.0", 0.5, "12:00:00"), ("h:mm", 43830, day), ("d.m.yy h:00", 43830, day)]
+    with xlsxwriter.Workbook("formats.xlsx", {"date_1904": True}) as book:
+        sheet = book.add_worksheet()
+        sheet.write_row(0, 0, ["id", "day", "value"])
+        for row, (form, value, _) in enumerate(cells, 1):
+            sheet.write_row(row, 0, [row, 43830])
+            sheet.write(row, 2, value, book.add_format({"num_format": form}))
+    documents, _ = imported("formats.xlsx", "--types", "day:time")
+    check("formats", [document["value"] for document in documents], [expected for _, _, expected in cells])
+    check("days since 1904", documents[0]["day"], day)
 
 
 def bad_workbooks():
@@ -210,6 +228,11 @@ def several_files():
     keys = {name: r.db("each").table(name).info()["primary_key"].run(conn) for name in r.db("each").table_list().run(conn)}
     check("a table for each", keys, {"a_1": "id", "b": "id", "RELAXED": "_id"})
     refused(["a 1.csv", "report.xlsx"], "--sheet")
+    Path("nothing.json").write_text("")
+    Path("none.json").write_text("[]")
+    documents, messages = imported("none.json", "nothing.json", "RELAXED.json", key="_id")
+    check("empty collections", len(documents), 1)
+    says("empty collections", messages, "nothing.json has no documents")
 
 
 def parquet():
@@ -231,6 +254,25 @@ def parquet():
     check("no rows", imported("empty.parquet")[0], [])
     Path("cut.parquet").write_bytes(Path("zstd").read_bytes()[:-100])
     refused(["cut.parquet"], "damaged or incomplete")
+
+
+def parquet_values():
+    values = {"bool": pa.array([True]), "decimal": pa.array([decimal.Decimal("1.5")]), "bytes": pa.array([b"abcd"], pa.binary(4))}
+    columns = {name: array.dictionary_encode() for name, array in values.items()}
+    columns["nested"] = pa.LargeListArray.from_arrays([0, 1], columns["bool"])
+    columns["pair"] = pa.array([[1, 2]], pa.list_(pa.int8(), 2))
+    columns["float"] = pa.array([2.0**31], pa.float32())
+    columns["json"] = pa.array([json.dumps([2**60 + 1, 1])], pa.json_())
+    columns["scalar"] = pa.array([str(2**64 - 1)], pa.json_())
+    pq.write_table(pa.table({"id": [1], **columns}), "values.parquet")
+    documents, messages = imported("values.parquet")
+    check("values", documents, [{"id": 1, "bool": True, "decimal": 1.5, "bytes": b"abcd", "nested": [True], "pair": [1, 2],
+                                 "float": 2**31, "json": [str(2**60 + 1), 1], "scalar": str(2**64 - 1)}])
+    says("long integers in JSON", messages, "more digits than ReQL holds: 2")
+    rows = [{"id": 1, "zip": "01234", "code": "01", "month": "01"}, {"id": 2, "zip": "12345", "code": "1", "month": "12"},
+            {"id": 3, "zip": None, "code": "2", "month": "12"}]
+    pq.write_to_dataset(pa.Table.from_pylist(rows), "parts", partition_cols=["zip", "code", "month"])
+    check("partitions", imported(*Path("parts").rglob("*.parquet"))[0], [dict(row, month=int(row["month"])) for row in rows])
 
 
 for part in sys.argv[1:]:

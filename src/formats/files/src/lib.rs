@@ -23,6 +23,7 @@ mod format;
 mod json;
 mod message;
 mod parquet;
+mod partition;
 mod pipe;
 mod source;
 mod table;
@@ -30,7 +31,7 @@ mod text;
 mod value;
 mod workbook;
 
-use std::collections::HashSet;
+use std::collections::{BTreeSet, HashSet};
 
 use photondb_datum::Datum;
 
@@ -38,9 +39,10 @@ pub use destination::Destination;
 pub use error::FileError;
 pub use exact::exact_number;
 pub use format::Format;
-pub use json::{DocumentPath, has_more_values, notes_on_json, parse_json};
+pub use json::{DocumentPath, has_more_values, notes_on_json, parse_json, quote_long_integers};
 pub use message::{Advice, Message, Occurrences, OptionName, Setting, SettingValue, Syntax};
 pub use parquet::{OpenParquet, enable_parquet};
+pub use partition::{partition_keys, text_partition_keys};
 pub use pipe::Pipe;
 pub use source::{Seekable, Source};
 pub use table::{DateOrder, DecimalMark, Delimiter, is_formula, write_record};
@@ -79,6 +81,10 @@ pub struct ReadOptions {
     pub key_field: Option<String>,
     /// Whether JSON is imported without converting MongoDB's types or looking into wrappers.
     pub as_written: bool,
+    /// Whether JSON without any text has no documents, instead of being an error.
+    pub may_be_empty: bool,
+    /// The [`text_partition_keys`] of all Parquet files that are imported together.
+    pub text_partition_keys: BTreeSet<String>,
     /// Whether the file was created by an export, in which `null` is a value.
     pub is_export: bool,
     /// How an export of this program has written the cells. They are then read exactly.

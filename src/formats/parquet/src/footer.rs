@@ -33,10 +33,10 @@ impl Footer {
                 ArrowReaderOptions::new().with_parquet_schema(Arc::new(schema)),
             )?;
         }
-        if leaves.iter().any(|leaf| leaf.physical_type() == PhysicalType::INT96) {
-            let mut rest = leaves.iter();
-            let fields: Fields =
-                metadata.schema().fields().iter().map(|field| with_microseconds(field, &mut rest)).collect();
+        let mut rest = leaves.iter();
+        let fields: Fields =
+            metadata.schema().fields().iter().map(|field| decoded_field(field, &mut rest)).collect();
+        if fields != *metadata.schema().fields() {
             let options = ArrowReaderOptions::new().with_schema(Arc::new(Schema::new(fields)));
             metadata = ArrowReaderMetadata::try_new(Arc::clone(metadata.metadata()), options)?;
         }
@@ -88,9 +88,10 @@ fn with_raw_intervals(stored: &TypePtr) -> Result<TypePtr, ParquetError> {
     }))
 }
 
-/// Decodes Spark's old timestamps as microseconds, because nanoseconds end in 2262.
-fn with_microseconds(field: &FieldRef, leaves: &mut Iter<'_, ColumnDescPtr>) -> FieldRef {
-    let mut convert = |inner| with_microseconds(inner, leaves);
+/// Decodes Spark's old timestamps as microseconds, because nanoseconds end in 2262. Dictionaries are
+/// decoded as their values, because the decoder can only build them for some types.
+fn decoded_field(field: &FieldRef, leaves: &mut Iter<'_, ColumnDescPtr>) -> FieldRef {
+    let mut convert = |inner| decoded_field(inner, leaves);
     let kind = match field.data_type() {
         DataType::Struct(fields) => DataType::Struct(fields.iter().map(convert).collect()),
         DataType::Map(entries, is_sorted) => DataType::Map(convert(entries), *is_sorted),
@@ -99,8 +100,9 @@ fn with_microseconds(field: &FieldRef, leaves: &mut Iter<'_, ColumnDescPtr>) -> 
         | DataType::ListView(item)
         | DataType::LargeListView(item)
         | DataType::FixedSizeList(item, _) => DataType::List(convert(item)),
-        other => match leaves.next().map(|leaf| leaf.physical_type()) {
-            Some(PhysicalType::INT96) => DataType::Timestamp(TimeUnit::Microsecond, None),
+        other => match (leaves.next().map(|leaf| leaf.physical_type()), other) {
+            (Some(PhysicalType::INT96), _) => DataType::Timestamp(TimeUnit::Microsecond, None),
+            (_, DataType::Dictionary(_, values)) => values.as_ref().clone(),
             _ => other.clone(),
         },
     };

@@ -4,14 +4,9 @@ use std::path::Path;
 
 use percent_encoding::percent_decode_str;
 use photondb_datum::{Datum, Text};
-use photondb_files::{Message, exact_number};
+use photondb_files::{Message, ReadOptions, exact_number, partition_keys, text_partition_keys};
 
 use crate::footer::Footer;
-
-/// The names of the partition for null: that of Hive and Spark, and that of DuckDB.
-const NULL_PARTITIONS: [&str; 2] = ["__HIVE_DEFAULT_PARTITION__", "NULL"];
-/// Months, days and hours have this many digits with a leading zero. Longer numbers with one are codes.
-const PADDED_DIGITS_MAX: usize = 2;
 
 /// A column whose values follow from the position of the row.
 pub struct ImpliedColumn {
@@ -26,10 +21,11 @@ enum Values {
 
 impl ImpliedColumn {
     /// The implied columns of the file at a path.
-    pub fn find_all(path: &str, footer: &Footer) -> Vec<Self> {
+    pub fn find_all(path: &str, footer: &Footer, options: &ReadOptions) -> Vec<Self> {
         let indexes = footer.annotations("pandas", "index_columns").unwrap_or_default();
-        let partitions =
-            Path::new(path).iter().rev().skip(1).map_while(|folder| Self::from_folder(folder.to_str()?));
+        let text_keys = &text_partition_keys(&[path]) | &options.text_partition_keys;
+        let partitions = partition_keys(Path::new(path))
+            .map(|(name, text)| Self::from_partition(name, text, text_keys.contains(name)));
         indexes.iter().filter_map(Self::from_range_index).chain(partitions).collect()
     }
 
@@ -40,19 +36,11 @@ impl ImpliedColumn {
         Some(Self { name: index.get("name")?.as_text()?.clone(), values: Values::Range { start, step } })
     }
 
-    /// Parses a name such as `year=2024`.
-    fn from_folder(folder: &str) -> Option<Self> {
+    fn from_partition(name: &str, text: Option<&str>, is_text: bool) -> Self {
         let decode = |text| percent_decode_str(text).decode_utf8_lossy().into_owned();
-        let (name, text) = folder.split_once('=')?;
-        let is_integer = text
-            .parse::<i64>()
-            .is_ok_and(|number| text.len() <= PADDED_DIGITS_MAX || number.to_string() == text);
-        let value = match exact_number(text) {
-            Some(number) if is_integer => number,
-            _ if NULL_PARTITIONS.contains(&text) => Datum::Null,
-            _ => Datum::string(decode(text)),
-        };
-        Some(Self { name: decode(name).into(), values: Values::Partition(value) })
+        let value = text
+            .and_then(|text| if is_text { Some(Datum::string(decode(text))) } else { exact_number(text) });
+        Self { name: decode(name).into(), values: Values::Partition(value.unwrap_or(Datum::Null)) }
     }
 
     /// The value in a row, which counts from 0.

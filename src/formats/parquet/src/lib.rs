@@ -94,7 +94,7 @@ impl ParquetRows {
         if let Some(column) = columns.iter().find(|column| !names.insert(column.name.clone())) {
             return Err(FileError::whole(name, format!("two columns have the name `{}`", column.name)));
         }
-        let mut implied = ImpliedColumn::find_all(name, &footer);
+        let mut implied = ImpliedColumn::find_all(name, &footer, options);
         implied
             .retain(|column| cold.is_none() && is_wanted(&column.name) && names.insert(column.name.clone()));
         description

@@ -1,9 +1,9 @@
 //! Converting the values of Arrow to those of ReQL.
 
-use arrow::array::{Array, AsArray, StructArray, downcast_dictionary_array};
+use arrow::array::{Array, AsArray, StructArray};
 use arrow::datatypes::{
-    DataType, Date32Type, Date64Type, Float64Type, Int32Type, Int64Type, TimeUnit, TimestampMicrosecondType,
-    TimestampMillisecondType, TimestampNanosecondType, TimestampSecondType,
+    DataType, Date32Type, Date64Type, Float32Type, Float64Type, Int32Type, Int64Type, TimeUnit,
+    TimestampMicrosecondType, TimestampMillisecondType, TimestampNanosecondType, TimestampSecondType,
 };
 use arrow::util::display::array_value_to_string;
 use parquet::basic::{ConvertedType, LogicalType};
@@ -11,7 +11,7 @@ use parquet::schema::types::ColumnDescPtr;
 use photondb_datum::json::{self, ParseLimits};
 use photondb_datum::pseudo::{TIME_ZONE_UTC, time};
 use photondb_datum::{Datum, ObjectBuilder, Text};
-use photondb_files::{Message, Occurrences, exact_number};
+use photondb_files::{Message, Occurrences, exact_number, quote_long_integers};
 use uuid::Uuid;
 
 use crate::footer::take_leaves;
@@ -52,6 +52,9 @@ impl Converter {
             DataType::Boolean => Datum::Bool(array.as_boolean().value(at)),
             DataType::Int32 => Datum::Number(array.as_primitive::<Int32Type>().value(at).into()),
             DataType::Float64 => self.float(array.as_primitive::<Float64Type>().value(at)),
+            DataType::Float32 if array.as_primitive::<Float32Type>().value(at).fract() == 0.0 => {
+                self.float(array.as_primitive::<Float32Type>().value(at).into())
+            }
             // By way of the text, 0.1 does not become 0.10000000149.
             DataType::Float16 | DataType::Float32 => self.float(text()?.parse().unwrap_or(f64::NAN)),
             DataType::Int64 if self.has_declared_numbers => {
@@ -77,22 +80,28 @@ impl Converter {
             }
             DataType::Timestamp(unit, _) => self.timestamp(array, at, *unit),
             DataType::List(_) => self.items(&array.as_list::<i32>().value(at), leaves)?,
-            DataType::LargeList(_) => self.items(&array.as_list::<i64>().value(at), leaves)?,
-            DataType::ListView(_) => self.items(&array.as_list_view::<i32>().value(at), leaves)?,
-            DataType::LargeListView(_) => self.items(&array.as_list_view::<i64>().value(at), leaves)?,
-            DataType::FixedSizeList(..) => self.items(&array.as_fixed_size_list().value(at), leaves)?,
             DataType::Struct(_) => self.fields(array.as_struct(), at, leaves)?,
             DataType::Map(..) => self.entries(&array.as_map().value(at), leaves)?,
-            _ => downcast_dictionary_array!(
-                array => return self.value(array.values(), array.key(at).unwrap_or_default(), leaves),
-                // Other strings, times of day and durations.
-                _ => Datum::string(text()?)
-            ),
+            // Other strings, times of day and durations.
+            _ => Datum::string(text()?),
         };
-        match leaves {
-            [leaf] => with_logical_type(value, leaf),
+        match (leaves, &value) {
+            ([leaf], Datum::String(text)) if leaf.converted_type() == ConvertedType::JSON => self.json(text),
+            ([leaf], _) => with_logical_type(value, leaf),
             _ => Ok(value),
         }
+    }
+
+    fn json(&mut self, text: &str) -> Result<Datum, String> {
+        // The JSON of the cold tier was written from numbers of ReQL.
+        if self.has_declared_numbers {
+            return parse_json(text);
+        }
+        let quoted = quote_long_integers(text.as_bytes(), |integer| {
+            self.long_numbers.add(self.line, || integer.to_owned());
+            true
+        });
+        parse_json(&String::from_utf8_lossy(&quoted))
     }
 
     /// DuckDB writes `infinity` as the highest number of days or ticks.
@@ -206,10 +215,9 @@ fn interval(bytes: &[u8]) -> Option<Datum> {
     Some(Datum::string(format!("P{months}M{days}DT{}S", f64::from(milliseconds) / 1000.0)))
 }
 
-/// Parses the JSON, UUID or interval that a column stores as text or as bytes.
+/// Parses the UUID or interval that a column stores as bytes.
 fn with_logical_type(value: Datum, leaf: &ColumnDescPtr) -> Result<Datum, String> {
     match (leaf.logical_type_ref(), &value) {
-        (_, Datum::String(text)) if leaf.converted_type() == ConvertedType::JSON => parse_json(text),
         (_, Datum::Binary(bytes)) if leaf.converted_type() == ConvertedType::INTERVAL => {
             Ok(interval(bytes).unwrap_or(value))
         }
@@ -227,7 +235,6 @@ pub fn type_name(kind: &DataType, leaves: &[ColumnDescPtr]) -> &'static str {
         ([leaf], _) if leaf.converted_type() == ConvertedType::JSON => "json",
         ([leaf], _) if leaf.converted_type() == ConvertedType::INTERVAL => "string",
         ([leaf], _) if leaf.logical_type_ref() == Some(&LogicalType::Uuid) => "string",
-        (_, DataType::Dictionary(_, values)) => type_name(values, leaves),
         (_, DataType::Boolean) => "bool",
         (_, DataType::Date32 | DataType::Date64 | DataType::Timestamp(..)) => "time",
         (

@@ -23,7 +23,12 @@ fn run(parts: &[&str], checks: usize) {
 
 #[test]
 fn workbooks_and_exports_of_mongodb() {
-    run(&["workbooks", "bad_workbooks", "layouts", "mongodb", "other_forms_of_mongodb", "several_files"], 31);
+    run(&["workbooks", "bad_workbooks", "layouts", "mongodb", "other_forms_of_mongodb", "several_files"], 34);
+}
+
+#[test]
+fn number_formats_of_workbooks() {
+    run(&["number_formats"], 2);
 }
 
 #[test]
@@ -33,7 +38,7 @@ fn exports_and_dumps_are_not_converted() {
 
 #[test]
 fn parquet_files() {
-    run(&["parquet"], 6);
+    run(&["parquet", "parquet_values"], 9);
 }
 
 #[test]

@@ -10,7 +10,7 @@ use super::extended::ExtendedJson;
 use super::features::{FeatureFilter, are_features};
 use super::geometry::Geometries;
 use super::path::{DocumentPath, PathFilter};
-use super::scan::{extended_json_type, has_more_values, rounded_number};
+use super::scan::{begins_with_mongodb_key, extended_json_type, has_more_values, rounded_number};
 use super::tidy::{Tidied, tidy};
 use super::wrapper;
 use crate::destination::{Destination, type_name};
@@ -49,6 +49,8 @@ pub struct JsonDocuments {
     non_finite: Occurrences,
     /// Converts MongoDB's Extended JSON, unless documents are imported as they are written.
     extended: Option<ExtendedJson>,
+    /// Whether the text has shown signs of MongoDB, whose relaxed mode does not mark long integers.
+    is_from_mongodb: bool,
     /// Removes everything but the array or the map of the documents.
     path_filter: Option<PathFilter>,
     /// The field for the keys of a map.
@@ -92,7 +94,7 @@ impl JsonDocuments {
         let table_key = options.destination.as_ref().map_or(DEFAULT_KEY, Destination::primary_key);
         let first_bracket = head.iter().find(|byte| matches!(byte, b'{' | b'['));
         let mut splitter = Splitter::new(name);
-        if format == Format::Ndjson || options.documents.is_some() {
+        if format == Format::Ndjson || options.documents.is_some() || options.may_be_empty {
             splitter = splitter.with_empty_allowed();
         }
         if let Some(bytes) = options.document_bytes_max {
@@ -115,6 +117,7 @@ impl JsonDocuments {
             rounded: Occurrences::default(),
             non_finite: Occurrences::default(),
             extended: (!is_as_written).then(ExtendedJson::default),
+            is_from_mongodb: extended_json_type(head).is_some(),
             path_filter: options.documents.clone().map(PathFilter::new),
             key_field: options.key_field.as_deref().unwrap_or(table_key).into(),
             is_key_field_unused: options.key_field.is_some(),
@@ -224,8 +227,7 @@ impl JsonDocuments {
 
     /// Starts again with the documents inside the only one.
     fn open_wrapper(&mut self, HeldWrapper { row, mut text, path }: HeldWrapper) {
-        let note = format!("the documents are those in {}", wrapper::place(&path));
-        self.wrapper = Some(Message::new(note).with(Advice::as_written("import the file as one document")));
+        self.wrapper = Some(wrapper::opened_note(row.document, &path));
         self.may_be_wrapper = false;
         self.rounded = Occurrences::default();
         self.non_finite = Occurrences::default();
@@ -253,10 +255,10 @@ impl JsonDocuments {
     fn read_document(&mut self) -> Result<Row, FileError> {
         let line = self.line();
         let text = self.splitter.document();
-        let extended = self
-            .extended
-            .as_mut()
-            .filter(|extended| extended.is_used() || extended_json_type(text).is_some());
+        self.is_from_mongodb = self.is_from_mongodb
+            || self.count == 0 && begins_with_mongodb_key(text)
+            || extended_json_type(text).is_some();
+        let extended = self.extended.as_mut().filter(|_| self.is_from_mongodb);
         let quoted = extended.map(|extended| extended.quote_long_integers(text, line));
         let mut document = self.parse(quoted.as_deref()).map_err(|error| self.with_path_advice(error))?;
         if let Some(extended) = self.extended.as_mut().filter(|_| quoted.is_some()) {
@@ -348,6 +350,7 @@ impl JsonDocuments {
             self.non_finite
                 .note("documents with numbers that JSON cannot express", "these are imported as null"),
             self.wrapper.clone(),
+            self.path_filter.as_ref().and_then(PathFilter::note),
             self.is_key_field_unused.then(|| {
                 Message::new(format!("`{}` gets no keys, because no map is read", self.key_field))
                     .with(other_path())

@@ -110,22 +110,14 @@ impl ExtendedJson {
     /// Puts quotes around the integers that a number cannot hold. The relaxed mode writes them
     /// without `$numberLong`.
     pub fn quote_long_integers(&mut self, text: &[u8], line: u64) -> Vec<u8> {
-        let mut quoted = Vec::with_capacity(text.len());
-        let mut lexer = Lexer::default();
-        let mut word_start = 0;
-        for byte in text {
-            let is_word = lexer.push(*byte) == Lexeme::Plain && !b",:[]{}".contains(byte);
-            if !is_word {
-                if let Some(integer) = long_integer(&quoted[word_start..]) {
-                    self.long_numbers.add(line, || integer.to_owned());
-                    quoted.insert(word_start, b'"');
-                    quoted.push(b'"');
-                }
-                word_start = quoted.len() + 1;
+        quote_long_integers(text, |integer| {
+            // MongoDB has no longer integers, so these are doubles.
+            let is_quoted = integer.parse::<i64>().is_ok();
+            if is_quoted {
+                self.long_numbers.add(line, || integer.to_owned());
             }
-            quoted.push(*byte);
-        }
-        quoted
+            is_quoted
+        })
     }
 
     /// Messages about the documents so far.
@@ -145,11 +137,33 @@ impl ExtendedJson {
     }
 }
 
+/// Puts quotes around the integers of a JSON text that are beyond 2^53, if `is_quoted` accepts them.
+pub fn quote_long_integers(text: &[u8], mut is_quoted: impl FnMut(&str) -> bool) -> Vec<u8> {
+    let mut quoted = Vec::with_capacity(text.len() + 1);
+    let mut lexer = Lexer::default();
+    let mut word_start = 0;
+    // The blank ends a text that is only a number.
+    for byte in text.iter().chain(b" ") {
+        let is_word = lexer.push(*byte) == Lexeme::Plain && !b",:[]{}".contains(byte);
+        if !is_word {
+            if long_integer(&quoted[word_start..]).is_some_and(&mut is_quoted) {
+                quoted.insert(word_start, b'"');
+                quoted.push(b'"');
+            }
+            word_start = quoted.len() + 1;
+        }
+        quoted.push(*byte);
+    }
+    quoted.pop();
+    quoted
+}
+
 fn long_integer(word: &[u8]) -> Option<&str> {
     if word.len() <= f64::DIGITS as usize {
         return None;
     }
-    str::from_utf8(word).ok().filter(|word| word.parse::<i64>().is_ok() && exact_number(word).is_none())
+    let is_integer = word.strip_prefix(b"-").unwrap_or(word).iter().all(u8::is_ascii_digit);
+    str::from_utf8(word).ok().filter(|word| is_integer && exact_number(word).is_none())
 }
 
 fn date(inner: &Datum) -> Option<Datum> {

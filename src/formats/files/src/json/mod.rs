@@ -15,6 +15,7 @@ use std::io::Read;
 use photondb_datum::json::{self, ParseLimits};
 use photondb_datum::{Datum, DatumError};
 
+pub use extended::quote_long_integers;
 pub use features::are_features;
 pub use path::DocumentPath;
 pub use scan::{has_more_values, rounded_number};

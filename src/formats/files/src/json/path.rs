@@ -8,6 +8,7 @@ use photondb_datum::Text;
 use photondb_datum::json::{self, ParseLimits};
 
 use super::lexer::{Lexeme, Lexer};
+use crate::message::{Message, Occurrences};
 
 /// Maximum length of the name of a field outside of the documents, in bytes.
 const NAME_BYTES_MAX: usize = 64 * 1024;
@@ -68,6 +69,10 @@ pub struct PathFilter {
     /// For each document that was passed on but not read yet, its key if it is in a map.
     keys: VecDeque<Option<Text>>,
     has_found: bool,
+    /// The first line of the outermost value, until the path is found in it.
+    searched_line: Option<u64>,
+    /// The outermost values that lack the path.
+    skipped: Occurrences,
     line_breaks: u64,
     problem: Option<String>,
 }
@@ -104,6 +109,11 @@ impl PathFilter {
     /// The line and the reason why no further documents follow.
     pub fn problem(&self) -> Option<(u64, &str)> {
         Some((self.line_breaks + 1, self.problem.as_deref()?))
+    }
+
+    /// The note about outermost values that lack the path.
+    pub fn note(&self) -> Option<Message> {
+        self.skipped.note("values without an array or object at the path", "these are skipped")
     }
 
     /// Returns whether the byte belongs to a document.
@@ -154,17 +164,26 @@ impl PathFilter {
     }
 
     fn open(&mut self, is_object: bool) {
+        if self.depth == 0 {
+            self.searched_line = Some(self.line_breaks + 1);
+        }
         let wanted = self.depth.checked_sub(1).and_then(|level| self.path.0.get(level));
         if self.name.take().as_deref() == wanted.map(String::as_str) {
             self.depth_on_path += 1;
             self.is_in_object = is_object;
-            self.has_found |= self.depth_on_path > self.path.0.len();
+            if self.depth_on_path > self.path.0.len() {
+                self.has_found = true;
+                self.searched_line = None;
+            }
         }
         self.depth += 1;
     }
 
     fn close(&mut self) {
         self.depth = self.depth.saturating_sub(1);
+        if let Some(line) = self.searched_line.take_if(|_| self.depth == 0) {
+            self.skipped.add(line, || self.path.to_string());
+        }
         self.depth_on_path = self.depth;
         self.is_in_object = self.depth > 0;
         self.name = None;

@@ -7,7 +7,9 @@ use crate::table::is_exact;
 /// Minimum number of digits of a whole number that is not exact as a double.
 const ROUNDED_DIGITS_MIN: usize = 16;
 /// The names by which MongoDB's Extended JSON marks the types that JSON lacks.
-const EXTENDED_TYPES: [&str; 14] = [
+const EXTENDED_TYPES: [&str; 16] = [
+    "$code",
+    "$dbPointer",
     "$symbol",
     "$undefined",
     "$minKey",
@@ -80,6 +82,11 @@ pub fn extended_json_type(text: &[u8]) -> Option<&'static str> {
             rest.is_some_and(|rest| rest.trim_ascii_start().starts_with(b":"))
         })
     })
+}
+
+/// Whether the first field of a document is `_id`, as in all that MongoDB stores.
+pub fn begins_with_mongodb_key(text: &[u8]) -> bool {
+    text.strip_prefix(b"{").is_some_and(|fields| fields.trim_ascii_start().starts_with(b"\"_id\""))
 }
 
 /// Whether a JSON text has more than `values_max` values. Each takes much more memory than its text

@@ -21,6 +21,8 @@ const PAGE_FIELDS: &str = "count cursor error errors hasmore limit links meta me
     nextpagetoken object odatacontext odatacount odatanextlink offset ok page pageinfo pages pagesize pagination paging \
     perpage prev previous skip status success total totalcount totalpages totalresults totalrows";
 
+/// The objects that such fields may contain, besides each other.
+const PAGE_PARTS: [&str; 4] = ["cursors", "first", "last", "self"];
 /// The `status` of a page. Another text, such as `shipped`, is data.
 const PAGE_STATUSES: [&str; 3] = ["ok", "success", "200"];
 /// An empty array with one of these names is a page without documents.
@@ -65,9 +67,9 @@ fn search(value: &Datum, path: &mut Vec<String>, is_whole_content: bool, found: 
             }
         }
         Datum::Object(object) if are_documents_by_key(object) => {
-            let is_id = |key: &str| key.starts_with('-') || key.bytes().any(|byte| byte.is_ascii_digit());
-            let is_map = object.len() >= MAP_ENTRIES_MIN || object.keys().all(|key| is_id(&key));
-            add(object.len(), is_whole_content && is_map);
+            let documents = object.values().filter(Datum::is_plain_object).count();
+            let is_map = documents >= MAP_ENTRIES_MIN || object.keys().all(|key| is_id(&key));
+            add(documents, is_whole_content && is_map);
             if !is_map {
                 search_fields(object, path, false, found);
             }
@@ -98,6 +100,7 @@ fn search_fields(
 fn is_content(name: &str, value: &Datum) -> bool {
     match value {
         Datum::Array(items) if !items.is_empty() => true,
+        Datum::Object(object) if has_entries(object) => true,
         Datum::Number(amount) if amount.fract() != 0.0 => true,
         Datum::String(status) if name.eq_ignore_ascii_case("status") => {
             !PAGE_STATUSES.iter().any(|known| known.eq_ignore_ascii_case(status))
@@ -106,19 +109,46 @@ fn is_content(name: &str, value: &Datum) -> bool {
     }
 }
 
+/// Whether an object has values by id, or objects that are not part of the description of a page.
+fn has_entries(object: &Object) -> bool {
+    object.iter().any(|(key, value)| {
+        is_id(&key) || value.is_plain_object() && !is_page_field(&key) && !PAGE_PARTS.contains(&key.as_str())
+    })
+}
+
+fn is_id(key: &str) -> bool {
+    key.starts_with('-') || key.bytes().any(|byte| byte.is_ascii_digit())
+}
+
 fn is_page_field(name: &str) -> bool {
     let letters =
         || name.bytes().filter(|byte| !byte.is_ascii_punctuation()).map(|byte| byte.to_ascii_lowercase());
     PAGE_FIELDS.split(' ').any(|known| letters().eq(known.bytes()))
 }
 
-/// Whether all values are objects, and the first two have a field in common.
+/// Whether all values are objects or null, and they have ids as keys or the first two share a field.
 fn are_documents_by_key(object: &Object) -> bool {
-    let mut values = object.values();
-    let (Some(Datum::Object(first)), Some(Datum::Object(second))) = (values.next(), values.next()) else {
-        return false;
-    };
-    object.values().all(|value| value.is_plain_object()) && first.keys().any(|key| second.contains_key(&key))
+    let values = || object.values().filter(|value| !value.is_null());
+    let Some(Datum::Object(first)) = values().next() else { return false };
+    let is_similar = |second: Datum| first.keys().any(|key| second.get(&key).is_some());
+    object.len() > 1
+        && values().all(|value| value.is_plain_object())
+        && (object.keys().all(|key| is_id(&key)) || values().nth(1).is_some_and(is_similar))
+}
+
+/// The note for a wrapper of which only the documents at a path are imported.
+pub fn opened_note(mut value: Datum, path: &DocumentPath) -> Message {
+    let mut others = Vec::new();
+    for name in &path.0 {
+        let keys = value.as_object().into_iter().flat_map(Object::keys);
+        others.extend(keys.filter(|key| key.as_str() != name).map(|key| format!("`{}`", excerpt(&key))));
+        value = value.get(name).unwrap_or(Datum::Null);
+    }
+    let mut text = format!("the documents are those in {}", place(path));
+    if !others.is_empty() {
+        text += &format!(" (left out: {})", others.join(", "));
+    }
+    Message::new(text).with(Advice::as_written("import the file as one document"))
 }
 
 /// The note for a value that is imported as one document, although it has these collections.
@@ -141,7 +171,7 @@ pub fn note(value: &Datum, collections: &[Collection]) -> Option<Message> {
 }
 
 /// Names a path in a sentence.
-pub fn place(path: &DocumentPath) -> String {
+fn place(path: &DocumentPath) -> String {
     if path.0.is_empty() {
         "the outermost object".to_owned()
     } else {

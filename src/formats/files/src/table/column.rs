@@ -5,7 +5,7 @@ use photondb_datum::pseudo::{parse_iso8601, time};
 use photondb_datum::{Datum, Text};
 
 use super::facts::{is_missing, is_null};
-use super::moment::{DateOrder, TIME_ZONE_DEFAULT, WrittenTime, compact_time, serial_time};
+use super::moment::{DAYS_TO_1904, DateOrder, TIME_ZONE_DEFAULT, WrittenTime, compact_time, serial_time};
 use super::number::{DecimalMark, WrittenNumber, split_unit};
 use super::records::trimmed;
 use super::truth::{any_truth, truth};
@@ -21,6 +21,8 @@ pub enum TimeNumber {
     Milliseconds,
     /// Spreadsheet dates: days since 1900.
     Days,
+    /// The same in a workbook that counts from 1904.
+    DaysFrom1904,
     /// Dates such as 20241231.
     Compact,
 }
@@ -129,6 +131,7 @@ fn read_time(cell: &str, order: DateOrder, numbers: TimeNumber) -> Option<Datum>
     let number = WrittenNumber::read(cell).and_then(|number| number.point.or(number.comma));
     match number {
         Some(days) if numbers == TimeNumber::Days => Some(serial_time(days)),
+        Some(days) if numbers == TimeNumber::DaysFrom1904 => Some(serial_time(days + DAYS_TO_1904)),
         Some(milliseconds) if numbers == TimeNumber::Milliseconds => {
             Some(time(milliseconds / 1000.0, TIME_ZONE_DEFAULT))
         }

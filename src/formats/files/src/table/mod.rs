@@ -22,7 +22,7 @@ use photondb_datum::{Datum, ObjectBuilder};
 
 pub use column::is_formula;
 pub use layout::is_total_label;
-pub use moment::{DateOrder, serial_time};
+pub use moment::{DAYS_TO_1904, DateOrder, serial_time};
 pub use number::{DecimalMark, is_exact};
 pub use records::Delimiter;
 pub use sheet::quote_sheet_text;
@@ -33,7 +33,7 @@ use crate::message::{Message, limited};
 use crate::source::Source;
 use crate::text::Encoding;
 use crate::{Description, ExportedCells, ReadOptions, Row, RowReader};
-use column::{Column, literal, without_text_mark};
+use column::{Column, Reading, TimeNumber, literal, without_text_mark};
 use records::Record;
 use survey::{FileRecords, Survey, Table};
 
@@ -93,6 +93,7 @@ impl TableRows {
         source: &mut Source,
         options: &ReadOptions,
         sheet: String,
+        counts_from_1904: bool,
         mut notes: Vec<Message>,
     ) -> Result<Self, FileError> {
         let options = ReadOptions {
@@ -105,7 +106,12 @@ impl TableRows {
             Survey::new(name, source, Encoding::UTF_8, &options, false)?;
         // As in an export, types are not inferred from the texts.
         let options = ReadOptions { exported: Some(ExportedCells::default()), ..options };
-        let (columns, column_notes) = typing::columns(name, source, &table, &facts, &options, None)?;
+        let (mut columns, column_notes) = typing::columns(name, source, &table, &facts, &options, None)?;
+        for column in &mut columns {
+            if counts_from_1904 && let Reading::Time(order, TimeNumber::Days) = column.reading {
+                column.reading = Reading::Time(order, TimeNumber::DaysFrom1904);
+            }
+        }
         let records = table.records(source.open().map_err(|error| FileError::reading(name, error))?);
         let types = sheet::CellTypes::collect(&table, records, &mut notes)?;
         let mut description =
@@ -200,7 +206,7 @@ fn exact_value(column: &Column, cell: &str, is_quoted: bool, has_text_marks: boo
         ("null", false) => return Some(Datum::Null),
         _ => {}
     }
-    let is_text = column.reading == column::Reading::Text || is_quoted && !cell.starts_with(['{', '[']);
+    let is_text = column.reading == Reading::Text || is_quoted && !cell.starts_with(['{', '[']);
     let value = if is_text { None } else { literal(cell).or_else(|| parse_iso8601(cell, None).ok()) };
     let text = if has_text_marks { without_text_mark(cell) } else { cell };
     Some(value.unwrap_or_else(|| Datum::string(text)))

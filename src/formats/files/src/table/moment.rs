@@ -108,6 +108,9 @@ impl<'a> WrittenTime<'a> {
     }
 }
 
+/// Number of days between the first days of the two date systems of Excel.
+pub const DAYS_TO_1904: f64 = 1462.0;
+
 /// Converts a spreadsheet date, which counts days since 1900.
 pub fn serial_time(serial: f64) -> Datum {
     let leap_day = if serial < SERIAL_MARCH_1900 { 1.0 } else { 0.0 };

@@ -3,27 +3,28 @@
 use calamine::{DataRef, ExcelDateTime};
 use photondb_datum::pseudo::{TIME_ZONE_UTC, parse_iso8601, print_iso8601};
 
-use crate::table::{quote_sheet_text, serial_time};
+use super::number_format::{NumberFormat, written_code};
+use crate::table::{DAYS_TO_1904, quote_sheet_text, serial_time};
 
 const DAY_MILLISECONDS: f64 = 86_400_000.0;
-/// Number of days between the first days of the two date systems of Excel.
-const DAYS_TO_1904: f64 = 1462.0;
 /// The day after 9999-12-31.
 const SERIAL_MAX: f64 = 2_958_466.0;
-/// Maximum number of digits of a code with leading zeros.
-const CODE_DIGITS_MAX: usize = 20;
-
-/// The width of the codes that a number format such as `00000` shows.
-pub fn code_width(format: &str) -> Option<usize> {
-    let is_padded = (2..=CODE_DIGITS_MAX).contains(&format.len()) && format.bytes().all(|byte| byte == b'0');
-    is_padded.then_some(format.len())
-}
+/// Below this, a number in a format such as `h:mm` is a duration. Above it, the format hides a date.
+const CLOCK_DAYS_MAX: f64 = 366.0;
 
 /// The text of a value. Only strings have quotes.
-pub fn written(value: &DataRef<'_>, code_width: Option<usize>, counts_from_1904: bool) -> String {
-    match (value, code_width) {
-        (DataRef::Float(code), Some(width)) if code.fract() == 0.0 && *code >= 0.0 => {
-            format!("\"{code:0width$}\"")
+pub fn written(value: &DataRef<'_>, format: Option<&NumberFormat>, counts_from_1904: bool) -> String {
+    match (value, format) {
+        (DataRef::Float(code), Some(NumberFormat::Code(pattern)))
+            if code.fract() == 0.0 && code.is_sign_positive() =>
+        {
+            quote_sheet_text(&written_code(pattern, *code))
+        }
+        (DataRef::DateTime(time), Some(NumberFormat::Amount)) if !time.is_duration() => {
+            time.as_f64().to_string()
+        }
+        (DataRef::DateTime(time), Some(NumberFormat::Clock)) if time.as_f64().abs() < CLOCK_DAYS_MAX => {
+            quote_sheet_text(&clock(time.as_f64()))
         }
         (DataRef::Float(number), _) => number.to_string(),
         (DataRef::Int(number), _) => number.to_string(),

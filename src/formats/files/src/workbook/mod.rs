@@ -3,6 +3,7 @@
 
 mod cells;
 mod header;
+mod number_format;
 mod outline;
 mod package;
 
@@ -20,6 +21,7 @@ use crate::message::{Advice, Message, Occurrences, OptionName, excerpt};
 use crate::source::{Seekable, Source, spool};
 use crate::table::{TableRows, quote_sheet_text};
 use header::StackedHeader;
+use number_format::NumberFormat;
 use outline::Outline;
 
 /// Maximum number of sheets that a message offers.
@@ -69,8 +71,10 @@ pub fn open(name: &str, source: &mut Source, options: &ReadOptions) -> Result<Ta
     }
     notes.extend(merged_cells(&merged, &rows));
     write_rows(&mut workbook, &sheet, &rows, &cancel, writer).map_err(reading)?;
+    let counts_from_1904 = workbook.has_1904_epoch();
     drop(workbook);
-    TableRows::open_sheet(name, &mut Source::from_spool(table).with_cancel(cancel), options, sheet, notes)
+    let mut source = Source::from_spool(table).with_cancel(cancel);
+    TableRows::open_sheet(name, &mut source, options, sheet, counts_from_1904, notes)
 }
 
 fn choose_sheet(
@@ -148,14 +152,12 @@ fn write_rows(
     let counts_from_1904 = workbook.has_1904_epoch();
     let mut cells = workbook.worksheet_cells_reader(sheet).map_err(io::Error::other)?;
     let formats = cells.styles().iter().map(|style| style.number_format.as_ref());
-    let code_widths: Vec<Option<usize>> =
-        formats.map(|format| cells::code_width(&format?.format_code)).collect();
+    let formats: Vec<_> = formats.map(|format| Some(NumberFormat::parse(&format?.format_code))).collect();
     while let Some((cell, style)) = cells.next_cell_with_style_id().map_err(io::Error::other)? {
         check_cancelled(cancel).map_err(io::Error::other)?;
         if rows.contains(&cell.get_position().0) {
-            let code_width = code_widths.get(style).copied().flatten();
-            writer
-                .cell(cell.get_position(), &cells::written(cell.get_value(), code_width, counts_from_1904))?;
+            let format = formats.get(style).and_then(Option::as_ref);
+            writer.cell(cell.get_position(), &cells::written(cell.get_value(), format, counts_from_1904))?;
         }
     }
     writer.finish()

@@ -169,7 +169,12 @@ fn title_rows(rows: &[RowShape]) -> usize {
             && 2 * rows[0].cells < width
             && rows[..*at].iter().all(|above| above.texts == above.cells)
             && rows[at + 1].texts < rows[at + 1].cells;
+        // A row with a remark beside it is wider, too, but the rows around it fit the first one.
+        let is_inside_table = *at > 1
+            && rows[0].texts > 1
+            && rows[..*at].iter().chain(&rows[at + 1..]).all(|other| other.cells <= rows[0].texts);
         texts == cells
+            && !is_inside_table
             && 2 * cells > width
             && (follows_gap(rows, *at) || ends_prose)
             && rows[..*at].iter().all(|above| above.cells < cells)

@@ -17,6 +17,8 @@ fn read_at(text: &str, path: Option<&str>) -> Result<(Datum, String), String> {
 fn a_wrapper_without_data_of_its_own_is_opened() {
     for (text, expected) in [
         (r#"{"total": 2, "data": [{"a": 1}, null, {"a": 2}], "links": {}}"#, r#"[{"a":1},{"a":2}]"#),
+        (r#"{"data": [{}], "links": {"self": {"href": 1}, "next": {"href": 2}}}"#, "[{}]"),
+        (r#"{"u1": null, "u2": {"a": 1}, "u3": {"b": 2}}"#, r#"[{"id":"u2","a":1},{"id":"u3","b":2}]"#),
         (r#"{"status": "OK", "total": 0, "data": []}"#, "[]"),
         (r#"{"-Nb": {"a": 1}, "-Na": {"a": 2}}"#, r#"[{"id":"-Nb","a":1},{"id":"-Na","a":2}]"#),
         (r#"{"users": {"1": {"id": 1}, "2": {"id": 2}}}"#, r#"[{"id":1},{"id":2}]"#),
@@ -33,6 +35,9 @@ fn a_doubtful_wrapper_stays_and_its_note_names_the_option() {
         (r#"{"took": 1, "hits": {"hits": [{"a": 1}]}}"#, "documents=hits.hits"),
         (r#"{"status": "shipped", "items": [{"a": 1}]}"#, "documents=items"),
         (r#"{"total": 19.9, "items": [{"a": 1}]}"#, "documents=items"),
+        (r#"{"users": {"u1": {}, "u2": {}}, "pages": {"p1": {}, "p2": {}}}"#, "documents=pages"),
+        (r#"{"users": {"u1": {}, "u2": {}}, "pages": {"home": {}}}"#, "documents=users"),
+        (r#"{"users": {"u1": {}, "u2": {}}, "status": {"u1": "away"}}"#, "documents=users"),
         (r#"{"tags": []}"#, ""),
         (r#"{"a.b": [{"a": 1}], "c": [{"a": 1}]}"#, "documents=/a.b"),
         (r#"{"billing": {"city": 1}, "shipping": {"city": 2}}"#, "documents=. "),
@@ -57,6 +62,26 @@ fn a_path_that_does_not_fit_is_an_error() {
     ] {
         let error = read_at(text, Some("data")).expect_err(text);
         assert!(error.contains(expected), "{error}");
+    }
+}
+
+#[test]
+fn notes_name_what_is_left_out() {
+    let (_, notes) = read_at(r#"{"ok": true, "data": {"items": [{}], "total": 1}}"#, None).expect("reads");
+    assert!(notes.contains("(left out: `ok`, `total`)"), "{notes}");
+    let pages = "{\"data\": [{}]}\n{\"items\":\n[{}]}\n{\"data\": []}\n{\"data\": null}";
+    let (documents, notes) = read_at(pages, Some("data")).expect("reads");
+    assert_eq!(documents, json("[{}]"));
+    assert!(notes.contains("2, first on line 2 (data); these are skipped"), "{notes}");
+}
+
+#[test]
+fn long_integers_of_mongodb_are_exact_before_the_first_marked_type() {
+    for (text, expected) in [
+        (r#"{"_id": 9007199254740993}"#, r#"[{"_id":"9007199254740993"}]"#),
+        (r#"{"n": 9007199254740993} {"c": {"$code": "x"}}"#, r#"[{"n":"9007199254740993"},{"c":"x"}]"#),
+    ] {
+        assert_eq!(read_at(text, None).expect("reads").0, json(expected));
     }
 }
 

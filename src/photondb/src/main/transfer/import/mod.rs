@@ -6,14 +6,16 @@ mod inputs;
 mod preview;
 mod rows;
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
+use std::sync::OnceLock;
 
 use clap::Args;
 use photondb_datum::Datum;
 use photondb_files::{
     DateOrder, DecimalMark, Delimiter, Destination, DocumentPath, Encoding, ExportedCells, Format,
-    ReadOptions, Source, TypeList,
+    ReadOptions, Source, TypeList, text_partition_keys,
 };
 
 use crate::command_error::{self, CommandError};
@@ -202,6 +204,10 @@ pub struct ImportArguments {
 
     #[command(flatten)]
     tool: ToolArguments,
+
+    /// Follows from all paths, so it is not computed again for each file.
+    #[arg(skip)]
+    text_partition_keys: OnceLock<BTreeSet<String>>,
 }
 
 /// A file and its table.
@@ -236,7 +242,11 @@ impl FileOptions<'_> {
         destination: Option<Destination>,
         progress: &Progress,
     ) -> Result<FileRows, CommandError> {
-        let options = ReadOptions { destination, ..self.arguments.read_options(&self.origin) };
+        // mongoexport writes nothing for an empty collection. An empty pipe or export has rather failed.
+        let may_be_empty = matches!(self.origin, Origin::Unknown)
+            && self.arguments.directory.is_none()
+            && self.path.is_file();
+        let options = ReadOptions { destination, may_be_empty, ..self.arguments.read_options(&self.origin) };
         FileRows::open(&self.path, source, self.format, &options, progress)
     }
 
@@ -271,6 +281,10 @@ impl ImportArguments {
             documents: self.documents.clone(),
             key_field: self.key_field.clone(),
             as_written: self.as_written,
+            text_partition_keys: self
+                .text_partition_keys
+                .get_or_init(|| text_partition_keys(&self.file))
+                .clone(),
             fields: self.fields.clone(),
             from_line: self.from_line,
             document_bytes_max: self.max_document_size,
@@ -352,12 +366,13 @@ fn examine(
     targets: &mut [Target],
     progress: &Progress,
 ) -> Result<(), CommandError> {
+    let mut targets_with_documents = BTreeSet::new();
     for (position, job) in jobs.iter_mut().enumerate().filter(|(_, job)| job.source.is_some()) {
         let target = &mut targets[job.target];
         let is_kept = position == 0 || !job.file.path.is_file();
         let hidden = Progress::start(0, true);
         let rows = job.open(session, target, if is_kept { progress } else { &hidden })?;
-        let is_first_of_table = position == job.target;
+        let is_first_of_table = !rows.is_empty() && targets_with_documents.insert(job.target);
         if is_first_of_table && !target.existed && job.file.arguments.pkey.is_none() {
             choose_primary_key(target, &rows, progress);
         }

@@ -23,6 +23,7 @@ pub struct FileRows {
     /// The first document, until it is returned.
     first: Option<Row>,
     is_table: bool,
+    is_empty: bool,
     bytes_read: Arc<AtomicU64>,
 }
 
@@ -54,7 +55,14 @@ impl FileRows {
         progress.set_message(format!("reading {name}"));
         let mut rows = progress.follow(&bytes_read, || Rows::open(&name, &mut source, format, options))?;
         let first = rows.next_row()?;
-        Ok(Self { name, rows, first, is_table: matches!(format, Format::Csv | Format::Xlsx), bytes_read })
+        Ok(Self {
+            name,
+            rows,
+            is_empty: first.is_none(),
+            first,
+            is_table: matches!(format, Format::Csv | Format::Xlsx),
+            bytes_read,
+        })
     }
 
     /// Returns the next document.
@@ -97,6 +105,11 @@ impl FileRows {
         self.rows.description().primary_key
     }
 
+    /// Whether the file has no documents.
+    pub fn is_empty(&self) -> bool {
+        self.is_empty
+    }
+
     /// Whether the first document has a field. Only valid before that document is returned.
     pub fn begins_with_field(&self, name: &str) -> bool {
         self.first.as_ref().is_some_and(|row| row.document.get(name).is_some())
@@ -104,7 +117,8 @@ impl FileRows {
 
     /// Returns the notes so far, as lines to print.
     pub fn notes(&self) -> Vec<String> {
-        self.rows.notes().iter().map(|note| format!("note: {}", note.render(flags))).collect()
+        let empty = self.is_empty.then(|| format!("note: {} has no documents to import", self.name));
+        self.rows.notes().iter().map(|note| format!("note: {}", note.render(flags))).chain(empty).collect()
     }
 
     /// Whether the file is CSV or a workbook, whose column types and notes are known from the start.
