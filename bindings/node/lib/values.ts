@@ -20,7 +20,11 @@ function isPlain(value: unknown, depth: number): boolean {
   if (typeof value !== "object") return typeof value === "string" || typeof value === "boolean" || Number.isFinite(value);
   if (value === null) return true;
   if (depth === PLAIN_DEPTH_MAX) return false;
-  if (Array.isArray(value)) return value.every((item) => isPlain(item, depth + 1));
+  if (Array.isArray(value)) {
+    // Unlike `every`, a loop visits holes.
+    for (const item of value) if (!isPlain(item, depth + 1)) return false;
+    return true;
+  }
   if (Object.getPrototypeOf(value) !== Object.prototype) return false;
   for (const name in value) if (!isPlain(value[name as keyof object], depth + 1)) return false;
   return true;

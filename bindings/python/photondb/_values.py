@@ -40,7 +40,13 @@ def _from_pseudotype(value: dict[str, Any]) -> Any:
         case "TIME":
             zone = value.get("timezone", "+00:00")
             offset = timedelta(hours=int(zone[1:3]), minutes=int(zone[4:6]))
-            return datetime.fromtimestamp(value["epoch_time"], timezone(-offset if zone[0] == "-" else offset))
+            try:
+                # Adding in the zone also reaches the first and last hours, whose year in UTC is out of range.
+                epoch = datetime.fromtimestamp(0, timezone(-offset if zone[0] == "-" else offset))
+                return epoch + timedelta(seconds=value["epoch_time"])
+            except (OverflowError, ValueError):
+                # An error would lose the rest of the result.
+                return value
         case "BINARY":
             return base64.b64decode(value["data"])
         case "GROUPED_DATA":

@@ -27,7 +27,7 @@ withDatabase("values return as they were sent", async (db) => {
   const cycle = {};
   cycle.cycle = cycle;
   const opaque = [new Map(), new Set().keys(), /a/, new Error("a"), new Blob(["a"]), Promise.resolve()];
-  for (const wrong of [undefined, NaN, [undefined], new Date(NaN), 1n, cycle, { at: r.now() }, ...opaque]) {
+  for (const wrong of [undefined, NaN, [undefined], Array(3).fill(1, 2), new Date(NaN), 1n, cycle, { at: r.now() }, ...opaque]) {
     await assert.rejects(db.run("x => x", wrong), TypeError);
     assert.throws(() => db.tree().set("/a", wrong), TypeError);
   }

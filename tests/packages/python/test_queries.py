@@ -67,9 +67,18 @@ def test_times_bytes_and_groups(db):
             db.run("x => x", wrong)
 
 
-def test_the_last_time_can_be_read(db):
-    last = datetime.max.replace(tzinfo=timezone(timedelta(hours=1)))
-    assert last - db.run("x => x", last) < timedelta(milliseconds=2)
+@pytest.mark.parametrize("hours", [-5, 0, 1])
+def test_the_first_and_last_times_can_be_read(db, hours):
+    zone = timezone(timedelta(hours=hours))
+    for moment in [datetime.min.replace(tzinfo=zone), datetime.max.replace(tzinfo=zone)]:
+        assert abs(moment - db.run("x => x", moment)) < timedelta(milliseconds=2)
+
+
+@pytest.mark.parametrize("seconds", [1.7e12, -1e15])
+def test_a_time_that_python_lacks_loses_no_rows(db, seconds):
+    raw = {"$reql_type$": "TIME", "epoch_time": seconds, "timezone": "+00:00"}
+    assert list(db.cursor("x => r.expr([1, r.epochTime(x), 3])", seconds)) == [1, raw, 3]
+    assert db.run("x => x.toEpochTime()", raw) == seconds
 
 
 def test_numpy_and_mappings(db):
