@@ -107,10 +107,13 @@ impl LoadedPlugin {
             Ok(result)
         };
         if let Some((instance, bytes_max)) = caller.pool.and_then(|pool| pool.lock().pop()) {
-            // An error may be due to the garbage of earlier calls, so a fresh instance gets the remaining fuel.
-            if let Ok(result) = call(instance, bytes_max, fuel) {
-                return Ok(result);
+            let unspent = fuel.clone();
+            let result = call(instance, bytes_max, fuel);
+            if matches!(result, Ok(_) | Err(PluginError::Unavailable(_))) {
+                return result;
             }
+            // An error may be due to the garbage of earlier calls, so a fresh instance with all the fuel decides.
+            self.fuel.fetch_add(std::mem::replace(fuel, unspent).used(), Ordering::Relaxed);
         }
         let bytes_max = self.plugin.manifest.limits.memory_bytes * u64::from(index_limit_factor());
         let memory = MemoryMeter::new(bytes_max as usize).with_budget(caller.query.map(|env| &env.memory));

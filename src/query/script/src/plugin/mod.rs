@@ -29,6 +29,9 @@ const PRELUDE: &str = "delete Math.random; delete Promise.prototype.constructor;
 const EXPORTS_SLOT: &str = "__photondb_exports";
 /// The name of the script in stack traces.
 const FILE_NAME: &str = "plugin.js";
+/// What the engine throws at the end of its stack. The second one is from the parser of regular expressions.
+const STACK_OVERFLOWS: [&str; 2] =
+    ["RangeError: Maximum call stack size exceeded", "SyntaxError: stack overflow"];
 /// The fuel of a call that is shorter than a slice.
 const CALL_FUEL: u64 = 500;
 /// Built-in functions cost the same fuel however long they take, so a call also has this much time, and more for each unit.
@@ -220,11 +223,7 @@ fn describe(ctx: &Ctx<'_>, error: &rquickjs::Error) -> PluginError {
     }
     let thrown = ctx.catch();
     match thrown.get::<Coerced<String>>() {
-        Ok(Coerced(text))
-            if text.ends_with("Maximum call stack size exceeded") || text.ends_with("stack overflow") =>
-        {
-            PluginError::stack_overflow()
-        }
+        Ok(Coerced(text)) if STACK_OVERFLOWS.contains(&text.as_str()) => PluginError::stack_overflow(),
         Ok(Coerced(text)) => PluginError::Failed(match (text.strip_prefix("Error: "), line_of(&thrown)) {
             // A plain `Error` is a message for the caller, and others are usually faults of the script.
             (Some(message), _) => message.to_owned(),

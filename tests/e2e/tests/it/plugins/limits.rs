@@ -71,6 +71,8 @@ fn scripts_cannot_outlast_their_limits_or_find_the_time() {
         ("const all = []; for (;;) all.push(new Array(10000).fill(0))", "bytes of memory"),
         ("try { new ArrayBuffer(1e9) } catch {} return 1", "bytes of memory"),
         ("return 1 + f()", "limit of its stack"),
+        ("throw new Error('unknown tag: stack overflow')", "failed: unknown tag"),
+        ("throw new Error('Maximum call stack size exceeded')", "failed: Maximum"),
         ("throw {toString() { for (;;); }}", "fuel"),
         ("return Date.now()", "Date is not defined"),
         ("return performance.now()", "performance is not defined"),
@@ -190,4 +192,17 @@ fn restricted_users_call_only_public_functions() {
     for change in [install(&plugin("own", "number", "const f = Number")), format!("{PLUGINS}.delete()")] {
         assert!(bob.ask(&change).expect_err("it is refused").to_string().contains("`config`"));
     }
+}
+
+#[test]
+fn a_costly_call_keeps_its_own_error_in_a_shared_instance() {
+    let mut site = Site::start();
+    let code = "function f(n) { for (let i = 0; i < n; i++); if (n) throw new Error('mine'); return n; }";
+    site.value(&install(&plugin("p", "number", code)));
+    site.refuses("r.do(60000, r.js('plugin:p.f'))", "mine");
+    assert_eq!(
+        site.value(&format!("{PLUGINS}.nth(0).do(p => p('fuel').mul(2).gt(p('limits')('fuel')))")),
+        true
+    );
+    site.refuses("r.expr([0, 60000]).map(r.js('plugin:p.f'))", "mine");
 }
