@@ -106,6 +106,11 @@ pub trait IndexFunction: Send + Sync {
         None
     }
 
+    /// Whether the index calls a plugin, so that even one document can take seconds.
+    fn calls_plugin(&self) -> bool {
+        false
+    }
+
     /// Whether two documents certainly have the same value. Cheaper than computing both.
     fn agree(&self, _old: &Datum, _new: &Datum) -> bool {
         false

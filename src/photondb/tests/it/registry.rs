@@ -108,6 +108,30 @@ fn no_plugin_can_take_over_the_index_of_a_function() {
     );
 }
 
+/// Tells whether a build in the background has called it.
+struct InBackground;
+
+impl Function for InBackground {
+    fn call(&self, _: &[Datum]) -> Result<Datum, PluginError> {
+        Ok(Datum::from(if std::thread::current().name() == Some("index-build") { "later" } else { "inline" }))
+    }
+}
+
+#[test]
+fn the_catalog_does_not_wait_for_the_function_of_an_index() -> Result<(), PluginError> {
+    let registry = Registry::default().with_function(REFERENCE, InBackground)?;
+    let database = Database::open_with_registry(&DatabaseOptions::in_memory(), registry).expect("opens");
+    database.run("[r.tableCreate('t'), r.table('t').insert({id: 1})]").expect("a table");
+    let run = |step: &str| database.run(&format!("r.table('t').{step}")).expect(step);
+    for value in [CALL.to_owned(), format!("{{text: {CALL}}}"), format!("{{text: [{CALL}]}}")] {
+        run(&format!("indexCreate('i', row => ({value}))"));
+        run("indexWait()");
+        assert_eq!(run("getAll('later', {index: 'i'}).count()"), [Datum::from(1)], "{value}");
+        run("indexDrop('i')");
+    }
+    Ok(())
+}
+
 /// An extension of each kind that does nothing right.
 struct Faulty;
 

@@ -105,6 +105,10 @@ impl IndexFunction for ValueFunction {
         self.0.value(document)
     }
 
+    fn calls_plugin(&self) -> bool {
+        self.0.calls_plugin()
+    }
+
     /// Computing the entries of these kinds takes much longer than comparing the values.
     fn agree(&self, old: &Datum, new: &Datum) -> bool {
         has_same_value(&self.0, old, new)
@@ -119,6 +123,10 @@ impl IndexFunction for ArrayFunction {
     fn value(&self, document: &Datum) -> Result<Option<Datum>, RowError> {
         let parts = self.0.iter().map(|part| Ok(part.value(document)?.unwrap_or(Datum::Null)));
         Ok(Some(Datum::array(parts.collect::<Result<Vec<_>, RowError>>()?)))
+    }
+
+    fn calls_plugin(&self) -> bool {
+        self.0.iter().any(IndexFunction::calls_plugin)
     }
 
     fn agree(&self, old: &Datum, new: &Datum) -> bool {

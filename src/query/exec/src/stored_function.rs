@@ -250,6 +250,12 @@ impl IndexFunction for LoadedIndexFunction {
         self.function.only_field(&self.env)
     }
 
+    fn calls_plugin(&self) -> bool {
+        self.function
+            .as_closure()
+            .is_some_and(|(template, _)| template.ast.plugin_references().next().is_some())
+    }
+
     fn agree(&self, old: &Datum, new: &Datum) -> bool {
         let (old, new) = ([old.view()], [new.view()]);
         match (self.function.answer(&self.env, &old), self.function.answer(&self.env, &new)) {

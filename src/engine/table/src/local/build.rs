@@ -113,10 +113,11 @@ impl Builder {
     /// as it has been added or the table has been opened.
     pub(crate) fn build_soon(self: &Arc<Self>, table: Arc<OpenTable>, index: Arc<OpenIndex>) {
         let rows = self.engine.snapshot().count(table.state().layout.tree, &KeyRange::all());
-        // The catalog must not wait for a storage.
+        // The catalog must not wait for a plugin or a storage.
+        let calls_plugin = index.usable_definition().is_ok_and(|index| index.function.calls_plugin());
+        let rows_max = if calls_plugin { 0 } else { INDEX_BUILD_ROWS_MAX as u64 };
         let cold = Ledger(table.state().layout.tree).totals(self.engine.snapshot().as_ref());
-        if rows.is_ok_and(|rows| rows <= INDEX_BUILD_ROWS_MAX as u64) && cold.is_ok_and(|cold| cold.rows == 0)
-        {
+        if rows.is_ok_and(|rows| rows <= rows_max) && cold.is_ok_and(|cold| cold.rows == 0) {
             let build = Build { builder: self, table: &table, index: &index };
             match guarded(|| build.run(AT_ONCE_BATCHES_MAX)) {
                 Ok(Built::Whole) => {
