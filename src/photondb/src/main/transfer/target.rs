@@ -144,6 +144,8 @@ pub fn create(session: &mut Session, targets: &[Target], placement: &Placement) 
 /// Creates indexes, if requested, and write hooks after all documents were inserted. Earlier, the
 /// hooks would process the documents a second time. Then declarations are set, and rules open the tables. Foreign keys
 /// are last, because they need the keys of other tables. Returns the number of indexes.
+///
+/// Errors are reported at the end, because another run would not set the declarations and rules of existing tables.
 pub fn finish(
     session: &mut Session,
     targets: &[Target],
@@ -151,35 +153,65 @@ pub fn finish(
     progress: &Progress,
 ) -> Result<u64, CommandError> {
     let mut indexes = 0;
+    let mut failures = Failures::default();
     if with_indexes {
         progress.set_message("building indexes");
         for target in targets {
-            indexes += create_indexes(session, target)?;
+            indexes += create_indexes(session, target, &mut failures)?;
         }
         for target in targets {
-            session.run(&target.term.index_wait())?;
+            // Waiting for all at once would end at a failed one, before those that foreign keys need are ready.
+            for index in
+                session.names(&Term::call(TermType::IndexList, std::slice::from_ref(&target.term), &[]))?
+            {
+                let wait = Term::call(TermType::IndexWait, &[target.term.clone(), index.into()], &[]);
+                failures.keep(session.run(&wait))?;
+            }
         }
     }
     for target in targets {
-        set_write_hook(session, target)?;
-        set_declarations(session, target, &Declarations::OWN_SETTINGS, "declarations", progress)?;
-        set_rules(session, target)?;
+        let has_hook = failures.keep(set_write_hook(session, target))?;
+        let declared =
+            set_declarations(session, target, &Declarations::OWN_SETTINGS, "declarations", progress);
+        // Rules must not open a table whose writes are unchecked.
+        if failures.keep(declared)? && has_hook {
+            failures.keep(set_rules(session, target))?;
+        }
     }
     for target in targets.iter().filter(|target| !target.existed) {
-        set_flush_policy(session, target, progress)?;
+        failures.keep(set_flush_policy(session, target, progress))?;
     }
-    // Each table gets its keys, even if those of another one refer to something that is missing.
-    let results: Vec<_> = targets
-        .iter()
-        .map(|target| set_declarations(session, target, &["foreign_keys"], "foreign keys", progress))
-        .collect();
-    results.into_iter().collect::<Result<(), _>>()?;
-    Ok(indexes)
+    for target in targets {
+        failures.keep(set_declarations(session, target, &["foreign_keys"], "foreign keys", progress))?;
+    }
+    if failures.0.is_empty() { Ok(indexes) } else { Err(CommandError::Refused(failures.0.join("\n"))) }
+}
+
+/// The messages of the steps that have failed.
+#[derive(Default)]
+struct Failures(Vec<String>);
+
+impl Failures {
+    /// Returns whether a step has succeeded. Fails if no other one can follow.
+    fn keep<T>(&mut self, result: Result<T, CommandError>) -> Result<bool, CommandError> {
+        match result {
+            Ok(_) => Ok(true),
+            Err(error) if error.is_fatal() => Err(error),
+            Err(error) => {
+                self.0.push(error.to_string());
+                Ok(false)
+            }
+        }
+    }
 }
 
 /// Starts building the indexes of a table. Existing indexes with the same definition are kept.
 /// Returns the number of indexes in the description.
-fn create_indexes(session: &mut Session, target: &Target) -> Result<u64, CommandError> {
+fn create_indexes(
+    session: &mut Session,
+    target: &Target,
+    failures: &mut Failures,
+) -> Result<u64, CommandError> {
     let Some(description) = &target.description else { return Ok(0) };
     let there = match target.existed {
         true => session.run(&target.term.index_status())?,
@@ -189,14 +221,13 @@ fn create_indexes(session: &mut Session, target: &Target) -> Result<u64, Command
         let mut statuses = there.as_array().into_iter().flatten();
         let there = statuses
             .find(|status| status.get("index").as_ref().and_then(Datum::as_str) == Some(index.name.as_str()));
-        match there {
-            Some(status) if status.get("function").as_ref() == Some(&index.function) => continue,
-            Some(_) => {
-                session.run(&target.term.index_drop(index.name.as_str()))?;
-            }
-            None => {}
+        if there.as_ref().and_then(|status| status.get("function")).as_ref() == Some(&index.function) {
+            continue;
         }
-        session.run(&target.term.index_create_with(index.name.as_str(), index.function.clone()))?;
+        let name = index.name.as_str();
+        if there.is_none() || failures.keep(session.run(&target.term.index_drop(name)))? {
+            failures.keep(session.run(&target.term.index_create_with(name, index.function.clone())))?;
+        }
     }
     Ok(description.indexes.len() as u64)
 }
