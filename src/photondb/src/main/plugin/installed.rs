@@ -59,11 +59,11 @@ impl InstalledPlugin {
             .collect()
     }
 
-    /// The types of a function's parameters. Null for an analyzer.
-    pub fn parameters(&self, export: &str) -> Option<Datum> {
+    /// The types of a function's parameters and of its result. An analyzer has neither.
+    pub fn signature(&self, export: &str) -> Option<[Option<Datum>; 2]> {
         let export =
             ["functions", "analyzers"].into_iter().find_map(|group| self.row.get(group)?.get(export))?;
-        Some(export.get("parameters").unwrap_or(Datum::Null))
+        Some([export.get("parameters"), export.get("result")])
     }
 
     /// Fetches the manifest with the code.

@@ -88,9 +88,13 @@ fn a_failed_upgrade_changes_nothing() {
     site.value("T.indexCreate('a', row => row('id').do(r.js('plugin:p.f')))");
     site.value("T.indexCreate('b', row => row('id').do(r.js('plugin:p.f')), {unique: true})");
     let before = site.value("T.indexWait()");
+    let mut other_result = plugin("p@4.0.0", "number", "const f = String");
+    other_result["functions"]["f"]["result"] = json!("string");
     for (version, words) in [
         (plugin("p@2.0.0", "number", "const f = () => 0"), "cannot upgrade index b of test.t"),
         (plugin("p@3.0.0", "string", "const f = String"), "no `f` with the same parameters"),
+        (other_result, "no `f` with the same parameters and result"),
+        (plugin("p@5.0.0", "number", "const f = () => typo"), "it would be empty"),
     ] {
         site.value(&install(&version));
         let report = site.command("plugin upgrade p").expect_err("it fails");
@@ -102,7 +106,7 @@ fn a_failed_upgrade_changes_nothing() {
     );
     let listed = site.command("plugin list -o csv").expect("a list");
     assert!(
-        listed.lines().count() == 4 && listed.contains("index a of test.t, index b of test.t"),
+        listed.lines().count() == 6 && listed.contains("index a of test.t, index b of test.t"),
         "{listed}"
     );
 }
@@ -137,4 +141,22 @@ fn dumps_and_backups_contain_plugins() {
         ask(connection, "r.table('t').insert({id: 'a B'})");
         assert_eq!(ask(connection, "r.table('t').getAll('a-b', {index: 'i'}).count()"), 2, "{name}");
     }
+}
+
+#[test]
+fn a_restore_applies_all_settings_despite_failed_indexes() {
+    let mut site = Site::start();
+    site.value(&install(&plugin("p", "number", "function f() { for (;;); }")));
+    site.value("T.insert([{id: 1, n: 1}, {id: 2, n: 1}])");
+    site.value("T.indexCreate('endless', row => row('n').do(r.js('plugin:p.f')))");
+    site.value("T.indexCreate('twice', row => row('n'), {unique: true})");
+    site.value("T.setWriteHook((context, old, row) => r.error('frozen'))");
+    site.value("r.tableCreate('u', {foreign_keys: [{columns: ['p'], table: 't'}], checks: [{name: 'positive', function: `row => row('n').gt(0)`}]})");
+    site.command("dump -f all.tar.gz").expect("a dump");
+    site.value("[r.tableDrop('u'), r.tableDrop('t')]");
+    let report = site.command("restore all.tar.gz").expect_err("the indexes fail");
+    assert!(report.contains("`endless`") && report.contains("`twice`"), "{report}");
+    site.refuses("T.insert({})", "frozen");
+    site.refuses("r.table('u').insert({p: 1, n: 0})", "positive");
+    assert_eq!(site.value("r.table('u').config()('foreign_keys').count()"), 1);
 }

@@ -4,6 +4,7 @@ mod commands;
 mod indexes;
 mod installation;
 mod limits;
+mod upgrades;
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
