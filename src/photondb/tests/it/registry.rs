@@ -108,7 +108,7 @@ fn no_plugin_can_take_over_the_index_of_a_function() {
     );
 }
 
-/// Tells whether a build in the background has called it.
+/// Returns whether a build in the background has called it.
 struct InBackground;
 
 impl Function for InBackground {

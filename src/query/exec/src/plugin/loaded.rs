@@ -109,7 +109,7 @@ impl LoadedPlugin {
         if let Some((instance, bytes_max)) = caller.pool.and_then(|pool| pool.lock().pop()) {
             let unspent = fuel.clone();
             let result = call(instance, bytes_max, fuel);
-            if matches!(result, Ok(_) | Err(PluginError::Unavailable(_))) {
+            if matches!(result, Ok(_) | Err(PluginError::Unavailable(_))) || result == Err(fuel.exhausted()) {
                 return result;
             }
             // An error may be due to the garbage of earlier calls, so a fresh instance with all the fuel decides.

@@ -206,3 +206,14 @@ fn a_costly_call_keeps_its_own_error_in_a_shared_instance() {
     );
     site.refuses("r.expr([0, 60000]).map(r.js('plugin:p.f'))", "mine");
 }
+
+#[test]
+fn an_endless_call_in_a_shared_instance_is_not_repeated() {
+    let mut site = Site::start();
+    site.value(&install(&plugin("p", "number", "function f(n) { while (n); return n; }")));
+    site.refuses("r.expr([0, 1]).map(r.js('plugin:p.f'))", "fuel");
+    assert_eq!(
+        site.value(&format!("{PLUGINS}.nth(0).do(p => p('fuel').lt(p('limits')('fuel').mul(2)))")),
+        true
+    );
+}
