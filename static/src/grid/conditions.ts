@@ -1,7 +1,7 @@
 import { Query, reql } from "../api/reql";
 import type { Document, Json } from "../api/types";
 import { fieldOf, hasMicroseconds, printShort, typeOf, type ValueType } from "../lib/values";
-import { longNumbersOf, storedNumber, type Declarations, type LongNumbers } from "../table/declarations";
+import { exactNumber, longNumbersOf, type Declarations, type LongNumbers } from "../table/declarations";
 import { compareTime, equals } from "../table/equality";
 
 /** The names that lead to a nested field. Null selects the items of an array. */
@@ -68,7 +68,7 @@ function comparedForm({ path, operator, value }: Condition, table: Declarations)
 /** Returns why the value of a condition does not suit its column, or null. */
 export function problemOf(condition: Condition, table: Declarations): string | null {
   const form = comparedForm(condition, table);
-  if (!form || storedNumber(form, condition.value) !== null) return null;
+  if (!form || exactNumber(condition.value) !== null) return null;
   return `“${printShort(condition.value)}” is not a number. Compare ${printPath(condition.path)} with one like 1000, 0.5 or 1e-7.`;
 }
 
@@ -78,7 +78,7 @@ export function predicateOf(condition: Condition, table: Declarations): Query {
   if (problem) return reql`row => r.error(${problem})`;
   const { path, operator, value } = condition;
   const form = comparedForm(condition, table);
-  const test = descend(reql`row(${path[0] ?? ""})`, path.slice(1), (field) => (form ? compareLongNumber(field, operator, storedNumber(form, value)) : compare(field, operator, value)));
+  const test = descend(reql`row(${path[0] ?? ""})`, path.slice(1), (field) => (form ? compareLongNumber(field, operator, exactNumber(value)) : compare(field, operator, value)));
   return operator === "ne" || operator === "empty" ? reql`row => ${test}.default(false).not()` : reql`row => ${test}`;
 }
 
@@ -90,16 +90,10 @@ function descend(field: Query, [name, ...rest]: FieldPath, test: (field: Query) 
   return reql`${hasType(field, "array")}.and(${field}.contains(item => ${descend(reql`item`, rest, test)}.default(false)))`;
 }
 
-const MIRRORED: Partial<Record<Operator, Operator>> = { gt: "lt", ge: "le", lt: "gt", le: "ge" };
-
-/** Compares the nearest numbers. If these are equal, the texts decide, which are in reverse order below zero. */
-function compareLongNumber(field: Query, operator: Operator, stored: Json): Query {
-  const mirrored = MIRRORED[operator];
-  if (!mirrored) return compare(field, operator, stored);
-  const number = Number(stored);
-  const nearest = reql`${field}.coerceTo("number")`;
-  const byText = reql`${field}.${new Query(number < 0 ? mirrored : operator)}(${stored})`;
-  return reql`${field}.ne(null).and(r.branch(${nearest}.eq(${number}), ${byText}, ${nearest}.${new Query(operator)}(${number})))`;
+/** The server orders a declared column by its numbers, however these are stored and written. */
+function compareLongNumber(field: Query, operator: Operator, number: Json): Query {
+  if (operator === "eq" || operator === "ne") return reql`${field}.ge(${number}).and(${field}.le(${number}))`;
+  return reql`${field}.ne(null).and(${field}.${new Query(operator)}(${number}))`;
 }
 
 /** Returns the test of an operator; for `ne` and `empty`, that of its opposite. */

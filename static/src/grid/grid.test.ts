@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import type { Json } from "../api/types";
 import { href, parseRoute } from "../lib/route";
-import { storedNumber } from "../table/declarations";
+import { defaultOf, exactNumber, longNumbersOf } from "../table/declarations";
 import { nextSort, parseState, printState, type GridState } from "./address";
 import { predicateOf, problemOf } from "./conditions";
 import { draftOf, parseDraft } from "./draft";
@@ -56,10 +56,21 @@ it("refuses drafts that would become another value", () => {
 });
 
 it("reads every notation of a long number without rounding", () => {
-  const cases = { ".5": "0.50", " +5. ": "5.00", "-.50": "-0.50", "-0": "0.00", "5E3": "5000.00", "0012.5e-1": "1.25", "1.2345678901234567891e17": "123456789012345678.91" };
-  for (const [text, stored] of Object.entries(cases)) expect(storedNumber({ scale: 2 }, text), text).toBe(stored);
-  expect(storedNumber({ scale: 2 }, 1e-7)).toBe("0.0000001");
-  expect(["1e3", "-1e17", "9007199254740993.5"].map((text) => storedNumber("bigint", text))).toEqual([1000, "-0100000000000000000", "0009007199254740993.5"]);
+  const cases = { ".5": 0.5, " +5. ": 5, "-.50": -0.5, "-0": 0, "5E3": 5000, "0012.5e-1": 1.25, "1.2345678901234567891e17": "123456789012345678.91", "-1e17": "-100000000000000000", "1e-20": "0.00000000000000000001" };
+  for (const [text, exact] of Object.entries(cases)) expect(exactNumber(text), text).toBe(exact);
+  expect(exactNumber(1e-7)).toBe(1e-7);
+});
+
+it("knows which columns store numbers as texts", () => {
+  const types = ["numeric", "numeric(16, 2)", "numeric(15, 2)", "numeric(20, 2)[]", "bigint", "text"];
+  const table = { primary_key: "id", columns: types.map((type) => ({ name: type, type })) };
+  expect(types.map((type) => longNumbersOf(table, type))).toEqual(["decimal", "decimal", null, null, "bigint", null]);
+});
+
+it("shows a default as SQL wrote it, unless ReQL has changed it", () => {
+  const table = { primary_key: "id", sql: { columns: { n: { default: { sql: "1 + 1", reql: "2" } } } } };
+  const defaults = [{ default: 2 }, { default: 3 }, { identity: true }, {}].map((setting) => defaultOf(table, { name: "n", type: "integer", ...setting }));
+  expect(defaults).toEqual(["1 + 1", "3", "identity", null]);
 });
 
 it.each(["1,000", "", ".", "e5", "0x10", "1e999", "Infinity", true, {}])("refuses to compare a long number with %j", (value) => {

@@ -31,16 +31,9 @@ export function sorted(rows: Query, sort: readonly SortKey[], table: Declaration
   const isUnique = sort.some(({ column }) => column === primaryKey);
   const keys = sort.flatMap(({ column, descending }) => {
     const nullsLast = reql`row => row.hasFields(${column}).not()`;
-    if (longNumbersOf(table, column)) return [nullsLast, ...longNumberKeys(column, descending)];
+    if (longNumbersOf(table, column)) return [nullsLast, directed(column, descending)];
     return column === primaryKey ? directed(column, descending) : [nullsLast, directed(reql`row => row(${column}).default(null)`, descending)];
   });
   if (!isUnique) keys.push(directed(primaryKey, sort[0]?.descending ?? false));
   return reql`${rows}\n  .orderBy(${new Query(keys.join(", "))})`;
-}
-
-/** Sorts by the nearest number, and its ties by the text, which is in reverse order below zero. */
-function longNumberKeys(column: string, descending: boolean): Query[] {
-  const stored = reql`row(${column}).default(0)`;
-  const nearest = reql`${stored}.coerceTo("number")`;
-  return [directed(reql`row => ${nearest}.do(n => [n, r.branch(n.lt(0), 0, ${stored})])`, descending), directed(reql`row => ${stored}`, !descending)];
 }

@@ -1,7 +1,7 @@
 import { isDenied, messageOf, run } from "../api/client";
 import { AUTH_DATABASE, Query, reql, SYSTEM_DATABASE, systemTable, tableQuery } from "../api/reql";
 import type { Document } from "../api/types";
-import type { Declarations } from "../table/declarations";
+import { isPlainView, type Declarations } from "../table/declarations";
 import type { ViewRule } from "../views/views";
 import { session } from "./session.svelte";
 import { columnsOf } from "./values";
@@ -153,8 +153,8 @@ function markViews(tables: TableInfo[]): TableInfo[] {
 }
 
 /** Whether the user may change the documents of a table. */
-export function isWritable({ db, name, view }: TableInfo): boolean {
-  return !view && session.may("write", { database: db, table: name });
+export function isWritable(table: TableInfo): boolean {
+  return !table.view && !isPlainView(table) && session.may("write", { database: table.db, table: table.name });
 }
 
 function mayUse(database: string, table?: string): boolean {

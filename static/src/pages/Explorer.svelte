@@ -37,6 +37,7 @@
   import AuthInput from "../rules/AuthInput.svelte";
   import { sqlLossesOf } from "../sql/losses";
   import SqlResults from "../sql/SqlResults.svelte";
+  import { isPlainView } from "../table/declarations";
 
   terms.load();
 
@@ -86,7 +87,7 @@
   ];
 
   $effect(() => {
-    const table = catalog.tables.find(({ db, name }) => session.may("read", { database: db, table: name }));
+    const table = catalog.tables.find((found) => !isPlainView(found) && session.may("read", { database: found.db, table: found.name }));
     if (table && !session.sees("server_status")) notebook.begin(`r.db(${JSON.stringify(table.db)}).table(${JSON.stringify(table.name)}).limit(10)`);
   });
 

@@ -1,5 +1,5 @@
 /** Line comments, plain strings, quoted names, the starts of other strings and of comments, words, and other characters. */
-const TOKEN = /--[^\n\r]*|'[^']*'?|"[^"]*"?|[eE]'|\$(?!\d)[\w\u0080-\uffff]*\$|\/\*|(?=\S)[\w\u0080-\uffff][\w$\u0080-\uffff]*|\S/g;
+const TOKEN = /--[^\n\r]*|'[^']*'?|"[^"]*"?|`[^`]*`?|[eE]'|\$(?!\d)[\w\u0080-\uffff]*\$|\/\*|(?=\S)[\w\u0080-\uffff][\w$\u0080-\uffff]*|\S/g;
 const READING = new Set(["select", "with", "table", "values", "(", "show", "set", "use"]);
 const WRITING = new Set(["into", "update", "delete", "write", "transaction_read_only"]);
 

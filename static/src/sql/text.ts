@@ -22,6 +22,9 @@ export function languageOf(text: string): Language | null {
   return SQL_START.test(code) ? "SQL" : REQL_START.test(code) ? "ReQL" : null;
 }
 
+/** The statement that reads a whole table or view. Their names contain no quotes. */
+export const selectAll = (database: string, table: string): string => `SELECT * FROM "${database}"."${table}"`;
+
 /** The word before the cursor. */
 export interface Slot {
   begun: string;

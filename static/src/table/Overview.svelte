@@ -16,6 +16,7 @@
   import { href } from "../lib/route";
   import { session } from "../lib/session.svelte";
   import { toasts } from "../lib/toasts.svelte";
+  import { isPlainView } from "./declarations";
   import NewDatabase from "./NewDatabase.svelte";
   import NewTable from "./NewTable.svelte";
   import { diskBytes, fetchSizes } from "./sizes";
@@ -40,7 +41,7 @@
     const parts = [`${plural(catalog.tables.length, "table")} in ${plural(catalog.databases.length, "database")}`];
     const counts = [...(sizes.value?.counts.values() ?? [])];
     const documents = plural(counts.reduce((sum, count) => sum + count, 0), "document");
-    if (counts.length >= catalog.tables.length) parts.push(documents);
+    if (counts.length >= catalog.tables.filter((table) => !isPlainView(table)).length) parts.push(documents);
     else if (counts.length > 0) parts.push(`at least ${documents}`);
     if (sizes.value?.storage) parts.push(`${formatBytes(diskBytes(sizes.value.storage))} on disk`);
     return parts.join(", ");
@@ -65,7 +66,8 @@
     if (!target) return 0;
     if (!session.may("read", { database: target.database, ...(target.table ? { table: target.table } : {}) })) throw new Error("The user may not count them.");
     const tables = target.table ? [target.table] : catalog.tableNames(target.database);
-    const counts = tables.map((name) => reql`${tableQuery(target.database, name)}.count()`);
+    const stored = tables.filter((table) => !isPlainView(catalog.declarations({ database: target.database, table })));
+    const counts = stored.map((name) => reql`${tableQuery(target.database, name)}.count()`);
     return run<number>(new Query(`r.expr([${counts.join(", ")}]).sum()`));
   }
 
@@ -128,14 +130,16 @@
                     <td><a class="name" href={href(["tables", database, table.name])}>{table.name}</a></td>
                     <td class="number">{count === undefined ? "–" : formatCount(count)}</td>
                     {#if measured}
-                      <td class="number">{bytes === undefined ? "–" : `≈ ${formatBytes(bytes)}`}</td>
+                      <td class="number">{bytes === undefined || isPlainView(table) ? "–" : `≈ ${formatBytes(bytes)}`}</td>
                       <td class="number rate">{rateOf(table, "reads")}</td>
                       <td class="number rate">{rateOf(table, "writes")}</td>
                     {/if}
-                    <td><code>{table.primary_key}</code></td>
+                    <td>{#if !isPlainView(table)}<code>{table.primary_key}</code>{/if}</td>
                     <td class="indexes">{#if table.indexes.length > 0}<a class="soft" href={href(["tables", database, table.name, "indexes"])}>{plural(table.indexes.length, "index", "indexes")}</a>{/if}</td>
                     <td class="properties">
-                      {#if table.view}<span class="tag accent">view</span>{/if}
+                      {#if isPlainView(table)}<span class="tag accent">SQL view</span>
+                      {:else if table.view}<span class="tag accent">view</span>
+                      {:else if table.sql?.view}<span class="tag accent">materialized view</span>{/if}
                       {#if table.table_type}<span class="tag accent">{table.table_type.kind} table</span>{/if}
                       {#if table.cold}<span class="tag">cold tier</span>{/if}
                       {#if table.ttl}<span class="tag">expires</span>{/if}

@@ -12,11 +12,20 @@
   import type { TableInfo } from "../lib/catalog.svelte";
   import { formatCount, formatShare, plural } from "../lib/format";
   import { href } from "../lib/route";
+  import { typeOfColumn } from "./declarations";
+  import DeclaredColumns from "./DeclaredColumns.svelte";
   import Distribution from "./Distribution.svelte";
   import type { TableName } from "./edits";
   import { FIELDS_MAX, ITEMS, summarize, type FieldSummary } from "./schema";
 
   let { place, info, settings }: { place: TableName; info: TableInfo; settings: GridSettings } = $props();
+
+  /** A type of a field, and the condition that finds its values. */
+  interface Shown {
+    type: string;
+    share: number;
+    condition: Condition;
+  }
 
   /** Tables up to this size get a random sample, which costs a scan but does not distort histograms. */
   const SCANNED_MAX = 1_000_000;
@@ -52,10 +61,21 @@
 
   const linkTo = (...conditions: Condition[]): string => href(["tables", place.database, place.table], settings.parameters({ filter: settings.narrowed(...conditions) }));
   const nameOf = ({ path }: FieldSummary): string => (path.at(-1) === ITEMS ? "each item" : (path.at(-1) ?? ""));
+
+  /** A declared column has its declared type, however its values are stored. JSON can still have any. */
+  function typesOf({ path, types }: FieldSummary): Shown[] {
+    const declared = path.length === 1 ? typeOfColumn(info, path[0] ?? "") : "";
+    const stored = types.map(({ type, share }): Shown => ({ type, share, condition: { path, operator: "type", value: type } }));
+    if (!declared || declared.startsWith("json")) return stored;
+    const nulls = stored.filter(({ type }) => type === "null");
+    const share = 1 - (nulls[0]?.share ?? 0);
+    return share > 0 ? [{ type: declared, share, condition: { path, operator: "present", value: null } }, ...nulls] : nulls;
+  }
 </script>
 
 <FilterBar {settings} sample={() => documents ?? []} />
 <div class="page">
+  {#if info.columns}<DeclaredColumns {info} />{/if}
   <header>
     <p class="soft" role="status">
       {#if documents === null}{failure ? "" : "Reading documents…"}
@@ -83,8 +103,8 @@
               <td class="number">{formatShare(field.share)}</td>
               <td>
                 <span class="types">
-                  {#each field.types as { type, share } (type)}
-                    <a class="type {type}" href={linkTo({ path: field.path, operator: "type", value: type })}><span class="part" style:width="{Math.max(share * 60, 3)}px"></span>{type}{#if share < 1}&nbsp;<span class="soft">{formatShare(share)}</span>{/if}</a>
+                  {#each typesOf(field) as { type, share, condition } (type)}
+                    <a class="type {type}" href={linkTo(condition)}><span class="part" style:width="{Math.max(share * 60, 3)}px"></span>{type}{#if share < 1}&nbsp;<span class="soft">{formatShare(share)}</span>{/if}</a>
                   {/each}
                 </span>
               </td>

@@ -14,10 +14,13 @@
   import { session } from "../lib/session.svelte";
   import { hasGeometry } from "../map/shapes";
   import Rules from "../rules/Rules.svelte";
+  import { selectAll } from "../sql/text";
+  import PlainView from "../views/PlainView.svelte";
   import ViewNotice from "../views/ViewNotice.svelte";
   import Views from "../views/Views.svelte";
   import Changes from "./Changes.svelte";
   import ColdStatus from "./ColdStatus.svelte";
+  import { isPlainView } from "./declarations";
   import Documents from "./Documents.svelte";
   import { editing } from "./editing.svelte";
   import Indexes from "./Indexes.svelte";
@@ -47,8 +50,8 @@
     ["changes", "Live changes", "read"],
     ["settings", "Settings", "config"],
   ] as const;
-  /** The documents are also shown for a link with an unknown tab. */
-  const tab = $derived(TABS.some(([name]) => name === wanted) ? wanted : "documents");
+  /** The others need ReQL, which cannot read a plain view. */
+  const VIEW_TABS = new Set(["documents", "rules", "settings"]);
   const PERIOD_MS = 3000;
   /** Number of documents that decide which tabs are useful. */
   const SAMPLE_ROWS = 50;
@@ -57,9 +60,13 @@
   const place = { database, table };
   const settings = new GridSettings(place);
   const info = $derived(catalog.find(database, table));
+  const isView = $derived(info !== undefined && isPlainView(info));
+  const known = $derived(TABS.filter(([name]) => !isView || VIEW_TABS.has(name)));
+  /** The documents are also shown for a link with an unknown tab. */
+  const tab = $derived(known.some(([name]) => name === wanted) ? wanted : "documents");
   /** Whether the names have been reloaded since this page was opened. */
   let looked = $state(false);
-  const count = new Poll(async () => (info && session.may("read", place) ? await run<number>(reql`${tableQuery(place.database, place.table)}.count()`) : undefined), PERIOD_MS);
+  const count = new Poll(async () => (info && !isView && session.may("read", place) ? await run<number>(reql`${tableQuery(place.database, place.table)}.count()`) : undefined), PERIOD_MS);
   // The table may have been created in the meantime.
   if (!catalog.find(place.database, place.table)) void look();
 
@@ -71,7 +78,7 @@
     if (count.value === undefined) await count.refresh();
   }
 
-  const tabs = $derived(TABS.filter(([name, , right]) => (right === null || session.may(right, place)) && (useful[name] !== false || tab === name)));
+  const tabs = $derived(known.filter(([name, , right]) => (right === null || session.may(right, place)) && (useful[name] !== false || tab === name)));
   const allowed = $derived(tabs.some(([name]) => name === tab));
 
   // Some tabs are only shown for tables with places, with times and numbers, with a text index, or with several shards or servers.
@@ -93,7 +100,7 @@
   $effect(() => {
     // Also after edits, and when the first documents arrive.
     void [editing.version, isEmpty];
-    if (!id || !session.may("read", place)) return;
+    if (!id || isView || !session.may("read", place)) return;
     run<Document[]>(reql`${tableQuery(place.database, place.table)}.limit(${SAMPLE_ROWS})`).then(
       (rows) => ([sample, sampleFailure] = [rows, null]),
       (error: unknown) => (sampleFailure = messageOf(error)),
@@ -125,7 +132,7 @@
   });
 
   const matches = $derived(filtered(tableQuery(database, table), settings.filter, catalog.declarations(place)));
-  const query = $derived((info && settings.sort.length > 0 ? sorted(matches, settings.sort, info) : matches).text);
+  const query = $derived(isView ? selectAll(database, table) : (info && settings.sort.length > 0 ? sorted(matches, settings.sort, info) : matches).text);
 
   // In a narrow window, not all tabs are visible.
   let bar: HTMLElement | undefined = $state();
@@ -145,15 +152,20 @@
         <a href="#/tables">Tables</a><ChevronRight /><span class="soft">{database}</span><ChevronRight />
       </nav>
       <h1>{table}</h1>
+      {#if isView}<span class="tag accent">SQL view</span>{/if}
       {#if count.value !== undefined}<span class="tag figures">{formatCount(count.value)}</span>{/if}
       <span class="spacer"></span>
       <a class="button" href={href(["explorer"], { query })}><Terminal />Open as query</a>
     </div>
     {#if info?.view}<ViewNotice {place} source={info.view.source} query={info.view.query} />{/if}
+    {#if isView}
+      <!-- svelte-ignore a11y_no_noninteractive_tabindex -->
+      <p class="definition soft" tabindex="0" role="group" aria-label="Query of the view">Only SQL can read this view: <code>{info?.sql?.view?.query}</code></p>
+    {/if}
     {#if info?.cold && session.sees("cold_status")}<ColdStatus id={info.id} />{/if}
     <nav class="tabs" aria-label="Parts of the table" bind:this={bar}>
       {#each tabs as [name, label] (name)}
-        <a href={href(["tables", database, table, name], settings.parameters())} aria-current={tab === name ? "page" : undefined}>{label}</a>
+        <a href={href(["tables", database, table, name], settings.parameters())} aria-current={tab === name ? "page" : undefined}>{isView && name === "documents" ? "Rows" : label}</a>
       {/each}
     </nav>
   </header>
@@ -174,6 +186,7 @@
       {:else if tab === "shards"}<Shards {place} />
       {:else if tab === "changes"}<Changes {place} {info} />
       {:else if tab === "settings"}<TableSettings {place} {info} />
+      {:else if isView}<PlainView {query} {database} />
       {:else}<Documents {place} {info} {settings} sample={sample ?? []} indexes={indexes ?? []} />{/if}
     {:else if looked && !catalog.failure}
       <div class="page"><p class="notice info">There is no table “{table}” in the database “{database}”.<a href="#/tables">All tables</a></p></div>
@@ -217,6 +230,13 @@
     width: 14px;
     height: 14px;
     color: var(--ink-faint);
+  }
+
+  .definition {
+    max-height: 4.6em;
+    margin-top: var(--space-1);
+    overflow-y: auto;
+    overflow-wrap: anywhere;
   }
 
   .tabs {

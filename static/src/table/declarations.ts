@@ -1,11 +1,32 @@
 import type { Document, Json } from "../api/types";
 import type { FieldKind } from "../document/fields";
-import { hasMicroseconds, printTime, typeOf } from "../lib/values";
+import { hasMicroseconds, printShort, printTime, typeOf } from "../lib/values";
 
 export interface DeclaredColumn {
   name: string;
   /** As in PostgreSQL, such as `numeric(8, 2)` or `text[]`. */
   type: string;
+  nullable?: boolean;
+  default?: Json;
+  default_function?: string;
+  generator?: string;
+  identity?: boolean;
+}
+
+export interface ForeignKey {
+  name: string;
+  columns: string[];
+  db?: string;
+  table: string;
+  references: string[];
+  on_delete: string;
+  on_update: string;
+}
+
+/** What only SQL knows about a table. */
+export interface SqlNotes {
+  view?: { query: string; is_materialized: boolean };
+  columns?: Record<string, { default?: { sql: string; reql: string } }>;
 }
 
 /** What the configuration of a table says about its documents. */
@@ -14,7 +35,9 @@ export interface Declarations {
   columns?: DeclaredColumn[];
   /** The columns from which the server forms the primary key. */
   key_columns?: string[];
-  foreign_keys?: { db?: string; table: string; on_delete: string }[];
+  unique_keys?: { columns: string[] }[];
+  foreign_keys?: ForeignKey[];
+  sql?: SqlNotes;
   table_type?: { kind: "user" | "shared" | "stream" | "deleted_rows" };
 }
 
@@ -27,13 +50,33 @@ const KINDS: [RegExp, FieldKind][] = [
   [/^(?:date|timestamp)/, "time"],
   [/^boolean/, "switch"],
 ];
-/** A `numeric` with a higher precision is stored as a text. */
+/** JavaScript's numbers keep so many digits. A `numeric` that may have more is stored as a text. */
 const NUMBER_DIGITS_MAX = 15;
-const BIGINT_DIGITS = 19;
 /** The exponent is short, because its zeros are written out. */
 const DECIMAL = /^([+-]?)(?=\.?\d)(\d*)(?:\.(\d*))?(?:e([+-]?\d{1,3}))?$/i;
 
-const typeOfColumn = ({ columns }: Declarations, name: string): string => columns?.find((column) => column.name === name)?.type ?? "";
+export const typeOfColumn = ({ columns }: Declarations, name: string): string => columns?.find((column) => column.name === name)?.type ?? "";
+
+/** Whether a table only stands for a view, whose rows SQL computes. ReQL can neither read nor count them. */
+export const isPlainView = ({ sql }: Declarations): boolean => sql?.view?.is_materialized === false;
+
+/** The default of a column as it was written, or null. */
+export function defaultOf({ sql }: Declarations, column: DeclaredColumn): string | null {
+  if (column.identity) return "identity";
+  const compiled = column.default_function ?? column.generator ?? ("default" in column ? JSON.stringify(column.default) : null);
+  const note = sql?.columns?.[column.name]?.default;
+  // ReQL can change a default without changing the note.
+  if (note && (note.reql === compiled || ("default" in column && isJsonOf(note.reql, column.default)))) return note.sql;
+  return column.default === undefined ? compiled : printShort(shownValue({ primary_key: "", columns: [column] }, column.name, column.default));
+}
+
+function isJsonOf(text: string, value: Json | undefined): boolean {
+  try {
+    return JSON.stringify(JSON.parse(text)) === JSON.stringify(value);
+  } catch {
+    return false;
+  }
+}
 
 /** The fields that the server sets at each write. */
 export const stampedFields = ({ table_type }: Declarations): string[] => (table_type ? [UPDATED] : []);
@@ -67,26 +110,24 @@ export function templateOf(table: Declarations): Document {
   return Object.fromEntries(open.map(({ name }) => [name, null]));
 }
 
-/** How a column stores numbers as texts: as a `bigint` beyond ±2^53, or always, with so many decimals. */
-export type LongNumbers = "bigint" | { scale: number };
+/** Which numbers a column stores as texts: those of a `bigint` beyond ±2^53, or all. */
+export type LongNumbers = "bigint" | "decimal";
 
 export function longNumbersOf(table: Declarations, name: string): LongNumbers | null {
   const type = typeOfColumn(table, name);
-  const [, precision, scale] = /^numeric\((\d+), (\d+)\)$/.exec(type) ?? [];
-  if (Number(precision) > NUMBER_DIGITS_MAX) return { scale: Number(scale) };
+  if (type === "numeric" || Number(/^numeric\((\d+), -?\d+\)$/.exec(type)?.[1]) > NUMBER_DIGITS_MAX) return "decimal";
   return type === "bigint" ? type : null;
 }
 
-/** Returns a number or its text as a column stores it, but never rounded to the scale. Null for other values. */
-export function storedNumber(form: LongNumbers, value: Json): string | number | null {
+/** Returns a number in any notation as a number, or as its digits if that would round it. Null for other values. */
+export function exactNumber(value: Json): string | number | null {
   const parts = typeof value === "object" ? null : DECIMAL.exec(String(value).trim());
   if (!parts || !Number.isFinite(Number(value))) return null;
   const [, prefix, before = "", after = "", exponent = "0"] = parts;
   const [whole, decimals] = splitDigits(before + after, before.length + Number(exponent));
   const sign = prefix === "-" && (whole !== "0" || decimals !== "") ? "-" : "";
-  if (form === "bigint" && BigInt(whole) <= 2n ** 53n) return Number(value);
-  const digits = form === "bigint" ? `${whole.padStart(BIGINT_DIGITS, "0")}.${decimals}` : `${whole}.${decimals.padEnd(form.scale, "0")}`;
-  return sign + digits.replace(/\.$/, "");
+  const text = sign + whole + (decimals && `.${decimals}`);
+  return whole.length + decimals.length <= NUMBER_DIGITS_MAX ? Number(text) : text;
 }
 
 /** Returns the digits before and after a point, which may lie outside of them, without needless zeros. */

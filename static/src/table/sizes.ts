@@ -4,6 +4,7 @@ import type { Document } from "../api/types";
 import { catalog } from "../lib/catalog.svelte";
 import { session } from "../lib/session.svelte";
 import { isDocument } from "../lib/values";
+import { isPlainView } from "./declarations";
 
 export interface Storage {
   data_bytes: number;
@@ -34,7 +35,7 @@ const COUNTED_MAX = 500;
 
 /** Returns the sizes of all tables that the user may read. Counting does not read rows, so it is cheap. */
 export async function fetchSizes(): Promise<Sizes> {
-  const readable = catalog.tables.filter(({ db, name }) => session.may("read", { database: db, table: name }));
+  const readable = catalog.tables.filter((table) => !isPlainView(table) && session.may("read", { database: table.db, table: table.name }));
   const names = readable.slice(0, COUNTED_MAX).map(({ db, name }) => ({ db, name }));
   const stats = session.sees("stats") ? reql`${systemTable("stats")}.coerceTo("array")` : reql`${[]}`;
   const query = reql`r.expr({

@@ -59,6 +59,8 @@ test("long numbers are shown, sorted and compared as numbers", async ({ page, re
     ['where=["total","ge",9.5]', [2, 3]],
     ['where=["total","gt",".95e1"]', [3]],
     ['where=["total","eq","100"]', [3]],
+    ['where=["total","lt","9.500000000000000000001"]', [0, 1, 2]],
+    ['where=["total","ne","9.5"]', [0, 1, 3, 4]],
     [`where=["id","gt","${ids[0]}"]&where=["id","le","${ids[3]}"]`, [1, 2, 3]],
   ];
   for (const [parameters, rows] of cases) {
@@ -70,6 +72,26 @@ test("long numbers are shown, sorted and compared as numbers", async ({ page, re
   await press(page, "total > “1,000”");
   await press(page, "Apply");
   await expect(page.getByRole("dialog").getByRole("alert")).toContainText("not a number");
+});
+
+test("the schema shows what is declared, and a view its rows", async ({ page, request }) => {
+  await sql(request, `CREATE TABLE payers (id int PRIMARY KEY); INSERT INTO payers VALUES (1);
+    CREATE TABLE payments (id serial PRIMARY KEY, total numeric(30, 2) NOT NULL, at timestamptz DEFAULT now(), payer int REFERENCES payers ON DELETE CASCADE);
+    INSERT INTO payments (total, payer) VALUES (12.5, 1); CREATE VIEW doubled AS SELECT total * 2 AS twice FROM payments`);
+  await open(page, "tables/test/payments/schema");
+  const declared = page.getByRole("region", { name: "Declared columns" }).getByRole("row");
+  await expect(declared).toHaveText([/Column/, /id.*integer.*primary key.*identity/s, /total.*numeric\(30, 2\).*NOT NULL/s, /at.*now\(\)/s, /payer.*payers\.id.*on delete cascade/s]);
+  const total = page.getByRole("region", { name: "Fields" }).getByRole("row", { name: /total/ });
+  await expect(total).toContainText("numeric(30, 2)");
+  await expect(total).not.toContainText("string");
+  await expectAccessible(page, "declared columns");
+
+  await open(page, "tables");
+  await expect(page.getByRole("row", { name: /doubled/ })).toContainText("SQL view");
+  await expect(page.getByRole("row", { name: /payments/ }).getByRole("cell").nth(1)).toHaveText("1");
+  await open(page, "tables/test/doubled");
+  await expect(cell(page, "25.00")).toBeVisible();
+  await expectAccessible(page, "a view of SQL");
 });
 
 test("Undo restores rows that refer to each other, in any order and in a cycle", async ({ page, request }) => {
