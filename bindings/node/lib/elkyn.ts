@@ -24,6 +24,7 @@ export interface ElkynObservable {
   subscribe(onEvent: (event: ElkynEvent) => void, onError?: (error: unknown) => void): Subscription;
 }
 
+const STANDALONE_DIRECTORY = "./data";
 const TOKEN_SECONDS = 3600;
 const OWNER = "auth !== null && auth.uid === $uid";
 const DEFAULT_RULES = { rules: { users: { $uid: { ".read": OWNER, ".write": OWNER } } } };
@@ -59,12 +60,12 @@ export class ElkynStore {
   #secret: string | undefined;
   #hasRules = false;
 
-  /** Without a directory, the store is in memory. */
+  /** With a `mode`, the directory is `./data` by default, as in Elkyn. Without both, the store is in memory. */
   constructor(place: string | { dataDir?: string; mode?: "standalone" } = {}) {
-    const { dataDir, mode = "standalone", ...unknown } = typeof place === "string" ? { dataDir: place } : place;
+    const { dataDir, mode, ...unknown } = typeof place === "string" ? { dataDir: place } : place;
     refuseOptions(unknown);
-    if (mode !== "standalone") throw new PhotonError("Invalid", "The only mode is `standalone`.");
-    this.database = open(dataDir);
+    if (mode !== undefined && mode !== "standalone") throw new PhotonError("Invalid", "The only mode is `standalone`.");
+    this.database = open(dataDir ?? (mode && STANDALONE_DIRECTORY));
     this.#tree = this.database.tree();
   }
 

@@ -1,6 +1,9 @@
 const assert = require("node:assert/strict");
 const { createHmac } = require("node:crypto");
 const { once } = require("node:events");
+const { mkdtempSync, rmSync } = require("node:fs");
+const { tmpdir } = require("node:os");
+const { join } = require("node:path");
 const { test } = require("node:test");
 const { pathToFileURL } = require("node:url");
 
@@ -144,6 +147,21 @@ function sign(claims, secret = "secret", alg = "HS256") {
   const signed = [{ alg }, claims].map((part) => Buffer.from(JSON.stringify(part)).toString("base64url")).join(".");
   return `${signed}.${alg === "none" ? "" : createHmac("sha256", secret).update(signed).digest("base64url")}`;
 }
+
+test("a standalone ElkynStore keeps its data in ./data", (context) => {
+  const [before, folder] = [process.cwd(), mkdtempSync(join(tmpdir(), "photondb-elkyn-"))];
+  process.chdir(folder);
+  context.after(() => {
+    process.chdir(before);
+    rmSync(folder, { recursive: true });
+  });
+  const first = new ElkynStore({ mode: "standalone" });
+  first.set("/a", 1);
+  first.close();
+  const second = new ElkynStore("data");
+  assert.equal(second.get("/a"), 1);
+  second.close();
+});
 
 test("ElkynStore accepts exactly the tokens of its secret", () => {
   const store = new ElkynStore();

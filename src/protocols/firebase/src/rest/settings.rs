@@ -62,6 +62,18 @@ pub(super) async fn token(caller: &Caller, output: &Output, body: &mut Body) -> 
     else {
         return Err(invalid("Expected an object with the string uid, and optionally the string email."));
     };
+    let grants_nothing = |value: &Datum| match value {
+        Datum::Array(items) => items.is_empty(),
+        other => matches!(other, Datum::Null | Datum::Bool(false)),
+    };
+    let mut names = user.as_object().into_iter().flat_map(|fields| fields.keys());
+    if names
+        .any(|name| !matches!(name.as_str(), "uid" | "email") && !user.get(&name).iter().all(grants_nothing))
+    {
+        return Err(invalid(
+            "This token can only have a uid and an email. For roles, admin or other claims, use an account with claims.",
+        ));
+    }
     let token = caller.mint_token(&uid, email.as_str()).await?;
     Ok(output.respond(StatusCode::OK, None, || format!("{{\"token\":{}}}", quoted(&token))))
 }

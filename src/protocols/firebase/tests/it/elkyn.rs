@@ -85,6 +85,14 @@ async fn tokens_are_for_administrators_and_the_emulator() {
         for body in ["", "[]", "{}", r#"{"uid": ""}"#, r#"{"uid": 1}"#, r#"{"uid": "a", "email": 1}"#] {
             site.call(Method::POST, &target, body).await.error(400);
         }
+        for body in [
+            r#"{"uid": "a", "roles": ["editor"]}"#,
+            r#"{"uid": "a", "admin": true}"#,
+            r#"{"uid": "a", "x": 1}"#,
+        ] {
+            site.call(Method::POST, &target, body).await.error(400);
+        }
+        site.call(Method::POST, &target, r#"{"uid": "a", "roles": [], "admin": false}"#).await.ok();
     }
 }
 
