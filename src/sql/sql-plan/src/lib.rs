@@ -32,7 +32,7 @@ pub use binder::{bind, bind_copy, bind_query, bind_row_expression, qualified_tex
 pub use command::{Command, CopyOption, TransactionModes};
 pub use expr::{Column, ColumnId, Comparison, Expr, ExprKind, SubqueryKind};
 pub use names::{TableName, identifier, resolve_type, resolve_type_in, table_name};
-pub use parser::{Statement, Syntax, expected_table_type, parse, parse_expression};
+pub use parser::{Statement, Syntax, expected_table_type, parse, parse_expression, with_double_quotes};
 pub use plan::{
     AggregateCall, CommonTableId, Field, FrameBound, FrameUnit, Join, JoinKind, Limit, Plan, Recursive, Scan,
     Search, SetCall, SetOperator, SortKey, WindowCall,

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use photondb_server::RecordedQuery;
 use photondb_sql_plan::ast::{self, Visit, Visitor};
 use photondb_sql_plan::template::{self, TemplateText};
-use photondb_sql_plan::{Administration, Command, Syntax, table_name};
+use photondb_sql_plan::{Administration, Command, Syntax, table_name, with_double_quotes};
 use photondb_sql_value::budget::{Reservation, hold, measure};
 use photondb_sql_value::{Result, Type, Value};
 use quick_cache::Weighter;
@@ -303,6 +303,7 @@ pub(crate) fn outline(text: &str) -> Option<String> {
     if text.len() > CACHED_TEXT_BYTES_MAX {
         return None;
     }
+    let text = &with_double_quotes(text);
     let mut outline = String::new();
     let mut is_secret = false;
     for token in Tokenizer::new(&PostgreSqlDialect {}, text).tokenize().ok()? {

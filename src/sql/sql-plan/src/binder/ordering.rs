@@ -159,6 +159,10 @@ impl Binder<'_> {
                 ordering.offset =
                     offset.as_ref().map(|offset| self.row_count(&offset.value, "OFFSET")).transpose()?;
             }
+            Some(LimitClause::OffsetCommaLimit { offset, limit }) => {
+                ordering.offset = Some(self.row_count(offset, "OFFSET")?);
+                ordering.count = Some(self.row_count(limit, "LIMIT")?);
+            }
             Some(other) => return unsupported(other),
             None => {}
         }

@@ -10,7 +10,7 @@ use super::strings;
 
 const STANDARD_OPERATOR_BYTES: &[u8] = b"+-*/<>=";
 /// Only an operator with one of these can end with a sign.
-const OTHER_OPERATOR_BYTES: &[u8] = b"~!@#%^&|`?";
+const OTHER_OPERATOR_BYTES: &[u8] = b"~!@#%^&|?";
 
 struct Lexer<'a> {
     /// The text that has no tokens yet.
@@ -31,7 +31,10 @@ pub(super) fn scan(source: Source<'_>) -> Result<Vec<TokenWithSpan>> {
         let symbols = &text[..symbols_length(text.as_bytes())];
         let signs = trailing_signs(symbols);
         let length = if symbols.is_empty() { token_length(text) } else { symbols.len() };
-        if symbols == "<+>" {
+        if text.starts_with('`') {
+            lexer.delegate(ordinary)?;
+            lexer.push_backticked_name()?;
+        } else if symbols == "<+>" {
             lexer.delegate(ordinary)?;
             lexer.push(Token::CustomBinaryOperator(symbols.to_owned()), length);
         } else if !symbols.is_empty() && (!signs.is_empty() || starts_comment(&text.as_bytes()[length..])) {
@@ -93,6 +96,23 @@ impl<'a> Lexer<'a> {
         checkpoint();
         let start = self.take(length).offset;
         self.tokens.push(TokenWithSpan::new(token, span(start + 1, self.rest.offset + 1)));
+    }
+
+    /// Reads a name in MySQL's backticks as one in double quotes, which is how views and defaults store it.
+    fn push_backticked_name(&mut self) -> Result<()> {
+        let text = self.rest.text;
+        let mut length = 0;
+        // A doubled backtick looks like the end of one name and the start of the next.
+        while let Some(inner) = text[length..].strip_prefix('`') {
+            let unterminated = || {
+                Error::new(SqlState::SYNTAX_ERROR, "syntax error: unterminated name in backticks")
+                    .because(Reason::Unterminated)
+                    .with_position(self.rest.offset + 1)
+            };
+            length += inner.find('`').ok_or_else(unterminated)? + 2;
+        }
+        self.push(Token::make_word(&text[1..length - 1].replace("``", "`"), Some('"')), length);
+        Ok(())
     }
 
     /// Has `sqlparser` make the tokens of the next bytes.

@@ -26,6 +26,10 @@ impl Dialect for LimitedDialect {
         super::operands::parse(parser)
     }
 
+    fn supports_limit_comma(&self) -> bool {
+        true
+    }
+
     forward! {
         dialect() -> TypeId;
         allow_extract_custom() -> bool;

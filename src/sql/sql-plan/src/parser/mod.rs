@@ -28,6 +28,7 @@ use self::script::Source;
 use crate::command::Command;
 
 pub(crate) use depth::{DEPTH_MAX, too_deep};
+pub use script::with_double_quotes;
 pub use table_options::expected_table_type;
 
 /// A parsed statement.

@@ -1,5 +1,7 @@
 //! Splits a text into statements, and limits its size before any token takes memory.
 
+use std::borrow::Cow;
+
 use photondb_sql_value::budget::checkpoint;
 use photondb_sql_value::{Error, Result, SqlState};
 use sqlparser::tokenizer::TokenWithSpan;
@@ -63,6 +65,23 @@ pub(super) fn split(text: &str) -> Result<Vec<Source<'_>>> {
         .with_hint("Send it in parts, or load the rows with COPY."))
 }
 
+/// The text with double quotes around the names that it has in backticks, for tokenizers that do not know those.
+pub fn with_double_quotes(mut text: &str) -> Cow<'_, str> {
+    if !text.contains('`') {
+        return Cow::Borrowed(text);
+    }
+    let mut respelled = String::with_capacity(text.len());
+    while !text.is_empty() {
+        let (token, rest) = text.split_at(token_length(text));
+        match token.starts_with('`') {
+            true => respelled.push_str(&token.replace('"', "\"\"").replace('`', "\"")),
+            false => respelled.push_str(token),
+        }
+        text = rest;
+    }
+    Cow::Owned(respelled)
+}
+
 /// The length of the first token in bytes. One that is not closed takes the whole text.
 pub(super) fn token_length(text: &str) -> usize {
     let is_letter = |byte: &u8| byte.is_ascii_alphabetic() || *byte == b'_' || !byte.is_ascii();
@@ -71,7 +90,7 @@ pub(super) fn token_length(text: &str) -> usize {
         |end: &str, from: usize| text[from..].find(end).map_or(text.len(), |found| from + found + end.len());
     let bytes = text.as_bytes();
     match bytes {
-        [b'"', ..] => until(&text[..1], 1),
+        [b'"' | b'`', ..] => until(&text[..1], 1),
         [b'\'', ..] | [b'e' | b'E', b'\'', ..] => super::strings::length(bytes),
         [b'-', b'-', ..] => text.find(['\n', '\r']).unwrap_or(text.len()),
         [b'/', b'*', ..] => comment_length(bytes),

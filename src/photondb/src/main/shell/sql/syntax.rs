@@ -121,7 +121,7 @@ impl SqlScanner {
         self.has_escapes = text.starts_with("E'") || text.starts_with("e'");
         let quote = match first {
             _ if self.has_escapes => Some("'"),
-            '\'' | '"' => Some(&text[..1]),
+            '\'' | '"' | '`' => Some(&text[..1]),
             '$' => word[1..].find('$').map(|length| &word[..length + 2]),
             _ => None,
         };
@@ -163,6 +163,7 @@ mod tests {
             "'\\'",
             "E'\\';''\\é'",
             "\";\"",
+            "`;'`",
             "$$;$$",
             "$a$ $$; $a$",
             "a$b$",
