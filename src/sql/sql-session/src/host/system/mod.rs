@@ -6,6 +6,7 @@ macro_rules! row {
 }
 
 pub(super) mod jobs;
+mod nodes;
 pub(super) mod objects;
 
 use std::sync::Arc;
@@ -33,10 +34,13 @@ pub(super) struct SystemTable {
     pub(super) rows: fn(&Names) -> Result<Vec<Row>>,
 }
 
-const TABLES: [SystemTable; 7] = [
+const TABLES: [SystemTable; 10] = [
     jobs::JOBS,
     jobs::LIVE_QUERIES,
     objects::NAMESPACES,
+    nodes::NODES,
+    objects::SCHEMAS,
+    objects::STORAGE_LOCATIONS,
     objects::STORAGES,
     objects::TABLE_SCHEMAS,
     objects::TABLES,

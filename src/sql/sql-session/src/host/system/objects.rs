@@ -69,6 +69,30 @@ pub(in crate::host) const TABLE_SCHEMAS: SystemTable = SystemTable {
     },
 };
 
+/// The columns of [`TABLE_SCHEMAS`], and then the current settings of the table.
+pub(super) const SCHEMAS: SystemTable = SystemTable {
+    name: "schemas",
+    columns: &[
+        ("namespace_id", Text),
+        ("table_name", Text),
+        ("schema_version", Int4),
+        ("is_latest", Bool),
+        ("columns", Jsonb),
+        ("created_at", Timestamptz),
+        ("table_id", Text),
+        ("table_type", Text),
+        ("storage_id", Text),
+        ("options", Jsonb),
+    ],
+    rows: schemas,
+};
+
+pub(super) const STORAGE_LOCATIONS: SystemTable = SystemTable {
+    name: "storage_locations",
+    columns: &[("location_name", Text), ("location_type", Text), ("path", Text), ("usage_count", Int8)],
+    rows: storage_locations,
+};
+
 pub(in crate::host) const STORAGES: SystemTable = SystemTable {
     name: "storages",
     columns: &[
@@ -153,21 +177,37 @@ pub(in crate::host) fn system_table_rows() -> impl Iterator<Item = Row> {
 fn table_row(names: &Names, table: &Table) -> Result<Row> {
     let namespace = names.state.database_name(table);
     let versions = schema_versions(&names.state, table);
-    let options = table_options(&names.state, table).into_iter();
-    let options: serde_json::Value =
-        options.map(|(name, value)| (name.to_ascii_lowercase(), value)).collect();
     Ok(row![
         namespace.as_str(),
         table.name.as_str(),
         table_type(names, table),
         table.flush_policy().map(|policy| policy.storage.as_str()),
         versions.last().map(|version| version.version),
-        jsonb(&options.to_string())?,
+        options(names, table)?,
         versions.first().and_then(|version| version.created_at_ms).map(timestamp),
         versions.last().and_then(|version| version.created_at_ms).map(timestamp),
         table.id.to_string(),
         namespace.as_str(),
     ])
+}
+
+fn options(names: &Names, table: &Table) -> Result<Value> {
+    let options = table_options(&names.state, table).into_iter();
+    let options: serde_json::Value =
+        options.map(|(name, value)| (name.to_ascii_lowercase(), value)).collect();
+    jsonb(&options.to_string())
+}
+
+fn schemas(names: &Names) -> Result<Vec<Row>> {
+    let mut rows = Vec::new();
+    for table in all_tables(names) {
+        let storage = table.flush_policy().map(|policy| policy.storage.as_str());
+        let settings: Row = row![table_type(names, table), storage, options(names, table)?];
+        rows.extend(
+            version_rows(names, table)?.into_iter().map(|version| [version, settings.clone()].concat()),
+        );
+    }
+    Ok(rows)
 }
 
 pub(in crate::host) fn version_rows(names: &Names, table: &Table) -> Result<Vec<Row>> {
@@ -211,6 +251,18 @@ fn storages(names: &Names) -> Result<Vec<Row>> {
             storage.user_template.as_ref(),
             storage.credentials.is_some(),
         ]
+    });
+    Ok(rows.collect())
+}
+
+fn storage_locations(names: &Names) -> Result<Vec<Row>> {
+    if !names.may_administer(Permission::Read, "storages") {
+        return Ok(Vec::new());
+    }
+    let policies: Vec<_> = all_tables(names).filter_map(|table| table.flush_policy()).collect();
+    let rows = names.state.storages().map(|storage| {
+        let users = policies.iter().filter(|policy| policy.storage == storage.name);
+        row![storage.name.as_str(), storage.kind.name(), &storage.path, users.count()]
     });
     Ok(rows.collect())
 }
