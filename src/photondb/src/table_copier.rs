@@ -3,6 +3,7 @@
 use std::path::Path;
 use std::sync::{Arc, Weak};
 
+use photondb_catalog::describes_plain_view;
 use photondb_client::Term;
 use photondb_datum::Datum;
 use photondb_exec::{ExactTimes, Executor, Principal};
@@ -214,6 +215,11 @@ impl Source {
         let info = one(table.info())?;
         let indexes = one(table.index_status())?;
         let write_hook = one(Term::call(TermType::GetWriteHook, std::slice::from_ref(&table), &[]))?;
+        // A plain view has only its settings.
+        let table = match describes_plain_view(&info) {
+            true => Term::call(TermType::Range, &[Datum::from(0).into()], &[]),
+            false => table,
+        };
         let documents = one(table.count())?.as_number().unwrap_or_default() as u64;
         let primary_key = info.get("primary_key").unwrap_or_else(|| "id".into());
         let time_to_live = info.get("ttl").filter(|time_to_live| !time_to_live.is_null());

@@ -63,6 +63,8 @@ pub(crate) struct TableRef {
     pub(crate) view: Option<Arc<RowView>>,
     /// Whether one of its defaults is the `uid` of the writer.
     pub(crate) needs_caller: bool,
+    /// Whether it only stands for a view of SQL, and must not be taken for an empty table.
+    pub(crate) is_plain_view: bool,
 }
 
 impl TableRef {

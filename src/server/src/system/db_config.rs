@@ -9,6 +9,7 @@ use photondb_exec::SystemWrite;
 use photondb_reql::ReqlError;
 
 use super::fields::{self, Fields, within, wrong_format};
+use super::sql_views::check_database_rename;
 use super::{Sources, SystemTable, refused};
 
 pub(super) struct DbConfig(pub(super) Arc<Sources>);
@@ -45,6 +46,10 @@ impl SystemTable for DbConfig {
             (Some(id), false) => {
                 let name = parse(write.new).map_err(wrong_format(self.name()))?;
                 allowed(Scope::Database(id))?;
+                let state = catalog.state();
+                if let Some(database) = state.database_by_id(id) {
+                    check_database_rename(&state, database, &name)?;
+                }
                 self.0
                     .wait_until_durable(catalog.edit_as(write.principal).rename_database(id, &name))
                     .map(drop)

@@ -19,6 +19,7 @@ mod server_config;
 mod server_status;
 mod shards;
 mod slow_queries;
+mod sql_views;
 mod stats;
 mod stats_history;
 mod table_config;

@@ -15,6 +15,7 @@ use photondb_table::{Declarations, Durability, RollupRule};
 
 use super::fields::{self, Fields, within, wrong_format};
 use super::shards::ServerNames;
+use super::sql_views::check_table_rename;
 use super::table_permissions::{check_move, check_rollups, require};
 use super::table_rules::{define_rules, stored_rules};
 use super::table_views::{Source, define_views};
@@ -139,6 +140,7 @@ impl TableConfig {
         if row.database.id != table.database {
             check_move(state, write, table, row.database.id)?;
         }
+        check_table_rename(state, table, &row.database, &row.name)?;
         if row.primary_key.is_some_and(|primary_key| primary_key != table.primary_key) {
             return Err(ReqlError::op_failed("It's illegal to change a table's primary key"));
         }

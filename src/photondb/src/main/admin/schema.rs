@@ -8,6 +8,7 @@ use photondb_datum::Datum;
 use photondb_reql::{ErrorKind, TermType};
 use photondb_table::Declarations;
 
+use crate::admin::status::count_documents;
 use crate::command_error::{self, CommandError};
 use crate::confirm::Confirmation;
 use crate::output::{OutputArguments, OutputFormat, counted, write_all};
@@ -165,7 +166,9 @@ fn work_on_tables(session: &mut Session, arguments: &TableArguments) -> Result<(
         }
         TableVerb::Drop { table, confirmation } => {
             let table = db.table(table)?;
-            let contents = match session.run(&table.term().count()) {
+            let info = session.run(&table.term().info());
+            let contents = match info.and_then(|info| count_documents(session, &table.term(), &info)) {
+                Ok(Datum::Null) => "the query of its view".to_owned(),
                 Ok(count) => counted(count.as_number().unwrap_or_default() as u64, "document"),
                 // Dropping needs no permission to read.
                 Err(error) if error.query().is_some_and(|error| error.kind == ErrorKind::Permission) => {
@@ -196,7 +199,7 @@ fn no_tables(session: &mut Session, database: &str) -> Result<String, CommandErr
 fn print_info(session: &mut Session, name: &TableName, output: OutputArguments) -> Result<(), CommandError> {
     let table = name.term();
     let info = session.run(&table.info())?;
-    let documents = session.run(&table.count())?;
+    let documents = count_documents(session, &table, &info)?;
     let indexes = session.run(&table.index_status())?;
     let indexes = indexes.as_array().into_iter().flatten().map(|index| {
         let mut text = index.get("index").map(|name| crate::output::plain_text(&name)).unwrap_or_default();

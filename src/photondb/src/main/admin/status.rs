@@ -3,6 +3,7 @@
 use std::process::ExitCode;
 
 use clap::Args;
+use photondb_catalog::describes_plain_view;
 use photondb_client::Term;
 use photondb_datum::Datum;
 
@@ -70,7 +71,7 @@ fn describe_tables(session: &mut Session) -> Result<Vec<Datum>, CommandError> {
         let indexes = info.get("indexes").and_then(|indexes| Some(indexes.as_array()?.len()));
         rows.push(Datum::object([
             ("table", Datum::string(format!("{database}.{name}"))),
-            ("documents", session.run(&table.count())?),
+            ("documents", count_documents(session, &table, &info)?),
             ("bytes_estimated", field(&sizes, &["document_bytes_estimated"])),
             ("primary_key", field(&info, &["primary_key"])),
             ("indexes", Datum::Number(indexes.unwrap_or_default() as f64)),
@@ -80,6 +81,11 @@ fn describe_tables(session: &mut Session) -> Result<Vec<Datum>, CommandError> {
     }
     rows.sort_by_key(|row| row.get("table").map(|name| plain_text(&name)));
     Ok(rows)
+}
+
+/// The number of documents in a table, given its `info`. Null for a plain view, which only SQL can count.
+pub fn count_documents(session: &mut Session, table: &Term, info: &Datum) -> Result<Datum, CommandError> {
+    if describes_plain_view(info) { Ok(Datum::Null) } else { session.run(&table.count()) }
 }
 
 /// Returns the size of a table with the given id; null if the server does not report it.

@@ -123,7 +123,7 @@ fn table() -> Value {
             ("name", string()),
             ("primary_key", string()),
             ("indexes", list(string())),
-            ("documents", number()),
+            ("documents", json!({ "type": ["number", "null"], "description": "Null for a view of SQL." })),
         ],
         &["db", "name", "primary_key", "indexes", "documents"],
     )

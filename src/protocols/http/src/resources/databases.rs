@@ -7,6 +7,7 @@ use axum::extract::State;
 use axum::http::header::LOCATION;
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
+use photondb_catalog::describes_plain_view;
 use photondb_datum::Datum;
 use photondb_reql::TermType;
 use serde::Deserialize;
@@ -153,17 +154,21 @@ async fn table_names(shared: &Shared, caller: &Caller, db: &str) -> Result<Datum
     names.map_err(|error| unless_missing(error, has_database(&shared.metadata(), db)))
 }
 
-/// Returns the names, the primary key, the indexes and the number of documents of a table.
+/// Returns the names, the primary key, the indexes and the number of documents of a table. Only SQL can count a plain view.
 async fn describe(shared: &Shared, caller: &Caller, path: &TablePath) -> Result<Datum, HttpError> {
     let missing = |error| unless_missing(error, has_table(&shared.metadata(), &path.db, &path.table));
     let mut query = QueryBuilder::new();
     let table = query.table(&path.db, &path.table);
     let root = query.term(TermType::Info, &[table]);
     let info = value(shared, caller, query.finish(root)?).await.map_err(missing)?;
-    let mut query = QueryBuilder::new();
-    let table = query.table(&path.db, &path.table);
-    let root = query.term(TermType::Count, &[table]);
-    let documents = value(shared, caller, query.finish(root)?).await.map_err(missing)?;
+    let documents = if describes_plain_view(&info) {
+        Datum::Null
+    } else {
+        let mut query = QueryBuilder::new();
+        let table = query.table(&path.db, &path.table);
+        let root = query.term(TermType::Count, &[table]);
+        value(shared, caller, query.finish(root)?).await.map_err(missing)?
+    };
     let field = |name| info.get(name).unwrap_or(Datum::Null);
     Ok(Datum::object([
         ("db", Datum::string(path.db.as_str())),

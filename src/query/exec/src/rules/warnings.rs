@@ -48,6 +48,7 @@ fn sample(query: &QueryContext, state: &State, table: &Arc<Table>) -> Result<Vec
         configuration: false,
         view: None,
         needs_caller: false,
+        is_plain_view: false,
     };
     let (handle, all) = (query.open_table::<Read>(&table)?, ReadOp::all(table.id));
     let gap = (handle.estimate(&all)? / SAMPLE_PLACES).saturating_sub(SAMPLE_PLACE_ROWS as u64);

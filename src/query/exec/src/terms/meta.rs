@@ -286,6 +286,7 @@ fn system_row(call: &Invocation<'_>, name: &str, key: Datum, configuration: bool
         configuration,
         view: None,
         needs_caller: false,
+        is_plain_view: false,
     });
     Ok(Value::new(Kind::Row(Box::new(Row { table, key, datum, origin: RowOrigin::Key })), call.site))
 }
@@ -326,7 +327,7 @@ pub(crate) fn document_estimates(call: &Invocation<'_>, table: &TableRef) -> Res
         let count = rows.transpose()?.map_or(0, |rows| rows.len());
         return Ok(Datum::array([Datum::Number(count as f64)]));
     }
-    let rows = call.env.query()?.open_table::<Read>(table)?.rows_by_shard()?;
+    let rows = call.env.query()?.open_table_or_view::<Read>(table)?.rows_by_shard()?;
     Ok(Datum::array(rows.into_iter().map(|rows| Datum::Number(rows as f64))))
 }
 

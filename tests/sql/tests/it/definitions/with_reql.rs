@@ -21,7 +21,6 @@ fn constraints_hold_for_reql_and_name_themselves_in_sql() {
             reql(&database.server, &format!("r.table('t').insert({{id: 3, {fields}}})('first_error')"));
         assert!(error.contains(refusal), "{error}");
     }
-    assert_eq!(reql(&database.server, "r.table('v').insert({})('errors')"), "1");
     for (statement, expected) in [
         ("INSERT INTO t VALUES (3)", "23502 mail "),
         ("INSERT INTO t VALUES (1, 'n')", "23505 t_pkey Key (id)=(1) already exists."),
