@@ -55,6 +55,7 @@ mod server;
 mod slow_queries;
 mod sockets;
 pub mod sql_text;
+mod subscribers;
 mod system;
 pub mod tls;
 mod workers;
@@ -75,6 +76,7 @@ pub use photondb_storage::Statistics as EngineStatistics;
 pub use process::{Activity, Capacity, ListenerFacts, OpenPort, ProcessFacts, ProcessState, ServerTask};
 pub use protocol_limits::ProtocolLimits;
 pub use server::Server;
+pub use subscribers::ClusterSubscribers;
 pub use system::{MeasureDisk, Sources, SystemCatalog, audit_records, permissions_of};
 pub use workers::{Workers, guarded};
 

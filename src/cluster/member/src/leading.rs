@@ -11,7 +11,7 @@ use photondb_mesh::Mesh;
 use photondb_replica::{Replica, ReplicatedEngine, Role, Status};
 use photondb_server::database::{DatabaseOptions, DatabaseOwner, DatabaseRole, OpenError, local_tables};
 use photondb_server::records::{self, RecordChange};
-use photondb_server::{Jobs, ProcessState};
+use photondb_server::{ClusterSubscribers, Jobs, ProcessState};
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, interval, sleep, timeout};
 
@@ -70,7 +70,8 @@ pub(crate) fn open_term(
     let engine = Arc::new(ReplicatedEngine::new(replica, term));
     let role = DatabaseRole::Leader(settings.clone());
     let open_tables = |engine, evaluator, clock| Arc::new(local_tables(engine, evaluator, clock));
-    let (database, _) = DatabaseOwner::assemble(engine, options, process, role, open_tables)?;
+    let (database, tables) = DatabaseOwner::assemble(engine, options, process, role, open_tables)?;
+    tables.set_remote_subscribers(ClusterSubscribers::new(&database));
     register(&database.catalog, &settings);
     database.catalog.set_members(members(&status, &database.catalog.state(), None));
     Ok(database)

@@ -7,8 +7,8 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use photondb_catalog::{Server, changes_users};
 use photondb_replica::{Replica, ReplicatedEngine};
-use photondb_server::ProcessState;
 use photondb_server::database::{DatabaseOptions, DatabaseOwner, DatabaseRole, OpenError, local_tables};
+use photondb_server::{ClusterSubscribers, ProcessState};
 use photondb_storage::{Batch, Engine, LogPosition, StorageError};
 use photondb_table::LocalShards;
 use tokio::sync::Notify;
@@ -49,6 +49,7 @@ impl ReadReplica {
         let open_tables =
             |engine, evaluator, clock| Arc::new(local_tables(engine, evaluator, clock).following());
         let (database, tables) = DatabaseOwner::assemble(engine, options, process, role, open_tables)?;
+        ClusterSubscribers::answer_for(&database);
         let opened = Arc::new(Self {
             database,
             tables,

@@ -5,8 +5,9 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use photondb_base::{IndexId, LogId, LogPosition, LogPositions, TableId};
-use photondb_datum::Datum;
+use photondb_datum::{Datum, Text};
 
+use crate::error::TableError;
 use crate::read::ReadSnapshot;
 
 /// The change of a document. At least one of `old` and `new` is present.
@@ -54,8 +55,52 @@ pub trait Subscriber: Send + Sync {
     /// Receives the next change, in log order.
     fn change(&self, change: &Arc<Change>);
 
+    /// Documents have moved to a cold file, which changes none of them. It arrives in log order, too.
+    fn flushed(&self, _file: &FlushedFile) {}
+
     /// No further changes will follow.
     fn closed(&self, why: CloseReason);
+}
+
+/// A file that a flush has completed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FlushedFile {
+    /// The number of documents that have moved into it.
+    pub rows: u64,
+    /// Its size.
+    pub bytes: u64,
+    /// Their owner, if it belongs to a user table.
+    pub user: Option<Text>,
+}
+
+impl FlushedFile {
+    /// The field of a feed's row that announces such a file.
+    pub const FIELD: &str = "flushed";
+
+    /// Its form in the log and in feeds.
+    pub fn describe(&self) -> Datum {
+        Datum::object([
+            ("rows", Datum::Number(self.rows as f64)),
+            ("bytes", Datum::Number(self.bytes as f64)),
+            ("user", self.user.clone().map_or(Datum::Null, Datum::String)),
+        ])
+    }
+
+    /// Reads what [`FlushedFile::describe`] returns.
+    pub fn read(record: &Datum) -> Option<Self> {
+        Some(Self {
+            rows: record.get("rows")?.as_number()? as u64,
+            bytes: record.get("bytes")?.as_number()? as u64,
+            user: record.get("user")?.as_text().cloned(),
+        })
+    }
+}
+
+/// The subscribers that the leader's own tables do not know: those of the read replicas of all servers.
+pub trait RemoteSubscribers: Send + Sync {
+    /// False only if no server has a subscriber of the table that has subscribed before this call. Fails instead of
+    /// blocking inline work.
+    fn may_exist(&self, table: TableId) -> Result<bool, TableError>;
 }
 
 /// Why a subscription ended.

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use photondb_base::{IndexId, TableId};
 use photondb_datum::Datum;
-use photondb_plan::feed::{FeedDelivery, FeedRow, FeedTransform};
+use photondb_plan::feed::{FeedDelivery, FeedRow, FeedTransform, FileOwner};
 use photondb_plan::feed_access::{FeedLimits, FeedView, FeedWatcher, ViewRoute, within_steps};
 use photondb_reql::{ErrorKind, ReqlError};
 use photondb_table::{Budget, Change, DatumRange, IndexValues, ReadOp, ShardStream};
@@ -33,6 +33,8 @@ pub(crate) struct Expression {
     /// Whether a document that appears several times causes a single row, as in feeds with
     /// `squash`.
     pub(crate) joins_hits: bool,
+    /// Whose flushed files rows announce, if any.
+    pub(crate) flushes: Option<FileOwner>,
 }
 
 /// Who receives the changes of a channel.
@@ -101,6 +103,7 @@ impl Expression {
             delivery: None,
             format: Arc::clone(format),
             joins_hits: false,
+            flushes: None,
         }
     }
 

@@ -6,10 +6,12 @@ use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
 use photondb_base::{LogPositions, TableId};
-use photondb_plan::feed::{FeedIdentity, Squash, Wake};
+use photondb_datum::Datum;
+use photondb_plan::feed::{FeedIdentity, FileOwner, Squash, Wake};
 use photondb_reql::ReqlError;
-use photondb_table::{Change, CloseReason, ReadSnapshot, Subscriber, Subscription, TableError};
+use photondb_table::{Change, CloseReason, FlushedFile, ReadSnapshot, Subscriber, Subscription, TableError};
 
+use crate::bucket::Bucket;
 use crate::channel::{Channel, PendingChanges};
 use crate::context::FeedContext;
 use crate::error::failed;
@@ -17,7 +19,7 @@ use crate::expression::Expression;
 use crate::interest::Interest;
 use crate::limits::FEEDS_PER_TABLE_MAX;
 use crate::readers::ReaderId;
-use crate::routes::{Routes, Wakes};
+use crate::routes::{Routes, Wakes, remove_point, under};
 
 /// The hubs of all tables with feeds.
 pub(crate) struct Hubs {
@@ -57,6 +59,8 @@ struct ChangeRouter {
 #[derive(Default)]
 struct RouterState {
     routes: Routes,
+    /// The channels that announce flushed files.
+    flush_channels: HashMap<FileOwner, Bucket<Channel>>,
     closed: Option<CloseReason>,
 }
 
@@ -163,12 +167,21 @@ impl ChangeRouter {
         let mut state = self.state.lock();
         match state.closed {
             Some(why) => channel.close(why),
-            None => state.routes.add(channel),
+            None => {
+                state.routes.add(channel);
+                if let Some(owner) = &channel.expression.flushes {
+                    state.flush_channels.entry(owner.clone()).or_default().add(channel);
+                }
+            }
         }
     }
 
     fn remove(&self, channel: &Arc<Channel>) {
-        self.state.lock().routes.remove(channel);
+        let mut state = self.state.lock();
+        state.routes.remove(channel);
+        if let Some(owner) = &channel.expression.flushes {
+            remove_point(&mut state.flush_channels, owner, channel);
+        }
     }
 }
 
@@ -178,6 +191,13 @@ impl Subscriber for ChangeRouter {
         self.state.lock().routes.send(change, &mut wakes);
         // Without holding the lock: a callback may drop the last feed of the table.
         wakes.into_iter().for_each(|wake| wake());
+    }
+
+    fn flushed(&self, file: &FlushedFile) {
+        let channels = under(&self.state.lock().flush_channels, &file.user).to_vec();
+        for channel in channels {
+            channel.send_rows(Ok(vec![Datum::object([(FlushedFile::FIELD, file.describe())])]));
+        }
     }
 
     fn closed(&self, why: CloseReason) {

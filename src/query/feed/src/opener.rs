@@ -91,6 +91,7 @@ impl Feeds {
                 transform,
                 delivery,
                 joins_hits: squash != Squash::Off,
+                flushes: options.flushes,
                 ..Expression::plain(&self.context, table, interest, format)
             };
             FeedRequest { expression, identity, squash, rows_max: options.queue_rows_max }

@@ -259,7 +259,7 @@ fn point(range: &DatumRange) -> Option<&Datum> {
 }
 
 /// The channels under a key.
-fn under<'a, K: Hash + Eq>(points: &'a HashMap<K, Channels>, key: &K) -> &'a [Arc<Channel>] {
+pub(crate) fn under<'a, K: Hash + Eq>(points: &'a HashMap<K, Channels>, key: &K) -> &'a [Arc<Channel>] {
     points.get(key).map_or(&[], Bucket::items)
 }
 
@@ -267,7 +267,7 @@ fn count<K: Hash + Eq>(points: &HashMap<K, Channels>, key: &K) -> usize {
     under(points, key).len()
 }
 
-fn remove_point<K: Hash + Eq>(points: &mut HashMap<K, Channels>, key: &K, channel: &Arc<Channel>) {
+pub(crate) fn remove_point<K: Hash + Eq>(points: &mut HashMap<K, Channels>, key: &K, channel: &Arc<Channel>) {
     let Some(channels) = points.get_mut(key) else { return };
     channels.remove(channel);
     if channels.items().is_empty() {

@@ -124,6 +124,8 @@ pub struct FeedOptions {
     pub include_offsets: bool,
     /// Whether rows contain the type of the change.
     pub include_types: bool,
+    /// Whose flushed files rows announce, if any. Only subscriptions of SQL ask for this.
+    pub flushes: Option<FileOwner>,
     /// Whether several changes of a document can be combined.
     pub squash: Squash,
     /// Maximum number of pending changes for a slow reader. Above it, they are replaced by their
@@ -132,6 +134,9 @@ pub struct FeedOptions {
     /// The limits for a restricted user.
     pub limits: Option<Arc<FeedLimits>>,
 }
+
+/// The user of a cold file. `None` unless it belongs to a user table.
+pub type FileOwner = Option<Text>;
 
 /// Default of `changefeedQueueSize`, as in RethinkDB.
 pub const FEED_QUEUE_ROWS_DEFAULT_MAX: usize = 100_000;
@@ -143,6 +148,7 @@ impl Default for FeedOptions {
             include_states: false,
             include_offsets: false,
             include_types: false,
+            flushes: None,
             squash: Squash::Off,
             queue_rows_max: FEED_QUEUE_ROWS_DEFAULT_MAX,
             limits: None,

@@ -187,6 +187,8 @@ pub struct Subscription {
     pub last_rows: Option<u64>,
     /// How many of these rows one message has.
     pub batch_size: Option<u64>,
+    /// Whether flushes are announced.
+    pub flushes: Option<bool>,
 }
 
 impl Administration {

@@ -56,6 +56,20 @@ class Commands(unittest.TestCase):
         self.assertIn("22012", self.output("query", "delete from items; select 1 / 0", fails=True))
         self.assertEqual(self.output("repl", "-o", "ndjson", text="select *\nfrom items"), '{"id":1}\n')
 
+    def test_a_subscription(self) -> None:
+        self.output("query", "create table watched (id int primary key); insert into watched values (1)")
+        self.assertIn("25001", self.output("query", "begin; subscribe to watched", fails=True))
+        self.assertIn("42P01", self.output("query", "subscribe to missing", fails=True))
+        command = [BINARY, "query", "subscribe to watched", "-o", "ndjson"]
+        pipes = {"stdout": subprocess.PIPE, "stderr": subprocess.PIPE}
+        with subprocess.Popen(command, env=ENVIRONMENT, text=True, **pipes) as watcher:
+            self.addCleanup(watcher.kill)
+            self.assertEqual(json.loads(watcher.stdout.readline()), {"change": "INSERT", "row": {"id": 1}})
+            self.output("query", "delete from watched")
+            self.assertEqual(json.loads(watcher.stdout.readline()), {"change": "DELETE", "row": {"id": 1}})
+            self.output("query", "drop table watched")
+            self.assertIn("dropped", watcher.stderr.read())
+
     def test_permissions(self) -> None:
         self.output("query", "r.db('rethinkdb').table('users').insert({id: 'clerk', password: 'p'})")
         self.output("query", "create table closed (id int)")

@@ -74,6 +74,8 @@ fn subscriptions_in_a_cluster() {
             "kill",
             "-k",
             "changed_tables",
+            "-k",
+            "ephemeral",
         ],
     );
     let mut servers: Vec<_> = cluster.members.iter().filter_map(|member| member.server.as_ref()).collect();

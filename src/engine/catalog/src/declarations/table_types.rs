@@ -3,9 +3,11 @@
 use std::sync::Arc;
 
 use photondb_base::IndexId;
-use photondb_table::{AccessLevel, TableType};
+use photondb_datum::{Datum, Text};
+use photondb_table::{AccessLevel, Declarations, TableType};
 
 use super::{Result, invalid};
+use crate::catalog::Catalog;
 use crate::codec::FORMAT_VERSION_DECLARATIONS;
 use crate::command::{Edit, TableChoice};
 use crate::model::Table;
@@ -18,10 +20,30 @@ use crate::tables::{self, TableEdit};
 /// Follows the name of a table in the name of the table with its deleted rows.
 pub const DELETED_ROWS_SUFFIX: &str = "-deleted-rows";
 
+/// Whether the `info` or the `config` of a table is that of a plain view, whose rows only SQL can read.
+pub fn describes_plain_view(settings: &Datum) -> bool {
+    settings.get("sql").is_some_and(|notes| notes_describe_plain_view(&notes))
+}
+
+fn notes_describe_plain_view(notes: &Datum) -> bool {
+    notes.get("view").and_then(|view| view.get("is_materialized")) == Some(Datum::Bool(false))
+}
+
 impl Table {
     /// Whether it has the rows that SQL has deleted from another table.
     pub fn holds_deleted_rows(&self) -> bool {
         self.declarations().table_type == Some(TableType::DeletedRows)
+    }
+
+    /// The query of a view of SQL, plain or materialized. It names each table as `"database".table`.
+    pub fn sql_view_query(&self) -> Option<Text> {
+        self.declarations().sql.as_ref()?.get("view")?.get("query")?.as_text().cloned()
+    }
+
+    /// Whether it only stands for a plain view, whose rows SQL computes.
+    #[inline]
+    pub fn is_plain_view(&self) -> bool {
+        self.declarations().sql.as_ref().is_some_and(notes_describe_plain_view)
     }
 
     fn keeps_deleted_rows(&self) -> bool {
@@ -88,6 +110,18 @@ impl State {
     }
 }
 
+impl Catalog {
+    /// Deletes the rows that a stopped server or a former leader has left in volatile streams. Must be called before queries
+    /// run.
+    pub fn empty_volatile_streams(&self) {
+        for table in self.state().unsettled_tables().filter(|table| table.declarations().is_volatile()) {
+            if let Err(error) = self.tables.expire_all(table.id) {
+                tracing::error!(table = %table.id, %error, "rows of a volatile stream stay until they expire");
+            }
+        }
+    }
+}
+
 /// Makes deleted rows follow the tables that a command has renamed or dropped, and checks the rules of user tables.
 pub(crate) fn follow_types(old: &State, edit: &mut Edit) -> Result<()> {
     if edit.state.format_version < FORMAT_VERSION_DECLARATIONS {
@@ -96,6 +130,10 @@ pub(crate) fn follow_types(old: &State, edit: &mut Edit) -> Result<()> {
     let mut orphans = Vec::new();
     for (before, after) in old.changed_tables(&edit.state) {
         after.map_or(Ok(()), |table| check_rules(table))?;
+        let declared = after.and_then(|table| table.declared.as_ref());
+        if declared.is_some_and(|declared| declared.in_force().any(Declarations::is_volatile)) {
+            edit.state.check_volatile_streams_level()?;
+        }
         let deleted = before.and_then(|before| edit.state.table_by_id(old.deleted_rows_of(before)?.id));
         if let Some(deleted) = deleted.filter(|deleted| edit.state.origin_of(deleted).is_none()) {
             orphans.push((deleted.id, after.filter(|table| table.keeps_deleted_rows()).cloned()));

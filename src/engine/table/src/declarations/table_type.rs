@@ -20,8 +20,10 @@ pub enum TableType {
     Shared(AccessLevel),
     /// All users have the same rows, which expire.
     Stream {
-        /// Whether a single server discards new rows while the table has no changefeed.
+        /// Whether new rows are discarded while no server has a changefeed of the table.
         is_ephemeral: bool,
+        /// Whether all rows are deleted when a server starts, or begins to lead its cluster.
+        is_volatile: bool,
         /// The number of rows above which the oldest ones expire early.
         rows_max: Option<u64>,
     },
@@ -79,8 +81,10 @@ impl TableType {
         match self {
             Self::User | Self::DeletedRows => {}
             Self::Shared(level) => fields.push(("access", level.name().into())),
-            Self::Stream { is_ephemeral, rows_max } => {
+            Self::Stream { is_ephemeral, is_volatile, rows_max } => {
                 fields.push(("ephemeral", Datum::Bool(is_ephemeral)));
+                // Earlier versions cannot read this field.
+                fields.extend(is_volatile.then_some(("volatile", Datum::Bool(true))));
                 fields.extend(rows_max.map(|rows| ("rows_max", Datum::Number(rows as f64))));
             }
         }
@@ -102,7 +106,7 @@ impl TableType {
                 )
             }
             Some("stream") => {
-                let entry = entry(&["kind", "ephemeral", "rows_max"])?;
+                let entry = entry(&["kind", "ephemeral", "volatile", "rows_max"])?;
                 let count = |rows: Datum| {
                     let rows = rows.as_number().filter(|rows| *rows >= 1.0 && rows.fract() == 0.0);
                     rows.map(|rows| rows as u64)
@@ -110,6 +114,7 @@ impl TableType {
                 };
                 Self::Stream {
                     is_ephemeral: entry.flag("ephemeral")?.unwrap_or_default(),
+                    is_volatile: entry.flag("volatile")?.unwrap_or_default(),
                     rows_max: entry.get("rows_max").map(count).transpose()?,
                 }
             }
@@ -128,6 +133,11 @@ impl Declarations {
     pub fn is_per_user(&self) -> bool {
         matches!(self.table_type, Some(TableType::User | TableType::DeletedRows))
             && self.key_columns.first().is_some_and(|first| *first == *USER_COLUMN)
+    }
+
+    /// Whether the rows are deleted when a server starts, or begins to lead its cluster.
+    pub fn is_volatile(&self) -> bool {
+        matches!(self.table_type, Some(TableType::Stream { is_volatile: true, .. }))
     }
 
     pub(super) fn check_type(&self) -> Result<(), DeclarationError> {

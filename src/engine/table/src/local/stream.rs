@@ -14,6 +14,7 @@ use super::remote_scan::RemoteScan;
 use super::scan::Scan;
 use super::table::OpenTable;
 use super::value_range::ValueRange;
+use crate::change::RemoteSubscribers;
 use crate::columns::{ColumnCache, ColumnRead, ColumnScan, Progress};
 use crate::error::TableError;
 use crate::function::{Evaluator, Flow, Program, RowMachine};
@@ -29,6 +30,8 @@ pub(crate) struct StreamContext {
     pub(crate) sweeper: Arc<Sweeper>,
     /// Updates the tables if another server has changed them. Returns whether that was unnecessary.
     pub(crate) metadata: OnceLock<MetadataCheck>,
+    /// Set if this server leads a cluster.
+    pub(crate) remote_subscribers: OnceLock<Arc<dyn RemoteSubscribers>>,
     pub(crate) columns: Arc<ColumnCache>,
 }
 

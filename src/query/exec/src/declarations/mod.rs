@@ -94,6 +94,10 @@ impl DeclarationTarget<'_> {
         if self.table().is_some() && !declarations.beyond(known).is_empty() {
             require(Permission::Read, own)?;
         }
+        if self.table().is_some() && declarations.is_volatile() && !known.is_volatile() {
+            require(Permission::Write, own)?;
+            require(Permission::Delete, own)?;
+        }
         for key in declarations.foreign_keys.iter().filter(|key| !known.foreign_keys.contains(key)) {
             // The key reveals which documents exist there, and keeps them from being deleted.
             if let Some(referenced) = self.state.table_by_id(key.table).filter(|_| key.table != self.id) {

@@ -129,8 +129,8 @@ fn clauses(cursor: &mut Cursor<'_>) -> Result<Vec<Tokens>> {
             *cursor = after;
         } else if cursor.words("flush") {
             policy.push(flush_policy(cursor)?);
-        } else if cursor.words("ephemeral") {
-            parameters.push(parameter("ephemeral", cursor.one_of(&["true", "false"]).unwrap_or("true")));
+        } else if let Some(name) = cursor.one_of(&["ephemeral", "volatile"]) {
+            parameters.push(parameter(name, cursor.one_of(&["true", "false"]).unwrap_or("true")));
         } else if cursor.one_of(&LIFETIMES).is_some() {
             parameters.push(parameter("ttl_seconds", &duration(cursor)?));
         } else if let Some((_, name)) = CLAUSES.into_iter().find(|(words, _)| cursor.words(words)) {

@@ -16,13 +16,14 @@ const HOUR_SECONDS: u64 = 3600;
 /// Maximum number of rows or seconds in a parameter.
 const NUMBER_MAX: u64 = 1_000_000_000_000;
 /// The parameters, with the values that `RESET` gives them.
-const PARAMETERS: [(&str, Option<&str>); 9] = [
+const PARAMETERS: [(&str, Option<&str>); 10] = [
     ("type", None),
     ("storage_id", Some(LOCAL_STORAGE)),
     ("use_user_storage", Some("false")),
     ("flush_policy", Some(NONE)),
     ("ttl_seconds", None),
     ("ephemeral", Some("false")),
+    ("volatile", Some("false")),
     ("max_buffer", Some(NONE)),
     ("access_level", Some("public")),
     ("deleted_retention_hours", Some(DEFAULT_RETENTION_HOURS)),
@@ -47,9 +48,10 @@ pub fn table_options(state: &State, table: &Table) -> Vec<(&'static str, String)
     if let Some(TableType::Shared(level)) = table_type {
         options.push(("access_level", level.name().to_ascii_uppercase()));
     }
-    if let Some(TableType::Stream { is_ephemeral, rows_max }) = table_type {
+    if let Some(TableType::Stream { is_ephemeral, is_volatile, rows_max }) = table_type {
         options.extend(lifetime_seconds(table).map(|seconds| ("ttl_seconds", seconds.to_string())));
         options.push(("ephemeral", is_ephemeral.to_string()));
+        options.extend(is_volatile.then(|| ("volatile", true.to_string())));
         options.extend(rows_max.map(|rows| ("max_buffer", rows.to_string())));
     }
     if table_type.is_some_and(TableType::keeps_deleted_rows) {
@@ -91,7 +93,7 @@ pub(super) fn create(draft: &mut Draft<'_>, options: &ast::CreateTableOptions) -
         Some("user") => Some(TableType::User),
         Some("shared") => Some(TableType::Shared(AccessLevel::Public)),
         Some("stream") if parameters.contains_key("ttl_seconds") => {
-            Some(TableType::Stream { is_ephemeral: false, rows_max: None })
+            Some(TableType::Stream { is_ephemeral: false, is_volatile: false, rows_max: None })
         }
         Some("stream") => {
             return Err(Error::new(SqlState::INVALID_TABLE_DEFINITION, "a stream table needs a TTL"));
@@ -157,7 +159,7 @@ fn text(value: &ast::Expr) -> String {
 fn apply(draft: &mut Draft<'_>, name: &str, value: &str) -> Result<()> {
     if let Some(old) = &draft.old {
         let implied: &[Permission] = match name {
-            "ttl_seconds" | "ephemeral" | "max_buffer" | "deleted_retention_hours" => {
+            "ttl_seconds" | "ephemeral" | "volatile" | "max_buffer" | "deleted_retention_hours" => {
                 &[Permission::Write, Permission::Delete]
             }
             "access_level" => &[Permission::Read, Permission::Write],
@@ -182,14 +184,8 @@ fn apply(draft: &mut Draft<'_>, name: &str, value: &str) -> Result<()> {
             draft.settings.lifetime_seconds =
                 Some(seconds(value).ok_or_else(|| expected("a positive number of seconds"))? as f64);
         }
-        ("ephemeral", Some(TableType::Stream { is_ephemeral, .. })) => {
-            *is_ephemeral = flag()?;
-            if *is_ephemeral && !draft.state.members().is_empty() {
-                draft
-                    .host
-                    .notice("a cluster keeps the rows of an EPHEMERAL stream until they expire".to_owned());
-            }
-        }
+        ("ephemeral", Some(TableType::Stream { is_ephemeral, .. })) => *is_ephemeral = flag()?,
+        ("volatile", Some(TableType::Stream { is_volatile, .. })) => *is_volatile = flag()?,
         ("max_buffer", Some(TableType::Stream { rows_max, .. })) => {
             *rows_max = (value != NONE)
                 .then(|| count(value).ok_or_else(|| expected("a positive number of rows")))

@@ -109,8 +109,9 @@ impl SqlSession {
             Command::DiscardAll => Box::pin(self.discard_all(is_last)).await.map(|()| done("DISCARD ALL"))?,
             Command::Administer(syntax) => Box::pin(self.administer(statement, syntax)).await?,
             Command::Subscribe(_) => {
-                return Err(Error::unsupported("SUBSCRIBE TO on this connection")
-                    .with_hint("Send it to the WebSocket /v1/ws of the HTTP port."));
+                return Err(Error::unsupported("SUBSCRIBE TO on this connection").with_hint(
+                    "Send it to the WebSocket /v1/ws of the HTTP port, or run it last in `photondb query`.",
+                ));
             }
             Command::Use(name) => Box::pin(self.use_namespace(name)).await.map(|()| done("USE"))?,
             Command::ExecuteAs(user, statement) => {

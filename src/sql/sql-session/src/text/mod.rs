@@ -23,6 +23,7 @@ use crate::{Settings, SqlSession, TransactionStatus};
 use json::{Failure, Request, write_with_array};
 pub(crate) use objects::ObjectWriter;
 use script::{Budget, Route, Script};
+use subscription::PolledSubscription;
 
 /// Larger requests are decoded on a worker.
 const INLINE_REQUEST_BYTES_MAX: usize = 16 << 10;
@@ -39,6 +40,7 @@ pub(crate) fn open_channel(client: ClientSession, lifetime: SqlLifetime) -> Box<
         lifetime,
         route: Route { form: SqlForm::Versioned, socket_url: None },
         script: None,
+        subscription: None,
         session: None,
     })
 }
@@ -49,6 +51,8 @@ struct Channel {
     route: Route,
     /// The rest of the last request.
     script: Option<Script>,
+    /// The subscription with which it has ended.
+    subscription: Option<PolledSubscription>,
     session: Option<SqlSession>,
 }
 
@@ -86,7 +90,7 @@ impl SqlChannel for Channel {
             if let Some(session) = self.session.as_ref().filter(|_| self.lifetime == SqlLifetime::Connection)
             {
                 fields["has_session"] = json!(true);
-                fields["has_more"] = json!(self.script.is_some());
+                fields["has_more"] = json!(self.script.is_some() || self.subscription.is_some());
                 fields["in_transaction"] = json!(session.status() != TransactionStatus::Idle);
             }
             let mut json = Vec::new();
@@ -110,6 +114,9 @@ impl Channel {
                 .await
                 .map_err(from_reql)??,
         };
+        if let Some(subscription) = self.subscription.take().filter(|_| request.next) {
+            return self.subscription.insert(subscription).next_part().await;
+        }
         let session = match &mut self.session {
             Some(session) => session,
             None if request.has_session => {
@@ -130,6 +137,15 @@ impl Channel {
             _ => return Err(Error::new(SqlState::PROTOCOL_VIOLATION, "`next` must follow `has_more`").into()),
         };
         let has_parts = self.lifetime == SqlLifetime::Connection;
+        if let Some(definition) = script.final_subscription(session).filter(|_| has_parts) {
+            session.sync().await?;
+            if session.status() != TransactionStatus::Idle {
+                let message = "SUBSCRIBE TO cannot run inside a transaction block";
+                return Err(Error::new(SqlState::ACTIVE_SQL_TRANSACTION, message).into());
+            }
+            let subscription = PolledSubscription::start(client.clone(), definition, script.wants_text());
+            return self.subscription.insert(subscription).next_part().await;
+        }
         let bytes_max = if has_parts || limits.is_some() { SMALL_ANSWER_BYTES_MAX } else { ANSWER_BYTES_MAX };
         let mut results = Vec::new();
         loop {
@@ -159,6 +175,7 @@ impl Channel {
     /// Ends the statements of a request that has failed.
     async fn abandon(&mut self) {
         self.script = None;
+        self.subscription = None;
         if let Some(session) = &mut self.session {
             session.fail();
             // There is nothing left to commit.

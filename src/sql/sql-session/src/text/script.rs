@@ -71,6 +71,23 @@ impl Script {
         self.rows.is_none() && self.statements.len() == 0
     }
 
+    /// The definition of a subscription, if only such a statement is left.
+    pub(super) fn final_subscription(&self, session: &SqlSession) -> Option<String> {
+        let ([statement], None) = (self.statements.as_slice(), &self.rows) else { return None };
+        let syntax = match statement.syntax() {
+            Syntax::Command(Command::ExecuteAs(_, inner)) => &inner.syntax,
+            syntax => syntax,
+        };
+        matches!(syntax, Syntax::Command(Command::Subscribe(_))).then(|| {
+            json!({ "sql": statement.text(), "namespace_id": namespace(session), "params": self.request.params })
+                .to_string()
+        })
+    }
+
+    pub(super) fn wants_text(&self) -> bool {
+        self.request.as_text
+    }
+
     /// Writes the next part of the current result, or the result of the next statement.
     pub(super) async fn write_next(
         &mut self,
@@ -208,19 +225,17 @@ async fn refer_to_socket(
     form: SqlForm,
     url: &str,
 ) -> Result<Rows, Failure> {
-    let Subscription { query, last_rows, batch_size } = subscription;
+    let Subscription { query, last_rows, batch_size, flushes } = subscription;
     let prepared = session.prepare(query.as_ref().clone().into(), &[]).await?;
     read_parameters(session, request, prepared.parameters())?;
-    let options = [("last_rows", last_rows), ("batch_size", batch_size)].into_iter();
-    // `USE` sets the search path.
-    let schema =
-        session.settings().search_path().iter().map(String::as_str).find(|schema| *schema != "$user");
+    let options =
+        [("last_rows", json!(last_rows)), ("batch_size", json!(batch_size)), ("flushes", json!(flushes))];
     let id = if form == SqlForm::Versioned { "id" } else { "query_id" };
     let fields = json!({
         id: Uuid::new_v4().to_string(),
         "sql": query.text,
-        "namespace_id": schema.filter(|schema| *schema != "public").unwrap_or(session.database()),
-        "options": options.filter_map(|(name, count)| Some((name, (*count)?))).collect::<serde_json::Value>(),
+        "namespace_id": namespace(session),
+        "options": options.into_iter().filter(|(_, value)| !value.is_null()).collect::<serde_json::Value>(),
     });
     let values: Vec<_> = request.params.iter().map(|value| value.get()).collect();
     let mut json = Vec::new();
@@ -231,4 +246,11 @@ async fn refer_to_socket(
         ("subscription", Kind::Json, Value::text(&String::from_utf8_lossy(&json))),
         ("message", Kind::Text, Value::text("Open the WebSocket, and send this subscription.")),
     ]))
+}
+
+/// The namespace in which a subscription looks for its table. `USE` sets the search path.
+fn namespace(session: &SqlSession) -> &str {
+    let schema =
+        session.settings().search_path().iter().map(String::as_str).find(|schema| *schema != "$user");
+    schema.filter(|schema| *schema != "public").unwrap_or(session.database())
 }

@@ -9,7 +9,7 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 use photondb_sql::PhotonDb;
-use photondb_test_support::{Cluster, Connection, Server, server_binary, workspace_root};
+use photondb_test_support::{Cluster, Connection, Server, ServerOptions, server_binary, workspace_root};
 use postgres::NoTls;
 use serde_json::json;
 
@@ -95,7 +95,49 @@ fn rows_of_streams_expire() {
 }
 
 #[test]
+fn only_volatile_streams_are_empty_after_a_restart() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let arguments = ["--postgres-port", "0"].map(String::from).into();
+    let options = ServerOptions { arguments, ..ServerOptions::default() };
+    let start = || Server::start_with(&directory.path().join("data"), &options).expect("it starts");
+    let connect = |server: &Server| config(server, "admin", "").connect(NoTls).expect("it connects");
+    let mut server = start();
+    check(
+        &mut connect(&server),
+        "CREATE STREAM TABLE gone (id int PRIMARY KEY, n int UNIQUE) TTL 1h VOLATILE
+        CREATE STREAM TABLE kept (id int) WITH (TTL_SECONDS = 3600, VOLATILE = true)
+        CREATE MATERIALIZED VIEW copied AS SELECT id FROM gone
+        INSERT INTO kept VALUES (1); ALTER TABLE kept RESET (volatile); CREATE TABLE durable (id int)",
+    );
+    for signal in ["TERM", "KILL"] {
+        check(
+            &mut connect(&server),
+            "INSERT INTO gone SELECT n, n FROM generate_series(1, 2500) n => count 2500
+            INSERT INTO durable VALUES (1)",
+        );
+        server.stop(signal).expect("it ends");
+        server = start();
+        check(
+            &mut connect(&server),
+            "SELECT count(*) FROM gone => 0
+            SELECT count(*) FROM kept => 1
+            REFRESH MATERIALIZED VIEW copied
+            SELECT count(*) FROM copied => 0",
+        );
+    }
+}
+
+#[test]
 fn deleted_rows_are_recovered_after_rewrites_and_a_restore() {
+    run_with_restore(&script("deletion"));
+}
+
+#[test]
+fn reql_neither_reads_nor_breaks_plain_views() {
+    run_with_restore(&script("views"));
+}
+
+fn run_with_restore(script: &str) {
     let directory = tempfile::tempdir().expect("a directory");
     let tool = |command: &[&str], database: &PhotonDb| {
         let mut tool = Command::new(server_binary());
@@ -107,7 +149,6 @@ fn deleted_rows_are_recovered_after_rewrites_and_a_restore() {
         assert!(output.status.success(), "{output:?}");
     };
     let [source, target] = [start_with(&[]), start_with(&[])];
-    let script = script("deletion");
     let (before, after) = script.split_once("[restore]\n").expect("a restore");
     run(&source.server, before);
     tool(&["dump", "--file"], &source);

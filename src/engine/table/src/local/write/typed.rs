@@ -7,7 +7,8 @@ use photondb_datum::{Datum, Text, pseudo};
 use super::Writer;
 use super::declared::plain_object;
 use crate::declarations::{TableType, UPDATED_COLUMN, updated_seconds};
-use crate::error::RowError;
+use crate::error::{RowError, TableError};
+use crate::local::Transaction;
 use crate::local::declared::OpenDeclarations;
 use crate::local::table::TableState;
 
@@ -55,12 +56,31 @@ impl Writer<'_> {
             && state.expiry.as_ref().is_some_and(|expiry| expiry.rule.is_due(row, self.op.now_seconds))
     }
 
-    /// Whether new rows are dropped for lack of subscribers. A leader does not know those of its followers.
+    /// Whether new rows are dropped for lack of subscribers.
     #[inline]
-    pub(super) fn discards_inserts(&self, state: &TableState) -> bool {
-        matches!(state.table_type(), Some(TableType::Stream { is_ephemeral: true, .. }))
-            && !self.engine.is_replicated()
-            && self.table.listeners.len() == 0
+    pub(super) fn discards_inserts(&mut self, state: &TableState) -> Result<bool, TableError> {
+        if matches!(state.table_type(), Some(TableType::Stream { is_ephemeral: true, .. })) {
+            self.lacks_subscribers()
+        } else {
+            Ok(false)
+        }
+    }
+
+    /// The other servers are asked once for each write.
+    #[inline(never)]
+    fn lacks_subscribers(&mut self) -> Result<bool, TableError> {
+        if self.table.listeners.len() > 0 {
+            return Ok(false);
+        }
+        if !self.engine.is_replicated() {
+            return Ok(true);
+        }
+        if self.has_remote_subscribers.is_none() {
+            let shards = self.shards.or(self.transaction.map(Transaction::shards));
+            let remote = shards.and_then(|shards| shards.context.remote_subscribers.get());
+            self.has_remote_subscribers = remote.map(|remote| remote.may_exist(self.table.id)).transpose()?;
+        }
+        Ok(self.has_remote_subscribers == Some(false))
     }
 }
 

@@ -1,6 +1,6 @@
 //! Parses what follows `SUBSCRIBE TO`.
 
-use photondb_sql_value::{Error, Result, SqlState};
+use photondb_sql_value::{Error, Result, SqlState, parse_bool};
 use sqlparser::tokenizer::{Token, TokenWithSpan};
 
 use super::{Cursor, set_once};
@@ -14,7 +14,7 @@ pub(super) fn parse(cursor: &mut Cursor<'_>) -> Result<Subscription> {
     let (rows, options) =
         cursor.rest.split_at(cursor.rest.windows(2).rposition(starts_options).unwrap_or(cursor.rest.len()));
     let query = query(Cursor::new(cursor.source, rows))?;
-    let mut subscription = Subscription { query, last_rows: None, batch_size: None };
+    let mut subscription = Subscription { query, last_rows: None, batch_size: None, flushes: None };
     cursor.rest = options;
     cursor.words("options");
     cursor.optional_list(|cursor| option(cursor, &mut subscription))?;
@@ -40,13 +40,19 @@ fn query(mut cursor: Cursor<'_>) -> Result<Box<Statement>> {
 fn option(cursor: &mut Cursor<'_>, subscription: &mut Subscription) -> Result<()> {
     let invalid = |message| Error::new(SqlState::INVALID_PARAMETER_VALUE, message);
     let name = cursor.name()?;
+    if name == "flushes" {
+        cursor.assignment_sign();
+        let is_on = parse_bool(&cursor.value()?);
+        let is_on = is_on.ok_or_else(|| invalid("flushes must be true or false".to_owned()))?;
+        return set_once(&mut subscription.flushes, is_on);
+    }
     let (option, min) = match name.as_str() {
         "last_rows" => (&mut subscription.last_rows, 0),
         "batch_size" => (&mut subscription.batch_size, 1),
         "from_seq_id" | "from" => return Err(Error::unsupported("the option from_seq_id")),
         _ => {
             return Err(invalid(format!("unrecognized option \"{name}\""))
-                .with_hint("A subscription has last_rows and batch_size."));
+                .with_hint("A subscription has last_rows, batch_size and flushes."));
         }
     };
     cursor.assignment_sign();

@@ -26,6 +26,7 @@ struct Fields {
 struct Options {
     last_rows: Option<u64>,
     batch_size: Option<u64>,
+    flushes: Option<bool>,
     #[serde(alias = "from")]
     from_seq_id: Option<Box<RawValue>>,
 }
@@ -39,6 +40,7 @@ pub(super) struct Definition {
     pub as_user: Option<String>,
     pub last_rows: Option<u64>,
     pub batch_size: usize,
+    pub includes_flushes: bool,
 }
 
 /// Also accepts `OPTIONS (…)` after a bare `SELECT`.
@@ -77,6 +79,7 @@ impl Definition {
         if let Syntax::Command(Command::Subscribe(subscription)) = query.syntax {
             options.last_rows = options.last_rows.or(subscription.last_rows);
             options.batch_size = options.batch_size.or(subscription.batch_size);
+            options.flushes = options.flushes.or(subscription.flushes);
             query = *subscription.query;
         }
         Ok(Self {
@@ -86,6 +89,7 @@ impl Definition {
             as_user,
             last_rows: options.last_rows,
             batch_size: options.batch_size.unwrap_or(BATCH_ROWS_DEFAULT).try_into().unwrap_or(usize::MAX),
+            includes_flushes: options.flushes.unwrap_or_default(),
         })
     }
 }

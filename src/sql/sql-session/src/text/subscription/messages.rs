@@ -1,9 +1,10 @@
 //! The messages of a subscription, in both forms.
 
 use photondb_server::sql_text::{SqlForm, SqlMessages, SqlSubscriber};
+use photondb_table::FlushedFile;
 use serde_json::json;
 
-use crate::host::subscription::RowChange;
+use crate::host::subscription::{RowChange, Subscription};
 use crate::text::ObjectWriter;
 
 /// A batch of initial rows. The first one follows the acknowledgement.
@@ -61,6 +62,25 @@ pub(super) fn changes(subscriber: &SqlSubscriber, changes: &[RowChange]) -> SqlM
         text + "}"
     };
     addressed(subscriber, changes.iter().map(message).collect())
+}
+
+/// Announces a file into which a flush has moved rows.
+pub(super) fn flush(
+    subscriber: &SqlSubscriber,
+    subscription: &Subscription,
+    file: &FlushedFile,
+) -> SqlMessages {
+    let disclosed = |number: u64| subscription.may_see_file_sizes().then_some(number);
+    let data = json!({
+        "table_name": subscription.table().name,
+        "rows_flushed": disclosed(file.rows),
+        "file_size_bytes": disclosed(file.bytes),
+    });
+    let message = match subscriber.form {
+        SqlForm::Unversioned => json!({ "type": "FLUSH", "query_id": *subscriber.id, "data": data }),
+        SqlForm::Versioned => json!({ "type": "flush", "subscription_id": *subscriber.id, "data": data }),
+    };
+    addressed(subscriber, vec![message.to_string()])
 }
 
 fn addressed(subscriber: &SqlSubscriber, texts: Vec<String>) -> SqlMessages {

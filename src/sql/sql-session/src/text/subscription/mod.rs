@@ -2,6 +2,7 @@
 
 mod definition;
 mod messages;
+mod polled;
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -18,10 +19,12 @@ use photondb_server::protocol::{ClientSession, FeedReader, FeedRow};
 use photondb_server::routing::until_feed_can_open;
 use photondb_server::sql_text::{SqlForm, SqlMessages, SqlSubscriber};
 use photondb_sql_value::{Error, Reason, SqlState};
+use photondb_table::FlushedFile;
 use serde_json::json;
 use tokio::time::timeout;
 
 use self::definition::Definition;
+pub(super) use self::polled::PolledSubscription;
 use super::json::{Failure, parameters};
 use crate::Settings;
 use crate::errors::{cancelled, from_reql};
@@ -115,8 +118,15 @@ impl Delivery {
         }
         let mut limits = ConversionLimits::new(client.context(), client.principal(), None);
         limits.cancel = cancel.clone();
-        let Definition { query, parameters: values, namespace, as_user, last_rows, batch_size } =
-            Definition::parse(&std::mem::take(&mut subscriber.definition), limits)?;
+        let Definition {
+            query,
+            parameters: values,
+            namespace,
+            as_user,
+            last_rows,
+            batch_size,
+            includes_flushes,
+        } = Definition::parse(&std::mem::take(&mut subscriber.definition), limits)?;
         let database =
             client.context().backend.feed_database().ok_or_else(|| unavailable("it is starting"))?;
         let host = Host::of(&database);
@@ -125,20 +135,31 @@ impl Delivery {
             Some(user) => host.acting_principal(client.principal(), user)?,
             None => client.principal().clone(),
         };
+        let mut options = json!({ "last_rows": last_rows, "batch_size": batch_size });
+        if includes_flushes {
+            options["flushes"] = json!(true);
+        }
         let listed = LiveQuery {
             id: format!("{}-{}", subscriber.connection_id, subscriber.number),
             connection_id: subscriber.connection_id.to_string(),
             subscription_id: subscriber.id.to_string(),
             user: principal.uid().as_ref().unwrap_or(principal.user()).to_string(),
             query: outline(query.text()).unwrap_or_else(|| "(a long statement)".to_owned()),
-            options: json!({ "last_rows": last_rows, "batch_size": batch_size }).to_string(),
+            options: options.to_string(),
             server: state.server().name.to_string(),
             ..LiveQuery::default()
         };
         let namespace =
             namespace.map(|name| host.connect(&name)).transpose()?.map(|(response, _)| response.text);
         let facts = SessionFacts::new(namespace.as_deref(), Settings::new(principal.user()));
-        let request = SubscriptionRequest { principal, cancel: cancel.clone(), facts, query, last_rows };
+        let request = SubscriptionRequest {
+            principal,
+            cancel: cancel.clone(),
+            facts,
+            query,
+            last_rows,
+            includes_flushes,
+        };
         let (subscription, initial, stream) =
             Subscription::open(host, request, |types, environment| parameters(&values, types, environment))?;
         let table = subscription.table();
@@ -179,6 +200,12 @@ impl Delivery {
         let end = rows.iter().position(|row| row.datum().get("error").is_some()).unwrap_or(rows.len());
         let mut start = 0;
         while start < end {
+            if let Some(file) = flushed_file(&rows[start]) {
+                self.send(messages::flush(&self.subscriber, &self.subscription, &file)).await?;
+                start += 1;
+                continue;
+            }
+            let end = (start..end).find(|position| flushed_file(&rows[*position]).is_some()).unwrap_or(end);
             let (count, changes) =
                 match run_inline(INLINE_BUDGET, || self.subscription.convert(&rows[start..end])) {
                     Ok(converted) => converted?,
@@ -233,6 +260,10 @@ impl Delivery {
         }
         self.subscriber.out.send(messages).await.map_err(|_| cancelled())
     }
+}
+
+fn flushed_file(row: &FeedRow) -> Option<FlushedFile> {
+    FlushedFile::read(&row.datum().get(FlushedFile::FIELD)?)
 }
 
 fn unavailable(reason: &str) -> Error {
