@@ -50,6 +50,7 @@ pub(crate) fn are_stored_alike(left: ColumnType, right: ColumnType) -> bool {
         | ScalarType::Integer
         | ScalarType::Numeric { precision: ..=NUMBER_DIGITS_MAX, .. } => ScalarType::BigInt,
         ScalarType::Numeric { scale, .. } => ScalarType::Numeric { precision: 0, scale },
+        ScalarType::UnconstrainedNumeric => ScalarType::Numeric { precision: 0, scale: 10 },
         ScalarType::VarChar(_) | ScalarType::Char(_) => ScalarType::Text,
         other => other,
     };

@@ -4,6 +4,7 @@ mod binary;
 mod civil;
 mod geometry;
 mod iso8601;
+mod microseconds;
 mod time;
 
 use crate::datum::Datum;
@@ -16,6 +17,10 @@ pub use binary::{BinaryError, decode_base64, encode_base64};
 pub use civil::{CivilDate, days_from_civil, days_in_month};
 pub use geometry::{GeometryError, GeometryKind, geometry, geometry_kind};
 pub use iso8601::{parse_iso8601, print_iso8601};
+pub use microseconds::{
+    epoch_microseconds, exact_epoch_seconds, keeping_microseconds, noting_rounded_times,
+    round_to_microseconds,
+};
 pub use time::{
     TIME_ZONE_UTC, TimeError, TimeParts, TimeZone, civil_time, clock, date, epoch_time, in_time_zone,
     parse_time_zone, round_to_milliseconds, time, time_of_day, time_parts, time_zone,

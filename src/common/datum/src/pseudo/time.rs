@@ -258,7 +258,7 @@ pub fn time_zone(time: &Object) -> Text {
 /// The same instant with another time zone.
 pub fn in_time_zone(time: &Object, time_zone: &str) -> Result<Datum, TimeError> {
     let zone = parse_time_zone(time_zone)?;
-    Ok(time_from(epoch_time(time), Text::from(zone.to_string())))
+    Ok(build(epoch_time(time), Text::from(zone.to_string())))
 }
 
 /// The components of a time in its own time zone.
@@ -380,7 +380,7 @@ pub(super) fn sanitize(object: &Object) -> Result<Option<Datum>, DatumError> {
         match (key.as_str(), &value) {
             (REQL_TYPE, _) => {}
             (EPOCH_TIME, Datum::Number(number)) => {
-                let rounded = round_to_milliseconds(*number);
+                let rounded = super::microseconds::normalized(*number);
                 changed |= rounded != *number;
                 seconds = Some(rounded);
             }
@@ -407,5 +407,5 @@ pub(super) fn sanitize(object: &Object) -> Result<Option<Datum>, DatumError> {
     }
     let seconds = seconds.ok_or_else(|| invalid(format!("no field `{EPOCH_TIME}`")))?;
     let zone = zone.ok_or_else(|| invalid(format!("no field `{TIMEZONE}`")))?;
-    Ok(changed.then(|| time(seconds, &zone)))
+    Ok(changed.then(|| build(seconds, zone.into())))
 }

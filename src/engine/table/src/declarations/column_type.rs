@@ -2,10 +2,14 @@
 
 use std::fmt;
 
+use photondb_datum::Datum;
+
+use super::decimal::PLAIN_SCALE_MIN;
+
 /// Maximum number of digits of `numeric`.
-const PRECISION_MAX: u32 = 38;
-/// Number of digits after the point of `numeric` without arguments.
-const SCALE_DEFAULT: u32 = 10;
+const PRECISION_MAX: u32 = 1000;
+/// The same in the metadata format 4, in which plain `numeric` has it.
+const FORMER_PRECISION_MAX: u32 = 38;
 /// Maximum declared length of a text, as in PostgreSQL.
 const LENGTH_MAX: u32 = 10_485_760;
 
@@ -40,6 +44,8 @@ pub enum ScalarType {
         /// Number of digits after the point.
         scale: u32,
     },
+    /// A decimal number with any digits, as a string. It has at least ten after the point, and no further zeros at its end.
+    UnconstrainedNumeric,
     /// Any string.
     Text,
     /// A string with at most so many characters.
@@ -96,6 +102,28 @@ impl ColumnType {
         Some(Self { scalar, is_array: false })
     }
 
+    /// Whether its values are timestamps, or arrays of them.
+    pub fn is_timestamp(self) -> bool {
+        matches!(self.scalar, ScalarType::Timestamp | ScalarType::TimestampTz)
+    }
+
+    /// Whether it has more digits than the metadata format 4 allows.
+    pub fn is_wide_numeric(self) -> bool {
+        matches!(self.scalar, ScalarType::Numeric { precision, .. } if precision > FORMER_PRECISION_MAX)
+    }
+
+    /// The type of a column that SQL's notes describe. Earlier versions declared plain `numeric` as `numeric(38, 10)`, whose
+    /// values have the same stored form, and noted its OID without a modifier.
+    pub(super) fn with_note(self, noted: Option<Datum>) -> Self {
+        let former = ScalarType::Numeric { precision: FORMER_PRECISION_MAX, scale: PLAIN_SCALE_MIN };
+        let plain = Datum::array([if self.is_array { 1231 } else { 1700 }, -1].map(Datum::from));
+        if self.scalar == former && noted == Some(plain) {
+            Self { scalar: ScalarType::UnconstrainedNumeric, ..self }
+        } else {
+            self
+        }
+    }
+
     pub(super) fn is_integer(self) -> bool {
         !self.is_array
             && matches!(self.scalar, ScalarType::SmallInt | ScalarType::Integer | ScalarType::BigInt)
@@ -125,7 +153,7 @@ impl ScalarType {
             ("bigint" | "int8", []) => Self::BigInt,
             ("real" | "float4", []) => Self::Real,
             ("double precision" | "double" | "float" | "float8", []) => Self::Double,
-            ("numeric" | "decimal", []) => Self::Numeric { precision: PRECISION_MAX, scale: SCALE_DEFAULT },
+            ("numeric" | "decimal", []) => Self::UnconstrainedNumeric,
             ("numeric" | "decimal", &[precision]) => Self::Numeric { precision, scale: 0 },
             ("numeric" | "decimal", &[precision, scale]) => Self::Numeric { precision, scale },
             ("text", []) => Self::Text,
@@ -171,6 +199,7 @@ impl fmt::Display for ScalarType {
             Self::Numeric { precision, scale } => return write!(f, "numeric({precision}, {scale})"),
             Self::VarChar(Some(length)) => return write!(f, "varchar({length})"),
             Self::Char(length) => return write!(f, "char({length})"),
+            Self::UnconstrainedNumeric => "numeric",
             Self::Boolean => "boolean",
             Self::SmallInt => "smallint",
             Self::Integer => "integer",

@@ -15,6 +15,10 @@ pub struct DeclarationLayout {
     pub proposed: Option<Declarations>,
     /// The foreign keys that refer to the table, including its own and proposed ones.
     pub referrers: Vec<Referrer>,
+    /// How often columns were added, removed or renamed in the documents themselves.
+    pub revision: u64,
+    /// Fields that belong to an unfinished change of columns. They will be removed, unless that change declares them.
+    pub leftovers: Vec<Text>,
 }
 
 /// A foreign key, as the table that it refers to knows it.
@@ -57,11 +61,16 @@ impl DeclarationLayout {
                 ("key", referrer.key.describe(id_as_name(referrer.key.table))),
             ])
         };
-        Datum::object([
+        let mut fields = vec![
             ("current", declarations(&self.current)),
             ("proposed", self.proposed.as_ref().map_or(Datum::Null, declarations)),
             ("referrers", Datum::array(self.referrers.iter().map(referrer))),
-        ])
+        ];
+        if self.revision > 0 || !self.leftovers.is_empty() {
+            fields.push(("revision", Datum::Number(self.revision as f64)));
+            fields.push(("leftovers", Datum::array(self.leftovers.iter().cloned().map(Datum::String))));
+        }
+        Datum::object(fields)
     }
 
     /// Reads the result of [`DeclarationLayout::encode`].
@@ -83,6 +92,13 @@ impl DeclarationLayout {
                 proposed => Some(declarations(proposed)?),
             },
             referrers: record.get("referrers")?.as_array()?.iter().map(referrer).collect::<Option<_>>()?,
+            revision: record.get("revision").map_or(Some(0.0), |revision| revision.as_number())? as u64,
+            leftovers: match record.get("leftovers") {
+                Some(names) => {
+                    names.as_array()?.iter().map(|name| name.as_text().cloned()).collect::<Option<_>>()?
+                }
+                None => Vec::new(),
+            },
         })
     }
 }

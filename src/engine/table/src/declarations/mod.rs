@@ -13,6 +13,7 @@ use photondb_base::TableId;
 use photondb_datum::{Datum, Text};
 
 pub use self::column_type::{ColumnType, ScalarType};
+pub use self::decimal::Decimal;
 pub use self::describe::TableName;
 pub use self::layout::{DeclarationLayout, Referrer};
 pub use self::parse::{DeclarationError, DeclaringTable, ReferencedTable};

@@ -70,6 +70,12 @@ impl Declarations {
         declarations.foreign_keys =
             list(settings, "foreign_keys", |place, item| foreign_key(place, item, table, &primary))?;
         declarations.sql = sql(settings)?;
+        if let Some(notes) = declarations.sql.as_ref().and_then(|notes| notes.get("columns")) {
+            for column in &mut declarations.columns {
+                column.column_type =
+                    column.column_type.with_note(notes.get(&column.name).and_then(|note| note.get("type")));
+            }
+        }
         declarations.table_type = TableType::read(settings)?;
         Ok(declarations)
     }

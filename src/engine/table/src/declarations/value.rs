@@ -5,7 +5,8 @@ use photondb_datum::{Datum, Object, Text};
 use uuid::Uuid;
 
 use super::column_type::{ColumnType, ScalarType};
-use super::{decimal, duration};
+use super::decimal::Decimal;
+use super::duration;
 use crate::violation::Violation;
 
 /// Up to this magnitude, numbers can represent every integer.
@@ -16,10 +17,10 @@ const DAY_SECONDS: f64 = 86_400.0;
 
 impl ColumnType {
     /// Whether some or all of its numbers have too many digits for those of ReQL.
-    pub(crate) fn stores_numbers_as_strings(self) -> bool {
+    pub fn stores_numbers_as_strings(self) -> bool {
         match self.scalar {
             ScalarType::Numeric { precision, .. } => precision > NUMBER_DIGITS_MAX,
-            other => other == ScalarType::BigInt,
+            other => matches!(other, ScalarType::BigInt | ScalarType::UnconstrainedNumeric),
         }
     }
 
@@ -47,7 +48,7 @@ impl ColumnType {
         } else {
             Some(value.clone())
         };
-        let is_number = |text: &Text| text.parse().is_ok_and(f64::is_finite);
+        let is_number = |text: &Text| Decimal::parse(text).is_some();
         match (self.scalar, misfit) {
             (ScalarType::VarChar(_) | ScalarType::Char(_), Some(Datum::String(_))) => {
                 Violation::TooLong(column)
@@ -60,11 +61,10 @@ impl ColumnType {
                 | ScalarType::Numeric { .. },
                 Some(Datum::Number(_)),
             ) => Violation::OutOfRange(column),
-            (ScalarType::BigInt | ScalarType::Numeric { .. }, Some(Datum::String(text)))
-                if is_number(&text) =>
-            {
-                Violation::OutOfRange(column)
-            }
+            (
+                ScalarType::BigInt | ScalarType::Numeric { .. } | ScalarType::UnconstrainedNumeric,
+                Some(Datum::String(text)),
+            ) if is_number(&text) => Violation::OutOfRange(column),
             _ => Violation::WrongType(column),
         }
     }
@@ -88,6 +88,9 @@ impl ScalarType {
             (Self::BigInt, Datum::String(text)) => text.parse().ok().map(big_integer),
             (Self::Real, Datum::Number(number)) => single_precision(*number),
             (Self::Numeric { precision, scale }, _) => numeric(value, precision, scale),
+            (Self::UnconstrainedNumeric, _) => {
+                Decimal::from_value(value.view())?.unconstrained().map(Datum::string)
+            }
             (Self::VarChar(Some(length)), Datum::String(text)) => unchanged(has_at_most(text, length)),
             (Self::Char(length), Datum::String(text)) => {
                 let trimmed = text.slice(0..text.trim_end_matches(' ').len());
@@ -119,6 +122,7 @@ impl ScalarType {
             Self::VarChar(Some(length)) | Self::Char(length) => {
                 return format!("a string of at most {length} characters");
             }
+            Self::UnconstrainedNumeric => "a decimal number",
             Self::Boolean => "true or false",
             Self::BigInt => "a whole number of 64 bits, as a string of digits if it is beyond ±2^53",
             Self::Real => "a number in the range of 32 bits",
@@ -127,8 +131,8 @@ impl ScalarType {
             Self::Bytea => "binary data",
             Self::Json | Self::Jsonb => "any value",
             Self::Date => "a time at midnight, or a string such as \"2030-01-31\"",
-            Self::Timestamp => "a time, or a string such as \"2030-01-31T12:00:00\"",
-            Self::TimestampTz => "a time, or a string with a zone such as \"2030-01-31T12:00:00Z\"",
+            Self::Timestamp => "a time, or a string such as \"2030-01-31T12:00:00\" (with microseconds only from 1698 to 2241)",
+            Self::TimestampTz => "a time, or a string with a zone such as \"2030-01-31T12:00:00Z\" (with microseconds only from 1698 to 2241)",
             Self::Time => "a string such as \"12:30:00\"",
             Self::Interval => "a duration in ISO 8601, such as \"P1DT12H\"",
             Self::Uuid => "a UUID as a string",
@@ -155,10 +159,7 @@ fn single_precision(number: f64) -> Option<Datum> {
 }
 
 fn numeric(value: &Datum, precision: u32, scale: u32) -> Option<Datum> {
-    let rounded = match value {
-        Datum::Number(number) => decimal::rounded(&number.to_string(), precision, scale)?,
-        _ => decimal::rounded(value.as_str()?, precision, scale)?,
-    };
+    let rounded = Decimal::from_value(value.view())?.rounded(precision, scale)?;
     if precision > NUMBER_DIGITS_MAX { Some(rounded.into()) } else { rounded.parse().ok().map(Datum::Number) }
 }
 
@@ -176,18 +177,16 @@ fn time(value: &Datum, default_zone: Option<&str>) -> Option<Datum> {
     }
 }
 
-/// Parses ISO 8601. Unlike `r.ISO8601`, this keeps microseconds.
+/// Parses ISO 8601. Unlike `r.ISO8601`, this keeps microseconds, or fails.
 fn parse_time(text: &str, default_zone: Option<&str>) -> Option<Datum> {
     let time = pseudo::parse_iso8601(text, default_zone).ok()?;
     let Some((whole, rest)) = text.split_once('.') else { return Some(time) };
     let (fraction, zone) = rest.split_at(rest.bytes().take_while(u8::is_ascii_digit).count());
     let second = pseudo::parse_iso8601(&format!("{whole}{zone}"), default_zone).ok()?;
     let fraction_us = (format!("0.{fraction}").parse::<f64>().ok()? * 1e6).round();
-    let epoch_us = pseudo::epoch_time(second.as_object()?) * 1e6 + fraction_us;
-    if epoch_us.abs() > EXACT_INTEGER_MAX as f64 {
-        return Some(time);
-    }
-    Some(Datum::Object(time.as_object()?.clone().with("epoch_time".into(), Datum::Number(epoch_us / 1e6))))
+    let whole_us = pseudo::epoch_microseconds(pseudo::epoch_time(second.as_object()?))?;
+    let seconds = pseudo::exact_epoch_seconds(whole_us + fraction_us as i64)?;
+    Some(Datum::Object(time.as_object()?.clone().with("epoch_time".into(), Datum::Number(seconds))))
 }
 
 fn in_utc(time: Datum) -> Option<Datum> {

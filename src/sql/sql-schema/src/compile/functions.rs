@@ -103,7 +103,8 @@ impl Compiler<'_> {
                 self.binary(part, whole, |part, whole| format!("{part}.contains(null).not().and({part}.difference({whole}).isEmpty())"))?
             }
             ("jsonb_typeof", [json]) => self.unary(json, |json| {
-                format!("r.branch({json}.typeOf().eq(\"BOOL\"), \"boolean\", {json}.typeOf().downcase())")
+                let null = format!("{json}.eq({{\"{}\": null}})", photondb_sql_value::stored::JSON_NULL_FIELD);
+                format!("r.branch({json}.typeOf().eq(\"BOOL\"), \"boolean\", {null}, \"null\", {json}.typeOf().downcase())")
             })?,
             ("?", [json, key]) => self.binary(json, key, |json, key| {
                 format!(

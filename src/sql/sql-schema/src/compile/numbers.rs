@@ -36,8 +36,10 @@ impl Digits {
             ScalarType::Integer => Some(Self::integer(10)),
             ScalarType::BigInt => Some(Self::integer(19)),
             ScalarType::Numeric { precision, scale } => {
-                Some(Self { whole: precision - scale, scale, is_uniform: ty.modifier >= 0 })
+                Some(Self { whole: precision - scale, scale, is_uniform: true })
             }
+            // Any numbers that make it too wide for doubles will do.
+            ScalarType::UnconstrainedNumeric => Some(Self { whole: 28, scale: 28, is_uniform: false }),
             _ => None,
         }
     }

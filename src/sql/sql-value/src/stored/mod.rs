@@ -3,20 +3,20 @@
 mod reading;
 mod writing;
 
-use photondb_datum::Datum;
+use photondb_datum::{Datum, DatumRef};
 pub use reading::{epoch_micros, from_datum, from_view, json_from_datum};
 pub use writing::{json_to_datum, to_datum};
 
 use crate::{Kind, Type};
 
-/// The precision and scale with which `numeric` without a modifier is stored.
-pub const DEFAULT_NUMERIC: (u32, u32) = (38, 10);
+/// `numeric` without a modifier is stored with at least so many digits after the point.
+const PLAIN_SCALE_MIN: u32 = 10;
+/// The only field of the object that stands for JSON's null in a column, where null itself is NULL. Its value is null.
+pub const JSON_NULL_FIELD: &str = "$json";
 /// Decimals up to this precision are stored as numbers, and longer ones as strings.
 pub const MAX_NUMBER_PRECISION: u32 = 15;
 /// Up to this magnitude, doubles hold every integer.
 pub const MAX_EXACT_INTEGER: u64 = 1 << 53;
-/// Within this many seconds of 1970, doubles hold every microsecond.
-const MAX_EXACT_SECONDS: f64 = (1u64 << 33) as f64;
 
 /// The type of an undeclared field with this value, or `None` for null.
 pub fn infer_type(datum: &Datum) -> Option<Type> {
@@ -39,6 +39,13 @@ pub fn merge_types(a: Type, b: Type) -> Type {
         (Kind::Int8, Kind::Float8) | (Kind::Float8, Kind::Int8) => Kind::Float8.into(),
         _ => Kind::Jsonb.into(),
     }
+}
+
+/// Whether the value of a column stands for JSON's null.
+pub fn is_json_null(value: DatumRef<'_>) -> bool {
+    value
+        .as_object()
+        .is_some_and(|object| object.len() == 1 && object.get(JSON_NULL_FIELD).is_some_and(DatumRef::is_null))
 }
 
 fn exact_integer(number: f64) -> Option<i64> {

@@ -1,9 +1,9 @@
 //! Reads the fields of documents as values.
 
-use photondb_datum::{Datum, DatumRef, ObjectRef, PseudoType};
+use photondb_datum::{Datum, DatumRef, ObjectRef, PseudoType, pseudo};
 
-use super::{MAX_EXACT_SECONDS, MAX_NUMBER_PRECISION, exact_integer};
-use crate::datetime::{self, SECOND_US};
+use super::{MAX_NUMBER_PRECISION, exact_integer, is_json_null};
+use crate::datetime;
 use crate::{FixedEnvironment, Json, Kind, Numeric, Type, Value, check_integer, json, parse_text};
 
 /// The value of a field in a column of this type, or `None` if it does not fit.
@@ -46,6 +46,8 @@ pub fn from_view(view: DatumRef<'_>, column_type: Type) -> Option<Value> {
         (Kind::Time | Kind::Interval, _) => {
             parse_text(view.as_str()?, kind.into(), &FixedEnvironment::default()).ok()?
         }
+        (Kind::Json, _) if is_json_null(view) => Json::Null.to_string().into(),
+        (Kind::Jsonb, _) if is_json_null(view) => Json::Null.into(),
         (Kind::Json, _) => json_from_view(view, json::MAX_DEPTH)?.to_string().into(),
         (Kind::Jsonb, _) => json_from_view(view, json::MAX_DEPTH)?.into(),
         (Kind::Vector, DatumRef::Array(numbers))
@@ -83,14 +85,7 @@ fn epoch_seconds(time: ObjectRef<'_>) -> Option<f64> {
 
 /// The timestamp of a stored time's seconds since 1970.
 pub fn epoch_micros(seconds: f64) -> Option<i64> {
-    let fraction = seconds.fract();
-    let fraction_us = if seconds.abs() < MAX_EXACT_SECONDS {
-        (fraction * 1e6).round()
-    } else {
-        (fraction * 1e3).round() * 1e3
-    };
-    datetime::checked_timestamp(0, (seconds as i64).checked_mul(SECOND_US)?.checked_add(fraction_us as i64)?)
-        .ok()
+    datetime::checked_timestamp(0, pseudo::epoch_microseconds(seconds)?).ok()
 }
 
 /// A document as JSON, or `None` if it is nested too deeply. Times and binary data become strings.

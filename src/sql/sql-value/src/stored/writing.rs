@@ -1,14 +1,14 @@
 //! Converts values to the fields of documents.
 
-use photondb_datum::pseudo::{REQL_TYPE, TIME_ZONE_UTC};
+use photondb_datum::pseudo::{REQL_TYPE, TIME_ZONE_UTC, exact_epoch_seconds};
 use photondb_datum::{Datum, ObjectBuilder, Text};
 
-use super::{DEFAULT_NUMERIC, MAX_EXACT_INTEGER, MAX_EXACT_SECONDS, MAX_NUMBER_PRECISION};
+use super::{JSON_NULL_FIELD, MAX_EXACT_INTEGER, MAX_NUMBER_PRECISION, PLAIN_SCALE_MIN, is_json_null};
 use crate::budget::check_time;
 use crate::datetime::{IsoDuration, TimeText, is_finite_date, is_finite_timestamp};
 use crate::{Error, Json, Kind, Numeric, Result, SqlState, Type, Value};
 
-/// The form in which a column of this type stores a value. Decimals and distant times may lose digits.
+/// The form in which a column of this type stores a value. Fails unless that keeps it, apart from the rounding that the type declares.
 pub fn to_datum(value: &Value, column_type: Type) -> Result<Datum> {
     Ok(match value {
         Value::Null => Datum::Null,
@@ -19,8 +19,11 @@ pub fn to_datum(value: &Value, column_type: Type) -> Result<Datum> {
         }
         Value::Float(number) if number.is_finite() => Datum::Number(*number),
         Value::Numeric(number) => {
-            let (precision, scale) = column_type.precision_and_scale().unwrap_or(DEFAULT_NUMERIC);
             check_time(1)?;
+            let Some((precision, scale)) = column_type.precision_and_scale() else {
+                let scale = number.trim_scale().scale().max(PLAIN_SCALE_MIN);
+                return Ok(number.round(scale as i32).to_string().into());
+            };
             let rounded = number.with_precision(precision, scale)?;
             if precision > MAX_NUMBER_PRECISION {
                 rounded.to_string().into()
@@ -28,17 +31,17 @@ pub fn to_datum(value: &Value, column_type: Type) -> Result<Datum> {
                 Datum::Number(rounded.to_f64())
             }
         }
-        Value::Text(text) if column_type.kind == Kind::Json => json_to_datum(&Json::parse(text)?)?,
+        Value::Text(text) if column_type.kind == Kind::Json => json_column(&Json::parse(text)?)?,
         Value::Text(text) => Datum::string(&**text),
         Value::Bytes(bytes) => Datum::Binary(bytes.to_vec().into()),
         Value::Date(days) if is_finite_date(*days) => time(f64::from(*days) * 86_400.0),
         Value::Timestamp(micros) if is_finite_timestamp(*micros) => {
-            let seconds = *micros as f64 / 1e6;
-            time(if seconds.abs() < MAX_EXACT_SECONDS {
-                seconds
-            } else {
-                micros.div_euclid(1000) as f64 / 1e3
-            })
+            time(exact_epoch_seconds(*micros).ok_or_else(|| {
+                Error::new(SqlState::DATETIME_FIELD_OVERFLOW, "a timestamp has too many digits to be stored")
+                    .with_hint(
+                        "Before 1698 and after 2241, timestamps can have milliseconds, or end with .999999.",
+                    )
+            })?)
         }
         Value::Float(_) | Value::Date(_) | Value::Timestamp(_) => {
             return Err(Error::unsupported("storing NaN or infinity"));
@@ -46,7 +49,7 @@ pub fn to_datum(value: &Value, column_type: Type) -> Result<Datum> {
         Value::Time(micros) => TimeText(*micros).to_string().into(),
         Value::Interval(interval) => IsoDuration(*interval).to_string().into(),
         Value::Uuid(bytes) => uuid::Uuid::from_bytes(*bytes).to_string().into(),
-        Value::Jsonb(json) => json_to_datum(json)?,
+        Value::Jsonb(json) => json_column(json)?,
         Value::Vector(numbers) => Datum::array(numbers.iter().copied().map(single)),
         Value::Array(elements) => Datum::Array(
             elements.iter().map(|element| to_datum(element, column_type.element())).collect::<Result<_>>()?,
@@ -78,7 +81,18 @@ fn time(epoch_seconds: f64) -> Datum {
     ])
 }
 
-/// JSON as a document. Fractions are rounded to doubles, but an integer that would change is refused.
+/// The whole value of a column.
+fn json_column(json: &Json) -> Result<Datum> {
+    match json_to_datum(json)? {
+        Datum::Null => Ok(Datum::object([(JSON_NULL_FIELD, Datum::Null)])),
+        value if is_json_null(value.view()) => {
+            Err(Error::invalid_parameter(format!("the value {{\"{JSON_NULL_FIELD}\": null}} is reserved")))
+        }
+        value => Ok(value),
+    }
+}
+
+/// JSON as a document. A number that would change is refused.
 pub fn json_to_datum(json: &Json) -> Result<Datum> {
     Ok(match json {
         Json::Null => Datum::Null,
@@ -104,7 +118,7 @@ pub fn json_to_datum(json: &Json) -> Result<Datum> {
 fn double(number: &Numeric) -> Result<f64> {
     check_time(1)?;
     let double = number.to_f64();
-    if double.abs() < MAX_EXACT_INTEGER as f64
+    if number.scale() == 0 && double.abs() < MAX_EXACT_INTEGER as f64
         || Numeric::from_f64_shortest(double).is_ok_and(|stored| stored.compare(number).is_eq())
     {
         return Ok(double);
