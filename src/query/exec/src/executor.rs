@@ -29,6 +29,7 @@ use crate::sequence::{RowStream, Sequence, Terminal, TerminalAnswer};
 use crate::shared_plans::SharedPlans;
 use crate::tables::CursorGuard;
 use crate::transaction::{self, Transactions};
+use crate::typed;
 use crate::value::{self, Kind, Value};
 
 /// Global options that affect the whole evaluation, in the order in which they are evaluated.
@@ -162,7 +163,12 @@ impl Executor {
         })
     }
 
-    fn start(&self, request: Request) -> std::result::Result<Answer, Failure> {
+    pub(crate) fn start(&self, mut request: Request) -> std::result::Result<Answer, Failure> {
+        let QueryServices { catalog, tables, .. } = self.services.as_ref();
+        if catalog.declarations_stamp() != 0 {
+            typed::adapt_query(&mut request.query, &catalog.state(), tables)
+                .map_err(|error| Failure::new(error, Acknowledgement::default()))?;
+        }
         if let Some(mode) = request.query.transaction_mode() {
             return transaction::run(&self.services, &self.options, request, mode);
         }
@@ -196,6 +202,11 @@ impl Executor {
 
     pub(crate) fn services(&self) -> Arc<QueryServices> {
         Arc::clone(&self.services)
+    }
+
+    /// The same without a new reference.
+    pub(crate) fn borrowed_services(&self) -> &QueryServices {
+        &self.services
     }
 
     /// The default options.

@@ -73,6 +73,7 @@ mod tables;
 mod terms;
 mod text_function;
 mod transaction;
+mod typed;
 mod value;
 mod view;
 
@@ -106,4 +107,5 @@ pub use transaction::{
     StatementChance, StatementTransaction, TransactionEntry, TransactionLimits, TransactionMetrics,
     TransactionStatus, Transactions,
 };
+pub use typed::check_view_numbers;
 pub use view::{ViewQuery, ViewTable};

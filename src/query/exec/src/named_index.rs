@@ -109,6 +109,10 @@ impl IndexFunction for ValueFunction {
         self.0.calls_plugin()
     }
 
+    fn may_read(&self, field: &str) -> bool {
+        self.0.may_read(field)
+    }
+
     /// Computing the entries of these kinds takes much longer than comparing the values.
     fn agree(&self, old: &Datum, new: &Datum) -> bool {
         has_same_value(&self.0, old, new)
@@ -127,6 +131,10 @@ impl IndexFunction for ArrayFunction {
 
     fn calls_plugin(&self) -> bool {
         self.0.iter().any(IndexFunction::calls_plugin)
+    }
+
+    fn may_read(&self, field: &str) -> bool {
+        self.0.iter().any(|part| part.may_read(field))
     }
 
     fn agree(&self, old: &Datum, new: &Datum) -> bool {

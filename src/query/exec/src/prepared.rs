@@ -1,26 +1,68 @@
 //! Queries that are planned once and executed with different values.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
+use parking_lot::Mutex;
 use photondb_base::Cancel;
 use photondb_catalog::Principal;
-use photondb_datum::Text;
+use photondb_datum::{Datum, Text};
 use photondb_plan::{Expression, Plan, lower_expression, lower_with_placeholders};
-use photondb_reql::{Bindings, READ_MODE, StartQuery, TermId, TermType, TransactionMode};
+use photondb_reql::{Ast, Bindings, READ_MODE, ReqlError, StartQuery, TermId, TermType, TransactionMode};
+use photondb_table::Acknowledgement;
 
-use crate::environment::{Environment, EvaluationOptions};
+use crate::environment::{Environment, EvaluationOptions, QueryServices};
 use crate::executor::{self, Executor};
 use crate::memory::MemoryUse;
-use crate::request::{Answer, Failure};
+use crate::request::{Answer, Failure, Request};
 use crate::restricted::acting;
 use crate::transaction::{self, Caller};
+use crate::typed::{Adapted, Probe, Tables, decode_with_microseconds};
 
 /// The plan of a query, with placeholders for some of its values.
 pub struct PreparedQuery {
+    /// The plan of the query as it was sent.
+    plain: QueryPlan,
+    options: Vec<(Text, TermId)>,
+    placeholders: Box<[TermId]>,
+    is_transaction: bool,
+    /// The [stamp](photondb_catalog::Catalog::declarations_stamp) of a catalog whose declarations need no other plan.
+    plain_stamp: AtomicU64,
+    adapted: Mutex<Option<Arc<AdaptedPlan>>>,
+}
+
+struct QueryPlan {
     plan: Plan,
     /// Options of the query that are the defaults for the options of its terms.
     globals: Arc<[(Text, Expression)]>,
-    is_transaction: bool,
+}
+
+/// How a query runs on [declared columns](crate::typed).
+struct AdaptedPlan {
+    stamp: u64,
+    /// The plan if it differs, with the position of the original value for each placeholder.
+    plan: Option<(QueryPlan, Vec<usize>)>,
+    has_timestamps: bool,
+    /// It holds while these find nothing.
+    probes: Vec<Probe>,
+}
+
+impl QueryPlan {
+    fn new(
+        ast: Arc<Ast>,
+        options: &[(Text, TermId)],
+        placeholders: &[TermId],
+        is_transaction: bool,
+    ) -> Result<Self, ReqlError> {
+        let mut globals = Vec::new();
+        for (name, value) in options {
+            let expression = lower_expression(&ast, *value)?;
+            if executor::is_global(name) && !(is_transaction && name.as_str() == READ_MODE) {
+                globals.push((name.clone(), expression));
+            }
+        }
+        Ok(Self { plan: lower_with_placeholders(ast, placeholders)?, globals: globals.into() })
+    }
 }
 
 impl PreparedQuery {
@@ -42,17 +84,51 @@ impl PreparedQuery {
         };
         ast.check_array_sizes(EvaluationOptions::default().array_size_max).ok()?;
         let mut ast = ast.clone();
-        let bindings = placeholders.iter().map(|node| ast.take_constant(*node)).collect();
-        let ast = Arc::new(ast);
-        let mut globals = Vec::new();
-        for (name, value) in optargs {
-            let expression = lower_expression(&ast, *value).ok()?;
-            if executor::is_global(name) && !(is_transaction && name.as_str() == READ_MODE) {
-                globals.push((name.clone(), expression));
+        let mut bindings: Bindings = placeholders.iter().map(|node| ast.take_constant(*node)).collect();
+        if let Some(text) = query.ast.text_with_microseconds() {
+            // Later queries would not reveal that a time in the fixed text is rounded.
+            let mut literals =
+                (0..ast.len() as u32).filter_map(|index| ast.constant(TermId::from_index(index)));
+            if literals.any(|literal| literal.as_object().is_some() || literal.depth() > 1) {
+                return None;
             }
+            bindings.push(Datum::Binary(text.to_vec().into()));
         }
-        let plan = lower_with_placeholders(ast, placeholders).ok()?;
-        Some((Self { plan, globals: globals.into(), is_transaction }, bindings))
+        let prepared = Self {
+            plain: QueryPlan::new(Arc::new(ast), optargs, placeholders, is_transaction).ok()?,
+            options: optargs.to_vec(),
+            placeholders: placeholders.into(),
+            is_transaction,
+            plain_stamp: AtomicU64::new(0),
+            adapted: Mutex::default(),
+        };
+        Some((prepared, bindings))
+    }
+
+    /// How it runs now.
+    fn adapted(&self, services: &QueryServices, stamp: u64) -> Result<Arc<AdaptedPlan>, ReqlError> {
+        let shards = &services.tables;
+        let holds = |probes: &[Probe]| probes.iter().all(|probe| probe.finds_nothing(shards));
+        let known = self.adapted.lock().clone();
+        if let Some(known) = known.filter(|known| known.stamp == stamp && holds(&known.probes)) {
+            return Ok(known);
+        }
+        let original = &self.plain.plan.ast;
+        let state = services.catalog.state();
+        let tables = Tables::of_query(&state, shards, original, &self.options);
+        let (tree, probes) = tables.adapt(original, &self.options, &self.placeholders)?;
+        let mut plan = None;
+        if let Some(Adapted { mut ast, origins, options, placeholders }) = tree {
+            ast.set_origins(Arc::clone(original), origins);
+            let (nodes, positions): (Vec<_>, _) = placeholders.into_iter().unzip();
+            plan = Some((QueryPlan::new(Arc::new(ast), &options, &nodes, self.is_transaction)?, positions));
+        } else if probes.is_empty() {
+            self.plain_stamp.store(stamp, Ordering::Relaxed);
+        }
+        let adapted =
+            Arc::new(AdaptedPlan { stamp, plan, has_timestamps: tables.has_timestamps(original), probes });
+        *self.adapted.lock() = holds(&adapted.probes).then(|| Arc::clone(&adapted));
+        Ok(adapted)
     }
 
     /// Whether the query is a transaction.
@@ -87,11 +163,60 @@ impl Executor {
         cancel: Cancel,
         memory: Arc<MemoryUse>,
     ) -> Result<Answer, Failure> {
+        let stamp = self.borrowed_services().catalog.declarations_stamp();
+        let has_text = bindings.len() > query.placeholders.len();
+        if stamp != query.plain_stamp.load(Ordering::Relaxed) || has_text {
+            return self.start_adapted(query, stamp, bindings, principal, cancel, memory);
+        }
+        self.start_plan(&query.plain, query.is_transaction, bindings, principal, cancel, memory)
+    }
+
+    #[inline(never)]
+    fn start_adapted(
+        &self,
+        query: &PreparedQuery,
+        stamp: u64,
+        bindings: Bindings,
+        principal: Principal,
+        cancel: Cancel,
+        memory: Arc<MemoryUse>,
+    ) -> Result<Answer, Failure> {
+        let fail = |error| Failure::new(error, Acknowledgement::default());
+        let adapted = query.adapted(self.borrowed_services(), stamp).map_err(fail)?;
+        if let Some(Datum::Binary(text)) =
+            bindings.get(query.placeholders.len()).filter(|_| adapted.has_timestamps)
+        {
+            return self.start(Request {
+                query: decode_with_microseconds(text).map_err(fail)?,
+                principal,
+                cancel,
+                memory,
+            });
+        }
+        let (plan, bindings) = match &adapted.plan {
+            Some((plan, positions)) => {
+                (plan, positions.iter().map(|position| bindings[*position].clone()).collect())
+            }
+            None => (&query.plain, bindings),
+        };
+        self.start_plan(plan, query.is_transaction, bindings, principal, cancel, memory)
+    }
+
+    #[inline]
+    fn start_plan(
+        &self,
+        query: &QueryPlan,
+        is_transaction: bool,
+        bindings: Bindings,
+        principal: Principal,
+        cancel: Cancel,
+        memory: Arc<MemoryUse>,
+    ) -> Result<Answer, Failure> {
         let mut options = Arc::clone(self.default_options());
         if !query.globals.is_empty() {
             Arc::make_mut(&mut options).globals = Arc::clone(&query.globals);
         }
-        if query.is_transaction {
+        if is_transaction {
             return self.run_prepared_transaction(
                 &query.plan,
                 &options,

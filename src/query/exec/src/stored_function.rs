@@ -250,6 +250,27 @@ impl IndexFunction for LoadedIndexFunction {
         self.function.only_field(&self.env)
     }
 
+    fn may_read(&self, field: &str) -> bool {
+        if let Some(only) = self.field() {
+            return *only.name() == *field;
+        }
+        let Some((template, _)) = self.function.as_closure() else { return true };
+        let ast = &template.ast;
+        let is_document = |(id, term): &(TermId, TermType)| {
+            *term == TermType::ImplicitVar
+                || ast.variable(*id).is_some_and(|variable| template.parameters.contains(&variable))
+        };
+        let takes_other_field = |(id, _): (TermId, TermType)| {
+            ast.parent(id).is_some_and(|parent| match (ast.term_type(parent), ast.args(parent)) {
+                (TermType::Bracket | TermType::GetField | TermType::HasFields, [_, name]) => {
+                    ast.constant(*name).and_then(Datum::as_str).is_some_and(|name| name != field)
+                }
+                _ => false,
+            })
+        };
+        !ast.terms().filter(is_document).all(takes_other_field)
+    }
+
     fn calls_plugin(&self) -> bool {
         self.function
             .as_closure()

@@ -1,6 +1,7 @@
 //! The syntax tree: an arena of nodes with links to their parents.
 
 use std::collections::HashSet;
+use std::sync::Arc;
 
 use photondb_base::limits::ARRAY_SIZE_DEFAULT_MAX;
 use photondb_base::stack::descend;
@@ -67,6 +68,16 @@ pub struct Ast {
     root: u32,
     /// Upper bound for the length of literal arrays.
     array_size_max: usize,
+    source: Option<Arc<Source>>,
+}
+
+/// What an unusual tree was made from.
+#[derive(Debug)]
+enum Source {
+    /// The wire form of a query whose times had to be rounded.
+    Text(Box<[u8]>),
+    /// Another tree, and for each node the one that it stands for there.
+    Tree(Arc<Ast>, Vec<TermId>),
 }
 
 impl Ast {
@@ -111,6 +122,23 @@ impl Ast {
     /// The root. The tree must not be empty.
     pub fn root(&self) -> TermId {
         TermId(self.root)
+    }
+
+    /// Makes the backtraces of its nodes those of some nodes of the tree that a client has sent.
+    pub fn set_origins(&mut self, original: Arc<Self>, origins: Vec<TermId>) {
+        self.source = Some(Arc::new(Source::Tree(original, origins)));
+    }
+
+    /// The wire form of its query, if that has times with microseconds, which the tree lacks.
+    pub fn text_with_microseconds(&self) -> Option<&[u8]> {
+        match self.source.as_deref()? {
+            Source::Text(text) => Some(text),
+            Source::Tree(..) => None,
+        }
+    }
+
+    pub(crate) fn set_text_with_microseconds(&mut self, text: &[u8]) {
+        self.source = Some(Arc::new(Source::Text(text.into())));
     }
 
     /// Frees unused capacity. Worthwhile for a tree that is kept for long.
@@ -242,6 +270,11 @@ impl Ast {
 
     /// The path from the root to a node. Only computed for errors.
     pub fn backtrace(&self, id: TermId) -> Backtrace {
+        if let Some(Source::Tree(original, origins)) = self.source.as_deref()
+            && let Some(origin) = origins.get(id.index())
+        {
+            return original.backtrace(*origin);
+        }
         let mut frames = Backtrace::new();
         let mut below = id;
         while let Some(link) = self.links[below.index()] {

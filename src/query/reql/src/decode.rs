@@ -120,8 +120,12 @@ pub fn decode_query_within(text: &[u8], budget: Option<&dyn TreeBudget>) -> Resu
         return Ok(Query::Continue);
     }
     let mut decoder = TermDecoder::new(text, budget);
-    let query = envelope(&mut decoder)?;
+    let (query, has_rounded) = photondb_datum::pseudo::noting_rounded_times(|| envelope(&mut decoder));
+    let mut query = query?;
     decoder.lexer.end()?;
+    if has_rounded && let Query::Start(start) = &mut query {
+        start.ast.set_text_with_microseconds(text);
+    }
     Ok(query)
 }
 

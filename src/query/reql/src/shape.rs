@@ -72,8 +72,18 @@ impl Shape {
         Some((Self { fixed: fixed.into(), blanks: blanks.into() }, nodes))
     }
 
-    /// The values of a query, if it has this shape.
+    /// The values of a query, if it has this shape. If times in them had to be rounded, the text follows as binary data.
     pub fn read(&self, text: &[u8]) -> Option<Bindings> {
+        let (bindings, has_rounded) = photondb_datum::pseudo::noting_rounded_times(|| self.read_values(text));
+        let mut bindings = bindings?;
+        if has_rounded {
+            bindings.push(Datum::Binary(text.to_vec().into()));
+        }
+        Some(bindings)
+    }
+
+    #[inline]
+    fn read_values(&self, text: &[u8]) -> Option<Bindings> {
         let mut bindings = Bindings::new();
         let (mut rest, mut from) = (text, 0);
         for blank in &self.blanks {

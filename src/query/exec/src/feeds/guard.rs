@@ -9,8 +9,10 @@ use std::sync::{Arc, OnceLock, Weak};
 use parking_lot::Mutex;
 use photondb_base::{DatabaseId, TableId};
 use photondb_catalog::{Permission, Principal, SYSTEM_DATABASE_ID, Scope, State, StateObserver, Table};
+use photondb_datum::Text;
 use photondb_plan::feed::Wake;
 use photondb_reql::ReqlError;
+use photondb_table::Column;
 
 use super::quota::FeedCounts;
 use crate::error::EvalError;
@@ -39,8 +41,15 @@ pub(crate) struct GuardedTable {
     pub(crate) id: TableId,
     /// The version of the rules that apply to the feed, if any.
     pub(crate) rules_version: Option<u64>,
-    /// The table as the reader knows it, if the feed ends when its name or its columns change.
-    pub(crate) definition: Option<Arc<Table>>,
+    pub(crate) definition: Option<KnownDefinition>,
+}
+
+/// A table as its reader knows it, for a feed that ends when the name of the table or the type of a column changes.
+#[derive(Clone)]
+pub(crate) struct KnownDefinition {
+    pub(crate) table: Arc<Table>,
+    /// The column by which the feed selects documents. Without it, the reader would never get another change.
+    pub(crate) selected: Option<Text>,
 }
 
 /// The error that ends a feed which has to be opened again. Clients recognise it by its beginning.
@@ -151,7 +160,7 @@ impl Guard {
     /// Why the feed cannot continue on a table.
     fn objection(&self, state: &State, table: &GuardedTable) -> Option<ReqlError> {
         if let Some(known) = &table.definition
-            && state.table_by_id(table.id).is_none_or(|now| !has_same_definition(known, now))
+            && state.table_by_id(table.id).is_none_or(|now| !known.suits(now))
         {
             return Some(ReqlError::op_failed("The table was altered or dropped."));
         }
@@ -171,9 +180,15 @@ impl Guard {
     }
 }
 
-fn has_same_definition(old: &Table, new: &Table) -> bool {
-    (old.database, &old.name, &old.declarations().columns)
-        == (new.database, &new.name, &new.declarations().columns)
+impl KnownDefinition {
+    fn suits(&self, new: &Table) -> bool {
+        let old = &self.table;
+        let suits = |column: &Column| match new.declarations().column(&column.name) {
+            Some(now) => now.column_type == column.column_type,
+            None => self.selected.as_ref() != Some(&column.name),
+        };
+        (old.database, &old.name) == (new.database, &new.name) && old.declarations().columns.iter().all(suits)
+    }
 }
 
 /// A hash of the names of a table, its database and its indexes.

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use photondb_base::{DatabaseId, TableId};
-use photondb_catalog::{AUTH_DATABASE, Table};
+use photondb_catalog::AUTH_DATABASE;
 use photondb_plan::feed::{FeedKind, FeedRow, FeedStream, Wake};
 use photondb_reql::ReqlError;
 use photondb_table::Budget;
@@ -26,7 +26,7 @@ pub(crate) struct FeedTable {
     pub(crate) id: TableId,
     pub(crate) view: Option<Arc<RowView>>,
     /// See [`GuardedTable::definition`].
-    pub(crate) definition: Option<Arc<Table>>,
+    pub(crate) definition: Option<super::KnownDefinition>,
 }
 
 /// A changefeed that ends when its user loses the permission to read, or may see other documents.

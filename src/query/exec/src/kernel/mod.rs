@@ -119,6 +119,12 @@ impl<'a> Kernel<'a> {
             E::EpochTime(time) => {
                 Rc::new(arithmetic::convert(&*self.values(time, row)?, Tag::Time, |seconds| seconds))
             }
+            E::NoString(value) => {
+                let has_none = |column: &Rc<Column<'a>>| {
+                    !column.tags().iter().any(|tag| matches!(tag, Tag::String | Tag::Other))
+                };
+                self.values(value, row).filter(has_none)?
+            }
             E::Default(value, fallback) => {
                 let value = self.values(value, row)?;
                 let exists =

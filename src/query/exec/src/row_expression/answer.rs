@@ -34,6 +34,10 @@ impl RowExpression {
                 let usual = time.usual_time().map(|(seconds, _)| DatumRef::Number(seconds));
                 usual.or_else(|| time.get("epoch_time")).ok_or(Fallback::Unsure)
             }
+            Self::NoString(value) => match value.answer(rows)? {
+                DatumRef::String(_) => Err(Fallback::Unsure),
+                other => Ok(other),
+            },
             Self::Not(operand) => Ok(DatumRef::Bool(!operand.holds(rows)?)),
             Self::And(operands) => decide(operands, rows, true),
             Self::Or(operands) => decide(operands, rows, false),

@@ -18,6 +18,7 @@ use crate::frame::Frame;
 use crate::path::Path;
 use crate::pattern::ValuePattern;
 use crate::terms::string::Alternatives;
+use crate::typed::Conversion;
 use crate::value::integer;
 
 /// Maximum nesting of compiled terms.
@@ -116,6 +117,7 @@ impl<'a> Compiler<'a> {
         }
         let boxed = |position| self.operand(call.arguments.get(position)?, depth).map(Box::new);
         let all = || self.operands(&call.arguments, depth);
+        let compared = || self.unconverted(&call.arguments, depth).or_else(all);
         Some(match call.term {
             T::GetField => RowExpression::Field(boxed(0)?, lookup(call)?),
             T::Bracket => match constant_argument(call, 1)? {
@@ -125,10 +127,10 @@ impl<'a> Compiler<'a> {
             T::Nth => RowExpression::Item(boxed(0)?, integer(constant_argument(call, 1)?).ok()?),
             T::Eq => equal(all()?),
             T::Ne => RowExpression::Comparison(Comparison::NotEqual, all()?),
-            T::Lt => RowExpression::Comparison(Comparison::Less, all()?),
-            T::Le => RowExpression::Comparison(Comparison::LessOrEqual, all()?),
-            T::Gt => RowExpression::Comparison(Comparison::Greater, all()?),
-            T::Ge => RowExpression::Comparison(Comparison::GreaterOrEqual, all()?),
+            T::Lt => RowExpression::Comparison(Comparison::Less, compared()?),
+            T::Le => RowExpression::Comparison(Comparison::LessOrEqual, compared()?),
+            T::Gt => RowExpression::Comparison(Comparison::Greater, compared()?),
+            T::Ge => RowExpression::Comparison(Comparison::GreaterOrEqual, compared()?),
             T::Add => RowExpression::Arithmetic(Arithmetic::Add, all()?),
             T::Sub => RowExpression::Arithmetic(Arithmetic::Subtract, all()?),
             T::Mul => RowExpression::Arithmetic(Arithmetic::Multiply, all()?),
@@ -139,6 +141,7 @@ impl<'a> Compiler<'a> {
             T::Round => RowExpression::Rounded(f64::round, boxed(0)?),
             T::ToEpochTime => RowExpression::EpochTime(boxed(0)?),
             T::During => self.during(&call.arguments, depth)?,
+            T::CoerceTo if conversion(call)? == Conversion::Number => RowExpression::NoString(boxed(0)?),
             T::Not => RowExpression::Not(boxed(0)?),
             T::And => RowExpression::And(all()?),
             T::Or => any_of(all()?),
@@ -167,6 +170,19 @@ impl<'a> Compiler<'a> {
             }
             _ => return None,
         })
+    }
+
+    /// The operands of a comparison of long numbers, without their conversions. Only strings need those.
+    fn unconverted(&self, operands: &[Expression], depth: usize) -> Option<Vec<RowExpression>> {
+        let unconverted = |operand: &Expression| {
+            let Operation::Call(call) = &operand.operation else { return None };
+            (call.term == T::CoerceTo && conversion(call)? == Conversion::Order).then_some(())?;
+            Some(match self.operand(call.arguments.first()?, depth)? {
+                RowExpression::Constant(value) if value.as_str().is_none() => RowExpression::Constant(value),
+                value => RowExpression::NoString(Box::new(value)),
+            })
+        };
+        operands.iter().map(unconverted).collect()
     }
 
     /// Compiles `during` with constant times as two comparisons of seconds.
@@ -275,6 +291,10 @@ fn constant_argument(call: &Call, position: usize) -> Option<&Datum> {
         Operation::Constant(datum) => Some(datum),
         _ => None,
     }
+}
+
+fn conversion(call: &Call) -> Option<Conversion> {
+    Conversion::from_name(constant_argument(call, 1)?.as_str()?)
 }
 
 fn lookup(call: &Call) -> Option<FieldLookup> {

@@ -59,6 +59,8 @@ pub(crate) enum RowExpression {
     Rounded(fn(f64) -> f64, Box<Self>),
     /// The seconds of a time.
     EpochTime(Box<Self>),
+    /// A value that needs no [conversion](crate::typed::Conversion) unless it is a string.
+    NoString(Box<Self>),
     Not(Box<Self>),
     And(Vec<Self>),
     Or(Vec<Self>),

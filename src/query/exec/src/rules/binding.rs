@@ -48,7 +48,7 @@ impl Views {
         let is_allowed = |permission| state.check_access_under_rules(principal, permission, scope).is_ok();
         let stored =
             table.rules.as_ref().filter(|_| is_allowed(Permission::Read) || is_allowed(Permission::Write));
-        let rules = RowRules::of(stored.ok_or_else(closed)?).map_err(|_| {
+        let rules = RowRules::of(table, stored.ok_or_else(closed)?).map_err(|_| {
             EvalError::failed(format!("The rules of table `{}.{name}` cannot be loaded.", database.name))
         })?;
         let mut view = RowView::new(env, rules, principal.auth(), database.clone(), table.name.clone())?;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use photondb_base::IndexId;
-use photondb_catalog::{ReadClause, RuleField, Rules, RulesError, TableRules, WriteRule};
+use photondb_catalog::{ReadClause, RuleField, Rules, RulesError, Table, TableRules, WriteRule};
 use photondb_datum::Text;
 use photondb_plan::FunctionTemplate;
 
@@ -13,6 +13,7 @@ use super::lookup::{LookedUpTable, Lookup};
 use super::writes::WriteKind;
 use crate::environment::Environment;
 use crate::function::Function;
+use crate::typed::adapt_rule;
 
 /// The compiled rules of a table.
 pub(crate) struct RowRules {
@@ -45,31 +46,37 @@ pub(super) enum WriteFunction {
 
 /// Checks the functions of rules that will be stored. Returns the tables that they read.
 pub fn check_rules(rules: &Rules) -> Result<Vec<LookedUpTable>, RulesError> {
-    let compiled = RowRules::compile(Arc::new(rules.clone()), 0, |_| None)?;
+    let compiled = RowRules::compile(None, Arc::new(rules.clone()), 0, |_| None)?;
     Ok(compiled.lookups.into_iter().flat_map(|lookup| lookup.tables).collect())
 }
 
 impl RowRules {
     /// The compiled form of stored rules, which is kept with them.
-    pub(super) fn of(stored: &TableRules) -> Result<Arc<Self>, RulesError> {
+    pub(super) fn of(table: &Arc<Table>, stored: &TableRules) -> Result<Arc<Self>, RulesError> {
         let index =
             |field: &RuleField| stored.index_of(field).filter(|index| index.ready).map(|index| index.id);
-        let compile = || Self::compile(Arc::clone(&stored.rules), stored.version, index).map(Arc::new);
+        let compile =
+            || Self::compile(Some(table), Arc::clone(&stored.rules), stored.version, index).map(Arc::new);
         stored.compiled(compile).cloned().unwrap_or_else(compile)
     }
 
     fn compile(
+        table: Option<&Arc<Table>>,
         stored: Arc<Rules>,
         version: u64,
         index: impl Fn(&RuleField) -> Option<IndexId>,
     ) -> Result<Self, RulesError> {
+        let adapt = |place: &str, template| {
+            adapt_rule(template, table, None).map_err(|error| RulesError::new(place, error.message))
+        };
         let clause = |clause: &ReadClause| {
             let place = format!("{}.where", clause.name);
             let condition =
                 clause.condition.as_ref().map(|text| parse(&place, text, &["auth", "row"], Uses::Nothing));
             let condition = condition.transpose()?;
             let claims = condition.as_deref().map_or(Some(Vec::new()), claims_of);
-            let condition = condition.map(Function::standalone);
+            let condition =
+                condition.map(|template| adapt(&place, template)).transpose()?.map(Function::standalone);
             Ok(Arc::new(Clause {
                 stored: clause.clone(),
                 condition,
@@ -79,7 +86,7 @@ impl RowRules {
         };
         let write = |kind: WriteKind| -> Result<_, RulesError> {
             let WriteRule::Function(text) = kind.rule(&stored) else { return Ok(None) };
-            let template = parse(kind.name(), text, kind.parameters(), Uses::Time)?;
+            let template = adapt(kind.name(), parse(kind.name(), text, kind.parameters(), Uses::Time)?)?;
             Ok(Some(match template.body.determinism.allows_sharing() {
                 true => WriteFunction::Deterministic(Function::standalone(template)),
                 false => WriteFunction::Timed(template),

@@ -20,6 +20,10 @@ impl IndexFunction for HiddenIndexFunction {
         Ok(Some(Datum::array(values.into_iter().map(owned))))
     }
 
+    fn may_read(&self, field: &str) -> bool {
+        self.0.path().next().is_none_or(|first| *first == *field)
+    }
+
     fn agree(&self, old: &Datum, new: &Datum) -> bool {
         match (self.0.value(old.view()), self.0.value(new.view())) {
             (Some(old), Some(new)) => old.is_identical(new),

@@ -12,6 +12,7 @@ use crate::environment::{Environment, EvaluationOptions};
 use crate::error::{EvalError, Result};
 use crate::function::Function;
 use crate::sequence::Sequence;
+use crate::typed::{Tables, adapt_rule};
 use crate::value::{DatabaseRef, Value};
 
 /// Maximum number of elements in a result, and in the arrays that lead to it.
@@ -71,8 +72,11 @@ impl Lookup {
             feed_guards: Arc::clone(&env.options.feed_guards),
             ..EvaluationOptions::default()
         };
-        let own = Arc::new(env.unrestricted(Arc::clone(&self.template.ast), options)?);
-        let value = Function::standalone(Arc::clone(&self.template)).call(&own, std::slice::from_ref(auth));
+        let state = env.query()?.catalog();
+        let template =
+            adapt_rule(Arc::clone(&self.template), None, Some(&Tables::of_database(&state, &database.name)))?;
+        let own = Arc::new(env.unrestricted(Arc::clone(&template.ast), options)?);
+        let value = Function::standalone(template).call(&own, std::slice::from_ref(auth));
         let error = match value.and_then(|value| into_result(&own, value)) {
             Ok(result) => return Ok(Some(result)),
             Err(error) => error,

@@ -82,7 +82,17 @@ pub(crate) struct TableHandle<'a, M> {
 
 impl QueryContext {
     /// Opens a table for the principal. Fails with RethinkDB's error if the permission is missing.
+    #[inline]
     pub(crate) fn open_table<'a, M: AccessMode>(&'a self, table: &'a TableRef) -> Result<TableHandle<'a, M>> {
+        let handle = self.open_table_or_view(table)?;
+        if table.is_plain_view { Err(plain_view(table)) } else { Ok(handle) }
+    }
+
+    /// The same for what concerns no rows, and so also accepts a view of SQL.
+    pub(crate) fn open_table_or_view<'a, M: AccessMode>(
+        &'a self,
+        table: &'a TableRef,
+    ) -> Result<TableHandle<'a, M>> {
         let scope = Scope::Table(table.database.id, table.id);
         // A system table with configuration checks the permission for each row that is written. Transactions need none.
         let is_exempt =
@@ -117,6 +127,17 @@ impl QueryContext {
     }
 }
 
+#[cold]
+fn plain_view(table: &TableRef) -> EvalError {
+    EvalError::failed(format!(
+        "`{}` is a view of SQL, which stores no rows. Read it with SQL: `SELECT * FROM \"{}\".\"{}\"`. \
+         Write to or follow the tables of its query, or create a MATERIALIZED VIEW, which ReQL can read.",
+        table.full_name(),
+        table.database.name,
+        table.name
+    ))
+}
+
 impl<M> TableHandle<'_, M> {
     /// What the principal may see of the table. `None` if it is not restricted.
     pub(crate) fn view(&self) -> Option<&Arc<RowView>> {
@@ -149,6 +170,11 @@ impl<M> TableHandle<'_, M> {
 }
 
 impl TableStore {
+    /// Whether a read would find something. It ignores permissions and rules, so only a planner may use it.
+    pub(crate) fn has_entries(&self, op: &photondb_table::ReadOp) -> bool {
+        self.shards.count(op).is_ok_and(|count| count > 0)
+    }
+
     pub(crate) fn new(shards: Arc<dyn Shards>, feeds: Arc<dyn FeedOpener>) -> Self {
         Self { shards, feeds }
     }

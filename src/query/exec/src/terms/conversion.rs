@@ -58,7 +58,10 @@ pub(crate) fn coerce_to(call: &Invocation<'_>) -> Result<Value> {
     let value = call.value(0)?;
     let wanted = call.value(1)?.into_text()?.to_ascii_uppercase();
     if !KINDS.contains(&wanted.as_str()) && !DATA_TYPES.contains(&wanted.as_str()) {
-        return Err(EvalError::logic(format!("Unknown Type: {wanted}")));
+        return match crate::typed::Conversion::from_name(&wanted) {
+            Some(conversion) => call.answer(conversion.apply(value.into_datum()?)?),
+            None => Err(EvalError::logic(format!("Unknown Type: {wanted}"))),
+        };
     }
     let kinds = kinds(&value.kind);
     if kinds.contains(&wanted.as_str()) {

@@ -103,6 +103,9 @@ fn describe_table(call: &Invocation<'_>, table: &TableRef, set: &mut dyn FnMut(&
     for (name, value) in config.iter().flat_map(|config| state.describe_declarations(config)) {
         set(name, value);
     }
+    if let Some(leftovers) = config.map(|config| config.leftovers()).filter(|fields| !fields.is_empty()) {
+        set("leftovers", Datum::array(leftovers.iter().cloned().map(Datum::String)));
+    }
     set("doc_count_estimates", document_estimates(call, table)?);
     Ok(())
 }

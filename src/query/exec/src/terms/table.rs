@@ -25,7 +25,7 @@ use crate::transaction::system_table as transactions;
 use crate::value::{DatabaseRef, Kind, Row, RowOrigin, TableRef, Value};
 
 /// The database of queries without the option `db`.
-const DEFAULT_DATABASE: &str = "test";
+pub(crate) const DEFAULT_DATABASE: &str = "test";
 
 pub(crate) fn db(call: &Invocation<'_>) -> Result<Value> {
     let name = named(call.value(0)?, NameKind::Database)?;
@@ -142,6 +142,7 @@ fn resolve(call: &Invocation<'_>, database: DatabaseRef, name: Text) -> Result<T
             configuration: false,
             view: None,
             needs_caller: false,
+            is_plain_view: false,
         });
     }
     let (table, view) = match query.views() {
@@ -160,6 +161,7 @@ fn resolve(call: &Invocation<'_>, database: DatabaseRef, name: Text) -> Result<T
         configuration: false,
         view,
         needs_caller: table.declarations().needs_caller(),
+        is_plain_view: table.is_plain_view(),
     })
 }
 

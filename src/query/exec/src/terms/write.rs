@@ -113,6 +113,7 @@ impl Written {
             ignore_write_hook: options.ignore_write_hook,
             now_seconds: env.now_seconds(),
             rules: None,
+            revision: None,
         };
         let mut part = env.task("Perform write.", || handle.write(operation)).map_err(EvalError::of_write);
         if let Some(transaction) = env.transaction().filter(|_| env.explainer().is_none()) {
@@ -186,7 +187,7 @@ fn function_error(env: &Environment, error: EvalError) -> RowError {
 
 pub(crate) fn sync(call: &Invocation<'_>) -> Result<Value> {
     let read = table::table_argument(call, 0)?;
-    let table = call.env.query()?.open_table::<Write>(&read.table)?;
+    let table = call.env.query()?.open_table_or_view::<Write>(&read.table)?;
     if read.table.system {
         return Err(EvalError::failed("Artificial tables don't support `sync()`."));
     }

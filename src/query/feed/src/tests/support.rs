@@ -95,6 +95,7 @@ impl Fixture {
             ignore_write_hook: false,
             now_seconds: 0.0,
             rules: None,
+            revision: None,
         };
         let summary = self.shards.write(op).expect("writes");
         assert_eq!(summary.errors, 0, "{:?}", summary.first_error);

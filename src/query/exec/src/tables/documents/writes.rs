@@ -196,6 +196,7 @@ impl Writes {
             ignore_write_hook: false,
             now_seconds: self.now_seconds,
             rules: None,
+            revision: None,
         };
         let summary = self.transaction.write(op).map_err(|error| reql(EvalError::of_write(error)))?;
         summary.refusal().map_or(Ok(()), |refusal| Err(reql(refusal)))

@@ -30,18 +30,26 @@ struct SelectedField {
 
 impl StatementTable {
     /// Opens a feed of the visible documents, and returns it with tables whose snapshot lacks exactly its changes. With
-    /// `selected`, only documents with one of these values in that field count.
+    /// `selected`, only documents with one of these values in that field count. With `includes_flushes`, rows
+    /// [announce](photondb_table::FlushedFile::FIELD) new cold files: in a user table, only those of the principal.
     ///
-    /// The feed ends when the principal's rights, or the name or the columns of the table change.
+    /// The feed ends when the principal's rights, the name of the table or the type of a column change.
     pub fn subscribe(
         &self,
         selected: Option<(Text, Vec<Datum>)>,
+        includes_flushes: bool,
     ) -> Result<(Box<dyn FeedStream>, StatementTables)> {
         let Statement { env, catalog, .. } = self.statement.as_ref();
-        let options = FeedOptions { limits: feeds::limits(env), ..FeedOptions::default() };
-        let mut identity = vec![u8::from(options.limits.is_some())];
+        let owner = env.query()?.principal.uid().filter(|_| self.config.declarations().is_per_user());
+        let flushes = includes_flushes.then_some(owner);
+        let options = FeedOptions { limits: feeds::limits(env), flushes, ..FeedOptions::default() };
+        let mut identity = vec![u8::from(options.limits.is_some()), u8::from(includes_flushes)];
+        if let Some(owner) = &options.flushes {
+            encode_value(&owner.clone().map_or(Datum::Null, Datum::String), &mut identity);
+        }
         let scope = FeedScope::Primary { range: DatumRange::all() };
         let mut feed = self.handle::<Read>()?.subscribe(scope, None, None, options);
+        let column = selected.as_ref().map(|(name, _)| name.clone());
         if let Some((name, values)) = selected {
             encode_value(
                 &Datum::array(values.iter().cloned().chain([Datum::String(name.clone())])),
@@ -60,7 +68,7 @@ impl StatementTable {
             index: None,
         });
         let DocumentsFeed { plan, mut table } = feed;
-        table.definition = Some(Arc::clone(&self.config));
+        table.definition = Some(feeds::KnownDefinition { table: Arc::clone(&self.config), selected: column });
         let opener = &env.query()?.services.tables.feeds;
         let mut snapshot = OnceLock::new();
         let stream = GuardedFeed::open(env, &[table], || {
@@ -72,6 +80,7 @@ impl StatementTable {
             env: Arc::clone(env),
             catalog: catalog.clone(),
             snapshot,
+            later_catalog: OnceLock::new(),
             keys: Mutex::default(),
             own_views: Views::default(),
             warnings: Mutex::default(),

@@ -102,6 +102,7 @@ impl StatementTable {
                 ignore_write_hook: true,
                 now_seconds: self.statement.env.now_seconds(),
                 rules: None,
+                revision: None,
             })?;
             if is_last {
                 return Ok(true);

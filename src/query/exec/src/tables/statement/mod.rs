@@ -63,6 +63,8 @@ struct Statement {
     /// Loaded before the snapshot, so that this has all entries of the indexes that are ready here.
     catalog: OnceLock<Arc<State>>,
     snapshot: OnceLock<ReadSnapshot>,
+    /// The metadata right after the snapshot, if that is newer.
+    later_catalog: OnceLock<Arc<State>>,
     keys: Mutex<Option<KeyGenerator>>,
     /// The views of user tables for a principal that is not restricted.
     own_views: Views,
@@ -108,6 +110,7 @@ impl StatementTables {
             env,
             catalog: OnceLock::new(),
             snapshot: OnceLock::new(),
+            later_catalog: OnceLock::new(),
             keys: Mutex::default(),
             own_views: Views::default(),
             warnings: Mutex::default(),
@@ -134,8 +137,15 @@ impl StatementTables {
             configuration: false,
             view: opened.map(|(_, view)| view),
             needs_caller: config.declarations().needs_caller(),
+            is_plain_view: false,
         };
         Ok(StatementTable { statement: Arc::clone(&self.0), config, reference })
+    }
+
+    /// The same for a plan. It fails as if the table had been dropped, unless its columns still have this revision.
+    pub fn open_planned(&self, id: TableId, revision: u64) -> Result<StatementTable> {
+        let table = self.open(id)?;
+        if table.config.revision() == revision { Ok(table) } else { Err(TableError::NoTable(id).into()) }
     }
 
     /// Takes the snapshot now, unless a read has done so. `table` is any table of the statement.
@@ -209,10 +219,23 @@ impl StatementTable {
     }
 
     fn snapshot(&self) -> Result<&ReadSnapshot> {
-        if let Some(snapshot) = self.statement.snapshot.get() {
-            return Ok(snapshot);
+        let Statement { env, snapshot, later_catalog, .. } = self.statement.as_ref();
+        let snapshot = match snapshot.get() {
+            Some(snapshot) => snapshot,
+            None => {
+                let taken = env.query()?.services.tables.shards.snapshot(self.config.id)?;
+                let state = env.query()?.catalog();
+                if state.version() != self.catalog().version() {
+                    later_catalog.get_or_init(|| state);
+                }
+                snapshot.get_or_init(|| taken)
+            }
+        };
+        // After a change of columns, the snapshot may lack the fields of the former ones.
+        let later = later_catalog.get().and_then(|state| state.table_by_id(self.config.id));
+        if later.is_some_and(|later| later.revision() != self.config.revision()) {
+            return Err(TableError::NoTable(self.config.id).into());
         }
-        let snapshot = self.statement.env.query()?.services.tables.shards.snapshot(self.config.id)?;
-        Ok(self.statement.snapshot.get_or_init(|| snapshot))
+        Ok(snapshot)
     }
 }

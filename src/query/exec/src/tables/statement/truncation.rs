@@ -51,6 +51,7 @@ impl StatementTable {
                 ignore_write_hook: true,
                 now_seconds: self.statement.env.now_seconds(),
                 rules: None,
+                revision: None,
             })?;
             if let Some(refusal) = summary.refusal() {
                 return Err(refusal.into());

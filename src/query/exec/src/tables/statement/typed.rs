@@ -59,6 +59,7 @@ impl StatementTable {
             ignore_write_hook: true,
             now_seconds,
             rules: None,
+            revision: None,
         };
         let summary = env.query()?.services.tables.shards.write(op)?;
         if let Some(transaction) = env.transaction() {

@@ -133,6 +133,7 @@ impl StatementTable {
             ignore_write_hook: false,
             now_seconds: self.statement.env.now_seconds(),
             rules: None,
+            revision: Some(self.config.revision()),
         };
         let summary = self.handle_in::<Write>(env)?.write(op)?;
         if let Some(refusal) = summary.refusal() {

@@ -1,0 +1,199 @@
+//! Adapts queries to the declared columns of their tables.
+//!
+//! Long decimals and integers are stored as strings, which ReQL would order by their characters. So before a query is
+//! planned, its syntax tree is examined for the terms through which such values flow, and [conversions](values) are inserted
+//! where they are compared, ordered or added up. Where the flow is unknown, a check makes the query fail instead. In a query
+//! on declared timestamps, times keep their microseconds. Other queries stay as they are.
+
+mod comparisons;
+mod indexes;
+mod methods;
+mod rewriter;
+mod shape;
+mod values;
+
+use std::sync::Arc;
+
+use photondb_catalog::{State, Table};
+use photondb_datum::{Text, pseudo};
+use photondb_plan::{FunctionTemplate, lower_function};
+use photondb_reql::text::TextQuery;
+use photondb_reql::{Ast, Query, ReqlError, StartQuery, TermId, TermType, decode_query};
+
+pub(crate) use self::indexes::Probe;
+use self::rewriter::Rewriter;
+use self::shape::Shape;
+pub(crate) use self::values::Conversion;
+use crate::tables::TableStore;
+use crate::terms::table::DEFAULT_DATABASE;
+
+type Result<T> = std::result::Result<T, ReqlError>;
+
+/// Where a query finds its tables.
+pub(crate) struct Tables<'a> {
+    state: &'a State,
+    /// That of tables without one. `None` if it is computed.
+    database: Option<Text>,
+    /// For probes. Without them, an index of a `bigint` column is assumed to have the order of its numbers.
+    shards: Option<&'a TableStore>,
+}
+
+/// The table that a term names.
+enum Named<'a> {
+    Table(&'a Arc<Table>),
+    /// It does not exist, or is a system table.
+    Missing,
+    Computed,
+}
+
+/// A query for the declarations in one state of the catalog.
+pub(crate) struct Adapted {
+    pub(crate) ast: Ast,
+    /// For each of its nodes, that of the original.
+    pub(crate) origins: Vec<TermId>,
+    pub(crate) options: Vec<(Text, TermId)>,
+    /// Its placeholders, each with the position of one of the original.
+    pub(crate) placeholders: Vec<(TermId, usize)>,
+}
+
+impl<'a> Tables<'a> {
+    /// Those of a query with these global options.
+    pub(crate) fn of_query(
+        state: &'a State,
+        shards: &'a TableStore,
+        ast: &Ast,
+        options: &[(Text, TermId)],
+    ) -> Self {
+        let database = match options.iter().find(|(name, _)| *name == *"db") {
+            Some((_, id)) => database_name(ast, *id),
+            None => Some(Text::from_static(DEFAULT_DATABASE)),
+        };
+        Self { state, database, shards: Some(shards) }
+    }
+
+    /// Those of a stored function or query.
+    pub(crate) fn of_database(state: &'a State, database: &Text) -> Self {
+        Self { state, database: Some(database.clone()), shards: None }
+    }
+
+    fn named(&self, ast: &Ast, id: TermId) -> Named<'a> {
+        let (database, name) = match *ast.args(id) {
+            [name] => (self.database.clone(), name),
+            [database, name] => (database_name(ast, database), name),
+            _ => return Named::Missing,
+        };
+        match (database, ast.constant(name).and_then(|name| name.as_str())) {
+            (Some(database), Some(name)) => {
+                self.state.table(&database, name).map_or(Named::Missing, Named::Table)
+            }
+            _ => Named::Computed,
+        }
+    }
+
+    /// Whether a query may use a table with a column of some kind.
+    fn uses(&self, ast: &Ast, is_wanted: fn(photondb_table::ColumnType) -> bool) -> bool {
+        let has_column =
+            |table: &Arc<Table>| table.declarations().columns.iter().any(|it| is_wanted(it.column_type));
+        ast.terms().filter(|(_, term)| *term == TermType::Table).any(|(id, _)| match self.named(ast, id) {
+            Named::Table(table) => has_column(table),
+            Named::Missing => false,
+            Named::Computed => self.state.tables().any(has_column),
+        })
+    }
+
+    /// Whether the times in a query keep their microseconds.
+    pub(crate) fn has_timestamps(&self, ast: &Ast) -> bool {
+        self.uses(ast, |column_type| column_type.is_timestamp())
+    }
+
+    /// `None` if the query stays as it is. The result only holds while its probes find nothing.
+    pub(crate) fn adapt(
+        &self,
+        ast: &Ast,
+        options: &[(Text, TermId)],
+        placeholders: &[TermId],
+    ) -> Result<(Option<Adapted>, Vec<Probe>)> {
+        if !self
+            .uses(ast, |column_type| column_type.is_timestamp() || column_type.stores_numbers_as_strings())
+        {
+            return Ok((None, Vec::new()));
+        }
+        let mut rewriter = Rewriter::new(ast, Some(self), placeholders);
+        rewriter.keeps_microseconds = self.has_timestamps(ast);
+        let root = rewriter.visit(ast.root())?.id;
+        let options = options.iter().map(|(name, id)| Ok((name.clone(), rewriter.visit(*id)?.id)));
+        let options = options.collect::<Result<_>>()?;
+        let probes = std::mem::take(&mut rewriter.probes);
+        Ok((rewriter.finish(root, options), probes))
+    }
+}
+
+fn database_name(ast: &Ast, id: TermId) -> Option<Text> {
+    match (ast.term_type(id), ast.args(id)) {
+        (TermType::Db, [name]) => ast.constant(*name)?.as_text().cloned(),
+        _ => None,
+    }
+}
+
+/// Decodes a query again, with the microseconds of its times.
+pub(crate) fn decode_with_microseconds(text: &[u8]) -> Result<Box<StartQuery>> {
+    match pseudo::keeping_microseconds(|| decode_query(text))? {
+        Query::Start(query) => Ok(query),
+        _ => Err(ReqlError::internal("a query has changed its type")),
+    }
+}
+
+/// Adapts a query that runs once.
+#[inline(never)]
+pub(crate) fn adapt_query(query: &mut StartQuery, state: &State, shards: &TableStore) -> Result<()> {
+    let tables = Tables::of_query(state, shards, &query.ast, &query.optargs);
+    if let Some(text) = query.ast.text_with_microseconds().filter(|_| tables.has_timestamps(&query.ast)) {
+        *query = *decode_with_microseconds(text)?;
+    }
+    if let (Some(adapted), _) = tables.adapt(&query.ast, &query.optargs, &[])? {
+        let original = std::mem::replace(&mut query.ast, adapted.ast);
+        query.ast.set_origins(Arc::new(original), adapted.origins);
+        query.optargs = adapted.options.into();
+    }
+    Ok(())
+}
+
+/// Adapts a function of row rules, whose parameters after the first are rows of a table. Claims that are strings stay
+/// strings: otherwise, users with different names could match the same number.
+pub(crate) fn adapt_rule(
+    template: Arc<FunctionTemplate>,
+    table: Option<&Arc<Table>>,
+    tables: Option<&Tables<'_>>,
+) -> Result<Arc<FunctionTemplate>> {
+    let ast = template.ast.as_ref();
+    let row = table.map_or(Shape::Plain, Shape::of_rows);
+    let reads_long_numbers = |tables: &Tables<'_>| tables.uses(ast, |it| it.stores_numbers_as_strings());
+    if row.is_plain() && !tables.is_some_and(reads_long_numbers) {
+        return Ok(template);
+    }
+    let mut rewriter = Rewriter::new(ast, tables, &[]);
+    if let Some(table) = table {
+        rewriter.note_types(table);
+    }
+    rewriter.converts_strings = false;
+    let root = rewriter.function(ast.root(), &[Shape::Plain, row.clone(), row])?.id;
+    match rewriter.finish(root, Vec::new()) {
+        Some(adapted) => lower_function(Arc::new(adapted.ast)),
+        None => Ok(template),
+    }
+}
+
+/// Fails if the query of a view in a database would misread long numbers. A view keeps the text that it was given.
+pub fn check_view_numbers(state: &State, database: &Text, query: &str) -> Result<()> {
+    let ast = TextQuery::parse(query).map_err(|error| ReqlError::logic(error.message))?.ast;
+    let tables = Tables::of_database(state, database);
+    let mut rewriter = Rewriter::new(&ast, Some(&tables), &[]);
+    rewriter.visit(ast.root())?;
+    if rewriter.has_converted_decimals {
+        return Err(ReqlError::logic(
+            "It compares or adds up a column whose numbers are stored as strings. Convert them with \
+             `coerceTo(\"number\")`, or create the view in SQL.",
+        ));
+    }
+    Ok(())
+}
