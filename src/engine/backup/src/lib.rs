@@ -29,6 +29,7 @@ mod location;
 mod name;
 mod reader;
 mod remote;
+mod reshaping;
 mod restore;
 mod set;
 mod stream;

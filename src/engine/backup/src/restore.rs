@@ -198,6 +198,7 @@ impl Restore<'_> {
             }
             let malformed = || damaged(reader.bytes_read(), "a record is invalid");
             let batch = Batch::unseal(&record).ok_or_else(malformed)?;
+            let batch = crate::reshaping::with_documents(batch, engine)?.ok_or_else(malformed)?;
             if engine.commit(batch)? != position {
                 return Err(damaged(reader.bytes_read(), "a record is out of order"));
             }

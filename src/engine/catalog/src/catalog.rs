@@ -80,12 +80,15 @@ pub struct Catalog {
     state: ArcSwap<State>,
     /// That of the current state.
     admin_password_version: AtomicU64,
+    /// See [`Catalog::declarations_stamp`].
+    declarations_stamp: AtomicU64,
     is_new: bool,
     /// The settings with which this server has joined a cluster.
     member: Option<Server>,
     /// Held while a command is executed.
     commands: Mutex<Commands>,
     observers: RwLock<Vec<Arc<dyn StateObserver>>>,
+    pub(crate) locked_tables: declarations::LockedTables,
 }
 
 /// Executes the commands that users can request, and reports their author to the observers.
@@ -135,11 +138,13 @@ impl Catalog {
             tables,
             random,
             admin_password_version: state.password_version(ADMIN).into(),
+            declarations_stamp: new_stamp(&state).into(),
             state: ArcSwap::from_pointee(state),
             is_new,
             member: options.member,
             commands: Mutex::new(Commands { listed_version }),
             observers: RwLock::new(Vec::new()),
+            locked_tables: declarations::LockedTables::default(),
         });
         let weak = Arc::downgrade(&catalog);
         catalog.tables.set_upgrading(catalog.state().keeps_previous_indexes());
@@ -174,6 +179,14 @@ impl Catalog {
     fn publish(&self, state: &Arc<State>) {
         self.admin_password_version.store(state.password_version(ADMIN), Ordering::Release);
         self.state.store(Arc::clone(state));
+        self.declarations_stamp.store(new_stamp(state), Ordering::Release);
+    }
+
+    /// 0 if no table has ever had declarations. Otherwise, it differs for each state of each catalog. A state that is loaded
+    /// afterwards is at least as new.
+    #[inline]
+    pub fn declarations_stamp(&self) -> u64 {
+        self.declarations_stamp.load(Ordering::Acquire)
     }
 
     /// Whether a principal is `admin`, and its password has not been replaced. Cheaper than loading the metadata.
@@ -318,6 +331,15 @@ impl Done {
         outcome: impl FnOnce(&State, &State) -> Result<T, CatalogError>,
     ) -> Result<Applied<T>, CatalogError> {
         Ok(Applied { outcome: outcome(&self.old, &self.new)?, position: self.new.position })
+    }
+}
+
+fn new_stamp(state: &State) -> u64 {
+    static NEXT: AtomicU64 = AtomicU64::new(1);
+    if state.format_version < codec::FORMAT_VERSION_DECLARATIONS {
+        0
+    } else {
+        NEXT.fetch_add(1, Ordering::Relaxed)
     }
 }
 

@@ -38,7 +38,7 @@ pub(crate) const METADATA_TREE: TreeId = TreeId(0);
 
 /// The newest version that this server reads and writes. A data directory keeps the lowest version
 /// that can represent its contents, so that earlier servers can open it, too.
-const FORMAT_VERSION: u64 = FORMAT_VERSION_ROLLUP_SETUPS;
+const FORMAT_VERSION: u64 = FORMAT_VERSION_RESHAPINGS;
 /// The version of a new data directory.
 pub(crate) const FORMAT_VERSION_FIRST: u64 = 1;
 /// The version since which indexes can have named kinds, and tables can have rollups.
@@ -59,6 +59,8 @@ pub(crate) const FORMAT_VERSION_DECLARATIONS: u64 = 4;
 pub(crate) const FORMAT_VERSION_PLUGINS: u64 = 4;
 /// The version since which there are storages and cold documents.
 pub(crate) const FORMAT_VERSION_COLD_TIER: u64 = 4;
+/// The version since which columns are changed in place, and decimals can have more than 38 digits.
+pub(crate) const FORMAT_VERSION_RESHAPINGS: u64 = 5;
 pub(crate) const HEADER: u8 = 0;
 pub(crate) const DATABASE: u8 = 1;
 pub(crate) const TABLE: u8 = 2;

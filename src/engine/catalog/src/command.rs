@@ -9,7 +9,7 @@ use photondb_scram::ScramCredentials;
 use photondb_storage::{Batch, Engine};
 use photondb_table::cold::StorageDefinition;
 
-use crate::declarations::{self, Definition};
+use crate::declarations::{self, Definition, Revision};
 use crate::error::CatalogError;
 use crate::indexes::IndexOptions;
 use crate::model::{ClusterConfig, Server, ServerId, Table, User, WriteHookConfig};
@@ -117,6 +117,15 @@ pub enum Command {
         /// The declarations.
         definition: Box<Definition>,
     },
+    /// Notes the fields that have to be removed from the documents of a table.
+    SetLeftovers {
+        /// The table.
+        table: TableId,
+        /// The fields.
+        fields: Vec<Text>,
+    },
+    /// Makes a change of columns take effect, whose fields the documents have. The same sequence sets the declarations.
+    ReviseTable(TableId, Box<Revision>),
     /// Fails if the name, the declarations or the indexes of a table differ from this earlier version of it.
     ExpectTable(Arc<Table>),
     /// Gives a staged table its name.
@@ -361,6 +370,8 @@ impl Command {
                 Ok(())
             }
             Self::SetDeclarations { table, definition } => declarations::set(edit, table, *definition),
+            Self::SetLeftovers { table, fields } => declarations::set_leftovers(edit, table, fields),
+            Self::ReviseTable(table, revision) => declarations::revise(edit, table, *revision),
             Self::ExpectTable(table) => declarations::expect(&edit.state, &table),
             Self::PublishTable { id, name, replaced } => staging::publish(edit, id, name, replaced),
             Self::StartView(view) => views::start(edit, &view),

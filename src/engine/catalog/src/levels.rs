@@ -11,7 +11,7 @@ use photondb_storage::{Batch, Engine, Snapshot};
 use crate::catalog::{Applied, Catalog};
 use crate::codec::{
     FORMAT_VERSION_ACCESS, FORMAT_VERSION_COLD_TIER, FORMAT_VERSION_DECLARATIONS, FORMAT_VERSION_LONG_KEYS,
-    FORMAT_VERSION_PLUGINS, put_header,
+    FORMAT_VERSION_PLUGINS, FORMAT_VERSION_RESHAPINGS, put_header,
 };
 use crate::command::{Command, Edit};
 use crate::error::CatalogError;
@@ -45,6 +45,10 @@ const LEVEL_PLUGINS: u64 = 2;
 const LEVEL_SERVICE_OPTIONS: u64 = 3;
 /// The level since which servers end the connections of a user on request.
 const LEVEL_DISCONNECTIONS: u64 = 3;
+/// The level since which servers know leftovers, reshaped stubs, and decimals of more than 38 digits.
+const LEVEL_RESHAPINGS: u64 = 3;
+/// The level since which servers know volatile streams.
+const LEVEL_VOLATILE_STREAMS: u64 = 3;
 
 impl Edit {
     /// Prepares the metadata for roles, keys or rules. A server of an earlier version would ignore them, so this fails
@@ -73,6 +77,13 @@ impl Edit {
     pub(crate) fn require_cold_tier_level(&mut self) -> Result<(), CatalogError> {
         self.state.require_level(LEVEL_COLD_TIER, "Storages and flush policies")?;
         self.state.require_format(FORMAT_VERSION_COLD_TIER);
+        Ok(())
+    }
+
+    /// The same for leftovers, reshaped stubs and wide decimals, which an earlier version could not read.
+    pub(crate) fn require_reshaping_level(&mut self, feature: &'static str) -> Result<(), CatalogError> {
+        self.state.require_level(LEVEL_RESHAPINGS, feature)?;
+        self.state.require_format(FORMAT_VERSION_RESHAPINGS);
         Ok(())
     }
 
@@ -107,9 +118,19 @@ impl State {
         !self.is_member || self.level >= LEVEL_SERVICE_OPTIONS
     }
 
+    /// Whether columns may be changed in place.
+    pub fn allows_reshaping(&self) -> bool {
+        !self.is_member || self.level >= LEVEL_RESHAPINGS
+    }
+
     /// Fails while a server of an earlier version might keep the connections of a disconnected user.
     pub(crate) fn check_disconnections_level(&self) -> Result<(), CatalogError> {
         self.require_level(LEVEL_DISCONNECTIONS, "Disconnections of users")
+    }
+
+    /// Fails while a server of an earlier version might have to read the type of a volatile stream.
+    pub(crate) fn check_volatile_streams_level(&self) -> Result<(), CatalogError> {
+        self.require_level(LEVEL_VOLATILE_STREAMS, "Volatile streams")
     }
 
     fn require_level(&self, level: u64, feature: &'static str) -> Result<(), CatalogError> {

@@ -50,7 +50,9 @@ impl TableEntry {
                 && table.rollups.is_empty()
                 && table.view.is_none()
                 && !table.is_tiered
+                && !table.declarations().is_volatile()
                 && table.proposal.is_none()
+                && table.leftovers().is_empty()
                 && !is_staged(&table.name)
                 && table.rule_indexes().iter().all(|index| index.ready)
                 && table.indexes.values().all(|index| index.ready),

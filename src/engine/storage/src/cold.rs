@@ -3,8 +3,12 @@
 //! A cold stub is a [stub](crate::stub) followed by the numbers of a file and a row (4 bytes each, little endian). Unlike
 //! other stubs, it is replicated. The engine resolves it through a [`ColdSource`], and tracks which files its snapshots may
 //! still need.
+//!
+//! Files never change. When the fields of a table do, its stubs get the numbers of the first and the last *reshaping* (4 bytes
+//! each) that the source has to apply to the value in the file.
 
 use std::any::Any;
+use std::ops::RangeInclusive;
 use std::sync::{Arc, OnceLock, Weak};
 
 use bytes::Bytes;
@@ -16,7 +20,7 @@ use crate::engine::Snapshot;
 use crate::error::StorageError;
 use crate::memory_loan::MemoryLoan;
 use crate::shared::Shared as SharedEngine;
-use crate::stub::{COLD_STUB_BYTES, STUB_BYTES, is_stub, is_value_of, stub_of};
+use crate::stub::{COLD_STUB_BYTES, STUB_BYTES, has_hash_of, is_stub, stub_of};
 use crate::view::{TreeSnapshot, View};
 
 /// The bookkeeping of cold files. Each key begins with the number of a tree, in big-endian order. A tree can only have cold
@@ -25,6 +29,8 @@ pub const COLD_FILES: TreeId = TreeId(6);
 /// Has one entry, the *generation*, which grows whenever files have lost their last stub.
 pub const COLD_GENERATION: TreeId = TreeId(7);
 const GENERATION_KEY: [u8; 1] = [0];
+/// Follows the number of the tree in the key of a reshaping. Each batch that adds one to stubs stores it again.
+pub const RESHAPING_KIND: u8 = 7;
 
 /// Where a cold value is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -39,7 +45,7 @@ impl ColdPlace {
     /// The place in a stored value, if that is a cold stub.
     #[inline]
     pub fn of(stored: &[u8]) -> Option<Self> {
-        if stored.len() != COLD_STUB_BYTES || !is_stub(stored) {
+        if !is_stub(stored) {
             return None;
         }
         let (file, row) = stored.get(STUB_BYTES..)?.split_first_chunk()?;
@@ -58,6 +64,19 @@ pub fn is_cold(stored: &[u8]) -> bool {
     ColdPlace::of(stored).is_some()
 }
 
+/// The numbers of the reshapings that the value of a cold stub lacks in its file.
+pub fn reshapings(stub: &[u8]) -> Option<RangeInclusive<u32>> {
+    let (first, last) = stub.get(COLD_STUB_BYTES..)?.split_first_chunk()?;
+    Some(u32::from_le_bytes(*first)..=u32::from_le_bytes(*last.first_chunk()?))
+}
+
+/// A cold stub with all reshapings up to a further one.
+pub fn reshaped(stub: &[u8], number: u32) -> Bytes {
+    let first = reshapings(stub).map_or(number, |numbers| *numbers.start());
+    let plain = stub.get(..COLD_STUB_BYTES).unwrap_or(stub);
+    [plain, &first.to_le_bytes(), &number.to_le_bytes()].concat().into()
+}
+
 /// Reads cold files.
 pub trait ColdSource: Any + Send + Sync {
     /// The values in strictly ascending rows of a file. Blocks.
@@ -68,6 +87,15 @@ pub trait ColdSource: Any + Send + Sync {
         file: u32,
         rows: &[u32],
     ) -> Result<Vec<Bytes>, StorageError>;
+
+    /// Applies some reshapings of a tree to values from its files.
+    fn reshape(
+        &self,
+        snapshot: &dyn Snapshot,
+        tree: TreeId,
+        numbers: RangeInclusive<u32>,
+        values: &mut dyn Iterator<Item = &mut Bytes>,
+    ) -> Result<(), StorageError>;
 }
 
 /// Held by the snapshots of one generation.
@@ -197,7 +225,13 @@ pub(crate) fn fetch(
             Err(_) => break,
         };
         for ((_, stub, slot), value) in of_file.iter_mut().zip(read) {
-            **slot = is_value_of(stub, &value).then_some(value);
+            **slot = has_hash_of(stub, &value).then_some(value);
+        }
+        for alike in of_file.chunk_by_mut(|left, right| reshapings(left.1) == reshapings(right.1)) {
+            if let Some(numbers) = alike.first().and_then(|(_, stub, _)| reshapings(stub)) {
+                let mut values = alike.iter_mut().filter_map(|(_, _, slot)| slot.as_mut());
+                source.reshape(&snapshot, tree, numbers, &mut values)?;
+            }
         }
     }
     if values.first() == Some(&None) {
@@ -207,7 +241,8 @@ pub(crate) fn fetch(
     Ok(values)
 }
 
-/// An encoded batch without cold stubs and their bookkeeping. `None` if it has neither.
+/// An encoded batch without cold stubs and their bookkeeping. `None` if it has neither. Reshapings and their stubs stay,
+/// because they change values.
 pub fn without_cold_stubs(record: &[u8]) -> Option<Batch> {
     let mut trees = Vec::new();
     for operation in OperationRefs::new(record) {
@@ -222,9 +257,13 @@ pub fn without_cold_stubs(record: &[u8]) -> Option<Batch> {
     let mut batch = Batch::new();
     for operation in OperationRefs::new(record) {
         match operation {
+            OperationRef::Put { tree: COLD_FILES, key, value } if key.get(8) == Some(&RESHAPING_KIND) => {
+                batch.put(COLD_FILES, key, value);
+            }
             OperationRef::Put { tree: COLD_FILES | COLD_GENERATION, .. }
             | OperationRef::Delete { tree: COLD_FILES, .. } => {}
-            OperationRef::Put { tree, value, .. } if is_cold(value) && trees.contains(&tree) => {}
+            OperationRef::Put { tree, value, .. }
+                if is_cold(value) && reshapings(value).is_none() && trees.contains(&tree) => {}
             OperationRef::Put { tree, key, value } => batch.put(tree, key, value),
             OperationRef::Delete { tree, key } => batch.delete(tree, key),
             OperationRef::DropTree { tree } => batch.drop_tree(tree),

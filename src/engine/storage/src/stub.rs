@@ -26,6 +26,7 @@ pub const FETCH_BYTES_MAX: usize = 4 * 1024 * 1024;
 const TAG: u8 = 0xff;
 pub(crate) const STUB_BYTES: usize = 21;
 pub(crate) const COLD_STUB_BYTES: usize = STUB_BYTES + 8;
+pub(crate) const RESHAPED_STUB_BYTES: usize = COLD_STUB_BYTES + 8;
 /// Number of keys that a reader looks ahead at first, and at most. Many reads need only a few values.
 const AHEAD_KEYS_MIN: usize = 16;
 const AHEAD_KEYS_MAX: usize = 4096;
@@ -49,6 +50,11 @@ pub fn stub_of(value: &[u8]) -> Bytes {
 
 /// Whether a stored value is the one that a stub replaces.
 pub fn is_value_of(stub: &[u8], stored: &[u8]) -> bool {
+    stub.len() != RESHAPED_STUB_BYTES && has_hash_of(stub, stored)
+}
+
+/// Whether a value is the one from which a stub was made, before any [reshaping](cold::reshapings).
+pub fn has_hash_of(stub: &[u8], stored: &[u8]) -> bool {
     !is_stub(stored) && stored.len() == value_bytes(stub) && stub.starts_with(&stub_of(stored))
 }
 
@@ -56,6 +62,7 @@ pub fn is_value_of(stub: &[u8], stored: &[u8]) -> bool {
 pub fn is_same_value(stub: &[u8], stored: &[u8]) -> bool {
     if is_stub(stored) {
         stub.get(..STUB_BYTES) == stored.get(..STUB_BYTES)
+            && cold::reshapings(stub) == cold::reshapings(stored)
     } else {
         is_value_of(stub, stored)
     }
@@ -64,7 +71,7 @@ pub fn is_same_value(stub: &[u8], stored: &[u8]) -> bool {
 /// Whether a stored value is a stub of either kind.
 #[inline]
 pub fn is_stub(stored: &[u8]) -> bool {
-    matches!(stored.len(), STUB_BYTES | COLD_STUB_BYTES) && stored.first() == Some(&TAG)
+    stored.first() == Some(&TAG) && matches!(stored.len(), STUB_BYTES | COLD_STUB_BYTES | RESHAPED_STUB_BYTES)
 }
 
 /// Whether a stored value is a stub whose value other servers store.
@@ -209,7 +216,8 @@ impl Fetcher {
         let values = fetch_all(snapshot, tree, &mut wanted)?;
         for ((key, stub), value) in wanted.into_iter().zip(values) {
             let Some(value) = value else { continue };
-            if let Some(cache) = cache.filter(|_| self.fills_cache) {
+            // The cache takes the length from the stub, which a reshaping does not update.
+            if let Some(cache) = cache.filter(|_| self.fills_cache && value.len() == value_bytes(&stub)) {
                 cache.insert(tree, &key, &stub, &value);
             }
             ahead.values.insert(key, (stub, value));

@@ -106,6 +106,11 @@ pub trait IndexFunction: Send + Sync {
         None
     }
 
+    /// Whether its value may depend on a field at the top of documents.
+    fn may_read(&self, _field: &str) -> bool {
+        true
+    }
+
     /// Whether the index calls a plugin, so that even one document can take seconds.
     fn calls_plugin(&self) -> bool {
         false

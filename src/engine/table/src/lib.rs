@@ -102,12 +102,14 @@ mod write;
 mod write_rules;
 
 pub use byte_form::{ByteForm, ByteFormError, ByteReader, ByteWriter};
-pub use change::{Change, ChangeSource, CloseReason, IndexValues, Subscriber, Subscription};
+pub use change::{
+    Change, ChangeSource, CloseReason, FlushedFile, IndexValues, RemoteSubscribers, Subscriber, Subscription,
+};
 pub use columns::{ColumnBatch, ColumnOptions, ColumnStatistics, FieldPath};
 pub use declarations::{
-    AccessLevel, Check, Column, ColumnDefault, ColumnType, DeclarationError, DeclarationLayout, Declarations,
-    DeclaringTable, ForeignKey, KeyIndex, ReferencedTable, ReferentialAction, Referrer, ScalarType,
-    TableName, TableType, UPDATED_COLUMN, USER_COLUMN, UniqueKey, updated_seconds,
+    AccessLevel, Check, Column, ColumnDefault, ColumnType, Decimal, DeclarationError, DeclarationLayout,
+    Declarations, DeclaringTable, ForeignKey, KeyIndex, ReferencedTable, ReferentialAction, Referrer,
+    ScalarType, TableName, TableType, UPDATED_COLUMN, USER_COLUMN, UniqueKey, updated_seconds,
 };
 pub use error::{ProgramError, RemoteError, RemoteErrorKind, RowError, TableError, storage_reason};
 pub use exact_sum::ExactSum;
@@ -136,8 +138,8 @@ pub use rollup::{RollupError, RollupRule};
 pub use rollup_setup::RollupSetup;
 pub use shard_map::{SHARD_MAPS, Shard, ShardMap};
 pub use shards::{
-    IndexObserver, IndexProgress, KeyVisitor, RollupTargets, Shards, TableSizes, TableStatistics, Tables,
-    WritePause,
+    ComputedFields, IndexObserver, IndexProgress, KeyVisitor, RollupTargets, Shards, TableSizes,
+    TableStatistics, Tables, WritePause,
 };
 pub use view::{
     Aggregate, Contribution, GroupValue, ViewError, ViewInput, ViewLayout, ViewProgram, ViewTables,

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use photondb_base::{IndexId, IndexKind, LogPosition, TableId};
-use photondb_datum::{Datum, Text};
+use photondb_datum::{Datum, Reshaping, Text};
 use photondb_storage::Acknowledgement;
 
 use crate::change::{Subscriber, Subscription};
@@ -177,6 +177,22 @@ pub trait Tables: Send + Sync {
     /// changes of the metadata go on.
     fn freeze(&self, tables: &[TableId]) -> Result<WritePause, TableError>;
 
+    /// Whether a document has one of some fields, even with the value null.
+    fn has_any_field(&self, table: TableId, names: &[Text]) -> Result<bool, TableError>;
+
+    /// Changes the fields of all documents of a table with declarations, in batches, even if it is frozen. Returns the
+    /// first document that an index or a limit refuses. Cold documents stay cold, unless they get `computed` fields or
+    /// other index entries.
+    fn reshape(
+        &self,
+        table: TableId,
+        reshaping: Reshaping,
+        computed: Option<ComputedFields<'_>>,
+    ) -> Result<Option<RefusedRow>, TableError>;
+
+    /// Deletes all documents of a table as if they had expired.
+    fn expire_all(&self, table: TableId) -> Result<(), TableError>;
+
     /// Opens a table in order to move its documents to or from cold files.
     fn movable(&self, table: TableId) -> Result<MovableTable, TableError>;
 
@@ -304,3 +320,6 @@ pub struct TableStatistics {
     /// Number of subscribers.
     pub subscribers: u64,
 }
+
+/// Returns further fields for the next document, or `None` to cancel.
+pub type ComputedFields<'a> = &'a mut dyn FnMut() -> Option<Vec<(Text, Datum)>>;

@@ -27,6 +27,9 @@ pub struct WriteOp {
     pub now_seconds: f64,
     /// What the writer may see and change. `None` for everything.
     pub rules: Option<Arc<dyn WriteRules>>,
+    /// The [revision](crate::DeclarationLayout::revision) of the columns for which SQL has planned it. At another one, it
+    /// fails as if the table had been dropped.
+    pub revision: Option<u64>,
 }
 
 /// The kind of a write.

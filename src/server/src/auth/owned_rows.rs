@@ -168,6 +168,7 @@ impl OwnedRows {
                 ignore_write_hook: true,
                 now_seconds: now_seconds(),
                 rules: None,
+                revision: None,
             })?;
         }
         Ok(())

@@ -61,6 +61,16 @@ impl ColdSource for NoFiles {
     fn read(&self, _: &dyn Snapshot, _: TreeId, _: u32, _: &[u32]) -> Result<Vec<Bytes>, StorageError> {
         Err(ColdError("a temporary copy has no cold files".into()).into())
     }
+
+    fn reshape(
+        &self,
+        snapshot: &dyn Snapshot,
+        tree: TreeId,
+        _: std::ops::RangeInclusive<u32>,
+        _: &mut dyn Iterator<Item = &mut Bytes>,
+    ) -> Result<(), StorageError> {
+        self.read(snapshot, tree, 0, &[]).map(drop)
+    }
 }
 
 fn storage_root(given: Option<&Path>, directory: Option<&Path>) -> io::Result<Option<PathBuf>> {

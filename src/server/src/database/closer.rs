@@ -5,6 +5,7 @@ use std::sync::{Arc, OnceLock};
 use photondb_storage::Engine;
 use photondb_table::Tables;
 
+use super::leftovers::LeftoverRemoval;
 use crate::backups::Backups;
 use crate::cold::Worker;
 use crate::handles::HandleTable;
@@ -18,6 +19,7 @@ pub struct Closer {
     pub(crate) backups: Option<Arc<Backups>>,
     pub(crate) handles: Arc<HandleTable>,
     pub(crate) cold: OnceLock<Option<Arc<Worker>>>,
+    pub(crate) leftovers: OnceLock<Option<LeftoverRemoval>>,
 }
 
 impl Closer {
@@ -29,6 +31,9 @@ impl Closer {
         }
         if let Some(Some(worker)) = self.cold.get() {
             worker.stop();
+        }
+        if let Some(Some(removal)) = self.leftovers.get() {
+            removal.stop();
         }
         self.tables.shut_down();
     }

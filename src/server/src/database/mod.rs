@@ -2,6 +2,7 @@
 
 mod cache_size;
 mod closer;
+mod leftovers;
 mod log_keep;
 mod options;
 mod query_memory;
@@ -166,12 +167,14 @@ impl DatabaseOwner {
             backups: backups.clone(),
             handles: HandleTable::new(HANDLES_PER_OWNER_MAX),
             cold: OnceLock::new(),
+            leftovers: OnceLock::new(),
         });
         let catalog =
             Catalog::open(Arc::clone(&engine), tables, Arc::clone(&random), catalog_options(options, role))?;
         plugins.follow(&catalog);
         if !is_read_replica {
             catalog.withdraw_proposals();
+            catalog.empty_volatile_streams();
         }
         snowflakes::set_up(&catalog, &options.place);
         catalog.observe(process.revocations.clone());
@@ -182,6 +185,9 @@ impl DatabaseOwner {
         let transactions = Transactions::new(Arc::clone(&clock), Arc::clone(limits), Arc::clone(metrics));
         let cold = ColdTier::new(&engine, &catalog, &shards, &clock, &process);
         closer.cold.get_or_init(|| cold.start(is_read_replica));
+        if !is_read_replica {
+            closer.leftovers.get_or_init(|| leftovers::LeftoverRemoval::start(&catalog));
+        }
         let sources = Arc::new(Sources {
             cold: Arc::clone(&cold),
             plugins: Arc::clone(&plugins),

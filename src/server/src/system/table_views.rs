@@ -38,6 +38,8 @@ pub(super) fn define_views(
         check_name(NameKind::Table, &rule.into).map_err(|error| refused(&error))?;
         let query = ViewQuery::parse(&rule.query).map_err(|error| invalid(&rule, &error.message))?;
         let inputs = inputs(state, write, source, &rule, &query)?;
+        photondb_exec::check_view_numbers(state, &source.database.name, &rule.query)
+            .map_err(|error| invalid(&rule, &error.message))?;
         let target = target(state, write, source.database, &rule.into)?;
         let target = target.unwrap_or_else(|| sources.catalog.new_table_id());
         Ok(ViewDefinition { rule, target, primary_key: query.primary_key(), inputs })
@@ -73,6 +75,12 @@ fn inputs(
             ));
         }
         require(state, write, Permission::Read, Scope::Table(database, id))?;
+        if state.table_by_id(id).is_some_and(|table| table.is_plain_view()) {
+            return Err(invalid(
+                rule,
+                &format!("`{}` is a view of SQL, which only SQL can read.", input.name),
+            ));
+        }
         inputs.push((id, input.indexes.clone()));
     }
     Ok(inputs)

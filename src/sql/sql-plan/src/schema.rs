@@ -15,6 +15,8 @@ pub trait Schema {
 pub struct Table {
     /// The id in the catalog of the database, or 0 for a system table.
     pub id: u128,
+    /// How often columns were added, removed or renamed in its documents. A plan only runs at the same revision.
+    pub revision: u64,
     /// Its stable OID.
     pub oid: u32,
     /// The name of its database, `pg_catalog` or `information_schema`.

@@ -73,6 +73,7 @@ pub(crate) fn describe_with_columns(
 ) -> Table {
     let mut described = Table {
         id: table.id.0,
+        revision: table.revision(),
         oid: table_oid(table),
         schema: state.database_name(table).to_string(),
         name: table.name.to_string(),

@@ -33,6 +33,11 @@ impl RowDecoder {
 }
 
 impl Tables {
+    /// Reads some fields from the documents of a table.
+    pub fn row_decoder(&self, table: &Arc<Table>, fields: &[Field]) -> Result<RowDecoder> {
+        self.projection(table, fields).map(RowDecoder)
+    }
+
     /// Follows some fields of a table. Nothing may be read through these tables. `equalities` are positions of columns,
     /// each with the values that it must have; the feed may omit other documents.
     pub fn subscribe(
@@ -40,6 +45,7 @@ impl Tables {
         table: &Arc<Table>,
         fields: &[Field],
         equalities: &[(usize, Vec<Value>)],
+        includes_flushes: bool,
     ) -> Result<TableChanges> {
         let select = |(position, values): &(usize, Vec<Value>)| {
             let column = Some(&table.columns[*position])
@@ -48,9 +54,10 @@ impl Tables {
             let is_plain = |key: &Datum| matches!(key, Datum::String(_) | Datum::Number(_));
             keys.iter().all(is_plain).then(|| (column.name.as_str().into(), keys))
         };
-        let decoder = RowDecoder(self.projection(table, fields)?);
+        let decoder = self.row_decoder(table, fields)?;
+        let selected = equalities.iter().find_map(select);
         let (feed, before) =
-            self.stored(table)?.subscribe(equalities.iter().find_map(select)).map_err(access_error)?;
+            self.stored(table)?.subscribe(selected, includes_flushes).map_err(access_error)?;
         Ok(TableChanges { feed, decoder, before })
     }
 }

@@ -59,7 +59,7 @@ impl Tables {
     }
 
     pub(crate) fn stored(&self, table: &Table) -> Result<StatementTable> {
-        self.handle.open(TableId(table.id)).map_err(access_error)
+        self.handle.open_planned(TableId(table.id), table.revision).map_err(access_error)
     }
 
     /// Prepares to read some fields. Fails unless the user may read the table.

@@ -1,11 +1,13 @@
 """The subscriptions of `/v1/ws` and `/ws`."""
 
+import itertools
 import random
 import threading
+import time
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
-from live_client import PORT, Case, User, bearer, new_name, new_table, request, sql, success
+from live_client import PORT, TIMEOUT_SECONDS, Case, User, bearer, new_name, new_table, request, sql, success
 
 
 def ids(rows):
@@ -65,6 +67,52 @@ class Forms(Case):
         found += [opened.receive(), opened.receive()]
         expected = [("INSERT", 2), ("INSERT", 3), ("UPDATE", 9), ("DELETE", 9)]
         self.assertEqual(found, [{"type": kind, "query_id": "q", "data": {"n": n}} for kind, n in expected])
+
+    def test_flushes_are_announced_in_order(self):
+        table = new_table("shared")
+        sql(f"insert into {table} values (1), (2)")
+        opened, silent, restricted = self.open("/ws"), self.connect(), self.connect(User())
+        opened.send(subscriptions=[{"query_id": "q", "sql": f"select id from {table}", "options": {"flushes": True}}])
+        found = [opened.receive(), opened.receive()]
+        silent.subscribe(f"select id from {table}")
+        restricted.subscribe(f"subscribe to {table} where id = 9 options (flushes = true)")
+        for text in [f"insert into {table} values (3)", f"flush table {table}", f"flush table {table}"]:
+            sql(text)
+        sql(f"insert into {table} values (4)")
+        found += [opened.receive() for _ in range(3)]
+        self.assertEqual([message["type"] for message in found], ["INSERT", "INSERT", "INSERT", "FLUSH", "INSERT"])
+        self.assertEqual(found[3]["data"]["rows_flushed"], 3)
+        self.assertEqual([silent.change(), silent.change()], [(None, {"id": 3}), (None, {"id": 4})])
+        data = {"table_name": table, "rows_flushed": None, "file_size_bytes": None}
+        self.assertEqual(restricted.receive(), {"type": "flush", "subscription_id": "s", "data": data})
+
+    def test_flushes_of_other_users_are_not_announced(self):
+        ann, bob, table = User(), User(), new_table("user")
+        sql(f"insert into {table} values (1)", ann.headers)
+        sql(f"insert into {table} values (1), (2)", bob.headers)
+        opened = self.connect(ann)
+        opened.subscribe(f"select id from {table}", options={"flushes": True})
+        sql(f"flush table {table}")
+        sql(f"insert into {table} values (2)", ann.headers)
+        self.assertEqual(opened.receive()["data"]["rows_flushed"], 1)
+        self.assertEqual(opened.change(), (None, {"id": 2}))
+
+    def test_an_ephemeral_stream_keeps_rows_only_for_subscribers(self):
+        table = new_name()
+        sql(f"create stream table {table} (id int primary key) ttl 1h ephemeral")
+        sql(f"insert into {table} values (1)")
+        sql(f"insert into {table} values (2), (3)")
+        opened = self.connect()
+        self.assertEqual(opened.subscribe(f"subscribe to {table}"), [])
+        sql(f"insert into {table} values (4)")
+        self.assertEqual(opened.change(), (None, {"id": 4}))
+        opened.send(type="unsubscribe", subscription_id="s")
+        deadline = time.monotonic() + TIMEOUT_SECONDS
+        for key in itertools.count(5):
+            sql(f"insert into {table} values ({key})")
+            if not sql(f"select id from {table} where id = {key}"):
+                break
+            self.assertLess(time.monotonic(), deadline)
 
     def test_subscribe_over_http(self):
         space = new_name()
@@ -242,11 +290,18 @@ class Rows(Case):
 
 
 class Endings(Case):
+    def test_changed_tables_that_keep_their_columns(self):
+        opened, table = self.connect(), new_table()
+        opened.subscribe(f"select id from {table} where room = 'a'")
+        for number, change in enumerate(["add c int", "add d int default 1", "rename d to e", "drop n"]):
+            sql(f"alter table {table} {change}")
+            sql(f"insert into {table} (id, room) values ({number}, 'a')")
+            self.assertEqual(opened.change(), (None, {"id": number}), change)
+
     def test_changed_tables(self):
         opened = self.connect()
         for statement in [
-            "alter table T add c int",
-            "alter table T drop n",
+            "alter table T drop room",
             "alter table T rename to xT",
             "alter table T alter n type text",
             "drop table T",

@@ -84,6 +84,11 @@ pub(crate) fn check(old: &State, new: &State) -> Result<()> {
         if let Some(key) = declared.foreign_keys().find(|key| new.table_by_id(key.table).is_none()) {
             return Err(invalid(format!("The table that foreign key `{}` refers to was dropped.", key.name)));
         }
+        if let Some(name) = declared.leftovers.iter().find(|name| declared.current.column(name).is_some()) {
+            return Err(invalid(format!(
+                "Field `{name}` can't be declared until it has been removed from all documents."
+            )));
+        }
         check_referrers(table, declared)?;
         before.map_or(Ok(()), |before| check_indexes(before, table, declared))?;
     }

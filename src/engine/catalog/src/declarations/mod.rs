@@ -4,6 +4,7 @@
 //! documents meet them too, they replace the current ones. Otherwise, and after a crash, the proposal is withdrawn.
 
 mod links;
+mod reshaping;
 mod table_types;
 
 use std::sync::Arc;
@@ -13,8 +14,10 @@ use photondb_datum::{Datum, DatumRef, Text};
 use photondb_table::{DeclarationLayout, Declarations, Durability, TableError, TableName, TableType};
 
 pub(crate) use self::links::{check, link};
-pub use self::table_types::DELETED_ROWS_SUFFIX;
+pub(crate) use self::reshaping::{LockedTables, revise, set_leftovers};
+pub use self::reshaping::{Revision, ShapeLock};
 pub(crate) use self::table_types::follow_types;
+pub use self::table_types::{DELETED_ROWS_SUFFIX, describes_plain_view};
 use crate::catalog::{Catalog, CatalogEditor};
 use crate::codec::whole;
 use crate::command::{Command, Edit};
@@ -165,12 +168,20 @@ impl Catalog {
     }
 }
 
+/// Fails unless all servers can read some declarations.
+fn require_level(edit: &mut Edit, declarations: &Declarations) -> Result<()> {
+    if declarations.columns.iter().any(|column| column.column_type.is_wide_numeric()) {
+        edit.require_reshaping_level("Decimals of more than 38 digits")?;
+    }
+    edit.require_declarations_level()
+}
+
 /// Sets the declarations of a table that has no documents yet.
 pub(crate) fn set_initial(edit: &mut Edit, table: &mut Table, definition: Definition) -> Result<()> {
     if definition.declarations.is_empty() {
         return Ok(());
     }
-    edit.require_declarations_level()?;
+    require_level(edit, &definition.declarations)?;
     add_indexes(edit, table, definition.indexes, true)?;
     table.change_declared(|layout| layout.current = definition.declarations);
     Ok(())
@@ -178,7 +189,7 @@ pub(crate) fn set_initial(edit: &mut Edit, table: &mut Table, definition: Defini
 
 /// Makes a proposal. It takes over the indexes of an earlier one, which can then no longer be confirmed.
 pub(crate) fn propose(edit: &mut Edit, id: TableId, definition: Definition) -> Result<()> {
-    edit.require_declarations_level()?;
+    require_level(edit, &definition.declarations)?;
     let mut table = Table::clone(edit.state.table_by_id(id).ok_or(CatalogError::TableGone)?);
     let mut indexes = table.proposal.take().map(|earlier| earlier.indexes).unwrap_or_default();
     indexes.extend(add_indexes(edit, &mut table, definition.indexes, false)?);

@@ -71,7 +71,10 @@ impl Kind {
             ScalarType::SmallInt | ScalarType::Integer => Self::Integer,
             ScalarType::BigInt => Self::BigInt,
             ScalarType::Real | ScalarType::Double => Self::Double,
+            ScalarType::Numeric { .. } if column_type.is_wide_numeric() => Self::Text,
             ScalarType::Numeric { precision, scale } => Self::Decimal { precision, scale },
+            // Longer values are kept beside the column, like any that do not fit.
+            ScalarType::UnconstrainedNumeric => Self::Decimal { precision: 38, scale: 10 },
             ScalarType::Text
             | ScalarType::VarChar(_)
             | ScalarType::Char(_)

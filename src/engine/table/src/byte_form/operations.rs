@@ -105,11 +105,19 @@ impl Source {
     }
 }
 
-/// A write with rules has no byte form.
+/// A write with rules or a revision has no byte form.
 impl ByteForm for WriteOp {
     fn write(&self, out: &mut ByteWriter) -> Option<()> {
-        let Self { table, kind, durability, return_changes, ignore_write_hook, now_seconds, rules: None } =
-            self
+        let Self {
+            table,
+            kind,
+            durability,
+            return_changes,
+            ignore_write_hook,
+            now_seconds,
+            rules: None,
+            revision: None,
+        } = self
         else {
             return None;
         };
@@ -130,6 +138,7 @@ impl ByteForm for WriteOp {
             ignore_write_hook: ByteForm::read(input)?,
             now_seconds: ByteForm::read(input)?,
             rules: None,
+            revision: None,
         })
     }
 }

@@ -1,15 +1,16 @@
 //! The bookkeeping of a table's cold documents, in [`COLD_FILES`]. `docs/format.md` lists its entries.
 
-use std::ops::Bound;
+use std::ops::{Bound, RangeInclusive};
 
 use bytes::Bytes;
 use photondb_base::TreeId;
-use photondb_datum::{Datum, Text, packed};
-use photondb_storage::cold::{COLD_FILES, ColdPlace};
+use photondb_datum::{Datum, Reshaping, Text, packed};
+use photondb_storage::cold::{COLD_FILES, ColdPlace, RESHAPING_KIND};
 use photondb_storage::stub::hash_of;
 use photondb_storage::{Batch, Direction, KeyRange, LeafGroups, Snapshot, StorageError};
 
 use super::ColdFile;
+use crate::change::FlushedFile;
 
 /// The sizes of the files in one class differ by less than this factor. So many of them are merged.
 pub(crate) const CLASS_FILES: u64 = 8;
@@ -33,6 +34,10 @@ pub(crate) enum Kind {
     Retired = 5,
     /// The hash of a user, a class of sizes, and a written file that is not retired.
     Class = 6,
+    /// The number of a reshaping, from 1 on. The value is its changes.
+    Reshaping = RESHAPING_KIND as isize,
+    /// Nothing. The value announces a flushed file to the other servers, and its batch deletes it again.
+    Flushed = 8,
 }
 
 /// The entries about the documents in one tree.
@@ -161,6 +166,20 @@ impl Ledger {
         }
     }
 
+    /// Announces a file to the servers that apply the batch. Nothing stays stored.
+    pub(crate) fn announce(self, batch: &mut Batch, file: &FlushedFile) {
+        self.put(batch, Kind::Flushed, &[], &packed::encode(&file.describe()));
+        self.delete(batch, Kind::Flushed, &[]);
+    }
+
+    /// The file that an entry of [`COLD_FILES`] announces for this table, if it does.
+    pub(crate) fn announced(self, key: &[u8], value: &Bytes) -> Option<FlushedFile> {
+        if key.strip_prefix(&self.summary_key())? != [Kind::Flushed as u8] {
+            return None;
+        }
+        FlushedFile::read(&packed::decode(value.clone()).ok()?)
+    }
+
     /// Notes that a stub is replaced or deleted.
     pub(crate) fn note_dead(self, batch: &mut Batch, place: ColdPlace) {
         self.put(batch, Kind::Dead, [place.file, place.row].map(u32::to_be_bytes).as_flattened(), &[]);
@@ -199,6 +218,25 @@ impl Ledger {
         let mut cursor =
             snapshot.range(COLD_FILES, KeyRange::prefix(self.key(Kind::Hot, &[])), Direction::Backward);
         Ok(cursor.next_key()?.map(|key| key.slice(PREFIX_BYTES..)))
+    }
+
+    /// The changes of some reshapings, in their order.
+    pub(crate) fn reshaping(
+        self,
+        snapshot: &dyn Snapshot,
+        numbers: RangeInclusive<u32>,
+    ) -> Result<Reshaping> {
+        let mut all = Reshaping::default();
+        for number in numbers {
+            let stored = snapshot.get(COLD_FILES, &self.key(Kind::Reshaping, &number.to_be_bytes()))?;
+            all.0.extend(stored.and_then(Reshaping::decode).ok_or_else(damaged)?.0);
+        }
+        Ok(all)
+    }
+
+    /// The number of the last reshaping, or 0.
+    pub(crate) fn last_reshaping(self, snapshot: &dyn Snapshot) -> Result<u32> {
+        Ok(self.count(snapshot, Kind::Reshaping)? as u32)
     }
 
     pub(crate) fn summary(self, snapshot: &dyn Snapshot) -> Result<Option<Summary>> {

@@ -2,14 +2,15 @@
 
 use std::any::Any;
 use std::collections::HashMap;
+use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
 use photondb_base::TreeId;
-use photondb_datum::Text;
-use photondb_datum::column::Column;
+use photondb_datum::column::{Column, ColumnBuilder};
+use photondb_datum::{Datum, FieldLookup, FieldOrigin, Text};
 use photondb_storage::cold::{self, ColdSource, EngineCache};
 use photondb_storage::{MemoryLoan, Snapshot, StorageError};
 
@@ -134,16 +135,36 @@ impl Storages {
         }
     }
 
-    /// A column for each field, with the values in ascending rows of a file.
+    /// A column for each field, with the values that ascending rows of a file have after some reshapings.
     pub(crate) fn read_columns(
         &self,
         snapshot: &dyn Snapshot,
         tree: TreeId,
-        file: u32,
+        (file, reshapings): (u32, Option<RangeInclusive<u32>>),
         rows: &[u32],
         fields: &[&FieldPath],
     ) -> Result<Vec<Column<'static>>, StorageError> {
-        self.with_file(snapshot, tree, file, |store, file| store.read_columns(file, rows, fields))
+        let read = |fields: &[&FieldPath]| {
+            self.with_file(snapshot, tree, file, |store, file| store.read_columns(file, rows, fields))
+        };
+        let Some(numbers) = reshapings else { return read(fields) };
+        let reshaping = Ledger(tree).reshaping(snapshot, numbers)?;
+        let mut stored = Vec::new();
+        let mut constant = Vec::new();
+        for path in fields {
+            let (name, rest) = path.split_first().ok_or_else(damaged)?;
+            constant.push(match reshaping.origin(name) {
+                FieldOrigin::Field(former) => {
+                    stored.push([&[former], rest].concat());
+                    None
+                }
+                FieldOrigin::Value(value) => Some(constant_column(Some(value), path, rows.len())),
+                FieldOrigin::Missing => Some(constant_column(None, path, rows.len())),
+            });
+        }
+        let stored: Vec<&FieldPath> = stored.iter().collect();
+        let mut stored = if stored.is_empty() { Vec::new() } else { read(&stored)? }.into_iter();
+        constant.into_iter().map(|column| column.or_else(|| stored.next()).ok_or_else(damaged)).collect()
     }
 
     /// Repeats the last read of a tree that has failed, unless its file is no longer used.
@@ -156,6 +177,17 @@ impl Storages {
     }
 }
 
+/// The column of a path whose first field has the same value in all rows, or is missing.
+fn constant_column(value: Option<Datum>, path: &FieldPath, rows: usize) -> Column<'static> {
+    let document = Datum::object(path.first().cloned().zip(value));
+    let path: Vec<_> = path.iter().cloned().map(FieldLookup::new).collect();
+    let mut builder = ColumnBuilder::new(rows);
+    for _ in 0..rows {
+        builder.push_field(document.view(), &path);
+    }
+    builder.finish()
+}
+
 impl ColdSource for Storages {
     fn read(
         &self,
@@ -166,5 +198,19 @@ impl ColdSource for Storages {
     ) -> Result<Vec<Bytes>, StorageError> {
         self.with_file(snapshot, tree, file, |store, file| store.read_rows(file, rows))
             .inspect_err(|_| drop(self.failed_reads.lock().insert(tree, (file, rows.to_vec()))))
+    }
+
+    fn reshape(
+        &self,
+        snapshot: &dyn Snapshot,
+        tree: TreeId,
+        numbers: RangeInclusive<u32>,
+        values: &mut dyn Iterator<Item = &mut Bytes>,
+    ) -> Result<(), StorageError> {
+        let reshaping = Ledger(tree).reshaping(snapshot, numbers)?;
+        for value in values {
+            *value = reshaping.apply_packed(value.clone()).ok_or_else(damaged)?;
+        }
+        Ok(())
     }
 }

@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use photondb_datum::column::Column;
-use photondb_storage::cold::ColdPlace;
+use photondb_storage::cold::{ColdPlace, reshapings};
 use photondb_storage::{LeafGroup, StorageError};
 use rustc_hash::FxHashMap;
 
@@ -29,12 +29,13 @@ impl ColdColumns {
         let start = positions.start;
         let mut places = Vec::with_capacity(positions.len());
         // Files are sorted by key, so the rows of each ascend.
-        let mut wanted = Vec::<(u32, Vec<u32>)>::new();
+        let mut wanted = Vec::<(_, Vec<u32>)>::new();
         let mut indexes = FxHashMap::default();
         for position in positions {
-            places.push(ColdPlace::of(group.value(position)?.bytes).map(|place| {
-                let index = *indexes.entry(place.file).or_insert_with(|| {
-                    wanted.push((place.file, Vec::new()));
+            let stored = group.value(position)?.bytes;
+            places.push(ColdPlace::of(stored).map(|place| {
+                let index = *indexes.entry((place.file, reshapings(stored))).or_insert_with_key(|source| {
+                    wanted.push((source.clone(), Vec::new()));
                     wanted.len() - 1
                 });
                 let rows = &mut wanted[index].1;
@@ -44,8 +45,9 @@ impl ColdColumns {
         }
         let (snapshot, tree) = group.origin();
         let storages = Storages::of(&snapshot)?;
-        let files =
-            wanted.iter().map(|(file, rows)| storages.read_columns(&snapshot, tree, *file, rows, fields));
+        let files = wanted
+            .into_iter()
+            .map(|(source, rows)| storages.read_columns(&snapshot, tree, source, &rows, fields));
         Ok(Self { start, places, files: files.collect::<Result<_, _>>()? })
     }
 

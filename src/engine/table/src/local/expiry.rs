@@ -59,6 +59,10 @@ impl IndexFunction for ExpiryRule {
     fn value(&self, document: &Datum) -> Result<Option<Datum>, RowError> {
         Ok(document.get(&self.field))
     }
+
+    fn may_read(&self, field: &str) -> bool {
+        self.field == *field
+    }
 }
 
 impl IndexMethod for ExpiryRule {
@@ -180,6 +184,7 @@ impl Expirer {
             ignore_write_hook: true,
             now_seconds: 0.0,
             rules: None,
+            revision: None,
         };
         self.builder.record_stale(table)?;
         let summary = write::expire(self.engine.as_ref(), table, &op)?;

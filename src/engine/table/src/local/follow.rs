@@ -4,20 +4,22 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use photondb_base::{TableId, TreeId};
-use photondb_datum::Text;
+use photondb_datum::{FieldLookup, Reshaping, Text};
 use photondb_storage::{Batch, KeyRange};
 
 use super::LocalShards;
 use super::cold::MovableTable;
+use super::declared::has_any_field;
 use super::freeze::freeze;
 use super::outdated::{prepare_build, prepare_indexes};
 use super::table::{OpenIndex, OpenTable, TableState};
 use super::watch::Watch;
+use super::write::reshape_documents;
 use crate::change::CloseReason;
 use crate::declarations::Declarations;
 use crate::error::TableError;
 use crate::layout::{IndexLayout, TableLayout, TableLayouts};
-use crate::shards::{IndexObserver, RollupTargets, Tables, WritePause};
+use crate::shards::{ComputedFields, IndexObserver, RollupTargets, Tables, WritePause};
 use crate::violation::RefusedRow;
 
 impl Tables for LocalShards {
@@ -64,6 +66,23 @@ impl Tables for LocalShards {
 
     fn freeze(&self, tables: &[TableId]) -> Result<WritePause, TableError> {
         Ok(freeze(tables.iter().map(|table| self.table(*table)).collect::<Result<_, _>>()?))
+    }
+
+    fn expire_all(&self, table: TableId) -> Result<(), TableError> {
+        self.expire_documents(table)
+    }
+
+    fn has_any_field(&self, table: TableId, names: &[Text]) -> Result<bool, TableError> {
+        has_any_field(self.engine().snapshot().as_ref(), self.table(table)?.state().layout.tree, names)
+    }
+
+    fn reshape(
+        &self,
+        table: TableId,
+        reshaping: Reshaping,
+        computed: Option<ComputedFields<'_>>,
+    ) -> Result<Option<RefusedRow>, TableError> {
+        reshape_documents(self, &self.table(table)?, reshaping, computed)
     }
 
     fn movable(&self, table: TableId) -> Result<MovableTable, TableError> {
@@ -150,7 +169,10 @@ impl LocalShards {
         if table.state().corresponds_to(&layout) {
             return Ok((table, Vec::new()));
         }
+        let is_key_renamed = table.state().layout.primary_key != layout.primary_key;
         let added = table.change(|state| {
+            state.key_field = FieldLookup::new(layout.primary_key.clone());
+            state.layout.primary_key = layout.primary_key;
             state.indexes.retain(|index| {
                 let is_kept = index.expiry || layout.indexes.iter().any(|kept| kept.id == index.id);
                 if !is_kept {
@@ -160,8 +182,13 @@ impl LocalShards {
             });
             let mut added = Vec::new();
             for index in layout.indexes {
-                if let Ok(known) = state.index(index.id) {
-                    *known.name.write() = index.name;
+                if let Some(known) = state.indexes.iter_mut().find(|known| known.id == index.id) {
+                    if known.has_function(&index.function) {
+                        *known.name.write() = index.name;
+                    } else {
+                        // It reads a renamed column, and keeps its entries.
+                        *known = Arc::new(OpenIndex::new(index, &self.evaluator));
+                    }
                     continue;
                 }
                 self.clear((!index.ready).then_some(index.tree).into_iter())?;
@@ -186,6 +213,10 @@ impl LocalShards {
             state.layout.long_keys = layout.long_keys;
             Ok(added)
         })?;
+        if is_key_renamed {
+            // Feeds identify their documents by the former name.
+            table.listeners.close(CloseReason::TableDropped);
+        }
         Ok((table, added))
     }
 
@@ -244,8 +275,10 @@ impl LocalShards {
 impl TableState {
     /// Whether a layout changes nothing. Ignores which indexes are ready: the table knows better.
     pub(super) fn corresponds_to(&self, layout: &TableLayout) -> bool {
-        let is_known =
-            |index: &IndexLayout| self.index(index.id).is_ok_and(|known| *known.name.read() == index.name);
+        let is_known = |index: &IndexLayout| {
+            self.index(index.id)
+                .is_ok_and(|known| *known.name.read() == index.name && known.has_function(&index.function))
+        };
         self.indexes.iter().filter(|index| !index.expiry).count() == layout.indexes.len()
             && layout.indexes.iter().all(is_known)
             && self.expiry_id() == layout.expiry.as_ref().map(|expiry| expiry.id)

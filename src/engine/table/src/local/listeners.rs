@@ -12,7 +12,7 @@ use super::effect::Effect;
 use super::in_flight::InFlight;
 use super::snapshots::{LOG, to_read_snapshot};
 use super::table::{OpenIndex, TableState};
-use crate::change::{Change, ChangeSource, CloseReason, IndexValues, Subscriber, Subscription};
+use crate::change::{Change, ChangeSource, CloseReason, FlushedFile, IndexValues, Subscriber, Subscription};
 use crate::error::TableError;
 use crate::limits::SUBSCRIBERS_MAX;
 
@@ -40,6 +40,10 @@ pub(crate) enum LockedListeners<'a> {
 pub(crate) struct ListenerList<'a>(RwLockWriteGuard<'a, Vec<Listener>>);
 
 impl LockedListeners<'_> {
+    pub(crate) fn has_any(&self) -> bool {
+        matches!(self, Self::Some(ListenerList(list)) if !list.is_empty())
+    }
+
     /// Sends the changes of a batch that was appended under this lock.
     #[inline]
     pub(crate) fn deliver(&self, state: &TableState, position: LogPosition, effects: Vec<Effect>) {
@@ -114,6 +118,13 @@ impl Listeners {
         let mut list = self.list.write();
         list.retain(|listener| !listener.has_ended());
         deliver(&list, state, position, effects);
+    }
+
+    /// Announces a file after the changes that are being delivered.
+    pub(crate) fn announce(&self, file: &FlushedFile) {
+        for listener in self.list.write().iter().filter(|listener| !listener.has_ended()) {
+            listener.subscriber.flushed(file);
+        }
     }
 
     /// Adds a subscriber. It receives all changes after the snapshot in the returned subscription.

@@ -37,6 +37,7 @@ mod size_estimate;
 mod snapshots;
 mod storable;
 mod stream;
+mod stream_tables;
 mod table;
 mod transaction;
 mod unique;
@@ -143,6 +144,7 @@ impl LocalShards {
             snapshot_us_max,
             sweeper,
             metadata,
+            remote_subscribers: OnceLock::new(),
             columns,
         };
         let context = Arc::new(context);
@@ -356,7 +358,7 @@ impl Shards for LocalShards {
 
     fn snapshot(&self, table: TableId) -> Result<ReadSnapshot, TableError> {
         self.table(table)?;
-        Ok(to_read_snapshot(self.engine().snapshot()))
+        Ok(to_read_snapshot(self.context.snapshot()))
     }
 
     fn delivered_snapshot(&self, table: TableId, others: &[TableId]) -> Result<ReadSnapshot, TableError> {

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use photondb_base::{LogPosition, TableId, TreeId};
 use photondb_datum::{Datum, packed};
-use photondb_storage::cold::is_cold;
+use photondb_storage::cold::{COLD_FILES, is_cold, reshapings};
 use photondb_storage::stub::Fetcher;
 use photondb_storage::{Batch, Engine, Operation, Operations, StorageError};
 
@@ -18,7 +18,8 @@ use super::effect::Effect;
 use super::stream::MetadataCheck;
 use super::table::{OpenTable, TableState};
 use super::watch::Watcher;
-use crate::change::CloseReason;
+use crate::change::{CloseReason, FlushedFile};
+use crate::cold::Ledger;
 use crate::error::TableError;
 use crate::layout::TableLayout;
 use crate::limits::WRITE_CHUNK_ROWS_MAX;
@@ -28,6 +29,7 @@ struct Affected {
     table: Arc<OpenTable>,
     state: Arc<TableState>,
     effects: Vec<Effect>,
+    flushed: Option<FlushedFile>,
     /// The documents that the batch has changed so far.
     latest: HashMap<Bytes, Option<Datum>>,
     fetcher: Fetcher,
@@ -67,6 +69,7 @@ impl LocalShards {
                 state: table.state(),
                 table,
                 effects: Vec::new(),
+                flushed: None,
                 latest: HashMap::new(),
                 fetcher: Fetcher::default(),
                 is_incomplete: false,
@@ -76,7 +79,10 @@ impl LocalShards {
             collect(engine, &batch, &mut affected)?;
         }
         let position = engine.append(batch)?;
-        for Affected { table, state, effects, is_incomplete, .. } in affected {
+        for Affected { table, state, effects, flushed, is_incomplete, .. } in affected {
+            if let Some(file) = flushed {
+                table.listeners.announce(&file);
+            }
             if is_incomplete {
                 // Feeds report that the table is unavailable.
                 table.listeners.close(CloseReason::TableDropped);
@@ -91,11 +97,15 @@ impl LocalShards {
     pub fn refresh(&self, layout: impl Fn(TableId) -> Option<TableLayout>) -> Result<(), TableError> {
         let _alone = self.following.as_ref().map(Mutex::lock);
         let mut dropped = Vec::new();
+        let mut renamed_keys = Vec::new();
         for table in self.tables.opened() {
             match layout(table.id) {
                 None => dropped.push(table.id),
                 Some(layout) if table.state().is_like(&layout) => {}
                 Some(layout) => table.change(|state| {
+                    if state.layout.primary_key != layout.primary_key {
+                        renamed_keys.push(Arc::clone(&table));
+                    }
                     let is_dropped = |id| !layout.indexes.iter().any(|index| index.id == id);
                     state
                         .indexes
@@ -106,6 +116,10 @@ impl LocalShards {
                     Ok(())
                 })?,
             }
+        }
+        for table in renamed_keys {
+            // Feeds identify their documents by the former name.
+            table.listeners.close(CloseReason::TableDropped);
         }
         self.close(&dropped);
         Ok(())
@@ -127,9 +141,20 @@ fn collect(engine: &dyn Engine, batch: &Batch, affected: &mut [Affected]) -> Res
     let snapshot = engine.snapshot();
     let mut operations = batch.operations();
     while let Some(operation) = operations.next() {
-        let (tree, key, new) = match operation {
-            // A flush changes no document.
-            Operation::Put { value, .. } if is_cold(&value) => continue,
+        let mut reshaping = None;
+        let (tree, key, mut new) = match operation {
+            Operation::Put { tree, key, value } if tree == COLD_FILES => {
+                for table in affected.iter_mut().filter(|table| table.flushed.is_none()) {
+                    table.flushed = Ledger(table.state.layout.tree).announced(&key, &value);
+                }
+                continue;
+            }
+            Operation::Put { tree, key, value } if is_cold(&value) => {
+                // A flush changes no document.
+                let Some(numbers) = reshapings(&value) else { continue };
+                reshaping = Some(*numbers.end());
+                (tree, key, None)
+            }
             Operation::Put { tree, key, value } => (tree, key, document(value)),
             Operation::Delete { tree, key } => (tree, key, None),
             Operation::DropTree { .. } => continue,
@@ -154,6 +179,10 @@ fn collect(engine: &dyn Engine, batch: &Batch, affected: &mut [Affected]) -> Res
                 }
             }
         };
+        if let Some(number) = reshaping {
+            let reshaping = Ledger(tree).reshaping(snapshot.as_ref(), number..=number)?;
+            new = old.as_ref().and_then(|old| document(reshaping.apply_packed(packed::encode(old))?));
+        }
         let is_brought_back =
             was_cold && old.as_ref().map(packed::encode) == new.as_ref().map(packed::encode);
         if (old.is_some() || new.is_some()) && !is_brought_back {

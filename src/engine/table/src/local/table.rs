@@ -372,6 +372,11 @@ impl OpenIndex {
         Self { expiry: true, definition: OnceLock::from(Ok(definition)), ..Self::new(index, evaluator) }
     }
 
+    /// Whether a stored function is its own. Those of views and rollups do not count, because they hold further settings.
+    pub(crate) fn has_function(&self, stored: &[u8]) -> bool {
+        self.is_materialized() || self.stored == stored
+    }
+
     /// The previous version of the method, if indexes of it can be used.
     pub(crate) fn previous(&self) -> Option<&PreviousVersion> {
         matches!(self.kind, IndexKind::Named(_)).then(|| self.definition().ok()?.method.previous())?

@@ -4,6 +4,7 @@ mod declared;
 mod foreign_keys;
 mod new_row;
 mod pending;
+mod reshaping;
 mod rules;
 mod typed;
 
@@ -19,6 +20,7 @@ pub(super) use self::declared::DefaultSource;
 pub(super) use self::foreign_keys::write_for_foreign_key;
 pub(super) use self::new_row::Refusal;
 use self::pending::Pending;
+pub(super) use self::reshaping::reshape_documents;
 use super::LocalShards;
 use super::cold::note_writes;
 use super::effect::Effect;
@@ -126,10 +128,14 @@ struct Writer<'a> {
     op: &'a WriteOp,
     /// Whether documents are deleted because they have expired.
     expires: bool,
+    /// Set if the columns of a frozen table are changed. Then the documents are stored as the function returns them.
+    reshapes: Option<Purpose>,
     /// Whether the caller enforces foreign keys after the write.
     are_foreign_keys_enforced: bool,
     /// The locks of the row, if its change will be staged instead of appended.
     staged: Option<StageLocks<'a>>,
+    /// What the other servers have answered, if the table is an ephemeral stream.
+    has_remote_subscribers: Option<bool>,
     summary: WriteSummary,
 }
 
@@ -143,8 +149,10 @@ impl<'a> Writer<'a> {
             table,
             op,
             expires: false,
+            reshapes: None,
             are_foreign_keys_enforced: false,
             staged: None,
+            has_remote_subscribers: None,
             summary,
         }
     }
@@ -257,7 +265,7 @@ impl<'a> Writer<'a> {
 
     /// Writes some rows whose latches are held.
     fn rows(&mut self, tasks: &[Task<'_>]) -> Result<Outcome, TableError> {
-        if self.table.is_frozen() && self.transaction.is_none() {
+        if self.table.is_frozen() && self.transaction.is_none() && self.reshapes.is_none() {
             return Ok(Outcome::Frozen);
         }
         self.table.check_open()?;
@@ -267,11 +275,13 @@ impl<'a> Writer<'a> {
             return Err(TableError::WriteHookBroken(error.clone()));
         }
         // Decided here, because the state only stays the same behind the gate.
-        if let Some(declared) = &state.declarations
-            && !self.are_foreign_keys_enforced
-            && declared.concerns_foreign_keys(&self.op.kind)
-        {
-            return Ok(Outcome::NeedTransaction);
+        if let Some(declared) = &state.declarations {
+            if self.op.revision.is_some_and(|planned| planned != declared.layout.revision) {
+                return Err(TableError::NoTable(self.table.id));
+            }
+            if !self.are_foreign_keys_enforced && declared.concerns_foreign_keys(&self.op.kind) {
+                return Ok(Outcome::NeedTransaction);
+            }
         }
         let mut pending = Pending::new(self, &state, tasks);
         let operations_max = if tasks.len() > 1 { self.engine.headroom().operations_max } else { usize::MAX };
@@ -315,7 +325,7 @@ impl<'a> Writer<'a> {
             },
             false => old.clone(),
         };
-        if changed && !(old.is_null() && self.discards_inserts(pending.state)) {
+        if changed && !(old.is_null() && self.discards_inserts(pending.state)?) {
             let (before, after) = (present(old.clone()), present(new.clone()));
             let effect = Effect { key: key.clone(), old: before, new: after };
             if let Err(error) = effect.prepare(pending.state, &mut pending.scratch) {
@@ -432,7 +442,9 @@ impl<'a> Writer<'a> {
         if durability == Durability::Hard {
             batch.expect_sync();
         }
-        if effects.iter().all(|effect| effect.new.is_none()) {
+        if let Some(purpose) = self.reshapes {
+            batch.set_purpose(purpose);
+        } else if effects.iter().all(|effect| effect.new.is_none()) {
             batch.set_purpose(Purpose::Freeing);
             // Snapshots keep the replaced pages from being reused, above all that of the stream that feeds a deletion.
             if let Some(shards) = self.shards.filter(|_| self.engine.headroom().is_full) {

@@ -159,6 +159,7 @@ fn writes() -> Vec<WriteOp> {
         ignore_write_hook: true,
         now_seconds: 1.5e9,
         rules: None,
+        revision: None,
     };
     kinds.into_iter().map(write).collect()
 }

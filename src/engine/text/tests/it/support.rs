@@ -182,6 +182,7 @@ impl Table {
             ignore_write_hook: false,
             now_seconds: 0.0,
             rules: None,
+            revision: None,
         };
         assert_eq!(self.shards.write(op).expect("written").errors, 0);
     }

@@ -1,8 +1,8 @@
 //! Storing a change.
 //!
-//! New constraints and indexes of a table are proposed and verified while its writes go on. If its documents change, they
-//! are written to a staged table, which then takes its place; meanwhile, its writes wait. In both cases the last command
-//! decides, so an error, a crash or a failover before it leaves everything as it was.
+//! New constraints and indexes of a table are proposed and verified while its writes go on. If its documents change, its
+//! writes wait. They are changed [in place](super::in_place), or else written to a staged table that replaces it. In all cases
+//! the last command decides, so an error, a crash or a failover before it leaves everything as it was.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -76,14 +76,23 @@ impl Change<'_> {
         {
             return self.defer(work);
         }
+        let locks = self.lock_shapes()?;
         if self.drafts.values().any(Draft::is_staged) {
-            return self.commit_staged();
+            return match self.freeze_in_place(verified)? {
+                Some(_pause) => self.commit_in_place(verified, &locks).map(|()| 0),
+                None => self.commit_staged(),
+            };
         }
+        self.commit_definitions(verified).map(|()| 0)
+    }
+
+    /// Stores a change whose documents stay as they are.
+    pub(super) fn commit_definitions(mut self, verified: Option<TableId>) -> Result<()> {
         if let Some(old) = verified.and_then(|id| self.state.table_by_id(id)) {
-            return self.commit_verified(old).map(|()| 0);
+            return self.commit_verified(old);
         }
         if self.host.open_work().is_some() && self.changes_nothing()? {
-            return Ok(0);
+            return Ok(());
         }
         let commands = self.commands()?;
         if !commands.is_empty() {
@@ -94,7 +103,7 @@ impl Change<'_> {
                 .execute_all(commands)
                 .map_err(catalog_error)?;
         }
-        Ok(0)
+        Ok(())
     }
 
     /// Stores a change for which the documents of one table are verified in place.
@@ -138,7 +147,9 @@ impl Change<'_> {
             if added.iter().any(|index| index.kind.is_unique()) {
                 lookup.require(&old, &[Permission::Read])?;
             }
-            if !added.is_empty() || !definition.declarations.beyond(old.declarations()).is_empty() {
+            // A rename is the only change of its statement, and documents meet the renamed declarations.
+            let unverified = definition.declarations.beyond(&draft.met_declarations(&old));
+            if !draft.renames_column() && (!added.is_empty() || !unverified.is_empty()) {
                 // A proposal is in force beside the current definition, so the two must not contradict each other.
                 let replaces_index =
                     added.iter().any(|index| old.confirmed_indexes().any(|known| known.name == index.name));
@@ -214,7 +225,7 @@ impl Change<'_> {
         Ok(count)
     }
 
-    fn check_replaceable(&self, table: &Table) -> Result<()> {
+    pub(super) fn check_replaceable(&self, table: &Table) -> Result<()> {
         let mut rollups = self.state.tables_of(table.database).flat_map(|source| &source.rollups);
         if !table.rollups.is_empty()
             || rollups.any(|rollup| rollup.rule.into == table.name)
@@ -235,6 +246,7 @@ impl Change<'_> {
     pub(super) fn commands(&mut self) -> Result<Vec<Command>> {
         let known = self.drafts.values().filter_map(|draft| draft.old.clone());
         let mut commands: Vec<Command> = known.map(Command::ExpectTable).collect();
+        commands.extend(self.revisions.iter().cloned());
         // A table cannot be dropped while a live view joins it.
         self.dropped.sort_by_key(|table| table.view.is_none());
         commands.extend(self.dropped.iter().map(|table| Command::DropTable(TableChoice::Id(table.id))));

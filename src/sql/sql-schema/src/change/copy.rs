@@ -48,6 +48,7 @@ pub(super) fn insertion(table: TableId, documents: Vec<Datum>, environment: &dyn
         ignore_write_hook: true,
         now_seconds: environment.statement_time() as f64 / 1e6,
         rules: None,
+        revision: None,
     }
 }
 
@@ -92,8 +93,7 @@ pub(super) fn fill_with(
         ));
     }
     for (position, scale) in scales {
-        let is_stored = (1..=stored::DEFAULT_NUMERIC.1).contains(&scale);
-        draft.notes.column(&draft.table.columns[position].name).scale_min = is_stored.then_some(scale);
+        draft.notes.column(&draft.table.columns[position].name).scale_min = (scale > 0).then_some(scale);
     }
     Ok(count)
 }
@@ -101,7 +101,7 @@ pub(super) fn fill_with(
 fn copy(draft: &Draft<'_>, old: &Table, writer: &mut Writer<'_>) -> Result<()> {
     let prepare = |step: &Step| match step {
         Step::Compute(.., expr) | Step::Complete(.., expr) => Computation::new(draft, expr).map(Some),
-        Step::Remove(_) | Step::Rename(..) | Step::Convert(..) => Ok(None),
+        Step::Remove(_) | Step::Rename(..) | Step::Convert(..) | Step::Number(_) => Ok(None),
     };
     let mut computations: Vec<_> = draft.steps().iter().map(prepare).collect::<Result<_>>()?;
     let old_key = key_columns(old.declarations(), &old.primary_key);
@@ -178,6 +178,8 @@ fn apply(
             document.insert(name.clone(), stored::to_datum(&value, *ty)?);
         }
         (Step::Complete(name, ..), _) if document.get(name).is_some() => {}
+        // The insert draws the number.
+        (Step::Number(_), _) => {}
         (Step::Compute(name, ty, _) | Step::Complete(name, ty, _), computation) => {
             let value = computation.map_or(Ok(Value::Null), |computation| computation.value(original))?;
             document.insert(name.clone(), stored::to_datum(&value, *ty)?);

@@ -58,6 +58,7 @@ impl Draft<'_> {
         self.settings.lifetime_seconds = origin.settings.retention_seconds;
         if let (Content::Copy(steps), Some(_)) = (&origin.content, &self.old) {
             self.content = Content::Copy(steps.clone());
+            self.needs_copy = origin.needs_copy;
         }
     }
 

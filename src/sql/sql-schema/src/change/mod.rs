@@ -4,6 +4,7 @@ mod commit;
 mod consequences;
 mod copy;
 mod deleted_rows;
+mod in_place;
 mod open_work;
 mod rules;
 mod temporary;
@@ -31,13 +32,22 @@ pub(crate) struct Change<'a> {
     /// By the ids that their tables have in that state.
     drafts: BTreeMap<TableId, Draft<'a>>,
     dropped: Vec<Arc<Table>>,
+    /// The commands that complete changes in place. They precede the new declarations.
+    revisions: Vec<Command>,
     /// Further commands, which are executed last.
     pub commands: Vec<Command>,
 }
 
 impl<'a> Change<'a> {
     pub fn new(host: &'a dyn Host, state: &'a Arc<State>) -> Self {
-        Self { host, state, drafts: BTreeMap::new(), dropped: Vec::new(), commands: Vec::new() }
+        Self {
+            host,
+            state,
+            drafts: BTreeMap::new(),
+            dropped: Vec::new(),
+            revisions: Vec::new(),
+            commands: Vec::new(),
+        }
     }
 
     pub fn lookup(&self) -> Lookup<'a> {

@@ -152,6 +152,7 @@ impl Draft<'_> {
             match step {
                 Step::Rename(from, to) => fields.extend([from, to]),
                 Step::Remove(name)
+                | Step::Number(name)
                 | Step::Compute(name, ..)
                 | Step::Convert(name, _)
                 | Step::Complete(name, ..) => fields.push(name),

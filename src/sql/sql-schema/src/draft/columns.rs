@@ -110,7 +110,7 @@ impl Draft<'_> {
             }
         }
         if self.declare(name)?.is_identity() {
-            self.rewrite(None);
+            self.rewrite(Some(Step::Number(name.as_str().into())));
         }
         Ok(constraints)
     }

@@ -48,6 +48,8 @@ pub(crate) struct Draft<'a> {
     /// The indexes that belong to no key.
     pub indexes: BTreeMap<String, IndexOptions>,
     pub content: Content,
+    /// Whether its keys or identities change in a way that only a copy can do.
+    pub needs_copy: bool,
     /// Whether the principal has asked for this change, which then needs permissions. Otherwise, it follows from another one.
     pub is_requested: bool,
     /// The identity columns that start again.
@@ -65,7 +67,7 @@ pub(crate) struct Draft<'a> {
 pub(crate) enum Content {
     /// They stay as they are.
     Unchanged,
-    /// They are copied, with some changes.
+    /// They get some changes, in place or in a copy.
     Copy(Vec<Step>),
     /// They are the rows of a query.
     Query(Box<BoundStatement>),
@@ -82,6 +84,8 @@ pub(crate) enum Step {
     Convert(Text, Type),
     /// Computes a field unless the document has it.
     Complete(Text, Type, Expr),
+    /// Fills a new identity column.
+    Number(Text),
 }
 
 impl<'a> Draft<'a> {
@@ -100,6 +104,7 @@ impl<'a> Draft<'a> {
             notes: Notes { infers_columns: Some(false), ..Notes::default() },
             indexes: BTreeMap::new(),
             content: Content::Unchanged,
+            needs_copy: false,
             is_requested: true,
             is_per_user: false,
             ruled_columns: Vec::new(),
@@ -129,6 +134,7 @@ impl<'a> Draft<'a> {
             notes: Notes::read(old),
             indexes: own.map(|index| (index.name.to_string(), indexes::options(index))).collect(),
             content: Content::Unchanged,
+            needs_copy: false,
             is_requested: false,
             is_per_user: old.declarations().is_per_user(),
             ruled_columns: Vec::new(),
@@ -150,8 +156,9 @@ impl<'a> Draft<'a> {
         Ok(())
     }
 
-    /// Has the documents of an existing table copied, perhaps with a further change.
+    /// Has the documents of an existing table changed. Without a step, they are copied.
     pub fn rewrite(&mut self, step: Option<Step>) {
+        self.needs_copy |= step.is_none();
         match &mut self.content {
             Content::Copy(steps) => steps.extend(step),
             Content::Unchanged if self.old.is_some() => {

@@ -470,7 +470,9 @@ fn wait_for_views(runner: Runner<'_>) {
 
 /// Whether a fork that began after this state of the catalog has the rows of a table.
 fn is_known(catalog: &State, table: &Table) -> bool {
-    catalog.table_by_id(table.id).is_some_and(|known| known.name == table.name)
+    catalog
+        .table_by_id(table.id)
+        .is_some_and(|known| known.name == table.name && known.revision() == table.revision())
 }
 
 /// Whether the writes of a transaction have no effect on what a query finds in a table.

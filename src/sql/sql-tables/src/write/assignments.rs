@@ -11,6 +11,8 @@ pub(super) enum Slot {
     Column(Text, Type),
     /// An inferred column of integers. Without a declaration, large ones would look like strings.
     Integer(Text),
+    /// An undeclared field of any type. Documents have only one null.
+    Json(Text),
     Document,
 }
 
@@ -22,6 +24,8 @@ impl Slot {
                 let name = column.name.as_str().into();
                 Ok(if column.is_inferred && column.ty.is(Kind::Int8) {
                     Self::Integer(name)
+                } else if column.is_inferred && column.ty.is(Kind::Jsonb) {
+                    Self::Json(name)
                 } else {
                     Self::Column(name, column.ty)
                 })
@@ -54,6 +58,13 @@ impl Patch {
                 }
                 number => self.fields.push((name.clone(), number)),
             },
+            Slot::Json(name) => {
+                let value = stored::to_datum(value, Type::new(Kind::Jsonb))?;
+                self.fields.push((
+                    name.clone(),
+                    if stored::is_json_null(value.view()) { Datum::Null } else { value },
+                ));
+            }
             Slot::Document => match stored::to_datum(value, Type::new(Kind::Jsonb))? {
                 Datum::Object(document) if !document.is_pseudo() => self.document = Some(document),
                 _ => return Err(Error::new(SqlState::INVALID_PARAMETER_VALUE, "_doc must be a JSON object")),
@@ -132,7 +143,7 @@ impl Assignments {
         for (field, value) in assignments {
             match (Slot::new(table, *field)?, value) {
                 (slot, Some(_)) => slots.push(slot),
-                (Slot::Column(name, _) | Slot::Integer(name), None) => defaults.push(name),
+                (Slot::Column(name, _) | Slot::Integer(name) | Slot::Json(name), None) => defaults.push(name),
                 (Slot::Document, None) => return Err(Error::unsupported("SET _doc = DEFAULT")),
             }
         }

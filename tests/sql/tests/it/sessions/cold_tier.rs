@@ -1,7 +1,7 @@
 //! Sessions on tables with cold rows, through kills, definitions, backups and failovers.
 
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::thread::{scope, sleep};
 use std::time::Duration;
@@ -15,21 +15,25 @@ use super::{connect, options, reql, run, try_run, wait_until};
 const TABLE: &str = "CREATE SHARED TABLE t (id int PRIMARY KEY, n int, body text UNIQUE) STORAGE local;
     INSERT INTO t SELECT i, 0, repeat(md5(i::text), 3) FROM generate_series(1, 1200) i";
 const DIGEST: &str = "SELECT count(*), sum(n), md5(string_agg(body, '' ORDER BY id)) FROM t";
-const TIMEOUT: Duration = Duration::from_secs(120);
+pub(super) const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// A folder for data directories and storage roots.
-struct Site(TempDir);
+pub(super) struct Site(TempDir);
 
 impl Site {
-    fn new() -> Self {
+    pub(super) fn new() -> Self {
         Self(TempDir::new().expect("a directory"))
+    }
+
+    pub(super) fn path(&self, name: &str) -> PathBuf {
+        self.0.path().join(name)
     }
 
     fn root_flag(&self, name: &str) -> String {
         format!("--storage-root={}", self.0.path().join(name).display())
     }
 
-    fn start(&self, directory: &str) -> Server {
+    pub(super) fn start(&self, directory: &str) -> Server {
         Server::start_with(
             &self.0.path().join(directory),
             &options(&[&self.root_flag("cold"), "--postgres-port=0"]),
@@ -37,13 +41,13 @@ impl Site {
         .expect("a server")
     }
 
-    fn start_cluster(&self, prepare: impl Fn(&Server)) -> Cluster {
+    pub(super) fn start_cluster(&self, prepare: impl Fn(&Server)) -> Cluster {
         Cluster::start(self.0.path(), None, &[&self.root_flag("cold"), "--postgres-port=0"], prepare)
             .expect("a cluster")
     }
 
     /// Runs `photondb`, and returns its output if it fails.
-    fn command(&self, arguments: &str) -> Result<(), String> {
+    pub(super) fn command(&self, arguments: &str) -> Result<(), String> {
         let output = Command::new(server_binary())
             .args(arguments.split(' '))
             .current_dir(&self.0)
@@ -63,7 +67,7 @@ impl Site {
 
     /// Compacts `t`, and waits until all other files have been deleted.
     #[track_caller]
-    fn assert_no_orphans(&self, client: &mut Client) {
+    pub(super) fn assert_no_orphans(&self, client: &mut Client) {
         run(client, "FLUSH TABLE t; STORAGE COMPACT TABLE t");
         self.wait_for_files(1);
     }
@@ -91,7 +95,7 @@ fn kill_while_flushing(server: Server, delay: Duration) -> usize {
     })
 }
 
-fn is_alive(client: &mut Client, sql: &str) -> bool {
+pub(super) fn is_alive(client: &mut Client, sql: &str) -> bool {
     try_run(client, sql).inspect_err(|error| assert!(error.code().is_none(), "{sql}: {error:?}")).is_ok()
 }
 

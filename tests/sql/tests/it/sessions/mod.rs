@@ -3,8 +3,10 @@
 mod cluster;
 mod cold_tier;
 mod conflicts;
+mod declared_values;
 mod freshness;
 mod limits;
+mod migrations;
 mod objects;
 mod plans;
 mod rights;

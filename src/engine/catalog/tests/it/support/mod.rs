@@ -89,6 +89,7 @@ impl Server {
             ignore_write_hook: false,
             now_seconds: 0.0,
             rules: None,
+            revision: None,
         };
         assert_eq!(self.shards.write(write).unwrap().errors, 0);
     }

@@ -1,8 +1,9 @@
 //! Rewriting files that are half dead or small, and bringing documents back into the tree.
 
-use photondb_datum::packed;
+use bytes::Bytes;
+use photondb_datum::{FieldChange, Text, packed};
 use photondb_storage::cold::{ColdPlace, ColdSource};
-use photondb_storage::stub::is_value_of;
+use photondb_storage::stub::has_hash_of;
 use photondb_storage::{Batch, Purpose};
 
 use super::{FILE_BYTES, FILE_ROWS, Moved, Mover, Row, Target};
@@ -63,7 +64,7 @@ impl Mover<'_> {
         for record in records {
             rows.append(&mut self.live_rows(record)?);
         }
-        rows.sort_by(|left, right| left.0.cmp(&right.0));
+        rows.sort_by(|left, right| left.key.cmp(&right.key));
         let user = records.first().and_then(|record| record.user.clone());
         self.write_file(target, user, rows, &mut Moved::default())?;
         self.files.subtract_dead_rows()
@@ -80,24 +81,47 @@ impl Mover<'_> {
         let state = self.table.0.state();
         let all: Vec<u32> = (0..record.rows).collect();
         let mut lookup = snapshot.lookup(ledger.0);
+        let key_fields = self.key_fields(&state.layout.primary_key)?;
         let mut rows = Vec::new();
         for (document, row) in
             storages.read(snapshot.as_ref(), ledger.0, record.number, &all)?.into_iter().zip(all)
         {
-            let key = packed::decode(document.clone())
-                .ok()
-                .and_then(|document| document.get(&state.layout.primary_key));
-            let key = key.and_then(|key| state.key(&key).ok()).ok_or_else(|| record.damage())?;
-            match lookup
-                .get(&key)?
-                .filter(|stored| ColdPlace::of(stored) == Some(ColdPlace { file: record.number, row }))
-            {
-                Some(stub) if is_value_of(&stub, &document) => rows.push((key, document)),
-                Some(_) => return Err(record.damage().into()),
-                None => {}
+            let fields = packed::decode(document.clone()).map_err(|_| record.damage())?;
+            let keys: Vec<_> =
+                key_fields.iter().filter_map(|name| state.key(&fields.get(name)?).ok()).collect();
+            if keys.is_empty() {
+                return Err(record.damage().into());
+            }
+            let is_own =
+                |stored: &Bytes| ColdPlace::of(stored) == Some(ColdPlace { file: record.number, row });
+            for key in keys {
+                let Some(stub) = lookup.get(&key)?.filter(is_own) else { continue };
+                if !has_hash_of(&stub, &document) {
+                    return Err(record.damage().into());
+                }
+                // A copy, because a slice would keep the whole page in memory.
+                rows.push(Row { key, document, stub: Some(Bytes::copy_from_slice(&stub)) });
+                break;
             }
         }
+        self.reshape(&mut rows)?;
         Ok(rows)
+    }
+
+    /// The name of the primary key, and those that it has had.
+    fn key_fields(&self, primary_key: &Text) -> Result<Vec<Text>, TableError> {
+        let Files { engine, ledger, .. } = self.files;
+        let snapshot = engine.snapshot();
+        let history = ledger.reshaping(snapshot.as_ref(), 1..=ledger.last_reshaping(snapshot.as_ref())?)?;
+        let mut names = vec![primary_key.clone()];
+        for change in history.0.into_iter().rev() {
+            if let FieldChange::Copy { from, to } = change
+                && names.contains(&to)
+            {
+                names.push(from);
+            }
+        }
+        Ok(names)
     }
 
     /// Brings cold documents back into the tree and retires their files, while `is_wanted` returns `true`.
@@ -111,7 +135,7 @@ impl Mover<'_> {
                 return Err(TableError::Cancelled);
             }
             let rows = self.live_rows(&record)?;
-            let longest = rows.iter().map(|(_, document)| document.len()).max().unwrap_or(1);
+            let longest = rows.iter().map(|row| row.document.len()).max().unwrap_or(1);
             rows.chunks((WRITE_CHUNK_BYTES_MAX / longest).clamp(1, STEP_ROWS))
                 .try_for_each(|rows| self.store_documents(rows))?;
             self.files.subtract_dead_rows()
@@ -120,11 +144,13 @@ impl Mover<'_> {
 
     fn store_documents(&self, rows: &[Row]) -> Result<(), TableError> {
         let ledger = self.files.ledger;
-        self.with_latches(rows.iter().map(|(key, _)| key), |batch, stored| {
+        self.with_latches(rows.iter().map(|row| &row.key), |batch, stored| {
             batch.set_purpose(Purpose::Adding);
-            for ((key, document), stored) in rows.iter().zip(stored) {
-                // Only this thread stores stubs, so a document that is still cold is unchanged.
-                let Some(place) = stored.as_deref().and_then(ColdPlace::of) else { continue };
+            for (Row { key, document, stub }, stored) in rows.iter().zip(stored) {
+                let Some(place) = stored.as_deref().and_then(ColdPlace::of).filter(|_| stored == *stub)
+                else {
+                    continue;
+                };
                 batch.put(ledger.0, key, document);
                 ledger.set_hot(batch, key, Some(document.len()));
                 ledger.note_dead(batch, place);

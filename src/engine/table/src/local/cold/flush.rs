@@ -9,6 +9,7 @@ use photondb_storage::stub::{Fetcher, first_keys};
 use photondb_storage::{Batch, Direction, KeyRange};
 
 use super::{FILE_BYTES, FILE_ROWS, Moved, Mover, Row, Target};
+use crate::change::FlushedFile;
 use crate::cold::files::{STEP_ROWS, after};
 use crate::cold::ledger::{Kind, Summary};
 use crate::error::TableError;
@@ -62,10 +63,30 @@ impl Mover<'_> {
             if target.is_per_user && group.bytes < user_bytes_min {
                 skipped += group.keys.len() as u64;
             } else {
-                self.write_file(target, group.user, self.read_hot(&group.keys)?, &mut moved)?;
+                let before = moved;
+                self.write_file(target, group.user.clone(), self.read_hot(&group.keys)?, &mut moved)?;
+                let rows = moved.rows - before.rows;
+                self.tell_subscribers(&FlushedFile {
+                    rows,
+                    bytes: moved.bytes - before.bytes,
+                    user: group.user,
+                })?;
             }
         }
         Ok((moved, skipped))
+    }
+
+    fn tell_subscribers(&self, file: &FlushedFile) -> Result<(), TableError> {
+        if file.rows == 0 {
+            return Ok(());
+        }
+        if self.files.engine.is_replicated() {
+            let mut batch = Batch::new();
+            self.files.ledger.announce(&mut batch, file);
+            self.files.commit(batch)?;
+        }
+        self.table.0.listeners.announce(file);
+        Ok(())
     }
 
     fn next_group(&self, start: &[u8], is_per_user: bool) -> Result<Group, TableError> {
@@ -102,7 +123,7 @@ impl Mover<'_> {
             let upcoming = |count| Ok(first(keys[position..].iter(), count));
             let document = fetcher.resolve(snapshot.as_ref(), tree, key, stored, &upcoming)?;
             // A copy, because a slice would keep the whole page in memory.
-            rows.push((key.clone(), Bytes::copy_from_slice(&document)));
+            rows.push(Row { key: key.clone(), document: Bytes::copy_from_slice(&document), stub: None });
         }
         self.list(&outdated)?;
         Ok(rows)

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use photondb_datum::Text;
-use photondb_storage::cold::ColdPlace;
+use photondb_storage::cold::{ColdPlace, ColdSource, reshapings};
 use photondb_storage::stub::{is_same_value, value_bytes};
 use photondb_storage::{Batch, Engine, Purpose, StorageError};
 
@@ -60,8 +60,15 @@ pub struct Moved {
     pub bytes: u64,
 }
 
-/// An encoded primary key and its packed document.
-type Row = (Bytes, Bytes);
+/// A document that is being moved.
+struct Row {
+    /// Its encoded primary key.
+    key: Bytes,
+    /// It is packed.
+    document: Bytes,
+    /// Its stub, if it is cold.
+    stub: Option<Bytes>,
+}
 
 /// Adds to the batch of a write which documents are hot now, and which rows of files are dead. The latches must be held.
 #[cold]
@@ -132,15 +139,28 @@ impl Mover<'_> {
         if rows.is_empty() {
             return Ok(());
         }
-        let (keys, documents): (Vec<Bytes>, Vec<Bytes>) = rows.into_iter().unzip();
+        let documents: Vec<Bytes> = rows.iter().map(|row| row.document.clone()).collect();
         let mut record = self.announce(target, user, &documents)?;
         self.upload(&mut record, &documents)?;
-        let stub = |(document, row): (Bytes, u32)| ColdPlace { file: record.number, row }.stub(&document);
-        let stubs: Vec<Row> = keys.into_iter().zip(documents.into_iter().zip(0..).map(stub)).collect();
-        stubs.chunks(STEP_ROWS).try_for_each(|stubs| self.store_stubs(&mut record, stubs))?;
+        for (rows, first) in rows.chunks(STEP_ROWS).zip((0..).step_by(STEP_ROWS)) {
+            self.store_stubs(&mut record, rows, first)?;
+        }
         moved.rows += u64::from(record.live_rows);
         moved.files += 1;
         moved.bytes += record.file.bytes;
+        Ok(())
+    }
+
+    /// Applies to rows from files the reshapings that their stubs name.
+    fn reshape(&self, rows: &mut [Row]) -> Result<(), StorageError> {
+        let Files { engine, storages, ledger, .. } = self.files;
+        let numbers = |row: &Row| reshapings(row.stub.as_ref()?);
+        for alike in rows.chunk_by_mut(|left, right| numbers(left) == numbers(right)) {
+            if let Some(numbers) = numbers(&alike[0]) {
+                let mut documents = alike.iter_mut().map(|row| &mut row.document);
+                storages.reshape(engine.snapshot().as_ref(), ledger.0, numbers, &mut documents)?;
+            }
+        }
         Ok(())
     }
 
@@ -195,13 +215,16 @@ impl Mover<'_> {
         Ok(())
     }
 
-    /// Step 3: stores the stubs of the documents that are unchanged.
-    fn store_stubs(&self, record: &mut FileRecord, stubs: &[Row]) -> Result<(), TableError> {
+    /// Step 3: stores the stubs of the documents that are unchanged. They are the rows of the file from `first` on.
+    fn store_stubs(&self, record: &mut FileRecord, rows: &[Row], first: u32) -> Result<(), TableError> {
         let ledger = self.files.ledger;
         let mut summary = self.files.summary()?;
-        self.with_latches(stubs.iter().map(|(key, _)| key), |batch, stored| {
-            for ((key, stub), stored) in stubs.iter().zip(stored) {
-                let Some(stored) = stored.filter(|stored| is_same_value(stub, stored)) else { continue };
+        let stub = |(moved, row): (&Row, u32)| ColdPlace { file: record.number, row }.stub(&moved.document);
+        let stubs: Vec<Bytes> = rows.iter().zip(first..).map(stub).collect();
+        self.with_latches(rows.iter().map(|row| &row.key), |batch, stored| {
+            for ((Row { key, stub: former, .. }, stub), stored) in rows.iter().zip(&stubs).zip(stored) {
+                let is_unchanged = |stored: &Bytes| is_same_value(former.as_ref().unwrap_or(stub), stored);
+                let Some(stored) = stored.filter(is_unchanged) else { continue };
                 batch.put(ledger.0, key, stub);
                 if let Some(former) = ColdPlace::of(&stored) {
                     ledger.note_dead(batch, former);

@@ -4,12 +4,12 @@ use std::ops::Bound;
 
 use bytes::Bytes;
 use photondb_datum::Text;
-use photondb_storage::cold::{ColdPlace, ColdSource};
-use photondb_storage::stub::{is_value_of, value_bytes};
+use photondb_storage::cold::{ColdPlace, ColdSource, reshapings};
+use photondb_storage::stub::{has_hash_of, value_bytes};
 use photondb_storage::{Direction, KeyRange};
 use rustc_hash::FxHashMap;
 
-use super::{FILE_BYTES, FILE_ROWS, Moved, Mover, Target};
+use super::{FILE_BYTES, FILE_ROWS, Moved, Mover, Row, Target};
 use crate::cold::Files;
 use crate::cold::files::STEP_ROWS;
 use crate::cold::ledger::Kind;
@@ -25,6 +25,14 @@ struct ColdEntry {
     place: ColdPlace,
 }
 
+#[derive(Clone, Copy, Default)]
+struct FileLayout {
+    /// How often a scan would change to the file.
+    runs: u32,
+    /// Whether its documents have had other fields since.
+    is_reshaped: bool,
+}
+
 /// The cold documents for one new file.
 #[derive(Default)]
 struct Group {
@@ -34,7 +42,7 @@ struct Group {
 }
 
 impl Mover<'_> {
-    /// Rewrites all files that have dead rows, are in another storage, are small, or are interleaved with others.
+    /// Rewrites all files that have dead rows or former fields, are in another storage, are small, or are interleaved with others.
     pub fn compact(&self, target: &Target<'_>) -> Result<Moved, TableError> {
         self.prepare()?;
         self.files.subtract_dead_rows()?;
@@ -62,14 +70,15 @@ impl Mover<'_> {
 
     /// The numbers of the files, each with its user.
     fn files_to_rewrite(&self, target: &Target<'_>) -> Result<FxHashMap<u32, Option<Text>>, TableError> {
-        let runs = self.count_runs()?;
+        let layouts = self.layouts()?;
         let mut chosen = FxHashMap::default();
         let mut previous: Option<(u32, Option<Text>)> = None;
         self.files.for_each(Kind::Class, |record| {
-            let is_outdated = record.live_rows < record.rows || record.storage != target.storage;
+            let layout = layouts.get(&record.number).copied().unwrap_or_default();
+            let is_outdated =
+                record.live_rows < record.rows || record.storage != target.storage || layout.is_reshaped;
             let is_small = record.document_bytes < FILE_BYTES / 2 && (record.rows as usize) < FILE_ROWS / 2;
-            let is_interleaved = runs.get(&record.number).is_some_and(|runs| *runs > RUNS_MAX);
-            if is_outdated || is_small || is_interleaved {
+            if is_outdated || is_small || layout.runs > RUNS_MAX {
                 // Merging needs another file of the same user, whose files are adjacent.
                 let partner = previous
                     .replace((record.number, record.user.clone()))
@@ -84,19 +93,19 @@ impl Mover<'_> {
         Ok(chosen)
     }
 
-    /// For each of several files, how often a scan would change to it.
-    fn count_runs(&self) -> Result<FxHashMap<u32, u32>, TableError> {
-        let mut runs = FxHashMap::default();
+    /// What the stubs say about each file. Empty if there is only one, without reshapings.
+    fn layouts(&self) -> Result<FxHashMap<u32, FileLayout>, TableError> {
+        let mut layouts = FxHashMap::<u32, FileLayout>::default();
         let mut current = None;
-        if self.files.count(Kind::Class)? > 1 {
-            self.for_each_cold_entry(|ColdEntry { place, .. }| {
-                if current.replace(place.file) != Some(place.file) {
-                    *runs.entry(place.file).or_default() += 1;
-                }
+        if self.files.count(Kind::Class)? > 1 || self.files.count(Kind::Reshaping)? > 0 {
+            self.for_each_cold_entry(|ColdEntry { place, stub, .. }| {
+                let layout = layouts.entry(place.file).or_default();
+                layout.runs += u32::from(current.replace(place.file) != Some(place.file));
+                layout.is_reshaped |= reshapings(&stub).is_some();
                 Ok(())
             })?;
         }
-        Ok(runs)
+        Ok(layouts)
     }
 
     /// Visits them in the order of their keys, and holds no snapshot meanwhile.
@@ -143,14 +152,15 @@ impl Mover<'_> {
             for (entry, document) in
                 entries.iter().zip(storages.read(snapshot.as_ref(), ledger.0, file, &numbers)?)
             {
-                if !is_value_of(&entry.stub, &document) {
+                if !has_hash_of(&entry.stub, &document) {
                     return Err(ledger.file(snapshot.as_ref(), file)?.damage().into());
                 }
-                rows.push((entry.key.clone(), document));
+                rows.push(Row { key: entry.key.clone(), document, stub: Some(entry.stub.clone()) });
             }
         }
         drop(group.entries);
-        rows.sort_by(|left, right| left.0.cmp(&right.0));
+        self.reshape(&mut rows)?;
+        rows.sort_by(|left, right| left.key.cmp(&right.key));
         self.write_file(target, group.user, rows, moved)?;
         self.files.subtract_dead_rows()
     }

@@ -1,5 +1,6 @@
 //! Enforcing the declarations of tables.
 
+mod field_search;
 mod key_search;
 mod references;
 mod sequences;
@@ -11,6 +12,7 @@ use std::sync::atomic::AtomicU64;
 
 use photondb_datum::Text;
 
+pub(super) use self::field_search::has_any_field;
 pub(super) use self::references::{Cause, enforce_foreign_keys};
 pub(super) use self::sequences::Sequences;
 pub use self::sequences::{DrawnIdentity, delete_sequences, observe_identities};

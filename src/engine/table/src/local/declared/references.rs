@@ -172,6 +172,7 @@ impl Enforcer<'_> {
                 ignore_write_hook: false,
                 now_seconds: self.cause.now_seconds,
                 rules: None,
+                revision: None,
             };
             let summary = write_for_foreign_key(self.transaction, &op)?;
             if summary.deleted + summary.replaced < count {

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use photondb_datum::{Datum, FieldLookup, Object, Text};
+use photondb_datum::{Datum, FieldLookup, Object, Text, pseudo};
 
 use crate::declarations::{Column, ColumnDefault, ColumnType, Declarations, UniqueKey, key_value, listed};
 use crate::error::RowError;
@@ -73,6 +73,20 @@ impl Validator {
         let row = self.columns.iter().try_fold(row, |row, column| column.store_in(row))?;
         self.check_row(&row, now_seconds)?;
         Ok(row)
+    }
+
+    /// Restores the timestamps of a row that a driver has read and written back with milliseconds.
+    pub(crate) fn keep_microseconds(&self, old: &Datum, mut row: Object) -> Object {
+        for column in self.columns.iter().filter(|column| column.column_type.is_timestamp()) {
+            let name = column.field.name();
+            if let Some((new, old)) = row.find(&column.field).zip(old.get(name))
+                && new != old
+                && is_same_in_milliseconds(&new, &old)
+            {
+                row = row.with(name.clone(), old);
+            }
+        }
+        row
     }
 
     /// Checks a stored row, whose columns must have their stored form already.
@@ -202,6 +216,20 @@ fn check_indexable(key: &UniqueKey, row: &Object) -> Result<(), RefusedRow> {
             key.name
         );
         Err(RefusedRow::new(Violation::NotIndexable(column.clone()), message))
+    })
+}
+
+/// Whether `new` is `old` with all times rounded or cut to milliseconds.
+fn is_same_in_milliseconds(new: &Datum, old: &Datum) -> bool {
+    if let (Datum::Array(new), Datum::Array(old)) = (new, old) {
+        let is_kept = |(new, old): (Datum, Datum)| new == old || is_same_in_milliseconds(&new, &old);
+        return new.len() == old.len() && new.iter().zip(old.iter()).all(is_kept);
+    }
+    let microseconds = |time: &Datum| {
+        pseudo::epoch_microseconds(pseudo::epoch_time(time.as_object().filter(|_| time.is_time())?))
+    };
+    microseconds(new).zip(microseconds(old)).is_some_and(|(new, old)| {
+        new % 1000 == 0 && (old.saturating_sub(999)..=old.saturating_add(500)).contains(&new)
     })
 }
 

@@ -9,6 +9,7 @@ use photondb_base::{TableId, inline_budget};
 use photondb_datum::{Datum, Text};
 use photondb_storage::StorageError;
 
+use super::has_any_field;
 use super::key_search::{KeySearch, visit_all};
 use super::references::dangling;
 use super::validator::Validator;
@@ -43,6 +44,14 @@ impl LocalShards {
         let added = proposed.beyond(&layout.current);
         if added.is_empty() {
             return Ok(None);
+        }
+        if let Some(names) = only_optional_columns(&added).filter(|_| table.is_tiered.load(Ordering::Relaxed))
+        {
+            let writer = transaction.filter(|transaction| transaction.has_written(id));
+            let snapshot = writer.map_or_else(|| self.engine().snapshot(), Transaction::trees);
+            if !has_any_field(snapshot.as_ref(), table.state().layout.tree, &names)? {
+                return Ok(None);
+            }
         }
         // Checks depend on the types of all columns.
         self.scan_for_violation(
@@ -120,6 +129,13 @@ impl LocalShards {
         }
         Ok(None)
     }
+}
+
+/// The names of the columns, if declarations have nothing else, and are met by documents that lack them.
+fn only_optional_columns(declarations: &Declarations) -> Option<Vec<Text>> {
+    let others = Declarations { columns: Vec::new(), ..declarations.clone() };
+    let name = |column: &Column| (column.is_nullable && !column.is_identity()).then(|| column.name.clone());
+    declarations.columns.iter().map(name).collect::<Option<_>>().filter(|_| others.is_empty())
 }
 
 /// Waits until the indexes of all keys are ready. Returns why one cannot be built.

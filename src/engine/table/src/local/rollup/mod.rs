@@ -118,6 +118,7 @@ impl Materializer {
             ignore_write_hook: true,
             now_seconds: 0.0,
             rules: None,
+            revision: None,
         };
         self.builder.record_stale(target)?;
         let summary = write::write(self.engine.as_ref(), None, target, &op).map_err(|(error, _)| error)?;

@@ -6,11 +6,12 @@ use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 use photondb_base::TableId;
-use photondb_datum::Datum;
+use photondb_datum::{Datum, Text};
 
 use super::Transaction;
 use crate::declarations::Declarations;
 use crate::error::TableError;
+use crate::local::declared::has_any_field;
 use crate::local::table::OpenTable;
 use crate::shards::{Tables, WritePause};
 use crate::violation::RefusedRow;
@@ -49,6 +50,14 @@ impl Transaction {
             }
         }
         changes
+    }
+
+    /// Like [`Tables::has_any_field`], with the changes of this attempt.
+    pub fn has_any_field(&self, table: TableId, names: &[Text]) -> Result<bool, TableError> {
+        if !self.has_written(table) {
+            return self.shards.has_any_field(table, names);
+        }
+        has_any_field(self.trees().as_ref(), self.table(table)?.state().layout.tree, names)
     }
 
     /// Like [`Tables::verify_proposal`], but the tables that this attempt has written are read with its changes.

@@ -199,6 +199,10 @@ impl Transaction {
         fork.memory_bytes() + totals.effect_bytes + totals.batch_bytes
     }
 
+    pub(super) fn shards(&self) -> &LocalShards {
+        &self.shards
+    }
+
     pub(super) fn engine(&self) -> &dyn Engine {
         self.shards.engine()
     }
@@ -223,7 +227,7 @@ impl Transaction {
     }
 
     /// The trees with the writes so far.
-    pub(super) fn trees(&self) -> Arc<dyn Snapshot> {
+    pub(crate) fn trees(&self) -> Arc<dyn Snapshot> {
         self.progress.lock().fork.snapshot()
     }
 

@@ -55,6 +55,10 @@ impl IndexFunction for NoEntries {
     fn value(&self, _document: &Datum) -> Result<Option<Datum>, RowError> {
         Ok(None)
     }
+
+    fn may_read(&self, _field: &str) -> bool {
+        false
+    }
 }
 
 impl IndexMethod for NoEntries {

@@ -99,8 +99,24 @@ impl Writer<'_> {
 
     /// The row with its columns in their stored form, if it meets the declarations.
     #[inline(never)]
-    pub(super) fn validated(&self, declared: &OpenDeclarations, row: Datum) -> Result<Datum, RefusedRow> {
-        let Some(row) = plain_object(&row) else { return Ok(row) };
+    pub(super) fn validated(
+        &self,
+        declared: &OpenDeclarations,
+        old: &Datum,
+        row: Datum,
+    ) -> Result<Datum, RefusedRow> {
+        let Some(mut row) = plain_object(&row) else { return Ok(row) };
+        let is_written = |name: &&Text| row.get(name).is_some_and(|value| Some(value) != old.get(name));
+        if let Some(name) = declared.layout.leftovers.iter().find(is_written) {
+            let message =
+                format!("Field `{name}` cannot be written until it has been removed from all documents.");
+            return Err(RowError::new(message).into());
+        }
+        // SQL has microseconds, so it means the times that it writes.
+        if self.op.revision.is_none() && !old.is_null() {
+            row =
+                declared.validators.iter().fold(row, |row, validator| validator.keep_microseconds(old, row));
+        }
         let mut validators = declared.validators.iter();
         validators
             .try_fold(row, |row, validator| validator.validate(row, self.op.now_seconds))

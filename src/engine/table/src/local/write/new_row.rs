@@ -77,7 +77,8 @@ impl Writer<'_> {
             None => (new, is_checked),
         };
         let (new, is_checked) = match &state.declarations {
-            Some(declared) => (self.stamped(declared, old, self.validated(declared, new)?)?, false),
+            Some(_) if self.reshapes.is_some() => (new, true),
+            Some(declared) => (self.stamped(declared, old, self.validated(declared, old, new)?)?, false),
             None => (new, is_checked),
         };
         if !is_checked {

@@ -216,6 +216,7 @@ pub fn op(kind: WriteKind) -> WriteOp {
         ignore_write_hook: false,
         now_seconds: 0.0,
         rules: None,
+        revision: None,
     }
 }
 

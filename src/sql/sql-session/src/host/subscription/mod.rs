@@ -1,11 +1,13 @@
 //! Subscriptions: the rows of a query in one snapshot, and the changes after it. Everything here may block.
 
+mod binding;
 mod pipeline;
 
 use std::hash::RandomState;
 use std::sync::Arc;
 
-use photondb_base::Cancel;
+use parking_lot::Mutex;
+use photondb_base::{Cancel, TableId};
 use photondb_catalog::Principal;
 use photondb_datum::Datum;
 use photondb_exec::{FeedStream, StatementCaller, StatementTables};
@@ -13,10 +15,11 @@ use photondb_server::protocol::FeedRow;
 use photondb_sql_exec::{PreparedQuery, Row};
 use photondb_sql_plan::{Action, BoundStatement, OutputColumn, Plan, Syntax, Table, bind};
 use photondb_sql_schema::check_complete;
-use photondb_sql_tables::{Coverage, RowDecoder, TableChanges};
+use photondb_sql_tables::{Coverage, TableChanges};
 use photondb_sql_value::budget::{Reservation, measure};
 use photondb_sql_value::{Environment, Error, Result, Type, Value};
 
+use self::binding::{Binding, Bindings};
 use self::pipeline::{Pipeline, equalities, last_rows};
 use super::descriptions::Tolerance;
 use super::environment::StatementEnvironment;
@@ -41,6 +44,7 @@ pub(crate) struct SubscriptionRequest {
     /// It has its literals in its syntax tree.
     pub(crate) query: Statement,
     pub(crate) last_rows: Option<u64>,
+    pub(crate) includes_flushes: bool,
 }
 
 /// Converts changed documents to the rows of a query. It keeps no snapshot.
@@ -49,11 +53,12 @@ pub(crate) struct Subscription {
     caller: StatementCaller,
     facts: SessionFacts,
     parameters: Arc<[Value]>,
-    decoder: RowDecoder,
-    pipeline: Pipeline,
-    pub(crate) writer: ObjectWriter,
-    /// Counts the pipeline and the parameters.
-    _memory: Reservation,
+    parameter_types: Vec<Type>,
+    query: Statement,
+    /// The table and the writer of the initial rows.
+    table: Arc<Table>,
+    pub(crate) writer: Arc<ObjectWriter>,
+    bindings: Mutex<Bindings>,
 }
 
 /// The rows before the first change.
@@ -76,7 +81,8 @@ impl Subscription {
         request: SubscriptionRequest,
         parameters: impl FnOnce(&[Type], &dyn Environment) -> Result<Vec<Value>, E>,
     ) -> Result<(Self, InitialRows, Box<dyn FeedStream>), E> {
-        let SubscriptionRequest { principal, cancel, facts, query, last_rows: count } = request;
+        let SubscriptionRequest { principal, cancel, facts, query, last_rows: count, includes_flushes } =
+            request;
         let caller = host.executor.statement_caller(principal, cancel, None);
         let runner = Runner { host: &host, caller: &caller, facts: &facts, overlay: None };
         let resources = runner.new_resources();
@@ -95,7 +101,7 @@ impl Subscription {
         memory.grow(bytes + row_bytes(&parameters))?;
         let subscribe = || {
             let equalities = equalities(&plan, tables, &runner.context(&resources, Arc::clone(&parameters)))?;
-            tables.subscribe(&pipeline.table, &pipeline.fields, &equalities)
+            tables.subscribe(&pipeline.table, &pipeline.fields, &equalities, includes_flushes)
         };
         let TableChanges { feed, decoder, before } = allowance.spend(subscribe).map_err(from_reql)??;
         let plan = match count {
@@ -104,12 +110,65 @@ impl Subscription {
             Some(count) => last_rows(plan, count)?,
         };
         let initial = InitialRows::open(runner, before, &query, plan, Arc::clone(&parameters))?;
-        let writer = ObjectWriter::new(&columns, false);
+        let writer = Arc::new(ObjectWriter::new(&columns, false));
+        let table = Arc::clone(&pipeline.table);
+        let columns = declared_columns(names, &table);
+        let binding = Binding { columns, decoder, pipeline, writer: Arc::clone(&writer), _memory: memory };
+        let bindings = Mutex::new(Bindings {
+            current: Arc::new(binding),
+            former: None,
+            catalog_version: names.state.version(),
+        });
+        let parameter_types = types;
         Ok((
-            Self { host, caller, facts, parameters, decoder, pipeline, writer, _memory: memory },
+            Self { host, caller, facts, parameters, parameter_types, query, table, writer, bindings },
             initial,
             feed,
         ))
+    }
+
+    /// Binds the query again if the table has other columns now. Fails if it names one that is gone.
+    fn bindings(&self, runner: Runner<'_>) -> Result<Bindings> {
+        let id = TableId(self.table.id);
+        let descriptions = &self.host.descriptions;
+        // A follower loads the metadata that the changes so far depend on.
+        drop(descriptions.sources.shards.snapshot(id));
+        let state = descriptions.catalog.state();
+        let mut bindings = self.bindings.lock().clone();
+        if bindings.catalog_version == state.version() {
+            return Ok(bindings);
+        }
+        if state.table_by_id(id).is_some_and(|table| !bindings.current.holds_for(table)) {
+            let binding = Arc::new(self.bind_again(runner)?);
+            bindings.former = Some(std::mem::replace(&mut bindings.current, binding));
+        }
+        bindings.catalog_version = state.version();
+        *self.bindings.lock() = bindings.clone();
+        Ok(bindings)
+    }
+
+    fn bind_again(&self, runner: Runner<'_>) -> Result<Binding> {
+        let resources = runner.new_resources();
+        let names = &resources.environment.names;
+        let tables = resources.tables.as_ref();
+        let mut allowance = Allowance::new(&self.caller);
+        let bind = || {
+            let (plan, types, columns) = bind_query(&self.query, names)?;
+            Ok::<_, Error>((Pipeline::new(&plan, tables)?, types, columns))
+        };
+        let ((pipeline, types, columns), bytes) = allowance.spend(|| measure(bind)).map_err(from_reql)??;
+        if pipeline.table.id != self.table.id || types != self.parameter_types {
+            return Err(Error::unsupported("continuing a subscription after this change of its table"));
+        }
+        let mut memory = Reservation::new(&allowance.memory);
+        memory.grow(bytes + row_bytes(&self.parameters))?;
+        Ok(Binding {
+            columns: declared_columns(names, &pipeline.table),
+            decoder: tables.row_decoder(&pipeline.table, &pipeline.fields)?,
+            pipeline,
+            writer: Arc::new(ObjectWriter::new(&columns, false)),
+            _memory: memory,
+        })
     }
 
     pub(crate) fn caller(&self) -> &StatementCaller {
@@ -117,7 +176,12 @@ impl Subscription {
     }
 
     pub(crate) fn table(&self) -> &Table {
-        &self.pipeline.table
+        &self.table
+    }
+
+    /// Whether the sizes of flushed files tell nothing about rows that are hidden from the subscriber.
+    pub(crate) fn may_see_file_sizes(&self) -> bool {
+        self.caller.restricted_limits().is_none() || self.table().is_per_user()
     }
 
     /// Fails unless the caller of `EXECUTE AS` would still get the same rows. The feed only follows the rights of the
@@ -134,16 +198,24 @@ impl Subscription {
     /// Converts the first rows of the feed, at least one. Returns their number, and the changes of the result.
     pub(crate) fn convert(&self, rows: &[FeedRow]) -> Result<(usize, Vec<RowChange>)> {
         let runner = Runner { host: &self.host, caller: &self.caller, facts: &self.facts, overlay: None };
+        let Bindings { current, former, .. } = self.bindings(runner)?;
         let mut resources = runner.new_resources();
         let context = runner.context(&resources, Arc::clone(&self.parameters));
-        let pipeline = self.pipeline.start(&context);
+        let former = former.as_ref().map(|binding| (binding, binding.pipeline.start(&context)));
+        let current = (&current, current.pipeline.start(&context));
         let environment = context.environment.as_ref();
-        let side = |document: Option<Datum>| {
-            let Some(document) = document.filter(|document| !document.is_null()) else { return Ok(None) };
-            pipeline
-                .apply(self.decoder.row(&document))?
-                .map(|row| self.writer.text(&row, environment))
-                .transpose()
+        let sides = |change: &Datum| {
+            let [old, new] = ["old_val", "new_val"].map(|side| change.get(side).filter(|it| !it.is_null()));
+            let latest = new.as_ref().or(old.as_ref());
+            let is_former =
+                |former: &&(&Arc<Binding>, _)| latest.is_some_and(|it| former.0.is_for(it, current.0));
+            let (binding, pipeline) = former.as_ref().filter(is_former).unwrap_or(&current);
+            let side = |document: Option<Datum>| {
+                let Some(document) = document else { return Ok(None) };
+                let row = pipeline.apply(binding.decoder.row(&document))?;
+                row.map(|row| binding.writer.text(&row, environment)).transpose()
+            };
+            Ok::<_, Error>((side(old)?, side(new)?))
         };
         let convert = || {
             let mut changes = Vec::new();
@@ -153,8 +225,7 @@ impl Subscription {
                     return Ok((count, changes));
                 }
                 environment.check_cancelled()?;
-                let old = side(row.datum().get("old_val"))?;
-                let new = side(row.datum().get("new_val"))?;
+                let (old, new) = sides(row.datum())?;
                 bytes += old.iter().chain(&new).map(String::len).sum::<usize>();
                 changes.extend((old != new).then_some(RowChange { old, new }));
             }
@@ -164,11 +235,16 @@ impl Subscription {
     }
 }
 
+fn declared_columns(names: &Names, table: &Table) -> Vec<photondb_table::Column> {
+    let stored = names.state.table_by_id(TableId(table.id));
+    stored.map(|stored| stored.declarations().columns.clone()).unwrap_or_default()
+}
+
 /// Returns the plan of a query, the types of its parameters, and its columns.
 fn bind_query(query: &Statement, names: &Names) -> Result<(Plan, Vec<Type>, Vec<OutputColumn>)> {
     let refusal = || Error::unsupported("subscribing to anything but SUBSCRIBE TO or a SELECT without locks");
     let Syntax::Data(tree) = query.syntax() else { return Err(refusal()) };
-    // The columns never change afterwards, so the sample must be current.
+    // Inferred columns do not follow later documents, so the sample must be current.
     let mut lookup = names.lookup(Sampling::Committed(Tolerance::NONE, Coverage::AffordableNames));
     let mut bound = bind(tree, &lookup, &[]);
     if bound.as_ref().map_or_else(may_depend_on_columns, |bound| bound.needs_all_fields) {

@@ -160,6 +160,7 @@ impl Restorer<'_> {
                 ignore_write_hook: true,
                 now_seconds: self.host.environment().statement_time() as f64 / 1e6,
                 rules: None,
+                revision: None,
             };
             if let Some(message) = self.host.shards().write(insert).map_err(table_error)?.first_error {
                 return Err(refusal(&message));

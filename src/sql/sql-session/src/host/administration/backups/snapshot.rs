@@ -86,6 +86,12 @@ fn read(host: &dyn Host, table: &Table, snapshot: Option<ReadSnapshot>, folder: 
         host.environment().check_cancelled()?;
         has_more = stream.next_batch(Budget::default(), &mut documents).map_err(table_error)?;
         for document in documents.drain(..) {
+            let document = match document.as_object() {
+                Some(fields) => {
+                    table.leftovers().iter().fold(fields.clone(), |fields, name| fields.without(name)).into()
+                }
+                None => document,
+            };
             spool.push(&with_exact_times(document, table, &times)).map_err(archive_error)?;
         }
     }

@@ -1,0 +1,39 @@
+//! Restoring the records that have changed the fields of cold documents. A restored table has them in its tree.
+
+use photondb_base::TreeId;
+use photondb_datum::Reshaping;
+use photondb_storage::cold::{COLD_FILES, reshapings};
+use photondb_storage::stub::is_stub;
+use photondb_storage::{Batch, Engine, Operation, StorageError};
+
+/// The batch with changed documents in the place of reshaped stubs. `None` if it is malformed.
+pub(crate) fn with_documents(batch: Batch, engine: &dyn Engine) -> Result<Option<Batch>, StorageError> {
+    if !batch.changes(COLD_FILES) {
+        return Ok(Some(batch));
+    }
+    let Some((reshaped, reshaping)) = batch.operations().find_map(reshaping_in) else { return Ok(None) };
+    let snapshot = engine.snapshot();
+    let mut restored = Batch::new();
+    for operation in batch.into_operations() {
+        match operation {
+            Operation::Put { tree: COLD_FILES, .. } => {}
+            Operation::Put { tree, key, value }
+                if tree == reshaped && is_stub(&value) && reshapings(&value).is_some() =>
+            {
+                let document = snapshot.get(tree, &key)?.and_then(|old| reshaping.apply_packed(old));
+                let Some(document) = document else { return Ok(None) };
+                restored.put(tree, key, document);
+            }
+            Operation::Put { tree, key, value } => restored.put(tree, key, value),
+            Operation::Delete { tree, key } => restored.delete(tree, key),
+            Operation::DropTree { tree } => restored.drop_tree(tree),
+        }
+    }
+    Ok(Some(restored))
+}
+
+/// The reshaping that an operation stores, and the tree of its documents.
+fn reshaping_in(operation: Operation) -> Option<(TreeId, Reshaping)> {
+    let Operation::Put { tree: COLD_FILES, key, value } = operation else { return None };
+    Some((TreeId(u64::from_be_bytes(*key.first_chunk()?)), Reshaping::decode(value)?))
+}
