@@ -4,15 +4,19 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use photondb_datum::Datum;
 
+use crate::Description;
+use crate::declared::DeclaredColumns;
 use crate::message::{Message, excerpt};
 
 /// Size in bytes at which a sample is complete, even if it has few documents.
 const SAMPLE_BYTES_MAX: usize = 1024 * 1024;
 
-/// The primary key of a table, and the types of its fields in a sample of its documents.
+/// The primary key of a table, its declared columns, and the types of its fields in a sample of its documents.
 #[derive(Clone, Debug, Default)]
 pub struct Destination {
     primary_key: String,
+    columns: DeclaredColumns,
+    is_planned: bool,
     types: BTreeMap<String, BTreeSet<&'static str>>,
     sample_bytes: usize,
 }
@@ -24,6 +28,36 @@ impl Destination {
     /// A table without documents.
     pub fn new(primary_key: &str) -> Self {
         Self { primary_key: primary_key.to_owned(), ..Self::default() }
+    }
+
+    /// A table that will be created with the [columns that the file needs](Description::needed_columns).
+    pub fn planned(primary_key: &str) -> Self {
+        Self { is_planned: true, ..Self::new(primary_key) }
+    }
+
+    /// Sets the declared columns.
+    #[must_use]
+    pub fn with_columns(self, columns: DeclaredColumns) -> Self {
+        Self { columns, ..self }
+    }
+
+    /// Whether the table will get the columns that the file needs.
+    pub fn is_planned(&self) -> bool {
+        self.is_planned
+    }
+
+    /// The declared columns.
+    pub fn columns(&self) -> &DeclaredColumns {
+        &self.columns
+    }
+
+    /// The columns that the table has when it receives a file.
+    pub(crate) fn columns_with(&self, file: &Description) -> DeclaredColumns {
+        let mut columns = self.columns.clone();
+        for column in file.needed_columns.iter().filter(|_| self.is_planned) {
+            columns.add(column.clone());
+        }
+        columns
     }
 
     /// Adds a document of the table to the sample. Returns whether more are wanted.
@@ -53,6 +87,9 @@ impl Destination {
 
     /// The note for a field that has a type in the file which it never has in the sample.
     pub(crate) fn mismatch(&self, field: &str, kind: &str) -> Option<Message> {
+        if self.columns.get(field).is_some() {
+            return None;
+        }
         let kinds = self.types.get(field).filter(|kinds| !kinds.contains(kind))?;
         let kinds = kinds.iter().copied().collect::<Vec<&str>>().join(" or ");
         Some(Message::new(format!(

@@ -6,6 +6,7 @@
 //! * [`Message`] is a note or an error. Each interface writes its advice in its own [`Syntax`].
 //! * [`Encoding`] detects the encoding of a text. [`Transcoder`] and [`TextReader`] convert it to
 //!   UTF-8.
+//! * [`DeclaredColumns`] converts the values of columns that a table declares, for imports and exports.
 //! * [`write_record`] writes a row of CSV.
 //!
 //! Invariants: nothing is guessed silently. If the content of a file is ambiguous, the error names
@@ -16,6 +17,7 @@
 //!
 //! Does not know about: servers, how tables are read and written, command lines, URLs.
 
+mod declared;
 mod destination;
 mod error;
 mod exact;
@@ -35,11 +37,15 @@ use std::collections::{BTreeSet, HashSet};
 
 use photondb_datum::Datum;
 
+pub use declared::{DeclaredColumn, DeclaredColumns, rounded_time};
 pub use destination::Destination;
 pub use error::FileError;
 pub use exact::exact_number;
 pub use format::Format;
-pub use json::{DocumentPath, has_more_values, notes_on_json, parse_json, quote_long_integers};
+pub use json::{
+    DocumentPath, has_more_values, may_lose_digits, notes_on_json, parse_json, quote_long_integers,
+    with_exact_values,
+};
 pub use message::{Advice, Message, Occurrences, OptionName, Setting, SettingValue, Syntax};
 pub use parquet::{OpenParquet, enable_parquet};
 pub use partition::{partition_keys, text_partition_keys};
@@ -48,7 +54,9 @@ pub use source::{Seekable, Source};
 pub use table::{DateOrder, DecimalMark, Delimiter, is_formula, write_record};
 pub use text::{Encoding, EncodingError, TextReader, Transcoder, open_unicode, read_text, read_text_of};
 pub use value::{ColumnType, TypeList, TypedColumn};
+pub use workbook::{FINE_TIME_FORMAT, serial_of_time};
 
+use declared::Conversion;
 use json::JsonRows;
 use table::TableRows;
 
@@ -79,8 +87,13 @@ pub struct ReadOptions {
     pub documents: Option<DocumentPath>,
     /// The field that receives the keys of a map. By default, it is the primary key.
     pub key_field: Option<String>,
-    /// Whether JSON is imported without converting MongoDB's types or looking into wrappers.
+    /// Whether JSON is imported without converting MongoDB's types, looking into wrappers, or fitting
+    /// names and values to declared columns.
     pub as_written: bool,
+    /// Whether MongoDB's types are converted, even in documents without `_id`.
+    pub extended_json: bool,
+    /// Columns that are text, because of the other files that are imported into the same table.
+    pub text_columns: BTreeSet<String>,
     /// Whether JSON without any text has no documents, instead of being an error.
     pub may_be_empty: bool,
     /// The [`text_partition_keys`] of all Parquet files that are imported together.
@@ -125,6 +138,7 @@ impl ReadOptions {
             (OptionName::Documents, self.documents.is_some(), JSON),
             (OptionName::KeyField, self.key_field.is_some(), JSON),
             (OptionName::AsWritten, self.as_written, &[Format::Json, Format::Ndjson, Format::GeoJson]),
+            (OptionName::ExtendedJson, self.extended_json, JSON),
         ];
         let refused = |option, text: &str| Err(FileError::Option { option, message: Message::new(text) });
         match options.into_iter().find(|(_, is_set, formats)| *is_set && !formats.contains(&format)) {
@@ -135,8 +149,21 @@ impl ReadOptions {
             _ if self.no_header && self.header_line.is_some() => {
                 refused(OptionName::HeaderLine, "cannot be used for a file without a header")
             }
+            _ if self.as_written && self.extended_json => {
+                refused(OptionName::ExtendedJson, "cannot be used for JSON that is imported as it is written")
+            }
             _ => Ok(()),
         }
+    }
+
+    /// Whether a field is read.
+    pub fn wants(&self, field: &str) -> bool {
+        self.fields.is_empty() || self.fields.iter().any(|wanted| wanted == field)
+    }
+
+    /// The declared column that receives a field. See [`DeclaredColumns::for_field`].
+    pub fn declared_column(&self, field: &str, has_field: impl Fn(&str) -> bool) -> Option<&DeclaredColumn> {
+        self.destination.as_ref()?.columns().for_field(field, has_field)
     }
 }
 
@@ -147,6 +174,10 @@ pub struct ExportedCells {
     pub text_columns: Vec<String>,
     /// Columns that contain text and other values.
     pub mixed_columns: Vec<String>,
+    /// Declared columns, whose values are written as SQL prints them.
+    pub declared_columns: Vec<String>,
+    /// Columns of a workbook whose values are written as JSON.
+    pub json_columns: Vec<String>,
     /// Whether text that a spreadsheet would treat as a formula begins with an apostrophe.
     pub has_text_marks: bool,
     /// The checksum of the file. A file with another one was edited, so its cells are read like those
@@ -163,6 +194,11 @@ pub struct Description {
     pub separator: Option<char>,
     /// The columns of a table with the names of their types.
     pub columns: Vec<(String, &'static str)>,
+    /// The columns of a table that have no values, so that their type says nothing.
+    pub empty_columns: Vec<String>,
+    /// The columns whose values only stay exact if the table declares them like this. They are read that way if it
+    /// [is new](Destination::planned).
+    pub needed_columns: Vec<DeclaredColumn>,
     /// The sheet of a workbook.
     pub sheet: Option<String>,
     /// The field that was the primary key where the file comes from. It is known after the first document.
@@ -186,6 +222,7 @@ pub struct Rows {
     fields: HashSet<String>,
     from_line: u64,
     nesting_depth_max: Option<usize>,
+    conversion: Option<Conversion>,
 }
 
 /// Reads the documents of one format.
@@ -218,8 +255,11 @@ impl Rows {
                 Box::new(JsonRows::open(name, source, format, options)?)
             }
         };
+        let destination = options.destination.as_ref().filter(|_| !options.as_written);
+        let columns = destination.map(|destination| destination.columns_with(reader.description()));
         Ok(Self {
             name: name.to_owned(),
+            conversion: columns.filter(|columns| !columns.is_empty()).map(Conversion::new),
             reader,
             format,
             fields: options.fields.iter().cloned().collect(),
@@ -239,8 +279,8 @@ impl Rows {
         }
     }
 
-    /// Checks the depth of a document, and removes the fields that are not wanted.
-    fn selected(&self, mut row: Row) -> Result<Row, FileError> {
+    /// Checks the depth of a document, removes the fields that are not wanted, and converts the declared ones.
+    fn selected(&mut self, mut row: Row) -> Result<Row, FileError> {
         if let Some(depth_max) = self.nesting_depth_max.filter(|depth_max| row.document.depth() > *depth_max)
         {
             let text = format!("the document has more than {depth_max} levels");
@@ -249,6 +289,10 @@ impl Rows {
         if let Some(object) = row.document.as_object().filter(|_| !self.fields.is_empty()) {
             row.document =
                 Datum::object(object.iter().filter(|(name, _)| self.fields.contains(name.as_str())));
+        }
+        if let Some(conversion) = &mut self.conversion {
+            let converted = conversion.document(row.document, row.line);
+            row.document = converted.map_err(|text| FileError::line(&self.name, row.line, text))?;
         }
         Ok(row)
     }
@@ -266,6 +310,13 @@ impl Rows {
     /// Messages about results that users may not expect. Those about a table are known at once.
     /// Those about JSON cover the documents that were read so far.
     pub fn notes(&self) -> Vec<Message> {
-        self.reader.notes()
+        let mut notes = self.reader.notes();
+        if let Some(conversion) = &self.conversion {
+            let names = self.description().columns.iter().map(|(name, _)| name.as_str());
+            let names: Vec<&str> =
+                names.filter(|name| self.fields.is_empty() || self.fields.contains(*name)).collect();
+            notes.extend(conversion.notes(&names));
+        }
+        notes
     }
 }

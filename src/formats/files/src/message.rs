@@ -38,6 +38,8 @@ pub enum OptionName {
     KeyField,
     /// [`ReadOptions::as_written`](crate::ReadOptions::as_written)
     AsWritten,
+    /// [`ReadOptions::extended_json`](crate::ReadOptions::extended_json)
+    ExtendedJson,
 }
 
 impl OptionName {
@@ -58,6 +60,7 @@ impl OptionName {
             Self::Documents => "documents",
             Self::KeyField => "key_field",
             Self::AsWritten => "as_written",
+            Self::ExtendedJson => "extended_json",
         }
     }
 }
@@ -120,6 +123,11 @@ impl Advice {
     /// Suggests that JSON is imported as it is written.
     pub(crate) fn as_written(purpose: &str) -> Self {
         Self::new(OptionName::AsWritten, SettingValue::On, purpose)
+    }
+
+    /// Suggests that MongoDB's types are converted.
+    pub(crate) fn extended_json() -> Self {
+        Self::new(OptionName::ExtendedJson, SettingValue::On, "convert them")
     }
 
     /// Suggests that the user names the encoding.

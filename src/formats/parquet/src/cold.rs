@@ -7,7 +7,7 @@ use photondb_datum::json::{self, ParseLimits};
 use photondb_datum::{Datum, Text, packed};
 
 use crate::footer::Footer;
-use crate::values::{object, parse_json};
+use crate::values::{object, parse_exact_json};
 
 const MANIFEST_KEY: &str = "photondb.1";
 const REST: &str = "_rest";
@@ -57,7 +57,7 @@ fn unpack(cell: Datum) -> Option<Datum> {
     let document =
         packed::decode(bytes).ok().filter(|value| value.depth() <= ParseLimits::default().depth_max)?;
     remaining_bytes(&document, length)?;
-    parse_json(&json::to_string(&document).ok()?).ok().filter(|value| value.as_object().is_some())
+    parse_exact_json(&json::to_string(&document).ok()?).ok().filter(|value| value.as_object().is_some())
 }
 
 /// Subtracts the minimum size of a value. This fails early if damaged offsets make its parts overlap.

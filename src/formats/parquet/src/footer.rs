@@ -7,11 +7,15 @@ use arrow::datatypes::{DataType, FieldRef, Fields, Schema, TimeUnit};
 use parquet::arrow::arrow_reader::{ArrowReaderMetadata, ArrowReaderOptions};
 use parquet::basic::{ConvertedType, Type as PhysicalType};
 use parquet::errors::ParquetError;
+use parquet::file::metadata::{FileMetaData, ParquetMetaData, ParquetStatisticsPolicy};
 use parquet::file::reader::ChunkReader;
 use parquet::schema::types::{ColumnDescPtr, SchemaDescriptor, Type, TypePtr};
 use photondb_datum::Datum;
 
 use crate::values::parse_json;
+
+/// Length of the signature with which a file begins. No page can begin before its end.
+const SIGNATURE_BYTES: i64 = 4;
 
 /// The metadata of a file.
 pub struct Footer {
@@ -23,16 +27,16 @@ pub struct Footer {
 impl Footer {
     /// Reads the end of a file.
     pub fn read(file: &impl ChunkReader) -> Result<Self, ParquetError> {
-        let mut metadata = ArrowReaderMetadata::load(file, ArrowReaderOptions::new())?;
+        let mut metadata = ArrowReaderMetadata::load(file, without_statistics())?;
         let leaves = metadata.parquet_schema().columns().to_vec();
         if leaves.iter().any(|leaf| leaf.converted_type() == ConvertedType::INTERVAL) {
             let schema =
                 SchemaDescriptor::new(with_raw_intervals(&metadata.parquet_schema().root_schema_ptr())?);
-            metadata = ArrowReaderMetadata::load(
-                file,
-                ArrowReaderOptions::new().with_parquet_schema(Arc::new(schema)),
-            )?;
+            metadata =
+                ArrowReaderMetadata::load(file, without_statistics().with_parquet_schema(Arc::new(schema)))?;
         }
+        let repaired = Arc::new(repaired(metadata.metadata())?);
+        metadata = ArrowReaderMetadata::try_new(repaired, ArrowReaderOptions::new())?;
         let mut rest = leaves.iter();
         let fields: Fields =
             metadata.schema().fields().iter().map(|field| decoded_field(field, &mut rest)).collect();
@@ -49,6 +53,39 @@ impl Footer {
         let text = entries.iter().find(|entry| entry.key == key)?.value.as_ref()?;
         Some(parse_json(text).ok()?.get(array)?.as_array()?.iter().collect())
     }
+}
+
+/// All rows are read, so statistics are of no use.
+fn without_statistics() -> ArrowReaderOptions {
+    ArrowReaderOptions::new()
+        .with_column_stats_policy(ParquetStatisticsPolicy::SkipAll)
+        .with_encoding_stats_policy(ParquetStatisticsPolicy::SkipAll)
+        .with_size_stats_policy(ParquetStatisticsPolicy::SkipAll)
+}
+
+/// Corrects what some writers get wrong, and other readers ignore: the number of all rows, and the offset 0 for a
+/// dictionary that does not exist.
+fn repaired(metadata: &ParquetMetaData) -> Result<ParquetMetaData, ParquetError> {
+    let mut groups = metadata.row_groups().to_vec();
+    for chunk in groups.iter_mut().flat_map(|group| group.columns_mut()) {
+        if chunk.dictionary_page_offset().is_some_and(|offset| offset < SIGNATURE_BYTES) {
+            *chunk = chunk.clone().into_builder().set_dictionary_page_offset(None).build()?;
+        }
+    }
+    let rows = groups
+        .iter()
+        .try_fold(0_i64, |rows, group| rows.checked_add(group.num_rows()).filter(|sum| *sum >= rows));
+    let file = metadata.file_metadata();
+    let rows = rows.filter(|rows| *rows >= file.num_rows());
+    let file = FileMetaData::new(
+        file.version(),
+        rows.ok_or_else(|| ParquetError::General("its row groups lack some of its rows".to_owned()))?,
+        file.created_by().map(str::to_owned),
+        file.key_value_metadata().cloned(),
+        file.schema_descr_ptr(),
+        file.column_orders().cloned(),
+    );
+    Ok(ParquetMetaData::new(file, groups))
 }
 
 /// Removes the leaves of a field from the start of `leaves`, and returns them.

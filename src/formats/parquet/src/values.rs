@@ -1,39 +1,73 @@
 //! Converting the values of Arrow to those of ReQL.
 
+use std::collections::HashSet;
+
 use arrow::array::{Array, AsArray, StructArray};
 use arrow::datatypes::{
-    DataType, Date32Type, Date64Type, Float32Type, Float64Type, Int32Type, Int64Type, TimeUnit,
-    TimestampMicrosecondType, TimestampMillisecondType, TimestampNanosecondType, TimestampSecondType,
+    DataType, Date32Type, Date64Type, Float32Type, Float64Type, Int32Type, Int64Type, Time64MicrosecondType,
+    TimeUnit, TimestampMicrosecondType, TimestampMillisecondType, TimestampNanosecondType,
+    TimestampSecondType,
 };
 use arrow::util::display::array_value_to_string;
 use parquet::basic::{ConvertedType, LogicalType};
-use parquet::schema::types::ColumnDescPtr;
+use parquet::schema::types::{ColumnDescPtr, ColumnPath};
 use photondb_datum::json::{self, ParseLimits};
 use photondb_datum::pseudo::{TIME_ZONE_UTC, time};
 use photondb_datum::{Datum, ObjectBuilder, Text};
-use photondb_files::{Message, Occurrences, exact_number, quote_long_integers};
+use photondb_files::{Message, Occurrences, exact_number, quote_long_integers, rounded_time};
+use photondb_sql_value::datetime::DAY_US;
+use photondb_sql_value::stored::{MAX_EXACT_INTEGER, to_datum};
+use photondb_sql_value::{Json, Kind, Value};
 use uuid::Uuid;
 
 use crate::footer::take_leaves;
 
 const DAY_SECONDS: f64 = 86_400.0;
 
+/// What the table does with the values of a column.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Receiver {
+    /// It stores them as they are, so they must be values of ReQL.
+    #[default]
+    Field,
+    /// It gets a column with their type, which takes long numbers as strings, and microseconds.
+    NeededColumn,
+    /// It has such a column already. A value that cannot be stored is an error, as in SQL.
+    DeclaredColumn,
+    /// It has a column of JSON, in which the JSON value `null` differs from a missing one.
+    JsonColumn,
+}
+
+impl Receiver {
+    /// Whether it takes long numbers as strings, and times with microseconds.
+    pub fn is_exact(self) -> bool {
+        matches!(self, Self::NeededColumn | Self::DeclaredColumn)
+    }
+}
+
 /// Converts values, and counts those that change.
 #[derive(Default)]
 pub struct Converter {
     /// Whether `bigint` and `numeric` get the forms in which declared columns store them.
     has_declared_numbers: bool,
+    /// Whether the JSON in the file was written from values of ReQL.
+    has_own_json: bool,
+    /// The primitive columns of which all numbers become strings.
+    text_leaves: HashSet<ColumnPath>,
+    /// The receiver of the column that is being converted.
+    pub receiver: Receiver,
     line: u64,
     long_numbers: Occurrences,
     non_finite: Occurrences,
     infinite_times: Occurrences,
     fine_times: Occurrences,
+    nanoseconds: Occurrences,
 }
 
 impl Converter {
     /// Creates a converter for one file.
-    pub fn new(has_declared_numbers: bool) -> Self {
-        Self { has_declared_numbers, ..Self::default() }
+    pub fn new(has_declared_numbers: bool, has_own_json: bool, text_leaves: HashSet<ColumnPath>) -> Self {
+        Self { has_declared_numbers, has_own_json, text_leaves, ..Self::default() }
     }
 
     /// Returns the number of the next row, from 1.
@@ -51,12 +85,12 @@ impl Converter {
             DataType::Null => Datum::Null,
             DataType::Boolean => Datum::Bool(array.as_boolean().value(at)),
             DataType::Int32 => Datum::Number(array.as_primitive::<Int32Type>().value(at).into()),
-            DataType::Float64 => self.float(array.as_primitive::<Float64Type>().value(at)),
+            DataType::Float64 => self.float(array.as_primitive::<Float64Type>().value(at))?,
             DataType::Float32 if array.as_primitive::<Float32Type>().value(at).fract() == 0.0 => {
-                self.float(array.as_primitive::<Float32Type>().value(at).into())
+                self.float(array.as_primitive::<Float32Type>().value(at).into())?
             }
             // By way of the text, 0.1 does not become 0.10000000149.
-            DataType::Float16 | DataType::Float32 => self.float(text()?.parse().unwrap_or(f64::NAN)),
+            DataType::Float16 | DataType::Float32 => self.float(text()?.parse().unwrap_or(f64::NAN))?,
             DataType::Int64 if self.has_declared_numbers => {
                 bigint(array.as_primitive::<Int64Type>().value(at))
             }
@@ -65,6 +99,12 @@ impl Converter {
             {
                 Datum::string(text()?)
             }
+            kind if kind.is_numeric() && self.is_text(leaves) => Datum::string(text()?),
+            DataType::Int64
+                if array.as_primitive::<Int64Type>().value(at).unsigned_abs() <= MAX_EXACT_INTEGER =>
+            {
+                Datum::Number(array.as_primitive::<Int64Type>().value(at) as f64)
+            }
             kind if kind.is_numeric() => self.exact(text()?),
             DataType::Utf8 => Datum::string(array.as_string::<i32>().value(at)),
             DataType::Binary => binary(array.as_binary::<i32>().value(at)),
@@ -72,13 +112,19 @@ impl Converter {
             DataType::BinaryView => binary(array.as_binary_view().value(at)),
             DataType::FixedSizeBinary(_) => binary(array.as_fixed_size_binary().value(at)),
             DataType::Date32 => match array.as_primitive::<Date32Type>().value(at) {
-                days if days.saturating_abs() == i32::MAX => self.infinite_time(),
+                days if days.saturating_abs() == i32::MAX => self.infinite_time()?,
                 days => time(f64::from(days) * DAY_SECONDS, TIME_ZONE_UTC),
             },
             DataType::Date64 => {
                 time(array.as_primitive::<Date64Type>().value(at) as f64 / 1000.0, TIME_ZONE_UTC)
             }
-            DataType::Timestamp(unit, _) => self.timestamp(array, at, *unit),
+            DataType::Timestamp(unit, _) => self.timestamp(array, at, *unit)?,
+            // Arrow cannot print the end of the day, which SQL allows.
+            DataType::Time64(TimeUnit::Microsecond)
+                if array.as_primitive::<Time64MicrosecondType>().value(at) == DAY_US =>
+            {
+                Datum::from("24:00:00")
+            }
             DataType::List(_) => self.items(&array.as_list::<i32>().value(at), leaves)?,
             DataType::Struct(_) => self.fields(array.as_struct(), at, leaves)?,
             DataType::Map(..) => self.entries(&array.as_map().value(at), leaves)?,
@@ -92,10 +138,18 @@ impl Converter {
         }
     }
 
-    fn json(&mut self, text: &str) -> Result<Datum, String> {
-        // The JSON of the cold tier was written from numbers of ReQL.
-        if self.has_declared_numbers {
-            return parse_json(text);
+    fn is_text(&self, leaves: &[ColumnDescPtr]) -> bool {
+        !self.text_leaves.is_empty() && matches!(leaves, [leaf] if self.text_leaves.contains(leaf.path()))
+    }
+
+    /// Parses JSON. Returns a message if it is invalid.
+    pub fn json(&mut self, text: &str) -> Result<Datum, String> {
+        if self.receiver == Receiver::JsonColumn && text.trim() == "null" {
+            return to_datum(&Value::Jsonb(Json::Null), Kind::Jsonb.into())
+                .map_err(|error| error.message().to_owned());
+        }
+        if self.has_own_json {
+            return parse_exact_json(text);
         }
         let quoted = quote_long_integers(text.as_bytes(), |integer| {
             self.long_numbers.add(self.line, || integer.to_owned());
@@ -105,42 +159,49 @@ impl Converter {
     }
 
     /// DuckDB writes `infinity` as the highest number of days or ticks.
-    fn infinite_time(&mut self) -> Datum {
+    fn infinite_time(&mut self) -> Result<Datum, String> {
+        if self.receiver == Receiver::DeclaredColumn {
+            return Err("an infinite time cannot be stored".to_owned());
+        }
         self.infinite_times.add(self.line, || "infinity".to_owned());
-        Datum::Null
+        Ok(Datum::Null)
     }
 
-    fn float(&mut self, number: f64) -> Datum {
-        Datum::number(number).unwrap_or_else(|_| {
+    fn float(&mut self, number: f64) -> Result<Datum, String> {
+        Datum::number(number).or_else(|_| {
+            if self.receiver == Receiver::DeclaredColumn {
+                return Err(format!("{number} cannot be stored"));
+            }
             self.non_finite.add(self.line, || number.to_string());
-            Datum::Null
+            Ok(Datum::Null)
         })
     }
 
     fn exact(&mut self, text: String) -> Datum {
         exact_number(&text).unwrap_or_else(|| {
-            self.long_numbers.add(self.line, || text.clone());
+            if !self.receiver.is_exact() {
+                self.long_numbers.add(self.line, || text.clone());
+            }
             Datum::string(text)
         })
     }
 
-    fn timestamp(&mut self, array: &dyn Array, at: usize, unit: TimeUnit) -> Datum {
-        let (ticks, per_second) = match unit {
-            TimeUnit::Second => (array.as_primitive::<TimestampSecondType>().value(at), 1),
-            TimeUnit::Millisecond => (array.as_primitive::<TimestampMillisecondType>().value(at), 1000),
-            TimeUnit::Microsecond => (array.as_primitive::<TimestampMicrosecondType>().value(at), 1_000_000),
-            TimeUnit::Nanosecond => {
-                (array.as_primitive::<TimestampNanosecondType>().value(at), 1_000_000_000)
-            }
-        };
-        if ticks.saturating_abs() == i64::MAX {
+    fn timestamp(&mut self, array: &dyn Array, at: usize, unit: TimeUnit) -> Result<Datum, String> {
+        let Some((microseconds, is_rounded)) = timestamp_microseconds(array, at, unit) else {
             return self.infinite_time();
+        };
+        let example = || format!("{} seconds since 1970", microseconds as f64 / 1e6);
+        if !self.receiver.is_exact() {
+            if is_rounded || microseconds % 1000 != 0 {
+                self.fine_times.add(self.line, example);
+            }
+            return Ok(rounded_time(microseconds));
         }
-        if ticks % per_second * 1000 % per_second != 0 {
-            self.fine_times
-                .add(self.line, || format!("{} seconds since 1970", ticks as f64 / per_second as f64));
+        if is_rounded {
+            self.nanoseconds.add(self.line, example);
         }
-        time(ticks as f64 / per_second as f64, TIME_ZONE_UTC)
+        to_datum(&Value::Timestamp(microseconds), Kind::Timestamptz.into())
+            .map_err(|error| error.message().to_owned())
     }
 
     fn items(&mut self, items: &dyn Array, leaves: &[ColumnDescPtr]) -> Result<Datum, String> {
@@ -180,6 +241,7 @@ impl Converter {
                 .note("numbers with more digits than ReQL holds", "these are imported as strings"),
             self.non_finite.note("numbers that are not finite", "these are imported as null"),
             self.infinite_times.note("times that are not finite", "these are imported as null"),
+            self.nanoseconds.note("times with digits below a microsecond", "these are rounded"),
             self.fine_times.note("times with digits below a millisecond", "these are rounded"),
         ];
         notes.into_iter().flatten().collect()
@@ -199,6 +261,31 @@ pub fn object(mut fields: Vec<(Text, Datum)>) -> Result<Datum, String> {
 pub fn parse_json(text: &str) -> Result<Datum, String> {
     let limits = ParseLimits { array_size_max: usize::MAX, ..ParseLimits::default() };
     json::parse(text.as_bytes(), limits).map_err(|error| error.to_string())
+}
+
+/// The same for JSON that this program has written, in which times may have microseconds.
+pub fn parse_exact_json(text: &str) -> Result<Datum, String> {
+    let limits = ParseLimits { array_size_max: usize::MAX, ..ParseLimits::default() };
+    json::parse_exact(text.as_bytes(), limits).map_err(|error| error.to_string())
+}
+
+/// The microseconds since 1970 of a timestamp, and whether they are rounded. They stay within its second. `None` if
+/// it is infinite or has no such number.
+pub fn timestamp_microseconds(array: &dyn Array, at: usize, unit: TimeUnit) -> Option<(i64, bool)> {
+    let (ticks, factor) = match unit {
+        TimeUnit::Second => (array.as_primitive::<TimestampSecondType>().value(at), 1_000_000),
+        TimeUnit::Millisecond => (array.as_primitive::<TimestampMillisecondType>().value(at), 1000),
+        TimeUnit::Microsecond => (array.as_primitive::<TimestampMicrosecondType>().value(at), 1),
+        TimeUnit::Nanosecond => (array.as_primitive::<TimestampNanosecondType>().value(at), 1),
+    };
+    if ticks.saturating_abs() == i64::MAX {
+        return None;
+    }
+    if unit != TimeUnit::Nanosecond {
+        return Some((ticks.checked_mul(factor)?, false));
+    }
+    let fraction = ((ticks.rem_euclid(1_000_000_000) + 500) / 1000).min(999_999);
+    Some((ticks.div_euclid(1_000_000_000) * 1_000_000 + fraction, ticks % 1000 != 0))
 }
 
 /// A number, or beyond 2^53 a string of 19 digits.

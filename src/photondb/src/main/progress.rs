@@ -60,6 +60,11 @@ impl Progress {
         }
     }
 
+    /// Prints a line about lost data, even if the command is quiet.
+    pub fn warn(&self, text: &str) {
+        self.bar.suspend(|| eprintln!("{}", printable(text)));
+    }
+
     /// Runs `work` while showing the value of a counter that it increases.
     pub fn follow<T>(&self, count: &AtomicU64, work: impl FnOnce() -> T) -> T {
         let (done, before) = (AtomicBool::new(false), self.bar.position());

@@ -1,12 +1,14 @@
 //! Reading documents from JSON text that arrives in parts.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use photondb_archive::{Splitter, Step};
 use photondb_datum::json::{self, ParseLimits};
 use photondb_datum::{Datum, DatumError, Text};
 
-use super::extended::ExtendedJson;
+use super::exact::{has_field, with_exact_values, with_exact_values_of_file};
+use super::extended::{ExtendedJson, unconverted_note};
 use super::features::{FeatureFilter, are_features};
 use super::geometry::Geometries;
 use super::path::{DocumentPath, PathFilter};
@@ -49,8 +51,14 @@ pub struct JsonDocuments {
     non_finite: Occurrences,
     /// Converts MongoDB's Extended JSON, unless documents are imported as they are written.
     extended: Option<ExtendedJson>,
-    /// Whether the text has shown signs of MongoDB, whose relaxed mode does not mark long integers.
+    /// Whether the user has said that the text is from MongoDB.
+    is_extended_requested: bool,
+    /// Whether that, or a document with MongoDB's key, has shown it.
     is_from_mongodb: bool,
+    /// The first type of MongoDB in a document that is not known to be from there.
+    unconverted: Option<&'static str>,
+    /// Whether names and values are not fitted to declared columns.
+    is_as_written: bool,
     /// Removes everything but the array or the map of the documents.
     path_filter: Option<PathFilter>,
     /// The field for the keys of a map.
@@ -90,7 +98,7 @@ impl JsonDocuments {
     /// `name` is the name of the source for errors, and `head` the start of the text.
     pub fn new(name: &str, format: Format, head: &[u8], options: &ReadOptions) -> Self {
         let is_collection = format != Format::Ndjson && options.documents.is_none() && are_features(head);
-        let is_as_written = options.as_written || options.is_export;
+        let is_as_written = options.as_written || options.is_export && !options.extended_json;
         let table_key = options.destination.as_ref().map_or(DEFAULT_KEY, Destination::primary_key);
         let first_bracket = head.iter().find(|byte| matches!(byte, b'{' | b'['));
         let mut splitter = Splitter::new(name);
@@ -116,8 +124,11 @@ impl JsonDocuments {
             count: 0,
             rounded: Occurrences::default(),
             non_finite: Occurrences::default(),
-            extended: (!is_as_written).then(ExtendedJson::default),
-            is_from_mongodb: extended_json_type(head).is_some(),
+            extended: (!is_as_written).then(|| ExtendedJson::new(options.extended_json)),
+            is_extended_requested: options.extended_json,
+            is_from_mongodb: options.extended_json,
+            unconverted: None,
+            is_as_written: options.as_written,
             path_filter: options.documents.clone().map(PathFilter::new),
             key_field: options.key_field.as_deref().unwrap_or(table_key).into(),
             is_key_field_unused: options.key_field.is_some(),
@@ -227,11 +238,12 @@ impl JsonDocuments {
 
     /// Starts again with the documents inside the only one.
     fn open_wrapper(&mut self, HeldWrapper { row, mut text, path }: HeldWrapper) {
-        self.wrapper = Some(wrapper::opened_note(row.document, &path));
+        self.wrapper = Some(wrapper::opened_note(&path));
         self.may_be_wrapper = false;
         self.rounded = Occurrences::default();
         self.non_finite = Occurrences::default();
-        self.extended = Some(ExtendedJson::default());
+        self.extended = Some(ExtendedJson::new(self.is_extended_requested));
+        self.unconverted = None;
         self.path_filter = Some(PathFilter::new(path));
         self.splitter = Splitter::new(&self.name).with_empty_allowed().with_document_bytes_max(text.len());
         self.push(&mut vec![b'\n'; row.line.saturating_sub(1) as usize]);
@@ -255,20 +267,29 @@ impl JsonDocuments {
     fn read_document(&mut self) -> Result<Row, FileError> {
         let line = self.line();
         let text = self.splitter.document();
-        self.is_from_mongodb = self.is_from_mongodb
-            || self.count == 0 && begins_with_mongodb_key(text)
-            || extended_json_type(text).is_some();
-        let extended = self.extended.as_mut().filter(|_| self.is_from_mongodb);
-        let quoted = extended.map(|extended| extended.quote_long_integers(text, line));
-        let mut document = self.parse(quoted.as_deref()).map_err(|error| self.with_path_advice(error))?;
-        if let Some(extended) = self.extended.as_mut().filter(|_| quoted.is_some()) {
-            document = extended.document(document, line).map_err(|text| {
-                FileError::advised(
-                    &self.name,
-                    line,
-                    Message::new(text).with(Advice::as_written("keep the objects")),
-                )
-            })?;
+        if self.extended.is_some() && !self.is_from_mongodb {
+            let kind = extended_json_type(text);
+            self.is_from_mongodb = self.count == 0 && begins_with_mongodb_key(text)
+                || kind.is_some() && has_field(text, MONGODB_KEY);
+            self.unconverted = self.unconverted.or(kind.filter(|_| !self.is_from_mongodb));
+        }
+        let exact = match self.destination.as_ref().map(Destination::columns) {
+            Some(columns) if columns.is_empty() => Cow::Borrowed(text),
+            Some(columns) if self.is_as_written => with_exact_values(text, columns),
+            Some(columns) => with_exact_values_of_file(text, columns),
+            None => Cow::Borrowed(text),
+        };
+        let replacement = match (self.extended.as_mut().filter(|_| self.is_from_mongodb), exact) {
+            // The relaxed mode does not mark long integers.
+            (Some(extended), exact) => Some(extended.quote_long_integers(&exact, line)),
+            (None, Cow::Owned(exact)) => Some(exact),
+            (None, Cow::Borrowed(_)) => None,
+        };
+        let mut document =
+            self.parse(replacement.as_deref()).map_err(|error| self.with_path_advice(error))?;
+        if let Some(extended) = self.extended.as_mut().filter(|_| self.is_from_mongodb) {
+            document =
+                extended.document(document, line).map_err(|text| FileError::line(&self.name, line, text))?;
         }
         if let Some(geometries) = &mut self.geometries {
             document = geometries.convert(document, line);
@@ -350,6 +371,7 @@ impl JsonDocuments {
             self.non_finite
                 .note("documents with numbers that JSON cannot express", "these are imported as null"),
             self.wrapper.clone(),
+            self.unconverted.map(unconverted_note),
             self.path_filter.as_ref().and_then(PathFilter::note),
             self.is_key_field_unused.then(|| {
                 Message::new(format!("`{}` gets no keys, because no map is read", self.key_field))

@@ -4,7 +4,7 @@ use photondb_datum::pseudo::{TIME_ZONE_UTC, decode_base64, parse_iso8601, time};
 use photondb_datum::{Datum, Object};
 use uuid::Uuid;
 
-use super::lexer::{Lexeme, Lexer};
+use super::exact::quote_numbers;
 use crate::exact::exact_number;
 use crate::message::{Advice, Message, Occurrences, excerpt};
 
@@ -14,7 +14,10 @@ const UUID_SUBTYPE: u8 = 4;
 /// Converts documents, and counts the values that have no equal in ReQL.
 #[derive(Default)]
 pub struct ExtendedJson {
+    /// Whether an invalid value is an error, instead of staying an object.
+    is_requested: bool,
     line: u64,
+    invalid: Occurrences,
     converted: Occurrences,
     long_numbers: Occurrences,
     non_finite: Occurrences,
@@ -22,6 +25,11 @@ pub struct ExtendedJson {
 }
 
 impl ExtendedJson {
+    /// `is_requested` says whether the user has asked for the conversion.
+    pub fn new(is_requested: bool) -> Self {
+        Self { is_requested, ..Self::default() }
+    }
+
     /// Whether a value was converted so far.
     pub fn is_used(&self) -> bool {
         !self.converted.is_empty()
@@ -81,6 +89,10 @@ impl ExtendedJson {
             }
             _ => return Ok(None),
         };
+        if converted.is_none() && !self.is_requested {
+            self.invalid.add(self.line, || name.to_string());
+            return Ok(None);
+        }
         self.converted.add(self.line, || name.to_string());
         let invalid = || {
             format!(
@@ -132,38 +144,25 @@ impl ExtendedJson {
                 .note("numbers with more digits than ReQL holds", "these are imported as strings"),
             self.non_finite.note("numbers that are not finite", "these are imported as null"),
             self.unconverted.note("values of MongoDB for which ReQL has no type", "these stay objects"),
+            self.invalid.note("values that are not valid in MongoDB's Extended JSON", "these stay objects"),
         ];
         notes.into_iter().flatten()
     }
 }
 
-/// Puts quotes around the integers of a JSON text that are beyond 2^53, if `is_quoted` accepts them.
-pub fn quote_long_integers(text: &[u8], mut is_quoted: impl FnMut(&str) -> bool) -> Vec<u8> {
-    let mut quoted = Vec::with_capacity(text.len() + 1);
-    let mut lexer = Lexer::default();
-    let mut word_start = 0;
-    // The blank ends a text that is only a number.
-    for byte in text.iter().chain(b" ") {
-        let is_word = lexer.push(*byte) == Lexeme::Plain && !b",:[]{}".contains(byte);
-        if !is_word {
-            if long_integer(&quoted[word_start..]).is_some_and(&mut is_quoted) {
-                quoted.insert(word_start, b'"');
-                quoted.push(b'"');
-            }
-            word_start = quoted.len() + 1;
-        }
-        quoted.push(*byte);
-    }
-    quoted.pop();
-    quoted
+/// The note for a text that has a type of MongoDB, such as `$date`, and is imported as it is written.
+pub fn unconverted_note(kind: &str) -> Message {
+    Message::new(format!("values in MongoDB's Extended JSON, such as {kind}, stay objects"))
+        .with(Advice::extended_json())
 }
 
-fn long_integer(word: &[u8]) -> Option<&str> {
-    if word.len() <= f64::DIGITS as usize {
-        return None;
-    }
-    let is_integer = word.strip_prefix(b"-").unwrap_or(word).iter().all(u8::is_ascii_digit);
-    str::from_utf8(word).ok().filter(|word| is_integer && exact_number(word).is_none())
+/// Puts quotes around the integers of a JSON text that are beyond 2^53, if `is_quoted` accepts them.
+pub fn quote_long_integers(text: &[u8], mut is_quoted: impl FnMut(&str) -> bool) -> Vec<u8> {
+    quote_numbers(text, |number| is_long_integer(number) && is_quoted(number))
+}
+
+fn is_long_integer(number: &str) -> bool {
+    number.len() > f64::DIGITS as usize && !number.contains(['.', 'e', 'E']) && exact_number(number).is_none()
 }
 
 fn date(inner: &Datum) -> Option<Datum> {

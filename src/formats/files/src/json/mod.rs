@@ -1,6 +1,7 @@
 //! Reading documents from JSON files in any supported arrangement.
 
 mod documents;
+mod exact;
 mod extended;
 mod features;
 mod geometry;
@@ -15,6 +16,7 @@ use std::io::Read;
 use photondb_datum::json::{self, ParseLimits};
 use photondb_datum::{Datum, DatumError};
 
+pub use exact::{may_lose_digits, quote_numbers, with_exact_values};
 pub use extended::quote_long_integers;
 pub use features::are_features;
 pub use path::DocumentPath;
@@ -22,7 +24,7 @@ pub use scan::{has_more_values, rounded_number};
 
 use crate::error::FileError;
 use crate::format::refuse_other_language;
-use crate::message::{Advice, Message, OptionName};
+use crate::message::Message;
 use crate::source::Source;
 use crate::text::{Encoding, TextReader, Transcoder};
 use crate::{Description, Format, ReadOptions, Row, RowReader};
@@ -115,11 +117,7 @@ pub fn notes_on_json(text: &[u8], value: &Datum, primary_key: &str) -> Vec<Messa
         notes = documents.notes();
     }
     if let Some(kind) = scan::extended_json_type(text) {
-        let advice = Advice::set(OptionName::Format, Format::Json.name(), "convert them");
-        notes.push(
-            Message::new(format!("values in MongoDB's Extended JSON, such as {kind}, stay objects"))
-                .with(advice),
-        );
+        notes.push(extended::unconverted_note(kind));
     }
     notes.extend(wrapper::note(value, &wrapper::collections(value, Some(primary_key))));
     notes

@@ -4,6 +4,7 @@ use photondb_datum::json::{self, ParseLimits};
 use photondb_datum::pseudo::{parse_iso8601, time};
 use photondb_datum::{Datum, Text};
 
+use super::declared::DeclaredCells;
 use super::facts::{is_missing, is_null};
 use super::moment::{DAYS_TO_1904, DateOrder, TIME_ZONE_DEFAULT, WrittenTime, compact_time, serial_time};
 use super::number::{DecimalMark, WrittenNumber, split_unit};
@@ -52,16 +53,23 @@ pub struct Column {
     pub has_nulls: bool,
     /// The common unit of all its numbers, such as `kg`.
     pub unit: String,
+    /// Whether `""` is an empty string, because the file has no quotes where a value is missing.
+    pub has_empty_texts: bool,
+    /// How it is read if the table declares it. `reading` then only has the conventions of the file.
+    pub declared: Option<DeclaredCells>,
 }
 
 impl Column {
     /// The value of a cell. Surrounding spaces are removed, except from text in quotes. `None` for
     /// an empty cell. Returns a message if it is invalid.
     pub fn value(&self, cell: &str, is_quoted: bool) -> Result<Option<Datum>, String> {
+        if let Some(declared) = &self.declared {
+            return declared.value(self, cell, is_quoted);
+        }
         let is_text = self.reading == Reading::Text;
         let cell = if is_text && is_quoted { cell } else { trimmed(cell) };
         if cell.is_empty() {
-            return Ok(None);
+            return Ok((is_text && is_quoted && self.has_empty_texts).then(|| Datum::from("")));
         }
         if !self.is_given && (!is_text || self.has_nulls) && is_null(cell) {
             return Ok(Some(Datum::Null));

@@ -53,7 +53,7 @@ pub struct Ambiguity {
 impl Conventions {
     /// Determines the conventions that are not specified, from columns that can only be interpreted
     /// in one way.
-    pub fn learn(&mut self, columns: &[ColumnFacts]) {
+    pub fn learn(&mut self, columns: &[&ColumnFacts]) {
         if self.decimal.is_none() {
             let one_way = |facts: &ColumnFacts| {
                 let numbers = &facts.numbers;
@@ -67,8 +67,10 @@ impl Conventions {
                 }
             };
             // Codes such as 192.168.100.200 say nothing about the numbers of the file.
-            let numbers =
-                columns.iter().filter(|facts| facts.are_numbers() && likely_code(facts, false).is_none());
+            let numbers = columns
+                .iter()
+                .copied()
+                .filter(|facts| facts.are_numbers() && likely_code(facts, false).is_none());
             self.decimal = agreed(numbers.filter_map(one_way));
         }
         if self.dates.is_none() {
@@ -80,7 +82,8 @@ impl Conventions {
                 (false, true) => Some(DateOrder::MonthFirst),
                 _ => None,
             };
-            self.dates = agreed(columns.iter().filter(|facts| facts.are_dates()).filter_map(one_way));
+            self.dates =
+                agreed(columns.iter().copied().filter(|facts| facts.are_dates()).filter_map(one_way));
         }
         if self.dates.is_none() && self.decimal == Some(DecimalMark::Comma) {
             // Countries that write the month first use decimal points.
@@ -188,6 +191,18 @@ impl Conventions {
                 Reading::Time(self.date_order(name, facts)?.unwrap_or(DateOrder::DayFirst), numbers)
             }
         })
+    }
+
+    /// The conventions of the cells in a column that the table declares. Where the file leaves no room for others,
+    /// they are those of SQL.
+    pub fn declared(&self, name: &str, kind: ColumnType, facts: &ColumnFacts) -> Result<Reading, Ambiguity> {
+        if kind != ColumnType::Number {
+            return self.given(name, kind, facts);
+        }
+        let has_unit = facts.values > 0 && facts.with_unit == facts.values;
+        let numbers = if has_unit { &facts.unit_numbers } else { &facts.numbers };
+        let mark = self.decimal_mark(name, numbers, false)?.or(self.decimal);
+        Ok(Reading::Number(mark.unwrap_or(DecimalMark::Point)))
     }
 
     /// The decimal mark that is valid for all numbers of a column. `None` if there is none.
@@ -305,6 +320,11 @@ pub fn time_notes(name: &str, facts: &ColumnFacts, order: DateOrder) -> impl Ite
     years.into_iter().chain(digits).map(|text| Message::new(text).with(Advice::keep_text(name)))
 }
 
+/// The note about years with two digits in a column of times.
+pub fn short_year_note(name: &str, facts: &ColumnFacts, order: DateOrder) -> Option<Message> {
+    short_year(name, facts.short_year.as_deref()?, order).map(Message::new)
+}
+
 /// Explains how a date with a year of two digits is read.
 fn short_year(name: &str, Sample { text, line }: &Sample, order: DateOrder) -> Option<String> {
     let time = WrittenTime::read(text)?;
@@ -349,10 +369,8 @@ fn are_within(facts: &ColumnFacts, range: &RangeInclusive<f64>) -> bool {
 
 /// The note for a column of numbers whose name and range suggest dates.
 pub fn serial_dates_note(name: &str, facts: &ColumnFacts) -> Option<Message> {
-    (are_within(facts, &SERIAL_RANGE_LIKELY) && (may_contain_dates(name) || contains_dates(name))).then(
-        || {
-            Message::new(format!("`{name}` contains numbers that could be spreadsheet dates"))
-                .with(Advice::column_type(name, ColumnType::Time, "import them as times"))
-        },
-    )
+    (are_within(facts, &SERIAL_RANGE_LIKELY) && may_contain_dates(name)).then(|| {
+        Message::new(format!("`{name}` contains numbers that could be spreadsheet dates"))
+            .with(Advice::column_type(name, ColumnType::Time, "import them as times"))
+    })
 }

@@ -103,6 +103,16 @@ fn named_separator(text: &str) -> Option<u8> {
     }
 }
 
+/// The separator with which all cells of the first row are known names.
+pub fn separator_of_names(text: &str, separator: Option<u8>, is_known: impl Fn(&str) -> bool) -> Option<u8> {
+    let candidates = separator.map_or(SEPARATORS.to_vec(), |separator| vec![separator]);
+    candidates.into_iter().find(|separator| {
+        let mut names = Record::default();
+        Records::new("", text.as_bytes(), *separator).read(&mut names).unwrap_or(false)
+            && names.exact_cells().all(|(name, _)| is_known(name) || is_known(trimmed(name)))
+    })
+}
+
 /// The start of a table in a text.
 #[derive(Clone, Copy)]
 struct Head<'a> {

@@ -18,7 +18,7 @@ const CODE_NAMES: [&str; 14] = [
     "ean",
     "ssn",
 ];
-/// Words in the names of columns that contain dates.
+/// Words in the names of columns that often contain dates.
 const DATE_NAMES: [&str; 14] = [
     "date",
     "day",
@@ -35,6 +35,9 @@ const DATE_NAMES: [&str; 14] = [
     "duedate",
     "at",
 ];
+/// Words that make a name with such a word that of an amount, as in `sales_to_date`.
+const AMOUNT_WORDS: [&str; 12] =
+    ["per", "by", "to", "each", "count", "total", "sum", "amount", "number", "num", "avg", "average"];
 /// Words in the names of columns that may contain dates or amounts.
 const EVENT_NAMES: [&str; 32] = [
     "created",
@@ -81,14 +84,26 @@ pub fn contains_codes(name: &str) -> bool {
     has_word(name, &CODE_NAMES)
 }
 
-/// Whether the name is that of dates.
+/// Whether the name leaves no doubt that it is that of dates, as `order_date` and `created_at` do.
+/// `visitors_per_day`, `birth_weight` and `valued_at` do not.
 pub fn contains_dates(name: &str) -> bool {
-    has_word(name, &DATE_NAMES)
+    let words = words(name);
+    let words: Vec<&str> = words.iter().map(String::as_str).collect();
+    let is_event = |word: &&str| EVENT_NAMES.contains(word) && !["sold", "paid"].contains(word);
+    match words.as_slice() {
+        _ if words.iter().any(|word| AMOUNT_WORDS.contains(word)) => false,
+        [event, "at"] | ["date", event] if is_event(event) => true,
+        [.., "at" | "birth"] => words.starts_with(&["date"]),
+        [_, .., "day" | "born"] => false,
+        ["date", "of", ..] | ["fecha", "de", ..] => true,
+        [.., last] => DATE_NAMES.contains(last),
+        [] => false,
+    }
 }
 
 /// Whether the name is that of dates or amounts.
 pub fn may_contain_dates(name: &str) -> bool {
-    has_word(name, &EVENT_NAMES)
+    has_word(name, &EVENT_NAMES) || has_word(name, &DATE_NAMES)
 }
 
 /// Whether numbers can be imported without their unit: it is a currency, or the name of the column
@@ -101,8 +116,12 @@ pub fn is_redundant(name: &str, unit: &str) -> bool {
     is_currency || is_percent || has_word(name, &[&word]) || is_symbol && name.contains(unit)
 }
 
-/// Whether a name contains one of these words: `zip_code`, `ZipCode`, `Zip Code`.
-fn has_word(name: &str, words: &[&str]) -> bool {
+fn has_word(name: &str, wanted: &[&str]) -> bool {
+    words(name).iter().any(|word| wanted.contains(&word.as_str()))
+}
+
+/// The words of a name such as `zip_code`, `ZipCode` or `Zip Code`, in lower case.
+fn words(name: &str) -> Vec<String> {
     let mut spaced = String::with_capacity(name.len() + 4);
     let mut was_lower = false;
     for character in name.chars() {
@@ -112,7 +131,8 @@ fn has_word(name: &str, words: &[&str]) -> bool {
         was_lower = character.is_lowercase();
         spaced.extend(character.to_lowercase());
     }
-    spaced.split(|character: char| !character.is_alphabetic()).any(|part| words.contains(&part))
+    let parts = spaced.split(|character: char| !character.is_alphabetic());
+    parts.filter(|part| !part.is_empty()).map(str::to_owned).collect()
 }
 
 #[cfg(test)]
@@ -124,7 +144,20 @@ mod tests {
         for name in ["date", "Start Date", "created_at", "dateOfBirth", "born"] {
             assert!(contains_dates(name), "{name}");
         }
-        for name in ["update", "candidate", "data", "sold", "attempts"] {
+        for name in [
+            "update",
+            "candidate",
+            "data",
+            "sold",
+            "attempts",
+            "visitors_per_day",
+            "sales_to_date",
+            "birth_weight",
+            "valued_at",
+            "day_total",
+            "best_day",
+            "date_count",
+        ] {
             assert!(!contains_dates(name), "{name}");
         }
         assert!(may_contain_dates("sold") && contains_codes("zipCode") && !contains_codes("zipper"));

@@ -2,6 +2,7 @@
 
 mod collisions;
 mod column;
+mod declared;
 mod facts;
 mod inference;
 mod layout;
@@ -22,7 +23,7 @@ use photondb_datum::{Datum, ObjectBuilder};
 
 pub use column::is_formula;
 pub use layout::is_total_label;
-pub use moment::{DAYS_TO_1904, DateOrder, serial_time};
+pub use moment::{DAYS_TO_1904, DateOrder, WrittenTime, serial_time};
 pub use number::{DecimalMark, is_exact};
 pub use records::Delimiter;
 pub use sheet::quote_sheet_text;
@@ -71,6 +72,8 @@ impl TableRows {
         };
         let Survey { table, facts, mut notes } = survey;
         let (columns, column_notes) = typing::columns(name, source, &table, &facts, options, edited)?;
+        let empty = table.names.iter().zip(&facts).filter(|(_, facts)| facts.values == 0);
+        let empty_columns = empty.map(|(name, _)| name.clone()).collect();
         drop(facts);
         notes.extend(column_notes);
         notes.extend(table.encoding.note().filter(|_| options.encoding.is_none()));
@@ -79,6 +82,7 @@ impl TableRows {
             encoding: table.encoding.name(),
             separator: Some(char::from(table.layout.separator)).filter(char::is_ascii),
             columns: described.map(|(column, _)| (column.name.to_string(), column.type_name())).collect(),
+            empty_columns,
             ..Description::default()
         };
         Ok(Self {
@@ -96,16 +100,22 @@ impl TableRows {
         counts_from_1904: bool,
         mut notes: Vec<Message>,
     ) -> Result<Self, FileError> {
+        let json_columns =
+            options.exported.as_ref().map(|cells| cells.json_columns.clone()).unwrap_or_default();
         let options = ReadOptions {
             delimiter: Some(Delimiter::COMMA),
             is_export: false,
             exported: None,
             ..options.clone()
         };
-        let Survey { table, facts, notes: layout_notes } =
+        let Survey { mut table, facts, notes: layout_notes } =
             Survey::new(name, source, Encoding::UTF_8, &options, false)?;
+        table.is_sheet = true;
         // As in an export, types are not inferred from the texts.
-        let options = ReadOptions { exported: Some(ExportedCells::default()), ..options };
+        let options = ReadOptions {
+            exported: Some(ExportedCells { json_columns, ..ExportedCells::default() }),
+            ..options
+        };
         let (mut columns, column_notes) = typing::columns(name, source, &table, &facts, &options, None)?;
         for column in &mut columns {
             if counts_from_1904 && let Reading::Time(order, TimeNumber::Days) = column.reading {
@@ -161,6 +171,7 @@ impl RowReader for TableRows {
         let columns = self.columns.iter().zip(&self.ranks);
         for ((column, rank), (cell, is_quoted)) in columns.zip(self.record.exact_cells()) {
             let value = match &self.exported {
+                Some(_) if column.declared.is_some() => column.value(cell, is_quoted),
                 Some(exported) => Ok(exact_value(column, cell, is_quoted, exported.has_text_marks)),
                 None if self.description.sheet.is_some() => sheet::value(column, cell, is_quoted),
                 None => column.value(cell, is_quoted),
@@ -213,7 +224,7 @@ fn exact_value(column: &Column, cell: &str, is_quoted: bool, has_text_marks: boo
 }
 
 /// How an export has written the cells, if the file was edited since then.
-fn edited<'a>(
+pub fn edited<'a>(
     name: &str,
     source: &mut Source,
     options: &'a ReadOptions,

@@ -52,6 +52,8 @@ pub struct WrittenTime<'a> {
     pub month_first: Option<CivilDate>,
     /// The date as it is written.
     date_text: &'a str,
+    /// The time of day and the zone as they are written.
+    pub time_text: &'a str,
     /// The decimals of the seconds below a millisecond, without zeros at the end. A time cannot hold them.
     pub lost_digits: &'a str,
     /// Seconds since midnight.
@@ -70,7 +72,15 @@ impl<'a> WrittenTime<'a> {
         let (date, rest) = split_date(text)?;
         let (day_first, month_first) = read_date(date)?;
         let (seconds, zone) = read_time(rest)?;
-        Some(Self { day_first, month_first, date_text: date, lost_digits: lost_digits(rest), seconds, zone })
+        Some(Self {
+            day_first,
+            month_first,
+            date_text: date,
+            time_text: rest,
+            lost_digits: lost_digits(rest),
+            seconds,
+            zone,
+        })
     }
 
     /// Whether the year is written without its century.
@@ -102,9 +112,10 @@ impl<'a> WrittenTime<'a> {
         }
     }
 
-    /// The time as a value.
+    /// The time as a value. It is never rounded into the next second, so the end of a day stays in it.
     pub fn value(&self, order: DateOrder) -> Option<Datum> {
-        civil_time(self.date(order)?, 0, 0, self.seconds, self.zone.unwrap_or(TIME_ZONE_DEFAULT)).ok()
+        let seconds = self.seconds.min(self.seconds.floor() + 0.999);
+        civil_time(self.date(order)?, 0, 0, seconds, self.zone.unwrap_or(TIME_ZONE_DEFAULT)).ok()
     }
 }
 

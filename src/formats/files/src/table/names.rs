@@ -5,6 +5,7 @@ use std::collections::{HashMap, HashSet};
 use super::column::without_text_mark;
 use super::facts::ColumnFacts;
 use super::layout::{Layout, clean_name};
+use super::records::trimmed;
 use crate::ReadOptions;
 use crate::error::FileError;
 use crate::message::{Advice, Message, OptionName, SettingValue, excerpt};
@@ -25,7 +26,13 @@ pub fn of_columns(layout: &Layout, options: &ReadOptions) -> Vec<String> {
         (Some(header), Some(exported)) if !exported.has_text_marks => {
             header.exact_cells().map(|(cell, _)| cell.to_owned()).collect()
         }
-        (Some(header), _) => header.cells().map(|cell| clean_name(without_text_mark(cell))).collect(),
+        (Some(header), _) => {
+            let is_declared = |name: &str| options.declared_column(name, |_| false).is_some();
+            let name = |cell: &str| {
+                if is_declared(cell) { cell.to_owned() } else { clean_name(without_text_mark(trimmed(cell))) }
+            };
+            header.exact_cells().map(|(cell, _)| name(cell)).collect()
+        }
     }
 }
 

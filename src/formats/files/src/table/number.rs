@@ -140,6 +140,13 @@ pub fn split_unit(text: &str) -> Option<(&str, String)> {
         .then(|| (unit, number.to_owned()))
 }
 
+/// A number in the usual format of programs, with all its digits. `None` if it is invalid with this decimal mark.
+pub fn plain_number(text: &str, mark: DecimalMark) -> Option<String> {
+    let text: String = text.chars().map(of_usual_width).collect();
+    let (digits, sign) = signed(&text)?;
+    Some(format!("{}{}", if sign == Sign::Minus { "-" } else { "" }, plain(digits, mark)?))
+}
+
 /// Whether a whole number is exact as a double.
 pub fn is_exact(digits: &str) -> bool {
     if digits.len() <= EXACT_DIGITS {

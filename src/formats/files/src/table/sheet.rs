@@ -5,9 +5,10 @@ use photondb_datum::pseudo::{TIME_ZONE_UTC, parse_iso8601};
 
 use super::column::{Column, Reading};
 use super::facts::{ColumnFacts, Example, Sample};
-use super::inference::serial_dates_note;
+use super::inference::{serial_dates_note, time_notes};
 use super::layout::is_total_label;
 use super::meaning::is_redundant;
+use super::moment::DateOrder;
 use super::records::Record;
 use super::survey::{FileRecords, Table};
 use crate::destination::{Destination, type_name};
@@ -43,6 +44,19 @@ fn own_value(cell: &str, is_quoted: bool) -> Option<Datum> {
 
 /// The value of a cell. It is converted if the user has chosen another type for its column.
 pub fn value(column: &Column, cell: &str, is_quoted: bool) -> Result<Option<Datum>, String> {
+    if let Some(declared) = &column.declared {
+        return match own_value(cell, is_quoted) {
+            None => Ok(declared.null()),
+            Some(Datum::String(text)) => column.value(&text, true),
+            // Unlike the value, the text has the microseconds.
+            Some(own)
+                if own.is_time() && (declared.column.has_timestamps() || declared.column.has_texts()) =>
+            {
+                Ok(Some(Datum::string(cell)))
+            }
+            own => Ok(own),
+        };
+    }
     match own_value(cell, is_quoted) {
         Some(own) if column.reading != Reading::Literal && type_name(&own) != Some(column.type_name()) => {
             column.value(own.as_str().unwrap_or(cell), is_quoted)
@@ -131,6 +145,9 @@ impl CellTypes {
             (Some((kind, first)), None) if kind == ColumnType::String.name() && conversion.is_some() => {
                 let text = format!("`{name}` is text, because the workbook stores `{}` as text", first.text);
                 (kind, Some(Message { text, advice: Vec::from_iter(conversion) }))
+            }
+            (Some((kind, _)), None) if kind == ColumnType::Time.name() && facts.fine_time.is_some() => {
+                (kind, time_notes(&column.name, facts, DateOrder::DayFirst).next())
             }
             (Some((kind, _)), None) => {
                 let dates =

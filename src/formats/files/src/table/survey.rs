@@ -1,14 +1,16 @@
 //! The first pass over a table: its layout, which rows are documents, and facts about their cells.
 
+use std::collections::HashSet;
 use std::io::Read;
 
 use photondb_base::limits::VALUE_BYTES_MAX;
 
 use super::facts::ColumnFacts;
-use super::layout::{FENCE, HeaderPlace, Layout, is_total, is_units, may_be_units};
+use super::layout::{FENCE, HeaderPlace, Layout, is_total, is_units, may_be_units, separator_of_names};
 use super::names;
-use super::records::{Delimiter, Record, Records};
+use super::records::{Delimiter, Record, Records, trimmed};
 use crate::ReadOptions;
+use crate::declared::DeclaredColumn;
 use crate::error::FileError;
 use crate::format::refuse_other_language;
 use crate::message::{Advice, Message, Occurrences, OptionName, Setting, SettingValue, excerpt};
@@ -32,6 +34,14 @@ pub struct Table {
     pub names: Vec<String>,
     /// Marks columns without a name and without values.
     pub unused: Vec<bool>,
+    /// For each column, its declaration in the table that receives it.
+    pub declared: Vec<Option<DeclaredColumn>>,
+    /// Whether the file leaves out quotes where it can, so that `""` differs from an empty cell.
+    pub marks_empty_texts: bool,
+    /// Whether it was converted from a workbook.
+    pub is_sheet: bool,
+    /// Whether `""` alone on a line is a row.
+    has_empty_rows: bool,
     /// Lines with units or totals.
     skipped: Vec<u64>,
     all_rows: bool,
@@ -74,10 +84,38 @@ impl Table {
         Ok(false)
     }
 
+    /// Whether blanks around the names show that the file has them for readability.
+    pub fn has_padded_names(&self) -> bool {
+        let mut names = self.layout.header.iter().flat_map(Record::exact_cells);
+        names.any(|(name, is_quoted)| !is_quoted && trimmed(name) != name)
+    }
+
+    /// Whether a record is a valid row of declared columns. It is then imported, whatever it looks like.
+    fn fits(&self, record: &Record) -> bool {
+        let fits = |(declared, (cell, is_quoted)): (&Option<DeclaredColumn>, (&str, bool))| match declared {
+            Some(column) if cell.is_empty() && !is_quoted => column.is_nullable,
+            Some(column) => column.parse(cell).is_ok(),
+            None => self.all_rows,
+        };
+        record.line >= self.layout.first_line
+            && record.len() == self.names.len()
+            && self.declared.iter().any(Option::is_some)
+            && self.declared.iter().zip(record.exact_cells()).all(fits)
+    }
+
     fn kind(&self, record: &Record) -> RecordKind {
+        match self.apparent_kind(record) {
+            RecordKind::Values => RecordKind::Values,
+            _ if self.fits(record) => RecordKind::Values,
+            other => other,
+        }
+    }
+
+    fn apparent_kind(&self, record: &Record) -> RecordKind {
+        let is_empty_text = || self.has_empty_rows && record.exact_cells().eq([("", true)]);
         let Layout { first_line, is_fenced, header, .. } = &self.layout;
         let is_fence = *is_fenced && record.cells().next().is_some_and(|cell| cell.starts_with(FENCE));
-        if record.line < *first_line || record.is_blank() || is_fence {
+        if record.line < *first_line || record.is_blank() && !is_empty_text() || is_fence {
             RecordKind::Ignored
         } else if self.all_rows {
             RecordKind::Values
@@ -161,22 +199,40 @@ impl Survey {
     ) -> Result<Self, FileError> {
         let text = head(name, source, encoding, options)?;
         let is_export = (options.is_export || options.exported.is_some()) && !is_edited;
-        let place = match options.header_line {
+        let mut separator = options.delimiter.map(Delimiter::byte);
+        let mut place = match options.header_line {
             Some(line) => HeaderPlace::Line(line),
             None if options.no_header => HeaderPlace::Nowhere,
             None if is_export => HeaderPlace::Line(1),
             None => HeaderPlace::Unknown,
         };
+        let is_declared = |name: &str| options.declared_column(name, |_| false).is_some();
+        if place != HeaderPlace::Nowhere
+            && options.header_line.is_none()
+            && let Some(found) = separator_of_names(&text, separator, is_declared)
+        {
+            separator = Some(found);
+            place = HeaderPlace::Line(1);
+        }
         if place == HeaderPlace::Unknown && options.delimiter.is_none() {
             refuse_other_language(name, &text)?;
         }
-        let layout = Layout::find(&text, options.delimiter.map(Delimiter::byte), place, source.cancel());
+        let layout = Layout::find(&text, separator, place, source.cancel());
         drop(text);
         check_layout(name, &layout, options)?;
         let mut notes = if options.header_line.is_none() { layout_notes(&layout) } else { Vec::new() };
         notes.extend(replaced_row(&layout, &options.custom_header));
         let names = names::of_columns(&layout, options);
+        let has_plain_names = layout
+            .header
+            .iter()
+            .flat_map(Record::exact_cells)
+            .any(|(name, is_quoted)| !is_quoted && !name.is_empty());
         let mut table = Table {
+            declared: declared_columns(&names, options),
+            marks_empty_texts: has_plain_names,
+            is_sheet: false,
+            has_empty_rows: has_plain_names && names.len() == 1 && !is_export,
             name: name.to_owned(),
             encoding,
             layout,
@@ -194,6 +250,17 @@ impl Survey {
         names::complete(&mut table.names, &mut table.unused, &facts, table.layout.first_line, &mut notes);
         Ok(Self { table, facts, notes })
     }
+}
+
+/// For each name, the column of the table that receives it. A repeated name belongs to none.
+fn declared_columns(names: &[String], options: &ReadOptions) -> Vec<Option<DeclaredColumn>> {
+    let all: HashSet<&str> = names.iter().map(String::as_str).collect();
+    let mut taken = HashSet::new();
+    let declared = names.iter().map(|name| {
+        let column = options.declared_column(name, |other| all.contains(other))?;
+        (options.wants(name) && taken.insert(name)).then(|| column.clone())
+    });
+    declared.collect()
 }
 
 /// The first lines of a text, from which its layout is detected.
@@ -316,6 +383,8 @@ struct OddRecords {
     rules: Occurrences,
     /// Rows of values that begin like comments.
     like_comments: Occurrences,
+    /// Rows of declared columns that repeat their names.
+    like_headers: Occurrences,
     /// Rows of a single cell in a table with more columns, such as footnotes.
     lone_cells: Occurrences,
 }
@@ -329,6 +398,11 @@ impl OddRecords {
             RecordKind::Rule => &mut self.rules,
             RecordKind::Values if table.all_rows => return,
             RecordKind::Values if first().starts_with("# ") => &mut self.like_comments,
+            RecordKind::Values
+                if table.layout.header.as_ref().is_some_and(|header| is_same(header, record)) =>
+            {
+                &mut self.like_headers
+            }
             RecordKind::Values if record.len() == 1 && table.names.len() > 1 => &mut self.lone_cells,
             RecordKind::Values | RecordKind::Ignored => return,
         };
@@ -344,6 +418,8 @@ impl OddRecords {
         let imported = [
             self.like_comments
                 .note("rows that begin like comments", "imported, because they have all columns"),
+            self.like_headers
+                .note("rows that repeat the header", "imported, because they fit the declared columns"),
             self.lone_cells.note("rows with a single cell", "imported, although they may be remarks"),
         ];
         let skipped = skipped.into_iter().flatten().map(|note| note.with(all_rows("import them")));
@@ -373,6 +449,8 @@ fn collect(
             continue;
         }
         table.check(&record)?;
+        table.marks_empty_texts =
+            table.marks_empty_texts || record.exact_cells().any(|cell| cell == ("", false));
         match (&first, &mut last) {
             (None, _) => first = Some(std::mem::take(&mut record)),
             (Some(_), None) => last = Some(std::mem::take(&mut record)),
@@ -399,7 +477,14 @@ fn add_ends(
     notes: &mut Vec<Message>,
 ) {
     let mut add_unless = |is_skipped: bool, record: &Record, what: &str, facts: &mut [ColumnFacts]| {
-        if is_skipped {
+        if is_skipped && table.fits(record) {
+            let text = format!(
+                "line {} looks like {what}: imported, because it fits the declared columns",
+                record.line
+            );
+            notes.push(Message::new(text));
+            add(facts, record);
+        } else if is_skipped {
             table.skipped.push(record.line);
             let note = Message::new(format!("line {} contains {what}: skipped", record.line));
             notes.push(note.with(all_rows("import it")));

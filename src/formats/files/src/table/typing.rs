@@ -4,11 +4,15 @@ use std::collections::{HashMap, HashSet};
 
 use super::collisions::{CollisionSearch, Searched, Verdict};
 use super::column::{Column, Reading};
+use super::declared::{DeclaredCells, kind_of};
 use super::facts::ColumnFacts;
-use super::inference::{Ambiguity, Conventions, time_notes};
+use super::inference::{Ambiguity, Conventions, short_year_note, time_notes};
+use super::meaning::is_redundant;
+use super::number::DecimalMark;
 use super::records::Record;
 use super::spelling::Spellings;
 use super::survey::Table;
+use crate::declared::DeclaredColumn;
 use crate::destination::Destination;
 use crate::error::FileError;
 use crate::message::{Advice, Message, OptionName, SettingValue, excerpt, limited};
@@ -28,6 +32,9 @@ struct Choice {
 /// Everything that decides about types, apart from the cells.
 struct Chooser<'a> {
     options: &'a ReadOptions,
+    table: &'a Table,
+    /// How an export has written the cells, whether or not they were edited.
+    cells: Option<&'a ExportedCells>,
     conventions: Conventions,
     given: HashMap<&'a str, ColumnType>,
     /// How columns are read according to the description of an export.
@@ -46,7 +53,12 @@ pub fn columns(
 ) -> Result<(Vec<Column>, Vec<Message>), FileError> {
     check_names(table, options)?;
     let chooser = Chooser::new(table, facts, options, edited);
-    let choices = table.names.iter().zip(facts).map(|(column, facts)| chooser.choose(column, facts));
+    let choices = table.names.iter().zip(facts).enumerate().map(|(position, (column, facts))| {
+        match table.declared[position].as_ref().filter(|declared| chooser.reads_as(declared, column, facts)) {
+            Some(declared) => chooser.declared(declared, column, facts),
+            None => chooser.choose(column, facts, table.marks_empty_texts && !table.unused[position]),
+        }
+    });
     let mut choices = choices
         .collect::<Result<Vec<Choice>, Ambiguity>>()
         .map_err(|Ambiguity { line, message }| FileError::advised(name, line, message))?;
@@ -100,7 +112,7 @@ fn search_collisions(
 
 impl<'a> Chooser<'a> {
     fn new(
-        table: &Table,
+        table: &'a Table,
         facts: &[ColumnFacts],
         options: &'a ReadOptions,
         edited: Option<&'a ExportedCells>,
@@ -112,17 +124,76 @@ impl<'a> Chooser<'a> {
             separator: table.layout.separator,
             is_export: options.is_export,
         };
-        conventions.learn(facts);
+        // What a column of text contains says nothing about the numbers and dates of the others.
+        let telling = facts.iter().zip(&table.declared).filter(|(_, declared)| {
+            declared
+                .as_ref()
+                .is_none_or(|column| matches!(kind_of(column), ColumnType::Number | ColumnType::Time))
+        });
+        conventions.learn(&telling.map(|(facts, _)| facts).collect::<Vec<_>>());
+        if options.exported.is_some() && !table.is_sheet {
+            conventions.decimal.get_or_insert(DecimalMark::Point);
+        }
+        let cells = options.exported.as_ref().or(edited);
         let mut exported = HashMap::new();
-        if let Some(cells) = options.exported.as_ref().or(edited) {
+        if let Some(cells) = cells {
+            exported.extend(cells.json_columns.iter().map(|name| (name.as_str(), Reading::Json)));
             exported.extend(cells.mixed_columns.iter().map(|name| (name.as_str(), Reading::Literal)));
             exported.extend(cells.text_columns.iter().map(|name| (name.as_str(), Reading::Text)));
         }
         let given = options.types.iter().map(|typed| (typed.name.as_str(), typed.kind)).collect();
-        Self { options, conventions, given, exported }
+        Self { options, table, cells, conventions, given, exported }
     }
 
-    fn choose(&self, name: &str, facts: &ColumnFacts) -> Result<Choice, Ambiguity> {
+    /// Whether the cells are texts of the declared type. Otherwise, they are read as usual and then converted.
+    fn reads_as(&self, declared: &DeclaredColumn, name: &str, facts: &ColumnFacts) -> bool {
+        let is_given_otherwise = match self.given.get(name) {
+            Some(ColumnType::Time) => facts.numbers.either > 0,
+            Some(kind) => declared.has_json() && !matches!(kind, ColumnType::Json | ColumnType::Auto),
+            None => false,
+        };
+        let is_written_otherwise = match self.cells {
+            Some(cells) if self.table.is_sheet => cells.json_columns.iter().any(|column| column == name),
+            Some(cells) => !cells.declared_columns.iter().any(|column| column == name),
+            None => false,
+        };
+        !is_given_otherwise && !is_written_otherwise
+    }
+
+    fn declared(
+        &self,
+        declared: &DeclaredColumn,
+        name: &str,
+        facts: &ColumnFacts,
+    ) -> Result<Choice, Ambiguity> {
+        let reading = self.conventions.declared(name, kind_of(declared), facts)?;
+        let mut notes = Vec::new();
+        if let Reading::Time(order, _) = reading {
+            notes.extend(short_year_note(name, facts, order));
+        }
+        let has_unit =
+            matches!(reading, Reading::Number(_)) && facts.values > 0 && facts.with_unit == facts.values;
+        let drops_unit = has_unit && (self.given.contains_key(name) || is_redundant(name, &facts.unit));
+        notes.extend(
+            drops_unit.then(|| Message::new(format!("`{name}` is imported without `{}`", facts.unit))),
+        );
+        let column = Column {
+            name: name.into(),
+            reading,
+            is_given: true,
+            has_nulls: self.options.is_export && self.cells.is_none(),
+            unit: if drops_unit { facts.unit.clone() } else { String::new() },
+            has_empty_texts: true,
+            declared: Some(DeclaredCells {
+                column: declared.clone(),
+                keeps_blanks: !self.table.has_padded_names(),
+                has_text_marks: self.cells.is_some_and(|cells| cells.has_text_marks),
+            }),
+        };
+        Ok(Choice { column, notes })
+    }
+
+    fn choose(&self, name: &str, facts: &ColumnFacts, has_empty_texts: bool) -> Result<Choice, Ambiguity> {
         let given = self.given.get(name).or_else(|| self.given.get(TypedColumn::OTHERS)).copied();
         let kind = given.filter(|kind| *kind != ColumnType::Auto);
         let is_inferred = kind.is_none() && (self.given.is_empty() || given.is_some());
@@ -131,6 +202,12 @@ impl<'a> Chooser<'a> {
             (Some(kind), _) => self.conventions.given(name, kind, facts)?,
             (None, Some(reading)) => *reading,
             (None, None) if self.options.exported.is_some() => Reading::Literal,
+            (None, None) if is_inferred && self.options.text_columns.contains(name) => {
+                notes.push(Message::new(format!(
+                    "`{name}` is text because its type differs between the files"
+                )));
+                Reading::Text
+            }
             (None, None) if is_inferred => {
                 let (reading, note) = self.conventions.infer(name, facts)?;
                 notes.extend(note);
@@ -161,6 +238,8 @@ impl<'a> Chooser<'a> {
             is_given: !is_inferred,
             has_nulls: self.options.is_export && is_inferred,
             unit: if facts.with_unit == facts.values { facts.unit.clone() } else { String::new() },
+            has_empty_texts,
+            declared: None,
         };
         Ok(Choice { column, notes })
     }
@@ -225,7 +304,7 @@ impl Choice {
     fn compare(&mut self, destination: &Destination, facts: &ColumnFacts) {
         let name = self.column.name.as_str();
         let Some(note) = destination.mismatch(name, self.column.type_name()) else { return };
-        if facts.values == 0 || self.column.reading == Reading::Literal {
+        if facts.values == 0 || self.column.reading == Reading::Literal || self.column.declared.is_some() {
             return;
         }
         let is_text_there = destination.only_type(name) == Some(ColumnType::String.name());
@@ -234,7 +313,11 @@ impl Choice {
             self.column.reading = Reading::Text;
         } else if is_text_there {
             self.notes.push(note.with(Advice::keep_text(name)));
-        } else if facts.are_numbers() && destination.only_type(name) == Some(ColumnType::Number.name()) {
+        } else if facts.are_numbers()
+            && facts.code.is_none()
+            && facts.rounded.is_none()
+            && destination.only_type(name) == Some(ColumnType::Number.name())
+        {
             self.notes.push(note.with(Advice::column_type(name, ColumnType::Number, "import numbers")));
         } else {
             self.notes.push(note);

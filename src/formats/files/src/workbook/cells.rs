@@ -1,12 +1,16 @@
 //! The text of a cell in the table that a sheet is converted to.
 
 use calamine::{DataRef, ExcelDateTime};
-use photondb_datum::pseudo::{TIME_ZONE_UTC, parse_iso8601, print_iso8601};
+use photondb_datum::pseudo::{TIME_ZONE_UTC, parse_iso8601, print_iso8601, time};
 
 use super::number_format::{NumberFormat, written_code};
 use crate::table::{DAYS_TO_1904, quote_sheet_text, serial_time};
 
 const DAY_MILLISECONDS: f64 = 86_400_000.0;
+const DAY_MICROSECONDS: i64 = 86_400_000_000;
+/// The serial numbers of 1970-01-01, and of the first day on which all spreadsheets agree.
+const SERIAL_1970: i64 = 25_569;
+const SERIAL_MARCH_1900: f64 = 61.0;
 /// The day after 9999-12-31.
 const SERIAL_MAX: f64 = 2_958_466.0;
 /// Below this, a number in a format such as `h:mm` is a duration. Above it, the format hides a date.
@@ -26,6 +30,9 @@ pub fn written(value: &DataRef<'_>, format: Option<&NumberFormat>, counts_from_1
         (DataRef::DateTime(time), Some(NumberFormat::Clock)) if time.as_f64().abs() < CLOCK_DAYS_MAX => {
             quote_sheet_text(&clock(time.as_f64()))
         }
+        (DataRef::DateTime(time), Some(NumberFormat::FineTime)) if !counts_from_1904 => {
+            written_fine_time(time.as_f64()).unwrap_or_else(|| written_time(time, counts_from_1904))
+        }
         (DataRef::Float(number), _) => number.to_string(),
         (DataRef::Int(number), _) => number.to_string(),
         (DataRef::Bool(truth), _) => truth.to_string(),
@@ -41,6 +48,32 @@ pub fn written(value: &DataRef<'_>, format: Option<&NumberFormat>, counts_from_1
         (DataRef::SharedString(text), _) => quote_sheet_text(text),
         (DataRef::Error(_) | DataRef::Empty, _) => String::new(),
     }
+}
+
+/// The number with which a workbook stores a time in microseconds since 1970. `None` if there is no exact one.
+pub fn serial_of_time(microseconds: i64) -> Option<f64> {
+    let days = microseconds.div_euclid(DAY_MICROSECONDS) + SERIAL_1970;
+    let serial = days as f64 + microseconds.rem_euclid(DAY_MICROSECONDS) as f64 / DAY_MICROSECONDS as f64;
+    let read = microseconds_of(serial)?;
+    (microseconds % 1000 == 0 || read == microseconds).then_some(serial)
+}
+
+fn microseconds_of(serial: f64) -> Option<i64> {
+    let of_day = (serial.fract() * DAY_MICROSECONDS as f64).round() as i64;
+    (SERIAL_MARCH_1900..SERIAL_MAX)
+        .contains(&serial)
+        .then(|| (serial as i64 - SERIAL_1970) * DAY_MICROSECONDS + of_day)
+}
+
+fn written_fine_time(serial: f64) -> Option<String> {
+    let microseconds = microseconds_of(serial)?;
+    let second = time(microseconds.div_euclid(1_000_000) as f64, TIME_ZONE_UTC);
+    let second = print_iso8601(second.as_object()?).ok()?;
+    Some(format!(
+        "{}.{:06}{TIME_ZONE_UTC}",
+        second.strip_suffix(TIME_ZONE_UTC)?,
+        microseconds.rem_euclid(1_000_000)
+    ))
 }
 
 /// A date in ISO 8601. Times of day and durations have no type in ReQL, and become strings.

@@ -19,8 +19,10 @@ use crate::error::FileError;
 use crate::format::{ZIP, refuse_binary};
 use crate::message::{Advice, Message, Occurrences, OptionName, excerpt};
 use crate::source::{Seekable, Source, spool};
-use crate::table::{TableRows, quote_sheet_text};
+use crate::table::{TableRows, edited, quote_sheet_text};
+pub use cells::serial_of_time;
 use header::StackedHeader;
+pub use number_format::FINE_TIME_FORMAT;
 use number_format::NumberFormat;
 use outline::Outline;
 
@@ -42,6 +44,17 @@ pub fn open(name: &str, source: &mut Source, options: &ReadOptions) -> Result<Ta
             message: Message::new("this is not an .xlsx workbook").with(advice),
         });
     }
+    let whole_sheet;
+    let options = if options.exported.is_some()
+        && !options.no_header
+        && edited(name, source, options)?.is_none()
+    {
+        whole_sheet =
+            ReadOptions { header_line: options.header_line.or(Some(1)), all_rows: true, ..options.clone() };
+        &whole_sheet
+    } else {
+        options
+    };
     let cancel = source.cancel().clone();
     let mut file = source.seekable().map_err(reading)?;
     package::check(&mut file, &cancel).map_err(invalid)?;

@@ -6,6 +6,10 @@ const DIGIT_PLACES: [char; 3] = ['0', '#', '?'];
 /// In a format with one of these, zeros belong to a time, as in `hh:00` and `ss.000`.
 const TIME_PARTS: [&str; 6] = [":", "yy", "dd", "mmm", "ss", "s.0"];
 
+/// The format of times that have microseconds, of which spreadsheets show only three digits. In other cells, such
+/// digits are rounding errors.
+pub const FINE_TIME_FORMAT: &str = "yyyy-mm-dd hh:mm:ss.000\"...\"";
+
 /// The meaning of a format.
 #[derive(Debug, PartialEq, Eq)]
 pub enum NumberFormat {
@@ -15,6 +19,8 @@ pub enum NumberFormat {
     Code(String),
     /// Hours, minutes or seconds without a date.
     Clock,
+    /// [`FINE_TIME_FORMAT`].
+    FineTime,
     Other,
 }
 
@@ -28,7 +34,9 @@ impl NumberFormat {
             && shown.chars().all(|character| "0- ./".contains(character))
             && !symbols.contains(['.', '/']);
         let has_time = TIME_PARTS.iter().any(|part| symbols.contains(part));
-        if is_code && !has_condition {
+        if format == FINE_TIME_FORMAT {
+            Self::FineTime
+        } else if is_code && !has_condition {
             Self::Code(shown)
         } else if symbols.contains(DIGIT_PLACES) && !has_time {
             Self::Amount

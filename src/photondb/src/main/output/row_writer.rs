@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use comfy_table::{Cell, CellAlignment, ContentArrangement, Table, presets};
 use photondb_datum::{Datum, json};
-use photondb_files::{ExportedCells, is_formula, write_record};
+use photondb_files::{DeclaredColumn, DeclaredColumns, ExportedCells, is_formula, write_record};
 
 use super::OutputFormat;
 use super::cell::{csv_text, plain_text};
@@ -20,6 +20,8 @@ const VALUE_COLUMN: &str = "value";
 const COLUMN_WIDTH_MIN: usize = 8;
 /// Lets spreadsheets recognise UTF-8.
 const BYTE_ORDER_MARK: &str = "\u{feff}";
+/// Without quotes, this cell ends the input of `COPY`.
+const END_OF_DATA: &str = "\\.";
 /// Maximum number of lines in a cell.
 const CELL_LINES_MAX: usize = 6;
 /// Lines of a table besides its rows: the borders and the header.
@@ -45,6 +47,8 @@ pub struct CellStyle {
     /// The format of exported cells, so that an import returns the same documents. In other CSV,
     /// null is an empty cell.
     pub exported: Option<ExportedCells>,
+    /// The columns whose values are written as `COPY` writes them.
+    pub declared: DeclaredColumns,
     /// Number of texts that a spreadsheet would treat as formulas.
     pub formulas: Arc<AtomicU64>,
 }
@@ -69,6 +73,21 @@ impl CellStyle {
             }
             other => (csv_text(other), false),
         }
+    }
+
+    /// The same for a declared column. `is_alone` says whether the row has no other.
+    fn declared_cell(
+        &self,
+        column: &DeclaredColumn,
+        value: Option<Datum>,
+        is_alone: bool,
+    ) -> Result<(String, bool), CommandError> {
+        let Some(value) = value.filter(|value| !value.is_null()) else { return Ok((String::new(), false)) };
+        let text = column
+            .text(&value)
+            .map_err(|text| CommandError::Refused(format!("`{}`: {text}", column.name)))?;
+        let is_quoted = text.is_empty() || is_alone && text == END_OF_DATA;
+        Ok((if column.has_numbers() { text } else { self.marked(&text) }, is_quoted))
     }
 
     fn marked(&self, text: &str) -> String {
@@ -254,8 +273,13 @@ impl<W: Write> RowWriter<W> {
                     self.written
                 )));
             }
-            let cell = |column: &String| self.style.cell(column, field(row, column).as_ref());
-            let cells: Vec<(String, bool)> = self.columns.iter().map(cell).collect();
+            let cell = |column: &String| match self.style.declared.get(column) {
+                Some(declared) => {
+                    self.style.declared_cell(declared, field(row, column), self.columns.len() == 1)
+                }
+                None => Ok(self.style.cell(column, field(row, column).as_ref())),
+            };
+            let cells = self.columns.iter().map(cell).collect::<Result<Vec<_>, _>>()?;
             self.write_record(&cells)?;
         }
         Ok(())
@@ -272,6 +296,12 @@ impl<W: Write> RowWriter<W> {
 
     fn write_record(&mut self, cells: &[(String, bool)]) -> Result<(), CommandError> {
         let line_end = if self.style.is_for_spreadsheet() { "\r\n" } else { "\n" };
+        // In a declared column, `""` is not null.
+        if matches!(cells, [(cell, false)] if cell.is_empty())
+            && self.style.declared.get(&self.columns[0]).is_some()
+        {
+            return self.write_text(line_end);
+        }
         let cells = cells.iter().map(|(cell, is_quoted)| (cell.as_str(), *is_quoted));
         let mut text = Vec::new();
         write_record(cells, self.delimiter, line_end, &mut text);

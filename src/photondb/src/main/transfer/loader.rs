@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 
 use photondb_client::Term;
 use photondb_datum::Datum;
+use photondb_files::DeclaredColumns;
 use photondb_reql::{Constraint, Reason, legacy};
 
 use crate::command_error::CommandError;
@@ -209,14 +210,27 @@ impl<'a> Loader<'a> {
     fn first_missing(&mut self, batch: &Batch) -> Option<u64> {
         let info = self.session.run(&self.table.info()).ok()?;
         let primary_key = info.get("primary_key")?;
+        let columns = DeclaredColumns::from_info(&info);
         for (document, place) in &batch.rows {
             let Some(key) = document.get(primary_key.as_str()?) else { continue };
+            let key_column = columns.get(primary_key.as_str()?);
+            // A time with microseconds cannot be looked up.
+            if key_column.is_some_and(|column| column.has_timestamps()) && !key.is_time() {
+                return None;
+            }
             // Reading fails for an invalid key, which is the error being searched.
-            let stored = self.session.run(&self.table.get(&key)).ok();
-            if stored.as_ref() != Some(document) {
-                return Some(*place);
+            match self.session.run(&self.table.get(&key)) {
+                Ok(stored) if is_stored(document, &stored, &columns) => {}
+                _ => return Some(*place),
             }
         }
         None
     }
+}
+
+/// Whether a stored document has the values of another. It may have more, such as defaults.
+fn is_stored(document: &Datum, stored: &Datum, columns: &DeclaredColumns) -> bool {
+    let is_rounded = |name: &str| columns.get(name).is_some_and(|column| column.has_timestamps());
+    let mut fields = document.as_object().into_iter().flat_map(|object| object.iter());
+    !stored.is_null() && fields.all(|(name, value)| is_rounded(&name) || stored.get(&name) == Some(value))
 }

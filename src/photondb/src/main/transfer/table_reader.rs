@@ -5,6 +5,7 @@ use std::sync::mpsc::{SyncSender, sync_channel};
 use std::thread;
 
 use photondb_base::limits::THREAD_STACK_BYTES;
+use photondb_datum::pseudo::keeping_microseconds;
 
 use crate::command_error::CommandError;
 use crate::session::{Rows, Session, SessionPool};
@@ -36,7 +37,8 @@ pub fn read_tables<T: Send>(
         for (number, mut session) in sessions.into_iter().enumerate() {
             let mine: Vec<usize> = (number..queries.len()).step_by(clients).collect();
             let (sender, take, stop) = (sender.clone(), &take, &stop);
-            let work = move || read_some(&mut session, queries, &mine, take, &sender, stop);
+            let work =
+                move || keeping_microseconds(|| read_some(&mut session, queries, &mine, take, &sender, stop));
             // Documents may be deeply nested.
             let thread = thread::Builder::new().stack_size(THREAD_STACK_BYTES);
             thread.spawn_scoped(scope, work).map_err(CommandError::Thread)?;

@@ -8,6 +8,7 @@ use photondb_catalog::AUTH_DATABASE;
 use photondb_client::Term;
 use photondb_datum::Datum;
 use photondb_exec::ExactTimes;
+use photondb_files::DeclaredColumns;
 use photondb_reql::TermType;
 use photondb_table::Declarations;
 
@@ -55,14 +56,32 @@ pub struct Target {
     pub term: Term,
     /// Whether the table existed before.
     pub existed: bool,
+    /// The columns whose types a new table has before its first document.
+    pub columns: DeclaredColumns,
+    /// The setting `sql` that it has from the start.
+    pub sql_settings: Option<Datum>,
 }
 
 impl Target {
     /// Creates a target from a description.
     pub fn described(name: TableName, description: Option<TableDescription>) -> Self {
         let primary_key = description.as_ref().map_or(PRIMARY_KEY_DEFAULT, |known| &known.primary_key);
-        Self { term: name.term(), primary_key: primary_key.to_owned(), name, description, existed: false }
+        Self {
+            term: name.term(),
+            primary_key: primary_key.to_owned(),
+            name,
+            description,
+            existed: false,
+            columns: DeclaredColumns::default(),
+            sql_settings: None,
+        }
     }
+}
+
+/// The columns that a table declares.
+pub fn declared_columns(description: &TableDescription) -> DeclaredColumns {
+    let info = description.settings(&["primary_key", "columns", "key_columns", "sql"]);
+    info.as_ref().map(DeclaredColumns::from_info).unwrap_or_default()
 }
 
 /// How the timestamps of a table keep their microseconds, if it declares any.
@@ -133,10 +152,17 @@ pub fn create(session: &mut Session, targets: &[Target], placement: &Placement) 
             create = create.option("long_keys", true);
         }
         let times = target.description.as_ref().and_then(exact_times);
-        for (name, value) in times.iter().flat_map(|times| &times.options) {
+        let options = match times {
+            Some(times) if target.columns.is_empty() => times.options,
+            _ => target.columns.table_options(),
+        };
+        for (name, value) in &options {
             create = create.option(name, value);
         }
         session.run(&create)?;
+        if let Some(sql) = &target.sql_settings {
+            configure(session, target, &Datum::object([("sql", sql.clone())]), "settings for SQL")?;
+        }
     }
     Ok(())
 }

@@ -1,12 +1,15 @@
-//! `photondb types`: writes the `Schema` of the TypeScript SDK from rows and indexes.
+//! `photondb types`: writes the `Schema` of the TypeScript SDK from declarations, rows and indexes.
 
+mod declared;
 mod shape;
 
 use std::process::ExitCode;
 
 use clap::Args;
+use photondb_catalog::describes_plain_view;
 use photondb_client::Term;
 use photondb_datum::Datum;
+use photondb_files::DeclaredColumns;
 use photondb_reql::TermType;
 
 use self::shape::{Shape, block, literal, property};
@@ -25,8 +28,9 @@ Examples:
   photondb types --db shop orders people
       Only two tables, for a client whose default database is `shop`.
 
-The types are inferred from the first and the last rows of each table, in the order of their primary keys.
-A field that some of them lack is optional. Other rows may differ, so check the result.";
+Declared columns get their types. Those of other fields are inferred from the first and the last rows of each
+table, in the order of their primary keys. A field that some of them lack is optional. Other rows may
+differ, so check the result.";
 
 /// The databases in which the server keeps its own data.
 const INTERNAL_DATABASES: [&str; 2] = ["photondb", "photondb_auth"];
@@ -57,12 +61,17 @@ pub fn run(arguments: &TypesArguments) -> ExitCode {
             if choices.is_empty() && INTERNAL_DATABASES.contains(&table.database.as_str()) {
                 continue;
             }
+            let info = session.run(&table.term().info())?;
+            if describes_plain_view(&info) {
+                eprintln!("photondb: {table} is left out: it is a view, whose rows only SQL can read");
+                continue;
+            }
             let name =
                 if table.database == default_database { table.table.clone() } else { table.to_string() };
             members.push(format!(
                 "{}: {}",
                 property(&name),
-                describe(&mut session, &table, arguments.sample)?
+                describe(&mut session, &table, &info, arguments.sample)?
             ));
         }
         write_all(&format!(
@@ -75,8 +84,14 @@ pub fn run(arguments: &TypesArguments) -> ExitCode {
 }
 
 /// Writes the type of a table.
-fn describe(session: &mut Session, table: &TableName, rows: u32) -> Result<String, CommandError> {
-    let key = field(&session.run(&table.term().info())?, &["primary_key"]);
+fn describe(
+    session: &mut Session,
+    table: &TableName,
+    info: &Datum,
+    rows: u32,
+) -> Result<String, CommandError> {
+    let columns = DeclaredColumns::from_info(info);
+    let key = field(info, &["primary_key"]);
     let key = key.as_str().unwrap_or("id");
     // Fields that were introduced late are often only in the rows with the largest keys.
     let end = |direction, count: u32| {
@@ -90,6 +105,7 @@ fn describe(session: &mut Session, table: &TableName, rows: u32) -> Result<Strin
         row.add(&document?);
     }
     let row = match row.text(2) {
+        _ if !columns.is_empty() => declared_row(&columns, &row, key),
         text if text == "unknown" => {
             eprintln!("photondb: table {table} is empty, so its fields are unknown");
             "Record<string, unknown>".to_owned()
@@ -107,8 +123,31 @@ fn describe(session: &mut Session, table: &TableName, rows: u32) -> Result<Strin
         format!("key: {}", literal(key)),
         format!("indexes: {}", block(indexes, 2)),
     ];
-    members.extend(owner_of(session, table)?.map(|owner| format!("filled: {}", literal(&owner))));
+    let defaults = columns.iter().filter(|column| column.has_default).map(|column| literal(&column.name));
+    let mut filled: Vec<String> = defaults.collect();
+    filled.extend(
+        owner_of(session, table)?.map(|owner| literal(&owner)).filter(|owner| !filled.contains(owner)),
+    );
+    if !filled.is_empty() {
+        members.push(format!("filled: {}", filled.join(" | ")));
+    }
     Ok(block(members, 1))
+}
+
+/// Writes the type of a row: the declared columns in their order, and the other fields of the sample.
+fn declared_row(columns: &DeclaredColumns, sample: &Shape, key: &str) -> String {
+    let mut members = Vec::new();
+    if columns.get(key).is_none() && sample.field_text(key, 3).is_none() {
+        let key_type = if columns.formed_key().is_some() { "unknown[]" } else { "string" };
+        members.push(format!("{}: {key_type}", property(key)));
+    }
+    for column in columns.iter() {
+        let mark = if column.is_nullable { "?" } else { "" };
+        let text = declared::column_type(column, sample.field_text(&column.name, 3));
+        members.push(format!("{}{mark}: {text}", property(&column.name)));
+    }
+    members.extend(sample.members(2, |name| columns.get(name).is_none()));
+    block(members, 2)
 }
 
 /// Evaluates the function of an index for the sample. The type stays unknown for indexes that are not searched by

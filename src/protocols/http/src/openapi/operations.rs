@@ -31,7 +31,7 @@ pub(super) enum Payload {
 /// Name, schema and description of a parameter in the query string.
 type QueryParameter = (&'static str, fn() -> Value, &'static str);
 
-pub(super) const QUERY_PARAMETERS: [QueryParameter; 39] = [
+pub(super) const QUERY_PARAMETERS: [QueryParameter; 40] = [
     (
         "filter",
         || json!({"type":"string","contentMediaType":"application/json"}),
@@ -77,6 +77,11 @@ pub(super) const QUERY_PARAMETERS: [QueryParameter; 39] = [
     ),
     ("key_field", || json!({"type":"string"}), "The field that receives the keys of a map of documents."),
     ("as_written", || json!({"type":"boolean"}), "Whether wrappers and MongoDB's types stay as they are."),
+    (
+        "extended_json",
+        || json!({"type":"boolean"}),
+        "Whether MongoDB's types are converted in all documents.",
+    ),
     ("from_line", || json!({"type":"integer","minimum":1}), "The first line of the file to import."),
     ("preview", || json!({"type":"boolean"}), "Whether to return the first documents without inserting."),
     ("partial", || json!({"type":"boolean"}), "Whether the body of a preview is only the start of a file."),
@@ -145,6 +150,7 @@ const INSERT_PARAMETERS: &[&str] = &[
     "documents",
     "key_field",
     "as_written",
+    "extended_json",
     "fields",
     "from_line",
     "preview",

@@ -9,6 +9,7 @@ use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 use photondb_base::limits::VALUE_BYTES_MAX;
 use photondb_datum::{Datum, Text, message_pack};
+use photondb_files::DeclaredColumns;
 use photondb_reql::{ReqlError, TermId, TermType};
 use photondb_server::protocol::QueryError;
 use serde::Deserialize;
@@ -65,7 +66,8 @@ pub(super) async fn replace(
     headers: HeaderMap,
     body: Body,
 ) -> Result<Response, HttpError> {
-    let given = object(&headers, body).await?;
+    let given =
+        object(&headers, body, || path.table().columns(&shared.metadata(), &caller.principal())).await?;
     let field = path.table().primary_key(&shared.metadata(), &caller.principal());
     let document = with_key(given, field, &path, parameters.key_style())?;
     refuse_twin(&shared, &caller, &path, &parameters).await?;
@@ -89,7 +91,8 @@ pub(super) async fn update(
     headers: HeaderMap,
     body: Body,
 ) -> Result<Response, HttpError> {
-    let change = object(&headers, body).await?;
+    let change =
+        object(&headers, body, || path.table().columns(&shared.metadata(), &caller.principal())).await?;
     let mut query = QueryBuilder::new();
     let selection = document(&mut query, &path, parameters.key_style())?;
     let change = query.value(change);
@@ -134,15 +137,16 @@ pub(super) async fn insert(
         return Box::pin(import.run(body)).await;
     }
     let primary_key = path.primary_key(&shared.metadata(), &caller.principal());
+    let columns = || path.columns(&shared.metadata(), &caller.principal());
     let (given, notes) = if body::content_type(&headers) == MESSAGE_PACK {
         if insert.preview {
             return Err(HttpError::bad_request("Only files and JSON have a preview."));
         }
-        (documents_of(&headers, body).await?, Vec::new())
+        (documents_of(&headers, body, columns).await?, Vec::new())
     } else {
         let bytes = body::read(&headers, body).await?;
         body::check_json(&headers)?;
-        match files::json_value(&headers, &bytes, &primary_key) {
+        match files::json_value(&headers, &bytes, &primary_key, columns) {
             Some(parsed) => parsed,
             None => return Box::pin(import.run_for_json(bytes)).await,
         }
@@ -234,7 +238,11 @@ async fn written(
     }
 }
 
-async fn documents_of(headers: &HeaderMap, body: Body) -> Result<Datum, HttpError> {
+async fn documents_of(
+    headers: &HeaderMap,
+    body: Body,
+    columns: impl FnOnce() -> DeclaredColumns,
+) -> Result<Datum, HttpError> {
     let bytes = body::read(headers, body).await?;
     if body::content_type(headers) == MESSAGE_PACK {
         // A single document may be as large as a body.
@@ -244,11 +252,15 @@ async fn documents_of(headers: &HeaderMap, body: Body) -> Result<Datum, HttpErro
             .map_err(|error| HttpError::bad_request(format!("The document cannot be read: {error}.")));
     }
     body::check_json(headers)?;
-    parse(&files::json_text(headers, &bytes)?)
+    parse(&files::json_text(headers, &bytes, columns)?)
 }
 
-async fn object(headers: &HeaderMap, body: Body) -> Result<Datum, HttpError> {
-    let given = documents_of(headers, body).await?;
+async fn object(
+    headers: &HeaderMap,
+    body: Body,
+    columns: impl FnOnce() -> DeclaredColumns,
+) -> Result<Datum, HttpError> {
+    let given = documents_of(headers, body, columns).await?;
     match given.is_plain_object() {
         true => Ok(given),
         false => Err(HttpError::bad_request("Expected a document: a JSON object.")),

@@ -7,8 +7,8 @@ use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
 use photondb_datum::Datum;
 use photondb_files::{
-    Destination, Encoding, Format, Message, ReadOptions, Rows, Transcoder, has_more_values, notes_on_json,
-    parse_json,
+    DeclaredColumns, Destination, Encoding, Format, Message, ReadOptions, Rows, Transcoder, has_more_values,
+    may_lose_digits, notes_on_json, parse_json, with_exact_values,
 };
 use photondb_reql::TermType;
 use photondb_server::protocol::{QueryAnswer, QueryError};
@@ -71,8 +71,7 @@ impl Import<'_> {
     async fn read(&self, upload: &mut Upload) -> Result<Datum, HttpError> {
         let format = self.parameters.format(self.headers)?;
         let options = self.parameters.read(self.headers)?;
-        let mut destination =
-            Destination::new(&self.path.primary_key(&self.shared.metadata(), &self.caller.principal()));
+        let mut destination = self.destination();
         // Programs send NDJSON in many small requests, which should not each read the table.
         if format != Some(Format::Ndjson) || self.parameters.asks_for_import() {
             // The table of a preview may not exist yet, and a user may only be allowed to write.
@@ -84,6 +83,13 @@ impl Import<'_> {
             true => preview(upload, rows, self.parameters.partial).await,
             false => bulk::insert(self, upload, rows).await,
         }
+    }
+
+    fn destination(&self) -> Destination {
+        let state = self.shared.metadata();
+        let principal = self.caller.principal();
+        Destination::new(&self.path.primary_key(&state, &principal))
+            .with_columns(self.path.columns(&state, &principal))
     }
 
     /// Reads some documents of the table, with the permissions of the caller.
@@ -146,8 +152,12 @@ fn described(documents: Vec<Datum>, rows: &Rows) -> Datum {
 }
 
 /// Converts JSON to UTF-8, and checks that parsing it takes a bounded amount of memory. Byte-order
-/// marks are removed.
-pub(super) fn json_text<'a>(headers: &HeaderMap, bytes: &'a [u8]) -> Result<Cow<'a, [u8]>, HttpError> {
+/// marks are removed. The values of declared columns are rewritten so that they keep all digits.
+pub(super) fn json_text<'a>(
+    headers: &HeaderMap,
+    bytes: &'a [u8],
+    columns: impl FnOnce() -> DeclaredColumns,
+) -> Result<Cow<'a, [u8]>, HttpError> {
     let encoding = charset(headers)?.unwrap_or_else(|| Encoding::of_head(bytes));
     let text = if encoding == Encoding::UTF_8 {
         // The parser checks the characters.
@@ -161,7 +171,10 @@ pub(super) fn json_text<'a>(headers: &HeaderMap, bytes: &'a [u8]) -> Result<Cow<
     if has_more_values(&text, BODY_VALUES_MAX) {
         return Err(HttpError::too_large(format!("The body has more than {BODY_VALUES_MAX} values.")));
     }
-    Ok(text)
+    let columns = may_lose_digits(&text).then(columns).filter(|columns| !columns.is_empty());
+    Ok(columns
+        .map(|columns| with_room(|| with_exact_values(&text, &columns).into_owned()))
+        .map_or(text, Cow::Owned))
 }
 
 /// Parses a body that is one JSON value, with the notes that the same file would get. `None` for
@@ -170,8 +183,9 @@ pub(super) fn json_value(
     headers: &HeaderMap,
     bytes: &[u8],
     primary_key: &str,
+    columns: impl FnOnce() -> DeclaredColumns,
 ) -> Option<(Datum, Vec<Message>)> {
-    let text = json_text(headers, bytes).ok()?;
+    let text = json_text(headers, bytes, columns).ok()?;
     with_room(|| {
         let value = parse_json(&text).ok()?;
         let notes = notes_on_json(&text, &value, primary_key);

@@ -60,6 +60,8 @@ pub(super) struct InsertParameters {
     key_field: Option<String>,
     #[serde(default)]
     as_written: bool,
+    #[serde(default)]
+    extended_json: bool,
     fields: Option<String>,
     from_line: Option<u64>,
     /// Whether to return the first documents instead of inserting them.
@@ -86,7 +88,20 @@ impl InsertParameters {
     pub(super) fn asks_for_import(&self) -> bool {
         let texts =
             [&self.name, &self.format, &self.encoding, &self.fields, &self.documents, &self.key_field];
-        texts.iter().any(|text| text.is_some()) || self.from_line.is_some() || self.preview || self.as_written
+        texts.iter().any(|text| text.is_some())
+            || self.from_line.is_some()
+            || self.preview
+            || self.as_written
+            || self.extended_json
+    }
+
+    /// Whether the body is JSON that an application writes. Unlike a file, it is stored as it is written.
+    fn is_from_application(&self, headers: &HeaderMap) -> Result<bool, HttpError> {
+        let is_file =
+            [&self.name, &self.format, &self.documents, &self.key_field].iter().any(|text| text.is_some());
+        Ok(!is_file
+            && !self.extended_json
+            && matches!(self.format(headers)?, Some(Format::Json | Format::Ndjson)))
     }
 
     /// Returns the format given by the parameter, the name of the file, or the media type.
@@ -119,7 +134,8 @@ impl InsertParameters {
             sheet: self.sheet.clone(),
             documents: parsed(self.documents.as_deref())?,
             key_field: self.key_field.clone(),
-            as_written: self.as_written,
+            as_written: self.as_written || self.is_from_application(headers)?,
+            extended_json: self.extended_json,
             fields: list(&self.fields),
             from_line: self.from_line,
             document_bytes_max: Some(BODY_BYTES_MAX),

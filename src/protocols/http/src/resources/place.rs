@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use photondb_catalog::{Permission, Principal, SYSTEM_DATABASE, Scope, State, Table};
 use photondb_datum::{Datum, Text, json};
+use photondb_files::DeclaredColumns;
 use serde::Deserialize;
 
 use crate::error::HttpError;
@@ -69,6 +70,23 @@ impl TablePath {
         state
             .table(&self.db, &self.table)
             .is_ok_and(|table| allows(state, principal, Permission::Write, table))
+    }
+
+    /// Returns the declared columns of the table, if a principal may read it or write to it.
+    pub(super) fn columns(&self, state: &State, principal: &Principal) -> DeclaredColumns {
+        let is_open = |table: &&Arc<Table>| {
+            [Permission::Write, Permission::Read]
+                .into_iter()
+                .any(|permission| allows(state, principal, permission, table))
+        };
+        let table = state.table(&self.db, &self.table).ok();
+        let Some(table) = table.filter(|table| !table.declarations().columns.is_empty()).filter(is_open)
+        else {
+            return DeclaredColumns::default();
+        };
+        let mut info = state.describe_declarations(table);
+        info.push(("primary_key", Datum::String(table.primary_key.clone())));
+        DeclaredColumns::from_info(&Datum::object(info))
     }
 
     /// Returns the name of the table's primary key. To a restricted principal, a closed table looks like a missing one.

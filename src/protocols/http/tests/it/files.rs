@@ -133,6 +133,24 @@ async fn json_that_is_one_value_keeps_its_meaning() {
 }
 
 #[tokio::test]
+async fn applications_store_json_as_they_write_it() {
+    let fixture = Fixture::start().await;
+    fixture.result("r.tableCreate('t', {columns: [{name: 'n', type: 'numeric(20, 9)'}]})").await;
+    for (id, kind, rest) in
+        [(1, "application/x-ndjson", ""), (2, "application/json", ""), (3, "application/json", "{}")]
+    {
+        let fields = r#""_id": 1, "e": {"$code": 404}, "at": {"$date": 5}, "N": 1"#;
+        let text = format!(r#"{{"id": {id}, {fields}, "n": 1234567890.123456789}}{rest}"#);
+        let reply = post(&fixture, "", kind, text.into()).await;
+        assert!(reply.status.is_success(), "{reply:?}");
+        let expected = format!(r#"{{"id": {id}, {fields}, "n": "1234567890.123456789"}}"#);
+        let stored = fixture.get(&format!("{DOCUMENTS}/{id}?json_key=true")).await.json();
+        assert_eq!(stored, serde_json::from_str::<serde_json::Value>(&expected).expect("JSON"));
+    }
+    fixture.stop().await;
+}
+
+#[tokio::test]
 async fn only_readers_of_a_table_learn_its_types() {
     let fixture = Fixture::start().await;
     fixture.result("r.tableCreate('t')").await;

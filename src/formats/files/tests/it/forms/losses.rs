@@ -107,9 +107,8 @@ fn times_that_rounding_would_merge_stay_text() {
     for cells in [
         ["2024-01-01T10:00:00.123456Z", "2024-01-01T10:00:00.123457Z"],
         ["2024-01-01T10:00:00.123Z", "2024-01-01T10:00:00.123000001Z"],
-        ["2024-01-01 23:59:59.9996", "2024-01-02"],
+        ["2024-01-01 23:59:59.9996", "2024-01-01 23:59:59.999"],
         ["2024-01-01T10:00:00.1231Z", "2024-01-01T11:00:00.1232+01:00"],
-        ["1969-12-31T23:59:59.9999Z", "1970-01-01T00:00:00Z"],
     ] {
         let (values, notes) = column(&cells, &ReadOptions::default());
         assert_eq!(values, Datum::array(cells.map(Datum::from)));
@@ -236,6 +235,20 @@ fn different_cells_never_become_the_same_number() {
         numeric_columns += usize::from(!spellings.is_empty());
     }
     assert!(numeric_columns > 500, "{numeric_columns}");
+}
+
+#[test]
+fn ordinary_values_keep_their_meaning() {
+    for (text, expected) in [
+        ("visitors_per_day,valued_at\n41200,44950\n", r#"[{"visitors_per_day":41200,"valued_at":44950}]"#),
+        ("id,a\n1,\n2,\"\"\n", r#"[{"id":1},{"id":2,"a":""}]"#),
+        ("\"id\",\"a\"\n\"1\",\"\"\n", r#"[{"id":1}]"#),
+        ("a\nx\n\"\"\n", r#"[{"a":"x"},{"a":""}]"#),
+    ] {
+        assert_eq!(Datum::array(read(text.as_bytes()).expect(text).0), json(expected));
+    }
+    let (times, _) = column(&["9999-12-31 23:59:59.999999"], &ReadOptions::default());
+    assert_eq!(times, Datum::array([photondb_datum::pseudo::time(253_402_300_799.999, "+00:00")]));
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! The same documents, saved in the formats of many programs, operating systems and countries.
 //! Reading returns the same documents, or an error that explains what to do.
 
+mod declared;
 mod limits;
 mod losses;
 mod wrappers;

@@ -3,13 +3,13 @@
 use std::path::{Path, PathBuf};
 
 use photondb_archive::TableDescription;
-use photondb_files::{ExportedCells, Format};
+use photondb_files::{DeclaredColumns, ExportedCells, Format};
 
 use super::{Input, Origin};
 use crate::command_error::CommandError;
 use crate::transfer::exported_cells;
 use crate::transfer::table_choice::{TableChoice, TableName, is_chosen, unmatched};
-use crate::transfer::target::Target;
+use crate::transfer::target::{Target, declared_columns};
 
 /// Returns the selected files of a folder, sorted by name. Hidden files are those of operating
 /// systems, such as the `._people.csv` in archives of macOS.
@@ -18,13 +18,14 @@ pub fn sources(directory: &Path, choices: &[TableChoice]) -> Result<Vec<Input>, 
     for folder in entries(directory)?.into_iter().filter(|path| path.is_dir()) {
         for path in entries(&folder)? {
             let Some((table, format)) = stem_and_format(&path) else { continue };
-            if table.starts_with('.') || matches!(format, Format::Xlsx | Format::Parquet) {
+            if table.starts_with('.') || !is_exported(&path, format) {
                 continue;
             }
             let Some(database) = folder.file_name().and_then(|name| name.to_str()) else { continue };
             let table = TableName { database: database.to_owned(), table: table.to_owned() };
             let (description, origin) = description(&description_path(&path))?;
-            let target = Target::described(table, description);
+            let mut target = Target::described(table, description);
+            target.columns = origin.columns().cloned().unwrap_or_default();
             sources.push(Input { path, format, target, origin, source: None });
         }
     }
@@ -41,11 +42,18 @@ pub fn sources(directory: &Path, choices: &[TableChoice]) -> Result<Vec<Input>, 
     sources.retain(|source| is_chosen(choices, &source.target.name.database, &source.target.name.table));
     if sources.is_empty() {
         return Err(CommandError::Refused(format!(
-            "{} contains no DATABASE/TABLE.json, .ndjson or .csv",
+            "{} contains no DATABASE/TABLE.json, .ndjson or .csv, and no exported .xlsx or .parquet",
             directory.display()
         )));
     }
     Ok(sources)
+}
+
+/// Whether a file belongs to the export. A workbook may also be a user's copy of the CSV file next to it.
+fn is_exported(path: &Path, format: Format) -> bool {
+    !matches!(format, Format::Xlsx | Format::Parquet)
+        || std::fs::read(description_path(path))
+            .is_ok_and(|info| exported_cells::has_binary_format(&info, format))
 }
 
 fn entries(folder: &Path) -> Result<Vec<PathBuf>, CommandError> {
@@ -85,7 +93,8 @@ fn description(path: &Path) -> Result<(Option<TableDescription>, Origin), Comman
     }
     let text = photondb_files::read_text(path)?;
     let description = TableDescription::parse(&path.display().to_string(), text.as_bytes())?;
-    Ok((Some(description), Origin::Export(exported_cells::read(text.as_bytes()))))
+    let columns = Box::new(declared_columns(&description));
+    Ok((Some(description), Origin::Export { cells: exported_cells::read(text.as_bytes()), columns }))
 }
 
 /// Returns the description next to a single file, and the program that wrote both. A file of that
@@ -98,7 +107,15 @@ impl Origin {
     /// Returns the format of the cells, if this program wrote the file.
     pub fn cells(&self) -> Option<&ExportedCells> {
         match self {
-            Self::Export(cells) => cells.as_ref(),
+            Self::Export { cells, .. } => cells.as_ref(),
+            Self::Unknown => None,
+        }
+    }
+
+    /// Returns the declared columns of the exported table.
+    pub fn columns(&self) -> Option<&DeclaredColumns> {
+        match self {
+            Self::Export { columns, .. } => Some(columns),
             Self::Unknown => None,
         }
     }

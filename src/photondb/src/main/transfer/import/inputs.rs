@@ -4,6 +4,7 @@ use std::path::Path;
 
 use photondb_files::Format;
 
+use super::examination::columns_for_key;
 use super::{ImportArguments, Input, directory, format_and_source};
 use crate::command_error::CommandError;
 use crate::transfer::table_choice::{TableArgument, TableName};
@@ -34,12 +35,16 @@ pub fn named_files(arguments: &ImportArguments) -> Result<Vec<Input>, CommandErr
         if let Some(primary_key) = arguments.pkey.clone().or(description.map(|known| known.primary_key)) {
             target.primary_key = primary_key;
         }
+        if let Some(columns) = origin.columns().filter(|_| arguments.follows_descriptions()) {
+            target.columns = columns_for_key(columns, &target.primary_key);
+        }
         inputs.push(Input { path: path.clone(), format, target, origin, source: Some(source) });
     }
     Ok(inputs)
 }
 
-fn table_for(arguments: &ImportArguments, path: &Path) -> Result<TableName, CommandError> {
+/// The table that receives a file.
+pub fn table_for(arguments: &ImportArguments, path: &Path) -> Result<TableName, CommandError> {
     let may_use_name = arguments.file.len() > 1 || arguments.db.is_given();
     match arguments.table.clone().or_else(|| table_named_after(path).filter(|_| may_use_name)) {
         Some(table) => arguments.db.table(&table),

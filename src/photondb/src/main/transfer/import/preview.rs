@@ -1,15 +1,17 @@
 //! `photondb import --dry-run`: shows how a file would be imported.
 
+use std::collections::BTreeSet;
 use std::io;
 use std::path::Path;
 
 use photondb_files::Destination;
 
-use super::{FileOptions, ImportArguments, Origin, directory, format_and_source};
+use super::{FileOptions, ImportArguments, Origin, directory, format_and_source, inputs, stored_table};
 use crate::command_error::CommandError;
 use crate::output::{OutputFormat, RowWriter, write_all};
 use crate::printable::printable;
 use crate::progress::Progress;
+use crate::transfer::target::{PRIMARY_KEY_DEFAULT, Target};
 
 /// Number of documents to show.
 const ROWS_SHOWN: usize = 10;
@@ -19,9 +21,14 @@ const ROWS_SHOWN: usize = 10;
 pub fn print(arguments: &ImportArguments, file: &Path) -> Result<(), CommandError> {
     let (format, source) = format_and_source(arguments, file)?;
     let (_, origin) = directory::description_next_to(file);
-    let options = FileOptions { path: file.to_owned(), format, origin, arguments };
+    let options =
+        FileOptions { path: file.to_owned(), format, origin, arguments, text_columns: BTreeSet::new() };
     let progress = Progress::start(options.bytes(), arguments.tool.quiet);
-    let destination = arguments.pkey.as_deref().map(Destination::new);
+    let destination = existing_table(arguments, file, &progress).unwrap_or_else(|| {
+        let columns = options.origin.columns().filter(|_| arguments.follows_descriptions());
+        let primary_key = arguments.pkey.as_deref().unwrap_or(PRIMARY_KEY_DEFAULT);
+        Destination::planned(primary_key).with_columns(columns.cloned().unwrap_or_default())
+    });
     let mut rows = options.open(source, destination, &progress)?;
     let mut documents = Vec::new();
     let mut bytes_before = rows.bytes_read();
@@ -42,10 +49,10 @@ pub fn print(arguments: &ImportArguments, file: &Path) -> Result<(), CommandErro
     } else {
         let notes = rows.notes().into_iter().map(|note| format!("{}\n", printable(&note)));
         let source = match options.origin {
-            Origin::Export(_) if rows.is_table() => {
+            Origin::Export { .. } if rows.is_table() => {
                 "note: this is an export; TABLE.info in the same folder determines the types\n"
             }
-            Origin::Export(_) | Origin::Unknown => "",
+            Origin::Export { .. } | Origin::Unknown => "",
         };
         write_all(&format!("{}\n{source}{}", printable(&rows.summary()), notes.collect::<String>()))?;
     }
@@ -53,4 +60,16 @@ pub fn print(arguments: &ImportArguments, file: &Path) -> Result<(), CommandErro
     let mut writer = RowWriter::new(io::stdout().lock(), format);
     documents.into_iter().try_for_each(|document| writer.push(document))?;
     writer.finish()
+}
+
+/// Reads the table, if the options say that it may exist.
+fn existing_table(arguments: &ImportArguments, file: &Path, progress: &Progress) -> Option<Destination> {
+    let name = inputs::table_for(arguments, file).ok().filter(|_| arguments.may_exist())?;
+    match arguments.tool.session.open() {
+        Ok(mut session) => stored_table(&mut session, &Target::described(name, None)),
+        Err(error) => {
+            progress.note(&format!("note: the columns of {name} are unknown: {error}"));
+            None
+        }
+    }
 }

@@ -100,9 +100,9 @@ impl FileRows {
         format!("{}: {encoding}{separator}; columns: {shown}", self.name)
     }
 
-    /// The primary key that the documents had where they come from.
-    pub fn primary_key(&self) -> Option<&'static str> {
-        self.rows.description().primary_key
+    /// What was detected in the file.
+    pub fn description(&self) -> &Description {
+        self.rows.description()
     }
 
     /// Whether the file has no documents.

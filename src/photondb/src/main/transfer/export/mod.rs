@@ -1,9 +1,14 @@
 //! `photondb export`: writes tables to files for other programs.
 
-use std::collections::{BTreeMap, BTreeSet};
+mod fields;
+mod losses;
+#[cfg(feature = "sql")]
+mod parquet;
+mod table_file;
+mod workbook;
+
 use std::fs::File;
 use std::io::Write;
-use std::iter;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::Arc;
@@ -11,22 +16,23 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use clap::{Args, ValueEnum};
 use photondb_archive::TableDescription;
-use photondb_client::Term;
+use photondb_catalog::describes_plain_view;
 use photondb_datum::Datum;
 use photondb_files::{ExportedCells, Source};
-use photondb_reql::TermType;
 
+use self::losses::Losses;
+use self::table_file::TableFile;
+use self::workbook::WorkbookFile;
 use crate::admin::moment::{moment_name, now_ms};
 use crate::command_error::{self, CommandError};
-use crate::output::{CellStyle, OutputFormat, RowWriter, counted, number};
+use crate::output::{CellStyle, OutputFormat, RowWriter, counted, number, plain_text};
 use crate::progress::Progress;
 use crate::session::{Rows, Session, SessionPool};
 use crate::transfer::dump::describe_tables;
 use crate::transfer::exported_cells;
 use crate::transfer::nameless_file::NamelessFile;
-use crate::transfer::table_choice::{DatabaseOption, TableChoice};
+use crate::transfer::table_choice::{DatabaseOption, TableChoice, is_chosen};
 use crate::transfer::table_reader::read_tables;
-use crate::transfer::target::exact_times;
 use crate::transfer::tool_arguments::ToolArguments;
 
 pub const EXAMPLES: &str = "\
@@ -36,13 +42,16 @@ Examples:
   photondb export -d people -e shop.people --format csv --fields id,name,age
   photondb export -d people -e shop.people --format csv --spreadsheet
       Write CSV for Excel, with all characters and without formulas.
+  photondb export -d out -e shop --format parquet
+      Write files for pandas and DuckDB. With xlsx, each table becomes a workbook.
   photondb export -d all --format ndjson --data-dir photondb_data
       Export from a directory that no server uses.
 
 For each table there is also TABLE.info with its primary key, indexes and write hook. `photondb
-import` and RethinkDB's tool read both files. In CSV, strings are written unchanged, missing fields
-as empty cells, and everything else as JSON. Without --fields, all fields of the documents are
-columns. `photondb import` restores the same documents. Files get their names when they are complete.
+import` and RethinkDB's tool read both files. In CSV, declared columns are written as SQL's COPY writes
+them. In other columns, strings are written unchanged, missing fields as empty cells, and everything else
+as JSON. Without --fields, all fields of the documents are columns. `photondb import` restores the same
+documents; a warning names what a format cannot hold. Files get their names when they are complete.
 
 Excel and other programs interpret texts such as =1+1 or +49 171 as formulas. --spreadsheet prevents
 that with an apostrophe before these texts, which `photondb import` removes. It writes times as ISO
@@ -100,6 +109,10 @@ pub enum FileFormat {
     Ndjson,
     /// Comma-separated values with a header line
     Csv,
+    /// A workbook for Excel and other spreadsheets
+    Xlsx,
+    /// Columns with types, for pandas and DuckDB; only in builds with SQL
+    Parquet,
 }
 
 impl FileFormat {
@@ -109,7 +122,33 @@ impl FileFormat {
             Self::Json => "json",
             Self::Ndjson => "ndjson",
             Self::Csv => "csv",
+            Self::Xlsx => "xlsx",
+            Self::Parquet => "parquet",
         }
+    }
+
+    /// Whether all rows have the same columns, which must be known before the first one.
+    fn has_columns(self) -> bool {
+        !matches!(self, Self::Json | Self::Ndjson)
+    }
+}
+
+/// Writes the documents of a table in one format.
+trait FileWriter {
+    /// Adds a document with stored values.
+    fn push(&mut self, document: Datum) -> Result<(), CommandError>;
+
+    /// Completes the file. Returns what it does not hold as it was.
+    fn finish(self: Box<Self>) -> Result<Losses, CommandError>;
+}
+
+impl FileWriter for RowWriter<&mut File> {
+    fn push(&mut self, document: Datum) -> Result<(), CommandError> {
+        RowWriter::push(self, document)
+    }
+
+    fn finish(self: Box<Self>) -> Result<Losses, CommandError> {
+        RowWriter::finish(*self).map(|()| Losses::default())
     }
 }
 
@@ -136,7 +175,8 @@ fn export(arguments: &ExportArguments) -> Result<(), CommandError> {
     }
     let pool = arguments.tool.session.pool()?;
     let mut session = pool.open()?;
-    let tables = describe_tables(&mut session, &arguments.db.choices(&arguments.export)?, "--export")?;
+    let choices = arguments.db.choices(&arguments.export)?;
+    let tables = without_views(describe_tables(&mut session, &choices, "--export")?, &choices)?;
     if !arguments.fields.is_empty() && tables.len() != 1 {
         return Err(CommandError::Usage(
             "--fields can only be used when exporting a single table".to_owned(),
@@ -176,6 +216,7 @@ fn export(arguments: &ExportArguments) -> Result<(), CommandError> {
 fn check(arguments: &ExportArguments) -> Result<(), CommandError> {
     let is_csv = arguments.format == FileFormat::Csv;
     match arguments {
+        _ if arguments.format == FileFormat::Parquet && !cfg!(feature = "sql") => Err(without_parquet()),
         _ if !is_csv && arguments.delimiter.is_some() => {
             Err(CommandError::Usage("--delimiter can only be used with --format csv".to_owned()))
         }
@@ -191,11 +232,29 @@ fn check(arguments: &ExportArguments) -> Result<(), CommandError> {
     }
 }
 
-/// A table with the columns and the style of its file.
-struct TableFile<'a> {
-    table: &'a TableDescription,
-    columns: Vec<String>,
-    style: CellStyle,
+fn without_parquet() -> CommandError {
+    CommandError::Usage("only a build with SQL writes Parquet: build with `--features sql`".to_owned())
+}
+
+/// Leaves out the views of SQL, which have no stored rows. Fails for one that was chosen by its name.
+fn without_views(
+    tables: Vec<TableDescription>,
+    choices: &[TableChoice],
+) -> Result<Vec<TableDescription>, CommandError> {
+    let named: Vec<TableChoice> = choices.iter().filter(|choice| choice.is_table()).cloned().collect();
+    let (views, tables): (Vec<_>, Vec<_>) = tables
+        .into_iter()
+        .partition(|table| table.settings(&["sql"]).as_ref().is_some_and(describes_plain_view));
+    for TableDescription { database, table, .. } in &views {
+        let text = format!(
+            "{database}.{table} is a view, whose rows only SQL can read: use `COPY (SELECT * FROM {table}) TO STDOUT (FORMAT csv, HEADER)`"
+        );
+        if !named.is_empty() && is_chosen(&named, database, table) {
+            return Err(CommandError::Refused(text));
+        }
+        eprintln!("photondb: not exported: {text}");
+    }
+    Ok(tables)
 }
 
 /// Writes all tables. Returns the number of texts that a spreadsheet would treat as formulas.
@@ -208,28 +267,9 @@ fn write_tables(
     progress: &Progress,
 ) -> Result<u64, CommandError> {
     let formulas = Arc::new(AtomicU64::new(0));
-    let mut files = Vec::with_capacity(tables.len());
-    for table in tables {
-        if exact_times(table).is_some() {
-            progress.note(&format!("note: the timestamps of {}.{} are rounded to milliseconds; `photondb dump` keeps microseconds", table.database, table.table));
-        }
-        let mut file = TableFile { table, columns: arguments.fields.clone(), style: CellStyle::default() };
-        if arguments.format == FileFormat::Csv {
-            let fields = fields_of(session, table)?;
-            let exported = ExportedCells {
-                text_columns: fields.texts(),
-                mixed_columns: fields.mixed(),
-                has_text_marks: arguments.spreadsheet,
-                checksum: None,
-            };
-            file.style = CellStyle { exported: Some(exported), formulas: Arc::clone(&formulas) };
-            if file.columns.is_empty() {
-                file.columns = fields.names(&table.primary_key);
-            }
-        }
-        files.push(file);
-    }
-    let queries: Vec<Vec<u8>> = tables.iter().map(|table| query(table, arguments)).collect();
+    let files = tables.iter().map(|table| TableFile::new(session, table, arguments));
+    let files = files.collect::<Result<Vec<_>, _>>()?;
+    let queries: Vec<Vec<u8>> = files.iter().map(|file| file.query(arguments)).collect();
     read_tables(
         pool,
         usize::from(arguments.clients),
@@ -237,114 +277,115 @@ fn write_tables(
         |position, rows| {
             let file = &files[position];
             progress.set_message(format!("{}.{}", file.table.database, file.table.table));
-            write_table(rows, file, arguments, folder, progress)
+            let style = CellStyle {
+                exported: file.cells(arguments),
+                declared: file.declared.clone(),
+                formulas: Arc::clone(&formulas),
+            };
+            write_table(rows, file, &style, arguments, &folder.join(&file.table.database), progress)
         },
-        |_, ()| Ok(()),
+        |position, losses| {
+            let TableDescription { database, table, .. } = &tables[position];
+            for sentence in losses.sentences() {
+                progress.warn(&format!("warning: {database}.{table}: {sentence}"));
+            }
+            Ok(())
+        },
     )?;
     Ok(formulas.load(Ordering::Relaxed))
-}
-
-/// Returns the query for the documents of a table in the order of their keys.
-fn query(table: &TableDescription, arguments: &ExportArguments) -> Vec<u8> {
-    let documents = crate::transfer::dump::in_order(table, arguments.read_outdated);
-    match arguments.fields.is_empty() {
-        true => documents.start(),
-        false => {
-            let mut terms = vec![documents];
-            terms.extend(arguments.fields.iter().map(|field| Term::from(field.as_str())));
-            Term::call(TermType::Pluck, &terms, &[]).start()
-        }
-    }
-}
-
-/// The type of text.
-const STRING: &str = "STRING";
-
-/// The fields of a table's documents, each with the types of its values.
-struct Fields(BTreeMap<String, BTreeSet<String>>);
-
-impl Fields {
-    /// Returns all fields, the primary key first.
-    fn names(&self, primary_key: &str) -> Vec<String> {
-        let others = self.0.keys().filter(|name| *name != primary_key).cloned();
-        iter::once(primary_key.to_owned()).chain(others).collect()
-    }
-
-    /// Returns the fields that only contain strings or null.
-    fn texts(&self) -> Vec<String> {
-        let is_text = |kind: &String| matches!(kind.as_str(), STRING | "NULL");
-        let texts = self.0.iter().filter(|(_, kinds)| kinds.iter().all(is_text));
-        texts.map(|(name, _)| name.clone()).collect()
-    }
-
-    /// Returns the fields that contain strings and other values.
-    fn mixed(&self) -> Vec<String> {
-        let texts = self.texts();
-        let mixed = self.0.iter().filter(|(name, kinds)| kinds.contains(STRING) && !texts.contains(name));
-        mixed.map(|(name, _)| name.clone()).collect()
-    }
-}
-
-fn fields_of(session: &mut Session, table: &TableDescription) -> Result<Fields, CommandError> {
-    let documents = Term::db(&table.database).table_of(&table.table);
-    let fields = Term::function(|row| {
-        let kind = |name: Term| Term::array(&[name.clone(), row.bracket(name).type_of()]);
-        Term::call(TermType::Keys, std::slice::from_ref(&row), &[]).map(Term::function(kind))
-    });
-    let pairs = session.run(&documents.concat_map(fields).distinct())?;
-    let mut fields: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
-    for pair in pairs.as_array().into_iter().flatten() {
-        let part = |position| pair.as_array()?.get(position)?.as_str().map(str::to_owned);
-        if let (Some(name), Some(kind)) = (part(0), part(1)) {
-            fields.entry(name).or_default().insert(kind);
-        }
-    }
-    Ok(Fields(fields))
 }
 
 fn write_table(
     rows: Rows<'_>,
     file: &TableFile<'_>,
+    style: &CellStyle,
     arguments: &ExportArguments,
     folder: &Path,
     progress: &Progress,
-) -> Result<(), CommandError> {
-    let TableFile { table, columns, style } = file;
-    let folder = folder.join(&table.database);
-    std::fs::create_dir_all(&folder).map_err(CommandError::file("create", &folder))?;
-    let path = folder.join(format!("{}.{}", table.table, arguments.format.extension()));
-    let mut file = NamelessFile::create(&path)?;
+) -> Result<Losses, CommandError> {
+    std::fs::create_dir_all(folder).map_err(CommandError::file("create", folder))?;
+    let path = folder.join(format!("{}.{}", file.table.table, arguments.format.extension()));
+    let in_file = |error| in_file(error, &path);
+    let mut out = NamelessFile::create(&path)?;
+    let mut writer = file_writer(out.file(), file, style, arguments, folder).map_err(in_file)?;
+    for row in rows {
+        let row = row?;
+        let key = row.get(&file.table.primary_key);
+        let written = writer.push(file.without_hidden_key(row));
+        written.map_err(|error| in_file(in_document(error, key)))?;
+        progress.advance(1, 1);
+    }
+    let losses = writer.finish().map_err(in_file)?;
+    out.keep(false)?;
+    write_description(file.table, style.exported.as_ref(), arguments.format, &path)?;
+    Ok(losses)
+}
+
+fn file_writer<'a>(
+    out: &'a mut File,
+    file: &'a TableFile<'a>,
+    style: &CellStyle,
+    arguments: &ExportArguments,
+    folder: &Path,
+) -> Result<Box<dyn FileWriter + 'a>, CommandError> {
     let format = match arguments.format {
         FileFormat::Json => OutputFormat::Json,
         FileFormat::Ndjson => OutputFormat::Ndjson,
         FileFormat::Csv => OutputFormat::Csv,
+        FileFormat::Xlsx => {
+            let json_columns = style.exported.as_ref().map_or(&[][..], |cells| &cells.json_columns);
+            return Ok(Box::new(WorkbookFile::new(out, file, json_columns, folder)?));
+        }
+        #[cfg(feature = "sql")]
+        FileFormat::Parquet => return Ok(Box::new(parquet::ParquetFile::new(out, file)?)),
+        #[cfg(not(feature = "sql"))]
+        FileFormat::Parquet => return Err(without_parquet()),
     };
-    let delimiter = arguments.delimiter.unwrap_or(b',');
-    let mut writer = RowWriter::new(file.file(), format)
-        .with_columns(columns.clone())
-        .with_delimiter(delimiter)
+    let writer = RowWriter::new(out, format)
+        .with_columns(file.columns.clone())
+        .with_delimiter(arguments.delimiter.unwrap_or(b','))
         .with_style(style.clone());
-    for row in rows {
-        writer.push(row?).map_err(|error| in_file(error, &path))?;
-        progress.advance(1, 1);
-    }
-    writer.finish().map_err(|error| in_file(error, &path))?;
-    file.keep(false)?;
+    Ok(Box::new(writer))
+}
+
+/// Writes `TABLE.info` next to the file at a path.
+fn write_description(
+    table: &TableDescription,
+    cells: Option<&ExportedCells>,
+    format: FileFormat,
+    path: &Path,
+) -> Result<(), CommandError> {
     let mut text = table.write()?;
-    if let Some(cells) = &style.exported {
-        let checksum = Source::path(&path).and_then(|mut file| file.checksum());
-        let checksum = Some(checksum.map_err(CommandError::file("read", &path))?);
+    if let Some(cells) = cells {
+        let checksum = Source::path(path).and_then(|mut file| file.checksum());
+        let checksum = Some(checksum.map_err(CommandError::file("read", path))?);
         text = exported_cells::add(&text, &ExportedCells { checksum, ..cells.clone() }).unwrap_or(text);
     }
-    let path = folder.join(format!("{}.info", table.table));
+    if matches!(format, FileFormat::Xlsx | FileFormat::Parquet) {
+        text = exported_cells::add_binary_format(&text, format.extension()).unwrap_or(text);
+    }
+    let path = path.with_extension("info");
     let written = File::create_new(&path).and_then(|mut file| file.write_all(&text));
     written.map_err(CommandError::file("write", &path))
+}
+
+/// Adds the primary key of a document to the reason why it cannot be written.
+fn in_document(error: CommandError, key: Option<Datum>) -> CommandError {
+    match (error, key) {
+        (CommandError::Refused(reason), Some(key)) => {
+            CommandError::Refused(format!("at the document with the key {}: {reason}", plain_text(&key)))
+        }
+        (other, _) => other,
+    }
 }
 
 /// Converts an error of the output to one of the file.
 fn in_file(error: CommandError, path: &Path) -> CommandError {
     match error {
         CommandError::Output(error) => CommandError::file("write", path)(error),
+        CommandError::Refused(reason) => {
+            CommandError::Refused(format!("cannot write {}: {reason}", path.display()))
+        }
         other => other,
     }
 }
