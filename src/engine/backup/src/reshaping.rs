@@ -6,6 +6,8 @@ use photondb_storage::cold::{COLD_FILES, reshapings};
 use photondb_storage::stub::is_stub;
 use photondb_storage::{Batch, Engine, Operation, StorageError};
 
+use crate::stream::batch_without_effect;
+
 /// The batch with changed documents in the place of reshaped stubs. `None` if it is malformed.
 pub(crate) fn with_documents(batch: Batch, engine: &dyn Engine) -> Result<Option<Batch>, StorageError> {
     if !batch.changes(COLD_FILES) {
@@ -29,7 +31,7 @@ pub(crate) fn with_documents(batch: Batch, engine: &dyn Engine) -> Result<Option
             Operation::DropTree { tree } => restored.drop_tree(tree),
         }
     }
-    Ok(Some(restored))
+    Ok(Some(if restored.is_empty() { batch_without_effect() } else { restored }))
 }
 
 /// The reshaping that an operation stores, and the tree of its documents.

@@ -203,7 +203,7 @@ impl BackupStream {
                 let record = match without_cold_stubs(&entry.record) {
                     Some(rest) if !rest.is_empty() => rest.seal()?,
                     None if !is_exchange(&entry.record) => entry.record,
-                    _ => record_without_effect()?,
+                    _ => batch_without_effect().seal()?,
                 };
                 put_record(&mut self.content, &record);
             }
@@ -215,10 +215,10 @@ impl BackupStream {
 }
 
 /// Takes the place of a record that has only changed which values this server stores. Positions must have no gaps.
-fn record_without_effect() -> Result<Bytes, StorageError> {
+pub(crate) fn batch_without_effect() -> Batch {
     let mut batch = Batch::new();
     batch.drop_tree(STUB_RANGES);
-    batch.seal()
+    batch
 }
 
 /// A durable snapshot and its mark.

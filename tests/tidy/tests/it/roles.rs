@@ -11,8 +11,11 @@ const FORBIDDEN: [(&str, &str); 8] = [
     ("backend.database()", "`Context::catalog` or `routing::dispatch`"),
     ("Backend::database", "`Context::catalog` or `routing::dispatch`"),
 ];
-/// The metrics describe the storage of their own process, whatever its role.
-const EXCEPTION: (&str, &str) = ("src/protocols/http/src/metrics/mod.rs", "backend.database()");
+/// The metrics describe the storage of their own process, whatever its role. `system.nodes` has a column of that name.
+const EXCEPTIONS: [(&str, &str); 2] = [
+    ("src/protocols/http/src/metrics/mod.rs", "backend.database()"),
+    ("src/sql/sql-session/src/host/system/nodes.rs", "is_leader"),
+];
 
 fn role_checks(text: &str) -> Vec<(&'static str, &'static str)> {
     let lines = text.lines().filter(|line| !line.trim_start().starts_with("//"));
@@ -32,7 +35,7 @@ fn protocols_and_sql_check_no_roles() {
         }
         checked += 1;
         for (pattern, instead) in role_checks(&source.text) {
-            if (path, pattern) != EXCEPTION {
+            if !EXCEPTIONS.contains(&(path, pattern)) {
                 wrong.push(format!("{path}: replace `{pattern}` by {instead}"));
             }
         }

@@ -316,7 +316,7 @@ pub fn clock(time: &Object) -> Result<(f64, f64, f64), TimeError> {
     let start = COUNTER_DAYS * i128::from(DAY_SECONDS) + i128::from(zone.offset_seconds());
     let counter = microseconds_of(epoch).saturating_add(start * 1_000_000) as i64;
     let of_day = (counter % (DAY_SECONDS * 1_000_000)).abs() / 1_000_000;
-    let fraction = (epoch.fract() * 1000.0).round() / 1000.0;
+    let fraction = (epoch.fract() * 1000.0).round().clamp(-999.0, 999.0) / 1000.0;
     Ok(((of_day / 3600) as f64, (of_day / 60 % 60) as f64, (of_day % 60) as f64 + fraction))
 }
 
@@ -335,7 +335,8 @@ pub fn time_parts(time: &Object) -> Result<TimeParts, TimeError> {
         return Err(TimeError::Year);
     }
     let microseconds = microseconds.rem_euclid(1_000_000);
-    let fraction = (microseconds as f64 / 1000.0).round() / 1000.0;
+    // The time of a declared column must not be rounded to the next second.
+    let fraction = (microseconds as f64 / 1000.0).round().min(999.0) / 1000.0;
     Ok(TimeParts {
         date,
         hours: (of_day / 3600) as u32,

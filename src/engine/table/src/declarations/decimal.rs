@@ -77,6 +77,16 @@ impl Decimal {
         (self.scale() == 0 && self.exponent <= 19).then(|| self.text(0).parse().ok())?
     }
 
+    /// Its digits as an integer, if they fit, and the power of ten by which that is multiplied.
+    pub fn to_scaled(&self) -> Option<(i128, i64)> {
+        let append = |sum: i128, digit: &u8| sum.checked_mul(10)?.checked_add(i128::from(digit - b'0'));
+        let magnitude = self.digits.iter().try_fold(0, append)?;
+        Some((
+            if self.is_negative { -magnitude } else { magnitude },
+            self.exponent - self.digits.len() as i64,
+        ))
+    }
+
     /// Rounds with halves away from zero, and writes all `scale` digits after the point. `None` if the result has more than
     /// `precision` digits.
     pub(super) fn rounded(&self, precision: u32, scale: u32) -> Option<String> {

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use clap::Args;
-use photondb_archive::{ArchiveWriter, TableDescription, TableSpool};
+use photondb_archive::{ArchiveWriter, TableDescription};
 use photondb_catalog::AUTH_DATABASE;
 use photondb_client::Term;
 use photondb_datum::Datum;
@@ -18,10 +18,10 @@ use crate::plugin;
 use crate::progress::Progress;
 use crate::session::{Session, SessionPool};
 use crate::transfer::deleted_rows;
+use crate::transfer::documents::{Reading, query};
 use crate::transfer::nameless_file::{NamelessFile, exists_already, folder_of};
 use crate::transfer::table_choice::{DatabaseOption, TableChoice, TableName, is_chosen, unmatched};
 use crate::transfer::table_reader::read_tables;
-use crate::transfer::target::exact_times;
 use crate::transfer::tool_arguments::ToolArguments;
 
 pub const EXAMPLES: &str = "\
@@ -157,43 +157,22 @@ fn add_tables<W: Write>(
     archive: &mut ArchiveWriter<W>,
 ) -> Result<u64, CommandError> {
     let folder = arguments.temp_dir.as_deref().unwrap_or_else(|| folder_of(path));
-    let query = |table| {
-        let documents = in_order(table, arguments.read_outdated);
-        exact_times(table).map_or_else(|| documents.start(), |times| times.query(documents.wire()))
-    };
-    let queries: Vec<Vec<u8>> = tables.iter().map(query).collect();
+    let queries: Vec<Vec<u8>> = tables.iter().map(|table| query(table, arguments.read_outdated)).collect();
+    let reading = Reading { pool, folder, read_outdated: arguments.read_outdated, progress };
     let mut indexes = 0;
     read_tables(
         pool,
         usize::from(arguments.clients),
         &queries,
-        |number, rows| {
-            let table = &tables[number];
-            progress.set_message(format!("{}.{}", table.database, table.table));
-            let mut spool = TableSpool::new(folder)?;
-            for document in rows {
-                spool.push(&document?)?;
-                progress.advance(1, 1);
-            }
-            Ok(spool)
-        },
-        |number, spool: TableSpool| {
-            archive.add(&tables[number], spool)?;
-            indexes += tables[number].indexes.len() as u64;
+        |number, rows| reading.table(&tables[number], rows),
+        |number, (changed, spool)| {
+            let table = changed.as_ref().unwrap_or(&tables[number]);
+            archive.add(table, spool)?;
+            indexes += table.indexes.len() as u64;
             Ok(())
         },
     )?;
     Ok(indexes)
-}
-
-/// Returns the term for the documents of a table in the order of their keys.
-pub fn in_order(table: &TableDescription, read_outdated: bool) -> Term {
-    let mut documents = Term::db(&table.database).table_of(&table.table);
-    if read_outdated {
-        documents = documents.option("read_mode", "outdated");
-    }
-    let order = [("index", table.primary_key.as_str().into())];
-    Term::call(TermType::OrderBy, &[documents], &order)
 }
 
 /// Returns the selected tables, sorted by name.

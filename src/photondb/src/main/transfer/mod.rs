@@ -1,6 +1,7 @@
 //! The commands that move documents into and out of a server.
 
 mod deleted_rows;
+mod documents;
 pub mod dump;
 pub mod export;
 pub mod exported_cells;

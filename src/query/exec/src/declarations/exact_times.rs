@@ -7,10 +7,13 @@ use photondb_reql::text::TextQuery;
 use photondb_reql::{TermType, encode};
 use photondb_table::{ColumnType, ScalarType};
 
-/// Returns a time as it is, or in ISO 8601 if it has microseconds.
-const TO_TEXT: &str = r#"time => r.branch(time.typeOf().ne("PTYPE<TIME>"), time, time.toEpochTime().mul(1e6).round().do(us =>
-  r.branch(us.lt(-9e15).or(us.gt(9e15), us.mod(1000).eq(0)), time, us.mod(1e6).add(1e6).mod(1e6).do(fraction =>
-    r.epochTime(us.sub(fraction).div(1e6)).toISO8601().slice(0, 19).add(".", fraction.add(1e6).coerceTo("string").slice(1), "Z")))))"#;
+/// Returns a time as it is, or in ISO 8601 if it has microseconds. Beyond 2^33 seconds, those can only be `.999999`.
+const TO_TEXT: &str = r#"time => r.branch(time.typeOf().ne("PTYPE<TIME>"), time, time.toEpochTime().do(s =>
+  r.branch(s.le(-8589934592).or(s.ge(8589934592)),
+    r.branch(s.ceil().eq(s).or(s.ceil().sub(s).gt(0.0005), s.lt(-17987443200), s.gt(253402300800)), time,
+      r.epochTime(s.floor()).toISO8601().slice(0, 19).add(".999999Z")),
+    s.mul(1e6).round().do(us => r.branch(us.mod(1000).eq(0), time, us.mod(1e6).add(1e6).mod(1e6).do(fraction =>
+      r.epochTime(us.sub(fraction).div(1e6)).toISO8601().slice(0, 19).add(".", fraction.add(1e6).coerceTo("string").slice(1), "Z")))))))"#;
 
 /// How the documents of a table with timestamps are copied.
 pub struct ExactTimes {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use photondb_base::IndexId;
 use photondb_catalog::{ReadClause, RuleField, Rules, RulesError, Table, TableRules, WriteRule};
-use photondb_datum::Text;
+use photondb_datum::{Datum, Text};
 use photondb_plan::FunctionTemplate;
 
 use super::feeds::claims_of;
@@ -13,7 +13,7 @@ use super::lookup::{LookedUpTable, Lookup};
 use super::writes::WriteKind;
 use crate::environment::Environment;
 use crate::function::Function;
-use crate::typed::adapt_rule;
+use crate::typed::{adapt_rule, long_type};
 
 /// The compiled rules of a table.
 pub(crate) struct RowRules {
@@ -35,6 +35,8 @@ pub(super) struct Clause {
     pub(super) claims: Option<Vec<Text>>,
     /// The hidden index on its field, if that is complete.
     pub(super) index: Option<IndexId>,
+    /// The type of its field, if that is a column of long numbers.
+    pub(super) long_type: Option<Datum>,
 }
 
 /// The function of a write rule.
@@ -82,6 +84,7 @@ impl RowRules {
                 condition,
                 claims,
                 index: clause.field().and_then(&index),
+                long_type: clause.field().and_then(|field| long_type(table?, field.text())),
             }))
         };
         let write = |kind: WriteKind| -> Result<_, RulesError> {

@@ -168,10 +168,14 @@ fn comparable(value: Option<Datum>) -> Values {
 impl ViewClause {
     /// `None` if the clause holds for no row.
     fn new(clause: &Arc<Clause>, auth: &Datum) -> Option<Self> {
+        let stored =
+            |value, is_claim| crate::typed::stored_for_rule(value, clause.long_type.as_ref(), is_claim);
         let values = match &clause.stored.test {
             ClauseTest::None => Values::new(),
-            ClauseTest::FieldAndAuth(_, name) => comparable(claim(auth, name)),
-            ClauseTest::FieldAndValue(_, value) => comparable(Some(value.clone())),
+            ClauseTest::FieldAndAuth(_, name) => {
+                comparable(claim(auth, name).map(|claim| stored(claim, true)))
+            }
+            ClauseTest::FieldAndValue(_, value) => comparable(Some(stored(value.clone(), false))),
             ClauseTest::AuthAndValue(name, value) => {
                 let wanted = comparable(Some(value.clone()));
                 comparable(claim(auth, name)).iter().find(|value| wanted.binary_search(value).is_ok())?;

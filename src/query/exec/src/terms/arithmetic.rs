@@ -90,7 +90,15 @@ fn joined(call: &Invocation<'_>, left: Text, right: &str) -> Result<Datum> {
 fn difference(_: &Environment, left: &Datum, right: &Datum) -> Result<Datum> {
     match (as_time(left), as_time(right)) {
         (Some(left), Some(right)) => {
-            let seconds = pseudo::epoch_time(left) - pseudo::epoch_time(right);
+            let (left, right) = (pseudo::epoch_time(left), pseudo::epoch_time(right));
+            if let (true, Some(left), Some(right)) = (
+                has_microseconds(left) || has_microseconds(right),
+                pseudo::epoch_microseconds(left),
+                pseudo::epoch_microseconds(right),
+            ) {
+                return Ok(Datum::number((i128::from(left) - i128::from(right)) as f64 / 1e6)?);
+            }
+            let seconds = left - right;
             Ok(Datum::number(pseudo::round_to_milliseconds(seconds))?)
         }
         (Some(left), None) => moved(left, -number(right)?),
@@ -127,7 +135,18 @@ fn repeated(env: &Environment, items: &Array, factor: &Datum) -> Result<Datum> {
 fn moved(time: &Object, seconds: f64) -> Result<Datum> {
     let seconds = pseudo::epoch_time(time) + seconds;
     Datum::number(seconds)?;
+    if has_microseconds(pseudo::epoch_time(time)) {
+        return Ok(Datum::Object(
+            time.clone().with("epoch_time".into(), Datum::Number(pseudo::round_to_microseconds(seconds))),
+        ));
+    }
     Ok(pseudo::time(seconds, &pseudo::time_zone(time)))
+}
+
+/// Only the times of declared columns do. Far ones, whose milliseconds are not exact, do not count.
+fn has_microseconds(seconds: f64) -> bool {
+    pseudo::round_to_milliseconds(seconds) != seconds
+        && pseudo::epoch_microseconds(seconds).is_some_and(|us| us % 1000 != 0)
 }
 
 /// `mod`. The result has the sign of the first argument.

@@ -1,4 +1,4 @@
-//! Comparisons, patterns, orderings and arithmetic with long numbers.
+//! Comparisons, patterns and orderings with long numbers.
 
 use photondb_datum::Datum;
 use photondb_reql::{Optargs, TermId, TermType as T};
@@ -99,8 +99,8 @@ impl Rewriter<'_> {
             let column_type = column?.column_type;
             (converts_integers || column_type.scalar != ScalarType::BigInt).then(|| column_type.to_string())
         });
-        let is_from_column = !value.shape.is_plain();
-        let conversion = if self.converts_strings || is_from_column {
+        let is_trusted = !value.shape.is_plain() || self.is_literal(value.id);
+        let conversion = if self.converts_strings || is_trusted {
             Conversion::Stored
         } else {
             Conversion::StoredFromNumbers
@@ -192,29 +192,6 @@ impl Rewriter<'_> {
             (Need::Value, shape) if has_same_form(shape, wanted) => value.id,
             (Need::Value, _) => self.stored(value, wanted),
         }
-    }
-
-    pub(super) fn arithmetic(&mut self, id: TermId, term: T) -> Result<Typed> {
-        let operands = self.visit_all(self.source.args(id))?;
-        let mut ids: Vec<_> = operands.iter().map(|operand| operand.id).collect();
-        let is_decimal = |shape: &Shape| matches!(shape, Shape::Long(_)) && shape.has_decimals();
-        let shapes = operands.iter().map(|operand| &operand.shape);
-        if shapes.clone().any(is_decimal) {
-            let places =
-                Shape::tuple(shapes.clone().map(|it| if is_decimal(it) { it.clone() } else { Shape::Plain }));
-            let all = self.add(T::MakeArray, ids);
-            let converted = self.convert(all, Conversion::Operands, places.all_places());
-            self.has_converted_decimals = true;
-            ids = vec![self.add(T::Args, [converted])];
-        }
-        let has_arrays = shapes.clone().any(|shape| matches!(shape, Shape::List(_) | Shape::Tuple(_)));
-        let shape = match term {
-            T::Add | T::Mul if has_arrays => shapes.fold(Shape::Literal, |all, shape| all.or(shape)),
-            // It may have joined strings.
-            T::Add if !shapes.clone().any(is_decimal) => Shape::Plain,
-            _ => Shape::Literal,
-        };
-        Ok(Typed { id: self.add_like(id, ids, &[])?, shape })
     }
 }
 

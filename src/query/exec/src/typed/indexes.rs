@@ -10,7 +10,7 @@ use photondb_base::{IndexId, IndexKind};
 use photondb_catalog::Table;
 use photondb_datum::{Datum, Text};
 use photondb_reql::index_function::IndexFunction;
-use photondb_reql::{TermId, TermType as T};
+use photondb_reql::{ReqlError, TermId, TermType as T};
 use photondb_table::{DatumRange, ReadOp, Source};
 
 use super::comparisons::Need;
@@ -19,13 +19,13 @@ use super::shape::{LongColumn, Shape};
 use super::{Conversion, Named, Result};
 use crate::tables::TableStore;
 
-/// A primary key or an index of plain fields.
+/// A primary key or an index with long numbers.
 pub(super) struct IndexKey {
     table: Arc<Table>,
     /// `None` for the primary key.
     id: Option<IndexId>,
     name: Text,
-    /// Several form an array.
+    /// Several form an array. There are none if another function returns long decimals.
     fields: Vec<Text>,
     is_multi: bool,
     shape: Shape,
@@ -44,15 +44,24 @@ impl Probe {
 
 impl IndexKey {
     fn new(table: &Arc<Table>, name: &Text) -> Option<Self> {
+        let (row, mut computed) = (Shape::of_rows(table), Shape::Plain);
         let (id, fields, is_multi) = if *name == table.primary_key {
             (None, vec![name.clone()], false)
         } else {
             let index = table.indexes.get(name)?;
             let IndexKind::Ordered { multi, .. } = index.kind else { return None };
-            (Some(index.id), IndexFunction::decode(&index.function).ok()?.fields()?, multi)
+            let function = IndexFunction::decode(&index.function).ok()?;
+            let fields = function.fields().unwrap_or_default();
+            if fields.is_empty() {
+                let ast = &function.function;
+                let result =
+                    Rewriter::new(ast, None, &[]).function(ast.root(), std::slice::from_ref(&row)).ok()?;
+                computed = Some(result.shape).filter(Shape::has_decimals)?;
+            }
+            (Some(index.id), fields, multi)
         };
-        let row = Shape::of_rows(table);
         let shape = match &fields[..] {
+            [] => computed,
             [field] => row.field(field),
             _ => Shape::tuple(fields.iter().map(|field| row.field(field))),
         };
@@ -146,6 +155,10 @@ impl Rewriter<'_> {
         let copy = match term {
             T::Get | T::GetAll | T::Distinct => {
                 for key in &arguments[1..] {
+                    let is_number = matches!(source.constant(*key), Some(Datum::Number(_)));
+                    if index.fields.is_empty() && is_number {
+                        return Err(self.unusable(&index));
+                    }
                     ids.push(self.key(*key, &index.shape)?);
                 }
                 self.add_like(id, ids, &[])?
@@ -177,11 +190,8 @@ impl Rewriter<'_> {
     fn without_index(&mut self, id: TermId, input: TermId, index: &IndexKey, need: Need) -> Result<TermId> {
         let source = self.source;
         let term = source.term_type(id);
-        if index.is_multi || self.is_feed && term == T::OrderBy {
-            return Err(self.error(format!(
-                "Index `{}` has long numbers in the order of their strings. Create one on their `coerceTo(\"number\")`.",
-                index.name
-            )));
+        if index.is_multi || index.fields.is_empty() || self.is_feed && term == T::OrderBy {
+            return Err(self.unusable(index));
         }
         let is_listed = self.add_function(|this, row| {
             let mut conditions = Vec::new();
@@ -214,6 +224,13 @@ impl Rewriter<'_> {
         }
         let further = self.selectors(&source.args(id)[1..], &Shape::of_rows(&index.table), need)?.0;
         Ok(self.add(term, [rows, selector].into_iter().chain(further)))
+    }
+
+    fn unusable(&self, index: &IndexKey) -> ReqlError {
+        self.error(format!(
+            "Index `{}` has long numbers in the order of their strings. Create one on their `coerceTo(\"number\")`.",
+            index.name
+        ))
     }
 
     /// The value of an index for the row in a variable.

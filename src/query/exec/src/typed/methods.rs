@@ -3,10 +3,10 @@
 use photondb_datum::Datum;
 use photondb_reql::{TermId, TermType as T};
 
-use super::Result;
 use super::comparisons::Need;
 use super::rewriter::{Rewriter, Typed};
 use super::shape::Shape;
+use super::{Conversion, Result};
 
 /// The further arguments of a term, and the shape of its result.
 type Rest = (Vec<TermId>, Shape);
@@ -30,7 +30,26 @@ impl Rewriter<'_> {
             Some(key) => Shape::grouped(key, shape),
             None => shape,
         };
-        Ok(Typed { id: copy, shape })
+        let is_sorted = term == T::Ungroup || term == T::Distinct && self.source.optargs(id).is_empty();
+        Ok(Typed { id: if is_sorted { self.sorted(copy, term, &shape)? } else { copy }, shape })
+    }
+
+    /// Distinct decimals, and the groups of decimals, in the order of their numbers.
+    fn sorted(&mut self, sequence: TermId, term: T, shape: &Shape) -> Result<TermId> {
+        let Shape::List(element) = shape else { return Ok(sequence) };
+        let key = if term == T::Ungroup { element.field("group") } else { Shape::clone(element) };
+        if !matches!(key, Shape::Long(_)) || !key.has_decimals() {
+            return Ok(sequence);
+        }
+        let selector = self.add_function(|this, variable| {
+            let mut value = this.add_variable(variable);
+            if term == T::Ungroup {
+                let name = this.literal("group");
+                value = this.add(T::Bracket, [value, name]);
+            }
+            Ok(this.coerce(value, Conversion::Order))
+        })?;
+        Ok(self.add(T::OrderBy, [sequence, selector]))
     }
 
     fn unindexed(&mut self, id: TermId, term: T, mut first: Typed) -> Result<Typed> {

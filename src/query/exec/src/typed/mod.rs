@@ -5,6 +5,7 @@
 //! where they are compared, ordered or added up. Where the flow is unknown, a check makes the query fail instead. In a query
 //! on declared timestamps, times keep their microseconds. Other queries stay as they are.
 
+mod arithmetic;
 mod comparisons;
 mod indexes;
 mod methods;
@@ -15,7 +16,7 @@ mod values;
 use std::sync::Arc;
 
 use photondb_catalog::{State, Table};
-use photondb_datum::{Text, pseudo};
+use photondb_datum::{Datum, Text, pseudo};
 use photondb_plan::{FunctionTemplate, lower_function};
 use photondb_reql::text::TextQuery;
 use photondb_reql::{Ast, Query, ReqlError, StartQuery, TermId, TermType, decode_query};
@@ -181,6 +182,20 @@ pub(crate) fn adapt_rule(
         Some(adapted) => lower_function(Arc::new(adapted.ast)),
         None => Ok(template),
     }
+}
+
+/// The type of a column of long numbers, for [`stored_for_rule`].
+pub(crate) fn long_type(table: &Table, column: &str) -> Option<Datum> {
+    let column_type = table.declarations().column(column)?.column_type;
+    column_type.stores_numbers_as_strings().then(|| column_type.scalar.to_string().into())
+}
+
+/// A value, or an array of them, as a column of a [`long_type`] would store it. As in [`adapt_rule`], claims that are strings stay.
+pub(crate) fn stored_for_rule(value: Datum, long_type: Option<&Datum>, is_claim: bool) -> Datum {
+    let Some(name) = long_type.cloned() else { return value };
+    let places = if value.as_array().is_some() { Datum::array([Datum::Bool(true), name]) } else { name };
+    let conversion = if is_claim { Conversion::StoredFromNumbers } else { Conversion::Stored };
+    conversion.apply_at(value.clone(), &places).unwrap_or(value)
 }
 
 /// Fails if the query of a view in a database would misread long numbers. A view keeps the text that it was given.

@@ -1,6 +1,6 @@
 //! Copies a syntax tree, and follows the shapes of its values.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashSet};
 
 use photondb_base::stack::descend;
 use photondb_catalog::Table;
@@ -31,6 +31,8 @@ pub(super) struct Rewriter<'a> {
     /// Whether the original would treat a long number as a string in a way that matters, apart from the order of a `bigint`.
     pub(super) has_converted_decimals: bool,
     pub(super) probes: Vec<Probe>,
+    /// The nodes of the copy that calculate with long numbers.
+    pub(super) exact_results: HashSet<TermId>,
     placeholders: &'a [TermId],
     copied_placeholders: Vec<(TermId, usize)>,
     ast: Ast,
@@ -55,6 +57,7 @@ impl<'a> Rewriter<'a> {
             is_changed: false,
             has_converted_decimals: false,
             probes: Vec::new(),
+            exact_results: HashSet::new(),
             placeholders,
             copied_placeholders: Vec::new(),
             ast: Ast::with_capacity(source.len()),

@@ -3,6 +3,7 @@
 use photondb_datum::{Datum, pseudo};
 use photondb_table::{ColumnType, Decimal, ScalarType};
 
+use super::arithmetic::exact;
 use crate::error::{EvalError, Result};
 
 /// Up to this magnitude, a `bigint` is stored as a number.
@@ -30,9 +31,11 @@ pub(crate) enum Conversion {
     Checked,
     /// From a time, and the text or the seconds from which it was made, to the time with microseconds.
     Microseconds,
+    /// From the result of arithmetic, its operands, its operator and their places, to the [exact result](exact).
+    Exact,
 }
 
-const NAMES: [(Conversion, &str); 9] = [
+const NAMES: [(Conversion, &str); 10] = [
     (Conversion::Order, "_ORDER_"),
     (Conversion::Number, "_NUMBER_"),
     (Conversion::OrderOfParts, "_ORDER_OF_PARTS_"),
@@ -42,6 +45,7 @@ const NAMES: [(Conversion, &str); 9] = [
     (Conversion::Operands, "_OPERANDS_"),
     (Conversion::Checked, "_CHECKED_"),
     (Conversion::Microseconds, "_MICROSECONDS_"),
+    (Conversion::Exact, "_EXACT_"),
 ];
 
 impl Conversion {
@@ -61,6 +65,7 @@ impl Conversion {
         match self {
             Self::Order => Ok(order(argument)),
             Self::Number => nearest_number(argument),
+            Self::Exact => exact(part(0), &part(1), &part(2), &part(3)),
             Self::Checked if part(2).as_str().is_some() => Ok(part(0)),
             _ => self.apply_at(part(0), &part(1)),
         }
@@ -77,6 +82,7 @@ impl Conversion {
             Self::Bound => convert(value, places, &|value, _| Ok(bound(value))),
             Self::Operands if joins_strings(&value, places) => Ok(value),
             Self::Operands => convert(value, places, &|value, _| operand(value)),
+            Self::Exact => Ok(value),
             Self::Checked => checked(value, places),
             Self::Microseconds => Ok(with_microseconds(&value, places).unwrap_or(value)),
         }
@@ -169,10 +175,14 @@ fn operand(value: Datum) -> Result<Datum> {
     if Decimal::from_value(number.view()) == Decimal::from_value(value.view()) {
         return Ok(number);
     }
-    Err(EvalError::logic(
-        "A declared column has a number with more digits than ReQL can calculate with. Use SQL for an exact result, or \
-         round it with `coerceTo(\"number\")`.",
-    ))
+    Err(too_many_digits())
+}
+
+pub(super) fn too_many_digits() -> EvalError {
+    EvalError::logic(
+        "A number of a declared column, or its sum, has more digits than ReQL can calculate with. Use SQL for an exact \
+         result, or round it with `coerceTo(\"number\")`.",
+    )
 }
 
 fn checked(value: Datum, type_names: &Datum) -> Result<Datum> {

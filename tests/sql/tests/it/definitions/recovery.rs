@@ -100,7 +100,7 @@ fn a_dump_keeps_definitions_and_microseconds() {
         CREATE TABLE readings (sensor int REFERENCES sensors, at timestamptz, value numeric CHECK (value > 0), seen timestamp[],
         PRIMARY KEY (sensor, at)); CREATE INDEX ON readings (sensor, value); COMMENT ON TABLE sensors IS 'All of them';
         INSERT INTO sensors DEFAULT VALUES; INSERT INTO readings VALUES (1, '2030-01-01 00:00:00.000001', 1.5, NULL),
-        (1, '2030-01-01', 2, '{1969-12-31 23:59:59.999999,NULL}');
+        (1, '2030-01-01', 2, '{1969-12-31 23:59:59.999999,NULL,9999-12-31 23:59:59.999999}');
         CREATE VIEW v AS SELECT * FROM readings; CREATE MATERIALIZED VIEW m AS SELECT sensor, count(*) FROM readings GROUP BY 1");
     tool(&["dump", "--file"], &source);
     tool(&["restore"], &target);

@@ -1,5 +1,6 @@
 //! Long numbers and exact times mean the same in SQL and ReQL.
 
+use photondb_reql::text::TextQuery;
 use serde_json::Value;
 
 use super::cold_tier::{Site, TIMEOUT};
@@ -96,6 +97,13 @@ fn aggregates_rules_and_feeds_see_numbers() {
         run(&mut super::connect_as(&server, "ann", "a long password"), "SELECT id FROM t ORDER BY id"),
         "1 3"
     );
+    for (clause, visible) in
+        [("field: 'n', value: 5", "1"), ("where: \"(auth, row) => row('n').ne('5')\"", "2 3")]
+    {
+        reql(&server, &format!("r.table('t').config().update({{rules: {{read: [{{{clause}}}]}}}})"));
+        let ann = &mut super::connect_as(&server, "ann", "a long password");
+        assert_eq!(run(ann, "SELECT id FROM t ORDER BY id"), visible);
+    }
 
     let mut feed = server.connect().expect("a connection");
     // r.table('t').filter(row => row('n').gt(50)).changes()
@@ -124,7 +132,7 @@ fn values_are_stored_as_given_or_refused() {
         "0".repeat(40)
     );
     for _ in 0..2 {
-        reql(&server, "r.table('t').replace(row => row.merge({seen: r.random()}))");
+        reql(&server, "r.table('t').replace(row => row.merge({seen: row('seen').default(0).add(1)}))");
         assert_eq!(run(client, &format!("{rows}; FLUSH TABLE t")).get(..expected.len()), Some(&*expected));
     }
     // As a driver with milliseconds saves a row that it has read.
@@ -136,4 +144,33 @@ fn values_are_stored_as_given_or_refused() {
     );
     assert_fails(client, "INSERT INTO t (id, at) VALUES (3, '9000-01-01 00:00:00.000001Z')", "22008");
     assert_fails(client, "INSERT INTO t (id, j) VALUES (3, '0.12345678901234567890123')", "22003");
+}
+
+#[test]
+fn results_are_exact_or_refused() {
+    let site = Site::new();
+    let server = site.start("data");
+    run(&mut connect(&server), "CREATE TABLE t (id int PRIMARY KEY, n numeric, b bigint, at timestamptz);
+        INSERT INTO t VALUES (1, 7.28, 9007199254740992, '2026-12-31 23:59:59.999999Z'), (2, 19.99, 1, NULL), (3, 100, 2, NULL)");
+    reql(
+        &server,
+        "r.table('t').indexCreate('f', row => row('n').default(0)).do(_ => r.table('t').indexWait())",
+    );
+    for (query, expected) in [
+        ("get(1)('n').add(1).add(1)", "9.28"),
+        ("get(2)('n').mul(100).sub(0.01)", "1998.99"),
+        ("get(2)('b').add(1)", "2"),
+        ("group('n').count().ungroup()('group').map(n => n.coerceTo('number'))", "[7.28,19.99,100]"),
+        ("getField('n').distinct().map(n => n.coerceTo('number'))", "[7.28,19.99,100]"),
+        ("get(1)('at').do(at => [at.add(1).sub(at), at.add(0).eq(at), at.seconds()])", "[1,true,59.999]"),
+        ("get(1)('at').toISO8601()", r#""2026-12-31T23:59:59.999+00:00""#),
+    ] {
+        assert_eq!(reql(&server, &format!("r.table('t').{query}")), expected, "{query}");
+    }
+    for query in ["get(1)('b').add(1)", "getAll(100, {index: 'f'})", "orderBy({index: 'f'})"] {
+        let ast = TextQuery::parse(&format!("r.table('t').{query}")).expect(query).ast;
+        let term = String::from_utf8(photondb_reql::encode(&ast, ast.root())).expect("JSON");
+        let failure = server.connect().expect("a connection").value(&term).expect_err(query);
+        assert!(format!("{failure:?}").contains("coerceTo"), "{query}: {failure:?}");
+    }
 }
