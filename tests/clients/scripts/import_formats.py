@@ -195,7 +195,7 @@ def other_forms_of_mongodb():
     says("no types", imported("plain.json", "--key-field", "k")[1], "--pkey _id", "`k` gets no keys")
     dates = [{"$date": {"$numberLong": MOMENT.timestamp() * 1000}}, {"$date": str(MOMENT)}]
     Path("loose.json").write_text(json.dumps({"id": 1, "at": dates, "x": {"$numberDecimal": "-inf"}}))
-    check("loose spellings", imported("loose.json")[0], [{"id": 1, "at": [MOMENT, MOMENT], "x": None}])
+    check("loose spellings", imported("loose.json", "--extended-json")[0], [{"id": 1, "at": [MOMENT, MOMENT], "x": None}])
     Path("a.bson").write_bytes(bson.encode({"_id": 1}))
     refused(["a.bson"], "bsondump")
     Path("shell.json").write_text('{_id: ObjectId("65a1b2c3d4e5f60718293a4b")}')
@@ -220,9 +220,17 @@ def round_trips():
         check(command[0], r.table("own").order_by("id").run(conn), documents)
 
 
+def exported_workbook():
+    r.table_create("sheet").run(conn)
+    r.table("sheet").insert({"id": 1, "text": "=1+1", "at": MOMENT, "ok": True}).run(conn)
+    photondb("export", "-e", "test.sheet", "-d", "book", "--format", "xlsx")
+    cells = [(cell.value, cell.data_type) for cell in openpyxl.load_workbook("book/test/sheet.xlsx").active[2]]
+    check("types of cells", cells, [(1, "n"), (MOMENT.replace(tzinfo=None), "d"), (True, "b"), ("=1+1", "s")])
+
+
 def several_files():
     Path("a 1.csv").write_text("id,n\n1,2\n")
-    Path("b.json").write_text(json.dumps({"data": [{"id": 2}], "total": 1}))
+    Path("b.json").write_text(json.dumps({"data": [{"id": 2}]}))
     check("one table", imported("a 1.csv", "b.json")[0], [{"id": 1, "n": 2}, {"id": 2}])
     run("--db", "each", "-f", "a 1.csv", "b.json", "RELAXED.json")
     keys = {name: r.db("each").table(name).info()["primary_key"].run(conn) for name in r.db("each").table_list().run(conn)}

@@ -24,6 +24,11 @@ fn workbooks_and_exports_of_mongodb() {
 }
 
 #[test]
+fn exported_workbooks_have_types_and_no_formulas() {
+    run(&["exported_workbook"], 1);
+}
+
+#[test]
 fn number_formats_of_workbooks() {
     run(&["number_formats"], 2);
 }

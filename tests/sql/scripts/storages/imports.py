@@ -1,5 +1,7 @@
-"""Imports the Parquet files of the cold tier, DuckDB and pandas."""
+"""Exchanges Parquet files with the cold tier, DuckDB and pandas."""
 
+import datetime as dt
+import decimal
 import json
 import os
 import subprocess
@@ -36,7 +38,6 @@ class Imports(ServerTest):
         self.assertEqual(self.documents("copy"), self.documents("t"))
         self.photondb("import", "--table", "part", "--fields", "id,x", "-f", *self.files())
         self.assertIn({"id": 4, "x": "other"}, self.documents("part"))
-        self.assertIn("rounded to milliseconds", self.photondb("export", "-e", "test.t", "-d", "out").stderr)
 
     def test_exported_user(self):
         self.sql("CREATE USER TABLE notes (id int PRIMARY KEY, body text)")
@@ -55,6 +56,22 @@ class Imports(ServerTest):
         expected = {"id": 1, "y": 2024, "city": "a/b c", "code": "007", "t": None, "d": None, "s": nested}
         self.assertEqual(self.documents("t"), [expected])
         self.assertIn("times that are not finite: 2", done.stderr)
+
+    def test_exports_have_their_types(self):
+        types = {"id": ("int PRIMARY KEY", "1", "INTEGER"), "big": ("bigint", "9007199254740993", "BIGINT"),
+                 "price": ("numeric(20, 2)", "19.90", "DECIMAL(20,2)"), "plain": ("numeric", "0.125", "DECIMAL(38,3)"),
+                 "born": ("date", "1990-05-01", "DATE"), "clock": ("time", "08:30:00.000001", "TIME"),
+                 "seen": ("timestamp", "2024-01-15 10:00:00.123456", "TIMESTAMP"), "u": ("uuid", UUID, "UUID"),
+                 "tags": ("text[]", "{a,NULL}", "VARCHAR[]"), "j": ("jsonb", "[1]", "JSON"), "ok": ("bool", "t", "BOOLEAN")}
+        self.sql(f"CREATE TABLE t ({', '.join(f'{name} {kind}' for name, (kind, _, _) in types.items())})")
+        self.sql(f"INSERT INTO t VALUES ({', '.join(repr(value) for _, value, _ in types.values())})")
+        self.photondb("export", "-e", "test.t", "-d", "out", "--format", "parquet")
+        path = self.folder / "out/test/t.parquet"
+        found = [row[:2] for row in duck().sql(f"DESCRIBE FROM '{path}'").fetchall()]
+        self.assertEqual(found, [(name, kind) for name, (_, _, kind) in types.items()])
+        row = pd.read_parquet(path).iloc[0]
+        expected = [2**53 + 1, decimal.Decimal("19.90"), dt.date(1990, 5, 1), pd.Timestamp(types["seen"][1])]
+        self.assertEqual([row["big"], row["price"], row["born"], row["seen"]], expected)
 
     def test_pandas(self):
         months = pd.period_range("1970-01", periods=2, freq="M")

@@ -4,6 +4,7 @@ mod administration;
 mod catalog;
 mod definitions;
 mod drivers;
+mod exchange;
 mod interfaces;
 mod logic;
 mod rights;
