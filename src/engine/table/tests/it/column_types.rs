@@ -18,7 +18,7 @@ fn types_have_one_name_each() {
     for (given, name) in [
         (" INT4 ", "integer"),
         ("Double  Precision", "double precision"),
-        ("decimal", "numeric(38, 10)"),
+        ("decimal", "numeric"),
         ("numeric( 7 )", "numeric(7, 0)"),
         ("character varying (20) []", "varchar(20)[]"),
         ("char", "char(1)"),
@@ -59,7 +59,8 @@ fn values_are_stored_in_one_form_or_refused() {
         ("numeric(5, 2)", r#"".""#, None),
         ("numeric(16, 2)", "-0.001", Some(r#""0.00""#)),
         ("numeric", "1e27", Some(r#""1000000000000000000000000000.0000000000""#)),
-        ("numeric", "1e300", None),
+        ("numeric", "1e-12", Some(r#""0.000000000001""#)),
+        ("numeric", r#""1e999999""#, None),
         ("varchar(2)", r#""é😀""#, Some(r#""é😀""#)),
         ("char(2)", r#"" a   ""#, Some(r#"" a""#)),
         ("bytea", r#""text""#, None),

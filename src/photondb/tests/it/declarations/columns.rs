@@ -220,7 +220,7 @@ fn mistakes_in_declarations_name_their_place() {
         ("columns: ['a']", "In `columns[0]`: Expected an object with name, type"),
         ("columns: [{name: 'a'}]", "In `columns[0].type`: It is missing."),
         ("columns: [{name: 'a', type: 'string'}]", "There is no type `string`. The types are boolean"),
-        ("columns: [{name: 'a', type: 'numeric(39)'}]", "p must be from 1 to 38"),
+        ("columns: [{name: 'a', type: 'numeric(1001)'}]", "p must be from 1 to 1000"),
         ("columns: [{name: 'a', type: 'int', required: true}]", "Unexpected key `required`."),
         ("columns: [{name: 'a', type: 'int'}, {name: 'a', type: 'int'}]", "The name `a` is used twice."),
         ("columns: [{name: 'id', type: 'int', nullable: true}]", "always has a value"),

@@ -10,7 +10,7 @@ use photondb_base::{IndexId, IndexKind};
 use photondb_catalog::Table;
 use photondb_datum::{Datum, Text};
 use photondb_reql::index_function::IndexFunction;
-use photondb_reql::{ReqlError, TermId, TermType as T};
+use photondb_reql::{TermId, TermType as T};
 use photondb_table::{DatumRange, ReadOp, Source};
 
 use super::comparisons::Need;
@@ -155,9 +155,10 @@ impl Rewriter<'_> {
         let copy = match term {
             T::Get | T::GetAll | T::Distinct => {
                 for key in &arguments[1..] {
-                    let is_number = matches!(source.constant(*key), Some(Datum::Number(_)));
-                    if index.fields.is_empty() && is_number {
-                        return Err(self.unusable(&index));
+                    if index.fields.is_empty() && source.term_type(*key) != T::Args {
+                        let key = self.visit(*key)?.id;
+                        ids.push(self.coerce(key, Conversion::NoNumber));
+                        continue;
                     }
                     ids.push(self.key(*key, &index.shape)?);
                 }
@@ -191,7 +192,10 @@ impl Rewriter<'_> {
         let source = self.source;
         let term = source.term_type(id);
         if index.is_multi || index.fields.is_empty() || self.is_feed && term == T::OrderBy {
-            return Err(self.unusable(index));
+            return Err(self.error(format!(
+                "Index `{}` has long numbers in the order of their strings. Create one on their `coerceTo(\"number\")`.",
+                index.name
+            )));
         }
         let is_listed = self.add_function(|this, row| {
             let mut conditions = Vec::new();
@@ -224,13 +228,6 @@ impl Rewriter<'_> {
         }
         let further = self.selectors(&source.args(id)[1..], &Shape::of_rows(&index.table), need)?.0;
         Ok(self.add(term, [rows, selector].into_iter().chain(further)))
-    }
-
-    fn unusable(&self, index: &IndexKey) -> ReqlError {
-        self.error(format!(
-            "Index `{}` has long numbers in the order of their strings. Create one on their `coerceTo(\"number\")`.",
-            index.name
-        ))
     }
 
     /// The value of an index for the row in a variable.

@@ -10,13 +10,15 @@ use crate::error::{EvalError, Result};
 const EXACT_INTEGER_MAX: f64 = (1u64 << 53) as f64;
 const BIGINT: ColumnType = ColumnType { scalar: ScalarType::BigInt, is_array: false };
 
-/// A conversion. All but the first two take an array of the value and its [places](super::shape::Shape::places).
+/// A conversion. All but the first three take an array of the value and its [places](super::shape::Shape::places).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Conversion {
     /// To a value that sorts like the number. It keeps the order of values that are no strings.
     Order,
     /// From a string to the nearest number.
     Number,
+    /// Fails for a number, as a key for an index whose function returns long decimals.
+    NoNumber,
     /// [`Self::Order`] for parts of a value.
     OrderOfParts,
     /// To the stored form of the same number, if the column can have it.
@@ -35,9 +37,10 @@ pub(crate) enum Conversion {
     Exact,
 }
 
-const NAMES: [(Conversion, &str); 10] = [
+const NAMES: [(Conversion, &str); 11] = [
     (Conversion::Order, "_ORDER_"),
     (Conversion::Number, "_NUMBER_"),
+    (Conversion::NoNumber, "_NO_NUMBER_"),
     (Conversion::OrderOfParts, "_ORDER_OF_PARTS_"),
     (Conversion::Stored, "_STORED_"),
     (Conversion::StoredFromNumbers, "_STORED_FROM_NUMBERS_"),
@@ -65,6 +68,10 @@ impl Conversion {
         match self {
             Self::Order => Ok(order(argument)),
             Self::Number => nearest_number(argument),
+            Self::NoNumber if argument.as_number().is_some() => Err(EvalError::logic(
+                "The index has long numbers as strings. Create one on their `coerceTo(\"number\")`.",
+            )),
+            Self::NoNumber => Ok(argument),
             Self::Exact => exact(part(0), &part(1), &part(2), &part(3)),
             Self::Checked if part(2).as_str().is_some() => Ok(part(0)),
             _ => self.apply_at(part(0), &part(1)),
@@ -82,7 +89,7 @@ impl Conversion {
             Self::Bound => convert(value, places, &|value, _| Ok(bound(value))),
             Self::Operands if joins_strings(&value, places) => Ok(value),
             Self::Operands => convert(value, places, &|value, _| operand(value)),
-            Self::Exact => Ok(value),
+            Self::Exact | Self::NoNumber => Ok(value),
             Self::Checked => checked(value, places),
             Self::Microseconds => Ok(with_microseconds(&value, places).unwrap_or(value)),
         }
