@@ -5,11 +5,15 @@ use std::ops::Range;
 
 use memchr::memmem;
 use photondb_datum::json::{self, ParseLimits};
+use photondb_datum::pseudo::keeping_microseconds;
 use photondb_table::ScalarType;
 
 use super::lexer::{Lexeme, Lexer};
 use crate::declared::{DeclaredColumn, DeclaredColumns};
 use crate::exact::exact_number;
+
+/// The field of a time that has its seconds.
+const EPOCH_TIME: &[u8] = b"epoch_time";
 
 /// The fields of a document, or of the documents in an array: the name with its quotes, and where the value is.
 fn fields(text: &[u8]) -> impl Iterator<Item = (&[u8], Range<usize>)> {
@@ -76,7 +80,8 @@ fn as_number(word: &[u8]) -> Option<&str> {
 /// Whether [`with_exact_values`] may change a text for any columns. It is quicker than reading them.
 pub fn may_lose_digits(text: &[u8]) -> bool {
     let is_digit = |byte: &u8| byte.is_ascii_digit() || *byte == b'.';
-    text.split(|byte| !is_digit(byte)).any(|digits| digits.len() > f64::DIGITS as usize)
+    memmem::find(text, EPOCH_TIME).is_some()
+        || text.split(|byte| !is_digit(byte)).any(|digits| digits.len() > f64::DIGITS as usize)
 }
 
 /// Rewrites a document, or an array of them, so that the values of declared columns keep all digits: long numbers
@@ -119,10 +124,10 @@ fn exact_value(column: &DeclaredColumn, value: &[u8]) -> Option<Vec<u8>> {
     if column.has_decimals() || column.column_type.scalar == ScalarType::BigInt {
         return quoted(value, |number| exact_number(number).is_none());
     }
-    if !column.has_timestamps() || memmem::find(value, b"epoch_time").is_none() {
+    if !column.has_timestamps() || memmem::find(value, EPOCH_TIME).is_none() {
         return None;
     }
-    let times = json::parse_exact(value, ParseLimits::default()).ok()?;
+    let times = keeping_microseconds(|| json::parse(value, ParseLimits::default())).ok()?;
     json::to_string(&column.for_sending(&times)).ok().map(String::into_bytes)
 }
 
