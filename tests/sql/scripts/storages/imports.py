@@ -22,7 +22,7 @@ class Imports(ServerTest):
         return done
 
     def documents(self, table):
-        return json.loads(self.photondb("query", f"r.table('{table}').orderBy('id')").stdout)
+        return json.loads(self.photondb("query", f"r.table('{table}').orderBy(row => row('id').coerceTo('number'))").stdout)
 
     def test_cold_files(self):
         self.sql("CREATE TABLE t (id bigint PRIMARY KEY, n numeric(30, 2), at timestamptz, times timestamptz[])")
