@@ -130,7 +130,7 @@ fn identities_and_keys_go_on() {
     assert_fails(client, "INSERT INTO t (key, m) VALUES (-1, 601)", "23505");
 }
 
-/// Gives `t` a column, renames and drops it, until told to stop or the server is gone.
+/// Gives `t` a column, renames and drops it, until `stop` is set or the server is gone.
 fn migrate(client: &mut Client, stop: &AtomicBool) {
     let cycle = ["ADD c int DEFAULT 7", "RENAME c TO d", "DROP d"].into_iter().cycle();
     for change in cycle.take_while(|_| !stop.load(Ordering::Relaxed)) {

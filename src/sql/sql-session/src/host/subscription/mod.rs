@@ -179,7 +179,7 @@ impl Subscription {
         &self.table
     }
 
-    /// Whether the sizes of flushed files tell nothing about rows that are hidden from the subscriber.
+    /// Whether the sizes of flushed files reveal nothing about rows that are hidden from the subscriber.
     pub(crate) fn may_see_file_sizes(&self) -> bool {
         self.caller.restricted_limits().is_none() || self.table().is_per_user()
     }
