@@ -23,6 +23,8 @@ pub struct BoundStatement {
     pub locks_rows: bool,
     /// Whether it could mean something else if a sample has missed a field.
     pub needs_all_fields: bool,
+    /// Whether a select list has a `*`.
+    pub has_wildcard: bool,
 }
 
 /// A column of a result.

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use photondb_datum::Datum;
-use photondb_exec::{FeedStream, StatementTables};
+use photondb_exec::{FeedStream, NeededColumns, StatementTables};
 use photondb_sql_exec::Row;
 use photondb_sql_plan::{Field, Table};
 use photondb_sql_value::{Result, Value};
@@ -45,6 +45,7 @@ impl Tables {
         table: &Arc<Table>,
         fields: &[Field],
         equalities: &[(usize, Vec<Value>)],
+        needed: NeededColumns,
         includes_flushes: bool,
     ) -> Result<TableChanges> {
         let select = |(position, values): &(usize, Vec<Value>)| {
@@ -57,7 +58,7 @@ impl Tables {
         let decoder = self.row_decoder(table, fields)?;
         let selected = equalities.iter().find_map(select);
         let (feed, before) =
-            self.stored(table)?.subscribe(selected, includes_flushes).map_err(access_error)?;
+            self.stored(table)?.subscribe(selected, needed, includes_flushes).map_err(access_error)?;
         Ok(TableChanges { feed, decoder, before })
     }
 }

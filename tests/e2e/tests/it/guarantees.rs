@@ -27,7 +27,9 @@ fn run(script: &str, members: usize) {
     python.args((0..members).map(|_| free_port().expect("a port").to_string()));
     python.current_dir(&folder).env("PHOTONDB_BINARY", server_binary());
     let output = Script::new(python, TIMEOUT).run().expect("Python can be started");
-    assert!(output.success, "{}\n{}", output.stdout, output.stderr);
+    // Hundreds of passed cells would hide the failed one.
+    let rest: Vec<&str> = output.stdout.lines().filter(|line| !line.ends_with(" ok")).collect();
+    assert!(output.success, "{}\n{}", rest.join("\n"), output.stderr);
 }
 
 #[test]

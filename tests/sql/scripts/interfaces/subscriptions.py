@@ -298,6 +298,26 @@ class Endings(Case):
             sql(f"insert into {table} (id, room) values ({number}, 'a')")
             self.assertEqual(opened.change(), (None, {"id": number}), change)
 
+    def test_other_columns_end_only_a_subscription_that_was_told_them(self):
+        for change, row in [("add c int", {"c": None}), ("rename n to m", {"m": None}), ("drop n", {})]:
+            table = new_name()
+            sql(f"create table {table} (id int primary key, n int); insert into {table} values (1)")
+            told, named, untold = self.connect(), self.connect(), self.open("/ws")
+            told.subscribe(f"subscribe to {table}")
+            named.subscribe(f"select id, n from {table}")
+            untold.send(subscriptions=[{"query_id": "q", "sql": f"select * from {table}"}])
+            untold.receive()
+            sql(f"alter table {table} {change}")
+            self.assertEqual(told.receive().get("code"), "TABLE_CHANGED", change)
+            sql(f"insert into {table} values (2)")
+            inserted = next(message for message in iter(untold.receive, None) if message["type"] != "UPDATE")
+            if change.startswith("add"):
+                self.assertEqual(inserted["data"], {"id": 2, "n": None, **row})
+                self.assertEqual(named.change(), (None, {"id": 2, "n": None}))
+            else:
+                self.assertEqual(inserted["data"], {"id": 2, **row})
+                self.assertEqual(named.receive().get("code"), "TABLE_CHANGED", change)
+
     def test_changed_tables(self):
         opened = self.connect()
         for statement in [

@@ -48,8 +48,16 @@ pub(crate) struct GuardedTable {
 #[derive(Clone)]
 pub(crate) struct KnownDefinition {
     pub(crate) table: Arc<Table>,
-    /// The column by which the feed selects documents. Without it, the reader would never get another change.
-    pub(crate) selected: Option<Text>,
+    pub(crate) needed: NeededColumns,
+}
+
+/// The declared columns without which a subscription ends.
+#[derive(Clone, Debug)]
+pub enum NeededColumns {
+    /// Others may come and go.
+    Named(Vec<Text>),
+    /// Exactly those that the table has at the start.
+    All,
 }
 
 /// The error that ends a feed which has to be opened again. Clients recognise it by its beginning.
@@ -183,11 +191,14 @@ impl Guard {
 impl KnownDefinition {
     fn suits(&self, new: &Table) -> bool {
         let old = &self.table;
+        let columns = &old.declarations().columns;
         let suits = |column: &Column| match new.declarations().column(&column.name) {
             Some(now) => now.column_type == column.column_type,
-            None => self.selected.as_ref() != Some(&column.name),
+            None => matches!(&self.needed, NeededColumns::Named(names) if !names.contains(&column.name)),
         };
-        (old.database, &old.name) == (new.database, &new.name) && old.declarations().columns.iter().all(suits)
+        let has_unwanted =
+            matches!(self.needed, NeededColumns::All) && new.declarations().columns.len() > columns.len();
+        (old.database, &old.name) == (new.database, &new.name) && !has_unwanted && columns.iter().all(suits)
     }
 }
 

@@ -21,6 +21,7 @@ use crate::error::Result;
 use crate::sequence::{Density, Interleave, Output, Pipeline, Sequence, Source, Stage};
 use crate::tables::TableFeed;
 
+pub use guard::NeededColumns;
 pub(crate) use guard::{FeedGuards, KnownDefinition};
 pub(crate) use guarded::{FeedTable, GuardedFeed};
 pub(crate) use identity::{SharedQuery, is_feed};

@@ -141,6 +141,7 @@ struct Binder<'a> {
     /// The parameters that arrive as text, and take the type of each value of such a field.
     untyped_parameters: HashSet<usize>,
     reads_sampled_table: bool,
+    has_wildcard: bool,
     /// Whether a `*` may have stood for inferred columns.
     has_open_wildcard: bool,
     needs_all_fields: bool,
@@ -182,6 +183,7 @@ impl<'a> Binder<'a> {
             tables: self.tables,
             locks_rows: self.locks_rows,
             needs_all_fields: self.needs_all_fields,
+            has_wildcard: self.has_wildcard,
         }
     }
 

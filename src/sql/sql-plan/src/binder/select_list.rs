@@ -44,8 +44,9 @@ impl Binder<'_> {
     pub(super) fn select_list(&mut self, list: &[SelectItem]) -> Result<Vec<Item>> {
         let mut items = Vec::with_capacity(list.len());
         for written in list {
-            self.has_open_wildcard |= self.reads_sampled_table
-                && matches!(written, SelectItem::Wildcard(_) | SelectItem::QualifiedWildcard(..));
+            let is_wildcard = matches!(written, SelectItem::Wildcard(_) | SelectItem::QualifiedWildcard(..));
+            self.has_wildcard |= is_wildcard;
+            self.has_open_wildcard |= is_wildcard && self.reads_sampled_table;
             match written {
                 SelectItem::UnnamedExpr(ast::Expr::CompoundFieldAccess { root, access_chain }) if matches!(&access_chain[..], [all] if all.to_string() == ".*") =>
                 {

@@ -11,7 +11,7 @@ use photondb_reql::encode_value;
 use photondb_table::{DatumRange, ReadOp, ShardStream, Shards, TableError};
 
 use super::{Result, Statement, StatementTable, StatementTables};
-use crate::feeds::{self, GuardedFeed};
+use crate::feeds::{self, GuardedFeed, NeededColumns};
 use crate::rules::Views;
 use crate::tables::{DocumentsFeed, Read};
 
@@ -33,10 +33,11 @@ impl StatementTable {
     /// `selected`, only documents with one of these values in that field count. With `includes_flushes`, rows
     /// [announce](photondb_table::FlushedFile::FIELD) new cold files: in a user table, only those of the principal.
     ///
-    /// The feed ends when the principal's rights, the name of the table or the type of a column change.
+    /// The feed ends when the principal's rights, the name of the table, the type of a column or the `needed` ones change.
     pub fn subscribe(
         &self,
         selected: Option<(Text, Vec<Datum>)>,
+        mut needed: NeededColumns,
         includes_flushes: bool,
     ) -> Result<(Box<dyn FeedStream>, StatementTables)> {
         let Statement { env, catalog, .. } = self.statement.as_ref();
@@ -49,8 +50,11 @@ impl StatementTable {
         }
         let scope = FeedScope::Primary { range: DatumRange::all() };
         let mut feed = self.handle::<Read>()?.subscribe(scope, None, None, options);
-        let column = selected.as_ref().map(|(name, _)| name.clone());
         if let Some((name, values)) = selected {
+            // Without this column, the reader would never get another change.
+            if let NeededColumns::Named(names) = &mut needed {
+                names.push(name.clone());
+            }
             encode_value(
                 &Datum::array(values.iter().cloned().chain([Datum::String(name.clone())])),
                 &mut identity,
@@ -68,7 +72,7 @@ impl StatementTable {
             index: None,
         });
         let DocumentsFeed { plan, mut table } = feed;
-        table.definition = Some(feeds::KnownDefinition { table: Arc::clone(&self.config), selected: column });
+        table.definition = Some(feeds::KnownDefinition { table: Arc::clone(&self.config), needed });
         let opener = &env.query()?.services.tables.feeds;
         let mut snapshot = OnceLock::new();
         let stream = GuardedFeed::open(env, &[table], || {

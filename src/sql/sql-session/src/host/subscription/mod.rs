@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use photondb_base::{Cancel, TableId};
 use photondb_catalog::Principal;
 use photondb_datum::Datum;
-use photondb_exec::{FeedStream, StatementCaller, StatementTables};
+use photondb_exec::{FeedStream, NeededColumns, StatementCaller, StatementTables};
 use photondb_server::protocol::FeedRow;
 use photondb_sql_exec::{PreparedQuery, Row};
 use photondb_sql_plan::{Action, BoundStatement, OutputColumn, Plan, Syntax, Table, bind};
@@ -45,6 +45,16 @@ pub(crate) struct SubscriptionRequest {
     pub(crate) query: Statement,
     pub(crate) last_rows: Option<u64>,
     pub(crate) includes_flushes: bool,
+    /// Whether the client is told the columns at the start, and may find its rows by all of their values.
+    pub(crate) has_fixed_columns: bool,
+}
+
+/// A query that can be subscribed to.
+struct BoundQuery {
+    plan: Plan,
+    parameter_types: Vec<Type>,
+    columns: Vec<OutputColumn>,
+    has_wildcard: bool,
 }
 
 /// Converts changed documents to the rows of a query. It keeps no snapshot.
@@ -81,27 +91,39 @@ impl Subscription {
         request: SubscriptionRequest,
         parameters: impl FnOnce(&[Type], &dyn Environment) -> Result<Vec<Value>, E>,
     ) -> Result<(Self, InitialRows, Box<dyn FeedStream>), E> {
-        let SubscriptionRequest { principal, cancel, facts, query, last_rows: count, includes_flushes } =
-            request;
+        let SubscriptionRequest {
+            principal,
+            cancel,
+            facts,
+            query,
+            last_rows: count,
+            includes_flushes,
+            has_fixed_columns,
+        } = request;
         let caller = host.executor.statement_caller(principal, cancel, None);
         let runner = Runner { host: &host, caller: &caller, facts: &facts, overlay: None };
         let resources = runner.new_resources();
         let names = &resources.environment.names;
         let tables = resources.tables.as_ref();
         let mut allowance = Allowance::new(&caller);
-        let ((plan, types, columns), _) =
+        let (BoundQuery { plan, parameter_types, columns, has_wildcard }, _) =
             Allowance::new(&caller).spend(|| measure(|| bind_query(&query, names))).map_err(from_reql)??;
         let parameters: Arc<[Value]> = allowance
-            .spend(|| parameters(&types, resources.environment.as_ref()))
+            .spend(|| parameters(&parameter_types, resources.environment.as_ref()))
             .map_err(from_reql)??
             .into();
         let (pipeline, bytes) =
             allowance.spend(|| measure(|| Pipeline::new(&plan, tables))).map_err(from_reql)??;
         let mut memory = Reservation::new(&allowance.memory);
         memory.grow(bytes + row_bytes(&parameters))?;
+        let needed = match (has_wildcard, has_fixed_columns) {
+            (false, _) => NeededColumns::Named(pipeline.column_names()),
+            (true, false) => NeededColumns::Named(Vec::new()),
+            (true, true) => NeededColumns::All,
+        };
         let subscribe = || {
             let equalities = equalities(&plan, tables, &runner.context(&resources, Arc::clone(&parameters)))?;
-            tables.subscribe(&pipeline.table, &pipeline.fields, &equalities, includes_flushes)
+            tables.subscribe(&pipeline.table, &pipeline.fields, &equalities, needed, includes_flushes)
         };
         let TableChanges { feed, decoder, before } = allowance.spend(subscribe).map_err(from_reql)??;
         let plan = match count {
@@ -119,7 +141,6 @@ impl Subscription {
             former: None,
             catalog_version: names.state.version(),
         });
-        let parameter_types = types;
         Ok((
             Self { host, caller, facts, parameters, parameter_types, query, table, writer, bindings },
             initial,
@@ -153,8 +174,8 @@ impl Subscription {
         let tables = resources.tables.as_ref();
         let mut allowance = Allowance::new(&self.caller);
         let bind = || {
-            let (plan, types, columns) = bind_query(&self.query, names)?;
-            Ok::<_, Error>((Pipeline::new(&plan, tables)?, types, columns))
+            let BoundQuery { plan, parameter_types, columns, .. } = bind_query(&self.query, names)?;
+            Ok::<_, Error>((Pipeline::new(&plan, tables)?, parameter_types, columns))
         };
         let ((pipeline, types, columns), bytes) = allowance.spend(|| measure(bind)).map_err(from_reql)??;
         if pipeline.table.id != self.table.id || types != self.parameter_types {
@@ -240,8 +261,7 @@ fn declared_columns(names: &Names, table: &Table) -> Vec<photondb_table::Column>
     stored.map(|stored| stored.declarations().columns.clone()).unwrap_or_default()
 }
 
-/// Returns the plan of a query, the types of its parameters, and its columns.
-fn bind_query(query: &Statement, names: &Names) -> Result<(Plan, Vec<Type>, Vec<OutputColumn>)> {
+fn bind_query(query: &Statement, names: &Names) -> Result<BoundQuery> {
     let refusal = || Error::unsupported("subscribing to anything but SUBSCRIBE TO or a SELECT without locks");
     let Syntax::Data(tree) = query.syntax() else { return Err(refusal()) };
     // Inferred columns do not follow later documents, so the sample must be current.
@@ -256,6 +276,7 @@ fn bind_query(query: &Statement, names: &Names) -> Result<(Plan, Vec<Type>, Vec<
         parameters,
         columns: Some(columns),
         locks_rows: false,
+        has_wildcard,
         ..
     } = bound?
     else {
@@ -265,7 +286,7 @@ fn bind_query(query: &Statement, names: &Names) -> Result<(Plan, Vec<Type>, Vec<
         names.check_readable(&used.stored)?;
         check_complete(names.descriptions.sources.shards.as_ref(), &used.stored)?;
     }
-    Ok((plan, parameters, columns))
+    Ok(BoundQuery { plan, parameter_types: parameters, columns, has_wildcard })
 }
 
 impl InitialRows {

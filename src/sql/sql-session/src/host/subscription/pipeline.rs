@@ -3,6 +3,7 @@
 use std::collections::HashSet;
 use std::sync::Arc;
 
+use photondb_datum::Text;
 use photondb_sql_exec::{Context, Evaluator, PreparedExpressions, Row, Statistics};
 use photondb_sql_plan::{
     Column, Comparison, Expr, ExprKind, Field, Limit, Plan, RowSet, Scan, SortKey, Table, TableKind,
@@ -57,6 +58,15 @@ impl Pipeline {
             }
         }
         Ok(Self { table: Arc::clone(&scan.table), fields, stages })
+    }
+
+    /// The names of the columns that it reads.
+    pub(super) fn column_names(&self) -> Vec<Text> {
+        let name = |field: &Field| match field {
+            Field::Column(position) => Some(self.table.columns[*position].name.as_str().into()),
+            _ => None,
+        };
+        self.fields.iter().filter_map(name).collect()
     }
 
     pub(super) fn start(&self, context: &Context) -> RunningPipeline {

@@ -159,6 +159,7 @@ impl Delivery {
             query,
             last_rows,
             includes_flushes,
+            has_fixed_columns: subscriber.form == SqlForm::Versioned,
         };
         let (subscription, initial, stream) =
             Subscription::open(host, request, |types, environment| parameters(&values, types, environment))?;
