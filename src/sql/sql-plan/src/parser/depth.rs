@@ -35,6 +35,7 @@ pub(super) fn limited<T: VisitMut>(
     tokens: Vec<TokenWithSpan>,
     build: impl FnOnce(Vec<TokenWithSpan>) -> Result<T>,
 ) -> Result<T> {
+    check_parentheses(&tokens)?;
     check_dimensions(&tokens)?;
     let token_count = tokens.len();
     let join_bytes = match tokens.iter().filter(|next| keyword(next) == Keyword::JOIN).count() {
@@ -55,6 +56,20 @@ pub(super) fn limited<T: VisitMut>(
         }
         Ok(tree)
     })
+}
+
+/// Refuses too many open parentheses. The parser would look ahead over all of them at each level, until it reaches its own limit.
+fn check_parentheses(tokens: &[TokenWithSpan]) -> Result<()> {
+    let mut depth = 0_usize;
+    for next in tokens {
+        match next.token {
+            Token::LParen if depth == DEPTH_MAX => return Err(too_deep()),
+            Token::LParen => depth += 1,
+            Token::RParen => depth = depth.saturating_sub(1),
+            _ => {}
+        }
+    }
+    Ok(())
 }
 
 /// Refuses a type such as `int[][]…` with too many dimensions. Each is a level of the tree that no visitor sees.
