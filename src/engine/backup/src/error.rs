@@ -99,6 +99,11 @@ impl BackupError {
         move |source| Self::Io { operation, path, source }
     }
 
+    /// Whether a file does not exist.
+    pub(crate) fn is_missing_file(&self) -> bool {
+        matches!(self, Self::Io { source, .. } if source.kind() == io::ErrorKind::NotFound)
+    }
+
     pub(crate) fn damaged(file: &str, offset: u64, detail: &'static str) -> Self {
         Self::Damaged { file: file.to_owned(), offset, detail }
     }

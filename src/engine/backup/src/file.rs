@@ -7,9 +7,10 @@ use std::path::{Path, PathBuf};
 use crate::block::{BLOCK_HEADER_BYTES, BlockReader, TOTALS_BLOCK_BYTES, last_totals};
 use crate::error::BackupError;
 use crate::header::{FileHeader, HEADER_BYTES, Totals};
-use crate::location::{ListedFile, Location};
-use crate::name::{FileName, complete_name, partial_name};
+use crate::location::{ListedFile, Location, list, list_remote};
+use crate::name::{FileName, TimelineName, complete_name, partial_name};
 use crate::reader::BackupReader;
+use crate::timeline::Timeline;
 
 /// Orders the files of a set from the oldest to the newest: a timestamp in milliseconds since 1970, and a number.
 pub(crate) type Order = (u64, u32);
@@ -27,6 +28,8 @@ pub struct BackupFile {
     pub totals: Totals,
     /// Its length in bytes.
     pub bytes: u64,
+    /// Its timeline, if it belongs to a continuous backup.
+    pub timeline: Option<Timeline>,
     /// The timestamp in its name.
     pub(crate) timestamp_ms: Option<u64>,
     location: Location,
@@ -35,7 +38,7 @@ pub struct BackupFile {
 impl BackupFile {
     /// Reads the header and the totals of a file.
     pub(crate) fn open(listed: &ListedFile) -> Result<Self, BackupError> {
-        let ListedFile { path, name: FileName { number, timestamp_ms }, location } = listed;
+        let ListedFile { path, name: FileName { number, timestamp_ms, timeline }, location } = listed;
         let name = name_of(path);
         let bytes = location.length().map_err(BackupError::io("open", path))?;
         if bytes < (HEADER_BYTES + TOTALS_BLOCK_BYTES) as u64 {
@@ -54,6 +57,7 @@ impl BackupFile {
             header,
             totals,
             bytes,
+            timeline: *timeline,
             timestamp_ms: *timestamp_ms,
             location: location.clone(),
         })
@@ -61,6 +65,32 @@ impl BackupFile {
 
     pub(crate) fn order(&self) -> Order {
         (self.timestamp_ms.unwrap_or(self.header.time_ms), self.number)
+    }
+
+    /// The increment into which a running server has merged this one since it was listed.
+    pub(crate) fn replacement(&self) -> Result<Option<Self>, BackupError> {
+        let Some(own) = TimelineName::parse(&self.name()) else { return Ok(None) };
+        let files = match (&self.location, self.path.parent()) {
+            (Location::File(_), Some(directory)) => list(directory)?.files,
+            (Location::Remote(file), _) => list_remote(&file.directory)?,
+            _ => return Ok(None),
+        };
+        let covering = files.iter().filter_map(|listed| {
+            let name = TimelineName::parse(&name_of(&listed.path))?;
+            let records = name.end.position.0 - name.start.position.0;
+            let covers = name.start.position <= own.start.position && own.end.position <= name.end.position;
+            let is_later = name.timeline == own.timeline && name.timestamp_ms >= own.timestamp_ms;
+            (covers && is_later && records > self.header.items).then_some((records, listed))
+        });
+        covering.max_by_key(|(records, _)| *records).map(|(_, listed)| Self::open(listed)).transpose()
+    }
+
+    /// Reads the whole file, or the one that has replaced it.
+    pub(crate) fn verify(&self) -> Result<Totals, BackupError> {
+        match self.read().and_then(|mut reader| reader.read_to_end()) {
+            Err(error) if error.is_missing_file() => self.replacement()?.ok_or(error)?.verify(),
+            result => result,
+        }
     }
 
     /// The name of the file.
@@ -182,6 +212,7 @@ impl PendingFile {
             header,
             totals,
             bytes: self.bytes,
+            timeline: None,
             timestamp_ms: Some(timestamp_ms),
         })
     }

@@ -60,6 +60,10 @@ impl Stretch {
     }
 
     fn follows(&self, earlier: &Self) -> bool {
+        let timeline = |stretch: &Self| stretch.newest().and_then(|file| file.timeline);
+        if timeline(self).is_some() || timeline(earlier).is_some() {
+            return timeline(self) == timeline(earlier);
+        }
         let number = |file: Option<&BackupFile>| file.map(|file| file.number);
         let is_next =
             number(earlier.files.last()) < number(self.base()) && earlier.positions().1 <= self.positions().0;
@@ -114,6 +118,8 @@ impl<'a> Increments<'a> {
         let mut ending_at = HashMap::from([(base.header.end, base)]);
         let mut pending = vec![base.header.end];
         let mut ends = Vec::new();
+        // A merged increment has the order of the last one that it replaces.
+        let rank = |file: &BackupFile| (file.order(), file.header.items);
         while let Some(mark) = pending.pop() {
             if self.after(mark).is_empty() {
                 ends.push(mark);
@@ -121,7 +127,7 @@ impl<'a> Increments<'a> {
             for &file in self.after(mark) {
                 match ending_at.entry(file.header.end) {
                     Entry::Vacant(entry) => pending.push(entry.insert(file).header.end),
-                    Entry::Occupied(mut entry) if entry.get().order() < file.order() => {
+                    Entry::Occupied(mut entry) if rank(entry.get()) < rank(file) => {
                         entry.insert(file);
                     }
                     Entry::Occupied(_) => {}

@@ -6,6 +6,7 @@
 //! * [`take`] adds the next backup from a [`BackupSource`] to a set.
 //! * [`restore`] creates a data directory from a set. It can restore the latest state, or any log
 //!   position or time that the set covers.
+//! * [`LogShipper`] sends the log to a [`BackupStore`] continuously, as the files of a [`Timeline`].
 //! * [`BackupReader`] reads the content of a file.
 //!
 //! Invariants: backups only contain durable data. A file records which part of which log it
@@ -21,6 +22,7 @@
 
 mod block;
 mod content;
+mod continuous;
 mod error;
 mod file;
 mod header;
@@ -32,19 +34,25 @@ mod remote;
 mod reshaping;
 mod restore;
 mod set;
+mod store;
 mod stream;
 mod take;
 mod time_text;
+mod timeline;
 
+pub use continuous::{ContinuousOptions, Coverage, Job, JobResult, LogShipper, Origin};
 pub use error::BackupError;
 pub use file::BackupFile;
 pub use header::{BackupKind, FileHeader, Totals};
 pub use history::{History, Stretch};
+pub use name::TimelineName;
 pub use photondb_storage::LogMark;
 pub use reader::{BackupItem, BackupReader};
 pub use remote::RemoteDirectory;
 pub use restore::{RestoreProgress, Restored, restore, restore_directory};
 pub use set::{BackupSet, Moment, RestorePlan, Unreadable};
+pub use store::{BackupStore, DirectoryStore, Upload};
 pub use stream::BackupStream;
 pub use take::{BackupMode, BackupProgress, BackupSource, EngineSource, Taken, take};
 pub use time_text::{time_name, time_text};
+pub use timeline::Timeline;

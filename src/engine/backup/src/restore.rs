@@ -169,7 +169,8 @@ impl Restore<'_> {
             ..OpenOptions::new(Arc::clone(disk))
         })?;
         for increment in increments {
-            if !self.increment(increment, &engine)? {
+            let is_applied = increment.header.end.position <= self.restored.position;
+            if !is_applied && !self.increment_or_replacement(increment, &engine)? {
                 break;
             }
         }
@@ -178,7 +179,21 @@ impl Restore<'_> {
         Ok(engine.close()?)
     }
 
-    /// Applies an increment. Returns `false` if the restore ends within it.
+    /// The server that writes a continuous backup may merge its increments during a restore.
+    fn increment_or_replacement(
+        &mut self,
+        increment: &BackupFile,
+        engine: &DiskEngine,
+    ) -> Result<bool, BackupError> {
+        match self.increment(increment, engine) {
+            Err(error) if error.is_missing_file() => {
+                self.increment_or_replacement(&increment.replacement()?.ok_or(error)?, engine)
+            }
+            result => result,
+        }
+    }
+
+    /// Applies the new records of an increment. Returns `false` if the restore ends within it.
     fn increment(&mut self, increment: &BackupFile, engine: &DiskEngine) -> Result<bool, BackupError> {
         let name = increment.name();
         let damaged = |reader_at, detail| BackupError::damaged(&name, reader_at, detail);
@@ -188,6 +203,9 @@ impl Restore<'_> {
             let BackupItem::Record { position, time_ms, record } = item else {
                 return Err(damaged(0, "an increment was expected"));
             };
+            if position <= self.restored.position {
+                continue;
+            }
             let is_behind = match self.plan.moment {
                 Moment::Latest => false,
                 Moment::Position(last) => position.0 > last,

@@ -1,6 +1,7 @@
 //! A set: the backup files in a directory, and what can be restored from them.
 
-use std::collections::HashSet;
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, HashSet};
 use std::fs::{self, File, TryLockError};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -13,14 +14,15 @@ use crate::file::{BackupFile, PendingFile, read_header, sync_directory};
 use crate::header::{BackupKind, Totals};
 use crate::history::{History, Increments, Stretch, bases, histories, stretches};
 use crate::location::{ListedFile, list, list_remote, names};
-use crate::name::is_partial;
+use crate::name::{FileName, NUMBER_BEFORE_BASE, NUMBER_MAX, is_partial};
 use crate::remote::RemoteDirectory;
 use crate::time_text::time_text;
+use crate::timeline::Timeline;
 
 /// Locked while the set is changed.
 const LOCK: &str = "lock";
-/// The highest possible number of a file.
-const NUMBER_MAX: u32 = 999_999;
+/// Number of attempts to open a set whose files are being merged.
+const LISTINGS_MAX: usize = 4;
 /// Number of remote files whose headers are requested at the same time.
 const REMOTE_READERS: usize = 8;
 
@@ -42,6 +44,7 @@ pub struct Unreadable {
     pub number: u32,
     /// From its name or its header, if one of them has it.
     timestamp_ms: Option<u64>,
+    timeline: Option<Timeline>,
     /// The error.
     pub error: BackupError,
 }
@@ -70,6 +73,27 @@ impl BackupSet {
     /// Opens the set in a directory, which may be empty, or in an uncompressed tar file.
     pub fn open(directory: impl Into<PathBuf>) -> Result<Self, BackupError> {
         let directory = directory.into();
+        Self::open_settled(|| Self::read_directory(directory.clone()))
+    }
+
+    /// Opens the set in a directory on another machine. Only the first and the last bytes of each file are read.
+    pub fn open_remote(directory: &Arc<dyn RemoteDirectory>) -> Result<Self, BackupError> {
+        Self::open_settled(|| Self::read_remote(directory))
+    }
+
+    /// Reads a set again if a continuous backup has removed a file between the listing and its opening.
+    fn open_settled(read: impl Fn() -> Result<Self, BackupError>) -> Result<Self, BackupError> {
+        let was_removed = |file: &Unreadable| file.timeline.is_some() && file.error.is_missing_file();
+        for _ in 1..LISTINGS_MAX {
+            let set = read()?;
+            if !set.unreadable.iter().any(was_removed) {
+                return Ok(set);
+            }
+        }
+        read()
+    }
+
+    fn read_directory(directory: PathBuf) -> Result<Self, BackupError> {
         let listing = list(&directory)?;
         let mut set = Self { files: Vec::new(), unreadable: Vec::new(), directory };
         for listed in &listing.files {
@@ -78,18 +102,20 @@ impl BackupSet {
         if let Some(error) = listing.damage {
             // The missing files may be the newest.
             let path = set.directory.clone();
-            set.unreadable.push(Unreadable { path, number: NUMBER_MAX, timestamp_ms: Some(u64::MAX), error });
+            let timestamp_ms = Some(u64::MAX);
+            set.unreadable.push(Unreadable { path, number: NUMBER_MAX, timestamp_ms, timeline: None, error });
         }
         Ok(set.sorted())
     }
 
-    /// Opens the set in a directory on another machine. Only the first and the last bytes of each file are read.
-    pub fn open_remote(directory: &Arc<dyn RemoteDirectory>) -> Result<Self, BackupError> {
-        let listing = list_remote(directory)?;
+    fn read_remote(directory: &Arc<dyn RemoteDirectory>) -> Result<Self, BackupError> {
+        let mut listing = list_remote(directory)?;
+        // The newest files are the next to be merged.
+        listing.sort_by_key(|listed| Reverse(listed.name.timestamp_ms));
         let open_all = |files: &[ListedFile]| -> Result<Vec<_>, BackupError> {
             let open = |listed| match BackupFile::open(listed) {
                 // A failed transfer says nothing about the file, which may be the one to restore.
-                Err(error @ BackupError::Io { .. }) => Err(error),
+                Err(error @ BackupError::Io { .. }) if !error.is_missing_file() => Err(error),
                 opened => Ok(opened),
             };
             files.iter().map(open).collect()
@@ -116,8 +142,14 @@ impl BackupSet {
             Err(error) => {
                 let from_header = || read_header(listed).ok().map(|(header, _)| header.time_ms);
                 let timestamp_ms = listed.name.timestamp_ms.or_else(from_header);
-                let number = listed.name.number;
-                self.unreadable.push(Unreadable { path: listed.path.clone(), number, timestamp_ms, error });
+                let FileName { number, timeline, .. } = listed.name;
+                self.unreadable.push(Unreadable {
+                    path: listed.path.clone(),
+                    number,
+                    timestamp_ms,
+                    timeline,
+                    error,
+                });
             }
         }
     }
@@ -126,6 +158,12 @@ impl BackupSet {
         self.files.sort_by(|one, other| (one.order(), &one.path).cmp(&(other.order(), &other.path)));
         self.unreadable.sort_by_key(|file| (file.timestamp_ms, file.number));
         self
+    }
+
+    /// Leaves out all files but those of one timeline, or of none.
+    pub fn select_timeline(&mut self, timeline: Option<Timeline>) {
+        self.files.retain(|file| file.timeline == timeline);
+        self.unreadable.retain(|file| file.timeline == timeline || file.path == self.directory);
     }
 
     /// Whether a directory or a tar file contains backups.
@@ -191,6 +229,7 @@ impl BackupSet {
             }
             return Err(BackupError::NotCovered(text));
         };
+        self.check_single_writer(stretch, moment)?;
         let mut files = stretch.files.clone();
         if let Moment::Position(position) = moment {
             files.retain(|file| {
@@ -198,6 +237,34 @@ impl BackupSet {
             });
         }
         Ok(RestorePlan { files, moment })
+    }
+
+    /// Fails if another server has written a timeline at the same time as that of a stretch. Which of them has the newest
+    /// file is then a matter of chance.
+    fn check_single_writer(&self, stretch: &Stretch, moment: Moment) -> Result<(), BackupError> {
+        let mut periods: BTreeMap<Timeline, (u64, u64)> = BTreeMap::new();
+        for file in &self.files {
+            if let (Some(timeline), (time_ms, _)) = (file.timeline, file.order()) {
+                periods.entry(timeline).or_insert((time_ms, time_ms)).1 = time_ms;
+            }
+        }
+        let chosen = stretch.newest().and_then(|file| periods.get(&file.timeline?));
+        let (first_ms, last_ms) = match (chosen, moment) {
+            (None, _) => return Ok(()),
+            (Some(_), Moment::Time(time_ms)) => (time_ms, time_ms),
+            (Some(period), _) => *period,
+        };
+        periods.retain(|_, period| period.0 <= last_ms && first_ms <= period.1);
+        if periods.len() < 2 {
+            return Ok(());
+        }
+        let described = |(timeline, (first_ms, last_ms))| {
+            format!("{timeline} ({} to {})", time_text(first_ms), time_text(last_ms))
+        };
+        Err(BackupError::NotCovered(format!(
+            "several servers have written these backups at the same time; choose one with --timeline: {}",
+            periods.into_iter().map(described).collect::<Vec<_>>().join(", ")
+        )))
     }
 
     /// The error for a set from which nothing can be restored.
@@ -236,7 +303,10 @@ impl BackupSet {
             )));
         }
         let reachable = Increments::new(&self.files).reachable(bases(&self.files));
-        let is_orphan = |file: &&BackupFile| !reachable.contains(file.path.as_path());
+        let is_orphan = |file: &&BackupFile| {
+            let awaited_its_base = file.timeline.is_some() && file.number == NUMBER_BEFORE_BASE;
+            !reachable.contains(file.path.as_path()) && !awaited_its_base
+        };
         let orphan = self.files.iter().filter(is_orphan).find(|file| file.order() > last.order());
         match orphan {
             Some(orphan) => Err(BackupError::NotCovered(format!(
@@ -256,7 +326,7 @@ impl BackupSet {
     ) -> Result<Vec<Stretch>, BackupError> {
         let mut whole = Vec::new();
         for file in &self.files {
-            let result = file.read().and_then(|mut reader| reader.read_to_end());
+            let result = file.verify();
             if result.is_ok() {
                 whole.push(file.clone());
             }
@@ -268,9 +338,10 @@ impl BackupSet {
     }
 
     /// Keeps the `count` bases that lead to the newest backups, with their increments, and removes the other backups.
-    /// Returns the removed files, except for unreadable ones.
+    /// Returns the removed files, except for unreadable ones. Continuous backups are left alone.
     pub fn retain(&mut self, count: usize) -> Result<Vec<BackupFile>, BackupError> {
         let _lock = lock(&self.directory)?;
+        self.select_timeline(None);
         let stretches = self.stretches();
         let mut seen = HashSet::new();
         let newest_first = stretches.iter().rev().filter_map(Stretch::base);
@@ -338,7 +409,10 @@ impl SetWriter {
             let path = directory.join(name);
             fs::remove_file(&path).map_err(BackupError::io("remove", &path))?;
         }
-        Ok(Self { set: BackupSet::open(directory)?, _lock: lock })
+        let mut set = BackupSet::open(directory)?;
+        // The files of a continuous backup cannot be continued, because they are merged.
+        set.select_timeline(None);
+        Ok(Self { set, _lock: lock })
     }
 
     /// Begins the next file.

@@ -1,6 +1,7 @@
 //! Creating a backup of a running engine.
 
 use std::collections::VecDeque;
+use std::io::BufReader;
 use std::ops::Bound;
 use std::sync::Arc;
 
@@ -16,6 +17,8 @@ use crate::block::{BlockWriter, CONTENT_BYTES_MAX};
 use crate::content::{put_entry, put_record, put_time, put_tree};
 use crate::error::BackupError;
 use crate::header::{BackupKind, FileHeader, Totals};
+use crate::reader::{BackupItem, BackupReader};
+use crate::remote::RemoteReader;
 
 /// Number of attempts to begin a base, if its position is removed from the log meanwhile.
 const BEGINS_MAX: u32 = 8;
@@ -37,7 +40,13 @@ pub struct BackupStream {
 enum Source {
     Trees { snapshot: Arc<dyn Snapshot>, left: VecDeque<TreeId>, entries: Option<Box<Entries>>, stubs: Stubs },
     Log { history: LogHistory, end: LogPosition },
+    Increments { left: StoredReaders, current: Option<Box<StoredReader>> },
 }
+
+/// Reads a file of a store.
+pub(crate) type StoredReader = BackupReader<BufReader<RemoteReader>>;
+/// Opens files one after the other.
+type StoredReaders = Box<dyn Iterator<Item = Result<StoredReader, BackupError>> + Send>;
 
 /// What a base contains for values in cold files and on other servers.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -103,15 +112,36 @@ impl BackupStream {
         let time_ms = now_ms(clock);
         engine.keep_history()?;
         let end = engine.applied();
+        if end == after.position {
+            engine.wait_durable(end)?;
+            return engine.log_after(after).map(|_| None).map_err(discontinued);
+        }
+        Self::of_log(engine, after, end, time_ms).map(Some)
+    }
+
+    /// Begins an increment that ends at a position, up to which everything was written at a time.
+    pub(crate) fn of_log(
+        engine: &dyn Engine,
+        after: LogMark,
+        end: LogPosition,
+        time_ms: u64,
+    ) -> Result<Self, BackupError> {
         engine.wait_durable(end)?;
         let history = engine.log_after(after).map_err(discontinued)?;
-        if end == after.position {
-            return Ok(None);
-        }
         let end = engine.log_mark(end)?;
         let items = end.position.0 - after.position.0;
         let header = FileHeader { kind: BackupKind::Increment, start: after, end, time_ms, items };
-        Ok(Some(Self::new(header, Source::Log { history, end: end.position })))
+        Ok(Self::new(header, Source::Log { history, end: end.position }))
+    }
+
+    /// Begins an increment with the records of others, which must continue each other as the header says.
+    pub(crate) fn merged(header: FileHeader, increments: StoredReaders) -> Self {
+        Self::new(header, Source::Increments { left: increments, current: None })
+    }
+
+    /// The same file with other marks. No piece must have been taken.
+    pub(crate) fn with_marks(self, start: LogMark, end: LogMark) -> Self {
+        Self::new(FileHeader { start, end, ..self.header }, self.source)
     }
 
     fn new(header: FileHeader, source: Source) -> Self {
@@ -193,24 +223,36 @@ impl BackupStream {
                 // This position is durable, so its record must exist.
                 let missing = || StorageError::OtherLog { position: *end };
                 let entry = entry.ok_or_else(missing)?;
-                if let Some(time_ms) = entry.time_ms.filter(|time| *time != self.totals.last_time_ms) {
-                    put_time(&mut self.content, time_ms);
-                    self.totals.last_time_ms = time_ms;
-                    if self.totals.first_time_ms == 0 {
-                        self.totals.first_time_ms = time_ms;
-                    }
-                }
                 let record = match without_cold_stubs(&entry.record) {
                     Some(rest) if !rest.is_empty() => rest.seal()?,
                     None if !is_exchange(&entry.record) => entry.record,
                     _ => batch_without_effect().seal()?,
                 };
-                put_record(&mut self.content, &record);
+                self.put_record(entry.time_ms, &record);
+            }
+            Source::Increments { left, current } => {
+                let item = current.as_mut().map(|reader| reader.next_item()).transpose()?.flatten();
+                let Some(BackupItem::Record { time_ms, record, .. }) = item else {
+                    *current = left.next().transpose()?.map(Box::new);
+                    return Ok(current.is_some());
+                };
+                self.put_record(time_ms, &record);
             }
         }
         self.totals.items += 1;
         self.items_pending += 1;
         Ok(true)
+    }
+
+    fn put_record(&mut self, time_ms: Option<u64>, record: &[u8]) {
+        if let Some(time_ms) = time_ms.filter(|time| *time != self.totals.last_time_ms) {
+            put_time(&mut self.content, time_ms);
+            self.totals.last_time_ms = time_ms;
+            if self.totals.first_time_ms == 0 {
+                self.totals.first_time_ms = time_ms;
+            }
+        }
+        put_record(&mut self.content, record);
     }
 }
 
@@ -245,6 +287,6 @@ fn discontinued(error: StorageError) -> BackupError {
     }
 }
 
-fn now_ms(clock: &dyn Clock) -> u64 {
+pub(crate) fn now_ms(clock: &dyn Clock) -> u64 {
     (clock.now_seconds() * 1000.0) as u64
 }

@@ -1,0 +1,165 @@
+//! Which files of a timeline are merged and removed. Their names are enough to decide that.
+
+use std::collections::{HashMap, HashSet};
+
+use photondb_storage::LogMark;
+
+use crate::name::{PARTIAL, TimelineName};
+use crate::timeline::Timeline;
+
+const MINUTE_MS: u64 = 60_000;
+const HOUR_MS: u64 = 60 * MINUTE_MS;
+/// Larger increments are not merged: that would take more work than it saves.
+const SMALL_BYTES_MAX: u64 = 2 * 1024 * 1024;
+/// Maximum number of increments in one merge.
+const MERGED_FILES_MAX: usize = 64;
+/// The incomplete first base of another timeline counts as abandoned at this age.
+const ABANDONED_MS: u64 = 24 * HOUR_MS;
+
+/// A complete file of a store.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct StoredFile {
+    pub name: TimelineName,
+    pub bytes: u64,
+}
+
+/// The files of all timelines in a store. Other files are left out.
+pub(super) struct Listing {
+    /// Oldest first.
+    pub files: Vec<StoredFile>,
+    partial: Vec<TimelineName>,
+}
+
+/// The files that lead to a mark: a base, and then increments and later bases in their order.
+pub(super) struct Chain(Vec<StoredFile>);
+
+/// What has to be done in a store.
+#[derive(Default)]
+pub(super) struct Cleanup {
+    /// Files that are incomplete, or whose content other files have.
+    pub superseded: Vec<String>,
+    /// The oldest base that is kept, and the files before it.
+    pub expired: Option<(StoredFile, Vec<String>)>,
+    /// Runs of increments that become one file each.
+    pub merges: Vec<Vec<StoredFile>>,
+}
+
+impl Listing {
+    pub(super) fn new(names: Vec<(String, u64)>) -> Self {
+        let mut listing = Self { files: Vec::new(), partial: Vec::new() };
+        for (name, bytes) in names {
+            match name.strip_suffix(PARTIAL) {
+                Some(name) => listing.partial.extend(TimelineName::parse(name)),
+                None => {
+                    listing.files.extend(TimelineName::parse(&name).map(|name| StoredFile { name, bytes }))
+                }
+            }
+        }
+        listing.files.sort_by_key(|file| (file.name.timestamp_ms, file.name.end.position));
+        listing
+    }
+
+    pub(super) fn of(&self, timeline: Timeline) -> impl Iterator<Item = &StoredFile> {
+        self.files.iter().filter(move |file| file.name.timeline == timeline)
+    }
+
+    fn abandoned(&self, own: Timeline, now_ms: u64) -> impl Iterator<Item = String> {
+        let is_abandoned = move |name: &&TimelineName| {
+            let is_old = now_ms.saturating_sub(name.timestamp_ms) > ABANDONED_MS;
+            let never_began =
+                || name.timeline.database() == own.database() && self.of(name.timeline).count() == 0;
+            name.timeline == own || is_old && never_began()
+        };
+        self.partial.iter().filter(is_abandoned).map(|name| format!("{name}{PARTIAL}"))
+    }
+}
+
+impl Chain {
+    /// Follows the longest increments back from a mark. `None` if they lead to no base.
+    pub(super) fn ending_at(files: impl Iterator<Item = StoredFile>, end: LogMark) -> Option<Self> {
+        let mut bases = HashMap::new();
+        let mut increments: HashMap<LogMark, StoredFile> = HashMap::new();
+        for file in files {
+            let TimelineName { start, end, .. } = file.name;
+            if file.name.is_base() {
+                bases.insert(end, file);
+            } else if increments.get(&end).is_none_or(|other| start.position <= other.name.start.position) {
+                increments.insert(end, file);
+            }
+        }
+        let mut chain = Vec::new();
+        let mut mark = end;
+        loop {
+            chain.extend(bases.get(&mark));
+            let Some(increment) = increments.get(&mark) else { break };
+            chain.push(*increment);
+            mark = increment.name.start;
+        }
+        chain.truncate(chain.iter().rposition(|file| file.name.is_base())? + 1);
+        chain.reverse();
+        Some(Self(chain))
+    }
+
+    pub(super) fn newest_base(&self) -> Option<TimelineName> {
+        self.0.iter().map(|file| file.name).rfind(TimelineName::is_base)
+    }
+
+    /// The small increments of each past minute, and later those of each past hour. No run crosses a base, which needs an
+    /// increment that begins at its mark.
+    fn merges(&self, now_ms: u64) -> Vec<Vec<StoredFile>> {
+        let period = |file: &StoredFile| {
+            let time_ms = file.name.timestamp_ms;
+            let length_ms = [HOUR_MS, MINUTE_MS].into_iter().find(|ms| time_ms / ms < now_ms / ms)?;
+            let is_small = !file.name.is_base() && file.bytes <= SMALL_BYTES_MAX;
+            is_small.then_some((length_ms, time_ms / length_ms))
+        };
+        let runs = self.0.chunk_by(|one, next| period(one).is_some() && period(one) == period(next));
+        let runs = runs.flat_map(|run| run.chunks(MERGED_FILES_MAX));
+        runs.filter(|run| run.len() > 1).map(<[_]>::to_vec).collect()
+    }
+}
+
+impl Cleanup {
+    /// Keeps the newest base that is older than the retention, and everything after it.
+    pub(super) fn plan(
+        listing: &Listing,
+        chain: &Chain,
+        damaged: &HashSet<TimelineName>,
+        now_ms: u64,
+        retention_ms: u64,
+    ) -> Self {
+        let (Some(first), Some(last)) = (chain.0.first(), chain.0.last()) else { return Self::default() };
+        let timeline = first.name.timeline;
+        let positions = first.name.end.position..=last.name.end.position;
+        let needed: HashSet<TimelineName> = chain.0.iter().map(|file| file.name).collect();
+        let is_superseded = |name: &TimelineName| {
+            let is_covered =
+                positions.contains(&name.start.position) && positions.contains(&name.end.position);
+            !name.is_base() && is_covered && !needed.contains(name)
+        };
+        let names = || listing.of(timeline).map(|file| file.name);
+        let superseded = names().filter(is_superseded).map(|name| name.to_string());
+        let superseded = superseded.chain(listing.abandoned(timeline, now_ms)).collect();
+
+        let can_be_oldest = |StoredFile { name, .. }: &&StoredFile| {
+            let is_usable = needed.contains(name) || name.end.position < *positions.start();
+            let is_old = name.timestamp_ms.saturating_add(retention_ms) <= now_ms;
+            name.is_base() && is_usable && is_old && !damaged.contains(name)
+        };
+        let oldest = listing.of(timeline).filter(can_be_oldest).last();
+        let expired = oldest.map(|oldest| {
+            let is_before = |name: &TimelineName| {
+                name.end.position <= oldest.name.end.position && name.timestamp_ms < oldest.name.timestamp_ms
+            };
+            (*oldest, names().filter(is_before).map(|name| name.to_string()).collect::<Vec<_>>())
+        });
+        let kept_from = oldest.map_or(*positions.start(), |oldest| oldest.name.end.position);
+        let mut merges = chain.merges(now_ms);
+        merges.retain(|run| run.iter().all(|file| file.name.start.position >= kept_from));
+        Self { superseded, expired: expired.filter(|(_, names)| !names.is_empty()), merges }
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.superseded.is_empty() && self.expired.is_none() && self.merges.is_empty()
+    }
+}
