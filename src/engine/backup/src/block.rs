@@ -67,6 +67,17 @@ impl BlockWriter {
         }
     }
 
+    /// Creates a block with the stored content of a block of another file.
+    pub(crate) fn copy(&mut self, header: &BlockHeader, stored: &[u8]) -> Bytes {
+        self.block(header.form, header.content_bytes, header.items, stored)
+    }
+
+    /// Must be called after all blocks of a file were copied.
+    pub(crate) fn count_copies(&mut self, totals: &Totals) {
+        let length = totals.content_bytes as usize;
+        self.content_checksum = crc32c::crc32c_combine(self.content_checksum, totals.checksum, length);
+    }
+
     /// The last block.
     pub(crate) fn totals(&mut self, totals: Totals) -> Bytes {
         let totals = Totals { blocks: self.number, checksum: self.content_checksum, ..totals };

@@ -28,6 +28,7 @@ mod file;
 mod header;
 mod history;
 mod location;
+mod merge;
 mod name;
 mod reader;
 mod remote;

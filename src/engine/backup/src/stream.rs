@@ -1,7 +1,6 @@
 //! Creating a backup of a running engine.
 
 use std::collections::VecDeque;
-use std::io::BufReader;
 use std::ops::Bound;
 use std::sync::Arc;
 
@@ -17,8 +16,6 @@ use crate::block::{BlockWriter, CONTENT_BYTES_MAX};
 use crate::content::{put_entry, put_record, put_time, put_tree};
 use crate::error::BackupError;
 use crate::header::{BackupKind, FileHeader, Totals};
-use crate::reader::{BackupItem, BackupReader};
-use crate::remote::RemoteReader;
 
 /// Number of attempts to begin a base, if its position is removed from the log meanwhile.
 const BEGINS_MAX: u32 = 8;
@@ -40,13 +37,7 @@ pub struct BackupStream {
 enum Source {
     Trees { snapshot: Arc<dyn Snapshot>, left: VecDeque<TreeId>, entries: Option<Box<Entries>>, stubs: Stubs },
     Log { history: LogHistory, end: LogPosition },
-    Increments { left: StoredReaders, current: Option<Box<StoredReader>> },
 }
-
-/// Reads a file of a store.
-pub(crate) type StoredReader = BackupReader<BufReader<RemoteReader>>;
-/// Opens files one after the other.
-type StoredReaders = Box<dyn Iterator<Item = Result<StoredReader, BackupError>> + Send>;
 
 /// What a base contains for values in cold files and on other servers.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -132,11 +123,6 @@ impl BackupStream {
         let items = end.position.0 - after.position.0;
         let header = FileHeader { kind: BackupKind::Increment, start: after, end, time_ms, items };
         Ok(Self::new(header, Source::Log { history, end: end.position }))
-    }
-
-    /// Begins an increment with the records of others, which must continue each other as the header says.
-    pub(crate) fn merged(header: FileHeader, increments: StoredReaders) -> Self {
-        Self::new(header, Source::Increments { left: increments, current: None })
     }
 
     /// The same file with other marks. No piece must have been taken.
@@ -229,14 +215,6 @@ impl BackupStream {
                     _ => batch_without_effect().seal()?,
                 };
                 self.put_record(entry.time_ms, &record);
-            }
-            Source::Increments { left, current } => {
-                let item = current.as_mut().map(|reader| reader.next_item()).transpose()?.flatten();
-                let Some(BackupItem::Record { time_ms, record, .. }) = item else {
-                    *current = left.next().transpose()?.map(Box::new);
-                    return Ok(current.is_some());
-                };
-                self.put_record(time_ms, &record);
             }
         }
         self.totals.items += 1;

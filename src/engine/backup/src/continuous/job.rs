@@ -1,6 +1,6 @@
 //! The work of a continuous backup that can take long: bases, listings and cleanups.
 
-use std::io::BufReader;
+use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -9,11 +9,12 @@ use photondb_storage::LogMark;
 use super::cleanup::{Cleanup, Listing, StoredFile};
 use crate::error::BackupError;
 use crate::header::{FileHeader, HEADER_BYTES};
+use crate::merge::Merge;
 use crate::name::TimelineName;
 use crate::reader::BackupReader;
 use crate::remote::{RemoteFile, RemoteReader};
 use crate::store::BackupStore;
-use crate::stream::{BackupStream, StoredReader};
+use crate::stream::BackupStream;
 
 /// Work that runs beside the [`LogShipper`](super::LogShipper), which gets its result.
 pub struct Job {
@@ -59,7 +60,7 @@ pub(super) fn send(
     mut stream: BackupStream,
     is_cancelled: &dyn Fn() -> bool,
 ) -> Result<(), BackupError> {
-    let failed = |error| BackupError::io("write to", Path::new(store.address()))(error);
+    let failed = write_error(store);
     let mut upload = store.create(&name.to_string()).map_err(failed)?;
     while let Some(piece) = stream.next_piece()? {
         check(is_cancelled)?;
@@ -82,7 +83,7 @@ fn clean_up(
     };
     remove(&cleanup.superseded)?;
     if let Some((oldest_kept, expired)) = &cleanup.expired {
-        let mut reader = read(store, oldest_kept)?;
+        let mut reader = BackupReader::open(&oldest_kept.name.to_string(), open(store, oldest_kept))?;
         while reader.next_item()?.is_some() {
             check(is_cancelled)?;
         }
@@ -97,25 +98,51 @@ fn merge(
     run: &[StoredFile],
     is_cancelled: &dyn Fn() -> bool,
 ) -> Result<(), BackupError> {
-    let (Some(first), Some(last)) = (run.first(), run.last()) else { return Ok(()) };
+    let (Some(first), Some((last, earlier))) = (run.first(), run.split_last()) else { return Ok(()) };
     let name = TimelineName { start: first.name.start, ..last.name };
-    let head = StoredFile { bytes: last.bytes.min(HEADER_BYTES as u64), ..*last };
     let items = name.end.position.0 - name.start.position.0;
-    let header = FileHeader { start: name.start, items, ..*read(store, &head)?.header() };
-    let source = Arc::clone(store);
-    let readers = Vec::from(run).into_iter().map(move |file| read(&source, &file));
-    send(store, name, BackupStream::merged(header, Box::new(readers)), is_cancelled)
+    let last_file = read(store, last)?;
+    let header = FileHeader { start: name.start, items, ..header_of(last, &last_file)? }.encode();
+    let mut merge = Merge::new(&header);
+    let failed = write_error(store);
+    let mut upload = store.create(&name.to_string()).map_err(failed)?;
+    upload.write(&header).map_err(failed)?;
+    for file in earlier {
+        check(is_cancelled)?;
+        let bytes = read(store, file)?;
+        header_of(file, &bytes)?;
+        upload.write(&merge.add(&file.name.to_string(), &bytes)?).map_err(failed)?;
+    }
+    upload.write(&merge.add(&last.name.to_string(), &last_file)?).map_err(failed)?;
+    upload.write(&merge.finish()).map_err(failed)?;
+    upload.finish().map_err(failed)
 }
 
-/// Opens a file, and checks that it is what its name says.
-fn read(store: &Arc<dyn BackupStore>, file: &StoredFile) -> Result<StoredReader, BackupError> {
+fn open(store: &Arc<dyn BackupStore>, file: &StoredFile) -> RemoteReader {
+    let remote = RemoteFile { directory: Arc::clone(store) as _, name: file.name.to_string() };
+    RemoteReader::new(remote, 0..file.bytes)
+}
+
+/// All bytes of a small file.
+fn read(store: &Arc<dyn BackupStore>, file: &StoredFile) -> Result<Vec<u8>, BackupError> {
+    let mut bytes = Vec::with_capacity(file.bytes as usize);
+    let read = open(store, file).read_to_end(&mut bytes);
+    read.map_err(BackupError::io("read", &path(store, &file.name.to_string())))?;
+    Ok(bytes)
+}
+
+/// The header of a file, which must be what its name says.
+fn header_of(file: &StoredFile, bytes: &[u8]) -> Result<FileHeader, BackupError> {
     let name = file.name.to_string();
-    let remote = RemoteFile { directory: Arc::clone(store) as _, name: name.clone() };
-    let reader = BackupReader::open(&name, BufReader::new(RemoteReader::new(remote, 0..file.bytes)))?;
-    if (reader.header().start, reader.header().end) != (file.name.start, file.name.end) {
+    let (header, _) = FileHeader::decode(&name, bytes.get(..HEADER_BYTES).unwrap_or_default())?;
+    if (header.start, header.end) != (file.name.start, file.name.end) {
         return Err(BackupError::damaged(&name, 0, "the header does not match the name"));
     }
-    Ok(reader)
+    Ok(header)
+}
+
+fn write_error(store: &Arc<dyn BackupStore>) -> impl Fn(io::Error) -> BackupError + Copy {
+    |error| BackupError::io("write to", Path::new(store.address()))(error)
 }
 
 fn path(store: &Arc<dyn BackupStore>, name: &str) -> PathBuf {

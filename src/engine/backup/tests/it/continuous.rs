@@ -103,6 +103,8 @@ fn merged_increments_restore_every_moment() {
     }
     assert_eq!(paths(folder.path(), BackupKind::Increment).len(), 1);
     assert_eq!(shipper.error(), None);
+    let totals = set(folder.path()).files()[1].totals;
+    assert_eq!((totals.first_time_ms, totals.last_time_ms), (Server::time_ms(1), Server::time_ms(70)));
     for number in [1, 39, 40, 41, 70] {
         assert!(restored(folder.path(), Moment::Time(Server::time_ms(number))) == expected(number));
         assert!(restored(folder.path(), Moment::Position(number)) == expected(number));
@@ -189,6 +191,29 @@ fn lost_file_causes_a_new_base() {
     assert!(set(folder.path()).plan(Moment::Latest).is_err());
     wait(&server, &mut shipper, 10 * MINUTE_MS);
     assert!(restored(folder.path(), Moment::Latest) == expected(5));
+}
+
+#[test]
+fn damaged_increment_is_not_merged_and_causes_a_new_base() {
+    for is_truncated in [false, true] {
+        let folder = tempdir().expect("a folder");
+        let server = Server::new();
+        let mut shipper = started(&server, folder.path());
+        write(&server, &mut shipper, 1..=5);
+        let damaged = &paths(folder.path(), BackupKind::Increment)[2];
+        let mut bytes = fs::read(damaged).expect("read");
+        if is_truncated {
+            bytes.truncate(110);
+        } else {
+            bytes[110] ^= 1;
+        }
+        fs::write(damaged, bytes).expect("written");
+        wait(&server, &mut shipper, 10 * MINUTE_MS);
+        assert!(shipper.error().is_some_and(|error| error.contains("is damaged")), "{:?}", shipper.error());
+        wait(&server, &mut shipper, MINUTE_MS);
+        assert!(restored(folder.path(), Moment::Position(2)) == expected(2));
+        assert!(restored(folder.path(), Moment::Latest) == expected(5));
+    }
 }
 
 #[test]
