@@ -61,6 +61,8 @@ pub(crate) const FORMAT_VERSION_PLUGINS: u64 = 4;
 pub(crate) const FORMAT_VERSION_COLD_TIER: u64 = 4;
 /// The version since which columns are changed in place, and decimals can have more than 38 digits.
 pub(crate) const FORMAT_VERSION_RESHAPINGS: u64 = 5;
+/// The version of directories with a rollup that continues earlier results.
+pub(crate) const FORMAT_VERSION_RESUMED_ROLLUPS: u64 = 5;
 pub(crate) const HEADER: u8 = 0;
 pub(crate) const DATABASE: u8 = 1;
 pub(crate) const TABLE: u8 = 2;
@@ -149,6 +151,10 @@ pub(crate) fn delete_table(batch: &mut Batch, table: &Table) {
 }
 
 pub(crate) fn put_user(batch: &mut Batch, user: &User) {
+    put(batch, user_key(&user.name), &user_record(user));
+}
+
+pub(crate) fn user_record(user: &User) -> Datum {
     let credentials = &user.credentials;
     let databases = user.grants.databases.iter().map(|(database, permissions)| {
         Datum::object([("database", uuid(database.0)), ("permissions", permissions_record(permissions))])
@@ -179,7 +185,7 @@ pub(crate) fn put_user(batch: &mut Batch, user: &User) {
     });
     let fields =
         fields.into_iter().chain(prepared).chain(role).chain(deleted_at).chain(user.profile.fields());
-    put(batch, user_key(&user.name), &Datum::object(fields));
+    Datum::object(fields)
 }
 
 pub(crate) fn delete_user(batch: &mut Batch, name: &str) {

@@ -49,6 +49,8 @@ const LEVEL_DISCONNECTIONS: u64 = 3;
 const LEVEL_RESHAPINGS: u64 = 3;
 /// The level since which servers know volatile streams.
 const LEVEL_VOLATILE_STREAMS: u64 = 3;
+/// The level since which servers know rollups that continue earlier results.
+const LEVEL_RESUMED_ROLLUPS: u64 = 3;
 
 impl Edit {
     /// Prepares the metadata for roles, keys or rules. A server of an earlier version would ignore them, so this fails
@@ -131,6 +133,11 @@ impl State {
     /// Fails while a server of an earlier version might have to read the type of a volatile stream.
     pub(crate) fn check_volatile_streams_level(&self) -> Result<(), CatalogError> {
         self.require_level(LEVEL_VOLATILE_STREAMS, "Volatile streams")
+    }
+
+    /// Fails while a server of an earlier version might have to read the setup of a resumed rollup.
+    pub(crate) fn check_resumed_rollups_level(&self) -> Result<(), CatalogError> {
+        self.require_level(LEVEL_RESUMED_ROLLUPS, "Resumed rollups")
     }
 
     fn require_level(&self, level: u64, feature: &'static str) -> Result<(), CatalogError> {

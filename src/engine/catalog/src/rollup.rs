@@ -4,7 +4,9 @@ use photondb_base::{IndexId, TableId, TreeId};
 use photondb_datum::{Datum, Text, packed};
 use photondb_table::{IndexLayout, RollupError, RollupRule, RollupSetup};
 
-use crate::codec::{FORMAT_VERSION_NAMED_KINDS, FORMAT_VERSION_ROLLUP_SETUPS};
+use crate::codec::{
+    FORMAT_VERSION_NAMED_KINDS, FORMAT_VERSION_RESUMED_ROLLUPS, FORMAT_VERSION_ROLLUP_SETUPS,
+};
 use crate::command::Edit;
 use crate::error::CatalogError;
 use crate::levels::LEVEL_ROLLUP_SETUPS;
@@ -66,6 +68,11 @@ pub(crate) fn set(
             Some(position) => former.remove(position),
             None => {
                 let setup = new_setup(&edit.state, table, &rule)?;
+                if rule.resume {
+                    edit.state.check_resumed_rollups_level()?;
+                    edit.state.require_format(FORMAT_VERSION_RESUMED_ROLLUPS);
+                }
+                let rule = RollupRule { resume: false, ..rule };
                 Rollup { rule, setup, id: *id, tree: edit.new_tree(), ready: false, target: None }
             }
         };

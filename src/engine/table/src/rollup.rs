@@ -34,6 +34,8 @@ pub struct RollupRule {
     pub timezone: Option<Text>,
     /// Whether the documents are results of a rollup even if none writes to their table.
     pub merge: bool,
+    /// Whether a new rollup continues the results that its table has. Only its setup remembers this.
+    pub resume: bool,
     /// The fields whose values have windows of their own.
     pub by: Vec<Text>,
     /// The fields whose numbers are aggregated.
@@ -48,7 +50,7 @@ pub enum RollupError {
     NotObjects(&'static str),
     /// A rollup has an unknown field.
     #[error(
-        "Unexpected key `{0}` in `rollups`; a rollup has `into`, `time`, `every`, `unit`, `timezone`, `by`, `fields` and `merge`."
+        "Unexpected key `{0}` in `rollups`; a rollup has `into`, `time`, `every`, `unit`, `timezone`, `by`, `fields`, `merge` and `resume`."
     )]
     UnexpectedKey(String),
     /// The name of a table or a field is missing or not a string.
@@ -120,7 +122,7 @@ impl RollupRule {
     /// Parses one rule, without looking up its unit and its zone.
     pub(crate) fn parse(datum: &Datum) -> Result<Self, RollupError> {
         let Datum::Object(object) = datum else { return Err(RollupError::NotObjects(datum.type_name())) };
-        let known = ["into", "time", "every", "unit", "timezone", "by", "fields", "merge"];
+        let known = ["into", "time", "every", "unit", "timezone", "by", "fields", "merge", "resume"];
         if let Some((name, _)) = object.iter().find(|(name, _)| !known.contains(&name.as_str())) {
             return Err(RollupError::UnexpectedKey(name.to_string()));
         }
@@ -139,7 +141,11 @@ impl RollupRule {
         };
         let option = |field| datum.get(field).filter(|value| !value.is_null());
         let optional_name = |field, what| option(field).map(|_| name(field, what)).transpose();
-        let merge = option("merge").map_or(Some(false), |merge| merge.as_bool());
+        let flag = |field| {
+            option(field)
+                .map_or(Some(false), |flag| flag.as_bool())
+                .ok_or(RollupError::Invalid(field, "true or false"))
+        };
         let every = datum.get("every").and_then(|every| every.as_number()).filter(|every| *every >= 0.001);
         let rule = Self {
             into: name("into", "the name of a table")?,
@@ -150,7 +156,8 @@ impl RollupRule {
             ))?,
             unit: optional_name("unit", "a string, such as `day`")?,
             timezone: optional_name("timezone", "a string, such as `Europe/Berlin`")?,
-            merge: merge.ok_or(RollupError::Invalid("merge", "true or false"))?,
+            merge: flag("merge")?,
+            resume: flag("resume")?,
             by: names("by")?,
             fields: names("fields")?,
         };

@@ -14,7 +14,7 @@ use crate::rollup::{RollupError, RollupRule};
 /// The version of rollups that follow paths, merge summaries and have calendar windows.
 const VERSION: f64 = 2.0;
 /// The fields that a stored rule has in addition.
-const SETUP_FIELDS: [&str; 4] = ["version", "zone_rules", "merges", "source"];
+const SETUP_FIELDS: [&str; 5] = ["version", "zone_rules", "merges", "source", "resumes"];
 /// Only so many dots of a name can divide it into the name of an object and a path in it.
 const PATH_DOTS_MAX: usize = 16;
 /// The precision of times in seconds.
@@ -25,6 +25,7 @@ const TIME_PRECISION: f64 = 0.001;
 pub struct RollupSetup {
     windows: Windows,
     input: Input,
+    resumes: bool,
 }
 
 /// What a rollup reads.
@@ -41,11 +42,14 @@ enum Input {
 impl RollupSetup {
     /// The setup of a new rollup. `source` is the rollup that writes the table which it reads.
     pub fn new(rule: &RollupRule, source: Option<(&RollupRule, &Self)>) -> Result<Self, RollupError> {
-        let mut setup = Self { windows: rule.windows()?, input: Input::Documents };
+        let mut setup = Self { windows: rule.windows()?, input: Input::Documents, resumes: rule.resume };
         if rule.merge || source.is_some() {
             // The source's own source is irrelevant.
             let source = source.map(|(rule, setup)| {
-                Box::new((rule.clone(), Self { windows: setup.windows.clone(), input: Input::Documents }))
+                Box::new((
+                    rule.clone(),
+                    Self { windows: setup.windows.clone(), input: Input::Documents, resumes: false },
+                ))
             });
             setup.input = Input::Summaries(source);
         }
@@ -56,12 +60,21 @@ impl RollupSetup {
     /// The same setup for servers that only know version 1. `None` if they cannot apply the rule.
     pub fn in_first_version(&self, rule: &RollupRule) -> Option<Self> {
         let is_known = self.input == Input::Documents && rule.unit.is_none() && !rule.has_dots();
-        is_known.then(|| Self { windows: self.windows.clone(), input: Input::TopLevelFields })
+        is_known.then(|| Self {
+            windows: self.windows.clone(),
+            input: Input::TopLevelFields,
+            resumes: self.resumes,
+        })
     }
 
     /// Whether it has version 1, which neither follows paths nor merges summaries.
     pub fn is_first_version(&self) -> bool {
         self.input == Input::TopLevelFields
+    }
+
+    /// Whether the results that its table has at the start go on counting.
+    pub(crate) fn resumes(&self) -> bool {
+        self.resumes
     }
 
     /// Whether the documents that it reads are the results of another rollup.
@@ -128,6 +141,7 @@ impl RollupSetup {
             fields.push(("merges", Datum::Bool(true)));
             fields.extend(source.as_deref().map(|(rule, setup)| ("source", setup.encode(rule))));
         }
+        fields.extend(self.resumes.then_some(("resumes", Datum::Bool(true))));
         Datum::object(fields)
     }
 
@@ -149,7 +163,7 @@ impl RollupSetup {
             (_, _, None) => Input::Summaries(None),
             (_, _, Some(source)) => Input::Summaries(Some(Box::new(Self::decode(&source)?))),
         };
-        Some((rule, Self { windows, input }))
+        Some((rule, Self { windows, input, resumes: stored.get("resumes").is_some() }))
     }
 
     /// The value in a document that a name of the rule stands for.

@@ -42,7 +42,7 @@ pub(super) fn check_move(
 }
 
 /// Checks the new and changed rules among `rules`: the user must be allowed to read their source, and to write to their
-/// targets or create them. A target must be empty. `table` is the source, if it exists, and `database` is where it
+/// targets or create them. A target must be empty, unless the rule resumes it. `table` is the source, if it exists, and `database` is where it
 /// will be.
 pub(super) fn check_rollups(
     sources: &Sources,
@@ -64,7 +64,7 @@ pub(super) fn check_rollups(
         match state.table_in(parent, &rule.into) {
             Ok(target) => {
                 require(state, write, Permission::Write, Scope::Table(database, target.id))?;
-                check_empty(sources, target)?;
+                check_target(sources, target, rule)?;
             }
             Err(CatalogError::NoTable { .. }) => {
                 require(state, write, Permission::Config, Scope::Database(database))?;
@@ -76,13 +76,13 @@ pub(super) fn check_rollups(
     Ok(())
 }
 
-fn check_empty(sources: &Sources, target: &Table) -> Result<(), ReqlError> {
+fn check_target(sources: &Sources, target: &Table, rule: &RollupRule) -> Result<(), ReqlError> {
     let rows = sources.shards.count(&ReadOp::all(target.id));
     let rows = rows.map_err(|error| ReqlError::op_failed(error.to_string()))?;
-    if rows > 0 || target.primary_key.as_str() != PRIMARY_KEY {
+    if (rows > 0 && !rule.resume) || target.primary_key.as_str() != PRIMARY_KEY {
         return Err(ReqlError::op_failed(format!(
             "A new or changed rollup needs an empty table with the primary key `{PRIMARY_KEY}`, which `{}` is not. If \
-             `into` names a new table, it is created.",
+             `into` names a new table, it is created. `resume: true` continues the results of the same rule.",
             target.name
         )));
     }

@@ -36,6 +36,14 @@ impl WindowDocuments {
         Datum::object(fields)
     }
 
+    /// The inverse of [`describe`](Self::describe). Its first value precedes all others of the window, and its last one
+    /// gives way to any. `None` for the document of a user.
+    pub(super) fn summary(&self, stored: &Datum) -> Option<Summary> {
+        let count = stored.get(COUNT_FIELD)?.as_number().filter(|_| self.is_window(stored))?;
+        let values = self.rollup.rule.fields.iter().map(|name| stored.get(name));
+        Some(Summary::from_result(count as u64, f64::MIN, values, true))
+    }
+
     /// Whether a window could not be stored, because a user's document has its key.
     pub(super) fn has_met_foreign(&self) -> bool {
         self.has_met_foreign.load(Ordering::Relaxed)

@@ -10,6 +10,7 @@
 //! | [`PROGRESS`] | | how far the target has been filled |
 //! | [`DOCUMENT`] | window, time | the numbers of a document |
 //! | [`EXPIRED`] | window | the summary of its documents that have expired |
+//! | [`EXPIRED`] | window, 255 | what its result counted beyond its documents when the rollup was resumed |
 //! | [`CHANGED`] | window, number | the summary of new documents; nothing if others have changed |
 //! | [`TOTAL`] | window | its summary in the target, to which new documents are added |
 //! | [`SKIPPED`] | | the number of expired documents that had no entry |

@@ -8,6 +8,7 @@
 
 mod documents;
 mod index;
+mod resumption;
 mod summary;
 mod touched;
 
@@ -204,6 +205,10 @@ impl Step<'_> {
         // A new target has to be filled from the start.
         let before = progress.filter(|progress| progress.target == target.id);
         let mut next = before.clone().unwrap_or(Progress { target: target.id, filled: Some(Bytes::new()) });
+        if before.is_none() && self.rollup.setup.resumes() {
+            drop(snapshot);
+            return Ok(self.take_over(&target)? && self.settle(&[], Vec::new(), Some(&next)).map(|()| true)?);
+        }
         self.advance(&snapshot, &mut next, &mut changes)?;
         let (mut documents, mut empty, mut totals) = (Vec::new(), Vec::new(), Vec::new());
         let primary_key = target.state().layout.primary_key.clone();
@@ -381,6 +386,10 @@ impl Step<'_> {
         if let Some(progress) = progress {
             put_entry(&mut batch, self.index.tree, vec![PROGRESS], progress.encode());
         }
+        self.commit(batch)
+    }
+
+    fn commit(&self, batch: Batch) -> Result<(), TableError> {
         let _shared = self.table.gate.enter();
         // Nothing may be stored in a tree that was dropped with its rollup.
         self.table.check_open()?;

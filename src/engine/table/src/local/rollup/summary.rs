@@ -65,6 +65,18 @@ impl Summary {
         self.fields.iter_mut().zip(&other.fields).for_each(|(field, other)| field.merge(other));
     }
 
+    /// What gives this summary if it is merged with a part. `None` if the part has as many documents.
+    pub(crate) fn without(mut self, part: &Self) -> Option<Self> {
+        self.count = self.count.checked_sub(part.count).filter(|count| *count > 0)?;
+        for (field, part) in self.fields.iter_mut().zip(&part.fields) {
+            *field = match field.count - part.count {
+                count if count > 0.0 => FieldSummary { count, sum: field.sum - part.sum, ..*field },
+                _ => FieldSummary::default(),
+            };
+        }
+        Some(self)
+    }
+
     pub(crate) fn encode(&self) -> Vec<u8> {
         let mut bytes = self.count.to_le_bytes().to_vec();
         for field in &self.fields {
