@@ -21,8 +21,32 @@ impl State {
 
     /// [`State::describe_table`] for a table whose database may no longer exist.
     pub fn describe_table_in(&self, table: &Table, database: Datum, format: IdentifierFormat) -> Datum {
-        let durability = if table.durability == Durability::Hard { "hard" } else { "soft" };
-        let acks = if table.write_acks == WriteAcks::Majority { "majority" } else { "single" };
+        // Dumps carry this row, and a restore sets all of its fields. So a new setting must be added below.
+        let Table {
+            id: _,
+            database: _,
+            name: _,
+            primary_key: _,
+            long_keys: _,
+            tree: _,
+            durability,
+            write_acks,
+            shards: _,
+            indexes: _,
+            write_hook: _,
+            expiry: _,
+            rollups: _,
+            view: _,
+            dependents: _,
+            rules: _,
+            declared: _,
+            proposal: _,
+            cold: _,
+            is_tiered: _,
+            data: _,
+        } = table;
+        let durability = if *durability == Durability::Hard { "hard" } else { "soft" };
+        let acks = if *write_acks == WriteAcks::Majority { "majority" } else { "single" };
         let placement = self.placement(table);
         let shards = placement.iter().map(|shard| self.describe_shard(shard, format));
         let hook = table.write_hook.as_ref().map_or(Datum::Null, WriteHookConfig::describe);

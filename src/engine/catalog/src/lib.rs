@@ -73,6 +73,7 @@ pub use cold::stored_storage;
 pub use command::{Command, DatabaseChoice, NewPassword, TableChoice};
 pub use credential::{APP, AUTH_DATABASE, CredentialLimits, KeyScope, TREE_DATABASE, TREE_META_SUFFIX};
 pub use databases::{DatabaseChange, DatabaseDrop};
+pub use declarations::identities::NEXT_IDENTITIES;
 pub use declarations::{
     DELETED_ROWS_SUFFIX, Definition, Proposal, Revision, ShapeLock, describes_plain_view,
 };

@@ -7,14 +7,14 @@ use photondb_datum::{Datum, Text};
 
 use crate::catalog::{Applied, CatalogEditor, new_credentials};
 use crate::chunked_map::ChunkedMap;
-use crate::codec::whole;
+use crate::codec::{read_user, user_record, whole};
 use crate::command::{Command, Edit};
 use crate::error::CatalogError;
 use crate::model::User;
 use crate::permissions::Grants;
 use crate::record::Fields;
 use crate::state::State;
-use crate::users::{self, ADMIN};
+use crate::users::{self, ADMIN, ITERATIONS_MAX};
 
 type Result<T> = std::result::Result<T, CatalogError>;
 
@@ -61,6 +61,20 @@ impl UserProfile {
             updated_at_ms: time("updated_at_ms")?,
             disconnected_at_ms: time("disconnected_at_ms")?,
         })
+    }
+}
+
+impl User {
+    /// The stored record with the hash of the password. It has no grants, because those name the ids of this server.
+    pub fn export(&self) -> Datum {
+        user_record(&Self { grants: Grants::default(), ..self.clone() })
+    }
+
+    /// The inverse of [`User::export`]. `None` for other values.
+    pub fn import(record: &Datum) -> Option<Self> {
+        let user = read_user(&Fields::of(record.view())).ok()?;
+        let is_valid = !user.name.is_empty() && (1..=ITERATIONS_MAX).contains(&user.credentials.iterations);
+        is_valid.then(|| Self { grants: Grants::default(), ..user })
     }
 }
 

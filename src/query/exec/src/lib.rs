@@ -77,7 +77,7 @@ mod typed;
 mod value;
 mod view;
 
-pub use declarations::{DeclarationTarget, ExactTimes};
+pub use declarations::DeclarationTarget;
 pub use environment::terminated;
 pub use error::query_error;
 pub use executor::Executor;

@@ -74,7 +74,8 @@ impl PreparedQuery {
         let StartQuery { ast, optargs, explain } = query;
         let is_consulted =
             optargs.iter().any(|(name, _)| executor::is_consulted(name) || name.as_str() == acting::OPTION);
-        if *explain || is_consulted || ast.has(TermType::Changes) || ast.has(TermType::Info) {
+        let is_unusual = *explain || is_consulted || query.has_exact_times();
+        if is_unusual || ast.has(TermType::Changes) || ast.has(TermType::Info) {
             return None;
         }
         let is_transaction = match query.transaction_mode() {

@@ -98,6 +98,12 @@ impl StartQuery {
         self.ast.constant(self.optarg(name)?)
     }
 
+    /// Whether it has the option [`EXACT_TIMES`].
+    pub fn has_exact_times(&self) -> bool {
+        let (name, value) = EXACT_TIMES;
+        self.constant_optarg(name).and_then(Datum::as_str) == Some(value)
+    }
+
     /// A global option that must be known before the query runs, such as `noreply`. Returns the
     /// default unless the option is a literal boolean.
     pub fn flag(&self, name: &str, default: bool) -> bool {
@@ -107,6 +113,9 @@ impl StartQuery {
         }
     }
 }
+
+/// The run option with which the times in a query keep their microseconds. Other servers accept and ignore it.
+pub const EXACT_TIMES: (&str, &str) = ("time_format", "exact");
 
 /// Decodes a query from a driver: `[type, term, options]`.
 pub fn decode_query(text: &[u8]) -> Result<Query, ReqlError> {
@@ -124,6 +133,12 @@ pub fn decode_query_within(text: &[u8], budget: Option<&dyn TreeBudget>) -> Resu
     let mut query = query?;
     decoder.lexer.end()?;
     if has_rounded && let Query::Start(start) = &mut query {
+        if start.has_exact_times() {
+            drop(query);
+            return photondb_datum::pseudo::keeping_microseconds(|| {
+                envelope(&mut TermDecoder::new(text, None))
+            });
+        }
         start.ast.set_text_with_microseconds(text);
     }
     Ok(query)

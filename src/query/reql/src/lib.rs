@@ -39,8 +39,9 @@ mod usual;
 pub use ast::{Args, Ast, Node, Optargs, TermId};
 pub use check::{VARIABLE_NOT_FOUND, binds_row, check, row_mistake};
 pub use decode::{
-    BACKUP_QUERY_TYPE, COMPACT_QUERY_TYPE, EXPLAIN_QUERY_TYPE, GlobalOptions, Query, READING_CALL_QUERY_TYPE,
-    StartQuery, WRITING_CALL_QUERY_TYPE, decode_query, decode_query_within, decode_term, decode_term_within,
+    BACKUP_QUERY_TYPE, COMPACT_QUERY_TYPE, EXACT_TIMES, EXPLAIN_QUERY_TYPE, GlobalOptions, Query,
+    READING_CALL_QUERY_TYPE, StartQuery, WRITING_CALL_QUERY_TYPE, decode_query, decode_query_within,
+    decode_term, decode_term_within,
 };
 pub use encode::{
     encode, encode_canonical, encode_canonical_shape, encode_query, encode_start, encode_value,
@@ -53,5 +54,5 @@ pub use print::{print_function, print_index_create, print_outline, print_term, p
 pub use scope::{FreeVariables, Parameters, Variable};
 pub use shape::{Bindings, Shape};
 pub use term::{Arity, Determinism, Effect, Family, GLOBAL_OPTARGS, Grouping, TERMS, TermInfo, TermType};
-pub use transaction_mode::{READ_MODE, SERIALIZABLE, TRANSACTION_FIELD, TransactionMode};
+pub use transaction_mode::{READ_MODE, SERIALIZABLE, SNAPSHOT, TRANSACTION_FIELD, TransactionMode};
 pub use tree_size::{NODES_UNCOUNTED, TreeBudget};

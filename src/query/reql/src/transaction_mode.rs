@@ -9,6 +9,8 @@ use crate::{StartQuery, TermType};
 pub const READ_MODE: &str = "read_mode";
 /// Its value for a query that is a transaction.
 pub const SERIALIZABLE: &str = "serializable";
+/// Its value for a query that reads all tables as of its start.
+pub const SNAPSHOT: &str = "snapshot";
 /// The field of its value that names an open transaction.
 pub const TRANSACTION_FIELD: &str = "transaction";
 
@@ -17,6 +19,8 @@ pub const TRANSACTION_FIELD: &str = "transaction";
 pub enum TransactionMode {
     /// It is the whole transaction.
     Whole,
+    /// It only reads, from one snapshot, and its rows are streamed.
+    Snapshot,
     /// It is a part of the open transaction with this id.
     Part(Text),
     /// It names a transaction by something else than a literal string.
@@ -29,7 +33,11 @@ impl StartQuery {
         let mode = self.optarg(READ_MODE)?;
         let id = match self.ast.constant(mode) {
             Some(Datum::String(mode)) => {
-                return (mode.as_str() == SERIALIZABLE).then_some(TransactionMode::Whole);
+                return match mode.as_str() {
+                    SERIALIZABLE => Some(TransactionMode::Whole),
+                    SNAPSHOT => Some(TransactionMode::Snapshot),
+                    _ => None,
+                };
             }
             Some(fields) => Some(fields.get(TRANSACTION_FIELD)?),
             None if self.ast.term_type(mode) == TermType::MakeObj => {
@@ -54,6 +62,7 @@ mod tests {
         let part = Some(TransactionMode::Part("a".into()));
         for (mode, expected) in [
             (r#""serializable""#, Some(TransactionMode::Whole)),
+            (r#""snapshot""#, Some(TransactionMode::Snapshot)),
             (r#"{"transaction":"a"}"#, part.clone()),
             (r#"[3,[],{"transaction":"a"}]"#, part),
             (r#"{"transaction":null}"#, Some(TransactionMode::Malformed)),

@@ -15,14 +15,16 @@ mod logs;
 mod permissions;
 mod plugins;
 mod replication;
+mod secrets;
 mod server_config;
 mod server_status;
 mod shards;
 mod slow_queries;
-mod sql_views;
+pub(crate) mod sql_views;
 mod stats;
 mod stats_history;
 mod table_config;
+mod table_identities;
 mod table_permissions;
 mod table_rules;
 mod table_status;
@@ -34,7 +36,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
-use photondb_base::{IdentifierFormat, LogPosition, TableId, inline_budget};
+use photondb_base::{Cancel, IdentifierFormat, LogPosition, TableId, inline_budget};
 use photondb_catalog::{
     ADMIN, Applied, Catalog, CatalogError, ErrorClass, Principal, Role, State, StateObserver, Table,
 };
@@ -161,7 +163,7 @@ const LISTED: [&str; 12] = [
 
 /// Tables that `tableList` does not return: one for debugging, and those that RethinkDB does not
 /// have.
-const UNLISTED: [&str; 10] = [
+const UNLISTED: [&str; 11] = [
     "_debug_scratch",
     "audit_log",
     "cold_status",
@@ -169,6 +171,7 @@ const UNLISTED: [&str; 10] = [
     "plugin_code",
     "plugins",
     "replication",
+    "secrets",
     "slow_queries",
     "stats_history",
     "storages",
@@ -197,6 +200,7 @@ impl SystemCatalog {
             Box::new(plugins::PluginCode(Arc::clone(&sources))),
             Box::new(plugins::PluginsTable(Arc::clone(&sources))),
             Box::new(replication::ReplicationTable(Arc::clone(&sources))),
+            Box::new(secrets::Secrets(Arc::clone(&sources))),
             Box::new(server_config::ServerConfig(Arc::clone(&sources))),
             Box::new(server_status::ServerStatus(Arc::clone(&sources))),
             Box::new(slow_queries::SlowQueriesTable(Arc::clone(&sources))),
@@ -289,6 +293,7 @@ fn disclose_all(rows: Vec<Datum>, reader: &str) -> Vec<Datum> {
 
 impl RowTable for Watched {
     fn rows(&self, identifiers: IdentifierFormat, reader: &str) -> Result<Vec<Datum>, ReqlError> {
+        secrets::check_reader(&self.sources, self.table.name(), None)?;
         Ok(disclose_all(self.rows_for_feed(identifiers)?, self.sources.reads_as(reader)))
     }
 
@@ -321,8 +326,9 @@ impl SystemTables for SystemCatalog {
         format: IdentifierFormat,
         reader: &Principal,
     ) -> Option<Result<Vec<Datum>, ReqlError>> {
-        self.find(table).map(|table| {
-            Ok(disclose_all(table.rows_for_query(format)?, self.sources.reads_as(reader.user())))
+        self.find(table).map(|watched| {
+            secrets::check_reader(&self.sources, table, Some(reader))?;
+            Ok(disclose_all(watched.rows_for_query(format)?, self.sources.reads_as(reader.user())))
         })
     }
 
@@ -333,8 +339,10 @@ impl SystemTables for SystemCatalog {
         format: IdentifierFormat,
         reader: &Principal,
     ) -> Option<Result<Datum, ReqlError>> {
-        self.find(table)
-            .map(|table| Ok(disclose(table.row(key, format)?, self.sources.reads_as(reader.user()))))
+        self.find(table).map(|watched| {
+            secrets::check_reader(&self.sources, table, Some(reader))?;
+            Ok(disclose(watched.row(key, format)?, self.sources.reads_as(reader.user())))
+        })
     }
 
     fn write(&self, table: &str, write: SystemWrite<'_>) -> Result<Datum, ReqlError> {
@@ -370,20 +378,37 @@ impl SystemTables for SystemCatalog {
         self.sources.process.peers().is_some_and(|peers| peers.is_repaired())
     }
 
-    fn has_lost_documents(&self, table: &Table) -> bool {
-        table_status::Availability::of(&self.sources, &self.sources.catalog.state(), table)
-            .has_unavailable_shard()
+    fn has_lost_documents(&self, table: &Table) -> Result<bool, ReqlError> {
+        inline_budget::before_waiting().map_err(|error| ReqlError::internal(error.to_string()))?;
+        match self.sources.cold.has_lost_files(table, &Cancel::current().unwrap_or_default()) {
+            _ if self.has_lost_shard(table) => Ok(true),
+            found => found.map_err(not_repaired),
+        }
     }
 
     fn erase_lost_documents(&self, table: &Table, author: &Principal) -> Result<(), ReqlError> {
-        let peers = self.sources.process.peers();
-        let alone = || self.sources.catalog.edit_as(author).erase_absent_documents(table);
-        let erased = match peers {
-            Some(peers) => peers.erase_lost(table, author),
-            None => alone().map_err(|error| error.to_string()),
-        };
-        erased.map_err(|reason| ReqlError::op_failed(format!("The table was not repaired: {reason}.")))
+        let Sources { process, catalog, cold, .. } = self.sources.as_ref();
+        if self.has_lost_shard(table) {
+            match process.peers() {
+                Some(peers) => peers.erase_lost(table, author).map_err(not_repaired)?,
+                None => catalog.edit_as(author).erase_absent_documents(table).map_err(not_repaired)?,
+            }
+        }
+        cold.give_up_lost_files(table, author, &Cancel::current().unwrap_or_default())
+            .map(drop)
+            .map_err(not_repaired)
     }
+}
+
+impl SystemCatalog {
+    fn has_lost_shard(&self, table: &Table) -> bool {
+        table_status::Availability::of(&self.sources, &self.sources.catalog.state(), table)
+            .has_unavailable_shard()
+    }
+}
+
+fn not_repaired(reason: impl ToString) -> ReqlError {
+    ReqlError::op_failed(format!("The table was not repaired: {}.", reason.to_string().trim_end_matches('.')))
 }
 
 impl Sources {

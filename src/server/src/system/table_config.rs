@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use photondb_base::{Clock, DatabaseId, IdentifierFormat, SystemClock, TableId};
 use photondb_catalog::{
-    Database, Definition, Permission, Scope, ShardConfig, State, Table, TableEdit, TableOptions, TimeToLive,
-    ViewRule, WriteAcks,
+    Database, Definition, NEXT_IDENTITIES, Permission, Scope, ShardConfig, State, Table, TableEdit,
+    TableOptions, TimeToLive, ViewRule, WriteAcks,
 };
 use photondb_datum::{Datum, Text};
 use photondb_exec::{DeclarationTarget, SystemWrite};
@@ -16,6 +16,7 @@ use photondb_table::{Declarations, Durability, RollupRule};
 use super::fields::{self, Fields, within, wrong_format};
 use super::shards::ServerNames;
 use super::sql_views::check_table_rename;
+use super::table_identities::NextIdentities;
 use super::table_permissions::{check_move, check_rollups, require};
 use super::table_rules::{define_rules, stored_rules};
 use super::table_views::{Source, define_views};
@@ -164,6 +165,7 @@ impl TableConfig {
         let rules = define_rules(state, write, Some(table), &row.database, &table.primary_key, &row.rules)?;
         let declarations =
             self.declare(state, write, (table.id, table.database), &row.name, &table.primary_key)?;
+        NextIdentities::parse(state, write, table)?.set(&self.0, table)?;
         // Unchanged settings are left out, so that concurrent changes of them are not lost.
         let edit = TableEdit {
             name: (row.name != table.name).then_some(row.name),
@@ -242,6 +244,9 @@ impl Row {
             .map_err(|error| ReqlError::op_failed(error.to_string()))?;
         let rules = fields.take("rules").unwrap_or(Datum::Null);
         Declarations::SETTINGS.into_iter().for_each(|setting| drop(fields.take(setting)));
+        if !is_new {
+            fields.take(NEXT_IDENTITIES);
+        }
         fields.finish()?;
         Ok(Self {
             name,

@@ -3,6 +3,7 @@
 //! New declarations are first *proposed*: from then on, writes must meet them as well as the current ones. If the existing
 //! documents meet them too, they replace the current ones. Otherwise, and after a crash, the proposal is withdrawn.
 
+pub(crate) mod identities;
 mod links;
 mod reshaping;
 mod table_types;

@@ -151,6 +151,11 @@ impl LocalShards {
         Self { context, evaluator, tables, builder, expirer, materializer, following: None }
     }
 
+    /// Keeps all documents from expiring, for as long as the tables are open.
+    pub fn stop_expiry(&self) {
+        self.expirer.watch().stop();
+    }
+
     /// Ends subscriptions and all background work, and waits for its threads.
     pub fn shut_down(&self) {
         self.builder.stop();

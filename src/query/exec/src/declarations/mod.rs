@@ -1,6 +1,5 @@
 //! Checking the declarations that a user sets, and defining the indexes of their keys.
 
-mod exact_times;
 mod functions;
 
 use std::sync::Arc;
@@ -15,7 +14,6 @@ use photondb_table::{
     ReferencedTable, ReferentialAction, TableName,
 };
 
-pub use self::exact_times::ExactTimes;
 pub(crate) use self::functions::{LoadedCheck, LoadedDefault};
 use crate::error::EvalError;
 

@@ -2,6 +2,7 @@
 
 use std::ops::Bound;
 
+use photondb_catalog::NEXT_IDENTITIES;
 use photondb_datum::{Datum, ObjectBuilder, Text};
 use photondb_reql::{Variable, print_term};
 use photondb_table::Direction;
@@ -78,7 +79,8 @@ fn describe_table(call: &Invocation<'_>, table: &TableRef, set: &mut dyn FnMut(&
         return Ok(());
     }
     set("id", Datum::String(Text::from(table.id.to_string())));
-    let state = call.env.query()?.catalog();
+    let query = call.env.query()?;
+    let state = query.catalog();
     let config = state.table_by_id(table.id);
     let indexes = || config.iter().flat_map(|config| config.indexes.iter());
     let names = |(name, _): (&Text, _)| Datum::String(name.clone());
@@ -105,6 +107,13 @@ fn describe_table(call: &Invocation<'_>, table: &TableRef, set: &mut dyn FnMut(&
     }
     if let Some(leftovers) = config.map(|config| config.leftovers()).filter(|fields| !fields.is_empty()) {
         set("leftovers", Datum::array(leftovers.iter().cloned().map(Datum::String)));
+    }
+    // The counters would reveal how many hidden rows there are.
+    if let Some(config) = config.filter(|_| !query.is_restricted()) {
+        let next = query.services.catalog.next_identities(config)?;
+        if !next.is_empty() {
+            set(NEXT_IDENTITIES, Datum::Object(next));
+        }
     }
     set("doc_count_estimates", document_estimates(call, table)?);
     Ok(())

@@ -146,6 +146,7 @@ pub(crate) fn table_create(call: &Invocation<'_>) -> Result<Value> {
     if let Some(long_keys) = call.option("long_keys")? {
         options.long_keys = long_keys.into_bool()?;
     }
+    options.data = call.option_datum("data")?.unwrap_or(Datum::Null);
     if let Some(ttl) = call.option("ttl")? {
         let site = ttl.site;
         options.ttl = TimeToLive::parse(&ttl.into_datum()?)

@@ -9,7 +9,7 @@ use photondb_catalog::{NameKind, SYSTEM_DATABASE, SYSTEM_DATABASE_ID, check_name
 use photondb_datum::{Datum, Text};
 use photondb_plan::read::Outcome;
 use photondb_plan::{Input, Operation};
-use photondb_reql::{SERIALIZABLE, TermType};
+use photondb_reql::{SERIALIZABLE, SNAPSHOT, TermType};
 use photondb_table::{DatumRange, ReadMode};
 
 use crate::encoding::{Decoded, Decoder, Encoder, part};
@@ -96,10 +96,11 @@ fn options(call: &Invocation<'_>) -> Result<(ReadMode, IdentifierFormat)> {
                 return Err(allow_list::refused("The read mode `outdated`"));
             }
             "outdated" => ReadMode::Outdated,
-            other if other.eq_ignore_ascii_case(SERIALIZABLE) => {
-                return Err(EvalError::logic(
-                    "The read mode `serializable` applies to a whole query.  Pass it to `run`, as a plain string in lower case.",
-                ));
+            other if [SERIALIZABLE, SNAPSHOT].iter().any(|mode| other.eq_ignore_ascii_case(mode)) => {
+                return Err(EvalError::logic(format!(
+                    "The read mode `{}` applies to a whole query.  Pass it to `run`, as a plain string in lower case.",
+                    other.to_ascii_lowercase()
+                )));
             }
             other => {
                 return Err(EvalError::logic(format!(

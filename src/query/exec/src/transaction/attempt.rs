@@ -58,10 +58,17 @@ pub(super) struct Rows {
     guard: Option<CursorGuard>,
 }
 
+/// A private fork of the newest state.
+pub(super) fn fork(services: &QueryServices) -> Result<Transaction, ReqlError> {
+    services
+        .tables
+        .begin()
+        .ok_or_else(|| ReqlError::op_failed("The tables of this database have no transactions."))
+}
+
 impl Attempt {
     pub(super) fn begin(services: &QueryServices, budget: Arc<MemoryBudget>) -> Result<Self, ReqlError> {
-        let unsupported = || ReqlError::op_failed("The tables of this database have no transactions.");
-        Ok(Self::new(services.tables.begin().ok_or_else(unsupported)?, budget))
+        Ok(Self::new(fork(services)?, budget))
     }
 
     fn new(transaction: Transaction, budget: Arc<MemoryBudget>) -> Self {

@@ -109,6 +109,7 @@ pub(crate) fn run(
             let start = |services| statement.start(caller, services);
             run_whole(caller, &statement.principal, memory_limit, &statement.ast, &start)
         }),
+        TransactionMode::Snapshot => run_on_snapshot(caller, &statement),
         _ if is_restricted(services, &statement.principal) => {
             Err(allow_list::refused("A transaction of several queries").into_reql(&statement.ast))
         }
@@ -121,6 +122,27 @@ pub(crate) fn run(
         )),
     }
     .map_err(without_writes)
+}
+
+/// Starts a query that reads from one snapshot. Its cursor keeps the snapshot, and nothing is committed.
+fn run_on_snapshot(caller: Caller<'_>, statement: &Statement) -> Result<Answer, ReqlError> {
+    let Statement { ast, principal, .. } = statement;
+    let services = caller.services;
+    if is_restricted(services, principal) {
+        return Err(allow_list::refused("The read mode `snapshot`").into_reql(ast));
+    }
+    let is_read = |term: TermType| {
+        term != TermType::Changes && matches!(term.info().effect, Effect::Read | Effect::Describe)
+    };
+    if let Some((site, term)) = ast.terms().find(|(_, term)| !is_read(*term)) {
+        let message = format!("`{}` cannot be used with the read mode `snapshot`.", term.info().method);
+        return Err(EvalError::logic(message).at(site).into_reql(ast));
+    }
+    before_waiting()?;
+    let tables = services.tables.in_transaction(Arc::new(attempt::fork(services)?));
+    statement
+        .start(caller, Arc::new(QueryServices { tables, ..services.clone() }))
+        .map_err(|failure| failure.error)
 }
 
 /// Runs a query with a cached plan as a transaction. Such queries are short, and need no deadline. Its terms must have been [checked](check_terms).
