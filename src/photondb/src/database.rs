@@ -86,6 +86,15 @@ impl Database {
         })
     }
 
+    /// Opens a restored copy whose documents are only read, so none of them expires.
+    pub(crate) fn open_copy(engine: Arc<dyn Engine>, options: &DatabaseOptions) -> Result<Self, OpenError> {
+        Self::open_single(engine, options, Registry::default(), |engine, evaluator, clock| {
+            let tables = local_tables(engine, evaluator, clock);
+            tables.stop_expiry();
+            Arc::new(tables)
+        })
+    }
+
     fn open_single<T: Shards + Tables + 'static>(
         engine: Arc<dyn Engine>,
         options: &DatabaseOptions,
@@ -116,6 +125,12 @@ impl Database {
     #[doc(hidden)]
     pub fn server_context(&self) -> Arc<Context> {
         crate::server::context(&self.core)
+    }
+
+    /// The cold tier, for the command line.
+    #[doc(hidden)]
+    pub fn cold_tier(&self) -> &photondb_server::cold::ColdTier {
+        &self.core.cold
     }
 
     /// A channel for the SQL of `admin`, for the command line. Must be called within a Tokio runtime.

@@ -1,17 +1,23 @@
 //! Copies a table from a restored data directory into the open database.
 
+use std::fmt;
 use std::path::Path;
 use std::sync::{Arc, Weak};
 
-use photondb_catalog::describes_plain_view;
+use photondb_archive::TableDescription;
+use photondb_catalog::{DELETED_ROWS_SUFFIX, describes_plain_view};
 use photondb_client::Term;
 use photondb_datum::Datum;
-use photondb_exec::{ExactTimes, Executor, Principal};
-use photondb_reql::{ReqlError, TermType};
-use photondb_server::backups::{TablePlace, TableRestore, TableRestorer};
+use photondb_exec::{Executor, Principal};
+use photondb_reql::{Ast, GlobalOptions, ReqlError, StartQuery, TermType, legacy};
+use photondb_restore::{
+    Cause, Denials, Destination, Load, RestoreOptions, Server, TableName, Target, deleted_rows_of, describe,
+    is_unfinished, plugins,
+};
+use photondb_server::backups::{RestoredTable, TablePlace, TableRestore, TableRestorer};
 use photondb_server::database::{CacheSize, DatabaseOptions, open_engine};
 use photondb_storage::{Engine, ReservePolicy};
-use photondb_table::{Budget, Declarations};
+use photondb_table::Budget;
 
 use crate::database::Database;
 use crate::error::RunError;
@@ -32,27 +38,89 @@ pub(crate) struct TableCopier {
     engine: Arc<dyn Engine>,
 }
 
-/// Runs the queries of one restore in the open database.
-struct Target<'a> {
+/// The open database, as the user who restores.
+#[derive(Clone, Copy)]
+struct Live<'a> {
     copier: &'a TableCopier,
     principal: &'a Principal,
 }
 
-/// A table in a restored directory.
-struct Source {
-    database: Database,
-    table: Term,
-    primary_key: Datum,
-    has_long_keys: bool,
-    time_to_live: Option<Datum>,
-    indexes: Datum,
-    write_hook: Datum,
-    /// Its declarations and rules. Foreign keys are left out, because the other tables are not from the same time.
-    settings: Datum,
-    flush_policy: Option<Datum>,
-    times: Option<ExactTimes>,
+/// A restored directory.
+struct Saved(Database);
+
+/// One running restore.
+struct Copy<'a> {
+    live: Live<'a>,
+    saved: &'a Saved,
+    advance: &'a mut dyn FnMut(u64, u64) -> bool,
+    /// Number of documents in the table that was asked for.
     documents: u64,
 }
+
+enum CopyError {
+    Query(RunError),
+    Refused(String),
+    Closing,
+    Cancelled,
+}
+
+impl fmt::Display for CopyError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Query(error) => error.fmt(f),
+            Self::Refused(message) => f.write_str(message),
+            Self::Closing => f.write_str("The database is being closed."),
+            Self::Cancelled => f.write_str("The restore was cancelled."),
+        }
+    }
+}
+
+impl From<RunError> for CopyError {
+    fn from(error: RunError) -> Self {
+        Self::Query(error)
+    }
+}
+
+impl From<ReqlError> for CopyError {
+    fn from(error: ReqlError) -> Self {
+        Self::Query(error.into())
+    }
+}
+
+impl CopyError {
+    fn cause(&self) -> Cause {
+        match self {
+            Self::Query(RunError::Query(error)) => Cause::of_query(error.kind, legacy::reason_of(error)),
+            Self::Refused(_) => Cause::Other,
+            _ => Cause::Fatal,
+        }
+    }
+}
+
+/// Implements [`Server`] with a function for its queries.
+macro_rules! server {
+    ($server:ty, $run:expr) => {
+        impl Server for $server {
+            type Error = CopyError;
+
+            fn run(&mut self, term: &Term) -> Result<Datum, CopyError> {
+                $run(&*self, term)
+            }
+
+            fn cause(error: &CopyError) -> Cause {
+                error.cause()
+            }
+
+            fn refusal(message: String) -> CopyError {
+                CopyError::Refused(message)
+            }
+        }
+    };
+}
+
+server!(Live<'_>, Live::value);
+server!(Saved, Saved::value);
+server!(Copy<'_>, |copy: &Copy<'_>, term| copy.live.value(term));
 
 impl TableCopier {
     pub(crate) fn new(executor: &Arc<Executor>, engine: &Arc<dyn Engine>) -> Self {
@@ -60,125 +128,24 @@ impl TableCopier {
     }
 }
 
-impl Target<'_> {
-    /// Runs a term in the open database, and returns its single value.
-    fn run(&self, term: &Term) -> Result<Datum, RunError> {
-        let stopping = || RunError::from(ReqlError::op_failed("The database is being closed."));
-        let executor = self.copier.executor.upgrade().ok_or_else(stopping)?;
-        let query = term_text::start(term.start())?;
-        let mut rows =
-            Rows::open(&executor, &self.copier.engine, query, self.principal.clone(), Budget::default())?;
-        rows.next().unwrap_or(Ok(Datum::Null))
-    }
-
-    /// Creates the new table with everything that the old one contains. Returns `None` if it was
-    /// cancelled.
-    fn create(
-        &self,
-        source: &Source,
-        restore: &TableRestore,
-        advance: &mut dyn FnMut(u64, u64) -> bool,
-    ) -> Result<Option<u64>, String> {
-        let database = Term::db(&restore.target.database);
-        let mut create = database
-            .table_create(restore.target.table.as_str())
-            .option("primary_key", source.primary_key.clone());
-        if let Some(time_to_live) = &source.time_to_live {
-            create = create.option("ttl", time_to_live);
-        }
-        if source.has_long_keys {
-            create = create.option("long_keys", true);
-        }
-        for (name, value) in source.times.iter().flat_map(|times| &times.options) {
-            create = create.option(name, value);
-        }
-        self.run(&create).map_err(text)?;
-        let table = database.table_of(&restore.target.table);
-        let copied = self.fill(&table, source, advance).and_then(|copied| {
-            if copied.is_some() {
-                self.finish(&table, source)?;
-            }
-            Ok(copied)
-        });
-        if !matches!(copied, Ok(Some(_))) {
-            self.run(&database.table_drop(restore.target.table.as_str())).map_err(text)?;
-        }
-        copied.map_err(text)
-    }
-
-    /// Copies the documents. Returns `None` if it was cancelled.
-    fn fill(
-        &self,
-        table: &Term,
-        source: &Source,
-        advance: &mut dyn FnMut(u64, u64) -> bool,
-    ) -> Result<Option<u64>, RunError> {
-        let (mut batch, mut batch_bytes, mut copied) = (Vec::new(), 0, 0);
-        let exact = source.times.as_ref().map(|times| times.query(source.table.wire()));
-        let mut rows = source.database.query(&exact.unwrap_or_else(|| source.table.start()))?;
-        loop {
-            let row = rows.next().transpose()?;
-            let is_last = row.is_none();
-            if let Some(row) = row {
-                batch_bytes += row.packed_bytes();
-                batch.push(Term::from(row));
-            }
-            if is_last || batch.len() >= BATCH_ROWS_MAX || batch_bytes >= BATCH_BYTES_MAX {
-                let insert = table.insert(Term::array(&batch)).option("durability", "soft");
-                check_written(&self.run(&insert)?)?;
-                copied += batch.len() as u64;
-                batch.clear();
-                batch_bytes = 0;
-                if !advance(copied, source.documents.max(copied)) {
-                    return Ok(None);
-                }
-            }
-            if is_last {
-                self.run(&table.sync())?;
-                return Ok(Some(copied));
-            }
-        }
-    }
-
-    /// Creates the indexes, and the write hook after all documents were inserted. Earlier, the hook
-    /// would process them a second time. Then the declarations are set, and the rules open the table.
-    fn finish(&self, table: &Term, source: &Source) -> Result<(), RunError> {
-        for index in source.indexes.as_array().into_iter().flatten() {
-            if let (Some(name), Some(function)) = (index.get("index"), index.get("function")) {
-                self.run(&table.index_create_with(name, function))?;
-            }
-        }
-        self.run(&table.index_wait())?;
-        if let Some(hook) = source.write_hook.get("function") {
-            self.run(&Term::call(TermType::SetWriteHook, &[table.clone(), hook.into()], &[]))?;
-        }
-        let config = Term::call(TermType::Config, std::slice::from_ref(table), &[]);
-        if let Some(policy) = &source.flush_policy
-            && let Err(error) =
-                check_written(&self.run(&config.update(Term::object(&[("cold", Term::from(policy))])))?)
-        {
-            tracing::warn!(%error, "a restored table does not get its flush policy");
-        }
-        check_written(&self.run(&config.update(Term::from(&source.settings)))?)
-    }
-}
-
 impl TableRestorer for TableCopier {
     fn check(&self, restore: &TableRestore) -> Result<(), String> {
         let TablePlace { database, table } = &restore.target;
-        let target = Target { copier: self, principal: &restore.principal };
-        let databases = target.run(&Term::call(TermType::DbList, &[], &[])).map_err(text)?;
-        if !has(&databases, database) {
+        let mut live = Live { copier: self, principal: &restore.principal };
+        let has =
+            |list: Term, name: &str| live.value(&list.contains(name)).map(|has| has == Datum::Bool(true));
+        if !has(Term::call(TermType::DbList, &[], &[]), database).map_err(text)? {
             return Err(format!("Database `{database}` does not exist. Create it, or choose another one."));
         }
-        let tables = target.run(&Term::db(database).table_list()).map_err(text)?;
-        match has(&tables, table) {
-            true => Err(format!(
+        if has(Term::db(database).table_list(), table).map_err(text)?
+            && !is_unfinished(&mut live, &TableName::new(database, table)).map_err(text)?
+        {
+            return Err(format!(
                 "Table `{}` exists already. Choose another name for the restored one.",
                 restore.target
-            )),
-            false => Ok(()),
+            ));
         }
+        Ok(())
     }
 
     fn copy(
@@ -186,72 +153,173 @@ impl TableRestorer for TableCopier {
         data: &Path,
         restore: &TableRestore,
         advance: &mut dyn FnMut(u64, u64) -> bool,
-    ) -> Result<Option<u64>, String> {
-        let source = Source::open(data, &restore.source)?;
-        Target { copier: self, principal: &restore.principal }.create(&source, restore, advance)
+    ) -> Result<Option<RestoredTable>, String> {
+        let mut saved = Saved::open(data)?;
+        let live = Live { copier: self, principal: &restore.principal };
+        match copy(&mut saved, live, restore, advance) {
+            Err(CopyError::Cancelled) => Ok(None),
+            copied => copied.map(Some).map_err(text),
+        }
     }
 }
 
-impl Source {
-    fn open(data: &Path, place: &TablePlace) -> Result<Self, String> {
+fn copy(
+    saved: &mut Saved,
+    mut live: Live<'_>,
+    restore: &TableRestore,
+    advance: &mut dyn FnMut(u64, u64) -> bool,
+) -> Result<RestoredTable, CopyError> {
+    let tables = saved.describe(&restore.source)?;
+    let sources = plugins::used_by(&tables).into_iter().map(|label| plugins::source(saved, &label));
+    let options = RestoreOptions {
+        pauses_expiry: restore.pauses_expiry,
+        needs_all_tables: true,
+        user: Some(restore.principal.user().to_string()),
+        plugins: sources.filter_map(Result::transpose).collect::<Result<_, _>>()?,
+        ..RestoreOptions::default()
+    };
+    let TablePlace { database, table } = &restore.target;
+    let names = ["", DELETED_ROWS_SUFFIX].map(|suffix| TableName::new(database, &format!("{table}{suffix}")));
+    // An interrupted restore may have been of another moment.
+    live.drop_unfinished(&names)?;
+    let targets = names.iter().zip(tables).map(|(name, table)| Target::described(name.clone(), Some(table)));
+    let mut copy = Copy { live, saved, advance, documents: 0 };
+    match photondb_restore::restore(&mut copy, &mut targets.collect::<Vec<_>>(), &options) {
+        Ok(report) => {
+            let sentence = |remark| format!("Note: {}.", format!("{remark}").trim_end_matches('.'));
+            Ok(RestoredTable {
+                documents: copy.documents,
+                remarks: report.remarks.iter().map(sentence).collect(),
+            })
+        }
+        Err(error) => live.drop_unfinished(&names).and(Err(error)),
+    }
+}
+
+impl Live<'_> {
+    fn value(&self, term: &Term) -> Result<Datum, CopyError> {
+        self.answer(term_text::start(term.start())?)
+    }
+
+    fn answer(&self, query: Box<StartQuery>) -> Result<Datum, CopyError> {
+        let executor = self.copier.executor.upgrade().ok_or(CopyError::Closing)?;
+        let mut rows =
+            Rows::open(&executor, &self.copier.engine, query, self.principal.clone(), Budget::default())?;
+        Ok(rows.next().transpose()?.unwrap_or(Datum::Null))
+    }
+
+    /// Inserts documents as they are. Their text could round times, or exceed the size of a query.
+    fn insert(&self, name: &TableName, documents: Vec<Datum>) -> Result<(), CopyError> {
+        let mut ast = Ast::new();
+        let [database, table, documents, soft] = [
+            name.database.as_str().into(),
+            name.table.as_str().into(),
+            Datum::array(documents),
+            "soft".into(),
+        ]
+        .map(|value| ast.add_constant(value));
+        let database = ast.add_term(TermType::Db, [database].into_iter().collect(), Default::default());
+        let table =
+            ast.add_term(TermType::Table, [database, table].into_iter().collect(), Default::default());
+        let options = [("durability".into(), soft)].into_iter().collect();
+        let insert = ast.add_term(TermType::Insert, [table, documents].into_iter().collect(), options);
+        ast.set_root(insert);
+        let summary =
+            self.answer(Box::new(StartQuery { ast, optargs: GlobalOptions::new(), explain: false }))?;
+        let error = summary.get("first_error");
+        error
+            .as_ref()
+            .and_then(Datum::as_str)
+            .map_or(Ok(()), |error| Err(CopyError::Refused(error.to_owned())))
+    }
+
+    fn drop_unfinished(&mut self, names: &[TableName]) -> Result<(), CopyError> {
+        for name in names {
+            if is_unfinished(self, name)? {
+                self.value(&Term::db(&name.database).table_drop(name.table.as_str()))?;
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Destination for Copy<'_> {
+    fn load(&mut self, tables: &[Load<'_>]) -> Result<Vec<(TableName, String)>, CopyError> {
+        for Load { target, .. } in tables {
+            let has_rows = |saved: &&TableDescription| {
+                !saved.settings(&["sql"]).is_some_and(|it| describes_plain_view(&it))
+            };
+            let Some(saved) = target.description.as_ref().filter(has_rows) else { continue };
+            let copied = self.copy_documents(saved, &target.name)?;
+            if !target.name.table.ends_with(DELETED_ROWS_SUFFIX) {
+                self.documents = copied;
+            }
+        }
+        Ok(Vec::new())
+    }
+}
+
+impl Copy<'_> {
+    /// Returns their number.
+    fn copy_documents(&mut self, saved: &TableDescription, name: &TableName) -> Result<u64, CopyError> {
+        let estimate = saved.documents_estimate().unwrap_or_default();
+        let mut rows =
+            self.saved.0.query(&TableName::new(&saved.database, &saved.table).term().start())?.peekable();
+        let mut copied = 0;
+        while rows.peek().is_some() {
+            let mut batch = Vec::new();
+            let mut bytes = 0;
+            while batch.len() < BATCH_ROWS_MAX
+                && bytes < BATCH_BYTES_MAX
+                && let Some(row) = rows.next().transpose()?
+            {
+                bytes += row.packed_bytes();
+                batch.push(row);
+            }
+            copied += batch.len() as u64;
+            self.live.insert(name, batch)?;
+            if !(self.advance)(copied, estimate.max(copied)) {
+                return Err(CopyError::Cancelled);
+            }
+        }
+        Ok(copied)
+    }
+}
+
+impl Saved {
+    fn open(data: &Path) -> Result<Self, String> {
         let options =
             DatabaseOptions { cache_size: CacheSize::Bytes(CACHE_BYTES), ..DatabaseOptions::directory(data) };
-        let engine = open_engine(&options, ReservePolicy::Enforce).map_err(|error| error.to_string())?;
+        let engine = open_engine(&options, ReservePolicy::Enforce).map_err(text)?;
         photondb_server::cold::withhold(engine.as_ref());
-        let database = Database::open_on(engine, &options).map_err(|error| error.to_string())?;
-        let tables = database
-            .run("r.db('rethinkdb').table('table_config').map(table => table('db').add('.').add(table('name')))")
-            .map_err(text)?;
+        Database::open_copy(engine, &options).map(Self).map_err(text)
+    }
+
+    fn value(&self, term: &Term) -> Result<Datum, CopyError> {
+        Ok(self.0.query(&term.start())?.next().transpose()?.unwrap_or(Datum::Null))
+    }
+
+    /// Describes a table, and the one with its deleted rows if there is one.
+    fn describe(&mut self, place: &TablePlace) -> Result<Vec<TableDescription>, CopyError> {
+        let tables = self.0.run(
+            "r.db('rethinkdb').table('table_config').map(table => table('db').add('.').add(table('name')))",
+        )?;
         let mut names: Vec<&str> = tables.iter().filter_map(Datum::as_str).collect();
         names.sort_unstable();
         if !names.contains(&place.to_string().as_str()) {
-            return Err(format!("The backup has no table `{place}`. It contains: {}.", names.join(", ")));
+            let names = names.join(", ");
+            return Err(CopyError::Refused(format!(
+                "The backup has no table `{place}`. It contains: {names}."
+            )));
         }
-        let table = Term::db(&place.database).table_of(&place.table);
-        let one = |term: Term| {
-            let rows = database.run_term(&term).map_err(text)?;
-            Ok::<Datum, String>(rows.into_iter().next().unwrap_or(Datum::Null))
-        };
-        let info = one(table.info())?;
-        let indexes = one(table.index_status())?;
-        let write_hook = one(Term::call(TermType::GetWriteHook, std::slice::from_ref(&table), &[]))?;
-        // A plain view has only its settings.
-        let table = match describes_plain_view(&info) {
-            true => Term::call(TermType::Range, &[Datum::from(0).into()], &[]),
-            false => table,
-        };
-        let documents = one(table.count())?.as_number().unwrap_or_default() as u64;
-        let primary_key = info.get("primary_key").unwrap_or_else(|| "id".into());
-        let time_to_live = info.get("ttl").filter(|time_to_live| !time_to_live.is_null());
-        let names = Declarations::OWN_SETTINGS.into_iter().chain(["rules"]);
-        let settings = Datum::object(names.filter_map(|name| Some((name, info.get(name)?))));
-        let has_long_keys = info.get("long_keys").is_some();
-        Ok(Self {
-            database,
-            table,
-            primary_key,
-            has_long_keys,
-            time_to_live,
-            indexes,
-            write_hook,
-            settings,
-            flush_policy: info.get("cold"),
-            times: ExactTimes::from_info(&info),
-            documents,
-        })
+        let denials = Denials::read(self)?.unwrap_or_default();
+        let table = describe(self, &TableName::new(&place.database, &place.table), &denials)?.description;
+        let deleted =
+            deleted_rows_of(self, &table)?.map(|name| describe(self, &name, &denials)).transpose()?;
+        Ok([table].into_iter().chain(deleted.map(|deleted| deleted.description)).collect())
     }
 }
 
-/// Fails if the summary of a write has an error.
-fn check_written(summary: &Datum) -> Result<(), RunError> {
-    let error = summary.get("first_error");
-    error.as_ref().and_then(Datum::as_str).map_or(Ok(()), |error| Err(ReqlError::op_failed(error).into()))
-}
-
-fn has(names: &Datum, name: &str) -> bool {
-    names.as_array().is_some_and(|names| names.iter().any(|known| known.as_str() == Some(name)))
-}
-
-fn text(error: RunError) -> String {
+fn text(error: impl fmt::Display) -> String {
     error.to_string()
 }

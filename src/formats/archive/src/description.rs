@@ -1,6 +1,7 @@
 //! The description of a table in a dump: everything except its documents.
 
 use photondb_datum::json::{self, ParseLimits};
+use photondb_datum::pseudo::keeping_microseconds;
 use photondb_datum::{Datum, Object};
 
 use crate::error::ArchiveError;
@@ -48,7 +49,7 @@ impl TableDescription {
     /// Parses the content of a `.info` file or member. `member` is its name for errors.
     pub fn parse(member: &str, text: &[u8]) -> Result<Self, ArchiveError> {
         let text = text.strip_prefix(BYTE_ORDER_MARK).unwrap_or(text);
-        let parsed = json::parse(text, ParseLimits::default());
+        let parsed = keeping_microseconds(|| json::parse(text, ParseLimits::default()));
         let datum = parsed.map_err(|error| ArchiveError::member(member, error.to_string()))?;
         match datum {
             Datum::Object(info) => Self::read(member, info),
@@ -99,26 +100,21 @@ impl TableDescription {
         Some(counts.fold(0.0, |sum, count| sum + count.max(0.0)) as u64)
     }
 
-    /// The rule by which documents expire, for the option `ttl` of `tableCreate`. RethinkDB's
-    /// tables have none.
-    pub fn time_to_live(&self) -> Option<Datum> {
-        self.info.get("ttl").filter(|time_to_live| *time_to_live != Datum::Null)
-    }
-
-    /// Whether the table has `long_keys`. RethinkDB's tables do not.
-    pub fn has_long_keys(&self) -> bool {
-        self.info.get("long_keys") == Some(Datum::Bool(true))
-    }
-
-    /// The row rules, for `table_config`. RethinkDB's tables have none.
-    pub fn rules(&self) -> Option<Datum> {
-        self.info.get("rules").filter(|rules| !rules.is_null())
-    }
-
     /// Those of some settings that the table has, for `table_config`. `None` if it has none of them.
     pub fn settings(&self, names: &[&str]) -> Option<Datum> {
         let settings: Vec<_> = names.iter().filter_map(|name| Some((*name, self.info.get(name)?))).collect();
         (!settings.is_empty()).then(|| Datum::object(settings))
+    }
+
+    /// A field of the description, unless it is missing or null.
+    pub fn field(&self, name: &str) -> Option<Datum> {
+        self.info.get(name).filter(|value| !value.is_null())
+    }
+
+    /// The same with another value in a field that has no member in this struct.
+    #[must_use]
+    pub fn with(self, name: &str, value: Datum) -> Self {
+        Self { info: self.info.with(name.into(), value), ..self }
     }
 
     /// The content for a `.info` file or member.

@@ -3,6 +3,7 @@
 use std::io::Read;
 
 use photondb_datum::json::{self, ParseLimits};
+use photondb_datum::pseudo::keeping_microseconds;
 use photondb_datum::{Datum, DatumError};
 
 use crate::error::ArchiveError;
@@ -15,12 +16,13 @@ pub struct Documents<R> {
     splitter: Splitter,
     /// An error ends the iteration.
     has_failed: bool,
+    keeps_microseconds: bool,
 }
 
 impl<R: Read> Documents<R> {
     /// Reads documents from a source. `name` is its name for errors.
     pub fn new(name: impl Into<String>, source: R) -> Self {
-        Self { source, splitter: Splitter::new(name), has_failed: false }
+        Self { source, splitter: Splitter::new(name), has_failed: false, keeps_microseconds: false }
     }
 
     /// Sets the maximum length of a document's text. Longer documents are refused.
@@ -28,6 +30,11 @@ impl<R: Read> Documents<R> {
     pub fn with_document_bytes_max(mut self, bytes: usize) -> Self {
         self.splitter = self.splitter.with_document_bytes_max(bytes);
         self
+    }
+
+    /// Does not round times to milliseconds.
+    pub(crate) fn with_microseconds(self) -> Self {
+        Self { keeps_microseconds: true, ..self }
     }
 
     /// Accepts an empty source, which contains no documents. This is valid if each document has its
@@ -62,8 +69,10 @@ impl<R: Read> Documents<R> {
     /// The next document.
     pub fn next_document(&mut self) -> Result<Option<Datum>, ArchiveError> {
         let limits = ParseLimits { array_size_max: usize::MAX, ..ParseLimits::default() };
+        let keeps_microseconds = self.keeps_microseconds;
         let parsed = match self.next_text()? {
             None => return Ok(None),
+            Some(text) if keeps_microseconds => keeping_microseconds(|| json::parse(text, limits)),
             Some(text) => json::parse(text, limits),
         };
         parsed.map(Some).map_err(|error| {

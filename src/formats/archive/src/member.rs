@@ -1,5 +1,6 @@
 //! The paths of an archive's members: `DUMP/DATABASE/TABLE.json` and `DUMP/DATABASE/TABLE.info`. The
-//! first folder may be missing. A plugin is `DUMP/NAME@VERSION.plugin`, which RethinkDB's tools ignore.
+//! first folder may be missing. A plugin is `DUMP/NAME@VERSION.plugin`, and users are in `DUMP/server.access`.
+//! RethinkDB's tools ignore both.
 
 use crate::error::ArchiveError;
 
@@ -8,6 +9,9 @@ const MAC_FOLDER: &str = "__MACOSX";
 
 /// Ends the path of a plugin.
 pub(crate) const PLUGIN_SUFFIX: &str = ".plugin";
+
+/// The name of the member with users, grants and storages.
+pub(crate) const ACCESS: &str = "server.access";
 
 /// Whether a member contains the manifest and the code of a plugin.
 pub(crate) fn is_plugin(path: &str) -> bool {

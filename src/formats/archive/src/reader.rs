@@ -6,18 +6,21 @@ use std::io::{self, BufRead, BufReader, Read};
 use std::path::{Path, PathBuf};
 
 use flate2::bufread::MultiGzDecoder;
+use photondb_base::limits::VALUE_BYTES_MAX;
 use photondb_datum::json::{self, ParseLimits};
 use photondb_datum::{Datum, Object};
 
 use crate::description::TableDescription;
 use crate::documents::Documents;
 use crate::error::ArchiveError;
-use crate::member::{Content, Member, is_plugin};
+use crate::member::{ACCESS, Content, Member, is_plugin};
 
 /// Maximum number of tables in an archive.
 const TABLES_MAX: usize = 1_000_000;
 /// Maximum length of a table's description or of a plugin in bytes.
 const DESCRIPTION_BYTES_MAX: u64 = 64 * 1024 * 1024;
+/// Maximum length of a document's text. JSON takes six bytes for a control character.
+const DOCUMENT_BYTES_MAX: usize = 6 * VALUE_BYTES_MAX;
 const GZIP_MAGIC: [u8; 2] = [0x1f, 0x8b];
 
 /// The first bytes of files in other formats.
@@ -117,35 +120,43 @@ impl Archive {
     ) -> Result<(), E> {
         self.files(|path, _, source| {
             let Some(member) = Member::parse(path)? else { return Ok(true) };
-            let is_it =
-                |table: &&ArchivedTable| table.database == member.database && table.table == member.table;
-            match self.tables.iter().find(is_it) {
-                Some(table) if member.content == Content::Documents => {
-                    visit(table, Documents::new(path, source)).map(|()| true)
+            let order = |table: &ArchivedTable| {
+                (&table.database, &table.table).cmp(&(&member.database, &member.table))
+            };
+            match self.tables.binary_search_by(order).map(|position| &self.tables[position]) {
+                Ok(table) if member.content == Content::Documents => {
+                    let documents = Documents::new(path, source).with_document_bytes_max(DOCUMENT_BYTES_MAX);
+                    visit(table, documents.with_microseconds()).map(|()| true)
                 }
                 _ => Ok(true),
             }
         })
     }
 
-    /// Calls `visit` with the manifest of each plugin, which includes its code.
-    pub fn each_plugin<E: From<ArchiveError>>(
-        &self,
-        mut visit: impl FnMut(Object) -> Result<(), E>,
-    ) -> Result<(), E> {
+    /// The manifests of some plugins, which include their code.
+    pub fn plugins(&self, is_wanted: impl Fn(&Object) -> bool) -> Result<Vec<Object>, ArchiveError> {
         let mut left = self.plugins;
+        let mut wanted = Vec::new();
         self.files(|path, _, source| {
             if left > 0 && is_plugin(path) {
-                let Ok(Datum::Object(plugin)) =
-                    json::parse(&read_whole(path, source)?, ParseLimits::default())
-                else {
-                    return Err(ArchiveError::member(path, "is not a JSON object").into());
-                };
-                visit(plugin)?;
+                wanted.extend(Some(read_object(path, source)?).filter(&is_wanted));
                 left -= 1;
             }
-            Ok(left > 0)
-        })
+            Ok::<_, ArchiveError>(left > 0)
+        })?;
+        Ok(wanted)
+    }
+
+    /// The users, grants and storages, if the dump has them.
+    pub fn access(&self) -> Result<Option<Object>, ArchiveError> {
+        let mut access = None;
+        self.files(|path, _, source| {
+            if path.rsplit('/').next() == Some(ACCESS) {
+                access = Some(read_object(path, source)?);
+            }
+            Ok::<_, ArchiveError>(access.is_none())
+        })?;
+        Ok(access)
     }
 
     /// Calls `visit` with the path, the length and the content of each file, as long as it returns `true`.
@@ -178,6 +189,14 @@ impl Archive {
             }
         }
         Ok(())
+    }
+}
+
+fn read_object(path: &str, source: &mut dyn Read) -> Result<Object, ArchiveError> {
+    let limits = ParseLimits { array_size_max: usize::MAX, ..ParseLimits::default() };
+    match json::parse(&read_whole(path, source)?, limits) {
+        Ok(Datum::Object(object)) => Ok(object),
+        _ => Err(ArchiveError::member(path, "is not a JSON object")),
     }
 }
 

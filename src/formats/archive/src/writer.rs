@@ -10,7 +10,7 @@ use photondb_datum::{Datum, json};
 
 use crate::description::TableDescription;
 use crate::error::ArchiveError;
-use crate::member::{Content, Member, PLUGIN_SUFFIX};
+use crate::member::{ACCESS, Content, Member, PLUGIN_SUFFIX};
 
 /// Compression level. It achieves most of the best level's compression in a third of the time.
 const COMPRESSION_LEVEL: u32 = 3;
@@ -87,8 +87,17 @@ impl<W: Write> ArchiveWriter<W> {
 
     /// Adds the manifest of a plugin with its code. `label` is `NAME@VERSION`.
     pub fn add_plugin(&mut self, label: &str, plugin: &Datum) -> Result<(), ArchiveError> {
-        let path = format!("{}/{label}{PLUGIN_SUFFIX}", self.top);
-        let text = json::to_string(plugin).map_err(|error| ArchiveError::member(&path, error.to_string()))?;
+        self.append_value(&format!("{label}{PLUGIN_SUFFIX}"), plugin)
+    }
+
+    /// Adds the users, grants and storages of a server.
+    pub fn add_access(&mut self, access: &Datum) -> Result<(), ArchiveError> {
+        self.append_value(ACCESS, access)
+    }
+
+    fn append_value(&mut self, name: &str, value: &Datum) -> Result<(), ArchiveError> {
+        let path = format!("{}/{name}", self.top);
+        let text = json::to_string(value).map_err(|error| ArchiveError::member(&path, error.to_string()))?;
         self.append_file(path, text.len() as u64, text.as_bytes())
     }
 

@@ -15,6 +15,8 @@ pub struct TableRestore {
     pub source: TablePlace,
     /// The new table.
     pub target: TablePlace,
+    /// Whether the new table gets no `ttl`.
+    pub pauses_expiry: bool,
     /// Who has requested it. The table is created and filled on behalf of this principal.
     pub principal: Principal,
 }
@@ -28,21 +30,29 @@ pub struct TablePlace {
     pub table: String,
 }
 
+/// The result of a restore.
+#[derive(Clone, Debug)]
+pub struct RestoredTable {
+    /// Number of its documents.
+    pub documents: u64,
+    /// What could not be set, or was left out. These sentences may quote documents.
+    pub remarks: Vec<String>,
+}
+
 /// Copies tables into the running server. It is defined by the crate that can open a second database.
 pub trait TableRestorer: Send + Sync {
     /// Returns an error if the new table cannot be created.
     fn check(&self, restore: &TableRestore) -> Result<(), String>;
 
-    /// Copies the table from a restored data directory, with its indexes and its write hook.
+    /// Copies the table from a restored data directory, with its settings.
     /// `advance` receives the numbers of copied and of all documents, and returns false to cancel.
-    /// Returns the number of documents, or `None` if it was cancelled. After an error or a
-    /// cancellation, the new table does not exist.
+    /// Returns `None` if it was cancelled. After an error or a cancellation, the new table does not exist.
     fn copy(
         &self,
         data: &Path,
         restore: &TableRestore,
         advance: &mut dyn FnMut(u64, u64) -> bool,
-    ) -> Result<Option<u64>, String>;
+    ) -> Result<Option<RestoredTable>, String>;
 }
 
 impl std::fmt::Display for TablePlace {

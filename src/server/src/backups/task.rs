@@ -223,7 +223,12 @@ impl Finished {
                 tracing::error!("Backup {set} could not be verified: {message}");
             }
             (TaskKind::Restore(TableRestore { source, target, .. }), outcome) => match outcome {
-                Outcome::Done => tracing::info!("Table {source} of backup {set} was restored: {message}"),
+                Outcome::Done => {
+                    tracing::info!(
+                        detail = message,
+                        "Table {source} of backup {set} was restored as {target}."
+                    );
+                }
                 Outcome::Cancelled => tracing::info!("The restore of {target} was cancelled."),
                 _ => {
                     tracing::error!(detail = message, "Table {source} of backup {set} could not be restored.")

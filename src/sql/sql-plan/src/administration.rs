@@ -165,7 +165,7 @@ pub enum BackupStatement {
         /// Whether a missing database is skipped.
         if_exists: bool,
     },
-    /// `RESTORE DATABASE name FROM 'path'`
+    /// `RESTORE DATABASE name FROM 'path' [PAUSE EXPIRY]`
     Restore {
         /// The database to create.
         database: String,
@@ -173,6 +173,8 @@ pub enum BackupStatement {
         path: String,
         /// Whether an existing database is skipped.
         if_not_exists: bool,
+        /// Whether the tables get no `ttl`.
+        pauses_expiry: bool,
     },
     /// `SHOW BACKUP 'path'`
     Show(String),

@@ -3,7 +3,6 @@
 use std::ops::RangeInclusive;
 
 use photondb_catalog::{Catalog, Table};
-use photondb_datum::Datum;
 use photondb_sql_value::stored::MAX_EXACT_INTEGER;
 use photondb_sql_value::{Error, Result, SqlState};
 use photondb_table::{Column, ColumnDefault, ScalarType, Transaction};
@@ -44,29 +43,6 @@ impl<'a> Sequence<'a> {
 
     fn update_restarted(self, update: impl FnOnce(u64) -> u64) -> Option<u64> {
         self.transaction?.update_identity(self.table.id, &self.column.name, update)
-    }
-
-    /// An object with the next number of each identity column of a table.
-    pub fn save_all(table: &'a Table, catalog: &Catalog) -> Result<Datum> {
-        let numbers = Self::all(table).map(|Self { column, declared_start, .. }| {
-            let next = catalog
-                .tables()
-                .peek_identity(table.id, &column.name, declared_start)
-                .map_err(table_error)?;
-            Ok((column.name.clone(), Datum::Number(next as f64)))
-        });
-        numbers.collect::<Result<_>>().map(Datum::Object)
-    }
-
-    /// Continues with the numbers of [`Sequence::save_all`].
-    pub fn restore_all(table: &'a Table, catalog: &Catalog, saved: &Datum) -> Result<()> {
-        for sequence in Self::all(table) {
-            if let Some(next) = saved.get(&sequence.column.name).and_then(|next| next.as_number()) {
-                let (next, last) = (next as i64, *sequence.range().end());
-                sequence.set(catalog, next.min(last), next > last)?;
-            }
-        }
-        Ok(())
     }
 
     /// Its name, without the schema.

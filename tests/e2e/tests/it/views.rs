@@ -77,7 +77,7 @@ fn every_change_counts_once_after_kills_and_in_backups() {
 }
 
 #[test]
-fn a_dump_contains_a_view_as_an_ordinary_table() {
+fn views_are_live_after_a_dump() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let [first, second] =
         ["first", "second"].map(|name| Server::start(&folder.path().join(name)).expect("it starts"));
@@ -87,7 +87,8 @@ fn a_dump_contains_a_view_as_an_ordinary_table() {
     photondb(folder.path(), &second, &["restore", "dump.tar.gz"]);
     let connection = &mut connect(&second);
     assert_equal(connection);
-    assert_eq!(ask(connection, "r.table('totals').insert({})")["inserted"], 1);
+    write(connection, &SeededRandom::new(5), 10);
+    assert_equal(connection);
 }
 
 #[test]

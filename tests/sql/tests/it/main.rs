@@ -10,6 +10,7 @@ mod logic;
 mod rights;
 mod sessions;
 mod storages;
+mod survival;
 mod tables;
 mod tpch;
 

@@ -65,14 +65,6 @@ impl InstalledPlugin {
             ["functions", "analyzers"].into_iter().find_map(|group| self.row.get(group)?.get(export))?;
         Some([export.get("parameters"), export.get("result")])
     }
-
-    /// Fetches the manifest with the code.
-    pub fn source(&self, session: &mut Session) -> Result<Datum, CommandError> {
-        match session.run(&Term::db(SYSTEM_DATABASE).table_of("plugin_code").get(self.id()))? {
-            Datum::Object(row) => Ok(Datum::Object(row.without("id"))),
-            _ => Err(CommandError::Refused(format!("plugin {} was removed meanwhile", self.label()))),
-        }
-    }
 }
 
 fn text(row: &Datum, field: &str) -> Option<String> {

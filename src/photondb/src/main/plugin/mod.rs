@@ -1,6 +1,5 @@
 //! `photondb plugin`: writing, testing, installing and upgrading plugins.
 
-pub mod dump;
 mod examples;
 mod installed;
 mod project;

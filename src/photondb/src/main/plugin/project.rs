@@ -9,8 +9,8 @@ use clap::ValueEnum;
 use photondb_catalog::plugins::{CODE_BYTES_MAX, Manifest, Plugin, Reference};
 use photondb_datum::json::{self, ParseLimits};
 use photondb_datum::{Datum, Object};
+use photondb_restore::plugins::{self, Installation};
 
-use super::installed;
 use crate::command_error::CommandError;
 use crate::output::OutputArguments;
 use crate::session::Session;
@@ -48,7 +48,7 @@ impl Project {
     }
 
     /// Checks a manifest whose field `code` is the code itself.
-    pub fn new(source: Object) -> Result<Self, CommandError> {
+    fn new(source: Object) -> Result<Self, CommandError> {
         let (plugin, _) = Plugin::parse(&Datum::Object(source.clone()))
             .map_err(|error| CommandError::Refused(error.to_string()))?;
         Ok(Self { manifest: plugin.manifest, source })
@@ -56,18 +56,14 @@ impl Project {
 
     /// Installs it. Returns `false` if the server has it already.
     pub fn install(&self, session: &mut Session) -> Result<bool, CommandError> {
-        let label = self.manifest.label();
-        let Some(present) = installed::all(session)?.into_iter().find(|plugin| plugin.label() == label)
-        else {
-            let row = Datum::Object(self.source.clone().with("id".into(), label.into()));
-            return session.write(&installed::table().insert(row)).map(|_| true);
-        };
-        if present.source(session)? == Datum::Object(self.source.clone()) {
-            return Ok(false);
+        match plugins::install(session, &self.source)? {
+            Installation::New => Ok(true),
+            Installation::Present => Ok(false),
+            Installation::Different => Err(CommandError::Refused(format!(
+                "{} is already installed with other code or another manifest; versions are immutable, so a change needs a new one",
+                self.manifest.label()
+            ))),
         }
-        Err(CommandError::Refused(format!(
-            "{label} is already installed with other code or another manifest; versions are immutable, so a change needs a new one"
-        )))
     }
 }
 

@@ -1,7 +1,7 @@
 //! `photondb dump`: writes tables to an archive.
 
 use std::io::{self, BufWriter, Write};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::Args;
@@ -9,19 +9,17 @@ use photondb_archive::{ArchiveWriter, TableDescription};
 use photondb_catalog::AUTH_DATABASE;
 use photondb_client::Term;
 use photondb_datum::Datum;
-use photondb_reql::{ErrorKind, TermType};
+use photondb_restore::{Denials, deleted_rows_of, describe, plugins};
 
 use crate::admin::moment::{moment_name, now_ms};
 use crate::command_error::{self, CommandError};
 use crate::output::{counted, number};
-use crate::plugin;
 use crate::progress::Progress;
-use crate::session::{Session, SessionPool};
-use crate::transfer::deleted_rows;
-use crate::transfer::documents::{Reading, query};
+use crate::session::Session;
+use crate::transfer::access;
 use crate::transfer::nameless_file::{NamelessFile, exists_already, folder_of};
+use crate::transfer::snapshot::Reading;
 use crate::transfer::table_choice::{DatabaseOption, TableChoice, TableName, is_chosen, unmatched};
-use crate::transfer::table_reader::read_tables;
 use crate::transfer::tool_arguments::ToolArguments;
 
 pub const EXAMPLES: &str = "\
@@ -33,8 +31,8 @@ Examples:
   photondb dump --data-dir photondb_data -f - | ssh backup.example 'cat > shop.tar.gz'
       Dump a directory that no server uses to the standard output.
 
-The archive has RethinkDB's format: its tools can restore it, and `photondb restore` reads theirs.
-Only you can read the file. It gets its name when it is complete.";
+All tables show one moment. The archive has RethinkDB's format: its tools can restore it, and
+`photondb restore` reads theirs. Only you can read the file. It gets its name when it is complete.";
 
 /// The database that contains no documents of users.
 const SYSTEM_DATABASE: &str = "rethinkdb";
@@ -57,6 +55,10 @@ pub struct DumpArguments {
     #[command(flatten)]
     db: DatabaseOption,
 
+    /// Also dump users with the hashes of their passwords, grants, and storages with their credentials
+    #[arg(long)]
+    users: bool,
+
     /// Overwrite the file if it exists
     #[arg(long)]
     overwrite_file: bool,
@@ -65,11 +67,11 @@ pub struct DumpArguments {
     #[arg(long, value_name = "DIR")]
     temp_dir: Option<PathBuf>,
 
-    /// Number of tables that are read at the same time
+    /// Number of tables that are read at the same time from RethinkDB, or with --read-outdated
     #[arg(long, value_name = "NUM", default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..))]
     clients: u16,
 
-    /// Include writes that may not be durable yet
+    /// Include writes that may not be durable yet; tables may then show different moments
     #[arg(long)]
     read_outdated: bool,
 
@@ -80,6 +82,8 @@ pub struct DumpArguments {
 /// The results of a dump.
 #[derive(Default)]
 struct Totals {
+    tables: u64,
+    documents: u64,
     indexes: u64,
     bytes: u64,
 }
@@ -100,31 +104,48 @@ fn dump(arguments: &DumpArguments) -> Result<(), CommandError> {
     let pool = arguments.tool.session.pool()?;
     let mut session = pool.open()?;
     let choices = arguments.db.choices(&arguments.export)?;
-    let mut tables = describe_tables(&mut session, &choices, "--export")?;
-    deleted_rows::add(&mut session, &mut tables)?;
-    drop(session);
+    let denials = read_denials(&mut session)?;
+    let mut tables = describe_tables(&mut session, &choices, "--export", &denials)?;
+    add_deleted_rows(&mut session, &mut tables, &denials)?;
+    let access = arguments.users.then(|| access::read(&mut session)).transpose()?;
     let estimate = tables.iter().filter_map(TableDescription::documents_estimate).sum();
     let progress = Progress::start(estimate, arguments.tool.quiet);
+    let reading = Reading {
+        pool: &pool,
+        denials: &denials,
+        folder: arguments.temp_dir.as_deref().unwrap_or_else(|| folder_of(&path)),
+        read_outdated: arguments.read_outdated,
+        clients: usize::from(arguments.clients),
+        progress: &progress,
+    };
     let archive_to = |out: &mut dyn Write| {
         let out = BufWriter::with_capacity(BUFFER_BYTES, out);
         let mut archive = ArchiveWriter::new(out, &top, begun_ms / 1000);
-        plugin::dump::add(&mut pool.open()?, &tables, choices.is_empty(), &mut archive)?;
-        let indexes = add_tables(&pool, &tables, arguments, &path, &progress, &mut archive)?;
+        access.iter().try_for_each(|access| archive.add_access(access))?;
+        add_plugins(session, &tables, choices.is_empty(), &mut archive)?;
+        let mut totals = Totals::default();
+        reading.all(tables, |table, spool| {
+            totals.tables += 1;
+            totals.documents += spool.documents();
+            totals.indexes += table.indexes.len() as u64;
+            Ok(archive.add(table, spool)?)
+        })?;
         archive.finish()?.flush().map_err(CommandError::file("write", &path))?;
-        Ok::<u64, CommandError>(indexes)
+        Ok::<_, CommandError>(totals)
     };
     let totals = if to_output {
-        Totals { indexes: archive_to(&mut io::stdout().lock())?, bytes: 0 }
+        archive_to(&mut io::stdout().lock())?
     } else {
         let mut file = NamelessFile::create(&path)?;
-        let indexes = archive_to(file.file())?;
-        Totals { indexes, bytes: file.keep(arguments.overwrite_file)? }
+        let totals = archive_to(file.file())?;
+        Totals { bytes: file.keep(arguments.overwrite_file)?, ..totals }
     };
-    let (rows, elapsed) = progress.finish();
+    let (_, elapsed) = progress.finish();
     if arguments.tool.quiet || to_output {
         return Ok(());
     }
-    let (tables, seconds) = (tables.len() as u64, elapsed.as_secs_f64());
+    let Totals { tables, documents: rows, .. } = totals;
+    let seconds = elapsed.as_secs_f64();
     let sentence = format!(
         "Dumped {} with {} and {} to {} ({}) in {seconds:.1} s",
         counted(tables, "table"),
@@ -146,33 +167,50 @@ fn dump(arguments: &DumpArguments) -> Result<(), CommandError> {
     )
 }
 
-/// Reads all tables and adds each one to the archive when it is complete. Returns the number of
-/// indexes.
-fn add_tables<W: Write>(
-    pool: &SessionPool,
+/// Adds the plugins that the tables use, or all if the dump `is_whole`. Warns about those that the user cannot read.
+fn add_plugins<W: Write>(
+    mut session: Session,
     tables: &[TableDescription],
-    arguments: &DumpArguments,
-    path: &Path,
-    progress: &Progress,
+    is_whole: bool,
     archive: &mut ArchiveWriter<W>,
-) -> Result<u64, CommandError> {
-    let folder = arguments.temp_dir.as_deref().unwrap_or_else(|| folder_of(path));
-    let queries: Vec<Vec<u8>> = tables.iter().map(|table| query(table, arguments.read_outdated)).collect();
-    let reading = Reading { pool, folder, read_outdated: arguments.read_outdated, progress };
-    let mut indexes = 0;
-    read_tables(
-        pool,
-        usize::from(arguments.clients),
-        &queries,
-        |number, rows| reading.table(&tables[number], rows),
-        |number, (changed, spool)| {
-            let table = changed.as_ref().unwrap_or(&tables[number]);
-            archive.add(table, spool)?;
-            indexes += table.indexes.len() as u64;
-            Ok(())
-        },
-    )?;
-    Ok(indexes)
+) -> Result<(), CommandError> {
+    let mut labels = plugins::used_by(tables);
+    if is_whole {
+        labels.extend(plugins::installed(&mut session)?);
+    }
+    for label in labels {
+        match plugins::source(&mut session, &label)? {
+            Some(source) => archive.add_plugin(&label, &Datum::Object(source))?,
+            None => eprintln!(
+                "photondb: plugin {label} is not included, because it cannot be read from rethinkdb.plugin_code"
+            ),
+        }
+    }
+    Ok(())
+}
+
+/// Adds the tables with the rows that SQL has deleted from some tables.
+fn add_deleted_rows(
+    session: &mut Session,
+    tables: &mut Vec<TableDescription>,
+    denials: &Denials,
+) -> Result<(), CommandError> {
+    for position in 0..tables.len() {
+        if let Some(name) = deleted_rows_of(session, &tables[position])?
+            && !tables.iter().any(|known| known.database == name.database && known.table == name.table)
+        {
+            tables.push(describe(session, &name, denials)?.description);
+        }
+    }
+    Ok(())
+}
+
+/// Warns if the user may not read them.
+fn read_denials(session: &mut Session) -> Result<Denials, CommandError> {
+    Ok(Denials::read(session)?.unwrap_or_else(|| {
+        eprintln!("photondb: denials are not included, because rethinkdb.permissions cannot be read");
+        Denials::default()
+    }))
 }
 
 /// Returns the selected tables, sorted by name.
@@ -199,44 +237,24 @@ pub fn chosen_tables(
     Ok(names)
 }
 
-/// Returns the descriptions of the selected tables. A write hook that the user cannot read is left
-/// out, with a warning on stderr.
+/// Returns the descriptions of the selected tables. What the user cannot read is left out, with a warning on stderr.
 pub fn describe_tables(
     session: &mut Session,
     choices: &[TableChoice],
     flag: &str,
+    denials: &Denials,
 ) -> Result<Vec<TableDescription>, CommandError> {
     let names = chosen_tables(session, choices, flag)?;
     let mut tables = Vec::with_capacity(names.len());
     for name in names {
-        let (description, hidden) = describe(session, &name.term()).map_err(|error| match name.database == AUTH_DATABASE {
+        let described = describe(session, &name, denials).map_err(|error| match name.database == AUTH_DATABASE {
             true => CommandError::Refused(format!(
                 "cannot read {name}, which has credentials: {error}\nLog in as admin or with the role `system`, or choose other databases with {flag}"
             )),
             false => error,
         })?;
-        if let Some(error) = hidden {
-            eprintln!("photondb: the write hook of table {name} is not included: {error}");
-        }
-        tables.push(description);
+        described.omissions.iter().for_each(|omission| eprintln!("photondb: {omission}"));
+        tables.push(described.description);
     }
     Ok(tables)
-}
-
-/// Describes a table. Also returns the error if the user cannot read its write hook.
-pub fn describe(
-    session: &mut Session,
-    table: &Term,
-) -> Result<(TableDescription, Option<CommandError>), CommandError> {
-    let info = session.run(&table.info())?;
-    let indexes = session.run(&table.index_status())?;
-    let write_hook = session.run(&Term::call(TermType::GetWriteHook, std::slice::from_ref(table), &[]));
-    let (write_hook, hidden) = match write_hook {
-        Ok(write_hook) => (write_hook, None),
-        Err(error) if error.query().is_some_and(|error| error.kind == ErrorKind::Permission) => {
-            (Datum::Null, Some(error))
-        }
-        Err(error) => return Err(error),
-    };
-    Ok((TableDescription::new(&info, indexes, write_hook)?, hidden))
 }

@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use photondb_client::Term;
 use photondb_datum::Datum;
 use photondb_files::DeclaredColumns;
-use photondb_reql::{Constraint, Reason, legacy};
+use photondb_reql::{Constraint, EXACT_TIMES, Reason, legacy};
 
 use crate::command_error::CommandError;
 use crate::session::{Session, Ticket};
@@ -19,6 +19,11 @@ const BATCH_BYTES_MAX: usize = 1024 * 1024;
 /// Maximum number of elements in an array. Effectively unlimited, because the documents exist
 /// already; the server's limits still apply.
 const ARRAY_SIZE_MAX: u32 = u32::MAX;
+
+/// Length of a document's text beyond which it might not fit into a query.
+const LITERAL_BYTES_MAX: usize = 32 * 1024 * 1024;
+/// Maximum depth at which strings of such a document are sent as binary data.
+const COMPACT_DEPTH_MAX: usize = 32;
 
 /// What to do with a document whose key exists already.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
@@ -43,6 +48,8 @@ pub struct LoadOptions {
     pub hard_durability: bool,
     /// Whether to skip the table's write hook, because it has already processed the documents.
     pub ignore_write_hook: bool,
+    /// Whether times keep their microseconds also outside of declared columns.
+    pub keeps_microseconds: bool,
     /// Maximum number of inserts without a response, so that the server can write while further
     /// documents are read.
     pub inserts_unanswered_max: usize,
@@ -60,7 +67,7 @@ pub struct Refused {
 /// Inserts documents into one table.
 pub struct Loader<'a> {
     session: &'a mut Session,
-    table: &'a Term,
+    table: Term,
     /// Name of the source in error messages.
     name: String,
     options: LoadOptions,
@@ -92,7 +99,7 @@ impl Batch {
 
 impl<'a> Loader<'a> {
     /// Creates a loader. `name` is the source in error messages.
-    pub fn new(session: &'a mut Session, table: &'a Term, name: String, options: LoadOptions) -> Self {
+    pub fn new(session: &'a mut Session, table: Term, name: String, options: LoadOptions) -> Self {
         let (batch, unanswered) = (Batch::default(), VecDeque::new());
         Self { session, table, name, options, batch, unanswered, refused: None, conflicts: 0 }
     }
@@ -106,7 +113,10 @@ impl<'a> Loader<'a> {
 
     /// Adds a document. `place` is its line or row number in error messages.
     pub fn push(&mut self, document: Datum, place: u64) -> Result<(), CommandError> {
-        let term = Term::from(&document);
+        let mut term = Term::from(&document);
+        if term.wire().len() > LITERAL_BYTES_MAX {
+            term = compact(&document, COMPACT_DEPTH_MAX);
+        }
         self.batch.bytes += term.wire().len();
         self.batch.terms.push(term);
         self.batch.rows.push((document, place));
@@ -158,7 +168,9 @@ impl<'a> Loader<'a> {
         let insert = insert
             .option("durability", if self.options.hard_durability { "hard" } else { "soft" })
             .option("ignore_write_hook", self.options.ignore_write_hook);
-        let query = insert.start_with(&[("array_limit", ARRAY_SIZE_MAX.into())]);
+        let mut options = vec![("array_limit", ARRAY_SIZE_MAX.into())];
+        options.extend(self.options.keeps_microseconds.then(|| (EXACT_TIMES.0, EXACT_TIMES.1.into())));
+        let query = insert.start_with(&options);
         self.unanswered.push_back((self.session.send(&query)?, batch));
         Ok(())
     }
@@ -225,6 +237,26 @@ impl<'a> Loader<'a> {
             }
         }
         None
+    }
+}
+
+/// A term for a value, with strings as binary data where that is shorter. JSON takes six bytes for a control character.
+fn compact(value: &Datum, depth: usize) -> Term {
+    match value {
+        Datum::String(text) => {
+            let literal = Term::from(value);
+            let binary = Term::from(Datum::Binary(text.as_bytes().to_vec().into())).coerce_to("string");
+            if binary.wire().len() < literal.wire().len() { binary } else { literal }
+        }
+        Datum::Array(items) if depth > 0 => {
+            Term::array(&items.iter().map(|item| compact(&item, depth - 1)).collect::<Vec<_>>())
+        }
+        Datum::Object(object) if depth > 0 && object.pseudo_type().is_none() => {
+            let fields: Vec<_> = object.iter().collect();
+            let fields = fields.iter().map(|(name, value)| (name.as_str(), compact(value, depth - 1)));
+            Term::object(&fields.collect::<Vec<_>>())
+        }
+        _ => value.into(),
     }
 }
 

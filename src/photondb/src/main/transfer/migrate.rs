@@ -10,17 +10,17 @@ use std::process::ExitCode;
 use clap::Args;
 use photondb_client::{Connection, Options};
 use photondb_datum::Datum;
+use photondb_restore::{Denials, Target, describe};
 
 use crate::command_error::{self, CommandError};
 use crate::output::{counted, number};
 use crate::password;
 use crate::progress::Progress;
 use crate::session::{Address, Session};
+use crate::transfer::destination::{self, Placement};
 use crate::transfer::dump::chosen_tables;
 use crate::transfer::table_choice::{DatabaseOption, TableChoice, TableName};
-use crate::transfer::target::{self, Placement, Target};
 use crate::transfer::tool_arguments::ToolArguments;
-use table::Original;
 
 pub const EXAMPLES: &str = "\
 Examples:
@@ -120,26 +120,22 @@ fn migrate(arguments: &MigrateArguments) -> Result<(), CommandError> {
     let mut session = arguments.tool.session.open()?;
     let names = chosen_tables(&mut source, &arguments.db.choices(&arguments.import)?, "--import")?;
     let mut missing = Missing::default();
-    let originals = originals(&mut source, names, &mut missing)?;
-    let mut targets: Vec<Target> = originals.iter().map(Original::target).collect();
-    target::look(&mut session, &mut targets)?;
-    target::check(&mut session, &targets, arguments.force || arguments.resume)?;
-    let progress = Progress::start(
-        originals.iter().filter_map(|original| original.description.documents_estimate()).sum(),
-        arguments.tool.quiet,
-    );
-    let mut copy = table::Copy {
-        source: &mut source,
-        session: &mut session,
-        arguments,
-        progress: &progress,
-        missing: &mut missing,
-        indexes: 0,
-    };
-    let copied = copy.tables(&originals, &targets);
-    let indexes = copy.indexes;
+    let mut targets = targets(&mut source, names, &mut missing)?;
+    photondb_restore::look(&mut session, &mut targets)?;
+    photondb_restore::check(&mut session, &targets, arguments.force || arguments.resume)?;
+    let estimates = targets.iter().filter_map(|target| target.description.as_ref()?.documents_estimate());
+    let progress = Progress::start(estimates.sum(), arguments.tool.quiet);
+    let options = arguments.placement.options(arguments.no_secondary_indexes);
+    let mut copy = table::Copy { source: &mut source, arguments, progress: &progress, missing: &mut missing };
+    let restored =
+        destination::restore(&mut session, &mut targets, &options, &progress, |session, tables| {
+            copy.tables(session, tables)
+        });
     let (rows, elapsed) = progress.finish();
-    copied.map_err(|error| error.unfinished("the copied data is kept; continue with --resume"))?;
+    let restored =
+        restored.map_err(|error| error.unfinished("the copied data is kept; continue with --resume"))?;
+    let indexes = restored.indexes;
+    missing.0.extend(restored.failures);
     let users = match arguments.users {
         true => users::copy(&mut source, &mut session, &mut missing)?,
         false => Vec::new(),
@@ -177,20 +173,24 @@ fn migrate(arguments: &MigrateArguments) -> Result<(), CommandError> {
     Err(CommandError::Refused(format!("these could not be migrated:\n  {}", missing.0.join("\n  "))))
 }
 
-/// Describes the tables. Tables that cannot be described are added to `missing`.
-fn originals(
+/// Describes the tables. What cannot be described is added to `missing`.
+fn targets(
     source: &mut Session,
     names: Vec<TableName>,
     missing: &mut Missing,
-) -> Result<Vec<Original>, CommandError> {
-    let mut originals = Vec::with_capacity(names.len());
+) -> Result<Vec<Target>, CommandError> {
+    let mut targets = Vec::with_capacity(names.len());
     for name in names {
-        match Original::describe(source, &name, missing) {
-            Ok(original) => originals.push(original),
+        // Users follow the tables, with all of their permissions.
+        match describe(source, &name, &Denials::default()) {
+            Ok(described) => {
+                missing.0.extend(described.omissions);
+                targets.push(Target::described(name, Some(described.description)));
+            }
             Err(error) => missing.add(format_args!("table {name}"), error)?,
         }
     }
-    Ok(originals)
+    Ok(targets)
 }
 
 fn open_source(arguments: &MigrateArguments) -> Result<Session, CommandError> {

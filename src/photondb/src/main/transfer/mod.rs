@@ -1,6 +1,7 @@
 //! The commands that move documents into and out of a server.
 
-mod deleted_rows;
+mod access;
+mod destination;
 mod documents;
 pub mod dump;
 pub mod export;
@@ -10,7 +11,7 @@ pub mod loader;
 pub mod migrate;
 pub mod nameless_file;
 pub mod restore;
+mod snapshot;
 pub mod table_choice;
 pub mod table_reader;
-pub mod target;
 pub mod tool_arguments;

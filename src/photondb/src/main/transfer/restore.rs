@@ -1,22 +1,24 @@
 //! `photondb restore`: restores tables from an archive, or a data directory from backups.
 
+use std::collections::BTreeMap;
 use std::io::Read;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::Args;
 use photondb_archive::{Archive, ArchivedTable, Documents};
-use photondb_datum::Datum;
+use photondb_datum::{Datum, Object};
+use photondb_restore::{Cause, Load, RestoreOptions, Server, Target, plugins};
 
 use crate::admin::restore_backup::{self, RestoreBackupArguments};
 use crate::command_error::{self, CommandError};
 use crate::output::{counted, number};
-use crate::plugin;
 use crate::progress::Progress;
 use crate::session::Session;
-use crate::transfer::loader::{Conflict, LoadOptions, Loader};
+use crate::transfer::access::Access;
+use crate::transfer::destination::{self, Incomplete, Placement};
+use crate::transfer::loader::{Conflict, LoadOptions, Loader, Refused};
 use crate::transfer::table_choice::{DatabaseOption, TableChoice, TableName, is_chosen, unmatched};
-use crate::transfer::target::{self, Placement, Target};
 use crate::transfer::tool_arguments::ToolArguments;
 
 pub const EXAMPLES: &str = "\
@@ -34,7 +36,11 @@ Examples:
       The same from a directory of a web server. Only the necessary files are downloaded.
 
 Missing databases and tables are created. If a table already exists, nothing is restored, unless
---force is set. Archives can be created by `photondb dump` or RethinkDB's tools.";
+--force is set. That also completes a restore that was interrupted. Archives can be created by
+`photondb dump` or RethinkDB's tools.";
+
+/// Maximum number of times that documents are offered to existing tables, whose foreign keys may need other ones first.
+const PASSES_MAX: usize = 50;
 
 /// Arguments of `photondb restore`.
 #[derive(Debug, Args)]
@@ -55,6 +61,14 @@ pub struct RestoreArguments {
     /// Write to existing tables, and replace documents with the same key
     #[arg(long)]
     force: bool,
+
+    /// Also create the missing users, grants and storages of a dump that was made with --users
+    #[arg(long)]
+    users: bool,
+
+    /// Create tables without their `ttl`, so that documents stay which have expired since the dump
+    #[arg(long)]
+    pause_expiry: bool,
 
     /// Do not create secondary indexes
     #[arg(long)]
@@ -81,9 +95,14 @@ pub struct RestoreArguments {
 
 /// Runs the command.
 pub fn run(arguments: &RestoreArguments) -> ExitCode {
-    command_error::run(|| match restore_backup::applies(&arguments.file, &arguments.backup) {
+    command_error::run(|| {
+        match restore_backup::applies(&arguments.file, &arguments.backup) {
         true if !arguments.db.choices(&[])?.is_empty() => Err(CommandError::Usage(
             "--db selects tables of an archive; a backup is restored whole".to_owned(),
+        )),
+        true if arguments.pause_expiry => Err(CommandError::Usage(
+            "--pause-expiry applies to an archive; from a backup, the page Backups restores single tables without expiry"
+                .to_owned(),
         )),
         true => restore_backup::restore(
             &arguments.file,
@@ -93,6 +112,7 @@ pub fn run(arguments: &RestoreArguments) -> ExitCode {
             arguments.tool.output,
         ),
         false => restore(arguments),
+    }
     })
 }
 
@@ -101,19 +121,27 @@ fn restore(arguments: &RestoreArguments) -> Result<(), CommandError> {
     let choices = arguments.db.choices(&arguments.import)?;
     let mut targets = choose(&archive, &choices)?;
     let mut session = arguments.tool.session.open()?;
-    target::look(&mut session, &mut targets)?;
-    target::check(&mut session, &targets, arguments.force)?;
-    let descriptions = targets.iter().filter_map(|target| target.description.as_ref());
-    plugin::dump::restore(&mut session, &archive, descriptions, choices.is_empty())?;
-    target::create(&mut session, &targets, &arguments.placement)?;
-    let bytes = archive.tables().iter().filter(|archived| find(&targets, archived).is_some());
-    let progress =
-        Progress::start(bytes.map(|archived| archived.documents_bytes).sum(), arguments.tool.quiet);
-    archive.each(|archived, documents| match find(&targets, archived) {
-        Some(target) => load(&mut session, target, documents, arguments, &progress),
-        None => Ok(()),
-    })?;
-    let indexes = target::finish(&mut session, &targets, !arguments.no_secondary_indexes, &progress)?;
+    photondb_restore::look(&mut session, &mut targets)?;
+    photondb_restore::check(&mut session, &targets, arguments.force)?;
+    let options = RestoreOptions {
+        pauses_expiry: arguments.pause_expiry,
+        plugins: plugins_of(&archive, &targets, choices.is_empty())?,
+        ..arguments.placement.options(arguments.no_secondary_indexes)
+    };
+    let is_chosen = |archived: &&ArchivedTable| is_chosen(&choices, &archived.database, &archived.table);
+    let bytes = archive.tables().iter().filter(is_chosen).map(|archived| archived.documents_bytes).sum();
+    let progress = Progress::start(bytes, arguments.tool.quiet);
+    let access =
+        arguments.users.then(|| Access::begin(&mut session, &access_of(&archive)?, &progress)).transpose()?;
+    let source = Source { archive: &archive, arguments, progress: &progress };
+    let mut restored =
+        destination::restore(&mut session, &mut targets, &options, &progress, |session, tables| {
+            source.load(session, tables)
+        })?;
+    if let Some(access) = access {
+        restored.failures.extend(access.finish(&mut session, &targets)?);
+    }
+    let indexes = restored.into_result()?;
     let (rows, elapsed) = progress.finish();
     if arguments.tool.quiet {
         return Ok(());
@@ -149,35 +177,97 @@ fn choose(archive: &Archive, choices: &[TableChoice]) -> Result<Vec<Target>, Com
     Ok(chosen.map(|table| Target::described(name_of(table), table.description.clone())).collect())
 }
 
-fn find<'a>(targets: &'a [Target], archived: &ArchivedTable) -> Option<&'a Target> {
-    targets.iter().find(|target| target.name == name_of(archived))
-}
-
 fn name_of(archived: &ArchivedTable) -> TableName {
-    TableName { database: archived.database.clone(), table: archived.table.clone() }
+    TableName::new(&archived.database, &archived.table)
 }
 
-fn load(
-    session: &mut Session,
-    target: &Target,
-    mut documents: Documents<impl Read>,
-    arguments: &RestoreArguments,
-    progress: &Progress,
-) -> Result<(), CommandError> {
-    let options = LoadOptions {
-        conflict: if arguments.force { Conflict::Replace } else { Conflict::Error },
-        hard_durability: arguments.hard_durability,
-        ignore_write_hook: true,
-        inserts_unanswered_max: usize::from(arguments.clients),
+/// The plugins that the tables use, or all if the restore `is_whole`.
+fn plugins_of(archive: &Archive, targets: &[Target], is_whole: bool) -> Result<Vec<Object>, CommandError> {
+    let used = plugins::used_by(targets.iter().filter_map(|target| target.description.as_ref()));
+    Ok(archive.plugins(|source| is_whole || used.contains(&plugins::label(source)))?)
+}
+
+fn access_of(archive: &Archive) -> Result<Object, CommandError> {
+    let missing = || {
+        CommandError::Refused("the archive has no users; `photondb dump --users` includes them".to_owned())
     };
-    progress.set_message(target.name.to_string());
-    let name = format!("{} of {}, line", target.name, arguments.file.display());
-    let mut loader = Loader::new(session, &target.term, name, options);
-    let mut bytes_before = 0;
-    while let Some(document) = documents.next_document()? {
-        loader.push(document, documents.line())?;
-        progress.advance(1, documents.bytes_read() - bytes_before);
-        bytes_before = documents.bytes_read();
+    archive.access()?.ok_or_else(missing)
+}
+
+/// The documents of an archive.
+struct Source<'a> {
+    archive: &'a Archive,
+    arguments: &'a RestoreArguments,
+    progress: &'a Progress,
+}
+
+impl Source<'_> {
+    /// Loads some tables. Those that have refused documents get them again, as long as they then refuse fewer.
+    fn load(&self, session: &mut Session, tables: &[Load<'_>]) -> Result<Incomplete, CommandError> {
+        let mut incomplete = Incomplete::new();
+        let mut pending: BTreeMap<_, _> = tables.iter().map(|table| (&table.target.name, table)).collect();
+        let mut refused_before = u64::MAX;
+        for pass in 1..=PASSES_MAX {
+            let mut refusals = BTreeMap::new();
+            self.archive.each(|archived, documents| {
+                let name = name_of(archived);
+                let Some(table) = pending.get(&name) else { return Ok(()) };
+                match self.load_table(session, table, documents, pass == 1) {
+                    Ok(refused) if refused.documents == 0 => {}
+                    Ok(refused) => drop(refusals.insert(name, refused)),
+                    Err(error) if Session::cause(&error) == Cause::Fatal => return Err(error),
+                    Err(error) => incomplete.push((name, error.to_string())),
+                }
+                Ok(())
+            })?;
+            let refused = refusals.values().map(|refused| refused.documents).sum();
+            if refused == 0 || refused >= refused_before || pass == PASSES_MAX {
+                incomplete.extend(refusals.into_iter().map(|(name, Refused { documents, reason })| {
+                    (name, format!("it has refused {}: {reason}", counted(documents, "document")))
+                }));
+                break;
+            }
+            refused_before = refused;
+            pending.retain(|name, _| refusals.contains_key(*name));
+        }
+        Ok(incomplete)
     }
-    loader.finish()
+
+    /// Only an existing table may refuse documents. For a new one, that is an error with the line.
+    fn load_table(
+        &self,
+        session: &mut Session,
+        &Load { target, keeps_existing }: &Load<'_>,
+        mut documents: Documents<impl Read>,
+        is_first_pass: bool,
+    ) -> Result<Refused, CommandError> {
+        let Self { arguments, progress, .. } = self;
+        let conflict = match (keeps_existing, arguments.force) {
+            (true, _) => Conflict::Keep,
+            (false, true) => Conflict::Replace,
+            (false, false) => Conflict::Error,
+        };
+        let options = LoadOptions {
+            conflict,
+            hard_durability: arguments.hard_durability,
+            ignore_write_hook: true,
+            keeps_microseconds: true,
+            inserts_unanswered_max: usize::from(arguments.clients),
+        };
+        progress.set_message(target.name.to_string());
+        let name = format!("{} of {}, line", target.name, arguments.file.display());
+        let mut loader = Loader::new(session, target.term(), name, options);
+        if target.existed {
+            loader = loader.counting_refused();
+        }
+        let mut bytes_before = 0;
+        while let Some(document) = documents.next_document()? {
+            loader.push(document, documents.line())?;
+            if is_first_pass {
+                progress.advance(1, documents.bytes_read() - bytes_before);
+            }
+            bytes_before = documents.bytes_read();
+        }
+        loader.finish_counted()
+    }
 }

@@ -6,6 +6,7 @@ use std::str::FromStr;
 use clap::Args;
 use photondb_catalog::DELETED_ROWS_SUFFIX;
 use photondb_client::Term;
+pub use photondb_restore::TableName;
 
 use crate::command_error::CommandError;
 
@@ -87,20 +88,6 @@ pub struct TableChoice {
     table: Option<String>,
 }
 
-/// The full name of a table.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct TableName {
-    pub database: String,
-    pub table: String,
-}
-
-impl TableName {
-    /// Returns the term for the table.
-    pub fn term(&self) -> Term {
-        Term::db(&self.database).table_of(&self.table)
-    }
-}
-
 impl TableChoice {
     /// Returns the term for the database or the table.
     pub fn term(&self) -> Term {
@@ -153,28 +140,11 @@ impl FromStr for TableChoice {
     }
 }
 
-impl FromStr for TableName {
-    type Err = String;
-
-    fn from_str(text: &str) -> Result<Self, Self::Err> {
-        match text.parse() {
-            Ok(TableChoice { database, table: Some(table) }) => Ok(Self { database, table }),
-            _ => Err(format!("`{text}` is not DATABASE.TABLE, such as test.people")),
-        }
-    }
-}
-
 impl FromStr for TableArgument {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         text.parse().map(Self)
-    }
-}
-
-impl fmt::Display for TableName {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}.{}", self.database, self.table)
     }
 }
 
@@ -207,8 +177,6 @@ mod tests {
         for text in ["", ".", "shop.", ".orders", "a.b.c", "sh op", "a/b"] {
             assert!(text.parse::<TableChoice>().is_err(), "{text}");
         }
-        assert_eq!("shop.orders".parse::<TableName>().map(|name| name.to_string()), Ok("shop.orders".into()));
-        assert!("shop".parse::<TableName>().is_err());
     }
 
     #[test]

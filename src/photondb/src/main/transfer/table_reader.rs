@@ -14,11 +14,10 @@ use crate::session::{Rows, Session, SessionPool};
 /// in memory.
 const READS_OPEN_MAX: usize = 256;
 
-/// Part of the help of `dump` and `export`.
+/// Part of the help of `export`.
 pub const CONSISTENCY: &str = "\
-All tables are read as of the start of the command, as long as this takes at most a minute. The rest
-of larger tables is read as of later times, so it may include writes that other tables lack. For a
-consistent state, stop all writers, or use `photondb backup`.";
+Each table is read by a query of its own, so one may include writes that another lacks. For a
+consistent state, stop all writers, or use `photondb dump`.";
 
 /// Reads tables in several sessions. `queries` contains one query for each table. `take` processes
 /// its rows on one of several threads, and `done` receives the result on the caller's thread.

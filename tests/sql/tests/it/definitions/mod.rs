@@ -25,7 +25,7 @@ fn reql(server: &Server, text: &str) -> String {
 }
 
 /// The rows of some statements in one line, or the SQLSTATE of their failure.
-fn answer(client: &mut Client, sql: &str) -> String {
+pub(crate) fn answer(client: &mut Client, sql: &str) -> String {
     let line = |message: SimpleQueryMessage| {
         let SimpleQueryMessage::Row(row) = message else { return None };
         Some((0..row.len()).map(|column| row.get(column).unwrap_or("NULL")).collect::<Vec<_>>().join("|"))

@@ -62,6 +62,7 @@ impl Fields {
     }
 
     /// Whether a field is null in some document.
+    #[cfg(feature = "sql")]
     pub fn has_nulls(&self, name: &str) -> bool {
         self.0.get(name).is_some_and(|kinds| kinds.contains(NULL))
     }

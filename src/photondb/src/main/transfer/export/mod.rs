@@ -19,6 +19,7 @@ use photondb_archive::TableDescription;
 use photondb_catalog::describes_plain_view;
 use photondb_datum::Datum;
 use photondb_files::{ExportedCells, Source};
+use photondb_restore::Denials;
 
 use self::losses::Losses;
 use self::table_file::TableFile;
@@ -176,7 +177,8 @@ fn export(arguments: &ExportArguments) -> Result<(), CommandError> {
     let pool = arguments.tool.session.pool()?;
     let mut session = pool.open()?;
     let choices = arguments.db.choices(&arguments.export)?;
-    let tables = without_views(describe_tables(&mut session, &choices, "--export")?, &choices)?;
+    let denials = Denials::read(&mut session)?.unwrap_or_default();
+    let tables = without_views(describe_tables(&mut session, &choices, "--export", &denials)?, &choices)?;
     if !arguments.fields.is_empty() && tables.len() != 1 {
         return Err(CommandError::Usage(
             "--fields can only be used when exporting a single table".to_owned(),

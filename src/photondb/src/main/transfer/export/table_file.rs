@@ -5,13 +5,13 @@ use photondb_client::Term;
 use photondb_datum::Datum;
 use photondb_files::{DeclaredColumn, DeclaredColumns, ExportedCells};
 use photondb_reql::TermType;
+use photondb_restore::declared_columns;
 
 use super::fields::{BOOL, Fields, INTEGER, NUMBER, STRING, TIME};
 use super::{ExportArguments, FileFormat};
 use crate::command_error::CommandError;
 use crate::session::Session;
 use crate::transfer::documents::in_order;
-use crate::transfer::target::declared_columns;
 
 /// The primary key of a table of SQL whose key has several columns or none. It is no column.
 const HIDDEN_KEY: &str = "_key";

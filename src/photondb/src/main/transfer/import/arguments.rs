@@ -12,9 +12,9 @@ use photondb_files::{
 
 use super::Origin;
 use crate::command_error::CommandError;
+use crate::transfer::destination::Placement;
 use crate::transfer::loader::Conflict;
 use crate::transfer::table_choice::{DatabaseOption, TableArgument, TableChoice};
-use crate::transfer::target::Placement;
 use crate::transfer::tool_arguments::ToolArguments;
 
 pub const EXAMPLES: &str = "\

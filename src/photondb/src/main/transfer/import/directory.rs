@@ -4,12 +4,12 @@ use std::path::{Path, PathBuf};
 
 use photondb_archive::TableDescription;
 use photondb_files::{DeclaredColumns, ExportedCells, Format};
+use photondb_restore::{Target, declared_columns};
 
 use super::{Input, Origin};
 use crate::command_error::CommandError;
 use crate::transfer::exported_cells;
 use crate::transfer::table_choice::{TableChoice, TableName, is_chosen, unmatched};
-use crate::transfer::target::{Target, declared_columns};
 
 /// Returns the selected files of a folder, sorted by name. Hidden files are those of operating
 /// systems, such as the `._people.csv` in archives of macOS.

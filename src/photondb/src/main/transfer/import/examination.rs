@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use photondb_datum::Datum;
 use photondb_files::{DeclaredColumn, DeclaredColumns, Description, Format};
+use photondb_restore::Target;
 use photondb_table::{ColumnType, ScalarType};
 
 use super::Job;
@@ -11,7 +12,6 @@ use super::rows::FileRows;
 use crate::command_error::CommandError;
 use crate::progress::Progress;
 use crate::session::Session;
-use crate::transfer::target::Target;
 
 /// What the files of one table have shown.
 #[derive(Default)]

@@ -3,12 +3,12 @@
 use std::path::Path;
 
 use photondb_files::Format;
+use photondb_restore::Target;
 
 use super::examination::columns_for_key;
 use super::{ImportArguments, Input, directory, format_and_source};
 use crate::command_error::CommandError;
 use crate::transfer::table_choice::{TableArgument, TableName};
-use crate::transfer::target::Target;
 
 /// Opens the files. Without `--table`, each gets a table with its own name.
 pub fn named_files(arguments: &ImportArguments) -> Result<Vec<Input>, CommandError> {

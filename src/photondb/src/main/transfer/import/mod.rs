@@ -15,13 +15,14 @@ use std::process::ExitCode;
 use photondb_datum::Datum;
 use photondb_files::{DeclaredColumns, Destination, ExportedCells, Format, ReadOptions, Source};
 use photondb_reql::{Constraint, Reason};
+use photondb_restore::{RestoreOptions, Target};
 
 use crate::command_error::{self, CommandError};
 use crate::output::{counted, number};
 use crate::progress::Progress;
 use crate::session::Session;
+use crate::transfer::destination;
 use crate::transfer::loader::{LoadOptions, Loader};
-use crate::transfer::target::{self, Target};
 use rows::FileRows;
 
 pub use arguments::{EXAMPLES, ImportArguments};
@@ -159,28 +160,36 @@ fn import(arguments: &ImportArguments) -> Result<(), CommandError> {
     let (mut jobs, mut targets) = jobs(arguments)?;
     let progress = Progress::start(jobs.iter().map(|job| job.file.bytes()).sum(), arguments.tool.quiet);
     let mut session = arguments.tool.session.open()?;
-    target::look(&mut session, &mut targets)?;
+    photondb_restore::look(&mut session, &mut targets)?;
     if arguments.directory.is_none() && arguments.pkey.is_none() {
         // An existing table determines the primary key.
         adopt_primary_key(&mut session, &mut targets)?;
     }
-    target::check(&mut session, &targets, arguments.may_exist())?;
+    photondb_restore::check(&mut session, &targets, arguments.may_exist())?;
     examination::examine(&mut session, &mut jobs, &mut targets, &progress)?;
-    target::create(&mut session, &targets, &arguments.placement)?;
-    for (position, job) in jobs.iter_mut().enumerate() {
-        let target = &targets[job.target];
-        let rows = job.open(&mut session, target, &progress)?;
-        progress.set_message(target.name.to_string());
-        load(&mut session, target, &job.file, rows, &progress).inspect_err(|_| {
-            if arguments.file.len() > 1 {
-                progress.note(&format!(
-                    "note: {position} of {} files are imported completely",
-                    arguments.file.len()
-                ));
+    let names: Vec<_> = targets.iter().map(|target| target.name.clone()).collect();
+    let options = RestoreOptions {
+        needs_all_tables: arguments.directory.is_none(),
+        ..arguments.placement.options(arguments.no_secondary_indexes)
+    };
+    let restored =
+        destination::restore(&mut session, &mut targets, &options, &progress, |session, tables| {
+            for (position, job) in jobs.iter_mut().enumerate() {
+                let Some(table) = tables.iter().find(|table| table.target.name == names[job.target]) else {
+                    continue;
+                };
+                let rows = job.open(session, table.target, &progress)?;
+                progress.set_message(table.target.name.to_string());
+                load(session, table.target, &job.file, rows, &progress).inspect_err(|_| {
+                    if arguments.file.len() > 1 {
+                        let all = arguments.file.len();
+                        progress.note(&format!("note: {position} of {all} files are imported completely"));
+                    }
+                })?;
             }
-        })?;
-    }
-    let indexes = target::finish(&mut session, &targets, !arguments.no_secondary_indexes, &progress)?;
+            Ok(Vec::new())
+        });
+    let indexes = restored?.into_result()?;
     let (rows, elapsed) = progress.finish();
     if arguments.tool.quiet {
         return Ok(());
@@ -227,7 +236,7 @@ fn format_and_source(arguments: &ImportArguments, file: &Path) -> Result<(Format
 
 fn adopt_primary_key(session: &mut Session, targets: &mut [Target]) -> Result<(), CommandError> {
     for target in targets.iter_mut().filter(|target| target.existed) {
-        let info = session.run(&target.term.info())?;
+        let info = session.run(&target.term().info())?;
         if let Some(primary_key) = info.get("primary_key").as_ref().and_then(Datum::as_str) {
             target.primary_key = primary_key.to_owned();
         }
@@ -237,10 +246,10 @@ fn adopt_primary_key(session: &mut Session, targets: &mut [Target]) -> Result<()
 
 /// Returns the primary key of a table, its columns and the types of its fields. `None` if it does not exist yet.
 fn stored_table(session: &mut Session, target: &Target) -> Option<Destination> {
-    let info = session.run(&target.term.info()).ok()?;
+    let info = session.run(&target.term().info()).ok()?;
     let columns = DeclaredColumns::from_info(&info);
     let mut destination = Destination::new(info.get("primary_key")?.as_str()?).with_columns(columns);
-    let sample = target.term.limit(Destination::SAMPLE_DOCUMENTS).start();
+    let sample = target.term().limit(Destination::SAMPLE_DOCUMENTS).start();
     // A user may only be allowed to write. Other errors recur with the first insert.
     if let Ok(rows) = session.rows(&sample) {
         for row in rows.map_while(Result::ok) {
@@ -265,6 +274,7 @@ fn load(
         hard_durability: arguments.hard_durability,
         // The write hook has already processed the documents of an export.
         ignore_write_hook: arguments.directory.is_some(),
+        keeps_microseconds: false,
         inserts_unanswered_max: usize::from(arguments.clients),
     };
     let with_hint = |error: CommandError, hint| match arguments.directory {
@@ -282,7 +292,7 @@ fn load(
     } else if arguments.file.len() > 1 {
         progress.note(&rows.summary());
     }
-    let mut loader = Loader::new(session, &target.term, format!("{}: line", file.path.display()), options);
+    let mut loader = Loader::new(session, target.term(), format!("{}: line", file.path.display()), options);
     let mut bytes_before = rows.bytes_read();
     let loaded = loop {
         let row = match rows.next_row() {

@@ -5,13 +5,13 @@ use std::io;
 use std::path::Path;
 
 use photondb_files::Destination;
+use photondb_restore::{PRIMARY_KEY_DEFAULT, Target};
 
 use super::{FileOptions, ImportArguments, Origin, directory, format_and_source, inputs, stored_table};
 use crate::command_error::CommandError;
 use crate::output::{OutputFormat, RowWriter, write_all};
 use crate::printable::printable;
 use crate::progress::Progress;
-use crate::transfer::target::{PRIMARY_KEY_DEFAULT, Target};
 
 /// Number of documents to show.
 const ROWS_SHOWN: usize = 10;

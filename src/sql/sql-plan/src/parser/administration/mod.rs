@@ -150,7 +150,13 @@ fn backup(cursor: &mut Cursor<'_>) -> Result<Option<Administration>> {
     } else if cursor.one_of(&["restore database", "restore namespace"]).is_some() {
         let if_not_exists = cursor.words("if not exists");
         let database = database_before(cursor, "from")?;
-        BackupStatement::Restore { database, path: cursor.string()?, if_not_exists }
+        let path = cursor.string()?;
+        BackupStatement::Restore {
+            database,
+            path,
+            if_not_exists,
+            pauses_expiry: cursor.words("pause expiry"),
+        }
     } else if cursor.words("show backup") && *cursor.peek() != Token::Period {
         BackupStatement::Show(cursor.string()?)
     } else {

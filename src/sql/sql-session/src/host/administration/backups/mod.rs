@@ -6,12 +6,14 @@ mod directory;
 mod restore;
 mod snapshot;
 
+use std::fmt;
 use std::sync::Arc;
 
 use photondb_archive::ArchiveError;
+use photondb_client::Term;
 use photondb_datum::Datum;
-use photondb_reql::TermType;
-use photondb_reql::text::TextQuery;
+use photondb_reql::decode_term;
+use photondb_restore::{Cause, Server};
 use photondb_server::backups::Backups;
 use photondb_sql_exec::Row;
 use photondb_sql_plan::BackupStatement;
@@ -36,11 +38,6 @@ pub(super) const COLUMNS: Columns = &[
     ("node_id", Text),
 ];
 
-/// The field in the description of a table that has its row of `table_config`.
-const CONFIG: &str = "config";
-/// The field with the next number of each identity column.
-const IDENTITIES: &str = "next_identities";
-
 pub(super) fn run(administrator: &Administrator<'_>, statement: &BackupStatement) -> Result<Report> {
     let names = administrator.names();
     let (BackupStatement::Take { path, .. }
@@ -54,9 +51,9 @@ pub(super) fn run(administrator: &Administrator<'_>, statement: &BackupStatement
             snapshot::take(administrator, names.database_of(database), &directory),
             if_exists.then_some(SqlState::INVALID_SCHEMA_NAME),
         ),
-        BackupStatement::Restore { database, if_not_exists, .. } => (
+        BackupStatement::Restore { database, if_not_exists, pauses_expiry, .. } => (
             "RESTORE DATABASE",
-            restore::run(administrator, names.database_of(database), &directory),
+            restore::run(administrator, names.database_of(database), &directory, *pauses_expiry),
             if_not_exists.then_some(SqlState::DUPLICATE_DATABASE),
         ),
         BackupStatement::Show(_) => ("SHOW", directory.verify(names.caller.cancel()), None),
@@ -105,18 +102,56 @@ fn summary(manifest: Manifest, path: &str, server: &str) -> Row {
     row![database, path, tables, total, bytes, sha256, timestamp(created_at_ms), server]
 }
 
-/// Calls a ReQL function with the permissions of the principal. A refused write is an error.
-fn call(host: &dyn Host, function: &str, arguments: impl IntoIterator<Item = Datum>) -> Result<Datum> {
-    let query = TextQuery::parse(&format!("r.expr({function})"));
-    let mut ast = query.map_err(|error| Error::internal(error.message))?.ast;
-    let function = std::iter::once(ast.root());
-    let terms = function.chain(arguments.into_iter().map(|value| ast.add_constant(value))).collect();
-    let root = ast.add_term(TermType::Funcall, terms, Default::default());
-    ast.set_root(root);
-    let result = host.run_reql(ast).map_err(from_reql)?;
-    match result.get("first_error").as_ref().and_then(Datum::as_str) {
-        Some(message) => Err(refusal(message)),
-        None => Ok(result),
+/// Runs ReQL with the permissions of the principal.
+struct Reql<'a>(&'a dyn Host);
+
+/// An error of SQL, as a restore sees it.
+struct Failure {
+    error: Error,
+    cause: Cause,
+}
+
+impl Server for Reql<'_> {
+    type Error = Failure;
+
+    fn run(&mut self, term: &Term) -> Result<Datum, Failure> {
+        let result = decode_term(term.wire().as_bytes()).and_then(|ast| self.0.run_reql(ast));
+        result.map_err(|error| Failure {
+            cause: Cause::of_query(error.kind, error.reason),
+            error: from_reql(error),
+        })
+    }
+
+    fn cause(failure: &Failure) -> Cause {
+        failure.cause
+    }
+
+    fn refusal(message: String) -> Failure {
+        Failure { error: refusal(&message), cause: Cause::Other }
+    }
+}
+
+impl fmt::Display for Failure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.error.detail().unwrap_or(self.error.message()))
+    }
+}
+
+impl From<Error> for Failure {
+    fn from(error: Error) -> Self {
+        Self { error, cause: Cause::Fatal }
+    }
+}
+
+impl From<ArchiveError> for Failure {
+    fn from(error: ArchiveError) -> Self {
+        archive_error(error).into()
+    }
+}
+
+impl From<Failure> for Error {
+    fn from(failure: Failure) -> Self {
+        failure.error
     }
 }
 

@@ -1,19 +1,21 @@
-//! Creating a database from a backup. It is filled under another name, and dropped if any step fails.
+//! Creating a database from a backup. It is filled under another name, and dropped if its rows cannot be loaded.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::io::Read;
+use std::sync::Arc;
 
 use photondb_archive::{Archive, ArchiveError, Documents, TableDescription};
 use photondb_base::DatabaseId;
 use photondb_catalog::{AUTH_DATABASE, NameKind, Permission, SYSTEM_DATABASE, Scope, check_name};
+use photondb_client::Term;
 use photondb_datum::Datum;
-use photondb_exec::ExactTimes;
-use photondb_sql_schema::{Host, Sequence, catalog_error, notes_in_schema, table_error};
+use photondb_restore::{Cause, Destination, Load, RestoreOptions, Server, TableName, Target, look};
+use photondb_sql_schema::{Host, catalog_error, notes_in_schema, table_error};
 use photondb_sql_value::{Error, Result, SqlState};
-use photondb_table::{Conflict, Declarations, Durability, ReturnChanges, WriteKind, WriteOp};
+use photondb_table::{Conflict, ConflictFunction, Durability, ReturnChanges, RowError, WriteKind, WriteOp};
 
 use super::directory::{BackupDirectory, Manifest};
-use super::{Administrator, CONFIG, IDENTITIES, archive_error, call, refusal};
+use super::{Administrator, Failure, Reql, archive_error, refusal};
 use crate::host::system::SYSTEM_NAMESPACE;
 
 /// Maximum number of documents in one write.
@@ -22,19 +24,24 @@ const BATCH_ROWS_MAX: usize = 512;
 const BATCH_BYTES_MAX: u64 = 1 << 20;
 const RESERVED_NAMES: [&str; 4] = [AUTH_DATABASE, SYSTEM_DATABASE, SYSTEM_NAMESPACE, "information_schema"];
 
+/// A running restore.
 struct Restorer<'a> {
     host: &'a dyn Host,
-    database: DatabaseId,
-    /// The current name of the database.
-    name: String,
+    directory: &'a BackupDirectory,
+    manifest: &'a Manifest,
+    /// `None` for a backup without tables.
+    archive: Option<Archive>,
+    name: &'a str,
+    /// The database, as long as it has another name.
+    staged: Option<DatabaseId>,
 }
 
-/// Lets a visitor of an archive fail with an error of SQL.
-struct Failure(Error);
+/// Leaves the documents that clients have changed since an interrupted restore.
+struct KeepExisting;
 
-impl From<ArchiveError> for Failure {
-    fn from(error: ArchiveError) -> Self {
-        Self(archive_error(error))
+impl ConflictFunction for KeepExisting {
+    fn resolve(&self, old: &Datum, _new: &Datum) -> Result<Datum, RowError> {
+        Ok(old.clone())
     }
 }
 
@@ -42,42 +49,62 @@ pub(super) fn run(
     administrator: &Administrator<'_>,
     name: &str,
     directory: &BackupDirectory,
+    pauses_expiry: bool,
 ) -> Result<Manifest> {
     let host = &administrator.definer;
     host.catalog()
         .state()
         .check_access(host.principal(), Permission::Config, Scope::Global)
         .map_err(catalog_error)?;
-    check_unused(host, name)?;
+    let is_continued = has_unfinished_tables(host, name)?;
+    if !is_continued {
+        check_unused(host, name)?;
+    }
     let manifest = directory.verify(administrator.runner.caller.cancel())?;
     let archive = match Archive::open(&directory.dump()) {
         Err(ArchiveError::NoTables) if manifest.rows.is_empty() => None,
         opened => Some(opened.map_err(|error| directory.damaged(error))?),
     };
-    let tables: Vec<_> =
-        archive.iter().flat_map(Archive::tables).filter_map(|table| table.description.as_ref()).collect();
-    let database = DatabaseId(host.catalog().new_table_id().0);
-    let mut restorer =
-        Restorer { host, database, name: format!("{name}-restoring-{:08x}", database.0 as u32) };
-    let editor = host.catalog().edit_as(host.principal());
-    editor.create_database_as(database, &restorer.name).map(drop).map_err(catalog_error)?;
-    let mut restore = || {
-        tables.iter().try_for_each(|table| restorer.create(table))?;
-        let rows = archive.as_ref().map(|archive| restorer.load_all(archive, &tables)).transpose()?;
-        if rows.unwrap_or_default() != manifest.rows {
-            return Err(directory.damaged("its rows differ from the manifest"));
-        }
-        restorer.complete(&tables, name)
+    let options = RestoreOptions {
+        pauses_expiry,
+        needs_all_tables: true,
+        final_database: Some(name.to_owned()),
+        user: Some(host.principal().user().to_string()),
+        plugins: archive
+            .as_ref()
+            .map_or(Ok(Vec::new()), |archive| archive.plugins(|_| true))
+            .map_err(archive_error)?,
+        ..RestoreOptions::default()
     };
-    // If this server cannot drop it any more, the name shows what it is.
-    restore().inspect_err(|_| drop(editor.drop_database_by_id(database)))?;
+    let mut restorer = Restorer { host, directory, manifest: &manifest, archive, name, staged: None };
+    let mut targets = if is_continued { restorer.unfinished_targets()? } else { restorer.stage()? };
+    let report = photondb_restore::restore(&mut restorer, &mut targets, &options).inspect_err(|_| {
+        // If this server cannot drop it any more, the next restore does.
+        drop(
+            restorer
+                .staged
+                .map(|staged| host.catalog().edit_as(host.principal()).drop_database_by_id(staged)),
+        );
+    })?;
+    report.remarks.into_iter().for_each(|remark| host.notice(remark.text));
     Ok(Manifest { database: name.to_owned(), ..manifest })
+}
+
+/// Whether a restore has given a database its name, and was then interrupted.
+fn has_unfinished_tables(host: &dyn Host, name: &str) -> Result<bool> {
+    let state = host.catalog().state();
+    let Ok(database) = state.database(name) else { return Ok(false) };
+    for table in state.tables_of(database.id).filter(|table| !table.data.is_null()) {
+        if photondb_restore::is_unfinished(&mut Reql(host), &TableName::new(name, &table.name))? {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 fn check_unused(host: &dyn Host, name: &str) -> Result<()> {
     if host.catalog().state().database(name).is_ok() {
-        return Err(Error::new(SqlState::DUPLICATE_DATABASE, format!("database \"{name}\" already exists"))
-            .with_hint("Restoring never overwrites. Choose another name, or drop the database first."));
+        return Err(exists_already(name));
     }
     if RESERVED_NAMES.contains(&name) || name.starts_with("pg_") {
         return Err(Error::new(SqlState::RESERVED_NAME, format!("the name \"{name}\" is reserved")));
@@ -85,57 +112,64 @@ fn check_unused(host: &dyn Host, name: &str) -> Result<()> {
     check_name(NameKind::Database, name).map_err(catalog_error)
 }
 
-/// A field of the table's row in `table_config`.
-fn setting(table: &TableDescription, name: &str) -> Option<Datum> {
-    table.settings(&[CONFIG])?.get(CONFIG)?.get(name)
+fn exists_already(name: &str) -> Error {
+    Error::new(SqlState::DUPLICATE_DATABASE, format!("database \"{name}\" already exists"))
+        .with_hint("Restoring never overwrites. Choose another name, or drop the database first.")
+}
+
+/// The name of a database while it is filled. No user chooses one that contains its own id.
+fn staging_name(name: &str, id: DatabaseId) -> String {
+    format!("{name}-restoring-{:08x}", id.0 as u32)
 }
 
 impl Restorer<'_> {
-    /// Calls a method of a table. Its text can use the parameter `value`.
-    fn call(&self, table: &TableDescription, method: &str, value: Datum) -> Result<()> {
-        let function = format!("(db, table, value) => r.db(db).table(table).{method}");
-        call(self.host, &function, [self.name.as_str().into(), table.table.as_str().into(), value]).map(drop)
+    /// The tables of the backup in a database. Their views read the copies.
+    fn targets(&self, database: &str) -> Result<Vec<Target>> {
+        let target = |saved: &TableDescription| {
+            let notes = saved.field("sql").map(|notes| notes_in_schema(notes, &saved.database, self.name));
+            let saved =
+                notes.transpose()?.into_iter().fold(saved.clone(), |saved, notes| saved.with("sql", notes));
+            Ok(Target::described(TableName::new(database, &saved.table), Some(saved)))
+        };
+        self.archive
+            .iter()
+            .flat_map(Archive::tables)
+            .filter_map(|table| table.description.as_ref())
+            .map(target)
+            .collect()
     }
 
-    fn configure(&self, table: &TableDescription, names: &[&str]) -> Result<()> {
-        let settings: Vec<_> = names.iter().filter_map(|name| Some((*name, setting(table, name)?))).collect();
-        if settings.is_empty() {
-            Ok(())
-        } else {
-            self.call(table, "config().update(value)", Datum::object(settings))
+    /// Creates the database under another name, in place of those that interrupted restores have left.
+    fn stage(&mut self) -> Result<Vec<Target>> {
+        let catalog = self.host.catalog();
+        let editor = catalog.edit_as(self.host.principal());
+        let id = DatabaseId(catalog.new_table_id().0);
+        let name = staging_name(self.name, id);
+        let targets = self.targets(&name)?;
+        for left in catalog.state().databases().filter(|left| *left.name == *staging_name(self.name, left.id))
+        {
+            editor.drop_database_by_id(left.id).map(drop).map_err(catalog_error)?;
         }
+        editor.create_database_as(id, &name).map(drop).map_err(catalog_error)?;
+        self.staged = Some(id);
+        Ok(targets)
     }
 
-    fn create(&self, table: &TableDescription) -> Result<()> {
-        let mut fields = vec![("db", Datum::from(self.name.as_str())), ("name", table.table.as_str().into())];
-        let names = ["primary_key", "long_keys", "durability", "write_acks", "data", "ttl"];
-        fields.extend(names.into_iter().filter_map(|name| Some((name, setting(table, name)?))));
-        let times = table.settings(&ExactTimes::SETTINGS).as_ref().and_then(ExactTimes::from_info);
-        fields.extend(times.into_iter().flat_map(|times| times.options));
-        call(self.host, "row => r.db('rethinkdb').table('table_config').insert(row)", [Datum::object(fields)])
-            .map(drop)
+    /// The tables that an interrupted restore of this backup has not finished.
+    fn unfinished_targets(&self) -> Result<Vec<Target>> {
+        let mut targets = self.targets(self.name)?;
+        look(&mut Reql(self.host), &mut targets)?;
+        if !targets.iter().all(|target| target.existed) {
+            return Err(exists_already(self.name));
+        }
+        targets.retain(|target| target.is_unfinished);
+        if targets.is_empty() { Err(exists_already(self.name)) } else { Ok(targets) }
     }
 
-    /// Returns the number of documents of each table. Those of live views are computed again instead of written.
-    fn load_all(&self, archive: &Archive, tables: &[&TableDescription]) -> Result<BTreeMap<String, u64>> {
-        let views =
-            tables.iter().filter_map(|table| Some(setting(table, "views")?.as_array()?.to_vec())).flatten();
-        let views: BTreeSet<_> =
-            views.filter_map(|view| view.get("into")?.as_str().map(str::to_owned)).collect();
-        let mut counts = BTreeMap::new();
-        let loaded = archive.each(|table, documents| {
-            let count = match views.contains(&table.table) {
-                true => documents.count() as u64,
-                false => self.load(&table.table, documents).map_err(Failure)?,
-            };
-            counts.insert(table.table.clone(), count);
-            Ok(())
-        });
-        loaded.map(|()| counts).map_err(|Failure(error)| error)
-    }
-
-    fn load(&self, name: &str, mut source: Documents<&mut dyn Read>) -> Result<u64> {
-        let table = self.host.catalog().state().table(&self.name, name).map_err(catalog_error)?.id;
+    /// Returns the number of documents.
+    fn load_table(&self, target: &Target, mut source: Documents<&mut dyn Read>) -> Result<u64> {
+        let TableName { database, table } = &target.name;
+        let table = self.host.catalog().state().table(database, table).map_err(catalog_error)?.id;
         let mut count = 0;
         loop {
             self.host.environment().check_cancelled()?;
@@ -151,10 +185,12 @@ impl Restorer<'_> {
                 return Ok(count);
             }
             count += documents.len() as u64;
+            let conflict =
+                if target.existed { Conflict::Function(Arc::new(KeepExisting)) } else { Conflict::Error };
             let insert = WriteOp {
                 table,
-                kind: WriteKind::Insert { documents, conflict: Conflict::Error },
-                // The command that renames the database follows in the same log.
+                kind: WriteKind::Insert { documents, conflict },
+                // The command that finishes the table follows in the same log.
                 durability: Some(Durability::Soft),
                 return_changes: ReturnChanges::No,
                 ignore_write_hook: true,
@@ -167,62 +203,55 @@ impl Restorer<'_> {
             }
         }
     }
+}
 
-    /// Foreign keys and views need the indexes of other tables, and rules may name the database.
-    fn complete(&mut self, tables: &[&TableDescription], name: &str) -> Result<()> {
-        tables.iter().try_for_each(|table| self.declare(table, name))?;
-        tables.iter().try_for_each(|table| self.set_identities(table))?;
-        tables.iter().try_for_each(|table| self.configure(table, &["foreign_keys"]))?;
-        tables.iter().try_for_each(|table| self.configure(table, &["views"]))?;
-        for view in self.host.catalog().state().tables_of(self.database).filter(|table| table.view.is_some())
-        {
-            self.host.shards().sync(view.id).map_err(table_error)?;
-        }
-        check_unused(self.host, name)?;
-        let editor = self.host.catalog().edit_as(self.host.principal());
-        editor.rename_database(self.database, name).map(drop).map_err(catalog_error)?;
-        name.clone_into(&mut self.name);
-        tables.iter().try_for_each(|table| self.open(table))
+impl Server for Restorer<'_> {
+    type Error = Failure;
+
+    fn run(&mut self, term: &Term) -> Result<Datum, Failure> {
+        Reql(self.host).run(term)
     }
 
-    fn declare(&self, table: &TableDescription, final_name: &str) -> Result<()> {
-        for index in &table.indexes {
-            let arguments = Datum::array([index.name.as_str().into(), index.function.clone()]);
-            self.call(table, "indexCreate(value(0), value(1))", arguments)?;
-        }
-        self.call(table, "indexWait()", Datum::Null)?;
-        if let Some(hook) = &table.write_hook {
-            self.call(table, "setWriteHook(value)", hook.clone())?;
-        }
-        let Some(Datum::Object(mut settings)) = table.settings(&Declarations::OWN_SETTINGS) else {
-            return Ok(());
-        };
-        if let Some(notes) = settings.get("sql") {
-            settings = settings.with("sql".into(), notes_in_schema(notes, &table.database, final_name)?);
-        }
-        self.call(table, "config().update(value)", Datum::Object(settings))
+    fn cause(failure: &Failure) -> Cause {
+        failure.cause
     }
 
-    fn set_identities(&self, table: &TableDescription) -> Result<()> {
-        let saved = table.settings(&[IDENTITIES]).and_then(|settings| settings.get(IDENTITIES));
-        let state = self.host.catalog().state();
-        let table = state.table(&self.name, &table.table).map_err(catalog_error)?;
-        saved.map_or(Ok(()), |saved| Sequence::restore_all(table, self.host.catalog(), &saved))
+    fn refusal(message: String) -> Failure {
+        Reql::refusal(message)
+    }
+}
+
+impl Destination for Restorer<'_> {
+    fn load(&mut self, tables: &[Load<'_>]) -> Result<Vec<(TableName, String)>, Failure> {
+        let wanted: BTreeMap<_, _> =
+            tables.iter().map(|Load { target, .. }| (&target.name.table, *target)).collect();
+        let mut counts = BTreeMap::new();
+        if let Some(archive) = &self.archive {
+            archive.each(|table, documents| {
+                let count = match wanted.get(&table.table) {
+                    Some(target) => self.load_table(target, documents)?,
+                    None => documents.count() as u64,
+                };
+                counts.insert(table.table.clone(), count);
+                Ok::<_, Failure>(())
+            })?;
+        }
+        if counts != self.manifest.rows {
+            return Err(self.directory.damaged("its rows differ from the manifest").into());
+        }
+        Ok(Vec::new())
     }
 
-    fn open(&self, table: &TableDescription) -> Result<()> {
-        let name = &table.table;
-        if setting(table, "rollups").is_some() {
-            self.host.notice(format!("the rollups of \"{name}\" were restored as plain tables"));
-        }
-        match setting(table, "cold").and_then(|policy| policy.get("storage")?.as_text().cloned()) {
-            Some(storage) if self.host.catalog().state().storages().all(|known| known.name != storage) => {
-                self.host.notice(format!(
-                    "\"{name}\" has no flush policy, because storage \"{storage}\" does not exist"
-                ));
-                self.configure(table, &["rules"])
-            }
-            _ => self.configure(table, &["rules", "cold"]),
-        }
+    fn publish(&mut self) -> Result<(), Failure> {
+        let Some(staged) = self.staged else { return Ok(()) };
+        check_unused(self.host, self.name)?;
+        self.host
+            .catalog()
+            .edit_as(self.host.principal())
+            .rename_database(staged, self.name)
+            .map(drop)
+            .map_err(catalog_error)?;
+        self.staged = None;
+        Ok(())
     }
 }

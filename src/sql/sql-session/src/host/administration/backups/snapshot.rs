@@ -5,16 +5,16 @@ use std::path::Path;
 use std::sync::Arc;
 
 use photondb_archive::{ArchiveWriter, TableDescription, TableSpool};
-use photondb_base::IdentifierFormat;
-use photondb_catalog::{AUTH_DATABASE, State, Table, is_temporary_database};
-use photondb_datum::{Datum, Text};
+use photondb_catalog::{AUTH_DATABASE, Table, is_temporary_database};
+use photondb_datum::Datum;
+use photondb_restore::{Denials, TableName, plugins};
 use photondb_server::auth::now_ms;
-use photondb_sql_schema::{Host, Sequence, table_error};
-use photondb_sql_value::{Error, FixedEnvironment, Kind, Result, SqlState, Type, Value, stored, to_text};
-use photondb_table::{Budget, ReadOp, ReadSnapshot, ScalarType};
+use photondb_sql_schema::{Host, table_error};
+use photondb_sql_value::{Error, Result, SqlState};
+use photondb_table::{Budget, ReadOp, ReadSnapshot};
 
 use super::directory::{BackupDirectory, DUMP, Manifest, io_error};
-use super::{Administrator, CONFIG, IDENTITIES, archive_error, call};
+use super::{Administrator, Reql, archive_error};
 use crate::errors::no_namespace;
 
 pub(super) fn take(
@@ -35,8 +35,7 @@ pub(super) fn take(
     let snapshot =
         tables.first().map(|table| host.shards().snapshot(table.id)).transpose().map_err(table_error)?;
     // After the snapshot, so that identities continue beyond its rows.
-    let descriptions: Vec<_> =
-        tables.iter().map(|table| describe(host, &names.state, table)).collect::<Result<_>>()?;
+    let descriptions = describe(host, name, &tables)?;
     let definition = |table: &Arc<Table>| (table.id, table.name.clone(), table.declared.clone());
     if !host
         .catalog()
@@ -51,6 +50,12 @@ pub(super) fn take(
     let mut manifest = Manifest { database: name.to_owned(), created_at_ms: now_ms(), ..Manifest::default() };
     let file = File::create_new(staged.path().join(DUMP)).map_err(io_error)?;
     let mut archive = ArchiveWriter::new(file, "photondb_dump", manifest.created_at_ms / 1000);
+    for label in plugins::used_by(&descriptions) {
+        match plugins::source(&mut Reql(host), &label)? {
+            Some(source) => archive.add_plugin(&label, &Datum::Object(source)).map_err(archive_error)?,
+            None => host.notice(format!("plugin {label} is not included, because it cannot be read")),
+        }
+    }
     for (table, description) in tables.iter().zip(&descriptions) {
         let documents = read(host, table, snapshot.clone(), staged.path())?;
         manifest.rows.insert(table.name.to_string(), documents.documents());
@@ -61,23 +66,21 @@ pub(super) fn take(
     directory.publish(staged, manifest, names.caller.cancel())
 }
 
-fn describe(host: &dyn Host, state: &State, table: &Table) -> Result<TableDescription> {
-    let ask = |method: &str| {
-        let names = [state.database_name(table), table.name.clone()].map(Datum::String);
-        call(host, &format!("(db, table) => r.db(db).table(table).{method}()"), names)
+fn describe(host: &dyn Host, database: &str, tables: &[&Arc<Table>]) -> Result<Vec<TableDescription>> {
+    let server = &mut Reql(host);
+    let denials = Denials::read(server)?.unwrap_or_else(|| {
+        host.notice("denials are not included, because they cannot be read".to_owned());
+        Denials::default()
+    });
+    let describe = |table: &&Arc<Table>| {
+        let described = photondb_restore::describe(server, &TableName::new(database, &table.name), &denials)?;
+        described.omissions.into_iter().for_each(|omission| host.notice(omission));
+        Ok(described.description)
     };
-    let info = ask("info")?.as_object().cloned().unwrap_or_default();
-    let info = info.with(IDENTITIES.into(), Sequence::save_all(table, host.catalog())?);
-    let info = Datum::Object(info.with(CONFIG.into(), state.describe_table(table, IdentifierFormat::Name)));
-    TableDescription::new(&info, ask("indexStatus")?, ask("getWriteHook")?).map_err(archive_error)
+    tables.iter().map(describe).collect()
 }
 
 fn read(host: &dyn Host, table: &Table, snapshot: Option<ReadSnapshot>, folder: &Path) -> Result<TableSpool> {
-    let columns = table.declarations().columns.iter();
-    let times: Vec<&Text> = columns
-        .filter(|column| matches!(column.column_type.scalar, ScalarType::Timestamp | ScalarType::TimestampTz))
-        .map(|column| &column.name)
-        .collect();
     let mut spool = TableSpool::new(folder).map_err(archive_error)?;
     let mut stream = host.shards().read(ReadOp { snapshot, ..ReadOp::all(table.id) }).map_err(table_error)?;
     let mut documents = Vec::new();
@@ -92,34 +95,8 @@ fn read(host: &dyn Host, table: &Table, snapshot: Option<ReadSnapshot>, folder: 
                 }
                 None => document,
             };
-            spool.push(&with_exact_times(document, table, &times)).map_err(archive_error)?;
+            spool.push(&document).map_err(archive_error)?;
         }
     }
     Ok(spool)
-}
-
-/// Gives a document the form that [`photondb_exec::ExactTimes`] describes.
-fn with_exact_times(document: Datum, table: &Table, times: &[&Text]) -> Datum {
-    let Some(object) = document.as_object().filter(|_| !times.is_empty()) else { return document };
-    let mut fields = object.clone().into_builder();
-    for name in times {
-        if let Some(value) = object.get(name) {
-            fields.insert((*name).clone(), exact_time(value));
-        }
-        if table.declarations().key_columns.contains(name) {
-            fields.remove(&table.primary_key);
-        }
-    }
-    Datum::Object(fields.build())
-}
-
-fn exact_time(value: Datum) -> Datum {
-    if let Datum::Array(items) = &value {
-        return Datum::array(items.iter().map(exact_time));
-    }
-    let ty = Type::new(Kind::Timestamp);
-    let time =
-        stored::from_datum(&value, ty).filter(|time| matches!(time, Value::Timestamp(us) if us % 1000 != 0));
-    let text = time.and_then(|time| to_text(&time, ty, &FixedEnvironment::default()).ok());
-    text.map_or(value, |text| Datum::from(text.replace(' ', "T") + "Z"))
 }

@@ -1,0 +1,142 @@
+//! Creating databases and tables, with the settings that must precede their documents.
+
+use std::collections::BTreeSet;
+
+use photondb_catalog::{DELETED_ROWS_SUFFIX, NEXT_IDENTITIES};
+use photondb_client::Term;
+use photondb_datum::Datum;
+use photondb_reql::TermType;
+use photondb_table::Declarations;
+
+use crate::definitions::other_settings;
+use crate::denials::DENIALS;
+use crate::description::{EXACT_TIMES, declared_columns};
+use crate::report::Severity;
+use crate::restorer::{Destination, Restorer};
+use crate::server::{Cause, configure, items, method, text};
+use crate::target::{Target, UNFINISHED, names};
+
+/// When a table gets its `ttl`.
+#[derive(PartialEq)]
+pub(crate) enum Expiry {
+    AtOnce,
+    /// After its rollups have begun to count its documents.
+    InTheEnd,
+    Paused,
+}
+
+impl<D: Destination> Restorer<'_, D> {
+    pub(crate) fn create_all(&mut self, targets: &[Target]) -> Result<(), D::Error> {
+        let present = names(self.destination, &Term::call(TermType::DbList, &[], &[]))?;
+        let missing = targets.iter().filter(|target| !target.existed);
+        for database in missing.map(|target| &target.name.database).collect::<BTreeSet<_>>() {
+            if !present.contains(database) {
+                self.destination.run(&method(TermType::DbCreate, &database.as_str().into()))?;
+            }
+            if names(self.destination, &Term::db(database).table_list())?.is_empty() {
+                self.new_databases.insert(database.clone());
+            }
+        }
+        for target in targets.iter().filter(|target| target.is_new()) {
+            let name = self.label(target);
+            match if target.existed { Ok(true) } else { self.create(target) } {
+                Ok(is_marked) => {
+                    self.marked.extend(is_marked.then_some(name));
+                    self.deny(target, false)?;
+                }
+                Err(error) if self.options.needs_all_tables || D::cause(&error) == Cause::Fatal => {
+                    return Err(error);
+                }
+                Err(error) => {
+                    self.report.add(Severity::Failure, format!("table {name} could not be created: {error}"));
+                    self.abandoned.insert(name);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    pub(crate) fn expiry(&self, target: &Target) -> Expiry {
+        let kind = target.saved("table_type").and_then(|table_type| text(&table_type, "kind"));
+        if kind.as_deref() == Some("stream") || target.name.table.ends_with(DELETED_ROWS_SUFFIX) {
+            Expiry::AtOnce
+        } else if self.options.pauses_expiry {
+            Expiry::Paused
+        } else if target.saved_config("rollups").is_some() {
+            Expiry::InTheEnd
+        } else {
+            Expiry::AtOnce
+        }
+    }
+
+    /// Returns whether the table is marked as unfinished.
+    fn create(&mut self, target: &Target) -> Result<bool, D::Error> {
+        let mut options = match target.columns.is_empty() {
+            true => former_timestamp_columns(target),
+            false => target.columns.table_options(),
+        };
+        options.push(("primary_key", target.primary_key.as_str().into()));
+        let counts = [("shards", self.options.shards), ("replicas", self.options.replicas)];
+        options.extend(
+            counts.into_iter().filter_map(|(name, count)| Some((name, Datum::Number(count?.into())))),
+        );
+        options.extend(target.saved_config("durability").map(|durability| ("durability", durability)));
+        options.extend(target.saved("long_keys").map(|long_keys| ("long_keys", long_keys)));
+        options.extend(
+            target.saved("ttl").filter(|_| self.expiry(target) == Expiry::AtOnce).map(|ttl| ("ttl", ttl)),
+        );
+        let create = Term::db(&target.name.database).table_create(target.name.table.as_str());
+        let create = options.iter().fold(create, |create, (name, value)| create.option(name, value));
+        let mut is_marked =
+            self.options.needs_all_tables && target.description.is_some() || has_late_settings(target);
+        if is_marked {
+            match self
+                .destination
+                .run(&create.option("data", Datum::object([(UNFINISHED, Datum::Bool(true))])))
+            {
+                Err(error) if D::cause(&error) == Cause::Fatal => return Err(error),
+                // RethinkDB and earlier versions lack the option. Other errors recur.
+                created => is_marked = created.is_ok(),
+            }
+        }
+        if !is_marked {
+            self.destination.run(&create)?;
+        }
+        if let Some(sql) = &target.sql_settings {
+            configure(self.destination, &target.term(), &Datum::object([("sql", sql.clone())]))?;
+        }
+        Ok(is_marked)
+    }
+}
+
+/// Whether a table has settings that follow its documents, and that an existing table would not get.
+fn has_late_settings(target: &Target) -> bool {
+    let mut late = Declarations::SETTINGS.into_iter().chain(["rules", "cold", DENIALS, NEXT_IDENTITIES]);
+    late.any(|name| target.saved(name).is_some())
+        || ["views", "rollups"].iter().any(|name| target.saved_config(name).is_some())
+        || !other_settings(target).is_empty()
+}
+
+/// The options that convert the timestamps of earlier versions' dumps. Those with microseconds are strings, and keys with
+/// one are left out.
+fn former_timestamp_columns(target: &Target) -> Vec<(&'static str, Datum)> {
+    let Some(saved) = target.description.as_ref().filter(|saved| saved.field(EXACT_TIMES).is_none()) else {
+        return Vec::new();
+    };
+    let declared = declared_columns(saved);
+    let is_timestamp = |name: &Datum| {
+        name.as_str().and_then(|name| declared.get(name)).is_some_and(|column| column.has_timestamps())
+    };
+    let bare = |column: Datum| {
+        Some(Datum::object([
+            ("name", column.get("name").filter(is_timestamp)?),
+            ("type", column.get("type")?),
+        ]))
+    };
+    let columns: Vec<_> = items(saved.field("columns")).into_iter().filter_map(bare).collect();
+    if columns.is_empty() {
+        return Vec::new();
+    }
+    let key = saved.field("key_columns").filter(|key| items(Some(key.clone())).iter().any(is_timestamp));
+    [("columns", Datum::array(columns))].into_iter().chain(key.map(|key| ("key_columns", key))).collect()
+}

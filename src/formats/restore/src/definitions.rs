@@ -1,0 +1,242 @@
+//! The settings that follow the documents of a table. Earlier, a write hook would process them a second time, and foreign
+//! keys would dictate their order.
+
+use photondb_catalog::NEXT_IDENTITIES;
+use photondb_client::Term;
+use photondb_datum::{Datum, Text, json};
+use photondb_reql::TermType;
+use photondb_table::Declarations;
+
+use crate::creation::Expiry;
+use crate::description::CONFIG;
+use crate::plugins::used_in;
+use crate::report::Severity;
+use crate::restorer::{Destination, Restorer};
+use crate::server::{Cause, configure, items, text};
+use crate::target::{Target, UNFINISHED};
+
+/// The fields of `table_config` that belong to one server, or have a step of their own.
+const SPECIAL_SETTINGS: [&str; 14] = [
+    "id",
+    "db",
+    "name",
+    "shards",
+    "primary_key",
+    "long_keys",
+    "durability",
+    "indexes",
+    "write_hook",
+    "views",
+    "rollups",
+    "cold",
+    "ttl",
+    "rules",
+];
+
+/// All other fields of the saved row in `table_config`, unless they have their defaults.
+pub(crate) fn other_settings(target: &Target) -> Vec<(Text, Datum)> {
+    let is_other = |(name, value): &(Text, Datum)| match name.as_str() {
+        "write_acks" => value.as_str() != Some("majority"),
+        "flush_interval" => false,
+        "data" => value.get(UNFINISHED).is_none() && *value != Datum::object::<&str>([]),
+        name => !SPECIAL_SETTINGS.contains(&name) && !Declarations::SETTINGS.contains(&name),
+    };
+    target
+        .saved(CONFIG)
+        .as_ref()
+        .and_then(Datum::as_object)
+        .into_iter()
+        .flat_map(|row| row.iter())
+        .filter(is_other)
+        .collect()
+}
+
+impl<D: Destination> Restorer<'_, D> {
+    /// Starts building the indexes. Existing ones with the same definition are kept.
+    pub(crate) fn create_indexes(&mut self, target: &Target) -> Result<(), D::Error> {
+        let table = target.term();
+        let present = items(target.existed.then(|| self.destination.run(&table.index_status())).transpose()?);
+        for index in target.description.iter().flat_map(|saved| &saved.indexes) {
+            let name = index.name.as_str();
+            let known = present.iter().find(|status| text(status, "index").as_deref() == Some(name));
+            let mut create = || {
+                if known.and_then(|status| status.get("function")).as_ref() == Some(&index.function) {
+                    return Ok(());
+                }
+                self.check_plugins(&index.function)?;
+                if known.is_some() {
+                    self.destination.run(&table.index_drop(name))?;
+                }
+                self.destination.run(&table.index_create_with(name, &index.function)).map(drop)
+            };
+            let created = create();
+            let created = self.keep(target, &format!("index `{name}`"), created)?;
+            self.report.indexes += u64::from(created.is_some());
+        }
+        Ok(())
+    }
+
+    /// Waiting for all at once would end at a failed one, before those that foreign keys need are ready.
+    pub(crate) fn wait_for_indexes(&mut self, target: &Target) -> Result<(), D::Error> {
+        for index in items(Some(self.destination.run(&target.term().index_list())?)) {
+            let built = self.destination.run(&Term::call(
+                TermType::IndexWait,
+                &[target.term(), (&index).into()],
+                &[],
+            ));
+            self.keep(target, &format!("index `{}`", index.as_str().unwrap_or_default()), built)?;
+        }
+        Ok(())
+    }
+
+    /// Sets the write hook, the declarations but for foreign keys, and the counters of identities.
+    pub(crate) fn declare(&mut self, target: &Target) -> Result<(), D::Error> {
+        let hook = target.description.as_ref().and_then(|saved| saved.write_hook.as_ref());
+        let has_hook = hook.map_or(Ok(()), |hook| {
+            self.check_plugins(hook)?;
+            self.destination
+                .run(&Term::call(TermType::SetWriteHook, &[target.term(), hook.into()], &[]))
+                .map(drop)
+        });
+        let has_hook = self.keep(target, "the write hook", has_hook)?.is_some();
+        let is_declared = match self.declarations(target, &Declarations::OWN_SETTINGS, "declarations")? {
+            Some(settings) => self.set(target, "the declarations", &settings)?,
+            None => true,
+        };
+        if !has_hook || !is_declared {
+            self.unsafe_to_open.insert(self.label(target));
+        }
+        if is_declared { self.set_identities(target) } else { Ok(()) }
+    }
+
+    /// The counters of an existing table only grow.
+    fn set_identities(&mut self, target: &Target) -> Result<(), D::Error> {
+        let Some(Datum::Object(saved)) = target.saved(NEXT_IDENTITIES) else { return Ok(()) };
+        let present =
+            self.destination.run(&target.term().info())?.get(NEXT_IDENTITIES).unwrap_or(Datum::Null);
+        let is_wanted = |(column, next): &(Text, Datum)| {
+            target.is_new() || present.get(column).is_some_and(|now| now < *next)
+        };
+        let wanted: Vec<_> = saved.iter().filter(is_wanted).collect();
+        if !wanted.is_empty() {
+            self.set(target, "the identities", &Datum::object([(NEXT_IDENTITIES, Datum::object(wanted))]))?;
+        }
+        Ok(())
+    }
+
+    /// Sets as many of them as the documents allow.
+    pub(crate) fn set_foreign_keys(&mut self, target: &Target) -> Result<(), D::Error> {
+        const NAME: &str = "foreign_keys";
+        let Some(all) = self.declarations(target, &[NAME], "foreign keys")? else { return Ok(()) };
+        if target.is_renamed() {
+            // They would block or repeat the deletions in other tables.
+            let text = format!("table {} has no foreign keys, because it is a copy", self.label(target));
+            self.report.add(Severity::Note, text);
+            return Ok(());
+        }
+        if configure(self.destination, &target.term(), &all).is_ok() {
+            return Ok(());
+        }
+        let mut accepted = Vec::new();
+        for key in items(all.get(NAME)) {
+            let what = format!("foreign key `{}`", text(&key, "name").unwrap_or_default());
+            accepted.push(key);
+            if !self.set(target, &what, &Datum::object([(NAME, Datum::array(accepted.iter().cloned()))]))? {
+                accepted.pop();
+            }
+        }
+        Ok(())
+    }
+
+    /// Sets the last settings of a new table, and removes its mark.
+    pub(crate) fn open(&mut self, target: &Target) -> Result<(), D::Error> {
+        if !target.is_new() {
+            return Ok(());
+        }
+        let name = self.label(target);
+        if let Some(policy) = target.saved("cold") {
+            // Without its storage, a table stays hot.
+            match configure(self.destination, &target.term(), &Datum::object([("cold", policy)])) {
+                Err(error) if D::cause(&error) == Cause::Fatal => return Err(error),
+                Err(error) => {
+                    self.report.add(Severity::Warning, format!("table {name} has no flush policy: {error}"))
+                }
+                Ok(()) => {}
+            }
+        }
+        self.set_expiry(target)?;
+        let mut last = other_settings(target);
+        let data =
+            last.iter().position(|(name, _)| name.as_str() == "data").map(|position| last.remove(position).1);
+        for (setting, value) in last {
+            self.set(target, &format!("`{setting}`"), &Datum::object([(setting, value)]))?;
+        }
+        match target.saved("rules") {
+            Some(_) if self.unsafe_to_open.contains(&name) => {
+                self.report
+                    .add(Severity::Warning, format!("table {name} stays closed: it has not got its rules"));
+            }
+            Some(rules) => drop(self.set(target, "the rules", &Datum::object([("rules", rules)]))?),
+            None => {}
+        }
+        // What it lacks may depend on a table that another run completes.
+        let needs_another_run = !self.abandoned.is_empty() && self.imperfect.contains(&name);
+        if self.marked.contains(&name) && !needs_another_run || !self.marked.contains(&name) && data.is_some()
+        {
+            self.set(target, "`data`", &Datum::object([("data", data.unwrap_or(Datum::Null))]))?;
+        }
+        self.deny(target, true)
+    }
+
+    fn set_expiry(&mut self, target: &Target) -> Result<(), D::Error> {
+        let Some(ttl) = target.saved("ttl") else { return Ok(()) };
+        let name = self.label(target);
+        let setting = Datum::object([("ttl", ttl)]);
+        let (severity, reason) = match self.expiry(target) {
+            Expiry::AtOnce => return Ok(()),
+            Expiry::InTheEnd if self.uncounted.contains(&name) => (Severity::Warning, "lacks a rollup"),
+            Expiry::InTheEnd => return self.set(target, "`ttl`", &setting).map(drop),
+            Expiry::Paused => (Severity::Warning, "is paused"),
+        };
+        let setting = json::to_string(&setting).unwrap_or_default();
+        let query = format!("r.db('{}').table('{}').config().update({setting})", name.database, name.table);
+        self.report
+            .add(severity, format!("table {name} {reason}, so its documents do not expire until {query}"));
+        Ok(())
+    }
+
+    /// Some saved declarations, if the table is new and has any. Notes if an existing table has others.
+    fn declarations(
+        &mut self,
+        target: &Target,
+        names: &[&str],
+        what: &str,
+    ) -> Result<Option<Datum>, D::Error> {
+        let Some(saved) = target.description.as_ref().and_then(|saved| saved.settings(names)) else {
+            return Ok(None);
+        };
+        if target.is_new() {
+            return Ok(Some(saved));
+        }
+        let info = self.destination.run(&target.term().info())?;
+        if names.iter().any(|name| info.get(name) != saved.get(name)) {
+            let text =
+                format!("table {} existed, and keeps its own {what} instead of the saved ones", target.name);
+            self.report.add(Severity::Note, text);
+        }
+        Ok(None)
+    }
+
+    /// Returns whether some settings were accepted.
+    fn set(&mut self, target: &Target, what: &str, settings: &Datum) -> Result<bool, D::Error> {
+        let result = configure(self.destination, &target.term(), settings);
+        Ok(self.keep(target, what, result)?.is_some())
+    }
+
+    fn check_plugins(&self, function: &Datum) -> Result<(), D::Error> {
+        match used_in(function).into_iter().find(|label| self.different_plugins.contains(label)) {
+            Some(label) => Err(D::refusal(format!("it needs the saved code of plugin {label}"))),
+            None => Ok(()),
+        }
+    }
+}

@@ -1,0 +1,101 @@
+//! The permissions that are denied on tables and databases. Without them, a copy would be open to users with a role or a
+//! wider grant.
+
+use photondb_catalog::{APP, SYSTEM_DATABASE};
+use photondb_client::Term;
+use photondb_datum::Datum;
+use photondb_reql::TermType;
+
+use crate::report::Severity;
+use crate::restorer::{Destination, Restorer};
+use crate::server::{Server, find, items, method, text, write};
+use crate::target::{TableName, Target};
+
+/// The field of a description with the denials. They are rows of `permissions`, with only what is `false`.
+pub(crate) const DENIALS: &str = "denials";
+
+/// The denials of a server.
+#[derive(Default)]
+pub struct Denials(Vec<Datum>);
+
+impl Denials {
+    /// `None` if the user may not read them.
+    pub fn read<S: Server>(server: &mut S) -> Result<Option<Self>, S::Error> {
+        let denies =
+            Term::function(|row| method(TermType::Values, &row.field("permissions")).contains(false));
+        let rows = Term::db(SYSTEM_DATABASE).table_of("permissions").filter(denies).coerce_to("array");
+        Ok(find(server, &rows)?.map(|rows| Self(items(Some(rows)))))
+    }
+
+    /// Those on a table and on its database.
+    pub(crate) fn of(&self, name: &TableName) -> Vec<Datum> {
+        let applies = |row: &&Datum| {
+            text(row, "database").as_ref() == Some(&name.database)
+                && text(row, "table").is_none_or(|table| table == name.table)
+        };
+        let denial = |row: &Datum| {
+            let permissions = row.get("permissions")?;
+            let denied = permissions.as_object()?.iter().filter(|(_, value)| *value == Datum::Bool(false));
+            let scope = if row.get("table").is_some() { "table" } else { "database" };
+            Some(Datum::object([
+                ("permissions", Datum::object(denied)),
+                ("scope", scope.into()),
+                ("user", row.get("user")?),
+            ]))
+        };
+        self.0.iter().filter(applies).filter_map(denial).collect()
+    }
+}
+
+impl<D: Destination> Restorer<'_, D> {
+    /// Closes a new table like the saved one, and like its original if that still exists. `is_own` selects the denials of
+    /// the restoring user, who needs the table until the end, or those of all others.
+    pub(crate) fn deny(&mut self, target: &Target, is_own: bool) -> Result<(), D::Error> {
+        let mut denials = items(target.saved(DENIALS));
+        denials.extend(target.original().iter().flat_map(|original| self.denials.of(original)));
+        let present = self.denials.of(&target.name);
+        for (position, denial) in denials.iter().enumerate() {
+            let (Some(user), Some(permissions)) = (text(denial, "user"), denial.get("permissions")) else {
+                continue;
+            };
+            if present.contains(denial)
+                || denials[..position].contains(denial)
+                || is_own != (self.options.user.as_ref() == Some(&user))
+            {
+                continue;
+            }
+            let database = &target.name.database;
+            let is_wide = text(denial, "scope").as_deref() == Some("database");
+            let scope = match is_wide && self.new_databases.contains(database) {
+                true => Term::db(database),
+                false => target.term(),
+            };
+            let what = format!("the denial for user `{user}`");
+            let denied = grant(self.destination, scope, &user, &permissions);
+            if matches!(denied, Ok(false)) {
+                let name = self.label(target);
+                let advice = "repeat it if you create this user";
+                self.report.add(Severity::Warning, format!("{what} on table {name} was not set; {advice}"));
+            }
+            if self.keep(target, &what, denied)?.is_none() {
+                self.unsafe_to_open.insert(self.label(target));
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Returns `false` if the user does not exist.
+fn grant<S: Server>(server: &mut S, scope: Term, user: &str, permissions: &Datum) -> Result<bool, S::Error> {
+    let users = Term::db(SYSTEM_DATABASE).table_of("users");
+    if server.run(&users.get(user))?.is_null() {
+        if user != APP {
+            return Ok(false);
+        }
+        // The server would create it at the first login, without the denial. Nobody learns the password.
+        let password = Term::call(TermType::Uuid, &[], &[]);
+        let row = Term::object(&[("id", APP.into()), ("password", password), ("role", "user".into())]);
+        write(server, &users.insert(row))?;
+    }
+    server.run(&Term::call(TermType::Grant, &[scope, user.into(), permissions.into()], &[])).map(|_| true)
+}

@@ -1,0 +1,69 @@
+//! The description of a table: its `info`, its indexes and its write hook, its row in `table_config`, and its denials.
+
+use photondb_archive::TableDescription;
+use photondb_catalog::DELETED_ROWS_SUFFIX;
+use photondb_datum::Datum;
+use photondb_files::DeclaredColumns;
+use photondb_reql::TermType;
+
+use crate::denials::{DENIALS, Denials};
+use crate::server::{Cause, Server, method};
+use crate::target::TableName;
+
+/// The field with the row of `table_config`. Dumps of RethinkDB and of earlier versions lack it.
+pub(crate) const CONFIG: &str = "config";
+/// The field that says that times are stored with their microseconds. Earlier versions wrote such times as strings.
+pub(crate) const EXACT_TIMES: &str = "exact_times";
+
+/// A description with what it lacks.
+pub struct Described {
+    /// All that the user may read.
+    pub description: TableDescription,
+    /// A sentence for each part that the user may not read.
+    pub omissions: Vec<String>,
+}
+
+/// Describes a table. Its identities continue beyond all rows that were written before.
+pub fn describe<S: Server>(
+    server: &mut S,
+    name: &TableName,
+    denials: &Denials,
+) -> Result<Described, S::Error> {
+    let table = name.term();
+    let info = server.run(&table.info())?;
+    let indexes = server.run(&table.index_status())?;
+    let mut omissions = Vec::new();
+    let mut ask = |term: TermType, what: &str| match server.run(&method(term, &table)) {
+        Err(error) if S::cause(&error) == Cause::Denied => {
+            omissions.push(format!("the {what} of table {name} is not included: {error}"));
+            Ok(Datum::Null)
+        }
+        result => result,
+    };
+    let write_hook = ask(TermType::GetWriteHook, "write hook")?;
+    let config = ask(TermType::Config, "configuration")?;
+    let mut description = TableDescription::new(&info, indexes, write_hook)
+        .map_err(|error| S::refusal(error.to_string()))?
+        .with(CONFIG, config)
+        .with(EXACT_TIMES, Datum::Bool(true));
+    let denials = denials.of(name);
+    if !denials.is_empty() {
+        description = description.with(DENIALS, Datum::array(denials));
+    }
+    Ok(Described { description, omissions })
+}
+
+/// The table with the rows that SQL has deleted from another one, if the server has it. `tableList` leaves it out.
+pub fn deleted_rows_of<S: Server>(
+    server: &mut S,
+    table: &TableDescription,
+) -> Result<Option<TableName>, S::Error> {
+    let name = TableName::new(&table.database, &format!("{}{DELETED_ROWS_SUFFIX}", table.table));
+    Ok((table.field("table_type").is_some() && name.exists(server)?).then_some(name))
+}
+
+/// The columns that a table declares.
+pub fn declared_columns(description: &TableDescription) -> DeclaredColumns {
+    let info = description.settings(&["primary_key", "columns", "key_columns", "sql"]);
+    info.as_ref().map(DeclaredColumns::from_info).unwrap_or_default()
+}

@@ -1,0 +1,29 @@
+//! Logical copies of tables: one complete description, and one restorer.
+//!
+//! * [`describe`] asks a server for everything about a table except its documents.
+//! * [`look`] and [`check`] find what a restore would overwrite, before anything is written.
+//! * [`restore`] creates tables, lets its [`Destination`] load their documents, and then sets the rest.
+//!
+//! Invariants: a setting that is refused costs no documents, and is in the [`Report`]. Denials precede the documents, and
+//! rules follow everything else. An existing table keeps its own settings. A table is marked until it is complete, so a
+//! restore that was killed can be repeated.
+//!
+//! Does not know about: where documents come from. It only uses ReQL, so the server may also be RethinkDB.
+
+mod creation;
+mod definitions;
+mod denials;
+mod derived;
+mod description;
+pub mod plugins;
+mod report;
+mod restorer;
+mod server;
+mod target;
+
+pub use denials::Denials;
+pub use description::{Described, declared_columns, deleted_rows_of, describe};
+pub use report::{Remark, Report, Severity};
+pub use restorer::{Destination, Load, RestoreOptions, restore};
+pub use server::{Cause, Server};
+pub use target::{PRIMARY_KEY_DEFAULT, TableName, Target, check, is_unfinished, look};

@@ -1,0 +1,214 @@
+//! The steps of a restore, in their order.
+
+use std::collections::BTreeSet;
+
+use photondb_datum::Object;
+
+use crate::denials::Denials;
+use crate::derived::Derivations;
+use crate::plugins::{self, Installation};
+use crate::report::{Report, Severity};
+use crate::server::{Cause, Server};
+use crate::target::{TableName, Target};
+
+/// A server, together with the documents that it is to get.
+pub trait Destination: Server {
+    /// Writes the documents of some tables, without their write hooks. Returns the tables for which that has failed, each
+    /// with the reason. It is called a second time for views that could not be started.
+    fn load(&mut self, tables: &[Load<'_>]) -> Result<Vec<(TableName, String)>, Self::Error>;
+
+    /// Renames the database to [`RestoreOptions::final_database`].
+    fn publish(&mut self) -> Result<(), Self::Error> {
+        Ok(())
+    }
+
+    /// Learns about a step that may take long.
+    fn announce(&mut self, _step: &str) {}
+}
+
+/// A table that needs its documents.
+pub struct Load<'a> {
+    /// The table.
+    pub target: &'a Target,
+    /// Whether documents that it has are newer than the saved ones, whatever the user has chosen: a rollup writes them.
+    pub keeps_existing: bool,
+}
+
+/// How tables are restored.
+#[derive(Clone, Debug, Default)]
+pub struct RestoreOptions {
+    /// Number of shards of created tables.
+    pub shards: Option<u32>,
+    /// Number of replicas of created tables.
+    pub replicas: Option<u32>,
+    /// Whether secondary indexes are left out.
+    pub omits_indexes: bool,
+    /// Whether new tables get no `ttl`, so that documents stay which have expired since they were saved.
+    pub pauses_expiry: bool,
+    /// Whether it is an error if a table cannot be created. Also marks tables that need nothing but their documents.
+    pub needs_all_tables: bool,
+    /// The name that the database of all tables gets once it has their documents.
+    pub final_database: Option<String>,
+    /// The user who restores, if denials may concern them.
+    pub user: Option<String>,
+    /// The sources of the plugins to install.
+    pub plugins: Vec<Object>,
+}
+
+/// The state of a restore. Its sets have the names that [`Restorer::label`] gives.
+pub(crate) struct Restorer<'a, D> {
+    pub(crate) destination: &'a mut D,
+    pub(crate) options: &'a RestoreOptions,
+    pub(crate) report: Report,
+    /// Those that the server had at the start.
+    pub(crate) denials: Denials,
+    /// The databases that had no tables at the start.
+    pub(crate) new_databases: BTreeSet<String>,
+    /// The plugins that have other code here.
+    pub(crate) different_plugins: BTreeSet<String>,
+    pub(crate) marked: BTreeSet<TableName>,
+    /// The tables that are missing, or lack documents. They get no further steps.
+    pub(crate) abandoned: BTreeSet<TableName>,
+    /// The tables that lack a setting.
+    pub(crate) imperfect: BTreeSet<TableName>,
+    /// The tables that lack a check of their writes, or a denial. They get no rules.
+    pub(crate) unsafe_to_open: BTreeSet<TableName>,
+    /// The tables that lack a rollup. Their documents must not expire.
+    pub(crate) uncounted: BTreeSet<TableName>,
+}
+
+/// Restores tables, after [`look`](crate::look). Only fails if it cannot go on.
+pub fn restore<D: Destination>(
+    destination: &mut D,
+    targets: &mut [Target],
+    options: &RestoreOptions,
+) -> Result<Report, D::Error> {
+    let mut restorer = Restorer::new(destination, options);
+    restorer.install_plugins()?;
+    if targets.iter().any(|target| target.description.is_some()) {
+        restorer.denials = Denials::read(restorer.destination)?.unwrap_or_default();
+    }
+    restorer.create_all(targets)?;
+    let derivations = Derivations::of(targets);
+    let stored = (0..targets.len()).filter(|position| !derivations.is_computed(targets, *position));
+    restorer.load(targets, &derivations, stored)?;
+    if !options.omits_indexes {
+        restorer.destination.announce("building indexes");
+        restorer.each(targets, Restorer::create_indexes)?;
+        restorer.each(targets, Restorer::wait_for_indexes)?;
+    }
+    restorer.each(targets, Restorer::declare)?;
+    // They need the keys of other tables.
+    restorer.each(targets, Restorer::set_foreign_keys)?;
+    // Views and rules may name their database.
+    if let Some(database) = &options.final_database {
+        restorer.destination.publish()?;
+        restorer.new_databases.insert(database.clone());
+        targets.iter_mut().for_each(|target| target.name.database.clone_from(database));
+    }
+    let plain = restorer.start_views(targets, &derivations)?;
+    if !plain.is_empty() {
+        restorer.load(targets, &derivations, plain.into_iter())?;
+    }
+    restorer.resume_rollups(targets, &derivations)?;
+    restorer.each(targets, Restorer::open)?;
+    Ok(restorer.report)
+}
+
+impl<'a, D: Destination> Restorer<'a, D> {
+    fn new(destination: &'a mut D, options: &'a RestoreOptions) -> Self {
+        Self {
+            destination,
+            options,
+            report: Report::default(),
+            denials: Denials::default(),
+            new_databases: BTreeSet::new(),
+            different_plugins: BTreeSet::new(),
+            marked: BTreeSet::new(),
+            abandoned: BTreeSet::new(),
+            imperfect: BTreeSet::new(),
+            unsafe_to_open: BTreeSet::new(),
+            uncounted: BTreeSet::new(),
+        }
+    }
+
+    /// The name that a table has in the end.
+    pub(crate) fn label(&self, target: &Target) -> TableName {
+        TableName::new(
+            self.options.final_database.as_ref().unwrap_or(&target.name.database),
+            &target.name.table,
+        )
+    }
+
+    pub(crate) fn is_abandoned(&self, target: &Target) -> bool {
+        self.abandoned.contains(&self.label(target))
+    }
+
+    /// Returns the result of setting something, or reports its error. Fails if no other step can follow.
+    pub(crate) fn keep<T>(
+        &mut self,
+        target: &Target,
+        what: &str,
+        result: Result<T, D::Error>,
+    ) -> Result<Option<T>, D::Error> {
+        match result {
+            Ok(value) => Ok(Some(value)),
+            Err(error) if D::cause(&error) == Cause::Fatal => Err(error),
+            Err(error) => {
+                let name = self.label(target);
+                self.report
+                    .add(Severity::Failure, format!("{what} of table {name} could not be set: {error}"));
+                self.imperfect.insert(name);
+                Ok(None)
+            }
+        }
+    }
+
+    fn each(
+        &mut self,
+        targets: &[Target],
+        step: fn(&mut Self, &Target) -> Result<(), D::Error>,
+    ) -> Result<(), D::Error> {
+        for target in targets.iter().filter(|target| target.description.is_some()) {
+            if !self.is_abandoned(target) {
+                step(self, target)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn install_plugins(&mut self) -> Result<(), D::Error> {
+        for source in &self.options.plugins {
+            let label = plugins::label(source);
+            let reason = match plugins::install(self.destination, source) {
+                Ok(Installation::New | Installation::Present) => continue,
+                Ok(Installation::Different) => {
+                    self.different_plugins.insert(label.clone());
+                    "the server has this version with other code or another manifest".to_owned()
+                }
+                Err(error) if D::cause(&error) == Cause::Fatal => return Err(error),
+                Err(error) => error.to_string(),
+            };
+            self.report.add(Severity::Failure, format!("plugin {label} could not be installed: {reason}"));
+        }
+        Ok(())
+    }
+
+    fn load(
+        &mut self,
+        targets: &[Target],
+        derivations: &Derivations,
+        positions: impl Iterator<Item = usize>,
+    ) -> Result<(), D::Error> {
+        let load = |position: usize| {
+            let target = &targets[position];
+            Load { target, keeps_existing: target.existed && derivations.has_rollup_into(position) }
+        };
+        let loads: Vec<_> = positions.map(load).filter(|load| !self.is_abandoned(load.target)).collect();
+        for (name, reason) in self.destination.load(&loads)? {
+            self.report.add(Severity::Failure, format!("table {name} is incomplete: {reason}"));
+            self.abandoned.insert(name);
+        }
+        Ok(())
+    }
+}

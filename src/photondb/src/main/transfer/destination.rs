@@ -1,0 +1,131 @@
+//! A session as the destination of a restore, an import or a migration.
+
+use clap::Args;
+use photondb_client::Term;
+use photondb_datum::Datum;
+use photondb_restore::{
+    Cause, Destination, Load, Report, RestoreOptions, Server, Severity, TableName, Target,
+};
+
+use crate::command_error::CommandError;
+use crate::progress::Progress;
+use crate::session::Session;
+
+/// The tables whose documents could not be written, each with the reason.
+pub type Incomplete = Vec<(TableName, String)>;
+
+/// Options for creating tables.
+#[derive(Debug, Args)]
+pub struct Placement {
+    /// Number of shards of created tables
+    #[arg(long, value_name = "NUM")]
+    shards: Option<u32>,
+
+    /// Number of replicas of created tables
+    #[arg(long, value_name = "NUM")]
+    replicas: Option<u32>,
+}
+
+impl Placement {
+    /// The options of a restore with this placement.
+    pub fn options(&self, omits_indexes: bool) -> RestoreOptions {
+        RestoreOptions {
+            shards: self.shards,
+            replicas: self.replicas,
+            omits_indexes,
+            ..RestoreOptions::default()
+        }
+    }
+}
+
+impl Server for Session {
+    type Error = CommandError;
+
+    fn run(&mut self, term: &Term) -> Result<Datum, CommandError> {
+        Self::run(self, term)
+    }
+
+    fn cause(error: &CommandError) -> Cause {
+        match error.query() {
+            Some(query) => Cause::of_query(query.kind, error.reason()),
+            None if matches!(error, CommandError::Refused(_) | CommandError::Document { .. }) => Cause::Other,
+            None => Cause::Fatal,
+        }
+    }
+
+    fn refusal(message: String) -> CommandError {
+        CommandError::Refused(message)
+    }
+}
+
+struct Loading<'a, F> {
+    session: &'a mut Session,
+    progress: &'a Progress,
+    load: F,
+}
+
+impl<F> Server for Loading<'_, F> {
+    type Error = CommandError;
+
+    fn run(&mut self, term: &Term) -> Result<Datum, CommandError> {
+        self.session.run(term)
+    }
+
+    fn cause(error: &CommandError) -> Cause {
+        Session::cause(error)
+    }
+
+    fn refusal(message: String) -> CommandError {
+        CommandError::Refused(message)
+    }
+}
+
+impl<F: FnMut(&mut Session, &[Load<'_>]) -> Result<Incomplete, CommandError>> Destination for Loading<'_, F> {
+    fn load(&mut self, tables: &[Load<'_>]) -> Result<Incomplete, CommandError> {
+        (self.load)(self.session, tables)
+    }
+
+    fn announce(&mut self, step: &str) {
+        self.progress.set_message(step);
+    }
+}
+
+/// What a restore has achieved.
+pub struct Restored {
+    /// Number of indexes.
+    pub indexes: u64,
+    /// What the server has refused.
+    pub failures: Vec<String>,
+}
+
+impl Restored {
+    /// Returns the number of indexes, or an error with all failures.
+    pub fn into_result(self) -> Result<u64, CommandError> {
+        if self.failures.is_empty() {
+            Ok(self.indexes)
+        } else {
+            Err(CommandError::Refused(self.failures.join("\n")))
+        }
+    }
+}
+
+/// Restores tables whose documents `load` writes, and prints notes and warnings.
+pub fn restore(
+    session: &mut Session,
+    targets: &mut [Target],
+    options: &RestoreOptions,
+    progress: &Progress,
+    load: impl FnMut(&mut Session, &[Load<'_>]) -> Result<Incomplete, CommandError>,
+) -> Result<Restored, CommandError> {
+    let Report { indexes, remarks } =
+        photondb_restore::restore(&mut Loading { session, progress, load }, targets, options)?;
+    let mut failures = Vec::new();
+    for remark in remarks {
+        match remark.severity {
+            Severity::Note => progress.note(&format!("note: {remark}")),
+            Severity::Warning => progress.warn(&format!("warning: {remark}")),
+            Severity::Failure => failures.push(remark.text),
+        }
+    }
+    Ok(Restored { indexes, failures })
+}

@@ -1,0 +1,278 @@
+//! Restores that meet an obstacle bring the rows back, say what they could not set, and open nothing.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
+
+use photondb_test_support::Server;
+use postgres::{Config, NoTls};
+use tempfile::TempDir;
+
+use super::{ask, command, http, reql, sql, start, succeed, wait_for};
+
+const WORKER: &str = "CREATE USER 'worker' WITH PASSWORD 'a long password' ROLE service";
+/// The state in which a killed restore leaves a table.
+const UNFINISHED: &str =
+    "r.tableCreate('t', {data: {unfinished_restore: true}}).do(_ => r.table('t').insert({id: 1}))";
+
+struct Site {
+    folder: TempDir,
+    server: Server,
+}
+
+impl Site {
+    fn start(statements: &str) -> Self {
+        let folder = TempDir::new().unwrap();
+        let site = Self { server: start(&folder.path().join("data")), folder };
+        site.notices(statements);
+        site
+    }
+
+    fn other(&self) -> Server {
+        start(&self.folder.path().join("other"))
+    }
+
+    #[track_caller]
+    fn run(&self, server: &Server, words: &str) -> String {
+        succeed(self.folder.path(), server, words)
+    }
+
+    #[track_caller]
+    fn fail(&self, server: &Server, words: &str) -> String {
+        command(self.folder.path(), server, words).unwrap_err()
+    }
+
+    /// Runs statements that must succeed.
+    fn notices(&self, statements: &str) -> String {
+        let notices = Arc::new(Mutex::new(String::new()));
+        let noted = Arc::clone(&notices);
+        let mut config = Config::new();
+        config
+            .host("127.0.0.1")
+            .port(self.server.postgres_port().unwrap())
+            .user("admin")
+            .password("")
+            .dbname("test");
+        config.notice_callback(move |notice| noted.lock().unwrap().push_str(notice.message()));
+        let mut client = config.connect(NoTls).unwrap();
+        for statement in statements.split(';') {
+            client.batch_execute(statement).unwrap_or_else(|error| panic!("{statement}: {error:?}"));
+        }
+        notices.lock().unwrap().clone()
+    }
+
+    /// Runs a task of the page Backups to its end, and returns the state of all backups.
+    fn backup_task(&self, request: &str) -> serde_json::Value {
+        let port = self.server.http_port().unwrap();
+        let begun = http(port, request);
+        assert!(!begun.contains("error"), "{begun}");
+        wait_for(|| http(port, "GET /api/backups/running"), |found| found.contains("error"));
+        serde_json::from_str(&http(port, "GET /api/backups")).unwrap()
+    }
+}
+
+#[test]
+fn a_refused_foreign_key_costs_neither_rows_nor_other_keys() {
+    let site = Site::start(
+        "CREATE SCHEMA crm; CREATE TABLE crm.users (id int PRIMARY KEY); INSERT INTO crm.users VALUES (1), (2);
+        CREATE TABLE t (id int PRIMARY KEY, buyer int REFERENCES crm.users ON DELETE CASCADE, parent int REFERENCES t);
+        INSERT INTO t VALUES (1, 1, NULL), (2, 2, 2); BACKUP DATABASE test TO 'b'; DELETE FROM crm.users WHERE id = 1",
+    );
+    let notices = site.notices("RESTORE DATABASE saved FROM 'b'");
+    assert!(notices.contains("foreign key `t_buyer_fkey` of table saved.t could not be set"), "{notices}");
+    assert_eq!(sql(&site.server, "SELECT count(*) FROM saved.t"), "2");
+    assert_eq!(sql(&site.server, "INSERT INTO saved.t VALUES (3, 2, 9)"), "23503");
+}
+
+#[test]
+fn a_view_follows_its_copy_or_keeps_its_rows() {
+    let site = Site::start(
+        "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1); CREATE TABLE u (id int PRIMARY KEY)",
+    );
+    let views = r#"[{into: 'v', query: "r.db('test').table('t').count()"}, {into: 'w', query: "r.table('t').merge(row => ({u: r.table('u').get(row('id'))}))"}]"#;
+    reql(
+        &site.server,
+        &format!("r.table('t').config().update({{views: {views}}}).do(_ => r.table('w').sync())"),
+    );
+    site.notices(
+        "BACKUP DATABASE test TO 'b'; RESTORE DATABASE copy FROM 'b'; INSERT INTO copy.t VALUES (2)",
+    );
+    assert_eq!(
+        reql(
+            &site.server,
+            "r.db('copy').table('v').sync().do(_ => r.db('copy').table('v').get('all')('reduction'))"
+        ),
+        "2"
+    );
+
+    site.run(&site.server, "dump -e test -f d.tar.gz");
+    let other = site.other();
+    let said = site.fail(&other, "restore d.tar.gz -i test.t -i test.w");
+    assert!(
+        said.contains("without its view `v`") && said.contains("view `w` of table test.t could not be set"),
+        "{said}"
+    );
+    assert_eq!(reql(&other, "r.table('w')('id').coerceTo('array')"), "[1]");
+}
+
+#[test]
+fn an_interrupted_restore_is_finished_but_a_complete_table_keeps_its_settings() {
+    let site = Site::start(
+        "CREATE TABLE t (id int PRIMARY KEY CHECK (id > 0)); INSERT INTO t VALUES (1), (2); CREATE USER 'ann' WITH PASSWORD 'a long password' ROLE user",
+    );
+    reql(&site.server, "r.table('t').config().update({rules: {owner: 'author'}})");
+    site.run(&site.server, "dump -f d.tar.gz");
+    site.notices("BACKUP DATABASE test TO 'b'");
+    let state = "r.table('t').config().do(t => [t.hasFields('rules'), t.hasFields('checks'), t.hasFields('data'), r.table('t').count()])";
+    for finish in [&|| drop(site.run(&site.server, "restore d.tar.gz --force")), &|| {
+        drop(site.notices("RESTORE DATABASE test FROM 'b'"))
+    }] as [&dyn Fn(); 2]
+    {
+        reql(&site.server, &format!("r.tableDrop('t').do(_ => {UNFINISHED})"));
+        finish();
+        assert_eq!(reql(&site.server, state), "[true,true,false,2]");
+    }
+    reql(&site.server, "r.table('t').config().update({rules: null})");
+    site.run(&site.server, "restore d.tar.gz --force");
+    assert_eq!(sql(&site.server, "RESTORE DATABASE test FROM 'b'"), "42P04");
+    assert_eq!(reql(&site.server, state), "[false,true,false,2]");
+}
+
+#[test]
+fn force_finds_an_order_for_foreign_keys_and_refuses_a_tree() {
+    let site = Site::start(
+        "CREATE TABLE z (id serial PRIMARY KEY); CREATE TABLE a (id int PRIMARY KEY, z int REFERENCES z);
+        INSERT INTO z DEFAULT VALUES; INSERT INTO a VALUES (1, 1); CREATE MATERIALIZED VIEW m AS SELECT z, count(*) FROM a GROUP BY z",
+    );
+    ask(&site.server, "tree", "PUT /a.json 1");
+    site.run(&site.server, "dump -f d.tar.gz");
+    site.notices("DELETE FROM a; DELETE FROM z; SELECT setval('z_id_seq', 7000)");
+    assert!(site.fail(&site.server, "restore d.tar.gz --force").contains("belongs to a tree"));
+    assert_eq!(sql(&site.server, "SELECT count(*) FROM z"), "0");
+    site.run(&site.server, "restore d.tar.gz --force -i test");
+    assert_eq!(sql(&site.server, "TABLE a; INSERT INTO z DEFAULT VALUES RETURNING id"), "1|1 7001");
+    assert_eq!(wait_for(|| sql(&site.server, "TABLE m"), |found| found == "1|1"), "1|1");
+}
+
+#[test]
+fn denials_close_every_copy() {
+    let site = Site::start(&format!(
+        "{WORKER}; CREATE SCHEMA hr; CREATE TABLE hr.t (id int PRIMARY KEY); CREATE TABLE late (id int PRIMARY KEY)"
+    ));
+    reql(&site.server, "r.db('hr').grant('worker', {read: false})");
+    site.run(&site.server, "dump -f d.tar.gz");
+    let set = site.backup_task("POST /api/backups {}")["sets"][0]["name"].as_str().unwrap().to_owned();
+    site.notices("BACKUP DATABASE test TO 'b'; REVOKE ALL ON late FROM worker; RESTORE DATABASE copy FROM 'b'; DROP SCHEMA hr CASCADE");
+    site.backup_task(&format!(
+        r#"POST /api/backups/sets/{set}/restore {{"table": "hr.t", "into": "test.beside"}}"#
+    ));
+    for table in ["copy.late", "beside"] {
+        let query = format!("SELECT count(*) FROM {table}");
+        assert_eq!(sql(&site.server, &query), "0");
+        assert_ne!(ask(&site.server, "worker", &query), "0", "{table}");
+    }
+    let other = site.other();
+    assert!(
+        site.run(&other, "restore d.tar.gz -q")
+            .contains("denial for user `worker` on table hr.t was not set")
+    );
+    assert_eq!(sql(&other, &format!("DROP SCHEMA hr CASCADE; {WORKER}")), "");
+    site.run(&other, "restore d.tar.gz -i hr");
+    assert_eq!(sql(&other, "CREATE TABLE hr.new (id int)"), "");
+    assert_ne!(ask(&other, "worker", "SELECT count(*) FROM hr.new"), "0");
+}
+
+#[test]
+fn a_single_table_has_its_deleted_rows_and_its_counter() {
+    let site = Site::start(
+        "CREATE SHARED TABLE t (id serial PRIMARY KEY, at timestamptz); INSERT INTO t (at) VALUES ('2026-01-01 0:0:0.000001Z'), (NULL); DELETE FROM t WHERE id = 2",
+    );
+    let set = site.backup_task("POST /api/backups {}")["sets"][0]["name"].as_str().unwrap().to_owned();
+    site.backup_task(&format!(
+        r#"POST /api/backups/sets/{set}/restore {{"table": "test.t", "into": "test.old"}}"#
+    ));
+    let query = "SELECT at FROM old; SELECT id FROM old WHERE _deleted = true; INSERT INTO old DEFAULT VALUES RETURNING id > 2";
+    assert_eq!(sql(&site.server, query), "2026-01-01 00:00:00.000001+00 2 t");
+}
+
+#[test]
+fn expiry_can_be_paused() {
+    let site = Site::start("SELECT 1");
+    let expiring =
+        "r.tableCreate('t', {ttl: {field: 'at', seconds: 3600}}).do(_ => r.table('t').insert({at: r.now()}))";
+    reql(&site.server, expiring);
+    site.run(&site.server, "dump -f d.tar.gz");
+    let set = site.backup_task("POST /api/backups {}")["sets"][0]["name"].as_str().unwrap().to_owned();
+    site.notices("BACKUP DATABASE test TO 'b'; DROP TABLE t");
+    let remedy = r#"table('t').config().update({"ttl":"#;
+    assert!(site.notices("RESTORE DATABASE copy FROM 'b' PAUSE EXPIRY").contains(remedy));
+    assert!(site.run(&site.server, "restore d.tar.gz --pause-expiry").contains(remedy));
+    site.backup_task(&format!(r#"POST /api/backups/sets/{set}/restore {{"table": "test.t", "into": "test.old", "pause_expiry": true}}"#));
+    assert_eq!(
+        reql(
+            &site.server,
+            "r.db('rethinkdb').table('table_config').map(t => t.hasFields('ttl')).coerceTo('array')"
+        ),
+        "[false,false,false]"
+    );
+}
+
+#[test]
+fn a_document_may_be_far_longer_as_text() {
+    let site = Site::start(
+        "CREATE TABLE t (id int PRIMARY KEY, v text[]); INSERT INTO t VALUES (1, ARRAY[repeat(chr(1), 23000000)])",
+    );
+    site.run(&site.server, "dump -f d.tar.gz");
+    site.notices("DROP TABLE t");
+    site.run(&site.server, "restore d.tar.gz");
+    assert_eq!(sql(&site.server, "SELECT v[1] = repeat(chr(1), 23000000) FROM t"), "t");
+}
+
+#[test]
+fn a_dump_shows_one_moment() {
+    let site =
+        Site::start("CREATE TABLE a (id int PRIMARY KEY); CREATE TABLE b (id int PRIMARY KEY REFERENCES a)");
+    let other = site.other();
+    let is_done = AtomicBool::new(false);
+    let counts = std::thread::scope(|scope| {
+        scope.spawn(|| {
+            let mut client = super::connect(&site.server, "admin", "test");
+            for key in (0..).take_while(|_| !is_done.load(Ordering::Relaxed)) {
+                client
+                    .batch_execute(&format!("INSERT INTO a VALUES ({key}); INSERT INTO b VALUES ({key})"))
+                    .unwrap();
+            }
+        });
+        let dumps: Vec<_> = (0..5)
+            .map(|n| command(site.folder.path(), &site.server, &format!("dump -f {n}.tar.gz")))
+            .collect();
+        is_done.store(true, Ordering::Relaxed);
+        dumps.len()
+    });
+    for number in 0..counts {
+        site.run(&other, &format!("restore {number}.tar.gz"));
+        assert_eq!(
+            sql(&other, "SELECT (SELECT count(*) FROM a) - (SELECT count(*) FROM b); DROP TABLE b, a"),
+            "0"
+        );
+    }
+}
+
+#[test]
+fn only_all_permissions_open_the_secrets() {
+    let site =
+        Site::start("CREATE USER 'dora' WITH PASSWORD 'a long password' ROLE dba; CREATE TABLE t (id int)");
+    std::fs::write(site.folder.path().join("password"), "a long password").unwrap();
+    reql(&site.server, "r.db('rethinkdb').grant('dora', {read: true, write: true})");
+    let as_dora = "--user dora --password-file password";
+    assert!(site.fail(&site.server, &format!("dump --users -e test {as_dora}")).contains("Only `admin`"));
+    for query in ["get(['user','admin'])", "changes({includeInitial:true})", "insert({id:1})"] {
+        let said = command(
+            site.folder.path(),
+            &site.server,
+            &format!("query r.db('rethinkdb').table('secrets').{query} {as_dora}"),
+        );
+        assert!(said.unwrap_or_else(|said| said).contains("Only `admin`"), "{query}");
+    }
+    let replaced = "r.db('rethinkdb').table('secrets').get(['user', 'admin']).update({record: {has_password: true}})('errors')";
+    assert_eq!(reql(&site.server, replaced), "1");
+}
