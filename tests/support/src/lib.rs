@@ -20,6 +20,7 @@ mod process;
 mod resp;
 mod script;
 mod server;
+mod volumes;
 mod workspace;
 
 pub use clients::{JavascriptClient, PythonClient};
@@ -32,6 +33,7 @@ pub use process::Process;
 pub use resp::{RespClient, redis_program};
 pub use script::{Script, ScriptOutput};
 pub use server::{Server, ServerOptions};
+pub use volumes::Volumes;
 pub use workspace::{installed_program, server_binary, target_root, workspace_root};
 
 /// An error while preparing or running a test.

@@ -17,6 +17,7 @@ use photondb_datum::Datum;
 use photondb_gateway::ServerInfo;
 use photondb_mesh::{Evacuation, Mesh};
 use photondb_replica::{Member, Replica, Role, Status, assign_cluster_id};
+use photondb_server::cold::ColdTier;
 use photondb_server::database::{CacheSize, OpenDatabase};
 use photondb_server::{BackfillJob, Peers, ReplicaProgress, ShardState, SystemCatalog};
 use photondb_storage::Engine;
@@ -59,6 +60,7 @@ pub(crate) struct PeerMonitor {
 struct Leading {
     catalog: Arc<Catalog>,
     engine: Arc<dyn Engine>,
+    cold: Arc<ColdTier>,
     tables: Arc<SystemCatalog>,
     since: Instant,
     trial: Arc<Trial>,
@@ -268,6 +270,7 @@ impl PeerMonitor {
         let leading = database.map(|database| Leading {
             catalog: Arc::clone(&database.catalog),
             engine: Arc::clone(&database.engine),
+            cold: Arc::clone(&database.cold),
             tables: Arc::clone(&database.system_tables),
             since: Instant::now(),
             trial: Arc::default(),
@@ -303,8 +306,10 @@ impl PeerMonitor {
 
     /// See [`Host::evacuate`](photondb_mesh::Host::evacuate).
     pub(crate) fn evacuate(&self, server: Uuid) -> Evacuation {
-        let Some(Leading { catalog, .. }) = self.leading.lock().clone() else { return Evacuation::Running };
-        self.placement.evacuate(&catalog, ServerId(server.as_u128()))
+        let Some(Leading { catalog, cold, .. }) = self.leading.lock().clone() else {
+            return Evacuation::Running;
+        };
+        self.placement.evacuate(&catalog, &cold, ServerId(server.as_u128()))
     }
 
     /// The numbers of the servers that are connected to this one.

@@ -1,15 +1,17 @@
 //! What a leader does for sharded tables: it moves their replicas when servers leave or join, and erases what is lost.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use parking_lot::Mutex;
 use photondb_catalog::{Catalog, CatalogError, Principal, ReplicaMoves, ServerId, ShardConfig, State, Table};
 use photondb_mesh::Evacuation;
+use photondb_server::cold::ColdTier;
 use photondb_server::{BackfillJob, ShardState};
 use photondb_sharding::{Backfill, Removal, Sharding};
+use tokio::task::spawn_blocking;
 
 /// A server no longer counts as leaving when its removal has not been requested for so long.
 const LEAVING_MAX: Duration = Duration::from_secs(15);
@@ -29,12 +31,21 @@ const ERASED_KEYS: usize = 200_000;
 pub(crate) struct Placement {
     pub(crate) sharding: Arc<Sharding>,
     balances: bool,
-    /// When the removal of each server was requested first and last.
-    leaving: Mutex<BTreeMap<ServerId, (Instant, Instant)>>,
+    leaving: Mutex<BTreeMap<ServerId, Departure>>,
     /// The last state in which no replica had to move.
     settled: Mutex<Option<(Arc<State>, ReplicaMoves)>>,
     /// When the sizes of shards were compared last.
     compared: Mutex<Instant>,
+}
+
+/// The requested removal of a server.
+#[derive(Clone)]
+struct Departure {
+    /// When it was requested first and last.
+    since: Instant,
+    last: Instant,
+    /// Whether the other servers have all cold files, or why not. Empty while that is being checked.
+    cold_check: Arc<OnceLock<Result<(), String>>>,
 }
 
 impl Placement {
@@ -51,7 +62,7 @@ impl Placement {
 
     fn leaving(&self) -> Vec<ServerId> {
         let mut leaving = self.leaving.lock();
-        leaving.retain(|_, (_, last)| last.elapsed() < LEAVING_MAX);
+        leaving.retain(|_, departure| departure.last.elapsed() < LEAVING_MAX);
         leaving.keys().copied().collect()
     }
 
@@ -116,11 +127,34 @@ impl Placement {
         Ok(has_moved)
     }
 
-    /// See [`Host::evacuate`](photondb_mesh::Host::evacuate).
-    pub(crate) fn evacuate(&self, catalog: &Catalog, server: ServerId) -> Evacuation {
+    /// Notes a request to remove a server. The first one starts the check of the cold files.
+    fn depart(&self, cold: &Arc<ColdTier>, server: ServerId) -> Departure {
+        let mut all = self.leaving();
+        all.push(server);
         let now = Instant::now();
-        let (since, _) =
-            *self.leaving.lock().entry(server).and_modify(|(_, last)| *last = now).or_insert((now, now));
+        let mut leaving = self.leaving.lock();
+        let departure = leaving.entry(server).or_insert_with(|| {
+            let cold_check = Arc::new(OnceLock::new());
+            let result = Arc::clone(&cold_check);
+            let cold = Arc::clone(cold);
+            spawn_blocking(move || result.set(cold.check_removal(&all).map_err(|error| error.to_string())));
+            Departure { since: now, last: now, cold_check }
+        });
+        departure.last = now;
+        departure.clone()
+    }
+
+    /// See [`Host::evacuate`](photondb_mesh::Host::evacuate). Must be called within a runtime.
+    pub(crate) fn evacuate(&self, catalog: &Catalog, cold: &Arc<ColdTier>, server: ServerId) -> Evacuation {
+        let Departure { since, cold_check, .. } = self.depart(cold, server);
+        match cold_check.get() {
+            None => return Evacuation::Running,
+            Some(Ok(())) => {}
+            Some(Err(reason)) => {
+                self.forget(&[server]);
+                return Evacuation::Refused(reason.clone());
+            }
+        }
         let leaving = self.leaving();
         let removal = match self.sharding.removal(&leaving.iter().map(|server| server.0).collect::<Vec<_>>())
         {

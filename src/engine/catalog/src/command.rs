@@ -167,6 +167,8 @@ pub enum Command {
         table: TableId,
         /// The encoded primary keys.
         keys: Vec<Bytes>,
+        /// Whether they were in cold files, and not on other servers.
+        are_cold: bool,
         /// New ids for the indexes, including those of rollups and expiry times.
         indexes: Vec<IndexId>,
     },
@@ -381,7 +383,9 @@ impl Command {
             }
             Self::RebalanceTable(id) => shard_maps::rebalance(edit, id),
             Self::MoveReplicas { table, moves } => replica_moves::apply(edit, table, &moves),
-            Self::EraseDocuments { table, keys, indexes } => shard_maps::erase(edit, table, &keys, &indexes),
+            Self::EraseDocuments { table, keys, are_cold, indexes } => {
+                shard_maps::erase(edit, table, &keys, are_cold, &indexes)
+            }
             Self::DropTable(choice) => tables::remove(edit, &choice),
             Self::CreateIndex { id, table, options } => indexes::create(edit, id, table, *options),
             Self::DropIndex { table, name } => indexes::remove(edit, table, &name),

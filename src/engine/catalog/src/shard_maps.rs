@@ -9,8 +9,10 @@ use bytes::Bytes;
 use photondb_base::{IndexId, TableId, TreeId};
 use photondb_datum::Datum;
 use photondb_datum::key::encode_primary_bound;
+use photondb_storage::cold::ColdPlace;
 use photondb_storage::stub::is_shard_stub;
 use photondb_storage::{KeyRange, Snapshot};
+use photondb_table::cold::Ledger;
 use photondb_table::{Shard, ShardMap};
 
 use crate::catalog::{Applied, Catalog, CatalogEditor, new_uuid};
@@ -39,9 +41,22 @@ impl CatalogEditor<'_> {
     /// Deletes documents that no server has any more, by their encoded primary keys. Their index entries cannot be found
     /// without them, so all indexes of the table are built again.
     pub fn erase_documents(&self, table: TableId, keys: Vec<Bytes>) -> Result<Applied<()>, CatalogError> {
+        self.erase(table, keys, false)
+    }
+
+    /// The same for documents whose cold files are lost. No thread may work on the table's files meanwhile.
+    pub fn erase_cold_documents(
+        &self,
+        table: TableId,
+        keys: Vec<Bytes>,
+    ) -> Result<Applied<()>, CatalogError> {
+        self.erase(table, keys, true)
+    }
+
+    fn erase(&self, table: TableId, keys: Vec<Bytes>, are_cold: bool) -> Result<Applied<()>, CatalogError> {
         let count = self.catalog.state().table_by_id(table).map_or(0, |table| table.trees().count());
         let indexes = (0..count).map(|_| IndexId(new_uuid(self.catalog.random.as_ref()))).collect();
-        Ok(self.execute(Command::EraseDocuments { table, keys, indexes })?.map(|_, _| ()))
+        Ok(self.execute(Command::EraseDocuments { table, keys, are_cold, indexes })?.map(|_, _| ()))
     }
 }
 
@@ -109,14 +124,21 @@ pub(crate) fn erase(
     edit: &mut Edit,
     id: TableId,
     keys: &[Bytes],
+    are_cold: bool,
     indexes: &[IndexId],
 ) -> Result<(), CatalogError> {
     let mut table = Table::clone(edit.state.table_by_id(id).ok_or(CatalogError::TableGone)?);
     let mut lookup = edit.engine.snapshot().lookup(table.tree);
     for key in keys {
-        // Otherwise, a replica has returned meanwhile.
-        if lookup.get(key)?.is_some_and(|stored| is_shard_stub(&stored)) {
+        let Some(stored) = lookup.get(key)? else { continue };
+        let place = ColdPlace::of(&stored);
+        // Otherwise, a replica has returned or the document was replaced meanwhile.
+        let is_lost = if are_cold { place.is_some() } else { is_shard_stub(&stored) };
+        if is_lost {
             edit.batch.delete(table.tree, key);
+            if let Some(place) = place {
+                Ledger(table.tree).note_dead(&mut edit.batch, place);
+            }
         }
     }
     let mut unused = indexes.iter();

@@ -26,3 +26,10 @@ pub(crate) enum FileError {
     #[error("{0}")]
     Service(String),
 }
+
+impl FileError {
+    /// Whether the storage has answered, and lacks the bytes that were written.
+    pub(crate) fn is_loss(&self) -> bool {
+        matches!(self, Self::Missing | Self::Damaged)
+    }
+}

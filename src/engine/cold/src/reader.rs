@@ -7,7 +7,7 @@ use bytes::Bytes;
 use photondb_datum::column::Column;
 use photondb_datum::packed::Writer;
 use photondb_table::FieldPath;
-use photondb_table::cold::ColdFile;
+use photondb_table::cold::{ColdFile, Depth};
 
 use crate::cache::Cache;
 use crate::error::FileError;
@@ -195,6 +195,22 @@ impl<'a> FileReader<'a> {
         }
         Ok(loaded)
     }
+}
+
+/// The rows of a file that fail their checksums. Fails if none can be read. Does not use the caches.
+pub(crate) fn damaged_rows(
+    storage: &dyn Storage,
+    file: &ColdFile,
+    depth: Depth,
+) -> Result<Vec<Range<u32>>, FileError> {
+    if depth == Depth::Footer {
+        return read_footer(storage, file).map(|_| Vec::new());
+    }
+    let content = storage.read(&file.path, file.bytes as usize)?;
+    if content.len() as u64 != file.bytes {
+        return Err(FileError::Damaged);
+    }
+    Ok(Footer::parse(&content, file.checksum)?.damaged_rows(&content))
 }
 
 fn read_footer(storage: &dyn Storage, file: &ColdFile) -> Result<Footer, FileError> {

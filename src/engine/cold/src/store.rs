@@ -7,13 +7,17 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use bytes::Bytes;
 use photondb_datum::Text;
 use photondb_datum::column::Column as ValueColumn;
-use photondb_table::cold::{ColdError, ColdFile, ColdStore, ColdStores, StorageDefinition};
+use photondb_table::cold::{
+    ColdError, ColdFile, ColdStore, ColdStores, Depth, Loss, StorageDefinition, StoreLocation,
+};
 use photondb_table::{Column, FieldPath};
 
 use crate::error::FileError;
 use crate::format::{self, Footer};
-use crate::reader::{Caches, FileReader};
+use crate::reader::{Caches, FileReader, damaged_rows};
 use crate::storage::{self, Storage};
+
+const LOSS_ADVICE: &str = "Put it back, or give up its documents with `reconfigure({emergencyRepair: 'unsafe_rollback_or_erase'})` on its table.";
 
 /// Opens storages of Parquet files. They share their caches.
 #[derive(Default)]
@@ -33,6 +37,7 @@ impl ColdStores for ParquetStores {
             name: definition.name.clone(),
             number: self.next_number.fetch_add(1, Ordering::Relaxed),
             storage,
+            location: storage::location(definition, root)?,
             caches: Arc::clone(&self.caches),
         }))
     }
@@ -50,6 +55,7 @@ struct ParquetStore {
     name: Text,
     number: u64,
     storage: Box<dyn Storage>,
+    location: StoreLocation,
     caches: Arc<Caches>,
 }
 
@@ -63,13 +69,25 @@ impl ParquetStore {
     ) -> Result<T, ColdError> {
         let is_valid = path.split('/').all(|part| !matches!(part, "" | "." | ".."));
         let result = if is_valid { operation() } else { Err(FileError::Path) };
-        result.map_err(|error| {
-            ColdError(format!("Cannot {verb} the file `{path}` of storage `{}`: {error}.", self.name))
-        })
+        result.map_err(|error| self.error(verb, path, &error))
     }
 
-    fn reader<'a>(&'a self, file: &'a ColdFile) -> Result<FileReader<'a>, FileError> {
-        FileReader::open(&*self.storage, self.number, &self.caches, file)
+    fn error(&self, verb: &str, path: &str, error: &FileError) -> ColdError {
+        ColdError(format!("Cannot {verb} the file `{path}` of storage `{}`: {error}.", self.name))
+    }
+
+    /// Reads documents. If the file is lost, the error says how to go on.
+    fn read<T>(
+        &self,
+        file: &ColdFile,
+        read: impl FnOnce(FileReader<'_>) -> Result<T, FileError>,
+    ) -> Result<T, ColdError> {
+        let mut is_lost = false;
+        let result = self.on_file("read", &file.path, || {
+            let reader = FileReader::open(&*self.storage, self.number, &self.caches, file);
+            reader.and_then(read).inspect_err(|error| is_lost = error.is_loss())
+        });
+        result.map_err(|error| if is_lost { ColdError(format!("{error} {LOSS_ADVICE}")) } else { error })
     }
 }
 
@@ -92,7 +110,7 @@ impl ColdStore for ParquetStore {
     }
 
     fn read_rows(&self, file: &ColdFile, rows: &[u32]) -> Result<Vec<Bytes>, ColdError> {
-        self.on_file("read", &file.path, || self.reader(file)?.documents(rows))
+        self.read(file, |reader| reader.documents(rows))
     }
 
     fn read_columns(
@@ -101,7 +119,21 @@ impl ColdStore for ParquetStore {
         rows: &[u32],
         fields: &[&FieldPath],
     ) -> Result<Vec<ValueColumn<'static>>, ColdError> {
-        self.on_file("read", &file.path, || self.reader(file)?.columns(rows, fields))
+        self.read(file, |reader| reader.columns(rows, fields))
+    }
+
+    fn verify(&self, file: &ColdFile, depth: Depth) -> Result<Option<Loss>, ColdError> {
+        let loss = |error, rows| Some(Loss { reason: self.error("read", &file.path, &error), rows });
+        self.on_file("read", &file.path, || match damaged_rows(&*self.storage, file, depth) {
+            Ok(rows) if rows.is_empty() => Ok(None),
+            Ok(rows) => Ok(loss(FileError::Damaged, Some(rows))),
+            Err(error) if error.is_loss() => Ok(loss(error, None)),
+            Err(error) => Err(error),
+        })
+    }
+
+    fn location(&self) -> &StoreLocation {
+        &self.location
     }
 
     fn delete(&self, path: &str) -> Result<(), ColdError> {

@@ -491,7 +491,8 @@ impl Shared {
         if self.keeps_history.swap(true, Ordering::AcqRel) {
             return Ok(());
         }
-        self.checkpoint()
+        // A full disk must not prevent a backup. The next checkpoint stores the setting.
+        self.checkpoint().or_else(|error| if error.is_full() { Ok(()) } else { Err(error) })
     }
 
     /// Length of the log to keep before the last checkpoint, in bytes.

@@ -111,8 +111,8 @@ pub enum Command {
     Check {
         /// The data directory
         directory: PathBuf,
-        /// Accept the loss of writes whose log files are missing, so that a server can start with
-        /// the remaining data
+        /// Accept the loss of writes whose log files are missing, and of documents whose cold files are
+        /// missing or damaged, so that a server can work with the remaining data
         #[arg(long)]
         accept_loss: bool,
     },

@@ -100,9 +100,9 @@ pub trait SystemTables: Send + Sync {
         false
     }
 
-    /// Whether only servers that cannot be reached have some documents of a table.
-    fn has_lost_documents(&self, _table: &Table) -> bool {
-        false
+    /// Whether some documents of a table are in lost cold files, or only on servers that cannot be reached. May block.
+    fn has_lost_documents(&self, _table: &Table) -> Result<bool, ReqlError> {
+        Ok(false)
     }
 
     /// Deletes these documents. May block.

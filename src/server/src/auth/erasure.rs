@@ -2,7 +2,7 @@
 //!
 //! The user or account goes last, so the next round completes one that was interrupted.
 
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 use std::time::Duration;
 
 use photondb_base::Cancel;
@@ -13,10 +13,12 @@ use photondb_reql::ReqlError;
 use tokio::sync::watch;
 use tokio::time::{MissedTickBehavior, interval};
 
+use super::erased_copies::erase_copies;
 use super::now_ms;
 use super::owned_rows::erase_owned;
 use super::store::{ACCOUNTS, KEYS, run_here};
 use crate::context::Context;
+use crate::database::OpenDatabase;
 use crate::system::Sources;
 
 /// For how long a deleted user or account can be restored, in milliseconds.
@@ -34,7 +36,7 @@ pub(crate) async fn erase_regularly(context: Arc<Context>, mut stopping: watch::
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             ticks.tick().await;
-            let eraser = context.led_database().map(|database| Eraser::new(&database.sources, &cancel));
+            let eraser = context.led_database().map(|database| Eraser::new(&database, &cancel));
             let Some(eraser) = eraser.filter(Eraser::may_have_work) else { continue };
             if let Err(error) = context.workers.run(move || eraser.run()).await.flatten() {
                 tracing::warn!(detail = error.message, "deleted users or accounts could not be erased yet");
@@ -48,9 +50,9 @@ pub(crate) async fn erase_regularly(context: Arc<Context>, mut stopping: watch::
 }
 
 /// Erases these users now, as far as their time is over. Blocks.
-pub fn erase_users(sources: &Arc<Sources>, names: &[Text], cancel: &Cancel) -> Result<(), ReqlError> {
-    let eraser = Eraser::new(sources, cancel);
-    let state = sources.catalog.state();
+pub fn erase_users(database: &Arc<OpenDatabase>, names: &[Text], cancel: &Cancel) -> Result<(), ReqlError> {
+    let eraser = Eraser::new(database, cancel);
+    let state = database.catalog.state();
     let due = names
         .iter()
         .filter(|name| state.user(name).is_some_and(|user| eraser.is_due(user)))
@@ -67,23 +69,23 @@ pub(crate) fn erase_user_table_rows(sources: &Arc<Sources>, name: &Text) -> Resu
 
 /// One round of erasing. It blocks.
 struct Eraser {
-    sources: Arc<Sources>,
+    database: Arc<OpenDatabase>,
     cancel: Cancel,
     /// What was deleted before this time is due.
     due_ms: u64,
 }
 
 impl Eraser {
-    fn new(sources: &Arc<Sources>, cancel: &Cancel) -> Self {
+    fn new(database: &Arc<OpenDatabase>, cancel: &Cancel) -> Self {
         Self {
-            sources: Arc::clone(sources),
+            database: Arc::clone(database),
             cancel: cancel.clone(),
             due_ms: now_ms().saturating_sub(RETENTION_MS),
         }
     }
 
     fn may_have_work(&self) -> bool {
-        let state = self.sources.catalog.state();
+        let state = self.database.catalog.state();
         state.database(AUTH_DATABASE).is_ok() || !self.due_users(&state).is_empty()
     }
 
@@ -108,7 +110,7 @@ impl Eraser {
                              .replace(user => r.branch(user('deleted_at').lt(due).default(false), null, user))";
             let dropped = self.query(drop_user, &[user.clone(), self.due()]);
             // A concurrent erasure may have finished first.
-            let newest = self.sources.catalog.state();
+            let newest = self.database.catalog.state();
             if user.as_str().and_then(|name| newest.user(name)).is_some_and(|user| self.is_due(user)) {
                 dropped?;
             }
@@ -118,7 +120,7 @@ impl Eraser {
 
     /// One whose rows cannot be deleted stays, and does not hold up the others.
     fn run(&self) -> Result<(), ReqlError> {
-        let state = self.sources.catalog.state();
+        let state = self.database.catalog.state();
         let mut failures = self.erase_users(&state, self.due_users(&state))?;
         let accounts = state.table(AUTH_DATABASE, ACCOUNTS).ok();
         if accounts.and_then(|table| table.indexes.get("deleted_at")).is_some_and(|index| index.ready) {
@@ -142,7 +144,7 @@ impl Eraser {
             if ids.is_empty() {
                 return Ok(failures);
             }
-            let erased = self.erase_data(&self.sources.catalog.state(), ids, &mut failures)?;
+            let erased = self.erase_data(&self.database.catalog.state(), ids, &mut failures)?;
             let count = erased.len();
             let delete = "(ids, due) => r.table('accounts').getAll(r.args(ids))\
                           .replace(row => r.branch(row('deleted_at').default(due).lt(due), null, row), {ignoreWriteHook: true})";
@@ -153,8 +155,8 @@ impl Eraser {
         }
     }
 
-    /// Deletes the rows that these uids own, and the keys that act for them. Returns the uids for which that is done, and
-    /// adds an error for each other one.
+    /// Deletes the rows that these uids own with their copies, and the keys that act for them. Returns the uids for which
+    /// that is done, and adds an error for each other one.
     fn erase_data(
         &self,
         state: &State,
@@ -163,13 +165,17 @@ impl Eraser {
     ) -> Result<Vec<Datum>, ReqlError> {
         let mut erased = Vec::new();
         for uid in uids {
-            match self.cancel.scope(|| erase_owned(&self.sources, state, &uid, |_| true)) {
+            match self.cancel.scope(|| erase_owned(&self.database.sources, state, &uid, |_| true)) {
                 Ok(()) => erased.push(Datum::String(uid)),
                 Err(error) if self.cancel.is_cancelled() => return Err(error),
                 Err(error) => failures.push(error),
             }
         }
-        if !erased.is_empty() && state.table(AUTH_DATABASE, KEYS).is_ok() {
+        if erased.is_empty() {
+            return Ok(erased);
+        }
+        erase_copies(&self.database, &self.cancel)?;
+        if state.table(AUTH_DATABASE, KEYS).is_ok() {
             let delete = "uids => r.table('keys').filter(key => uids.contains(key('auth')('uid'))).delete()";
             self.query(delete, &[Datum::array(erased.iter().cloned())])?;
         }
@@ -177,8 +183,6 @@ impl Eraser {
     }
 
     fn query(&self, function: &str, arguments: &[Datum]) -> Result<Datum, ReqlError> {
-        let executor = self.sources.executor.get().and_then(Weak::upgrade);
-        let executor = executor.ok_or_else(|| ReqlError::op_failed("The database is closed."))?;
-        run_here(&executor, self.sources.engine.as_ref(), function, arguments, &self.cancel)
+        run_here(&self.database.executor, self.database.engine.as_ref(), function, arguments, &self.cancel)
     }
 }

@@ -4,6 +4,7 @@ mod account_auth;
 mod api_key;
 mod bearer;
 mod disconnection;
+mod erased_copies;
 mod erasure;
 mod lease;
 mod owned_rows;

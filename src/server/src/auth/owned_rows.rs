@@ -29,9 +29,8 @@ pub(super) fn erase_owned(
     // A view follows its tables.
     let tables = state.tables().filter(|table| table.view.is_none() && includes(table));
     let owned = tables.filter_map(|table| {
-        let owner = |table: &Arc<Table>| table.rules.as_ref()?.rules.owner.clone();
         Some(OwnedRows {
-            owner: state.origin_of(table).and_then(owner).or_else(|| owner(table))?,
+            owner: owner_field(state, table)?.clone(),
             table: Arc::clone(table),
             uid: uid.clone(),
             deleted_at_ms: state.user(uid).and_then(|user| user.deleted_at_ms),
@@ -51,6 +50,12 @@ pub(super) fn erase_owned(
         delete_in_rounds(sources, referenced)?;
     }
     outcome
+}
+
+/// The field that names the owners of a table's rows. Deleted rows have that of their table.
+pub(super) fn owner_field<'a>(state: &'a State, table: &'a Table) -> Option<&'a RuleField> {
+    let owner = |table: &'a Table| table.rules.as_ref()?.rules.owner.as_ref();
+    state.origin_of(table).and_then(|origin| owner(origin)).or_else(|| owner(table))
 }
 
 /// Deletes all rows in one statement, so they may refer to each other in chains and cycles.

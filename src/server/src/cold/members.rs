@@ -1,20 +1,23 @@
-//! What the leader asks the other members: whether they reach a storage, and which files they may still read.
+//! What the leader asks the other members: whether they reach a storage, which files they have, and which they may still read.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use photondb_base::TableId;
+use photondb_base::{TableId, TreeId};
 use photondb_catalog::{ServerId, State};
 use photondb_datum::Datum;
 use photondb_storage::StorageError;
 use photondb_storage::cold::oldest_generation;
-use photondb_table::cold::{ColdError, StorageDefinition};
+use photondb_table::cold::{ColdError, Depth, Ledger, StorageDefinition};
 use uuid::Uuid;
 
 use super::storages::Reach;
 use super::{ColdTier, TierError};
 
 const GENERATION_REPORT: &str = "cold_generation";
+const FILES_REPORT: &str = "cold_files";
+/// Number of files about which a member is asked at once. It has to answer within two seconds.
+const FILES_PER_QUESTION: usize = 32;
 const PROBE_REPORT: &str = "cold_probe";
 /// A member may not have applied the definition of a storage yet, so it is asked several times.
 const PROBE_ATTEMPTS: usize = 3;
@@ -30,13 +33,24 @@ pub(super) struct ProbeResult {
     pub(super) reach: Reach,
 }
 
+/// Which other members have a file.
+#[derive(Default)]
+pub(super) struct Holders {
+    pub(super) known: Vec<ServerId>,
+    /// Those that have not answered.
+    pub(super) possible: Vec<ServerId>,
+}
+
 type Answer = fn(&ColdTier, &Datum) -> Result<Datum, TierError>;
 
 impl ColdTier {
     /// Makes this process answer the questions of its leader.
     pub(crate) fn answer_leader(self: &Arc<Self>) {
-        let answers: [(_, Answer); 2] =
-            [(GENERATION_REPORT, Self::own_generation), (PROBE_REPORT, Self::read_probe)];
+        let answers: [(_, Answer); 3] = [
+            (GENERATION_REPORT, Self::own_generation),
+            (PROBE_REPORT, Self::read_probe),
+            (FILES_REPORT, Self::own_files),
+        ];
         for (name, answer) in answers {
             let tier = Arc::downgrade(self);
             let report = move |question: &Datum| {
@@ -65,21 +79,71 @@ impl ColdTier {
         self.engine.is_replicated() && state.members().is_empty()
     }
 
+    pub(super) fn check_members(&self, state: &State) -> Result<(), ColdError> {
+        if self.lacks_members(state) {
+            return Err(ColdError("The new leader does not know the other servers yet.".into()));
+        }
+        Ok(())
+    }
+
     fn own_generation(&self, _question: &Datum) -> Result<Datum, TierError> {
+        if let Some(reason) = self.ownership.refusal() {
+            return Err(ColdError(reason).into());
+        }
         Ok(Datum::Number(oldest_generation(self.engine.snapshot().as_ref())? as f64))
     }
 
     /// The lowest generation of any snapshot in the cluster. A member that does not answer keeps all files, because an
-    /// emergency repair may continue with its data.
+    /// emergency repair may continue with its data. So does a server whose directory is a copy.
     pub(super) fn oldest_generation(&self) -> Result<u64, StorageError> {
         let state = self.catalog.state();
-        if self.lacks_members(&state) {
+        if self.lacks_members(&state) || self.ownership.refusal().is_some() {
             return Ok(0);
         }
         let own = oldest_generation(self.engine.snapshot().as_ref())?;
-        let others = self.ask(&state, GENERATION_REPORT, &Datum::Null).into_iter();
-        let generations = others.map(|(_, answer)| answer.and_then(|answer| answer.as_number()));
+        let others = self.ask(&state, GENERATION_REPORT, &Datum::Null);
+        *self.deletion_refusal.lock() = others.iter().find_map(|(id, answer)| {
+            Some(format!("Server `{}`: {}", state.member(*id)?.name, answer.as_ref()?.as_str()?))
+        });
+        let generations = others.into_iter().map(|(_, answer)| answer.and_then(|answer| answer.as_number()));
         Ok(generations.map(|generation| generation.unwrap_or(0.0) as u64).fold(own, u64::min))
+    }
+
+    /// For each file in a question, whether this server can open it.
+    fn own_files(&self, question: &Datum) -> Result<Datum, TierError> {
+        let snapshot = self.engine.snapshot();
+        let tree = question.get("tree").and_then(|tree| tree.as_number()).unwrap_or_default();
+        let files = question.get("files").unwrap_or(Datum::Null);
+        let mut answers = Vec::new();
+        for number in files.as_array().into_iter().flatten().filter_map(|number| number.as_number()) {
+            let record = Ledger(TreeId(tree as u64)).live_file(snapshot.as_ref(), number as u32)?;
+            let record = record.ok_or_else(|| ColdError("the server does not know the file yet".into()))?;
+            let store = self.storages()?.named(snapshot.as_ref(), &record.storage)?;
+            answers.push(Datum::Bool(store.verify(&record.file, Depth::Footer)?.is_none()));
+        }
+        Ok(Datum::array(answers))
+    }
+
+    /// The holders of each of some files of a tree.
+    pub(super) fn holders(&self, state: &State, tree: TreeId, files: &[u32]) -> Vec<Holders> {
+        let mut all = Vec::new();
+        for files in files.chunks(FILES_PER_QUESTION) {
+            let numbers = Datum::array(files.iter().map(|number| Datum::from(*number)));
+            let question = Datum::object([("tree", Datum::Number(tree.0 as f64)), ("files", numbers)]);
+            let mut holders: Vec<Holders> = files.iter().map(|_| Holders::default()).collect();
+            for (server, answer) in self.ask(state, FILES_REPORT, &question) {
+                let mut answers = answer.iter().filter_map(Datum::as_array).flatten();
+                for holders in &mut holders {
+                    match answers.next().and_then(|answer| answer.as_bool()) {
+                        Some(true) => holders.known.push(server),
+                        Some(false) => {}
+                        None => holders.possible.push(server),
+                    }
+                }
+            }
+            all.append(&mut holders);
+        }
+        all
     }
 
     fn read_probe(&self, question: &Datum) -> Result<Datum, TierError> {
@@ -137,9 +201,7 @@ impl ColdTier {
     ) -> Result<(), ColdError> {
         let ready = state.members().iter().filter(|member| member.is_ready && member.id != state.server().id);
         let ready: Vec<ServerId> = ready.map(|member| member.id).collect();
-        if self.lacks_members(state) {
-            return Err(ColdError("The new leader does not know the other servers yet.".into()));
-        }
+        self.check_members(state)?;
         if ready.is_empty() && state.members().iter().filter(|member| member.votes).count() <= 1 {
             return Ok(());
         }

@@ -1,11 +1,14 @@
 //! The cold tier of an open database: flushes, compactions, storages, and the thread that follows the policies.
 
 mod members;
+mod ownership;
+mod repair;
 mod setup;
 mod storages;
+mod verification;
 mod worker;
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -21,9 +24,12 @@ use thiserror::Error;
 use uuid::Uuid;
 
 use self::members::SharedStorage;
+use self::ownership::Ownership;
 pub(crate) use self::setup::prepare;
 pub use self::setup::{attach, install, withhold};
+pub use self::storages::StorageHealth;
 pub(crate) use self::worker::Worker;
+use crate::database::Place;
 use crate::process::ProcessState;
 
 /// Interval at which a request that waits for other work on its table checks whether it is cancelled.
@@ -105,6 +111,11 @@ pub struct ColdTier {
     shared: Mutex<HashMap<Text, SharedStorage>>,
     /// Why the last background work on a tree has failed.
     problems: Mutex<HashMap<TreeId, String>>,
+    /// The files that were found to be missing or damaged, by tree and number.
+    lost: Mutex<BTreeMap<(TreeId, u32), ColdError>>,
+    ownership: Ownership,
+    /// Why another member has refused the last deletion of files.
+    deletion_refusal: Mutex<Option<String>>,
 }
 
 /// The right to work on the files of a tree.
@@ -124,6 +135,7 @@ impl ColdTier {
         shards: &Arc<dyn Shards>,
         clock: &Arc<dyn Clock>,
         process: &Arc<ProcessState>,
+        place: &Place,
     ) -> Arc<Self> {
         Arc::new(Self {
             engine: Arc::clone(engine),
@@ -137,6 +149,9 @@ impl ColdTier {
             released: Condvar::new(),
             shared: Mutex::default(),
             problems: Mutex::default(),
+            lost: Mutex::default(),
+            ownership: Ownership::determine(place, engine.snapshot().as_ref(), &catalog.state()),
+            deletion_refusal: Mutex::default(),
         })
     }
 
@@ -158,6 +173,25 @@ impl ColdTier {
     /// checked the permissions.
     pub fn compact(&self, table: TableId, cancel: &Cancel) -> Result<Moved, TierError> {
         self.on_request(table, cancel, |mover, target| mover.compact(target))
+    }
+
+    /// Rewrites the files of a table that contain deleted or replaced rows.
+    pub(crate) fn remove_dead_rows(&self, table: &Table, cancel: &Cancel) -> Result<(), TierError> {
+        // Without a policy, all files are on their way out.
+        if !table.is_tiered || table.cold.is_none() {
+            return Ok(());
+        }
+        let is_cancelled = || cancel.is_cancelled();
+        // A running flush may have read rows that are deleted by now.
+        let turn = self.wait_for_turn(table.tree, cancel)?;
+        let has_dead_rows = self.files(table.tree, &is_cancelled)?.has_dead_rows()?;
+        drop(turn);
+        if has_dead_rows {
+            self.on_request(table.id, cancel, |mover, target| {
+                mover.remove_dead_rows(target).map(|()| Moved::default())
+            })?;
+        }
+        Ok(())
     }
 
     /// Where the documents of any table are.

@@ -15,7 +15,7 @@ use crate::database::Place;
 /// The default storage root, in the data directory.
 const DEFAULT_ROOT: &str = "storage";
 /// The file in the data directory with the last storage root that was given, for commands that open it without a server.
-const ROOT_FILE: &str = "storage-root";
+pub(super) const ROOT_FILE: &str = "storage-root";
 
 static INSTALLED: OnceLock<(Arc<dyn ColdStores>, Option<PathBuf>)> = OnceLock::new();
 

@@ -12,8 +12,9 @@ use photondb_base::{Cancel, TableId, TreeId};
 use photondb_catalog::{CatalogError, Principal, State, StateObserver, Table};
 use photondb_datum::Datum;
 use photondb_table::TableError;
-use photondb_table::cold::{FlushPolicy, Ledger, Mover, Target};
+use photondb_table::cold::{Files, FlushPolicy, Ledger, Mover, Target};
 
+use super::verification::{Survey, summary};
 use super::{ColdTier, TierError};
 use crate::issues::Issue;
 
@@ -42,6 +43,7 @@ struct Schedule {
     skipped: u64,
     /// When the last failure happened, and the pause after it.
     failure: Option<(Instant, Duration)>,
+    survey: Survey,
 }
 
 impl Worker {
@@ -132,6 +134,7 @@ impl ColdTier {
         trees.extend(state.tiered_tables().map(|table| (table.tree, Some(table.id))));
         schedules.retain(|tree, _| trees.contains_key(tree));
         self.problems.lock().retain(|tree, _| trees.contains_key(tree));
+        self.lost.lock().retain(|(tree, _), _| trees.contains_key(tree));
         for (&tree, &table) in
             trees.iter().take_while(|_| !stopping.is_cancelled() && !self.lacks_members(&state))
         {
@@ -180,6 +183,17 @@ impl ColdTier {
             }
             return Ok(());
         };
+        let moved = self.follow_policy(&state, table, files, schedule);
+        self.watch_files(tree, &mut schedule.survey).and(moved)
+    }
+
+    fn follow_policy(
+        &self,
+        state: &State,
+        table: &Table,
+        files: Files<'_>,
+        schedule: &mut Schedule,
+    ) -> Result<(), TierError> {
         let mover = self.mover(table, files)?;
         let Some(policy) = table.flush_policy() else {
             mover.recall(|| {
@@ -192,21 +206,26 @@ impl ColdTier {
             return Ok(());
         };
         // Each part runs even if another one fails.
-        let moved = self.with_target(&state, table, |target| {
+        let moved = self.with_target(state, table, |target| {
             Ok(schedule.flush_if_due(policy, &mover, target).and(mover.review(target))?)
         });
         let deleted = self.delete_retired(files);
-        files.storages.repeat_failed_read(self.engine.snapshot().as_ref(), tree)?;
         moved.and(deleted.map_err(Into::into))
     }
 
     /// Why the files of a table cannot be written, read or deleted.
     pub(crate) fn problem(&self, table: &Table) -> Option<String> {
         let missing = self.storages().err().filter(|_| table.is_tiered && table.cold.is_some());
-        missing.map(|error| error.to_string()).or_else(|| self.problems.lock().get(&table.tree).cloned())
+        let missing = missing.map(|error| error.to_string());
+        missing.or_else(|| self.loss(table)).or_else(|| self.problems.lock().get(&table.tree).cloned())
     }
 
-    /// An issue for each table with a problem, and one for dropped tables.
+    fn loss(&self, table: &Table) -> Option<String> {
+        let losses = self.known_losses(table.tree);
+        losses.first().map(|(_, first)| summary(first, losses.len()))
+    }
+
+    /// An issue for each table with a problem, one for dropped tables, and one if no files may be deleted.
     pub(crate) fn issues(&self) -> Vec<Issue> {
         let issue = |description, info| Issue { kind: "cold_storage", is_critical: false, description, info };
         let state = self.catalog.state();
@@ -214,16 +233,33 @@ impl ColdTier {
         let mut issues = Vec::new();
         for table in state.tiered_tables() {
             of_dropped.remove(&table.tree);
-            let Some(reason) = self.problem(table) else { continue };
+            let loss = self.loss(table);
+            let is_critical = loss.is_some();
+            let Some(reason) = loss.or_else(|| self.problem(table)) else { continue };
             let database = state.database_name(table);
-            let description = format!(
-                "The cold files of table `{database}.{}` cannot be written, read or deleted: {}. Flushes wait, and queries that need cold documents may fail. Repair the storage or its settings. The server then continues automatically.",
-                table.name,
-                reason.trim_end_matches('.')
-            );
+            let name = format!("{database}.{}", table.name);
+            let description = if is_critical {
+                format!(
+                    "Table `{name}` has lost cold files. {reason} Full backups, and queries that need their documents, fail. Put the files back. If they are lost for good, reconfigure the table with `emergency_repair: \"unsafe_rollback_or_erase\"`."
+                )
+            } else {
+                format!(
+                    "The cold files of table `{name}` cannot be written, read or deleted: {}. Flushes wait, and queries that need cold documents may fail. Repair the storage or its settings. The server then continues automatically.",
+                    reason.trim_end_matches('.')
+                )
+            };
             let names = [("db", database), ("reason", reason.into()), ("table", table.name.clone())];
-            issues.push(issue(description, names.map(|(key, text)| (key, Datum::String(text))).into()));
+            let info = names.map(|(key, text)| (key, Datum::String(text))).into();
+            issues.push(Issue { is_critical, ..issue(description, info) });
         }
+        issues.extend(self.ownership.refusal().or_else(|| self.deletion_refusal.lock().clone()).map(
+            |reason| Issue {
+                kind: "copied_directory",
+                is_critical: false,
+                description: format!("No cold files are deleted, not even those with erased rows. {reason}"),
+                info: vec![("reason", Datum::string(reason))],
+            },
+        ));
         issues.extend(of_dropped.into_values().min().map(|reason| {
             let description = format!(
                 "The cold files of a dropped table cannot be deleted: {}. Repair the storage. If it is gone for good, change it to an empty directory.",

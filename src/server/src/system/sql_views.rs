@@ -1,5 +1,7 @@
 //! Views of SQL store their queries as text, which only SQL can rewrite. So ReQL cannot rename what they read.
 
+use std::sync::Arc;
+
 use photondb_catalog::{Database, State, Table};
 use photondb_datum::Text;
 use photondb_reql::ReqlError;
@@ -55,6 +57,18 @@ fn find_reader(state: &State, database: &Text, is_wanted: impl Fn(&str) -> bool)
     let reads = |query: Text| named_tables(&query, database).any(|name| is_wanted(&name));
     let view = state.tables().find(|view| view.sql_view_query().is_some_and(reads))?;
     Some(format!("{}.{}", state.database_name(view), view.name))
+}
+
+/// The tables that a view of SQL names.
+pub(crate) fn tables_read_by<'a>(state: &'a State, view: &Table) -> Vec<&'a Arc<Table>> {
+    let Some(query) = view.sql_view_query() else { return Vec::new() };
+    let mut tables = Vec::new();
+    for database in state.databases() {
+        tables.extend(
+            named_tables(&query, &database.name).filter_map(|name| state.table_in(database, &name).ok()),
+        );
+    }
+    tables
 }
 
 /// The names after `"database".` in a stored query. Such a text within a string counts too, which errs on the safe side.

@@ -14,6 +14,9 @@ pub fn reql_error(error: &ReqlError) -> Error {
         Reason::Conflict => conflict().with_detail(&error.message),
         Reason::Dropped(Entity::Table) => Error::new(state, "a table of the statement was dropped"),
         Reason::ReadOnly => Error::new(state, "a materialized view cannot be changed"),
+        Reason::DiskFull => Error::new(state, &error.message).with_hint(
+            "Delete rows, or drop tables. USER and SHARED tables keep their deleted rows, and free that space only after ALTER TABLE … SET DELETED_RETENTION_HOURS 0.",
+        ),
         _ => Error::new(state, &error.message),
     };
     converted.because(error.reason)

@@ -1,14 +1,11 @@
 //! Servers that fill a small file system, and leave that state by deleting.
 
-use std::io::{BufRead, BufReader};
-use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
 use std::thread;
 use std::time::{Duration, Instant};
 
 use photondb_reql::encode;
 use photondb_reql::text::TextQuery;
-use photondb_test_support::{Cluster, Connection, Server, ServerOptions};
+use photondb_test_support::{Cluster, Connection, Server, ServerOptions, Volumes};
 use serde_json::Value;
 
 /// Far longer than any step takes.
@@ -17,42 +14,6 @@ const SIZE_MB: u64 = 32;
 const BATCH_ROWS: u64 = 200;
 const DOCUMENT_BYTES: u64 = 1500;
 const SMALL_CACHE: [&str; 2] = ["--cache-size", "16"];
-
-/// Small file systems in memory. They are mounted in a namespace, which needs no privileges and ends with its process.
-struct Volumes {
-    holder: Child,
-    /// The folder that contains them, as seen from outside the namespace.
-    folder: PathBuf,
-    _empty: tempfile::TempDir,
-}
-
-impl Volumes {
-    fn mount(names: &[&str]) -> Self {
-        let empty = tempfile::tempdir().expect("a folder");
-        let script = format!(
-            r#"for name; do mkdir "$name" && mount -t tmpfs -o size={SIZE_MB}m none "$name" || exit; done; echo ready; cat"#
-        );
-        let mut command = Command::new("unshare");
-        command
-            .args(["--map-root-user", "--mount", "sh", "-c", &script, "sh"])
-            .args(names)
-            .current_dir(empty.path());
-        let mut holder =
-            command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().expect("`unshare` starts");
-        let output = BufReader::new(holder.stdout.take().expect("is piped"));
-        let folder = Path::new("/proc").join(holder.id().to_string()).join("cwd");
-        let volumes = Self { holder, folder, _empty: empty };
-        assert!(output.lines().next().is_some(), "this test needs Linux with user namespaces");
-        volumes
-    }
-}
-
-impl Drop for Volumes {
-    fn drop(&mut self) {
-        // This closes its input, at whose end it exits.
-        self.holder.wait().ok();
-    }
-}
 
 fn ask(connection: &mut Connection, text: &str) -> Result<Value, String> {
     let query = TextQuery::parse(text).unwrap_or_else(|error| panic!("{}", error.render(text)));
@@ -108,7 +69,7 @@ fn create(connection: &mut Connection, table: &str) {
 #[test]
 #[ignore = "needs user namespaces"]
 fn deletions_drops_and_expiry_free_a_full_disk() {
-    let volumes = Volumes::mount(&["data"]);
+    let volumes = Volumes::mount(&["data"], SIZE_MB).expect("user namespaces");
     let options =
         ServerOptions { arguments: SMALL_CACHE.map(str::to_owned).into(), ..ServerOptions::default() };
     let start = || Server::start_with(&volumes.folder.join("data"), &options).expect("a server");
@@ -147,7 +108,7 @@ fn deletions_drops_and_expiry_free_a_full_disk() {
 #[test]
 #[ignore = "needs user namespaces"]
 fn deletions_free_the_disks_of_a_cluster() {
-    let volumes = Volumes::mount(&["ann", "bob", "eve"]);
+    let volumes = Volumes::mount(&["ann", "bob", "eve"], SIZE_MB).expect("user namespaces");
     let cluster = Cluster::start(&volumes.folder, None, &SMALL_CACHE, |_| {}).expect("a cluster");
     let connection =
         &mut cluster.members[1].server.as_ref().expect("it runs").connect().expect("a connection");

@@ -73,6 +73,15 @@ class ObjectStores(ServerTest):
         mock.objects[name] = content
         self.assertEqual(self.sql(TOTAL), [(5050, 32000)])
 
+    def test_another_endpoint_needs_the_files(self):
+        mock = self.prepare(GoogleMock(self))
+        self.sql("FLUSH TABLE notes")
+        other = GoogleMock(self)
+        statement = f"ALTER STORAGE remote SET ENDPOINT '{other.credentials['endpoint']}'"
+        self.refused(statement, "must be copied")
+        other.objects.update(mock.objects)
+        self.sql(statement)
+
 
 class ProxyRequest(http.server.BaseHTTPRequestHandler):
     def do_PUT(self):

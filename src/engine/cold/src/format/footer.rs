@@ -83,8 +83,11 @@ impl Footer {
     /// The row group that contains a row, and all of its rows.
     pub(crate) fn group_of(&self, row: u32) -> Result<(usize, Range<u32>), FileError> {
         let group = self.group_ends.partition_point(|end| *end <= row);
-        let end = *self.group_ends.get(group).ok_or(FileError::NoRow(row))?;
-        Ok((group, end - self.metadata.row_group(group).num_rows() as u32..end))
+        if group < self.group_ends.len() {
+            Ok((group, self.rows_of(group)))
+        } else {
+            Err(FileError::NoRow(row))
+        }
     }
 
     /// Whether a column chunk alone has the exact values of its field.
@@ -98,10 +101,32 @@ impl Footer {
 
     /// Verifies and decodes the bytes of a column chunk.
     pub(crate) fn decode_chunk(&self, group: usize, column: usize, bytes: Bytes) -> Result<Cells, FileError> {
-        if chunk_checksum(&bytes) != self.manifest.groups[group].checksums[column] {
+        if !self.is_intact(group, column, &bytes) {
             return Err(FileError::Damaged);
         }
         Ok(Cells::read(self.metadata.row_group(group).column(column), bytes)?)
+    }
+
+    /// The rows of each group that has a damaged chunk in the content of the file.
+    pub(crate) fn damaged_rows(&self, content: &[u8]) -> Vec<Range<u32>> {
+        let is_intact = |group, column| {
+            content
+                .get(self.chunk_range(group, column))
+                .is_some_and(|bytes| self.is_intact(group, column, bytes))
+        };
+        (0..self.group_ends.len())
+            .filter(|group| !(0..self.schema().column_count()).all(|column| is_intact(*group, column)))
+            .map(|group| self.rows_of(group))
+            .collect()
+    }
+
+    fn is_intact(&self, group: usize, column: usize, bytes: &[u8]) -> bool {
+        chunk_checksum(bytes) == self.manifest.groups[group].checksums[column]
+    }
+
+    fn rows_of(&self, group: usize) -> Range<u32> {
+        let end = self.group_ends[group];
+        end - self.metadata.row_group(group).num_rows() as u32..end
     }
 
     pub(crate) fn memory_bytes(&self) -> usize {

@@ -11,10 +11,11 @@ use std::ops::Range;
 use std::path::Path;
 
 use bytes::Bytes;
-use photondb_table::cold::{ColdError, StorageDefinition, StorageKind};
+use photondb_table::cold::{ColdError, StorageDefinition, StorageKind, StoreLocation};
 
 use self::bucket::Bucket;
 pub use self::credentials::Credentials;
+use self::credentials::Setting;
 use self::directory::Directory;
 pub use self::directory::directory_below;
 use self::location::Location;
@@ -45,6 +46,19 @@ pub(crate) fn open(
         StorageKind::Filesystem => Box::new(Directory::new(directory_below(root, definition.base())?)),
         _ => Box::new(Bucket::new(definition.base(), credentials)?),
     })
+}
+
+/// Where the files of a definition are.
+pub(crate) fn location(
+    definition: &StorageDefinition,
+    root: Option<&Path>,
+) -> Result<StoreLocation, ColdError> {
+    if definition.kind == StorageKind::Filesystem {
+        return directory_below(root, definition.base()).map(StoreLocation::Directory);
+    }
+    let credentials = credentials_of(definition)?;
+    let service = [Setting::Endpoint, Setting::AccountName].map(|setting| credentials.get(setting));
+    Ok(StoreLocation::Service(format!("{} {} {service:?}", definition.kind.name(), definition.base())))
 }
 
 /// The checks from which stored definitions are exempt, because their files must stay readable.

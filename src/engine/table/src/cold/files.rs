@@ -1,17 +1,23 @@
 //! The end of cold files: counting their dead rows, retiring them, and deleting them.
 
+use std::collections::BTreeMap;
+use std::ops::Bound;
+
 use bytes::Bytes;
 use photondb_datum::Text;
-use photondb_storage::cold::{COLD_FILES, next_generation};
+use photondb_storage::cold::{COLD_FILES, ColdPlace, next_generation};
 use photondb_storage::stub::first_keys;
 use photondb_storage::{Batch, Direction, Engine, KeyRange, LogPosition, Purpose, StorageError};
 
 use super::ledger::{FileRecord, Kind, Summary, damaged, file_number};
-use super::{Ledger, Storages};
+use super::{Ledger, Loss, Storages};
 use crate::error::TableError;
 
 /// Number of documents or entries that one batch changes.
 pub(crate) const STEP_ROWS: usize = 512;
+
+/// The missing and damaged files of a table, by their numbers.
+pub type Losses = BTreeMap<u32, Loss>;
 
 /// The files of a table, which may have been dropped. Only one thread at a time may work on them.
 #[derive(Clone, Copy)]
@@ -73,7 +79,7 @@ impl Files<'_> {
     }
 
     /// Subtracts the rows that have lost their stubs. Their files become pending, or are retired if they have no others.
-    pub(crate) fn subtract_dead_rows(&self) -> Result<(), TableError> {
+    pub fn subtract_dead_rows(&self) -> Result<(), TableError> {
         let mut start = Bytes::new();
         loop {
             let keys = self.keys(Kind::Dead, &start)?;
@@ -95,6 +101,39 @@ impl Files<'_> {
             self.commit(batch)?;
             empty.into_iter().try_for_each(|record| self.retire(record))?;
         }
+    }
+
+    /// Up to `count` keys of lost documents, in order and beginning at `start`.
+    pub fn lost_keys(
+        &self,
+        losses: &Losses,
+        start: Bound<Bytes>,
+        count: usize,
+    ) -> Result<Vec<Bytes>, TableError> {
+        let is_lost = |place: ColdPlace| losses.get(&place.file).is_some_and(|loss| loss.includes(place.row));
+        let rest = KeyRange::new(start, Bound::Unbounded);
+        let mut cursor = self.engine.snapshot().range(self.ledger.0, rest, Direction::Forward);
+        let mut keys = Vec::new();
+        while keys.len() < count
+            && let Some((key, stored)) = cursor.next()?
+        {
+            self.check_cancelled()?;
+            if ColdPlace::of(&stored).is_some_and(is_lost) {
+                // A copy, because a slice would keep the whole page in memory.
+                keys.push(Bytes::copy_from_slice(&key));
+            }
+        }
+        Ok(keys)
+    }
+
+    /// Whether a file that is not retired has rows that were deleted or replaced.
+    pub fn has_dead_rows(&self) -> Result<bool, TableError> {
+        let mut found = self.count(Kind::Dead)? > 0;
+        self.for_each(Kind::Class, |record| {
+            found |= record.live_rows < record.rows;
+            Ok(())
+        })?;
+        Ok(found)
     }
 
     /// Queues a file for deletion. The newest snapshot must have no stub for it.

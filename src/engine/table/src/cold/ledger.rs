@@ -63,7 +63,8 @@ pub(crate) struct Summary {
 /// What is known about a file.
 #[derive(Clone, Debug)]
 pub struct FileRecord {
-    pub(crate) number: u32,
+    /// Its number among the files of its table.
+    pub number: u32,
     /// The name of its storage.
     pub storage: Text,
     /// The file. Its size is 0 until it is written.
@@ -113,25 +114,41 @@ impl Ledger {
         })
     }
 
-    /// The newest completely written file in a storage. With `is_live`, one that documents refer to.
-    pub fn file_in(
-        self,
-        snapshot: &dyn Snapshot,
-        storage: &str,
-        is_live: bool,
-    ) -> Result<Option<FileRecord>> {
-        let mut cursor =
-            snapshot.range(COLD_FILES, KeyRange::prefix(self.key(Kind::File, &[])), Direction::Backward);
-        while let Some((key, value)) = cursor.next()? {
-            let record = FileRecord::decode(file_number(&key), value).ok_or_else(damaged)?;
-            if record.storage.as_str() == storage
-                && record.file.bytes > 0
-                && (!is_live || record.live_rows > 0)
-            {
-                return Ok(Some(record));
+    /// Whether a storage has a completely written file, even a retired one.
+    pub fn has_files_in(self, snapshot: &dyn Snapshot, storage: &str) -> Result<bool> {
+        for record in self.records(snapshot, 0) {
+            let record = record?;
+            if record.storage.as_str() == storage && record.file.bytes > 0 {
+                return Ok(true);
             }
         }
-        Ok(None)
+        Ok(false)
+    }
+
+    /// The files that documents refer to, from a number on. Holds the snapshot.
+    pub fn live_files(
+        self,
+        snapshot: &dyn Snapshot,
+        first: u32,
+    ) -> impl Iterator<Item = Result<FileRecord>> + use<> {
+        self.records(snapshot, first)
+            .filter(|record| !record.as_ref().is_ok_and(|record| record.live_rows == 0))
+    }
+
+    /// A file, if documents refer to it.
+    pub fn live_file(self, snapshot: &dyn Snapshot, number: u32) -> Result<Option<FileRecord>> {
+        Ok(self.find_file(snapshot, number)?.filter(|record| record.live_rows > 0))
+    }
+
+    fn records(
+        self,
+        snapshot: &dyn Snapshot,
+        first: u32,
+    ) -> impl Iterator<Item = Result<FileRecord>> + use<> {
+        self.entries(snapshot, Kind::File, &first.to_be_bytes()).map(|entry| {
+            let (key, value) = entry?;
+            FileRecord::decode(file_number(&key), value).ok_or_else(damaged)
+        })
     }
 
     /// Whether it has files that are not retired. A fork does not record this read.
@@ -181,7 +198,7 @@ impl Ledger {
     }
 
     /// Notes that a stub is replaced or deleted.
-    pub(crate) fn note_dead(self, batch: &mut Batch, place: ColdPlace) {
+    pub fn note_dead(self, batch: &mut Batch, place: ColdPlace) {
         self.put(batch, Kind::Dead, [place.file, place.row].map(u32::to_be_bytes).as_flattened(), &[]);
     }
 
@@ -256,7 +273,7 @@ impl Ledger {
         batch.put(COLD_FILES, self.summary_key(), packed::encode(&record));
     }
 
-    pub(crate) fn find_file(self, snapshot: &dyn Snapshot, number: u32) -> Result<Option<FileRecord>> {
+    fn find_file(self, snapshot: &dyn Snapshot, number: u32) -> Result<Option<FileRecord>> {
         let stored = snapshot.get(COLD_FILES, &self.key(Kind::File, &number.to_be_bytes()))?;
         stored.map(|stored| FileRecord::decode(number, stored).ok_or_else(damaged)).transpose()
     }

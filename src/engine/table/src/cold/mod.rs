@@ -8,9 +8,9 @@ mod store;
 mod template;
 
 pub use crate::local::{MovableTable, Moved, Mover, Target};
-pub use files::Files;
+pub use files::{Files, Losses};
 pub use ledger::{ColdTotals, FileRecord, Ledger};
 pub use settings::{FlushPolicy, LOCAL_STORAGE, StorageDefinition, StorageKind};
 pub use storages::{FindStorage, Storages};
-pub use store::{ColdError, ColdFile, ColdStore, ColdStores};
+pub use store::{ColdError, ColdFile, ColdStore, ColdStores, Depth, Loss, StoreLocation};
 pub use template::escape_name;

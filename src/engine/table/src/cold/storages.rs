@@ -167,10 +167,15 @@ impl Storages {
         constant.into_iter().map(|column| column.or_else(|| stored.next()).ok_or_else(damaged)).collect()
     }
 
+    /// The file of the last read of a tree that has failed.
+    pub fn failed_file(&self, tree: TreeId) -> Option<u32> {
+        self.failed_reads.lock().get(&tree).map(|(file, _)| *file)
+    }
+
     /// Repeats the last read of a tree that has failed, unless its file is no longer used.
     pub fn repeat_failed_read(&self, snapshot: &dyn Snapshot, tree: TreeId) -> Result<(), StorageError> {
         let Some((file, rows)) = self.failed_reads.lock().remove(&tree) else { return Ok(()) };
-        if Ledger(tree).find_file(snapshot, file)?.is_some_and(|record| record.live_rows > 0) {
+        if Ledger(tree).live_file(snapshot, file)?.is_some() {
             self.read(snapshot, tree, file, &rows)?;
         }
         Ok(())

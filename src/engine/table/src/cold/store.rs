@@ -1,6 +1,7 @@
 //! What the cold tier needs from a file format and from the places that keep the files.
 
-use std::path::Path;
+use std::ops::Range;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -26,6 +27,40 @@ pub struct ColdFile {
     pub bytes: u64,
     /// A checksum whose meaning the store decides.
     pub checksum: u128,
+}
+
+/// Where a store keeps its files, regardless of who accesses them.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum StoreLocation {
+    /// An absolute path.
+    Directory(PathBuf),
+    /// The service, the bucket and the prefix, in a form that is only for comparing.
+    Service(String),
+}
+
+/// How much of a file is verified.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Depth {
+    /// Its size and its metadata.
+    Footer,
+    /// All of it.
+    Content,
+}
+
+/// What a missing or damaged file lacks.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Loss {
+    /// Names the file and its condition.
+    pub reason: ColdError,
+    /// The rows that cannot be read, if others can.
+    pub rows: Option<Vec<Range<u32>>>,
+}
+
+impl Loss {
+    /// Whether a row cannot be read.
+    pub fn includes(&self, row: u32) -> bool {
+        self.rows.as_ref().is_none_or(|ranges| ranges.iter().any(|range| range.contains(&row)))
+    }
 }
 
 /// Opens storages.
@@ -60,6 +95,13 @@ pub trait ColdStore: Send + Sync {
         rows: &[u32],
         fields: &[&FieldPath],
     ) -> Result<Vec<ValueColumn<'static>>, ColdError>;
+
+    /// Reads a file past the caches, and returns `None` if it is intact. A storage that cannot be reached is an error, and
+    /// no loss.
+    fn verify(&self, file: &ColdFile, depth: Depth) -> Result<Option<Loss>, ColdError>;
+
+    /// Where its files are.
+    fn location(&self) -> &StoreLocation;
 
     /// Deletes a file or a probe, what an interrupted write of it has left, and directories that become empty. Succeeds if
     /// there is none.

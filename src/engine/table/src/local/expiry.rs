@@ -1,14 +1,15 @@
 //! Expiring documents: a hidden index by expiry time, and a thread that deletes expired documents
 //! with ordinary writes.
 
+use std::collections::BinaryHeap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
-use photondb_base::Clock;
-use photondb_datum::{Datum, Text, pseudo};
-use photondb_storage::{Direction, Durability, Engine, KeyRange};
+use photondb_base::{Clock, TreeId};
+use photondb_datum::{Datum, Text, packed, pseudo};
+use photondb_storage::{Direction, Durability, Engine, KeyRange, stub};
 
 use super::build::Builder;
 use super::entry::FoundEntry;
@@ -50,9 +51,17 @@ impl ExpiryRule {
     /// The expiry time as a number for the hidden index, given the value of the field. `None` if the
     /// document never expires.
     fn due(&self, time: &Datum) -> Option<u64> {
-        let time = time.as_object().filter(|_| time.is_time())?;
-        Some(ordered(pseudo::epoch_time(time) + self.after_seconds))
+        Some(ordered(seconds_of(time)? + self.after_seconds))
     }
+
+    /// The time in a document's field as an ordered number. Unlike expiry times, these are not rounded by a long delay.
+    fn start(&self, document: &Datum) -> Option<u64> {
+        seconds_of(&document.get(&self.field)?).map(ordered)
+    }
+}
+
+fn seconds_of(time: &Datum) -> Option<f64> {
+    time.as_object().filter(|_| time.is_time()).map(pseudo::epoch_time)
 }
 
 impl IndexFunction for ExpiryRule {
@@ -84,19 +93,32 @@ pub(crate) fn ordered(seconds: f64) -> u64 {
     if bits >> 63 == 0 { bits | 1 << 63 } else { !bits }
 }
 
-/// Deletes a document if it is still expired when its latch is held.
+/// Which documents are deleted.
+#[derive(Clone, Copy)]
+enum Cutoff {
+    /// Those that expire up to this time.
+    Due(u64),
+    /// Those whose [start](ExpiryRule::start) is not later.
+    Start(u64),
+}
+
+/// Deletes a document if it is still within the cutoff when its latch is held.
 struct DeleteDue {
     expiry: Arc<Expiry>,
-    now: u64,
+    cutoff: Cutoff,
 }
 
 impl WriteFunction for DeleteDue {
     fn new_row(&self, old: &Datum) -> Result<Datum, RowError> {
-        // If the table has another rule by now, nothing is deleted.
         let rule = &self.expiry.rule;
-        let due = || rule.due(&old.get(&rule.field)?);
-        let is_due = self.expiry.index.check_present().is_ok() && due().is_some_and(|due| due <= self.now);
-        Ok(if is_due { Datum::Null } else { old.clone() })
+        let is_due = match self.cutoff {
+            Cutoff::Due(now) => {
+                old.get(&rule.field).and_then(|time| rule.due(&time)).is_some_and(|due| due <= now)
+            }
+            Cutoff::Start(last) => rule.start(old).is_some_and(|start| start <= last),
+        };
+        // If the table has another rule by now, nothing is deleted.
+        Ok(if is_due && self.expiry.index.check_present().is_ok() { Datum::Null } else { old.clone() })
     }
 }
 
@@ -144,12 +166,6 @@ impl Expirer {
     fn sweep_table(&self, table: &Arc<OpenTable>, now: u64) -> Result<bool, TableError> {
         let state = table.state();
         let Some(expiry) = &state.expiry else { return Ok(false) };
-        let now = match state.table_type() {
-            Some(TableType::Stream { rows_max: Some(rows_max), .. }) => {
-                now.max(self.surplus_due(&expiry.index, rows_max)?)
-            }
-            _ => now,
-        };
         // Only the index of a rollup keeps the numbers of expired documents. As long as a restart would
         // build it again, from the documents that exist then, none may expire.
         let is_at_risk = |index: &Arc<OpenIndex>| {
@@ -157,6 +173,17 @@ impl Expirer {
         };
         if state.indexes.iter().any(is_at_risk) {
             return Ok(false);
+        }
+        if let Some(TableType::Stream { rows_max: Some(rows_max), .. }) = state.table_type() {
+            let surplus = self.surplus(state.layout.tree, expiry, rows_max)?;
+            if let Some(&(last, _)) = surplus.last() {
+                let keys = surplus.iter().filter_map(|(_, key)| keys::decode(key)).collect();
+                if self.delete(table, expiry, keys, Cutoff::Start(last))?
+                    && surplus.len() == EXPIRY_BATCH_ROWS_MAX
+                {
+                    return Ok(true);
+                }
+            }
         }
         // While the index is built, `due` does not include all documents, so always search the
         // tree.
@@ -169,14 +196,22 @@ impl Expirer {
         table.due.store(NEVER_DUE, Ordering::Release);
         let (keys, next) = self.due_keys(&expiry.index, now)?;
         table.due.fetch_min(next, Ordering::AcqRel);
-        if keys.is_empty() {
-            return Ok(false);
-        }
+        Ok(!keys.is_empty() && self.delete(table, expiry, keys, Cutoff::Due(now))? && next <= now)
+    }
+
+    /// Returns whether any document was deleted.
+    fn delete(
+        &self,
+        table: &Arc<OpenTable>,
+        expiry: &Arc<Expiry>,
+        keys: Vec<Datum>,
+        cutoff: Cutoff,
+    ) -> Result<bool, TableError> {
         let op = WriteOp {
             table: table.id,
             kind: WriteKind::Replace {
                 keys,
-                function: Arc::new(DeleteDue { expiry: expiry.clone(), now }),
+                function: Arc::new(DeleteDue { expiry: expiry.clone(), cutoff }),
                 verb: Verb::Delete,
             },
             durability: Some(Durability::Soft),
@@ -192,23 +227,37 @@ impl Expirer {
             let detail = table.may_be_quoted().then_some(error);
             tracing::warn!(table = %table.id, detail, "an expired document could not be deleted");
         }
-        Ok(next <= now && summary.deleted > 0)
+        Ok(summary.deleted > 0)
     }
 
-    /// The expiry time up to which documents must go early, so that `rows_max` remain. It covers one more than a batch at most.
-    fn surplus_due(&self, index: &OpenIndex, rows_max: u64) -> Result<u64, TableError> {
+    /// The starts and keys of a batch of the oldest documents, which must go early so that `rows_max` remain.
+    fn surplus(&self, tree: TreeId, expiry: &Expiry, rows_max: u64) -> Result<Vec<(u64, Bytes)>, TableError> {
+        let Expiry { index, rule } = expiry;
         if !index.ready.load(Ordering::Acquire) {
-            return Ok(0);
+            return Ok(Vec::new());
         }
         let snapshot = self.engine.snapshot();
         let surplus = snapshot.count(index.tree, &KeyRange::all())?.saturating_sub(rows_max);
+        let count = surplus.min(EXPIRY_BATCH_ROWS_MAX as u64) as usize;
         let mut cursor = snapshot.range(index.tree, KeyRange::all(), Direction::Forward);
-        let mut due = 0;
-        for _ in 0..surplus.min(EXPIRY_BATCH_ROWS_MAX as u64 + 1) {
-            let Some((key, value)) = cursor.next()? else { break };
-            due = FoundEntry::parse(key, &value).map_or(due, |entry| due_of(&entry.secondary()));
+        let mut oldest = BinaryHeap::new();
+        let mut last_due = None;
+        while let Some((key, value)) = cursor.next()? {
+            let Some(entry) = FoundEntry::parse(key, &value) else { continue };
+            let due = Some(due_of(&entry.secondary()));
+            // Entries with equal expiry times are in the order of their keys, so any of them may be the oldest.
+            if oldest.len() == count && due != last_due {
+                break;
+            }
+            last_due = due;
+            let key = entry.primary();
+            let document = stub::get(snapshot.as_ref(), tree, &key)?.map(packed::decode).transpose()?;
+            oldest.extend(document.and_then(|document| rule.start(&document)).map(|start| (start, key)));
+            if oldest.len() > count {
+                oldest.pop();
+            }
         }
-        Ok(due)
+        Ok(oldest.into_sorted_vec())
     }
 
     /// The keys of a batch of expired documents, and the expiry time of the next one.

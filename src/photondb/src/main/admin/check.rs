@@ -6,15 +6,16 @@ use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use photondb::CacheSize;
-use photondb_base::SystemClock;
-use photondb_catalog::{CheckProgress, CheckReport, incomplete_tables};
+use photondb::{CacheSize, Database, DatabaseOptions, OpenError};
+use photondb_base::{Cancel, SystemClock};
+use photondb_catalog::{CheckProgress, CheckReport, Principal, incomplete_tables};
 use photondb_exec::StoredFunctions;
 use photondb_exec::plugin::Registry;
 use photondb_mesh::MemberFiles;
+use photondb_server::cold::TierError;
 use photondb_server::database::open_plugins;
 use photondb_storage::{Disk, DiskEngine, Engine, OpenOptions, RealDisk, StorageError, accept_loss, check};
-use photondb_table::Evaluator;
+use photondb_table::{Evaluator, TableProblem, TableReport};
 use thiserror::Error;
 
 use crate::output::counted;
@@ -31,6 +32,10 @@ enum MeaningError {
     Catalog(#[from] photondb_catalog::CatalogError),
     #[error(transparent)]
     System(#[from] std::io::Error),
+    #[error(transparent)]
+    Open(#[from] OpenError),
+    #[error(transparent)]
+    Cold(#[from] TierError),
 }
 
 /// Checks a directory and prints the result. The exit code shows whether there are problems.
@@ -67,8 +72,17 @@ pub fn run(directory: &Path, accepts_loss: bool) -> ExitCode {
         println!("{problems} found; documents and indexes were not compared.");
         return ExitCode::FAILURE;
     }
-    match check_meaning(directory) {
-        Ok((report, absent)) => print(&report, &absent, MemberFiles::exist(directory)),
+    let is_member = MemberFiles::exist(directory);
+    let checked = check_meaning(directory).and_then(|(report, absent)| {
+        // A member must not change its data alone.
+        if accepts_loss && !is_member && report.tables.iter().any(|(_, table)| lacks_cold_files(table)) {
+            give_up_cold_files(directory, &report)?;
+            return check_meaning(directory);
+        }
+        Ok((report, absent))
+    });
+    match checked {
+        Ok((report, absent)) => print(&report, &absent, is_member),
         Err(error) => {
             eprintln!("photondb: cannot read the tables in {}: {error}", directory.display());
             ExitCode::FAILURE
@@ -84,16 +98,47 @@ fn accept(directory: &Path) -> Result<(), StorageError> {
     Ok(())
 }
 
+fn lacks_cold_files(table: &TableReport) -> bool {
+    table.problems.iter().any(|problem| matches!(problem, TableProblem::ColdFile { .. }))
+}
+
+/// Deletes the documents whose cold files are missing or damaged.
+fn give_up_cold_files(directory: &Path, report: &CheckReport) -> Result<(), MeaningError> {
+    let engine = open(Arc::new(RealDisk::open_existing(directory)?))?;
+    let database = Database::open_on(engine, &DatabaseOptions::directory(directory))?;
+    let cold = database.cold_tier();
+    let state = database.state();
+    for table in state.tiered_tables() {
+        let name = format!("{}.{}", state.database_name(table), table.name);
+        if !report.tables.iter().any(|(checked, found)| *checked == name && lacks_cold_files(found)) {
+            continue;
+        }
+        if let Some(path) = cold.absent_directory(table)? {
+            println!(
+                "{name}: {} does not exist; mount it, or create it to give up its files",
+                path.display()
+            );
+            continue;
+        }
+        let count = cold.give_up_lost_files(table, &Principal::embedded_admin(), &Cancel::default())?;
+        println!("{name}: {} of lost cold files given up", counted(count, "document"));
+    }
+    Ok(database.close()?)
+}
+
+fn open(disk: Arc<dyn Disk>) -> Result<Arc<dyn Engine>, StorageError> {
+    let cache_bytes_max = CacheSize::Automatic.bytes();
+    // Keep the whole log, because incremental backups may need it.
+    let options = OpenOptions { cache_bytes_max, log_keep_bytes: u64::MAX, ..OpenOptions::new(disk) };
+    Ok(Arc::new(DiskEngine::open(options)?))
+}
+
 /// The names of tables, each with the number of its documents that only other servers of a cluster have.
 type AbsentDocuments = Vec<(String, u64)>;
 
 /// Compares documents and indexes. Applies the log first, like the start of a server.
 fn check_meaning(directory: &Path) -> Result<(CheckReport, AbsentDocuments), MeaningError> {
-    let disk = RealDisk::open_to_check(directory)?;
-    let cache_bytes_max = CacheSize::Automatic.bytes();
-    // Keep the whole log, because incremental backups may need it.
-    let options = OpenOptions { cache_bytes_max, log_keep_bytes: u64::MAX, ..OpenOptions::new(disk) };
-    let engine: Arc<dyn Engine> = Arc::new(DiskEngine::open(options)?);
+    let engine = open(RealDisk::open_to_check(directory)?)?;
     photondb_server::cold::attach(engine.as_ref(), Some(directory))?;
     let plugins = open_plugins(Registry::default(), &engine)?;
     let evaluator: Arc<dyn Evaluator> =
@@ -124,9 +169,7 @@ fn check_meaning(directory: &Path) -> Result<(CheckReport, AbsentDocuments), Mea
 }
 
 fn print(report: &CheckReport, absent: &AbsentDocuments, is_member: bool) -> ExitCode {
-    let sum = |of: fn(&photondb_table::TableReport) -> u64| -> u64 {
-        report.tables.iter().map(|(_, table)| of(table)).sum()
-    };
+    let sum = |of: fn(&TableReport) -> u64| -> u64 { report.tables.iter().map(|(_, table)| of(table)).sum() };
     println!(
         "{} with {} and {}",
         counted(report.tables.len() as u64, "table"),

@@ -8,7 +8,7 @@ use photondb_base::TableId;
 use photondb_catalog::{Catalog, Principal, State, Table as StoredTable};
 use photondb_datum::Datum;
 use photondb_exec::{Outcome, Request, StatementTables};
-use photondb_reql::{Ast, GlobalOptions, ReqlError, StartQuery};
+use photondb_reql::{Ast, GlobalOptions, Reason, ReqlError, StartQuery};
 use photondb_sql_exec::{PreparedExpressions, PreparedQuery};
 use photondb_sql_plan::{Action, BoundStatement, Column, Command, Expr, Schema, Syntax, Table};
 use photondb_sql_schema::{
@@ -214,6 +214,7 @@ impl Host for Definer<'_> {
         };
         match deleted {
             Err(error) if is_too_large(&error) || is_about_rows(&error) => Ok(false),
+            Err(error) if self.needs_replacement(tables, &error) => Ok(false),
             // The definition then begins again.
             Err(error) if self.runner.may_follow_definition(&error, version) => Err(conflict()),
             result => result.map(|()| true),
@@ -229,5 +230,26 @@ impl Host for Definer<'_> {
 
     fn notice(&self, message: String) {
         self.notices.borrow_mut().push(Notice::plain(message));
+    }
+}
+
+impl Definer<'_> {
+    /// Whether tables can only be emptied by replacing them, because the disk is full or some of their cold files are lost.
+    fn needs_replacement(&self, tables: &[Arc<StoredTable>], error: &Error) -> bool {
+        if self.open_transaction().is_some() || tables.iter().any(|table| table.declarations().is_per_user())
+        {
+            return false;
+        }
+        let has_lost_files = |table: &Arc<StoredTable>| {
+            let database = self.runner.host.descriptions.database();
+            database.is_ok_and(|database| {
+                database.cold.has_lost_files(table, self.runner.caller.cancel()).unwrap_or(false)
+            })
+        };
+        match error.reason() {
+            Reason::DiskFull => true,
+            Reason::Io => tables.iter().any(has_lost_files),
+            _ => false,
+        }
     }
 }

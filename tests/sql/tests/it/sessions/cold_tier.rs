@@ -29,7 +29,7 @@ impl Site {
         self.0.path().join(name)
     }
 
-    fn root_flag(&self, name: &str) -> String {
+    pub(super) fn root_flag(&self, name: &str) -> String {
         format!("--storage-root={}", self.0.path().join(name).display())
     }
 
@@ -61,7 +61,7 @@ impl Site {
     }
 
     #[track_caller]
-    fn wait_for_files(&self, count: usize) {
+    pub(super) fn wait_for_files(&self, count: usize) {
         wait_until(|| count_files(&self.0.path().join("cold")) == count);
     }
 

@@ -5,7 +5,8 @@ use std::thread::scope;
 
 use photondb_sql::PhotonDb;
 
-use super::{ACCOUNTS, assert_fails, options, reql, run, state, wait_until};
+use super::cold_tier::Site;
+use super::{ACCOUNTS, assert_fails, connect, options, reql, run, state, wait_until};
 
 const JOBS: &str = "r.db('rethinkdb').table('jobs')";
 const OPEN_TRANSACTIONS: &str = "r.db('rethinkdb').table('transactions').count()";
@@ -76,4 +77,19 @@ fn only_transactions_with_a_snapshot_expire() {
     assert_fails(&mut writer, "COMMIT", "25P03");
     assert_eq!(run(&mut reader, "SELECT count(*) FROM notes; COMMIT"), "0");
     assert_eq!(run(&mut writer, "SELECT count(*) FROM notes"), "0");
+}
+
+#[test]
+fn a_stream_with_a_very_long_ttl_keeps_exactly_its_newest_rows() {
+    let site = Site::new();
+    let server = site.start("data");
+    let client = &mut connect(&server);
+    // With this delay, rows that are microseconds apart have the same time of expiry.
+    run(client, "CREATE STREAM TABLE t (id int PRIMARY KEY) TTL 3650000d MAX_BUFFER 3");
+    for start in [0, 1000, 2000] {
+        run(client, &format!("INSERT INTO t SELECT {start} - i FROM generate_series(1, 700) i"));
+        wait_until(|| reql(&server, "r.table('t').count().le(3)") == "true");
+        let expected = [700, 699, 698].map(|offset| (start - offset).to_string()).join(" ");
+        assert_eq!(run(client, "SELECT id FROM t ORDER BY id"), expected);
+    }
 }

@@ -1,10 +1,12 @@
 //! Sessions: their transactions, their limits, and their way through a cluster.
 
 mod cluster;
+mod cold_files;
 mod cold_tier;
 mod conflicts;
 mod declared_values;
 mod freshness;
+mod full_disk;
 mod limits;
 mod migrations;
 mod objects;

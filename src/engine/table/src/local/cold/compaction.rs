@@ -58,6 +58,17 @@ impl Mover<'_> {
         Ok(self.files.commit(batch).map(drop)?)
     }
 
+    /// Rewrites each file that has dead rows now, so that their values leave the storage.
+    pub fn remove_dead_rows(&self, target: &Target<'_>) -> Result<(), TableError> {
+        self.files.subtract_dead_rows()?;
+        let end = self.files.summary()?.next_file;
+        self.files.for_each(Kind::Class, |record| match record.live_rows {
+            0 => self.files.retire(record),
+            live_rows if live_rows < record.rows && record.number < end => self.rewrite(target, &[record]),
+            _ => Ok(()),
+        })
+    }
+
     /// Moves the live rows of some files of one user into a new one.
     fn rewrite(&self, target: &Target<'_>, records: &[FileRecord]) -> Result<(), TableError> {
         let mut rows = Vec::new();
@@ -134,12 +145,16 @@ impl Mover<'_> {
             if !is_wanted() {
                 return Err(TableError::Cancelled);
             }
-            let rows = self.live_rows(&record)?;
-            let longest = rows.iter().map(|row| row.document.len()).max().unwrap_or(1);
-            rows.chunks((WRITE_CHUNK_BYTES_MAX / longest).clamp(1, STEP_ROWS))
-                .try_for_each(|rows| self.store_documents(rows))?;
+            self.make_hot(&self.live_rows(&record)?)?;
             self.files.subtract_dead_rows()
         })
+    }
+
+    /// Stores cold rows in the tree, except those that have changed since they were read.
+    pub(super) fn make_hot(&self, rows: &[Row]) -> Result<(), TableError> {
+        let longest = rows.iter().map(|row| row.document.len()).max().unwrap_or(1);
+        rows.chunks((WRITE_CHUNK_BYTES_MAX / longest).clamp(1, STEP_ROWS))
+            .try_for_each(|rows| self.store_documents(rows))
     }
 
     fn store_documents(&self, rows: &[Row]) -> Result<(), TableError> {

@@ -1,4 +1,5 @@
-//! The compaction on request. It writes files with separate ranges of keys, so that a scan reads one after the other.
+//! Moving documents in the order of their stubs. The compaction on request does so to write files with separate ranges of
+//! keys, so that a scan reads one after the other. A repair does so to avoid the damaged parts of files.
 
 use std::ops::Bound;
 
@@ -10,9 +11,9 @@ use photondb_storage::{Direction, KeyRange};
 use rustc_hash::FxHashMap;
 
 use super::{FILE_BYTES, FILE_ROWS, Moved, Mover, Row, Target};
-use crate::cold::Files;
 use crate::cold::files::STEP_ROWS;
 use crate::cold::ledger::Kind;
+use crate::cold::{Files, Losses};
 use crate::error::TableError;
 
 /// A file is rewritten if the rows of other files divide its own into more runs than this.
@@ -41,6 +42,19 @@ struct Group {
     bytes: u64,
 }
 
+impl Group {
+    fn is_full(&self) -> bool {
+        self.bytes >= FILE_BYTES || self.entries.len() >= FILE_ROWS
+    }
+
+    fn push(&mut self, entry: &ColdEntry) {
+        self.bytes += value_bytes(&entry.stub) as u64;
+        // Copies, because slices would keep whole pages in memory.
+        let key = Bytes::copy_from_slice(&entry.key);
+        self.entries.push(ColdEntry { key, stub: Bytes::copy_from_slice(&entry.stub), place: entry.place });
+    }
+}
+
 impl Mover<'_> {
     /// Rewrites all files that have dead rows or former fields, are in another storage, are small, or are interleaved with others.
     pub fn compact(&self, target: &Target<'_>) -> Result<Moved, TableError> {
@@ -54,18 +68,33 @@ impl Mover<'_> {
         let mut group = Group::default();
         self.for_each_cold_entry(|entry| {
             let Some(user) = users_by_file.get(&entry.place.file) else { return Ok(()) };
-            if group.user != *user || group.bytes >= FILE_BYTES || group.entries.len() >= FILE_ROWS {
+            if group.user != *user || group.is_full() {
                 self.write_group(target, std::mem::take(&mut group), &mut moved)?;
                 group.user.clone_from(user);
             }
-            group.bytes += value_bytes(&entry.stub) as u64;
-            // Copies, because slices would keep whole pages in memory.
-            let key = Bytes::copy_from_slice(&entry.key);
-            group.entries.push(ColdEntry { key, stub: Bytes::copy_from_slice(&entry.stub), ..entry });
+            group.push(&entry);
             Ok(())
         })?;
         self.write_group(target, group, &mut moved)?;
         Ok(moved)
+    }
+
+    /// Brings the readable documents of damaged files back into the tree.
+    pub fn salvage(&self, losses: &Losses) -> Result<(), TableError> {
+        if losses.values().all(|loss| loss.rows.is_none()) {
+            return Ok(());
+        }
+        let mut group = Group::default();
+        self.for_each_cold_entry(|entry| {
+            if losses.get(&entry.place.file).is_some_and(|loss| !loss.includes(entry.place.row)) {
+                group.push(&entry);
+            }
+            if group.is_full() {
+                self.make_hot(&self.read_entries(std::mem::take(&mut group).entries)?)?;
+            }
+            Ok(())
+        })?;
+        self.make_hot(&self.read_entries(group.entries)?)
     }
 
     /// The numbers of the files, each with its user.
@@ -135,16 +164,17 @@ impl Mover<'_> {
         }
     }
 
-    fn write_group(
-        &self,
-        target: &Target<'_>,
-        mut group: Group,
-        moved: &mut Moved,
-    ) -> Result<(), TableError> {
+    fn write_group(&self, target: &Target<'_>, group: Group, moved: &mut Moved) -> Result<(), TableError> {
+        self.write_file(target, group.user, self.read_entries(group.entries)?, moved)?;
+        self.files.subtract_dead_rows()
+    }
+
+    /// Their rows, in the order of their keys.
+    fn read_entries(&self, mut all: Vec<ColdEntry>) -> Result<Vec<Row>, TableError> {
         let Files { engine, storages, ledger, .. } = self.files;
-        let mut rows = Vec::with_capacity(group.entries.len());
-        group.entries.sort_by_key(|entry| entry.place);
-        for entries in group.entries.chunk_by(|left, right| left.place.file == right.place.file) {
+        let mut rows = Vec::with_capacity(all.len());
+        all.sort_by_key(|entry| entry.place);
+        for entries in all.chunk_by(|left, right| left.place.file == right.place.file) {
             self.files.check_cancelled()?;
             let snapshot = engine.snapshot();
             let file = entries[0].place.file;
@@ -158,10 +188,9 @@ impl Mover<'_> {
                 rows.push(Row { key: entry.key.clone(), document, stub: Some(entry.stub.clone()) });
             }
         }
-        drop(group.entries);
+        drop(all);
         self.reshape(&mut rows)?;
         rows.sort_by(|left, right| left.key.cmp(&right.key));
-        self.write_file(target, group.user, rows, moved)?;
-        self.files.subtract_dead_rows()
+        Ok(rows)
     }
 }

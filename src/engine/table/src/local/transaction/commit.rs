@@ -14,6 +14,7 @@ use photondb_storage::{Acknowledgement, Batch, Durability, Engine, Purpose, Read
 use rustc_hash::FxHashMap;
 
 use super::{Progress, Quotas, Transaction, Write};
+use crate::declarations::TableType;
 use crate::error::TableError;
 use crate::local::cold::note_writes;
 use crate::local::effect::{Effect, Scratch};
@@ -170,6 +171,8 @@ fn store(
     let effects = || changes.iter().flat_map(|changes| &changes.effects);
     if effects().all(|effect| effect.new.is_none()) {
         batch.set_purpose(Purpose::Freeing);
+    } else if only_moves_to_deleted_rows(changes) {
+        batch.set_purpose(Purpose::Maintaining);
     }
     if effects().count() >= SORTED_ROWS_MIN {
         batch.sort();
@@ -184,6 +187,14 @@ fn store(
         committed.note(&changes.table);
     }
     Ok(Some(Acknowledgement::of(position, durability)))
+}
+
+/// Whether the changes are deletions, and the copies that keep their rows recoverable. Together they hardly add data.
+fn only_moves_to_deleted_rows(changes: &[TableChanges]) -> bool {
+    let holds_copies = |changes: &&TableChanges| changes.state.table_type() == Some(TableType::DeletedRows);
+    let mut originals = changes.iter().filter(|changes| !holds_copies(changes)).peekable();
+    originals.peek().is_some()
+        && originals.flat_map(|changes| &changes.effects).all(|effect| effect.new.is_none())
 }
 
 impl TableChanges {

@@ -15,7 +15,7 @@ use crate::value::Value;
 const RECOMMIT: &str = "_debug_recommit";
 /// Repairs shards that have lost some of their replicas.
 const ROLL_BACK: &str = "unsafe_rollback";
-/// Also erases the documents of shards that have lost all of them.
+/// Also erases the documents of shards that have lost all of them, and those of lost cold files.
 const ERASE: &str = "unsafe_rollback_or_erase";
 
 /// The effects of a term on tables. For a database without tables, the summary is empty.
@@ -106,9 +106,15 @@ fn repair(
     let mut outcome = Outcome::default();
     for table in &tables {
         let state = query.catalog();
-        let is_lost = mode.as_str() != RECOMMIT && query.services.system_tables.has_lost_documents(table);
+        let is_lost = mode.as_str() != RECOMMIT && query.services.system_tables.has_lost_documents(table)?;
         let shards = match mode.as_str() {
             RECOMMIT => state.placement(table),
+            ROLL_BACK if is_lost && table.is_tiered => {
+                return Err(EvalError::failed(
+                    "Some documents of this table are in lost cold files, or in shards without available replicas. To \
+                     continue without them, repeat the repair with `unsafe_rollback_or_erase`. They are lost for good then.",
+                ));
+            }
             ROLL_BACK if is_lost => {
                 return Err(EvalError::failed(
                     "One or more shards of this table have no available replicas. To continue without their documents, \

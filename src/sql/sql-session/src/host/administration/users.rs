@@ -89,13 +89,10 @@ fn store(administrator: &Administrator<'_>, plan: impl Fn(&Editor<'_>) -> Result
 
 fn purge(administrator: &Administrator<'_>, names: &[String]) -> Result<()> {
     let names: Vec<Text> = names.iter().map(|name| name.as_str().into()).collect();
-    erase_users(&administrator.database.sources, &names, administrator.runner.caller.cancel()).map_err(
-        |error| {
-            from_reql(error).with_hint(
-                "The login is disabled. The server tries to erase the remaining rows every minute.",
-            )
-        },
-    )
+    erase_users(administrator.database, &names, administrator.runner.caller.cancel()).map_err(|error| {
+        from_reql(error)
+            .with_hint("The login is disabled. The server tries to erase the remaining rows every minute.")
+    })
 }
 
 impl Editor<'_> {

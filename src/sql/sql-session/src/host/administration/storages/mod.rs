@@ -130,12 +130,15 @@ fn check(administrator: &Administrator<'_>, name: Option<&str>) -> Result<Report
     };
     let mut rows = Vec::new();
     for storage in storages {
-        let results =
-            administrator.database.cold.check_storage(administrator.definer.principal(), &storage.name);
-        for (server, result) in results.map_err(|error| tier_error(error, SqlState::IO_ERROR))? {
-            let (status, error) =
-                result.map_or_else(|error| ("unreachable", text(&error.0)), |()| ("healthy", Value::Null));
-            rows.push(vec![text(&storage.name), text(&server), text(status), error]);
+        let cancel = administrator.runner.caller.cancel();
+        let results = administrator.database.cold.check_storage(
+            administrator.definer.principal(),
+            &storage.name,
+            cancel,
+        );
+        for health in results.map_err(|error| tier_error(error, SqlState::IO_ERROR))? {
+            let error = health.error.as_deref().map_or(Value::Null, text);
+            rows.push(vec![text(&storage.name), text(&health.server), text(health.status), error]);
         }
     }
     Ok(Report { tag: "STORAGE CHECK", rows })
