@@ -27,19 +27,16 @@ pub(crate) enum Expiry {
 
 impl<D: Destination> Restorer<'_, D> {
     pub(crate) fn create_all(&mut self, targets: &[Target]) -> Result<(), D::Error> {
-        let present = names(self.destination, &Term::call(TermType::DbList, &[], &[]))?;
-        let missing = targets.iter().filter(|target| !target.existed);
-        for database in missing.map(|target| &target.name.database).collect::<BTreeSet<_>>() {
-            if !present.contains(database) {
-                self.destination.run(&method(TermType::DbCreate, &database.as_str().into()))?;
-            }
-            if names(self.destination, &Term::db(database).table_list())?.is_empty() {
-                self.new_databases.insert(database.clone());
-            }
-        }
+        let mut prepared = BTreeSet::new();
         for target in targets.iter().filter(|target| target.is_new()) {
             let name = self.label(target);
-            match if target.existed { Ok(true) } else { self.create(target) } {
+            let created = match target.existed {
+                true => Ok(true),
+                false => {
+                    self.prepare(&target.name.database, &mut prepared).and_then(|()| self.create(target))
+                }
+            };
+            match created {
                 Ok(is_marked) => {
                     self.marked.extend(is_marked.then_some(name));
                     self.deny(target, false)?;
@@ -48,11 +45,26 @@ impl<D: Destination> Restorer<'_, D> {
                     return Err(error);
                 }
                 Err(error) => {
-                    self.report.add(Severity::Failure, format!("table {name} could not be created: {error}"));
+                    self.report.add(Severity::Failure, format!("table {name}: {error}"));
                     self.abandoned.insert(name);
                 }
             }
         }
+        Ok(())
+    }
+
+    /// Creates a database if it is missing, and notes if it has no tables.
+    fn prepare(&mut self, database: &str, prepared: &mut BTreeSet<String>) -> Result<(), D::Error> {
+        if prepared.contains(database) {
+            return Ok(());
+        }
+        if !names(self.destination, &Term::call(TermType::DbList, &[], &[]))?.contains(database) {
+            self.destination.run(&method(TermType::DbCreate, &database.into()))?;
+        }
+        if names(self.destination, &Term::db(database).table_list())?.is_empty() {
+            self.new_databases.insert(database.to_owned());
+        }
+        prepared.insert(database.to_owned());
         Ok(())
     }
 

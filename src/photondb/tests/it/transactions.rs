@@ -128,3 +128,25 @@ fn concurrent_clients_lose_no_update() {
     assert!(open.commit().expect_err("a conflict").is_conflict());
     expect(&fixture.database, 61);
 }
+
+#[test]
+fn a_query_on_a_snapshot_streams_one_moment_and_cannot_write() {
+    let database = &counter().database;
+    database
+        .run("r.tableCreate('u').do(_ => r.table('u').insert(r.range(10000).map(id => ({id: id}))))")
+        .expect("rows");
+    let on_snapshot = |term: Term| database.query(&term.start_with(&[("read_mode", "snapshot".into())]));
+    let tables = [Term::table("u"), Term::table("t")];
+    let both = Term::call(photondb_reql::TermType::Union, &tables, &[("interleave", false.into())]);
+    let mut rows = on_snapshot(both).expect("a cursor");
+    assert!(rows.next().is_some() && rows.has_more());
+    database.run(&format!("[r.table('u').delete(), {INCREMENT}]")).expect("written");
+    let rest: Vec<Datum> = rows.collect::<Result<_, _>>().expect("read");
+    assert_eq!((rest.len(), rest[9999].get("n")), (10_000, Some(0.into())));
+    let Err(refusal) = on_snapshot(row().delete()) else { panic!("it has written") };
+    assert!(
+        refusal.to_string().contains("`delete` cannot be used with the read mode `snapshot`"),
+        "{refusal}"
+    );
+    expect(database, 1);
+}

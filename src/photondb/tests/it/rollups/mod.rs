@@ -163,6 +163,33 @@ fn expired_documents_still_count() {
     assert_eq!(answer(&database, "r.table('sums').get(60)('count')"), "40");
 }
 
+#[test]
+fn an_ended_rollup_can_be_resumed() {
+    const RULE: &str = "into: 'sums', time: 'ts', every: 1, fields: ['t']";
+    let database = Database::open(&DatabaseOptions::in_memory()).expect("opens");
+    run(&database, "r.tableCreate('m', {ttl: {field: 'until'}})").expect("created");
+    assert_eq!(configure(&database, &format!("[{{{RULE}}}]")), "");
+    // More windows than a step has. Each has an expired document, and every other one also a present one.
+    let expired = "r.range(3000).map(i => ({ts: r.epochTime(i), t: 1, until: r.epochTime(0)}))";
+    let present = "r.range(1500).map(i => ({id: i, ts: r.epochTime(i.mul(2).add(0.5)), t: 10}))";
+    run(&database, &format!("r.table('m').insert({expired}.union({present}))")).expect("inserted");
+    wait(&database, "r.table('m').count()", "1500");
+    let total = "r.table('sums').sync().do(_ => r.table('sums')('t')('sum').sum())";
+    wait(&database, total, "18000");
+    for _ in 0..2 {
+        assert_eq!(configure(&database, "null"), "");
+        assert!(configure(&database, &format!("[{{{RULE}}}]")).contains("`resume: true`"));
+        assert_eq!(configure(&database, &format!("[{{{RULE}, resume: true}}]")), "");
+        wait(&database, total, "18000");
+    }
+    assert!(!answer(&database, "r.table('m').config()('rollups')").contains("resume"));
+    run(&database, "r.table('m').delete()").expect("deleted");
+    run(&database, "r.table('m').insert({ts: r.epochTime(2999.5), t: 5})").expect("inserted");
+    wait(&database, total, "3005");
+    let last = r#"{"count":2,"first":1,"last":5,"max":5,"min":1,"sum":6}"#;
+    assert_eq!(answer(&database, "r.table('sums').get(2999)('t')"), last);
+}
+
 /// The index of a rollup is the only place with the numbers of expired documents, so none may expire while a
 /// restart would build it again.
 #[test]
@@ -312,7 +339,7 @@ fn mistakes_are_refused() {
         ),
         (
             "[{into: 'a', time: 'ts', every: 60, hours: 1}]",
-            "Unexpected key `hours` in `rollups`; a rollup has `into`, `time`, `every`, `unit`, `timezone`, `by`, `fields` and `merge`.",
+            "Unexpected key `hours` in `rollups`; a rollup has `into`, `time`, `every`, `unit`, `timezone`, `by`, `fields`, `merge` and `resume`.",
         ),
     ]
     .into();
