@@ -113,8 +113,8 @@ fn run_lines(server: &Server, checks: bool, moment: &str) {
             Some((_, expected)) => found == expected,
             None if may_wait => found == "true",
             None => {
-                !found.replace("\"errors\":0", "").contains("error")
-                    && !(found.len() == 5 && found.starts_with(['0', '2', '4', '5', 'X']))
+                let is_sqlstate = found.len() == 5 && found.starts_with(['0', '2', '4', '5', 'X']);
+                !is_sqlstate && !found.replace("\"errors\":0", "").contains("error")
             }
         };
         let ask = || ask(server, who, check.map_or(rest, |(text, _)| text));
