@@ -3,7 +3,9 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use photondb_backup::{BackupError, BackupMode, BackupSet, EngineSource, Moment, restore_directory, take};
+use photondb_backup::{
+    BackupError, BackupMode, BackupSet, ContinuousOptions, EngineSource, Moment, restore_directory, take,
+};
 
 use crate::database::Database;
 
@@ -14,6 +16,12 @@ impl Database {
     pub fn back_up(&self, backups: impl AsRef<Path>) -> Result<(), BackupError> {
         let mut source = EngineSource::new(Arc::clone(&self.core.engine), Arc::clone(&self.core.clock));
         take(backups.as_ref(), &mut source, BackupMode::Automatic, &mut |_| true).map(drop)
+    }
+
+    /// Starts the continuous backup of `photondb serve`. Not part of the stable interface.
+    #[doc(hidden)]
+    pub fn back_up_continuously(&self, options: &ContinuousOptions) {
+        photondb_server::backups::back_up_continuously(&self.core.sources, options);
     }
 }
 

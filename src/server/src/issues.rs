@@ -46,6 +46,7 @@ pub fn issues(sources: &Sources) -> Vec<Issue> {
     issues.extend(of_views(sources));
     issues.extend(sources.cold.issues());
     issues.extend(sources.backups.as_ref().and_then(|backups| of_backups(&backups.last()?)));
+    issues.extend(sources.backups.as_ref().and_then(|backups| backups.continuous()?.issue()));
     issues.sort_by_key(|issue| !issue.is_critical);
     issues
 }

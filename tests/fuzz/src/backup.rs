@@ -1,10 +1,10 @@
 //! The reader of backups. Every input is treated as a complete file, and as the contents of a file
 //! that is otherwise valid. That file is built according to `docs/format-backup.md` without using
-//! the writer.
+//! the writer. The input is also read as the name of a file.
 
 use std::io::{Cursor, Read};
 
-use photondb_backup::{BackupError, BackupItem, BackupReader};
+use photondb_backup::{BackupError, BackupItem, BackupReader, TimelineName};
 use photondb_storage::Batch;
 
 use crate::pieces::{Cut, cuttings};
@@ -17,6 +17,9 @@ const MESSAGE_BYTES_MAX: usize = 8192;
 
 pub(crate) fn check(bytes: &[u8]) {
     read_every_way(bytes);
+    // A continuous backup removes files by the names that it prints.
+    let text = String::from_utf8_lossy(bytes);
+    assert!(TimelineName::parse(&text).is_none_or(|name| name.to_string() == text));
     if let [kind, items, trees, block_bytes, content @ ..] = bytes {
         let file = file(*kind % 2 + 1, u64::from(*items), u64::from(*trees), *block_bytes, content);
         read_every_way(&file);

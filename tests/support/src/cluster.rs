@@ -157,8 +157,17 @@ impl Cluster {
 
     /// Like [`Cluster::start`], with servers that serve HTTP.
     pub fn start_with_http(folder: &Path, prepare: impl Fn(&Server)) -> Result<Self, SupportError> {
-        let member =
-            |name| Member::new(folder, name, None, &[]).map(|member| Member { has_http: true, ..member });
+        Self::start_with_http_and(folder, &[], prepare)
+    }
+
+    /// The same with additional command line arguments.
+    pub fn start_with_http_and(
+        folder: &Path,
+        arguments: &[String],
+        prepare: impl Fn(&Server),
+    ) -> Result<Self, SupportError> {
+        let with_options = |member| Member { has_http: true, arguments: arguments.to_vec(), ..member };
+        let member = |name| Member::new(folder, name, None, &[]).map(with_options);
         let [first, second, third] = NAMES.map(member);
         Self::found([first?, second?, third?], prepare)
     }

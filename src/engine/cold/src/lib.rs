@@ -1,6 +1,6 @@
 //! Cold documents of PhotonDB in Parquet files, in directories and object stores.
 //!
-//! [`ParquetStores`] implements the traits of [`photondb_table::cold`].
+//! [`ParquetStores`] implements the traits of [`photondb_table::cold`]. [`BackupBucket`] sends backups with the same clients.
 //!
 //! Invariants: a document is read byte for byte as it was written. No byte of a file is decoded before its checksum is
 //! verified. A file is durable and has been read back when its write returns. Caches, retries and waits for the network
@@ -15,5 +15,5 @@ mod reader;
 mod storage;
 mod store;
 
-pub use storage::{Credentials, directory_below};
+pub use storage::{BackupBucket, Credentials, directory_below};
 pub use store::ParquetStores;

@@ -27,6 +27,7 @@ use crate::command_error::EXIT_CODES;
 use crate::config::{self, ConfigArguments};
 use crate::plugin::{self, PluginArguments};
 use crate::serve::access_arguments::AccessArguments;
+use crate::serve::continuous_backup::ContinuousBackupArguments;
 use crate::serve::protocol_arguments::ProtocolArguments;
 use crate::serve::protocol_limit_arguments::ProtocolLimitArguments;
 use crate::serve::proxy::{self, ProxyArguments};
@@ -177,7 +178,7 @@ pub enum Command {
     #[command(after_help = with_exit_codes(backup::EXAMPLES))]
     Backup(Box<BackupArguments>),
     /// Write tables to an archive
-    #[command(after_help = with_exit_codes(&format!("{}\n\n{CONSISTENCY}", dump::EXAMPLES)))]
+    #[command(after_help = with_exit_codes(dump::EXAMPLES))]
     Dump(Box<DumpArguments>),
     /// Restore tables from an archive, or a data directory from backups
     #[command(after_help = with_exit_codes(restore::EXAMPLES))]
@@ -386,6 +387,9 @@ pub struct ServeArguments {
     pub log_format: LogFormat,
 
     // These must be the last ones, because all further arguments would appear under their heading.
+    #[command(flatten)]
+    pub continuous_backup: ContinuousBackupArguments,
+
     #[command(flatten)]
     pub access: AccessArguments,
 

@@ -2,8 +2,9 @@
 //! creates or verifies them, or restores a table.
 //!
 //! A set is a subdirectory with a base backup and its increments, in the same format as `photondb
-//! backup` writes. `photondb restore` can read it.
+//! backup` writes. `photondb restore` can read it. A continuous backup runs beside the tasks, and has a destination of its own.
 
+mod continuous;
 mod error;
 mod report;
 mod table;
@@ -22,12 +23,14 @@ use photondb_backup::{
 use photondb_base::Clock;
 use photondb_storage::Engine;
 
+pub use continuous::{ContinuousStatus, back_up_continuously};
 pub use error::BackupsError;
 pub use photondb_backup::BackupMode;
 pub use report::{FileReport, SetReport, Verification};
-pub use table::{TablePlace, TableRestore, TableRestorer};
+pub use table::{RestoredTable, TablePlace, TableRestore, TableRestorer};
 pub use task::{BackupCounts, Finished, LastBackup, Outcome, TaskKind, TaskReport};
 
+use continuous::ContinuousBackup;
 use task::{Done, Task};
 
 /// Maximum length of a set's name in characters.
@@ -42,6 +45,7 @@ pub struct Backups {
     clock: Arc<dyn Clock>,
     state: Mutex<State>,
     restorer: OnceLock<Box<dyn TableRestorer>>,
+    continuous: OnceLock<ContinuousBackup>,
 }
 
 #[derive(Default)]
@@ -59,7 +63,14 @@ impl Backups {
     /// Creates the backups of an engine in a directory. The directory is created with the first
     /// backup.
     pub fn new(directory: PathBuf, engine: Arc<dyn Engine>, clock: Arc<dyn Clock>) -> Arc<Self> {
-        let backups = Self { directory, engine, clock, state: Mutex::default(), restorer: OnceLock::new() };
+        let backups = Self {
+            directory,
+            engine,
+            clock,
+            state: Mutex::default(),
+            restorer: OnceLock::new(),
+            continuous: OnceLock::new(),
+        };
         backups.state.lock().counts.last = backups.newest_backup();
         Arc::new(backups)
     }
@@ -125,6 +136,11 @@ impl Backups {
         self.state.lock().counts.clone()
     }
 
+    /// The state of the continuous backup, if there is one.
+    pub fn continuous(&self) -> Option<ContinuousStatus> {
+        Some(self.continuous.get()?.status(self.engine.as_ref(), self.now_ms()))
+    }
+
     /// Asks the running task to stop. Returns false if there is none.
     pub fn cancel(&self) -> bool {
         let state = self.state.lock();
@@ -133,6 +149,9 @@ impl Backups {
 
     /// Stops the running task and waits for its end. No task can start afterwards.
     pub fn shut_down(&self) {
+        if let Some(continuous) = self.continuous.get() {
+            continuous.stop();
+        }
         let mut state = self.state.lock();
         state.is_stopping = true;
         if let Some(task) = &state.running {
@@ -211,13 +230,13 @@ impl Backups {
             task.advance(BackupProgress { bytes, ..BackupProgress::default() })
         })?;
         let advance = &mut |items, items_total| task.advance(BackupProgress { items, items_total, bytes });
-        let documents =
+        let RestoredTable { documents, remarks } =
             restorer.copy(data, restore, advance).map_err(failed)?.ok_or(BackupError::Cancelled)?;
         let documents = match documents {
             1 => "1 document is".to_owned(),
             _ => format!("{documents} documents are"),
         };
-        let note = format!("{documents} in {} now.", restore.target);
+        let note = [vec![format!("{documents} in {} now.", restore.target)], remarks].concat().join(" ");
         Ok(Done { bytes, note: Some(note), problems: Vec::new() })
     }
 

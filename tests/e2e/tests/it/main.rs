@@ -6,6 +6,7 @@ mod cluster_reads;
 mod cluster_redis;
 mod cluster_rpc;
 #[cfg(target_os = "linux")]
+mod continuous_backup;
 mod costly;
 mod credentials;
 mod credentials_stored;

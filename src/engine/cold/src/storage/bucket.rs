@@ -14,7 +14,7 @@ use photondb_table::cold::ColdError;
 use tokio::runtime::{self, Runtime};
 
 use super::Storage;
-use super::client::{self, ClientFactory};
+use super::client::{self, Client, ClientFactory};
 use super::credentials::Credentials;
 use super::location::Location;
 use super::retries::{Failure, Retries, causes, error_code, response_of};
@@ -41,7 +41,7 @@ pub(super) struct Bucket {
     credentials: Credentials,
     /// `None` without credentials. Then no request is ever sent.
     factory: Option<ClientFactory>,
-    client: Mutex<Option<Arc<dyn ObjectStore>>>,
+    client: Mutex<Option<Arc<dyn Client>>>,
     last_outage: Mutex<Option<Instant>>,
 }
 
@@ -59,7 +59,7 @@ impl Bucket {
         })
     }
 
-    fn client(&self) -> Result<Arc<dyn ObjectStore>, FileError> {
+    pub(super) fn client(&self) -> Result<Arc<dyn Client>, FileError> {
         let mut client = self.client.lock();
         if let Some(client) = &*client {
             return Ok(Arc::clone(client));
@@ -76,7 +76,7 @@ impl Bucket {
     }
 
     /// Waits for requests that transfer so many bytes. The inner error is that of the service.
-    fn run<T: Send + 'static, F: Future<Output = Result<T, Failure>> + Send + 'static>(
+    pub(super) fn run<T: Send + 'static, F: Future<Output = Result<T, Failure>> + Send + 'static>(
         &self,
         path: &str,
         bytes: usize,
@@ -103,7 +103,7 @@ impl Bucket {
 
     /// Describes only the first cause, because the others contain the URL. Of a response, only the status and the code of
     /// the error are kept, because services quote keys and signatures.
-    fn failure(&self, error: &Error) -> FileError {
+    pub(super) fn failure(&self, error: &Error) -> FileError {
         let summary = if let Some(response) = response_of(error)
             && let Some(status) = response.status()
         {

@@ -9,6 +9,7 @@ use std::time::Duration;
 use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey};
 use object_store::azure::{AzureConfigKey, MicrosoftAzureBuilder};
 use object_store::gcp::GoogleCloudStorageBuilder;
+use object_store::multipart::MultipartStore;
 use object_store::{ClientOptions, ObjectStore, RetryConfig};
 use photondb_table::cold::{ColdError, StorageKind};
 use url::Url;
@@ -18,8 +19,13 @@ use super::location::Location;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
+/// The client of a service.
+pub(super) trait Client: ObjectStore + MultipartStore {}
+
+impl<T: ObjectStore + MultipartStore> Client for T {}
+
 /// Builds a client. That reads the system's certificates, so it is postponed until the first request.
-pub(super) type ClientFactory = Box<dyn Fn() -> object_store::Result<Arc<dyn ObjectStore>> + Send + Sync>;
+pub(super) type ClientFactory = Box<dyn Fn() -> object_store::Result<Arc<dyn Client>> + Send + Sync>;
 
 /// Fails if the credentials are incomplete.
 pub(super) fn factory(location: &Location, credentials: &Credentials) -> Result<ClientFactory, ColdError> {

@@ -1,5 +1,6 @@
 //! The places that keep files.
 
+mod backups;
 mod bucket;
 mod client;
 mod credentials;
@@ -13,6 +14,7 @@ use std::path::Path;
 use bytes::Bytes;
 use photondb_table::cold::{ColdError, StorageDefinition, StorageKind, StoreLocation};
 
+pub use self::backups::BackupBucket;
 use self::bucket::Bucket;
 pub use self::credentials::Credentials;
 use self::credentials::Setting;

@@ -1,6 +1,7 @@
 //! `photondb admin`: maintenance of a server's files.
 
 pub mod backup;
+pub mod backup_store;
 pub mod check;
 pub mod cluster;
 pub mod create;

@@ -126,6 +126,7 @@ pub fn serve(
     server: &ServerOptions,
     (rpc, ports): (Option<RpcOptions>, Vec<ProtocolPort>),
     cluster: &ClusterOptions,
+    configure: &(dyn Fn(&Database) + Send + Sync),
     notices: &Notices,
 ) -> Result<(), ServeError> {
     restore_process_name();
@@ -140,7 +141,6 @@ pub fn serve(
     }
     let member = entry::open(arguments, database, server, cluster)?.with_rpc(rpc).with_ports(ports.clone());
     print_password(arguments, database.initial_password.as_deref(), member.is_new());
-    let configure = |database: &Database| super::configure(database, arguments);
     let ready = |open: OpenPorts| announce(notices, open, &ports, "Server ready, as a member of a cluster");
     let stop = StopSignal::listen()?;
     let ended = runtime.block_on(async {

@@ -3,6 +3,7 @@
 pub mod access_arguments;
 pub mod address;
 pub mod certificate_files;
+pub mod continuous_backup;
 pub mod dev_mode;
 pub mod entry;
 pub mod freed_memory;
@@ -28,6 +29,7 @@ use photondb::{
     Database, DatabaseOptions, HttpOptions, LogBook, MemberError, OpenError, ProtocolPort, QueryMemory,
     RpcOptions, Server, ServerError, ServerOptions,
 };
+use photondb_backup::ContinuousOptions;
 use photondb_base::limits::THREAD_STACK_BYTES;
 use photondb_catalog::{CatalogError, NameKind, check_name};
 use photondb_discovery::DiscoveryError;
@@ -105,6 +107,8 @@ pub enum ServeError {
     Name(#[from] CatalogError),
     #[error("the password of a new directory: {0}")]
     Password(#[source] Box<CommandError>),
+    #[error("--backup-to: {0}")]
+    BackupStore(#[source] Box<CommandError>),
     #[error("the final checkpoint failed: {0}; all acknowledged writes are safe in the log")]
     Close(#[from] photondb_storage::StorageError),
 }
@@ -146,8 +150,11 @@ fn hint(error: &ServeError) -> Option<&'static str> {
 }
 
 /// Applies the flags that are settings of an open database.
-fn configure(database: &Database, arguments: &ServeArguments) {
+fn configure(database: &Database, arguments: &ServeArguments, backup: Option<&ContinuousOptions>) {
     sql::register(database);
+    if let Some(options) = backup {
+        database.back_up_continuously(options);
+    }
     database.set_http_term_public_only(arguments.http_term_public_only);
     database.set_access(arguments.access.options());
     database.set_trusted_proxies(&arguments.access.trusted_proxy);
@@ -175,6 +182,8 @@ fn serve(arguments: &ServeArguments) -> Result<(), ServeError> {
     let rpc = rpc_options(arguments, &server_options)?;
     let ports = arguments.protocols.ports(&server_options, arguments.port_offset)?;
     check_before_the_disk_is_touched(arguments, &server_options)?;
+    let backup =
+        arguments.continuous_backup.options().map_err(|error| ServeError::BackupStore(error.into()))?;
     let notices = Notices::new(Arc::clone(&logs));
     notices.print_version()?;
     allow_many_files();
@@ -208,10 +217,19 @@ fn serve(arguments: &ServeArguments) -> Result<(), ServeError> {
     };
     freed_memory::watch(arguments.cache_size.bytes(), cluster.is_some())?;
     if let Some(cluster) = cluster {
-        return member::serve(arguments, &options, &server_options, (rpc, ports), &cluster, &notices);
+        let configure = &|database: &Database| configure(database, arguments, backup.as_ref());
+        return member::serve(
+            arguments,
+            &options,
+            &server_options,
+            (rpc, ports),
+            &cluster,
+            configure,
+            &notices,
+        );
     }
     let database = open(arguments, &options, &notices)?;
-    configure(&database, arguments);
+    configure(&database, arguments, backup.as_ref());
     if !allows_this_machine(&arguments.access.options().driver_networks) {
         tracing::warn!(
             "programs on this machine cannot connect as drivers, because 127.0.0.1 is not in --allow-from"
@@ -353,6 +371,7 @@ fn check_before_the_disk_is_touched(
         ("--join", !arguments.join.is_empty()),
         ("--cluster-port", arguments.cluster_port.is_some()),
         ("--backup-dir", arguments.backup_dir.is_some()),
+        ("--backup-to", arguments.continuous_backup.backup_to.is_some()),
     ];
     if let Some((flag, _)) = needs_directory.iter().find(|(_, is_set)| *is_set && arguments.in_memory) {
         return Err(ServeError::InMemoryWith(flag));

@@ -15,8 +15,8 @@ use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use photondb_server::backups::{
-    BackupMode, Backups, BackupsError, FileReport, Finished, SetReport, TablePlace, TableRestore, TaskKind,
-    TaskReport,
+    BackupMode, Backups, BackupsError, ContinuousStatus, FileReport, Finished, SetReport, TablePlace,
+    TableRestore, TaskKind, TaskReport,
 };
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -60,6 +60,9 @@ struct NewRestore {
     /// The moment to restore; by default the last one of the backup.
     #[serde(default)]
     time_ms: Option<u64>,
+    /// Whether the new table gets no `ttl`.
+    #[serde(default)]
+    pause_expiry: bool,
 }
 
 /// The path parameter with the name of a set.
@@ -104,9 +107,22 @@ async fn list(State(shared): State<Arc<Shared>>, AdminBackups(backups): AdminBac
         "directory": backups.directory().display().to_string(),
         "running": running.as_ref().map(task_json),
         "last": last.as_ref().map(finished_json),
+        "continuous": backups.continuous().as_ref().map(continuous_json),
         "sets": sets.iter().map(set_json).collect::<Vec<_>>(),
     });
     Ok(Json(answer).into_response())
+}
+
+fn continuous_json(status: &ContinuousStatus) -> Value {
+    json!({
+        "destination": status.destination,
+        "timeline": status.timeline.map(|timeline| timeline.to_string()),
+        "last_ms": status.coverage.map(|coverage| coverage.time_ms),
+        "last_position": status.coverage.map(|coverage| coverage.position),
+        "lag_ms": status.lag_ms,
+        "is_behind": status.is_behind(),
+        "error": status.error,
+    })
 }
 
 async fn start(
@@ -140,10 +156,18 @@ async fn restore(
     headers: HeaderMap,
     body: Body,
 ) -> Answer {
-    let NewRestore { table, into, time_ms } = body::json(&headers, &body::read(&headers, body).await?)?;
+    let NewRestore { table, into, time_ms, pause_expiry } =
+        body::json(&headers, &body::read(&headers, body).await?)?;
     let target = table_place(into.as_deref().unwrap_or(&table))?;
     let source = table_place(&table)?;
-    let restore = TableRestore { set, time_ms, source, target, principal: caller.principal() };
+    let restore = TableRestore {
+        set,
+        time_ms,
+        source,
+        target,
+        pauses_expiry: pause_expiry,
+        principal: caller.principal(),
+    };
     begin(&shared, backups, TaskKind::Restore(restore)).await
 }
 

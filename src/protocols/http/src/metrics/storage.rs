@@ -87,6 +87,26 @@ pub(super) fn backups(database: &OpenDatabase, families: &mut Families) {
     families.counter("photondb_backups_failed_total", "Failed backups.", &[], counts.failed as f64);
     let running = f64::from(u8::from(backups.is_some_and(|backups| backups.running().is_some())));
     families.gauge("photondb_backup_running", "Whether a backup or verification is running.", &[], running);
+    if let Some(status) = backups.and_then(|backups| backups.continuous()) {
+        families.gauge(
+            "photondb_continuous_backup_lag_seconds",
+            "For how long writes have not reached the continuous backup.",
+            &[],
+            status.lag_ms as f64 / 1000.0,
+        );
+        families.gauge(
+            "photondb_continuous_backup_timestamp_seconds",
+            "The continuous backup has all writes up to this time, in seconds since 1970; 0 if that is unknown.",
+            &[],
+            status.coverage.map_or(0.0, |coverage| coverage.time_ms as f64 / 1000.0),
+        );
+        families.gauge(
+            "photondb_continuous_backup_failing",
+            "Whether the last attempt to send, merge or remove a file of the continuous backup has failed.",
+            &[],
+            f64::from(u8::from(status.error.is_some())),
+        );
+    }
     let Some(last) = counts.last else { return };
     let gauges = [
         (

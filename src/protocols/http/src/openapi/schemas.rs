@@ -32,7 +32,15 @@ pub(super) fn all() -> Vec<(&'static str, Value)> {
         ),
         (
             "NewRestore",
-            closed(object(&[("table", string()), ("into", string()), ("time_ms", number())], &["table"])),
+            closed(object(
+                &[
+                    ("table", string()),
+                    ("into", string()),
+                    ("time_ms", number()),
+                    ("pause_expiry", boolean()),
+                ],
+                &["table"],
+            )),
         ),
         ("BackupTask", backup_task()),
         ("BackupSet", backup_set()),
@@ -210,9 +218,22 @@ fn backups() -> Value {
         ],
         &["kind", "set", "started_ms", "ended_ms", "bytes", "outcome", "message", "problems"],
     );
+    let continuous = object(
+        &[
+            ("destination", string()),
+            ("timeline", or_null(string())),
+            ("last_ms", or_null(number())),
+            ("last_position", or_null(number())),
+            ("lag_ms", number()),
+            ("is_behind", json!({ "type": "boolean" })),
+            ("error", or_null(string())),
+        ],
+        &["destination", "timeline", "last_ms", "last_position", "lag_ms", "is_behind", "error"],
+    );
     object(
         &[
             ("directory", string()),
+            ("continuous", or_null(continuous)),
             ("running", or_null(backup_task())),
             ("last", or_null(finished)),
             ("sets", list(backup_set())),

@@ -19,6 +19,7 @@ use photondb_storage::{DiskEngine, OpenOptions, RealDisk, StorageError};
 
 use self::remote::RemoteSource;
 pub use self::report::described_stretches;
+use crate::admin::backup_store::StoreArguments;
 use crate::command_error::{self, CommandError};
 use crate::output::{counted, number};
 use crate::progress::Progress;
@@ -84,22 +85,30 @@ pub struct BackupArguments {
 enum BackupVerb {
     /// Print the backups of a directory, and the range that can be restored
     List {
-        /// The directory or tar file with the backups
+        /// The directory, tar file or object store with the backups
         directory: PathBuf,
+
+        #[command(flatten)]
+        store: StoreArguments,
     },
     /// Read every byte of the backups of a directory
     Verify {
-        /// The directory or tar file with the backups
+        /// The directory, tar file or object store with the backups
         directory: PathBuf,
+
+        #[command(flatten)]
+        store: StoreArguments,
     },
 }
 
 /// Runs the command.
 pub fn run(arguments: &BackupArguments) -> ExitCode {
     command_error::run(|| match &arguments.verb {
-        Some(BackupVerb::List { directory }) => report::list(directory, arguments.tool.output),
-        Some(BackupVerb::Verify { directory }) => {
-            report::verify(directory, arguments.tool.quiet, arguments.tool.output)
+        Some(BackupVerb::List { directory, store }) => {
+            report::list(&store.open_set(directory)?, arguments.tool.output)
+        }
+        Some(BackupVerb::Verify { directory, store }) => {
+            report::verify(&store.open_set(directory)?, arguments.tool.quiet, arguments.tool.output)
         }
         None => back_up(arguments),
     })
@@ -149,7 +158,8 @@ fn take_of_directory(
 }
 
 /// Whether the full backup that would be continued is at least this many days old.
-fn is_full_due(set: &BackupSet, days: u16) -> bool {
+fn is_full_due(mut set: BackupSet, days: u16) -> bool {
+    set.select_timeline(None);
     let newest = set.stretches().last().map(|stretch| stretch.times_ms().0);
     newest.is_some_and(|newest| {
         let now_ms = (SystemClock::default().now_seconds() * 1000.0) as u64;
@@ -164,7 +174,7 @@ fn take_into(
     progress: &Progress,
 ) -> Result<Taken, CommandError> {
     let is_due = match arguments.full_after {
-        Some(days) if directory.exists() => is_full_due(&BackupSet::open(directory)?, days),
+        Some(days) if directory.exists() => is_full_due(BackupSet::open(directory)?, days),
         _ => false,
     };
     let mode = match (arguments.full || is_due, arguments.incremental_only) {

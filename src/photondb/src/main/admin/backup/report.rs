@@ -1,7 +1,6 @@
 //! `photondb backup list` and `photondb backup verify`.
 
 use std::collections::HashMap;
-use std::path::Path;
 
 use photondb_backup::{BackupError, BackupFile, BackupSet, Moment, Stretch, time_text};
 use photondb_datum::Datum;
@@ -11,11 +10,11 @@ use crate::command_error::CommandError;
 use crate::output::{OutputArguments, counted, number};
 use crate::progress::Progress;
 
-const COLUMNS: [&str; 8] = ["file", "kind", "from", "to", "time", "items", "bytes", "history"];
+const COLUMNS: [&str; 9] = ["file", "kind", "from", "to", "time", "items", "bytes", "history", "timeline"];
 
 /// Prints the files of a backup set.
-pub fn list(directory: &Path, output: OutputArguments) -> Result<(), CommandError> {
-    let set = open(directory)?;
+pub fn list(set: &BackupSet, output: OutputArguments) -> Result<(), CommandError> {
+    refuse_empty(set)?;
     let histories = set.histories();
     let mut history_numbers = HashMap::new();
     for (history_number, history) in (1..).zip(&histories) {
@@ -25,7 +24,7 @@ pub fn list(directory: &Path, output: OutputArguments) -> Result<(), CommandErro
     }
     output
         .list(&COLUMNS, set.files().iter().map(|file| row(file, history_numbers.get(&file.path).copied())))?;
-    refuse_unreadable(&set)
+    refuse_unreadable(set)
 }
 
 fn row(file: &BackupFile, history_number: Option<u64>) -> Datum {
@@ -39,12 +38,14 @@ fn row(file: &BackupFile, history_number: Option<u64>) -> Datum {
         ("items", number(header.items)),
         ("bytes", number(file.bytes)),
         ("history", history_number.map_or(Datum::Null, number)),
+        ("timeline", file.timeline.map_or(Datum::Null, |timeline| Datum::string(timeline.to_string()))),
     ])
 }
 
 /// Reads and verifies all files of a backup set.
-pub fn verify(directory: &Path, is_quiet: bool, output: OutputArguments) -> Result<(), CommandError> {
-    let set = open(directory)?;
+pub fn verify(set: &BackupSet, is_quiet: bool, output: OutputArguments) -> Result<(), CommandError> {
+    refuse_empty(set)?;
+    let directory = set.directory();
     let (mut bytes, mut problems) = (0, 0);
     let progress = Progress::start(BAR_PARTS, is_quiet);
     let stretches = set.verify(&mut |file, result| {
@@ -63,7 +64,7 @@ pub fn verify(directory: &Path, is_quiet: bool, output: OutputArguments) -> Resu
         true => "nothing can be restored".to_owned(),
         false => format!("can be restored: {}", described_stretches(&stretches)),
     };
-    let unreadable = refuse_unreadable(&set);
+    let unreadable = refuse_unreadable(set);
     if problems > 0 || unreadable.is_err() {
         let damaged = counted(problems + set.unreadable().len() as u64, "damaged file");
         return Err(CommandError::Refused(format!("{damaged} in {}; {can_restore}", directory.display())));
@@ -98,12 +99,11 @@ pub fn verify(directory: &Path, is_quiet: bool, output: OutputArguments) -> Resu
     )
 }
 
-fn open(directory: &Path) -> Result<BackupSet, CommandError> {
-    let set = BackupSet::open(directory)?;
+fn refuse_empty(set: &BackupSet) -> Result<(), CommandError> {
     if set.files().is_empty() && set.unreadable().is_empty() {
-        return Err(BackupError::NoBackup { directory: directory.to_owned() }.into());
+        return Err(BackupError::NoBackup { directory: set.directory().to_owned() }.into());
     }
-    Ok(set)
+    Ok(())
 }
 
 fn refuse_unreadable(set: &BackupSet) -> Result<(), CommandError> {

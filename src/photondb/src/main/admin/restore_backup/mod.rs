@@ -7,12 +7,14 @@ use std::sync::Arc;
 
 use clap::Args;
 use photondb_backup::{
-    BackupSet, History, Moment, RemoteDirectory, RestorePlan, RestoreProgress, restore_directory, time_text,
+    BackupSet, History, Moment, RemoteDirectory, RestorePlan, RestoreProgress, Timeline, restore_directory,
+    time_text,
 };
 use photondb_datum::Datum;
 
 use self::web_directory::{WebDirectory, url};
 use crate::admin::backup::{described_stretches, megabytes};
+use crate::admin::backup_store::{StoreArguments, is_url};
 use crate::admin::moment::parse_time_ms;
 use crate::command_error::CommandError;
 use crate::output::{OutputArguments, counted, number};
@@ -31,12 +33,19 @@ pub struct RestoreBackupArguments {
     /// Restore the state at this position of the log
     #[arg(long, value_name = "NUM")]
     to_position: Option<u64>,
+
+    /// Use only this timeline of a continuous backup; `photondb backup list` shows them
+    #[arg(long, value_name = "ID")]
+    timeline: Option<Timeline>,
+
+    #[command(flatten)]
+    store: StoreArguments,
 }
 
 /// Whether the arguments refer to backups rather than an archive.
 pub fn applies(path: &Path, arguments: &RestoreBackupArguments) -> bool {
     let has_moment = arguments.to.is_some() || arguments.to_position.is_some();
-    has_moment || url(path).is_some() || path.is_dir() || BackupSet::is_set(path)
+    has_moment || arguments.timeline.is_some() || is_url(path) || path.is_dir() || BackupSet::is_set(path)
 }
 
 /// Restores a data directory and prints the result.
@@ -56,19 +65,22 @@ pub fn restore(
         (None, Some(position)) => Moment::Position(position),
         (None, None) => Moment::Latest,
     };
-    let set = match url(directory) {
+    let mut set = match url(directory) {
         Some(url) => {
             let remote: Arc<dyn RemoteDirectory> = Arc::new(WebDirectory::new(url, session)?);
             BackupSet::open_remote(&remote)?
         }
-        None => BackupSet::open(directory)?,
+        None => arguments.store.open_set(directory)?,
     };
+    if arguments.timeline.is_some() {
+        set.select_timeline(arguments.timeline);
+    }
     let plan = set.plan(moment)?;
     let bytes = plan.files.iter().map(|file| file.bytes).sum();
     let progress = Progress::start(bytes, is_quiet);
     let mut bytes_before = 0;
     let on_progress = &mut |now: RestoreProgress| {
-        progress.advance(0, now.bytes - bytes_before);
+        progress.advance(0, now.bytes.saturating_sub(bytes_before));
         bytes_before = now.bytes;
         progress.set_message(megabytes(now.bytes));
         true

@@ -112,6 +112,9 @@ fn with_retries<T>(request: impl Fn() -> Result<T, Error>) -> io::Result<T> {
             Err(Error::Io(_) | Error::Timeout(_) | Error::ConnectionFailed | Error::StatusCode(500..)) => {
                 sleep(Duration::from_millis(pause_ms));
             }
+            Err(error @ Error::StatusCode(404)) => {
+                return Err(io::Error::new(io::ErrorKind::NotFound, error));
+            }
             result => return result.map_err(Error::into_io),
         }
     }

@@ -1,0 +1,75 @@
+//! The directory or object store with backups that a command names.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use clap::Args;
+use photondb_backup::{BackupSet, BackupStore, DirectoryStore};
+
+use crate::command_error::CommandError;
+
+/// The credentials of an object store.
+#[derive(Debug, Args)]
+pub struct StoreArguments {
+    /// Keys and endpoint of the object store with the backups, as a JSON object; or `instance` for those of this
+    /// machine and its environment
+    #[arg(long, value_name = "JSON", env = "PHOTONDB_BACKUP_CREDENTIALS", hide_env_values = true)]
+    backup_credentials: Option<String>,
+
+    /// File with these credentials
+    #[arg(
+        long,
+        value_name = "FILE",
+        env = "PHOTONDB_BACKUP_CREDENTIALS_FILE",
+        conflicts_with = "backup_credentials"
+    )]
+    backup_credentials_file: Option<PathBuf>,
+}
+
+/// Whether an argument is a URL and no path.
+pub fn is_url(argument: &Path) -> bool {
+    argument.to_string_lossy().contains("://")
+}
+
+impl StoreArguments {
+    /// Checks a destination and its credentials, without using it.
+    pub fn open(&self, destination: &Path) -> Result<Arc<dyn BackupStore>, CommandError> {
+        if is_url(destination) {
+            return self.open_bucket(&destination.to_string_lossy());
+        }
+        let directory =
+            std::path::absolute(destination).map_err(|error| CommandError::Usage(error.to_string()))?;
+        Ok(Arc::new(DirectoryStore::new(directory)))
+    }
+
+    /// Opens the backups in a directory, a tar file or an object store.
+    pub fn open_set(&self, source: &Path) -> Result<BackupSet, CommandError> {
+        if is_url(source) {
+            return Ok(BackupSet::open_remote(&(self.open(source)? as _))?);
+        }
+        Ok(BackupSet::open(source)?)
+    }
+
+    #[cfg(feature = "sql")]
+    fn open_bucket(&self, url: &str) -> Result<Arc<dyn BackupStore>, CommandError> {
+        let credentials = match (&self.backup_credentials, &self.backup_credentials_file) {
+            (Some(text), _) => text.clone(),
+            // The error leaves out the path, which may be misplaced credentials.
+            (None, Some(path)) => std::fs::read_to_string(path).map_err(|error| {
+                CommandError::Usage(format!("cannot read the file of --backup-credentials-file: {error}"))
+            })?,
+            (None, None) => {
+                let text = "an object store needs --backup-credentials or --backup-credentials-file";
+                return Err(CommandError::Usage(text.to_owned()));
+            }
+        };
+        let bucket = photondb_cold::BackupBucket::new(url, credentials.trim());
+        Ok(Arc::new(bucket.map_err(|error| CommandError::Usage(error.0))?))
+    }
+
+    #[cfg(not(feature = "sql"))]
+    fn open_bucket(&self, _url: &str) -> Result<Arc<dyn BackupStore>, CommandError> {
+        let text = "object stores need a program with SQL: cargo build --release -p photondb --features sql";
+        Err(CommandError::Usage(text.to_owned()))
+    }
+}

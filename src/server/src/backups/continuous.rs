@@ -1,0 +1,269 @@
+//! The threads of a continuous backup, and what they report. Only a single server or the leader of a cluster has them.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc::{self, Receiver, Sender};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use photondb_backup::{
+    BackupError, ContinuousOptions, Coverage, Job, JobResult, LogShipper, Origin, Timeline,
+};
+use photondb_base::{Clock, Random, SystemRandom, TreeId};
+use photondb_datum::Datum;
+use photondb_storage::{Batch, Engine, StorageError};
+
+use super::Backups;
+use crate::issues::Issue;
+use crate::system::Sources;
+
+/// Time between two increments.
+const PERIOD: Duration = Duration::from_secs(1);
+/// Time between two attempts to open a store.
+const OPEN_PAUSE: Duration = Duration::from_secs(2);
+/// How long a server that stops waits for its last increment.
+const STOP_TIMEOUT: Duration = Duration::from_secs(5);
+/// A longer lag is an issue.
+const LAG_MS_MAX: u64 = 10_000;
+/// The tree in which replication keeps the id of the cluster. Backups contain it.
+const IDS: TreeId = TreeId(1);
+const CLUSTER_ID: &[u8] = b"cluster";
+const DATABASE_ID: &[u8] = b"database";
+
+/// The state of a continuous backup.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ContinuousStatus {
+    /// The directory or URL.
+    pub destination: String,
+    /// The timeline, once the destination was listed.
+    pub timeline: Option<Timeline>,
+    /// The latest state that is known to be restorable.
+    pub coverage: Option<Coverage>,
+    /// For how long writes have not reached the destination. Without a coverage, the time since the start.
+    pub lag_ms: u64,
+    /// Why the last attempt has failed.
+    pub error: Option<String>,
+}
+
+pub(super) struct ContinuousBackup {
+    shared: Arc<Shared>,
+    started_ms: u64,
+    events: Sender<Event>,
+    /// Disconnects when the thread has ended.
+    ended: Mutex<Option<Receiver<()>>>,
+}
+
+struct Shared {
+    status: Mutex<ContinuousStatus>,
+    is_stopping: AtomicBool,
+}
+
+enum Event {
+    /// The error is the message of a panic.
+    Finished(Result<JobResult, String>),
+    Stop,
+}
+
+/// The thread that sends increments, and starts one more for each job.
+struct Worker {
+    engine: Arc<dyn Engine>,
+    clock: Arc<dyn Clock>,
+    options: ContinuousOptions,
+    shared: Arc<Shared>,
+    sender: Sender<Event>,
+    events: Receiver<Event>,
+}
+
+/// Starts the continuous backup of a database, which lasts until it is closed. A follower only keeps its log, from which it
+/// continues the backup if it becomes the leader.
+pub fn back_up_continuously(sources: &Sources, options: &ContinuousOptions) {
+    if let Err(error) = sources.engine.keep_history() {
+        tracing::warn!(%error, "the log cannot be kept for the continuous backup");
+    }
+    if let Some(backups) = &sources.backups {
+        backups.continuous.get_or_init(|| ContinuousBackup::start(backups, options.clone()));
+    }
+}
+
+impl ContinuousStatus {
+    /// Whether more would be lost with the server than the last seconds.
+    pub fn is_behind(&self) -> bool {
+        self.lag_ms > LAG_MS_MAX
+    }
+
+    pub(crate) fn issue(&self) -> Option<Issue> {
+        let Self { destination, lag_ms, .. } = self;
+        let cause = match (&self.error, self.coverage) {
+            (Some(error), _) => format!("The last attempt failed: {}.", error.trim_end_matches('.')),
+            (None, _) if !self.is_behind() => return None,
+            (None, None) => "It waits for a full backup, or for the destination to answer.".to_owned(),
+            (None, Some(_)) => "It waits for the destination, or for a new full backup.".to_owned(),
+        };
+        let description = format!(
+            "The continuous backup to {destination} is {} seconds behind. {cause} Writes go on, and the backup catches up by itself when the cause is gone.",
+            lag_ms / 1000
+        );
+        let info = vec![
+            ("destination", Datum::from(destination.as_str())),
+            ("lag_seconds", Datum::Number((lag_ms / 1000) as f64)),
+            ("reason", self.error.as_deref().map_or(Datum::Null, Datum::from)),
+        ];
+        Some(Issue { kind: "continuous_backup_behind", is_critical: false, description, info })
+    }
+}
+
+impl ContinuousBackup {
+    fn start(backups: &Backups, options: ContinuousOptions) -> Self {
+        let destination = options.store.address().to_owned();
+        let status = ContinuousStatus { destination, timeline: None, coverage: None, lag_ms: 0, error: None };
+        let shared = Arc::new(Shared { status: Mutex::new(status), is_stopping: AtomicBool::new(false) });
+        let (sender, events) = mpsc::channel();
+        let worker = Worker {
+            engine: Arc::clone(&backups.engine),
+            clock: Arc::clone(&backups.clock),
+            options,
+            shared: Arc::clone(&shared),
+            sender: sender.clone(),
+            events,
+        };
+        let (running, ended) = mpsc::channel();
+        let spawned = thread::Builder::new().name("log-shipper".to_owned()).spawn(move || {
+            worker.run();
+            drop((worker, running));
+        });
+        if let Err(error) = spawned {
+            shared.report_error(Some(format!("cannot start a thread: {error}")));
+        }
+        Self { shared, started_ms: backups.now_ms(), events: sender, ended: Mutex::new(Some(ended)) }
+    }
+
+    pub(super) fn status(&self, engine: &dyn Engine, now_ms: u64) -> ContinuousStatus {
+        let status = self.shared.status.lock().clone();
+        let lag_ms = match status.coverage {
+            Some(coverage) if coverage.local_position == engine.applied() => 0,
+            Some(coverage) => now_ms.saturating_sub(coverage.time_ms),
+            None => now_ms.saturating_sub(self.started_ms),
+        };
+        ContinuousStatus { lag_ms, ..status }
+    }
+
+    /// Sends the last writes. A store that does not answer cannot keep the server from stopping.
+    pub(super) fn stop(&self) {
+        let Some(ended) = self.ended.lock().take() else { return };
+        self.shared.is_stopping.store(true, Ordering::Relaxed);
+        drop(self.events.send(Event::Stop));
+        if ended.recv_timeout(STOP_TIMEOUT) == Err(mpsc::RecvTimeoutError::Timeout) {
+            tracing::warn!("the continuous backup may lack the last writes until a server continues it");
+        }
+    }
+}
+
+impl Shared {
+    /// Logs only changes, because a failure repeats every second.
+    fn report_error(&self, error: Option<String>) {
+        let before = std::mem::replace(&mut self.status.lock().error, error.clone());
+        match (before, error) {
+            (Some(_), None) => tracing::info!("The continuous backup works again."),
+            (None, Some(error)) => {
+                tracing::error!(%error, "The continuous backup has failed, and is retried.")
+            }
+            _ => {}
+        }
+    }
+
+    fn report(&self, shipper: &LogShipper) {
+        let mut status = self.status.lock();
+        if status.timeline.replace(shipper.timeline()) != Some(shipper.timeline()) {
+            let timeline = shipper.timeline();
+            tracing::info!("The continuous backup to {} has the timeline {timeline}.", status.destination);
+        }
+        status.coverage = shipper.coverage();
+        drop(status);
+        self.report_error(shipper.error().map(str::to_owned));
+    }
+}
+
+impl Worker {
+    fn run(&self) {
+        loop {
+            match crate::guarded(|| self.ship_until_stopped()) {
+                Ok(Ok(())) => return,
+                Ok(Err(error)) => self.shared.report_error(Some(error.to_string())),
+                Err(crash) => self.shared.report_error(Some(crash.message)),
+            }
+            if self.shared.is_stopping.load(Ordering::Relaxed)
+                || matches!(self.events.recv_timeout(OPEN_PAUSE), Ok(Event::Stop))
+            {
+                return;
+            }
+        }
+    }
+
+    fn ship_until_stopped(&self) -> Result<(), BackupError> {
+        let origin = origin(self.engine.as_ref())?;
+        let mut shipper = LogShipper::open(
+            Arc::clone(&self.engine),
+            Arc::clone(&self.clock),
+            self.options.clone(),
+            origin,
+        )?;
+        let mut has_job = false;
+        let mut next_increment = Instant::now();
+        loop {
+            if Instant::now() >= next_increment {
+                next_increment = Instant::now() + PERIOD;
+                shipper.ship();
+            }
+            if !has_job && let Some(job) = shipper.next_job() {
+                self.start_job(job)?;
+                has_job = true;
+            }
+            self.shared.report(&shipper);
+            match self.events.recv_timeout(next_increment.saturating_duration_since(Instant::now())) {
+                Ok(Event::Finished(result)) => {
+                    let result = result.map_err(BackupError::Source)?;
+                    // A job that was cancelled has not failed.
+                    if !self.shared.is_stopping.load(Ordering::Relaxed) {
+                        shipper.finish(result);
+                        has_job = false;
+                    }
+                }
+                Ok(Event::Stop) => break,
+                Err(_) => {}
+            }
+        }
+        // Otherwise the next leader sends the rest.
+        if self.engine.is_current() {
+            shipper.ship();
+            self.shared.report(&shipper);
+        }
+        Ok(())
+    }
+
+    fn start_job(&self, job: Job) -> Result<(), BackupError> {
+        let shared = Arc::clone(&self.shared);
+        let sender = self.sender.clone();
+        let run = move || {
+            let result = crate::guarded(|| job.run(&|| shared.is_stopping.load(Ordering::Relaxed)));
+            drop(sender.send(Event::Finished(result.map_err(|crash| crash.message))));
+        };
+        let spawned = thread::Builder::new().name("backup-job".to_owned()).spawn(run);
+        spawned.map(drop).map_err(|error| BackupError::Source(format!("cannot start a thread: {error}")))
+    }
+}
+
+/// Reads the ids of a database. Gives it one when it is backed up for the first time.
+fn origin(engine: &dyn Engine) -> Result<Origin, StorageError> {
+    let snapshot = engine.snapshot();
+    let cluster = snapshot.get(IDS, CLUSTER_ID)?.unwrap_or_default().to_vec();
+    if let Some(id) = snapshot.get(IDS, DATABASE_ID)?.and_then(|id| id.first_chunk().copied()) {
+        return Ok(Origin { database: u32::from_be_bytes(id), cluster });
+    }
+    let database = SystemRandom::default().next_u64() as u32;
+    let mut batch = Batch::new();
+    batch.put(IDS, DATABASE_ID, database.to_be_bytes());
+    engine.wait_durable(engine.commit(batch)?)?;
+    Ok(Origin { database, cluster })
+}
