@@ -52,8 +52,22 @@ export interface BackupSet {
   files: BackupFile[];
 }
 
+/** The state of `--backup-to`. */
+export interface ContinuousBackup {
+  destination: string;
+  timeline: string | null;
+  /** Everything up to this time can be restored. */
+  last_ms: number | null;
+  last_position: number | null;
+  lag_ms: number;
+  is_behind: boolean;
+  error: string | null;
+}
+
 export interface Backups {
   directory: string;
+  /** Earlier versions do not report it. */
+  continuous?: ContinuousBackup | null;
   running: BackupTask | null;
   last: BackupOutcome | null;
   sets: BackupSet[];

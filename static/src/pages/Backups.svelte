@@ -80,8 +80,18 @@
   }
 
   const moment = (time_ms: number): string => formatDate(new Date(time_ms));
-  const command = (set: BackupSet): string => `photondb restore ${set.directory} --data-dir restored_data`;
+  const command = (source: string): string => `photondb restore ${source}${source.includes("://") ? " --backup-credentials-file FILE" : ""} --data-dir restored_data`;
 </script>
+
+{#snippet restoreCommand(source: string)}
+  <div class="restore">
+    <p class="soft">This command restores the whole backup into a new data directory. <code>--to TIME</code> selects an earlier state:</p>
+    <div class="command">
+      <code>{command(source)}</code>
+      <button class="button quiet icon" type="button" aria-label="Copy the command" title="Copy" onclick={() => copy(command(source))}><Copy /></button>
+    </div>
+  </div>
+{/snippet}
 
 <div class="page">
   <header>
@@ -107,6 +117,33 @@
   {:else if backups.failure}
     <p class="notice" role="alert">{backups.failure}</p>
   {:else}
+    {#if now?.continuous}
+      {@const continuous = now.continuous}
+      <section class="card last" aria-label="Continuous backup">
+        <header>
+          <h2>Continuous backup</h2>
+          {#if continuous.error}
+            <span class="tag bad">failing</span>
+          {:else if continuous.is_behind}
+            <span class="tag bad">behind</span>
+          {:else if continuous.last_ms === null}
+            <span class="tag">starting</span>
+          {:else}
+            <span class="tag good">up to date</span>
+          {/if}
+        </header>
+        <div class="body stack">
+          <dl class="figures">
+            <div><dt>Lag</dt><dd>{continuous.lag_ms < PERIOD_MS ? "below 1 s" : formatSeconds(continuous.lag_ms / 1000)}</dd></div>
+            <div><dt>Up to</dt><dd>{continuous.last_ms === null ? "nothing yet" : moment(continuous.last_ms)}</dd></div>
+            {#if continuous.timeline}<div><dt>Timeline</dt><dd><code>{continuous.timeline}</code></dd></div>{/if}
+          </dl>
+          {#if continuous.error}<p class="notice reason">The last attempt failed: {continuous.error}</p>{/if}
+        </div>
+        {@render restoreCommand(continuous.destination)}
+      </section>
+    {/if}
+
     {#if task}
       <section class="card running" aria-label="Running">
         <div class="row">
@@ -168,16 +205,10 @@
               </table>
             </div>
           {/if}
-          <div class="restore">
-            <p class="soft">This command restores the whole backup into a new data directory. <code>--to TIME</code> selects an earlier state:</p>
-            <div class="command">
-              <code>{command(set)}</code>
-              <button class="button quiet icon" type="button" aria-label="Copy the command" title="Copy" onclick={() => copy(command(set))}><Copy /></button>
-            </div>
-          </div>
+          {@render restoreCommand(set.directory)}
         </section>
       {:else}
-        {#if now}<p class="card empty soft">No backups yet. A full backup copies everything while the server runs; later ones add what was written since.</p>{/if}
+        {#if now}<p class="card empty soft">{now.continuous ? "No other backups." : "No backups yet."} A full backup copies everything while the server runs; later ones add what was written since.</p>{/if}
       {/each}
     </div>
   {/if}
@@ -270,6 +301,7 @@
     background: var(--surface-sunken);
   }
 
+  .reason,
   .command code {
     overflow-wrap: anywhere;
   }

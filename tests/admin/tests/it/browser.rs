@@ -246,6 +246,21 @@ fn backups() {
     assert_eq!(late, "Person who came late");
 }
 
+#[test]
+#[ignore = "needs Chromium"]
+fn continuous_backup() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    // The page first shows a failure, because a file is in the way.
+    let destination = folder.path().join("store");
+    std::fs::write(&destination, "").expect("it is written");
+    let arguments = ["--backup-to", destination.to_str().expect("a path")];
+    run_with_server(
+        "continuous-backup.spec.ts",
+        &arguments,
+        &[("PHOTONDB_DESTINATION", destination.as_ref())],
+    );
+}
+
 /// Creates the screenshots of the guide; see [`Specs::pictures`].
 #[test]
 #[ignore = "long run; needs Chromium"]
