@@ -94,6 +94,16 @@ backup:
   storageClass: ""
   # A bucket, or BUCKET/FOLDER, to which each backup is copied. See `s3`.
   bucket: ""
+  # The leader sends all writes every second to one of these two. That does not depend on the settings above.
+  continuous:
+    # A bucket, or BUCKET/FOLDER. See `s3`.
+    bucket: ""
+    # A volume claim that all servers can mount (ReadWriteMany).
+    existingClaim: ""
+    # A full backup follows after so many days.
+    fullAfterDays: 1
+    # Every moment of so many days can be restored. Older files are removed.
+    retentionDays: 7
 
 restore:
   # A new release begins with the backups in this volume claim, or in this bucket (or BUCKET/FOLDER).
@@ -102,6 +112,8 @@ restore:
   bucket: ""
   # The moment to restore, such as 2026-01-31T12:00:00Z. By default, the latest one.
   to: ""
+  # The timeline of a continuous backup, if several clusters have written to it at the same time.
+  timeline: ""
 
 # Storage for copies of backups: that of AWS, or another one with the same interface.
 s3:

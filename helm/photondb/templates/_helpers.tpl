@@ -210,3 +210,29 @@ securityContext: {{- include "photondb.containerSecurity" . | nindent 2 }}
 {{ include "photondb.clientSelector" . }}
 app.kubernetes.io/component: restore
 {{- end }}
+
+{{/* The variables of a server for its continuous backup. */}}
+{{- define "photondb.continuousBackup" -}}
+{{- $backup := .Values.backup.continuous }}
+{{- $s3 := .Values.s3 -}}
+- {name: PHOTONDB_BACKUP_FULL_AFTER, value: "{{ $backup.fullAfterDays | default 1 }}"}
+- {name: PHOTONDB_BACKUP_RETENTION, value: "{{ $backup.retentionDays | default 7 }}"}
+{{- if $backup.existingClaim }}
+- {name: PHOTONDB_BACKUP_TO, value: /backups}
+{{- else }}
+- {name: PHOTONDB_BACKUP_TO, value: {{ printf "s3://%s" $backup.bucket | quote }}}
+{{- $credentials := dict "instance" true }}
+{{- with $s3.existingSecret }}
+# Under the usual names, storages of the cold tier could use these keys, too.
+- {name: BACKUP_KEY_ID, valueFrom: {secretKeyRef: {name: {{ . }}, key: AWS_ACCESS_KEY_ID}}}
+- {name: BACKUP_KEY, valueFrom: {secretKeyRef: {name: {{ . }}, key: AWS_SECRET_ACCESS_KEY}}}
+{{- $credentials = dict "access_key_id" "$(BACKUP_KEY_ID)" "secret_access_key" "$(BACKUP_KEY)" }}
+{{- end }}
+{{- range $key := list "endpoint" "region" }}
+{{- with get $s3 $key }}
+{{- $credentials = set $credentials $key . }}
+{{- end }}
+{{- end }}
+- {name: PHOTONDB_BACKUP_CREDENTIALS, value: {{ toJson $credentials | squote }}}
+{{- end }}
+{{- end }}

@@ -3,6 +3,10 @@
 {{- $restores := include "photondb.restores" . }}
 {{- $ports := include "photondb.protocolPorts" . | fromJson }}
 {{- $fluxionSecret := include "photondb.fluxionSecret" . }}
+{{- $continuous := .Values.backup.continuous | default dict }}
+{{- if and $continuous.bucket $continuous.existingClaim }}
+{{- fail "Set only one of backup.continuous.bucket and backup.continuous.existingClaim." }}
+{{- end }}
 {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
 {{- $size := (first .spec.volumeClaimTemplates).spec.resources.requests.storage }}
 {{- if ne (include "photondb.bytes" $size) (include "photondb.bytes" $.Values.persistence.size) }}
@@ -66,7 +70,7 @@ spec:
               until accepts {{ $name }} 28015; do
                 if accepts {{ $name }}-restore 8080; then
                   exec photondb restore http{{ if $tlsSecret }}s{{ end }}://{{ $name }}-restore:8080 --data-dir=/data/photondb ${RESTORE_TO:+"--to=$RESTORE_TO"} \
-                    --password-file=/secrets/admin/password {{- if $tlsSecret }} --tls-cert=/secrets/tls/tls.crt{{ end }}
+                    --password-file=/secrets/admin/password {{- with .Values.restore.timeline }} --timeline={{ . }}{{ end }} {{- if $tlsSecret }} --tls-cert=/secrets/tls/tls.crt{{ end }}
                 fi
                 read -rt 2 <> <(:)
               done
@@ -113,6 +117,9 @@ spec:
             - {name: PHOTONDB_AUTO_REBALANCE, value: "{{ .Values.autoRebalance }}"}
             {{- if (.Values.storageRoot).existingClaim }}
             - {name: PHOTONDB_STORAGE_ROOT, value: /storage}
+            {{- end }}
+            {{- if or $continuous.bucket $continuous.existingClaim }}
+            {{- include "photondb.continuousBackup" . | nindent 12 }}
             {{- end }}
             {{- with $ports.postgres }}
             - {name: PHOTONDB_POSTGRES_PORT, value: "{{ . }}"}
@@ -170,6 +177,9 @@ spec:
             {{- if (.Values.storageRoot).existingClaim }}
             - {name: storage, mountPath: /storage}
             {{- end }}
+            {{- if $continuous.existingClaim }}
+            - {name: backups, mountPath: /backups}
+            {{- end }}
             # Large files that are imported over HTTP.
             - {name: temporary, mountPath: /tmp}
             - {name: admin, mountPath: /secrets/admin, readOnly: true}
@@ -189,6 +199,10 @@ spec:
           secret: {secretName: {{ include "photondb.clusterSecret" . }}}
         {{- with (.Values.storageRoot).existingClaim }}
         - name: storage
+          persistentVolumeClaim: {claimName: {{ quote . }}}
+        {{- end }}
+        {{- with $continuous.existingClaim }}
+        - name: backups
           persistentVolumeClaim: {claimName: {{ quote . }}}
         {{- end }}
         {{- with $fluxionSecret }}

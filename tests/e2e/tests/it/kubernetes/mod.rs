@@ -17,8 +17,10 @@ const VALIDATOR: &str = "kubernetes-validate==1.37.0";
 const VERSIONS: RangeInclusive<u32> = 28..=37;
 
 /// Settings with which the chart is checked.
-const SETTINGS: [&[&str]; 13] = [
+const SETTINGS: [&[&str]; 15] = [
     &[],
+    &["backup.continuous.bucket=backups/shop", "s3.existingSecret=keys"],
+    &["backup.continuous.existingClaim=shared"],
     &["replicas=1", "storageRoot.existingClaim=cold"],
     &["postgres.enabled=true", "resp.enabled=true", "fluxion.enabled=true", "tree.enabled=true"],
     &["replicas=5", "tls.existingSecret=tls", "persistence.storageClass=fast"],
@@ -214,6 +216,36 @@ fn storage_root_is_a_shared_claim() {
 
 #[test]
 #[ignore = "needs Helm"]
+fn continuous_backup_goes_to_a_bucket_or_a_claim() {
+    for settings in [&[][..], &["backup.continuous=null"]] {
+        assert!(!text(render(settings)).contains("PHOTONDB_BACKUP"));
+    }
+    let keys =
+        r#"'{"access_key_id":"$(BACKUP_KEY_ID)","region":"north","secret_access_key":"$(BACKUP_KEY)"}'"#;
+    for (settings, lines) in [
+        (
+            "bucket=files/shop,s3.existingSecret=keys,s3.region=north",
+            ["_TO, value: \"s3://files/shop\"", keys],
+        ),
+        (
+            "bucket=files,backup.continuous.retentionDays=30",
+            ["_RETENTION, value: \"30\"", r#"'{"instance":true}'"#],
+        ),
+        (
+            "bucket=files,restore.bucket=files,restore.timeline=00000007000000ab",
+            ["_TO, value", " --timeline=00000007000000ab\n"],
+        ),
+        ("existingClaim=shared", ["_TO, value: /backups", "claimName: \"shared\""]),
+    ] {
+        let manifest = text(render(&[&format!("backup.continuous.{settings}")]));
+        assert!(lines.iter().all(|line| manifest.contains(line)), "{settings}: {manifest}");
+    }
+    let both = error(render(&["backup.continuous.bucket=files,backup.continuous.existingClaim=shared"]));
+    assert!(both.contains("only one of"), "{both}");
+}
+
+#[test]
+#[ignore = "needs Helm"]
 fn port_for_sql_is_opened_on_request() {
     for settings in [&[][..], &["postgres=null"]] {
         assert!(!text(render(settings)).to_lowercase().contains("postgres"));
@@ -277,8 +309,10 @@ fn manifest_is_what_the_chart_creates() {
 fn chart_uses_existing_variables() {
     let help = Command::new(server_binary()).args(["serve", "--help"]).output().expect("it runs");
     let help = String::from_utf8(help.stdout).expect("text");
-    let chart =
-        fs::read_to_string(project().join("helm/photondb/templates/statefulset.yaml")).expect("a chart");
+    let read = |name| fs::read_to_string(chart().join("templates").join(name)).expect("a template");
+    let backup =
+        read("_helpers.tpl").lines().filter(|line| line.contains("PHOTONDB_BACKUP")).collect::<String>();
+    let chart = read("statefulset.yaml") + &backup;
     let is_part = |c: char| c.is_ascii_uppercase() || c == '_';
     let variables: BTreeSet<&str> =
         chart.split(|c| !is_part(c)).filter(|word| word.starts_with("PHOTONDB_")).collect();
