@@ -231,6 +231,12 @@ fn backups() {
 }
 
 #[test]
+#[ignore = "needs curl"]
+fn continuous_backup() {
+    assert!(read(&page("continuous-backup.md")) >= 5);
+}
+
+#[test]
 #[ignore = "needs curl and OpenSSL"]
 fn encryption() {
     assert!(read(&page("tls.md")) >= 3);
