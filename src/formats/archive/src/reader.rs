@@ -159,7 +159,8 @@ impl Archive {
         Ok(access)
     }
 
-    /// Calls `visit` with the path, the length and the content of each file, as long as it returns `true`.
+    /// Calls `visit` with the path, the length and the content of each file, as long as it returns `true`. The first
+    /// reading also verifies the checksum.
     fn files<E: From<ArchiveError>>(
         &self,
         mut visit: impl FnMut(&str, u64, &mut dyn Read) -> Result<bool, E>,
@@ -177,18 +178,34 @@ impl Archive {
         let source: Box<dyn Read> =
             if is_compressed { Box::new(MultiGzDecoder::new(source)) } else { Box::new(source) };
         let mut archive = tar::Archive::new(source);
-        for entry in archive.entries().map_err(failed("read"))? {
-            let mut entry = entry.map_err(failed("read"))?;
-            if !entry.header().entry_type().is_file() {
-                continue;
+        let mut visit_all = || {
+            for entry in archive.entries().map_err(failed("read"))? {
+                let mut entry = entry.map_err(failed("read"))?;
+                if entry.header().entry_type().is_file() {
+                    let path = String::from_utf8_lossy(&entry.path_bytes()).into_owned();
+                    if !visit(&path, entry.size(), &mut entry)? {
+                        break;
+                    }
+                }
             }
-            let path = String::from_utf8_lossy(&entry.path_bytes()).into_owned();
-            let length = entry.size();
-            if !visit(&path, length, &mut entry)? {
-                break;
+            Ok(())
+        };
+        let visited = visit_all();
+        // The checksum follows the last member. Damage is also the better explanation of any other error.
+        if is_compressed && self.tables.is_empty() {
+            match io::copy(&mut archive.into_inner(), &mut io::sink()) {
+                // As for `gzip`, other bytes may follow the compressed ones.
+                Err(error) if error.to_string() != "invalid gzip header" => {
+                    return Err(ArchiveError::member(
+                        &self.name,
+                        format!("is damaged or incomplete: {error}"),
+                    )
+                    .into());
+                }
+                _ => {}
             }
         }
-        Ok(())
+        visited
     }
 }
 

@@ -2,14 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use photondb_catalog::{DELETED_ROWS_SUFFIX, NEXT_IDENTITIES};
+use photondb_catalog::DELETED_ROWS_SUFFIX;
 use photondb_client::Term;
 use photondb_datum::Datum;
 use photondb_reql::TermType;
-use photondb_table::Declarations;
 
-use crate::definitions::other_settings;
-use crate::denials::DENIALS;
 use crate::description::{EXACT_TIMES, declared_columns};
 use crate::report::Severity;
 use crate::restorer::{Destination, Restorer};
@@ -36,10 +33,11 @@ impl<D: Destination> Restorer<'_, D> {
                     self.prepare(&target.name.database, &mut prepared).and_then(|()| self.create(target))
                 }
             };
-            match created {
+            // Without its denials, a table gets no documents.
+            let closed = created.and_then(|is_marked| self.deny(target, false).map(|()| is_marked));
+            match closed {
                 Ok(is_marked) => {
                     self.marked.extend(is_marked.then_some(name));
-                    self.deny(target, false)?;
                 }
                 Err(error) if self.options.needs_all_tables || D::cause(&error) == Cause::Fatal => {
                     return Err(error);
@@ -99,8 +97,7 @@ impl<D: Destination> Restorer<'_, D> {
         );
         let create = Term::db(&target.name.database).table_create(target.name.table.as_str());
         let create = options.iter().fold(create, |create, (name, value)| create.option(name, value));
-        let mut is_marked =
-            self.options.needs_all_tables && target.description.is_some() || has_late_settings(target);
+        let mut is_marked = target.description.is_some();
         if is_marked {
             match self
                 .destination
@@ -119,14 +116,6 @@ impl<D: Destination> Restorer<'_, D> {
         }
         Ok(is_marked)
     }
-}
-
-/// Whether a table has settings that follow its documents, and that an existing table would not get.
-fn has_late_settings(target: &Target) -> bool {
-    let mut late = Declarations::SETTINGS.into_iter().chain(["rules", "cold", DENIALS, NEXT_IDENTITIES]);
-    late.any(|name| target.saved(name).is_some())
-        || ["views", "rollups"].iter().any(|name| target.saved_config(name).is_some())
-        || !other_settings(target).is_empty()
 }
 
 /// The options that convert the timestamps of earlier versions' dumps. Those with microseconds are strings, and keys with

@@ -34,7 +34,7 @@ const SPECIAL_SETTINGS: [&str; 14] = [
 ];
 
 /// All other fields of the saved row in `table_config`, unless they have their defaults.
-pub(crate) fn other_settings(target: &Target) -> Vec<(Text, Datum)> {
+fn other_settings(target: &Target) -> Vec<(Text, Datum)> {
     let is_other = |(name, value): &(Text, Datum)| match name.as_str() {
         "write_acks" => value.as_str() != Some("majority"),
         "flush_interval" => false,
@@ -172,6 +172,9 @@ impl<D: Destination> Restorer<'_, D> {
             self.set(target, &format!("`{setting}`"), &Datum::object([(setting, value)]))?;
         }
         match target.saved("rules") {
+            // They have been set by an earlier run, or by hand since.
+            Some(_)
+                if target.existed && self.destination.run(&target.term().info())?.get("rules").is_some() => {}
             Some(_) if self.unsafe_to_open.contains(&name) => {
                 self.report
                     .add(Severity::Warning, format!("table {name} stays closed: it has not got its rules"));
@@ -179,13 +182,16 @@ impl<D: Destination> Restorer<'_, D> {
             Some(rules) => drop(self.set(target, "the rules", &Datum::object([("rules", rules)]))?),
             None => {}
         }
-        // What it lacks may depend on a table that another run completes.
-        let needs_another_run = !self.abandoned.is_empty() && self.imperfect.contains(&name);
+        // Another run may complete other tables, or have more permissions.
+        let needs_another_run = self.unsafe_to_open.contains(&name)
+            || self.denied.contains(&name)
+            || !self.abandoned.is_empty() && self.imperfect.contains(&name);
         if self.marked.contains(&name) && !needs_another_run || !self.marked.contains(&name) && data.is_some()
         {
             self.set(target, "`data`", &Datum::object([("data", data.unwrap_or(Datum::Null))]))?;
         }
-        self.deny(target, true)
+        let denied = self.deny(target, true);
+        self.keep(target, "a denial", denied).map(drop)
     }
 
     fn set_expiry(&mut self, target: &Target) -> Result<(), D::Error> {

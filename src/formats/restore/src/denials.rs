@@ -8,7 +8,7 @@ use photondb_reql::TermType;
 
 use crate::report::Severity;
 use crate::restorer::{Destination, Restorer};
-use crate::server::{Server, find, items, method, text, write};
+use crate::server::{Cause, Server, find, items, method, text, write};
 use crate::target::{TableName, Target};
 
 /// The field of a description with the denials. They are rows of `permissions`, with only what is `false`.
@@ -65,20 +65,29 @@ impl<D: Destination> Restorer<'_, D> {
                 continue;
             }
             let database = &target.name.database;
+            // A copy in another database must not close that one.
+            let is_same_database = self.options.final_database.is_some()
+                || target.original().is_some_and(|original| original.database == *database);
             let is_wide = text(denial, "scope").as_deref() == Some("database");
-            let scope = match is_wide && self.new_databases.contains(database) {
+            let scope = match is_wide && is_same_database && self.new_databases.contains(database) {
                 true => Term::db(database),
                 false => target.term(),
             };
-            let what = format!("the denial for user `{user}`");
-            let denied = grant(self.destination, scope, &user, &permissions);
-            if matches!(denied, Ok(false)) {
-                let name = self.label(target);
-                let advice = "repeat it if you create this user";
-                self.report.add(Severity::Warning, format!("{what} on table {name} was not set; {advice}"));
-            }
-            if self.keep(target, &what, denied)?.is_none() {
-                self.unsafe_to_open.insert(self.label(target));
+            match grant(self.destination, scope, &user, &permissions) {
+                Ok(true) => {}
+                Ok(false) => {
+                    let name = self.label(target);
+                    let text = format!(
+                        "the denial for user `{user}` on table {name} was not set; repeat it if you create this user"
+                    );
+                    self.report.add(Severity::Warning, text);
+                }
+                Err(error) if D::cause(&error) == Cause::Fatal => return Err(error),
+                Err(error) => {
+                    return Err(D::refusal(format!(
+                        "it was closed to user `{user}`, so it must be restored by a user who may grant permissions: {error}"
+                    )));
+                }
             }
         }
         Ok(())

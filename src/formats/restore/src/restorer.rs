@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use photondb_catalog::DELETED_ROWS_SUFFIX;
 use photondb_datum::Object;
 
 use crate::denials::Denials;
@@ -17,8 +18,9 @@ pub trait Destination: Server {
     /// with the reason. It is called a second time for views that could not be started.
     fn load(&mut self, tables: &[Load<'_>]) -> Result<Vec<(TableName, String)>, Self::Error>;
 
-    /// Renames the database to [`RestoreOptions::final_database`].
-    fn publish(&mut self) -> Result<(), Self::Error> {
+    /// Follows the documents and their checks, and precedes views and rules. Renames the database if there is a
+    /// [`RestoreOptions::final_database`].
+    fn publish(&mut self, _targets: &[Target]) -> Result<(), Self::Error> {
         Ok(())
     }
 
@@ -30,7 +32,8 @@ pub trait Destination: Server {
 pub struct Load<'a> {
     /// The table.
     pub target: &'a Target,
-    /// Whether documents that it has are newer than the saved ones, whatever the user has chosen: a rollup writes them.
+    /// Whether documents that it has are newer than the saved ones, whatever the user has chosen. A rollup writes
+    /// them, or replacing them would change their `_updated`.
     pub keeps_existing: bool,
 }
 
@@ -45,7 +48,7 @@ pub struct RestoreOptions {
     pub omits_indexes: bool,
     /// Whether new tables get no `ttl`, so that documents stay which have expired since they were saved.
     pub pauses_expiry: bool,
-    /// Whether it is an error if a table cannot be created. Also marks tables that need nothing but their documents.
+    /// Whether it is an error if a table cannot be created, or closed.
     pub needs_all_tables: bool,
     /// The name that the database of all tables gets once it has their documents.
     pub final_database: Option<String>,
@@ -71,7 +74,9 @@ pub(crate) struct Restorer<'a, D> {
     pub(crate) abandoned: BTreeSet<TableName>,
     /// The tables that lack a setting.
     pub(crate) imperfect: BTreeSet<TableName>,
-    /// The tables that lack a check of their writes, or a denial. They get no rules.
+    /// The tables that lack a setting because of the user's permissions.
+    pub(crate) denied: BTreeSet<TableName>,
+    /// The tables that lack a check of their writes. They get no rules.
     pub(crate) unsafe_to_open: BTreeSet<TableName>,
     /// The tables that lack a rollup. Their documents must not expire.
     pub(crate) uncounted: BTreeSet<TableName>,
@@ -101,8 +106,8 @@ pub fn restore<D: Destination>(
     // They need the keys of other tables.
     restorer.each(targets, Restorer::set_foreign_keys)?;
     // Views and rules may name their database.
+    restorer.destination.publish(targets)?;
     if let Some(database) = &options.final_database {
-        restorer.destination.publish()?;
         restorer.new_databases.insert(database.clone());
         targets.iter_mut().for_each(|target| target.name.database.clone_from(database));
     }
@@ -127,6 +132,7 @@ impl<'a, D: Destination> Restorer<'a, D> {
             marked: BTreeSet::new(),
             abandoned: BTreeSet::new(),
             imperfect: BTreeSet::new(),
+            denied: BTreeSet::new(),
             unsafe_to_open: BTreeSet::new(),
             uncounted: BTreeSet::new(),
         }
@@ -158,6 +164,7 @@ impl<'a, D: Destination> Restorer<'a, D> {
                 let name = self.label(target);
                 self.report
                     .add(Severity::Failure, format!("{what} of table {name} could not be set: {error}"));
+                self.denied.extend((D::cause(&error) == Cause::Denied).then(|| name.clone()));
                 self.imperfect.insert(name);
                 Ok(None)
             }
@@ -202,7 +209,10 @@ impl<'a, D: Destination> Restorer<'a, D> {
     ) -> Result<(), D::Error> {
         let load = |position: usize| {
             let target = &targets[position];
-            Load { target, keeps_existing: target.existed && derivations.has_rollup_into(position) }
+            let keeps_existing = derivations.has_rollup_into(position)
+                || target.name.table.ends_with(DELETED_ROWS_SUFFIX)
+                || target.is_unfinished && target.saved("table_type").is_some();
+            Load { target, keeps_existing: target.existed && keeps_existing }
         };
         let loads: Vec<_> = positions.map(load).filter(|load| !self.is_abandoned(load.target)).collect();
         for (name, reason) in self.destination.load(&loads)? {

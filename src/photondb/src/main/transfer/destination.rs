@@ -10,6 +10,7 @@ use photondb_restore::{
 use crate::command_error::CommandError;
 use crate::progress::Progress;
 use crate::session::Session;
+use crate::transfer::access::Access;
 
 /// The tables whose documents could not be written, each with the reason.
 pub type Incomplete = Vec<(TableName, String)>;
@@ -62,6 +63,8 @@ struct Loading<'a, F> {
     session: &'a mut Session,
     progress: &'a Progress,
     load: F,
+    access: Option<Access>,
+    failures: Vec<String>,
 }
 
 impl<F> Server for Loading<'_, F> {
@@ -83,6 +86,14 @@ impl<F> Server for Loading<'_, F> {
 impl<F: FnMut(&mut Session, &[Load<'_>]) -> Result<Incomplete, CommandError>> Destination for Loading<'_, F> {
     fn load(&mut self, tables: &[Load<'_>]) -> Result<Incomplete, CommandError> {
         (self.load)(self.session, tables)
+    }
+
+    /// The tables are still marked, so a repeated restore sets the grants that an interrupted one has not.
+    fn publish(&mut self, targets: &[Target]) -> Result<(), CommandError> {
+        if let Some(access) = self.access.take() {
+            self.failures = access.finish(self.session, targets)?;
+        }
+        Ok(())
     }
 
     fn announce(&mut self, step: &str) {
@@ -109,17 +120,18 @@ impl Restored {
     }
 }
 
-/// Restores tables whose documents `load` writes, and prints notes and warnings.
+/// Restores tables whose documents `load` writes, with the grants of `access`, and prints notes and warnings.
 pub fn restore(
     session: &mut Session,
     targets: &mut [Target],
     options: &RestoreOptions,
+    access: Option<Access>,
     progress: &Progress,
     load: impl FnMut(&mut Session, &[Load<'_>]) -> Result<Incomplete, CommandError>,
 ) -> Result<Restored, CommandError> {
-    let Report { indexes, remarks } =
-        photondb_restore::restore(&mut Loading { session, progress, load }, targets, options)?;
-    let mut failures = Vec::new();
+    let mut loading = Loading { session, progress, load, access, failures: Vec::new() };
+    let Report { indexes, remarks } = photondb_restore::restore(&mut loading, targets, options)?;
+    let mut failures = loading.failures;
     for remark in remarks {
         match remark.severity {
             Severity::Note => progress.note(&format!("note: {remark}")),

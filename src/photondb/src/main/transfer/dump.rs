@@ -9,7 +9,7 @@ use photondb_archive::{ArchiveWriter, TableDescription};
 use photondb_catalog::AUTH_DATABASE;
 use photondb_client::Term;
 use photondb_datum::Datum;
-use photondb_restore::{Denials, deleted_rows_of, describe, plugins};
+use photondb_restore::{Cause, Denials, Server, deleted_rows_of, describe, plugins};
 
 use crate::admin::moment::{moment_name, now_ms};
 use crate::command_error::{self, CommandError};
@@ -251,6 +251,9 @@ pub fn describe_tables(
             true => CommandError::Refused(format!(
                 "cannot read {name}, which has credentials: {error}\nLog in as admin or with the role `system`, or choose other databases with {flag}"
             )),
+            false if Session::cause(&error) == Cause::Denied => {
+                CommandError::Refused(format!("cannot read {name}: {error}\nChoose other tables with {flag}"))
+            }
             false => error,
         })?;
         described.omissions.iter().for_each(|omission| eprintln!("photondb: {omission}"));

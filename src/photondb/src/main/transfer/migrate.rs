@@ -128,7 +128,7 @@ fn migrate(arguments: &MigrateArguments) -> Result<(), CommandError> {
     let options = arguments.placement.options(arguments.no_secondary_indexes);
     let mut copy = table::Copy { source: &mut source, arguments, progress: &progress, missing: &mut missing };
     let restored =
-        destination::restore(&mut session, &mut targets, &options, &progress, |session, tables| {
+        destination::restore(&mut session, &mut targets, &options, None, &progress, |session, tables| {
             copy.tables(session, tables)
         });
     let (rows, elapsed) = progress.finish();

@@ -97,8 +97,8 @@ pub struct RestoreArguments {
 pub fn run(arguments: &RestoreArguments) -> ExitCode {
     command_error::run(|| {
         match restore_backup::applies(&arguments.file, &arguments.backup) {
-        true if !arguments.db.choices(&[])?.is_empty() => Err(CommandError::Usage(
-            "--db selects tables of an archive; a backup is restored whole".to_owned(),
+        true if !arguments.db.choices(&arguments.import)?.is_empty() => Err(CommandError::Usage(
+            "--import and --db select tables of an archive; a backup is restored whole".to_owned(),
         )),
         true if arguments.pause_expiry => Err(CommandError::Usage(
             "--pause-expiry applies to an archive; from a backup, the page Backups restores single tables without expiry"
@@ -134,14 +134,13 @@ fn restore(arguments: &RestoreArguments) -> Result<(), CommandError> {
     let access =
         arguments.users.then(|| Access::begin(&mut session, &access_of(&archive)?, &progress)).transpose()?;
     let source = Source { archive: &archive, arguments, progress: &progress };
-    let mut restored =
-        destination::restore(&mut session, &mut targets, &options, &progress, |session, tables| {
+    let restored =
+        destination::restore(&mut session, &mut targets, &options, access, &progress, |session, tables| {
             source.load(session, tables)
         })?;
-    if let Some(access) = access {
-        restored.failures.extend(access.finish(&mut session, &targets)?);
-    }
-    let indexes = restored.into_result()?;
+    let indexes = restored.into_result().map_err(|error| {
+        error.unfinished("all else was restored; after removing the cause, --force completes the tables that lack documents or rules")
+    })?;
     let (rows, elapsed) = progress.finish();
     if arguments.tool.quiet {
         return Ok(());

@@ -170,6 +170,13 @@ fn denials_close_every_copy() {
         assert_eq!(sql(&site.server, &query), "0");
         assert_ne!(ask(&site.server, "worker", &query), "0", "{table}");
     }
+    site.notices("CREATE SCHEMA empty");
+    site.backup_task(&format!(
+        r#"POST /api/backups/sets/{set}/restore {{"table": "hr.t", "into": "empty.t"}}"#
+    ));
+    site.notices("CREATE TABLE empty.open (id int)");
+    let count = |table| ask(&site.server, "worker", &format!("SELECT count(*) FROM empty.{table}"));
+    assert!(count("t") != "0" && count("open") == "0");
     let other = site.other();
     assert!(
         site.run(&other, "restore d.tar.gz -q")
@@ -275,4 +282,39 @@ fn only_all_permissions_open_the_secrets() {
     }
     let replaced = "r.db('rethinkdb').table('secrets').get(['user', 'admin']).update({record: {has_password: true}})('errors')";
     assert_eq!(reql(&site.server, replaced), "1");
+}
+
+#[test]
+fn a_user_who_cannot_deny_leaves_the_table_empty_for_one_who_can() {
+    let site = Site::start(&format!(
+        "{WORKER}; CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1); REVOKE ALL ON t FROM worker; CREATE USER ops"
+    ));
+    site.run(&site.server, "dump -f d.tar.gz");
+    reql(
+        &site.server,
+        "[r.tableDrop('t'), r.db('test').grant('ops', {read: true, write: true, config: true})]",
+    );
+    let said = site.fail(&site.server, "restore d.tar.gz --user ops");
+    assert!(said.contains("table test.t: it was closed to user `worker`"), "{said}");
+    assert_eq!(reql(&site.server, "r.table('t').count()"), "0");
+    site.run(&site.server, "restore d.tar.gz --force");
+    assert_eq!([sql(&site.server, "TABLE t"), ask(&site.server, "worker", "TABLE t")], ["1", "42501"]);
+}
+
+#[test]
+fn a_damaged_dump_is_refused_before_the_first_write() {
+    let site = Site::start("CREATE TABLE t (id int PRIMARY KEY)");
+    site.run(&site.server, "dump -f d.tar.gz");
+    site.notices("DROP TABLE t");
+    let path = site.folder.path().join("d.tar.gz");
+    let whole = std::fs::read(&path).unwrap();
+    let mut flipped = whole.clone();
+    flipped[whole.len() - 8] ^= 1;
+    for damaged in [&flipped, &whole[..whole.len() - 6]] {
+        std::fs::write(&path, damaged).unwrap();
+        assert!(site.fail(&site.server, "restore d.tar.gz").contains("is damaged or incomplete"));
+    }
+    assert_eq!(reql(&site.server, "r.tableList()"), "[]");
+    std::fs::write(&path, [whole, vec![0; 512]].concat()).unwrap();
+    site.run(&site.server, "restore d.tar.gz");
 }

@@ -173,7 +173,7 @@ fn import(arguments: &ImportArguments) -> Result<(), CommandError> {
         ..arguments.placement.options(arguments.no_secondary_indexes)
     };
     let restored =
-        destination::restore(&mut session, &mut targets, &options, &progress, |session, tables| {
+        destination::restore(&mut session, &mut targets, &options, None, &progress, |session, tables| {
             for (position, job) in jobs.iter_mut().enumerate() {
                 let Some(table) = tables.iter().find(|table| table.target.name == names[job.target]) else {
                     continue;

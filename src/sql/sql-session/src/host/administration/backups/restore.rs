@@ -242,7 +242,7 @@ impl Destination for Restorer<'_> {
         Ok(Vec::new())
     }
 
-    fn publish(&mut self) -> Result<(), Failure> {
+    fn publish(&mut self, _targets: &[Target]) -> Result<(), Failure> {
         let Some(staged) = self.staged else { return Ok(()) };
         check_unused(self.host, self.name)?;
         self.host
