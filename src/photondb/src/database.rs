@@ -86,8 +86,11 @@ impl Database {
         })
     }
 
-    /// Opens a restored copy whose documents are only read, so none of them expires.
-    pub(crate) fn open_copy(engine: Arc<dyn Engine>, options: &DatabaseOptions) -> Result<Self, OpenError> {
+    /// Opens a restored copy, in which no document expires or is flushed.
+    #[doc(hidden)]
+    pub fn open_copy(options: &DatabaseOptions) -> Result<Self, OpenError> {
+        let engine = open_engine(options, ReservePolicy::Enforce)?;
+        photondb_server::cold::withhold(engine.as_ref());
         Self::open_single(engine, options, Registry::default(), |engine, evaluator, clock| {
             let tables = local_tables(engine, evaluator, clock);
             tables.stop_expiry();

@@ -15,8 +15,8 @@ use photondb_restore::{
     is_unfinished, plugins,
 };
 use photondb_server::backups::{RestoredTable, TablePlace, TableRestore, TableRestorer};
-use photondb_server::database::{CacheSize, DatabaseOptions, open_engine};
-use photondb_storage::{Engine, ReservePolicy};
+use photondb_server::database::{CacheSize, DatabaseOptions};
+use photondb_storage::Engine;
 use photondb_table::Budget;
 
 use crate::database::Database;
@@ -290,9 +290,7 @@ impl Saved {
     fn open(data: &Path) -> Result<Self, String> {
         let options =
             DatabaseOptions { cache_size: CacheSize::Bytes(CACHE_BYTES), ..DatabaseOptions::directory(data) };
-        let engine = open_engine(&options, ReservePolicy::Enforce).map_err(text)?;
-        photondb_server::cold::withhold(engine.as_ref());
-        Database::open_copy(engine, &options).map(Self).map_err(text)
+        Database::open_copy(&options).map(Self).map_err(text)
     }
 
     fn value(&self, term: &Term) -> Result<Datum, CopyError> {

@@ -2,15 +2,15 @@
 
 use std::collections::BTreeSet;
 
-use photondb_catalog::DELETED_ROWS_SUFFIX;
 use photondb_client::Term;
 use photondb_datum::Datum;
 use photondb_reql::TermType;
 
 use crate::description::{EXACT_TIMES, declared_columns};
+use crate::expiry::always_expires;
 use crate::report::Severity;
 use crate::restorer::{Destination, Restorer};
-use crate::server::{Cause, configure, items, method, text};
+use crate::server::{Cause, configure, items, method};
 use crate::target::{Target, UNFINISHED, names};
 
 /// When a table gets its `ttl`.
@@ -67,8 +67,7 @@ impl<D: Destination> Restorer<'_, D> {
     }
 
     pub(crate) fn expiry(&self, target: &Target) -> Expiry {
-        let kind = target.saved("table_type").and_then(|table_type| text(&table_type, "kind"));
-        if kind.as_deref() == Some("stream") || target.name.table.ends_with(DELETED_ROWS_SUFFIX) {
+        if always_expires(target.saved("table_type")) {
             Expiry::AtOnce
         } else if self.options.pauses_expiry {
             Expiry::Paused

@@ -3,12 +3,13 @@
 
 use photondb_catalog::NEXT_IDENTITIES;
 use photondb_client::Term;
-use photondb_datum::{Datum, Text, json};
+use photondb_datum::{Datum, Text};
 use photondb_reql::TermType;
 use photondb_table::Declarations;
 
 use crate::creation::Expiry;
 use crate::description::CONFIG;
+use crate::expiry::not_expiring;
 use crate::plugins::used_in;
 use crate::report::Severity;
 use crate::restorer::{Destination, Restorer};
@@ -197,17 +198,13 @@ impl<D: Destination> Restorer<'_, D> {
     fn set_expiry(&mut self, target: &Target) -> Result<(), D::Error> {
         let Some(ttl) = target.saved("ttl") else { return Ok(()) };
         let name = self.label(target);
-        let setting = Datum::object([("ttl", ttl)]);
-        let (severity, reason) = match self.expiry(target) {
+        let reason = match self.expiry(target) {
             Expiry::AtOnce => return Ok(()),
-            Expiry::InTheEnd if self.uncounted.contains(&name) => (Severity::Warning, "lacks a rollup"),
-            Expiry::InTheEnd => return self.set(target, "`ttl`", &setting).map(drop),
-            Expiry::Paused => (Severity::Warning, "is paused"),
+            Expiry::InTheEnd if self.uncounted.contains(&name) => "lacks a rollup",
+            Expiry::InTheEnd => return self.set(target, "`ttl`", &Datum::object([("ttl", ttl)])).map(drop),
+            Expiry::Paused => "is paused",
         };
-        let setting = json::to_string(&setting).unwrap_or_default();
-        let query = format!("r.db('{}').table('{}').config().update({setting})", name.database, name.table);
-        self.report
-            .add(severity, format!("table {name} {reason}, so its documents do not expire until {query}"));
+        self.report.add(Severity::Warning, not_expiring(&name, reason, ttl));
         Ok(())
     }
 

@@ -15,6 +15,7 @@ mod definitions;
 mod denials;
 mod derived;
 mod description;
+mod expiry;
 pub mod plugins;
 mod report;
 mod restorer;
@@ -23,6 +24,7 @@ mod target;
 
 pub use denials::Denials;
 pub use description::{Described, declared_columns, deleted_rows_of, describe};
+pub use expiry::pause_expiry;
 pub use report::{Remark, Report, Severity};
 pub use restorer::{Destination, Load, RestoreOptions, restore};
 pub use server::{Cause, Server};

@@ -4,8 +4,10 @@ use std::collections::BTreeMap;
 use std::io::Read;
 use std::path::PathBuf;
 use std::process::ExitCode;
+use std::sync::Arc;
 
 use clap::Args;
+use photondb::{Database, DatabaseOptions};
 use photondb_archive::{Archive, ArchivedTable, Documents};
 use photondb_datum::{Datum, Object};
 use photondb_restore::{Cause, Load, RestoreOptions, Server, Target, plugins};
@@ -13,6 +15,7 @@ use photondb_restore::{Cause, Load, RestoreOptions, Server, Target, plugins};
 use crate::admin::restore_backup::{self, RestoreBackupArguments};
 use crate::command_error::{self, CommandError};
 use crate::output::{counted, number};
+use crate::printable::printable;
 use crate::progress::Progress;
 use crate::session::Session;
 use crate::transfer::access::Access;
@@ -66,7 +69,7 @@ pub struct RestoreArguments {
     #[arg(long)]
     users: bool,
 
-    /// Create tables without their `ttl`, so that documents stay which have expired since the dump
+    /// Create tables without their `ttl`, so that documents stay which have expired since they were saved
     #[arg(long)]
     pause_expiry: bool,
 
@@ -95,25 +98,28 @@ pub struct RestoreArguments {
 
 /// Runs the command.
 pub fn run(arguments: &RestoreArguments) -> ExitCode {
-    command_error::run(|| {
-        match restore_backup::applies(&arguments.file, &arguments.backup) {
-        true if !arguments.db.choices(&arguments.import)?.is_empty() => Err(CommandError::Usage(
-            "--import and --db select tables of an archive; a backup is restored whole".to_owned(),
-        )),
-        true if arguments.pause_expiry => Err(CommandError::Usage(
-            "--pause-expiry applies to an archive; from a backup, the page Backups restores single tables without expiry"
-                .to_owned(),
-        )),
-        true => restore_backup::restore(
-            &arguments.file,
-            &arguments.backup,
-            &arguments.tool.session,
-            arguments.tool.quiet,
-            arguments.tool.output,
-        ),
+    command_error::run(|| match restore_backup::applies(&arguments.file, &arguments.backup) {
+        true => restore_directory(arguments),
         false => restore(arguments),
-    }
     })
+}
+
+fn restore_directory(arguments: &RestoreArguments) -> Result<(), CommandError> {
+    let RestoreArguments { file, backup, tool, .. } = arguments;
+    if !arguments.db.choices(&arguments.import)?.is_empty() {
+        let text = "--import and --db select tables of an archive; a backup is restored whole";
+        return Err(CommandError::Usage(text.to_owned()));
+    }
+    restore_backup::restore(file, backup, &tool.session, tool.quiet, tool.output)?;
+    let Some(directory) = tool.session.data_dir.as_ref().filter(|_| arguments.pause_expiry) else {
+        return Ok(());
+    };
+    let database = Database::open_copy(&DatabaseOptions::directory(directory))
+        .map_err(|source| CommandError::Open { directory: directory.clone(), source })?;
+    for sentence in photondb_restore::pause_expiry(&mut Session::Embedded(Arc::new(database)))? {
+        eprintln!("warning: {}", printable(&sentence));
+    }
+    Ok(())
 }
 
 fn restore(arguments: &RestoreArguments) -> Result<(), CommandError> {

@@ -30,8 +30,12 @@ const SETTINGS: &str =
     "r.db('rethinkdb').table('table_config').without('id', 'shards').orderBy('db', 'name')";
 
 fn start(directory: &Path) -> Server {
-    let options =
-        ServerOptions { arguments: FLAGS.map(String::from).into(), http: true, ..ServerOptions::default() };
+    start_with(directory, &[])
+}
+
+fn start_with(directory: &Path, more: &[String]) -> Server {
+    let arguments = [&FLAGS.map(String::from), more].concat();
+    let options = ServerOptions { arguments, http: true, ..ServerOptions::default() };
     Server::start_with(directory, &options).expect("the server starts")
 }
 
@@ -146,6 +150,15 @@ fn succeed(folder: &Path, server: &Server, words: &str) -> String {
     command(folder, server, words).unwrap_or_else(|text| panic!("{words}: {text}"))
 }
 
+/// Restores a backup into a data directory, and returns the warnings.
+fn restore_directory(folder: &Path, words: &str) -> String {
+    let output =
+        Command::new(server_binary()).arg("restore").args(words.split(' ')).current_dir(folder).output();
+    let output = output.expect("the program starts");
+    assert!(output.status.success(), "{output:?}");
+    String::from_utf8_lossy(&output.stderr).into_owned()
+}
+
 #[test]
 fn restarts_and_every_kind_of_backup() {
     let folder = TempDir::new().unwrap();
@@ -166,12 +179,20 @@ fn restarts_and_every_kind_of_backup() {
     check_copy(&server, "after a kill");
 
     succeed(folder, &server, "backup --into backups");
-    let restore = Command::new(server_binary())
-        .args(["restore", "backups", "--data-dir", "physical"])
-        .current_dir(folder)
-        .output();
-    assert!(restore.as_ref().unwrap().status.success(), "{restore:?}");
+    restore_directory(folder, "backups --data-dir physical");
     check_copy(&start(&folder.join("physical")), "from a backup");
+
+    server.stop("TERM").unwrap();
+    let server =
+        start_with(&folder.join("data"), &[format!("--backup-to={}", folder.join("continuous").display())]);
+    check(&server, "with a continuous backup");
+    let is_complete = |metrics: &str| {
+        metrics.contains("\nphotondb_continuous_backup_lag_seconds 0\n")
+            && !metrics.contains("\nphotondb_continuous_backup_timestamp_seconds 0\n")
+    };
+    assert!(is_complete(&wait_for(|| ask(&server, "http", "GET /_metrics") + "\n", is_complete)));
+    restore_directory(folder, "continuous --data-dir latest");
+    check_copy(&start(&folder.join("latest")), "from a continuous backup");
 
     succeed(folder, &server, "dump --users -f dump.tar.gz");
     let logical = start(&folder.join("logical"));

@@ -7,7 +7,7 @@ use photondb_test_support::Server;
 use postgres::{Config, NoTls};
 use tempfile::TempDir;
 
-use super::{ask, command, http, reql, sql, start, succeed, wait_for};
+use super::{ask, command, http, reql, restore_directory, sql, start, succeed, wait_for};
 
 const WORKER: &str = "CREATE USER 'worker' WITH PASSWORD 'a long password' ROLE service";
 /// The state in which a killed restore leaves a table.
@@ -209,6 +209,11 @@ fn expiry_can_be_paused() {
     reql(&site.server, expiring);
     site.run(&site.server, "dump -f d.tar.gz");
     let set = site.backup_task("POST /api/backups {}")["sets"][0]["name"].as_str().unwrap().to_owned();
+    site.run(&site.server, "backup --into backups");
+    let whole = restore_directory(site.folder.path(), "backups --data-dir whole --pause-expiry");
+    assert!(whole.contains("table test.t is paused"), "{whole}");
+    let paused = "[r.table('t').count(), r.table('t').info().hasFields('ttl')]";
+    assert_eq!(reql(&start(&site.folder.path().join("whole")), paused), "[1,false]");
     site.notices("BACKUP DATABASE test TO 'b'; DROP TABLE t");
     let remedy = r#"table('t').config().update({"ttl":"#;
     assert!(site.notices("RESTORE DATABASE copy FROM 'b' PAUSE EXPIRY").contains(remedy));
@@ -287,14 +292,15 @@ fn only_all_permissions_open_the_secrets() {
 #[test]
 fn a_user_who_cannot_deny_leaves_the_table_empty_for_one_who_can() {
     let site = Site::start(&format!(
-        "{WORKER}; CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1); REVOKE ALL ON t FROM worker; CREATE USER ops"
+        "{WORKER}; CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1); REVOKE ALL ON t FROM worker; CREATE USER ops PASSWORD 'secret'"
     ));
     site.run(&site.server, "dump -f d.tar.gz");
     reql(
         &site.server,
         "[r.tableDrop('t'), r.db('test').grant('ops', {read: true, write: true, config: true})]",
     );
-    let said = site.fail(&site.server, "restore d.tar.gz --user ops");
+    std::fs::write(site.folder.path().join("password"), "secret").unwrap();
+    let said = site.fail(&site.server, "restore d.tar.gz --user ops --password-file password");
     assert!(said.contains("table test.t: it was closed to user `worker`"), "{said}");
     assert_eq!(reql(&site.server, "r.table('t').count()"), "0");
     site.run(&site.server, "restore d.tar.gz --force");
