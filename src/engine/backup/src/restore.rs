@@ -90,12 +90,15 @@ fn leftovers(directory: &Path) -> Result<Vec<PathBuf>, BackupError> {
     for entry in entries {
         paths.push(entry.map_err(BackupError::io("list", directory))?.path());
     }
-    // The folder of a cluster's member exists before its data is copied.
-    paths.retain(|path| !path.ends_with("lock") && !path.ends_with("cluster"));
-    let is_interrupted = paths.iter().any(|path| path.ends_with(RealDisk::RESTORING));
     // The log files are moved to their place before the data file.
     let is_leftover =
         |path: &PathBuf| path.ends_with(RealDisk::RESTORING) || name_of(path).starts_with("log-");
+    // A member of a cluster keeps its folder and the server's other files when its data is copied anew.
+    if paths.iter().any(|path| path.ends_with("cluster")) {
+        paths.retain(|path| path.ends_with("data") || is_leftover(path));
+    }
+    paths.retain(|path| !path.ends_with("lock"));
+    let is_interrupted = paths.iter().any(|path| path.ends_with(RealDisk::RESTORING));
     match paths.is_empty() || is_interrupted && paths.iter().all(is_leftover) {
         true => Ok(paths),
         false => Err(BackupError::NotEmpty { directory: directory.to_owned() }),

@@ -133,6 +133,22 @@ fn interrupted_restores_can_be_repeated() {
 }
 
 #[test]
+fn a_member_keeps_its_other_files_when_its_data_is_restored() {
+    let (backups, member) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let server = Server::new();
+    server.put_all(1..=5);
+    server.taken(backups.path());
+    let plan = BackupSet::open(backups.path()).unwrap().plan(Moment::Latest).unwrap();
+    let restore = || restore_directory(&plan, member.path(), &mut |_| true);
+    std::fs::write(member.path().join("other"), "kept").unwrap();
+    assert!(matches!(restore(), Err(BackupError::NotEmpty { .. })));
+    std::fs::create_dir(member.path().join("cluster")).unwrap();
+    restore().unwrap();
+    assert_eq!(std::fs::read(member.path().join("other")).unwrap(), b"kept");
+    assert!(matches!(restore(), Err(BackupError::NotEmpty { .. })));
+}
+
+#[test]
 fn truncated_backups_are_not_reported_as_missing() {
     let directory = tempfile::tempdir().unwrap();
     let server = Server::new();
