@@ -47,8 +47,8 @@ struct MochaFailure {
     message: Option<String>,
 }
 
-/// Runs test files with mocha, except for the tests whose names contain `left_out`. `packages` must contain the package
-/// `mocha`; the report is written to `folder`.
+/// Runs test files with mocha, except for the tests whose names match the regular expression `left_out`. `packages` must
+/// contain the package `mocha`; the report is written to `folder`.
 pub fn run_mocha(
     mut node: Command,
     packages: &Path,
@@ -61,7 +61,7 @@ pub fn run_mocha(
     let path = folder.join("report.json");
     node.arg(packages.join("node_modules/mocha/bin/_mocha"))
         .args(["--exit", "--timeout", &test_timeout.as_millis().to_string()])
-        .args(["--fgrep", left_out, "--invert"])
+        .args(["--grep", left_out, "--invert"])
         .args(["--reporter", "json", "--reporter-option"])
         .arg(format!("output={}", path.display()))
         .args(files);
