@@ -107,8 +107,14 @@ def test_handles_of_a_directory_share_the_database(tmp_path):
 
 @pytest.mark.parametrize("closes", [True, False])
 def test_closed_and_dropped_databases_leave_no_files_open(tmp_path, closes):
+    def is_in_database(descriptor):
+        try:
+            return os.path.realpath(descriptor).startswith(str(tmp_path))
+        except FileNotFoundError:  # The database closed it since it was listed.
+            return False
+
     def open_files():
-        return [path for path in Path("/dev/fd").iterdir() if os.path.realpath(path).startswith(str(tmp_path))]
+        return [path for path in Path("/dev/fd").iterdir() if is_in_database(path)]
 
     db = photondb.open(tmp_path)
     db.tree().watch().next()
