@@ -35,6 +35,12 @@ install_java() {
   from_debian javac default-jdk-headless && from_debian /usr/share/java/postgresql.jar libpostgresql-jdbc-java
 }
 
+install_ruby() {
+  local package
+  from_debian ruby ruby || return
+  for package in ruby-activerecord ruby-pg; do from_debian "/usr/share/doc/$package" "$package" || return; done
+}
+
 # provide NAME COMMAND...: if the command fails, the tests that are ignored because they need NAME stay skipped.
 provide() {
   local name=$1
@@ -58,6 +64,10 @@ install_programs() {
   provide PostgreSQL from_debian "${PHOTONDB_POSTGRES_BIN:-/usr/lib/postgresql/15/bin}/initdb" postgresql-15
   provide snowball-data from_debian /usr/share/snowball/data snowball-data
   provide "user namespaces" unshare --map-root-user --mount true
+  if [ "${PHOTONDB_LONG:-0}" = 1 ]; then
+    provide PgBouncer from_debian /usr/sbin/pgbouncer pgbouncer
+    provide Ruby install_ruby
+  fi
   install_cargo_tool cargo-nextest 0.9.132
 }
 

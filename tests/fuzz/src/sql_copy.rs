@@ -5,8 +5,9 @@ use photondb_sql_value::{FixedEnvironment, Kind, Result, Type, Value};
 
 use crate::pieces::cuttings;
 
-const FORMATS: [&[(&str, &str)]; 4] = [
+const FORMATS: [&[(&str, &str)]; 5] = [
     &[],
+    &[("format", "binary")],
     &[("delimiter", ","), ("header", "match")],
     &[("format", "csv")],
     &[("format", "csv"), ("escape", "\\"), ("header", "on"), ("encoding", "latin1")],

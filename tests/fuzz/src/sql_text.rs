@@ -42,6 +42,7 @@ pub(crate) fn check(bytes: &[u8]) {
     for statement in parse(&text).unwrap_or_default() {
         // The leader of a cluster parses the text of a statement again.
         assert_eq!(parse(&statement.text).map(|again| again.len()), Ok(1), "{}", statement.text);
+        drop(photondb_sql_plan::procedural::find_call(&statement.text));
         if let Syntax::Data(data) = &statement.syntax
             && let Err(error) = bind(data, &Tables, &[])
         {

@@ -39,6 +39,11 @@ impl PythonClient {
         Ok(Self { folder })
     }
 
+    /// The folder that contains the packages, and their programs in `bin`.
+    pub fn folder(&self) -> &Path {
+        &self.folder
+    }
+
     /// Returns a `python3` command that can import the packages.
     pub fn command(&self) -> Command {
         let mut command = Command::new("python3");

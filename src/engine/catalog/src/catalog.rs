@@ -14,6 +14,7 @@ use photondb_table::{
     IndexObserver, ShardMap, TableLayout, TableLayouts, Tables, WritePause, delete_sequences,
 };
 
+use crate::branch::Pending;
 use crate::chunked_map::ChunkedMap;
 use crate::codec::{self, METADATA_TREE};
 use crate::command::{Command, Edit};
@@ -89,6 +90,8 @@ pub struct Catalog {
     commands: Mutex<Commands>,
     observers: RwLock<Vec<Arc<dyn StateObserver>>>,
     pub(crate) locked_tables: declarations::LockedTables,
+    /// Set if this is the catalog of a branch, which stores nothing.
+    pub(crate) pending: Option<Arc<Pending>>,
 }
 
 /// Executes the commands that users can request, and reports their author to the observers.
@@ -145,6 +148,7 @@ impl Catalog {
             commands: Mutex::new(Commands { listed_version }),
             observers: RwLock::new(Vec::new()),
             locked_tables: declarations::LockedTables::default(),
+            pending: None,
         });
         let weak = Arc::downgrade(&catalog);
         catalog.tables.set_upgrading(catalog.state().keeps_previous_indexes());
@@ -166,6 +170,27 @@ impl Catalog {
         Ok(catalog)
     }
 
+    /// The catalog of a branch, which begins with the current state of this one.
+    pub(crate) fn with_pending(&self, tables: Arc<dyn Tables>, pending: Arc<Pending>) -> Arc<Self> {
+        let state = pending.base();
+        let catalog = Arc::new(Self {
+            engine: Arc::clone(&self.engine),
+            tables,
+            random: Arc::clone(&self.random),
+            admin_password_version: state.password_version(ADMIN).into(),
+            declarations_stamp: new_stamp(&state).into(),
+            state: ArcSwap::new(state),
+            is_new: false,
+            member: None,
+            commands: Mutex::new(Commands { listed_version: None }),
+            observers: RwLock::default(),
+            locked_tables: declarations::LockedTables::default(),
+            pending: Some(pending),
+        });
+        catalog.tables.observe_indexes(Arc::new(ReadyRecorder(Arc::downgrade(&catalog))));
+        catalog
+    }
+
     /// Whether the data directory was new.
     pub fn is_new(&self) -> bool {
         self.is_new
@@ -176,7 +201,7 @@ impl Catalog {
         self.state.load_full()
     }
 
-    fn publish(&self, state: &Arc<State>) {
+    pub(crate) fn publish(&self, state: &Arc<State>) {
         self.admin_password_version.store(state.password_version(ADMIN), Ordering::Release);
         self.state.store(Arc::clone(state));
         self.declarations_stamp.store(new_stamp(state), Ordering::Release);
@@ -257,7 +282,12 @@ impl Catalog {
     }
 
     /// Applies a command to a copy of a state, and checks the result.
-    fn apply(&self, old: &State, command: Command, author: Option<&Principal>) -> Result<Edit, CatalogError> {
+    pub(crate) fn apply(
+        &self,
+        old: &State,
+        command: Command,
+        author: Option<&Principal>,
+    ) -> Result<Edit, CatalogError> {
         let mut edit = Edit { state: old.clone(), batch: Batch::new(), engine: Arc::clone(&self.engine) };
         let users = command.users();
         command.apply(&mut edit)?;
@@ -272,10 +302,30 @@ impl Catalog {
     /// Executes a command: stores the changed metadata, and then makes the tables follow it. If the
     /// metadata cannot be stored, nothing changes.
     fn execute(&self, command: Command, author: Option<&Principal>) -> Result<Done, CatalogError> {
+        if let Some(pending) = &self.pending {
+            return pending.execute(self, command, author).map(|(old, new)| Done { old, new });
+        }
+        self.store(
+            author,
+            false,
+            |old| self.apply(old, command, author),
+            |batch| Ok(self.engine.commit(batch)?),
+        )
+    }
+
+    /// Stores the result of `change` by means of `append`. If the batch gets rows as well, the writes of all changed
+    /// tables pause meanwhile.
+    pub(crate) fn store(
+        &self,
+        author: Option<&Principal>,
+        has_rows: bool,
+        change: impl FnOnce(&State) -> Result<Edit, CatalogError>,
+        append: impl FnOnce(Batch) -> Result<LogPosition, CatalogError>,
+    ) -> Result<Done, CatalogError> {
         let _one_by_one = self.commands.lock();
         let old = self.state();
-        let Edit { mut state, mut batch, .. } = self.apply(&old, command, author)?;
-        state.version = old.version + 1;
+        let Edit { mut state, mut batch, .. } = change(&old)?;
+        state.version = old.version.max(state.version) + 1;
         codec::put_header(&mut batch, &state);
         let changed = old.changed_tables(&state);
         for dropped in changed.iter().filter_map(|(old, new)| old.filter(|_| new.is_none())) {
@@ -286,17 +336,18 @@ impl Catalog {
                 delete_sequences(&mut batch, dropped.tree);
             }
         }
-        let losing = changed.iter().filter(|(old, new)| loses_trees(*old, *new));
+        let frees = changed.iter().any(|(old, new)| loses_trees(*old, *new));
+        let losing = changed.iter().filter(|(old, new)| has_rows || loses_trees(*old, *new));
         let losing: Vec<TableId> = losing.filter_map(|(old, _)| Some(old.as_ref()?.id)).collect();
         let layouts: Vec<(TableId, Option<TableLayout>)> = changed
             .into_iter()
             .filter_map(|(old, new)| Some((old.or(new)?.id, new.map(|table| table.layout()))))
             .chain(old.tables_to_convert(&state).map(|table| (table.id, Some(table.layout()))))
             .collect();
-        batch.set_purpose(if losing.is_empty() { Purpose::Maintaining } else { Purpose::Freeing });
+        batch.set_purpose(if frees { Purpose::Freeing } else { Purpose::Maintaining });
         // A write that runs now must not store anything in a tree after it was dropped.
         let pause = self.tables.pause_writes(&losing);
-        state.position = self.engine.commit(batch)?;
+        state.position = append(batch)?;
         let new = Arc::new(state);
         // The stored state is valid, even if serving the tables fails.
         let followed = self.tables.follow(layouts, pause);
@@ -406,6 +457,7 @@ fn create(engine: &dyn Engine, random: &dyn Random, options: &CatalogOptions) ->
     let mut state = State {
         format_version: codec::FORMAT_VERSION_FIRST,
         version: 1,
+        private_id: 0,
         server: Arc::new(server),
         others: Arc::default(),
         is_member: false,
@@ -426,6 +478,7 @@ fn create(engine: &dyn Engine, random: &dyn Random, options: &CatalogOptions) ->
     let test = Arc::new(Database {
         id: photondb_base::DatabaseId(new_uuid(random)),
         name: Text::from(FIRST_DATABASE),
+        kind: crate::model::DatabaseKind::Shared,
     });
     state.put_database(test.clone());
     let mut batch = Batch::new();

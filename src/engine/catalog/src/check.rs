@@ -67,7 +67,8 @@ pub fn check(
         }
     }
     report.is_directory_wrong = directory_record::is_wrong(snapshot.as_ref(), &state);
-    let owned = owned_trees(&state);
+    let mut owned = owned_trees(&state);
+    owned.extend(crate::branch::reserved(snapshot.as_ref())?.into_iter().flatten().map(TreeId));
     let trees = snapshot.trees()?.into_iter().map(|(tree, _)| tree);
     report.trees_unowned = trees.filter(|tree| tree.0 >= FIRST_TREE && !owned.contains(tree)).collect();
     Ok(report)

@@ -20,8 +20,8 @@ use crate::declarations::Proposal;
 use crate::error::CatalogError;
 use crate::expiry::{Expiry, TimeToLive};
 use crate::model::{
-    CacheSetting, ClusterConfig, Database, Index, Server, ServerId, ShardConfig, Table, User, WriteAcks,
-    WriteHookConfig,
+    CacheSetting, ClusterConfig, Database, DatabaseKind, Index, Server, ServerId, ShardConfig, Table, User,
+    WriteAcks, WriteHookConfig,
 };
 use crate::permissions::{Grants, Permission, Permissions};
 use crate::profiles::UserProfile;
@@ -63,6 +63,8 @@ pub(crate) const FORMAT_VERSION_COLD_TIER: u64 = 4;
 pub(crate) const FORMAT_VERSION_RESHAPINGS: u64 = 5;
 /// The version of directories with a rollup that continues earlier results.
 pub(crate) const FORMAT_VERSION_RESUMED_ROLLUPS: u64 = 5;
+/// The format since which foreign keys can be deferrable.
+pub(crate) const FORMAT_VERSION_DEFERRALS: u64 = 5;
 pub(crate) const HEADER: u8 = 0;
 pub(crate) const DATABASE: u8 = 1;
 pub(crate) const TABLE: u8 = 2;
@@ -99,8 +101,15 @@ pub(crate) fn put_header(batch: &mut Batch, state: &State) {
 }
 
 pub(crate) fn put_database(batch: &mut Batch, database: &Database) {
-    let record = Datum::object([("id", uuid(database.id.0)), ("name", Datum::String(database.name.clone()))]);
-    put(batch, id_key(DATABASE, database.id.0), &record);
+    let mut fields = vec![("id", uuid(database.id.0)), ("name", Datum::String(database.name.clone()))];
+    match &database.kind {
+        DatabaseKind::Shared => {}
+        DatabaseKind::Separate => fields.push(("separate", Datum::Bool(true))),
+        DatabaseKind::Schema { parent, name } => {
+            fields.extend([("parent", uuid(parent.0)), ("schema", Datum::String(name.clone()))]);
+        }
+    }
+    put(batch, id_key(DATABASE, database.id.0), &Datum::object(fields));
 }
 
 pub(crate) fn delete_database(batch: &mut Batch, id: DatabaseId) {
@@ -291,13 +300,23 @@ pub(crate) fn read_header(fields: &Fields<'_>) -> Result<State> {
         linked_users: Arc::default(),
         plugins: Arc::default(),
         next_tree: fields.whole("next_tree")?,
+        private_id: 0,
         position: LogPosition(0),
         members: Default::default(),
     })
 }
 
 pub(crate) fn read_database(fields: &Fields<'_>) -> Result<Database> {
-    Ok(Database { id: DatabaseId(fields.uuid("id")?), name: fields.text("name")? })
+    let id = DatabaseId(fields.uuid("id")?);
+    let name = fields.text("name")?;
+    let kind = if fields.find("parent").is_some() {
+        DatabaseKind::Schema { parent: DatabaseId(fields.uuid("parent")?), name: fields.text("schema")? }
+    } else if fields.find("separate").is_some() {
+        DatabaseKind::Separate
+    } else {
+        DatabaseKind::Shared
+    };
+    Ok(Database { id, name, kind })
 }
 
 fn read_table(fields: &Fields<'_>) -> Result<Table> {

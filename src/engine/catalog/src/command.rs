@@ -12,7 +12,7 @@ use photondb_table::cold::StorageDefinition;
 use crate::declarations::{self, Definition, Revision};
 use crate::error::CatalogError;
 use crate::indexes::IndexOptions;
-use crate::model::{ClusterConfig, Server, ServerId, Table, User, WriteHookConfig};
+use crate::model::{ClusterConfig, DatabaseKind, Server, ServerId, Table, User, WriteHookConfig};
 use crate::permissions::{PermissionsEdit, Scope};
 use crate::plugins::{self, Plugin};
 use crate::replica_moves::ReplicaMoves;
@@ -66,6 +66,10 @@ pub enum Command {
         /// Its new name.
         name: Text,
     },
+    /// Sets what a database is to SQL.
+    SetDatabaseKind(DatabaseId, DatabaseKind),
+    /// Sets aside so many numbers of trees for a [branch](crate::CatalogBranch).
+    ReserveTrees(u64),
     /// Drops a database and its tables.
     DropDatabase(DatabaseChoice),
     /// Creates a table.
@@ -357,6 +361,11 @@ impl Command {
             Self::RaiseLevel => levels::raise(edit),
             Self::CreateDatabase { id, name } => databases::create(edit, id, name),
             Self::RenameDatabase { id, name } => databases::rename(edit, id, name),
+            Self::SetDatabaseKind(id, kind) => databases::set_kind(edit, id, kind),
+            Self::ReserveTrees(count) => {
+                crate::branch::reserve(edit, count);
+                Ok(())
+            }
             Self::DropDatabase(choice) => databases::remove(edit, &choice),
             Self::CreateTable { id, database, name, options, expiry, rollups } => {
                 tables::create(edit, id, &database, name, *options, expiry, &rollups)

@@ -10,7 +10,7 @@ use crate::codec;
 use crate::command::{Command, DatabaseChoice, Edit};
 use crate::credential::AUTH_DATABASE;
 use crate::error::CatalogError;
-use crate::model::{Database, Table};
+use crate::model::{Database, DatabaseKind, Table};
 use crate::names::{NameKind, check_name};
 use crate::state::{SYSTEM_DATABASE, State};
 use crate::users;
@@ -101,7 +101,7 @@ pub(crate) fn create(edit: &mut Edit, id: DatabaseId, name: Text) -> Result<(), 
     if name == *SYSTEM_DATABASE || edit.state.databases.contains_key(&name) {
         return Err(CatalogError::DatabaseExists(name.to_string()));
     }
-    put(edit, Database { id, name })
+    put(edit, Database { id, name, kind: DatabaseKind::Shared })
 }
 
 pub(crate) fn rename(edit: &mut Edit, id: DatabaseId, name: Text) -> Result<(), CatalogError> {
@@ -109,7 +109,17 @@ pub(crate) fn rename(edit: &mut Edit, id: DatabaseId, name: Text) -> Result<(), 
     if old.name != name && (name == *SYSTEM_DATABASE || edit.state.databases.contains_key(&name)) {
         return Err(CatalogError::DatabaseRename { old: old.name.to_string(), new: name.to_string() });
     }
-    put(edit, Database { id, name })
+    put(edit, Database { id, name, kind: old.kind.clone() })
+}
+
+pub(crate) fn set_kind(edit: &mut Edit, id: DatabaseId, kind: DatabaseKind) -> Result<(), CatalogError> {
+    let name = edit.state.database_by_id(id).ok_or(CatalogError::DatabaseGone)?.name.clone();
+    if let DatabaseKind::Schema { parent, name } = &kind
+        && (*parent == id || edit.state.databases().any(|other| other.id != id && other.kind == kind))
+    {
+        return Err(CatalogError::DatabaseExists(name.to_string()));
+    }
+    put(edit, Database { id, name, kind })
 }
 
 pub(crate) fn remove(edit: &mut Edit, choice: &DatabaseChoice) -> Result<(), CatalogError> {

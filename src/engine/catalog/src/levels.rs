@@ -10,8 +10,8 @@ use photondb_storage::{Batch, Engine, Snapshot};
 
 use crate::catalog::{Applied, Catalog};
 use crate::codec::{
-    FORMAT_VERSION_ACCESS, FORMAT_VERSION_COLD_TIER, FORMAT_VERSION_DECLARATIONS, FORMAT_VERSION_LONG_KEYS,
-    FORMAT_VERSION_PLUGINS, FORMAT_VERSION_RESHAPINGS, put_header,
+    FORMAT_VERSION_ACCESS, FORMAT_VERSION_COLD_TIER, FORMAT_VERSION_DECLARATIONS, FORMAT_VERSION_DEFERRALS,
+    FORMAT_VERSION_LONG_KEYS, FORMAT_VERSION_PLUGINS, FORMAT_VERSION_RESHAPINGS, put_header,
 };
 use crate::command::{Command, Edit};
 use crate::error::CatalogError;
@@ -52,7 +52,17 @@ const LEVEL_VOLATILE_STREAMS: u64 = 3;
 /// The level since which servers know rollups that continue earlier results.
 const LEVEL_RESUMED_ROLLUPS: u64 = 3;
 
+/// The level since which servers know deferred foreign keys, and the kinds of databases.
+const LEVEL_SQL_OBJECTS: u64 = 3;
+
 impl Edit {
+    /// Prepares the metadata for a deferrable foreign key, which an earlier version could not read.
+    pub(crate) fn require_deferrals_level(&mut self) -> Result<(), CatalogError> {
+        self.state.require_level(LEVEL_SQL_OBJECTS, "Deferrable foreign keys")?;
+        self.state.require_format(FORMAT_VERSION_DEFERRALS);
+        Ok(())
+    }
+
     /// Prepares the metadata for roles, keys or rules. A server of an earlier version would ignore them, so this fails
     /// until the upgrade of a cluster is finished. `feature` is a plural for the message, such as `Roles`.
     pub(crate) fn require_access_level(&mut self, feature: &'static str) -> Result<(), CatalogError> {
@@ -118,6 +128,11 @@ impl State {
     /// Whether providers and storages may have the options that servers of level 2 cannot read.
     pub fn allows_service_options(&self) -> bool {
         !self.is_member || self.level >= LEVEL_SERVICE_OPTIONS
+    }
+
+    /// Whether all servers know the schemas, enums and sequences of SQL.
+    pub fn allows_sql_objects(&self) -> bool {
+        !self.is_member || self.level >= LEVEL_SQL_OBJECTS
     }
 
     /// Whether columns may be changed in place.

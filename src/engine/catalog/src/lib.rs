@@ -21,6 +21,7 @@
 
 mod absent_documents;
 mod access;
+mod branch;
 mod catalog;
 mod check;
 mod chunked_map;
@@ -67,6 +68,7 @@ mod view;
 mod views;
 
 pub use absent_documents::{IncompleteTable, incomplete_tables, table_names};
+pub use branch::{BranchSavepoint, CatalogBranch};
 pub use catalog::{Applied, Catalog, CatalogEditor, CatalogOptions, StateObserver};
 pub use check::{CheckProgress, CheckReport, check};
 pub use cold::stored_storage;
@@ -82,8 +84,8 @@ pub use expiry::{Expiry, TimeToLive, TimeToLiveError};
 pub use indexes::{IndexOptions, WriteHookChange};
 pub use levels::{LEVEL, store_first_level, stored_level};
 pub use model::{
-    CacheSetting, ClusterConfig, Database, Index, Server, ServerId, ShardConfig, Table, User, WriteAcks,
-    WriteHookConfig,
+    CacheSetting, ClusterConfig, Database, DatabaseKind, Index, Server, ServerId, ShardConfig, Table, User,
+    WriteAcks, WriteHookConfig,
 };
 pub use names::{NameKind, check_name};
 pub use permissions::{Grants, Permission, Permissions, PermissionsEdit, PermissionsError, Scope};

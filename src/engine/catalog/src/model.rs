@@ -43,6 +43,25 @@ pub struct Database {
     pub id: DatabaseId,
     /// Its name.
     pub name: Text,
+    /// What it is to SQL.
+    pub kind: DatabaseKind,
+}
+
+/// What a database is to SQL. ReQL does not distinguish these.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub enum DatabaseKind {
+    /// Both a database and a schema of the other shared ones. ReQL and earlier versions create these.
+    #[default]
+    Shared,
+    /// The result of `CREATE DATABASE`, whose only schemas are its own.
+    Separate,
+    /// A schema of one database.
+    Schema {
+        /// That database.
+        parent: DatabaseId,
+        /// Its name there.
+        name: Text,
+    },
 }
 
 /// A table and its settings.

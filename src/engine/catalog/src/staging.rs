@@ -3,9 +3,6 @@
 //! A staged table has a name that no query can use. One command gives it its real name, perhaps in the place of another
 //! table. Until then nothing depends on it, so after a crash or a failover it is simply dropped.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
-
 use photondb_base::{DatabaseId, IndexId, TableId};
 use photondb_datum::Text;
 use photondb_table::Tables;
@@ -17,7 +14,7 @@ use crate::model::Table;
 use crate::names::{NameKind, check_name};
 use crate::permissions::Scope;
 use crate::rules::Rules;
-use crate::state::State;
+
 use crate::tables::{self, TableEdit, TableOptions};
 use crate::{users, views};
 
@@ -42,23 +39,6 @@ impl CatalogEditor<'_> {
             rollups: Vec::new(),
         };
         self.execute(command).map(drop)
-    }
-}
-
-impl State {
-    /// A private copy with the same version, in which some tables are missing, and some staged ones have names.
-    #[must_use]
-    pub fn with_staged_tables(&self, hidden: &BTreeSet<TableId>, named: &BTreeMap<TableId, Text>) -> Self {
-        let mut state = self.clone();
-        for table in hidden.iter().filter_map(|id| self.table_by_id(*id)) {
-            state.tables.remove(table);
-        }
-        for (id, name) in named {
-            if let Some(table) = self.table_by_id(*id).filter(|table| is_staged(&table.name)) {
-                state.tables.put(Arc::new(Table { name: name.clone(), ..Table::clone(table) }));
-            }
-        }
-        state
     }
 }
 

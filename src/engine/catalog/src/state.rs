@@ -33,6 +33,8 @@ pub struct State {
     /// The format of the stored metadata.
     pub(crate) format_version: u64,
     pub(crate) version: u64,
+    /// Identifies a state of a branch. 0 for one that is stored.
+    pub(crate) private_id: u64,
     pub(crate) server: Arc<Server>,
     /// The other registered servers of the cluster.
     pub(crate) others: Arc<[Arc<Server>]>,
@@ -77,9 +79,9 @@ pub struct ClusterMember {
 }
 
 impl State {
-    /// The version. Every change increments it.
+    /// The version. Every change raises it. The states of branches have versions of their own, above all stored ones.
     pub fn version(&self) -> u64 {
-        self.version
+        self.version.max(self.private_id)
     }
 
     /// The log position of the command that created the state. The state is durable when this

@@ -59,10 +59,26 @@ impl Default for Fork {
 impl Fork {
     /// A fork that begins with the entries of a snapshot.
     pub fn new(base: Arc<dyn Snapshot>) -> Self {
+        Self::with_reads(base, ReadLog::default())
+    }
+
+    /// A fork of a newer snapshot that has the reads of this one, and none of its changes. `None` if something that was
+    /// read is different there. The reads of the `ignored` trees are left out.
+    pub fn with_same_reads(
+        &self,
+        base: Arc<dyn Snapshot>,
+        ignored: &[TreeId],
+    ) -> Result<Option<Self>, StorageError> {
+        let mut reads = self.read_set();
+        reads.forget(ignored);
+        Ok(reads.validate(base.as_ref())?.then(|| Self::with_reads(base, reads.into_log())))
+    }
+
+    fn with_reads(base: Arc<dyn Snapshot>, reads: ReadLog) -> Self {
         Self(Arc::new(Version {
             trees: View::behind(base.as_ref()),
             base,
-            reads: Arc::default(),
+            reads: Arc::new(reads),
             position: next_position(),
             recent: Vec::new(),
             recent_operations: 0,

@@ -205,6 +205,22 @@ pub struct ReadSet {
 }
 
 impl ReadSet {
+    pub(crate) fn forget(&mut self, trees: &[TreeId]) {
+        self.trees.retain(|tree, _| !trees.contains(tree));
+    }
+
+    /// A log that begins with these reads.
+    pub(crate) fn into_log(self) -> ReadLog {
+        let log = ReadLog::default();
+        for (tree, spans) in self.trees {
+            let mut reads = log.0.lock();
+            for span in spans {
+                reads.add(tree, span);
+            }
+        }
+        log
+    }
+
     /// Whether a newer snapshot of the same engine has the same entries. If so, the next call only compares what has
     /// changed after that one.
     pub fn validate(&mut self, newer: &dyn Snapshot) -> Result<bool, StorageError> {

@@ -108,8 +108,8 @@ pub use change::{
 pub use columns::{ColumnBatch, ColumnOptions, ColumnStatistics, FieldPath};
 pub use declarations::{
     AccessLevel, Check, Column, ColumnDefault, ColumnType, Decimal, DeclarationError, DeclarationLayout,
-    Declarations, DeclaringTable, ForeignKey, KeyIndex, ReferencedTable, ReferentialAction, Referrer,
-    ScalarType, TableName, TableType, UPDATED_COLUMN, USER_COLUMN, UniqueKey, updated_seconds,
+    Declarations, DeclaringTable, Deferral, ForeignKey, KeyIndex, ReferencedTable, ReferentialAction,
+    Referrer, ScalarType, TableName, TableType, UPDATED_COLUMN, USER_COLUMN, UniqueKey, updated_seconds,
 };
 pub use error::{ProgramError, RemoteError, RemoteErrorKind, RowError, TableError, storage_reason};
 pub use exact_sum::ExactSum;
@@ -123,6 +123,7 @@ pub use index_method::{
 };
 pub use layout::{ExpiryLayout, IndexLayout, TableLayout, TableLayouts};
 pub use local::{Classifier, FieldCensus, FieldKinds, VALUE_KINDS};
+pub use local::{Deferrals, RebaseError, RowLock, RowModes};
 pub use local::{
     DrawnIdentity, IndexChange, IndexUpkeep, LocalShards, LocalShardsOptions, Savepoint, StatementWrites,
     TableProblem, TableReport, Transaction, answer_scan, check_replacement, check_table, delete_sequences,

@@ -177,6 +177,9 @@ pub trait Tables: Send + Sync {
     /// changes of the metadata go on.
     fn freeze(&self, tables: &[TableId]) -> Result<WritePause, TableError>;
 
+    /// The same tables for one transaction, whose layouts can change without effect on these.
+    fn branch(&self) -> Arc<crate::local::LocalShards>;
+
     /// Whether a document has one of some fields, even with the value null.
     fn has_any_field(&self, table: TableId, names: &[Text]) -> Result<bool, TableError>;
 

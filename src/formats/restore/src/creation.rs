@@ -6,7 +6,7 @@ use photondb_client::Term;
 use photondb_datum::Datum;
 use photondb_reql::TermType;
 
-use crate::description::{EXACT_TIMES, declared_columns};
+use crate::description::{DATABASE_KINDS, EXACT_TIMES, declared_columns};
 use crate::expiry::always_expires;
 use crate::report::Severity;
 use crate::restorer::{Destination, Restorer};
@@ -29,9 +29,7 @@ impl<D: Destination> Restorer<'_, D> {
             let name = self.label(target);
             let created = match target.existed {
                 true => Ok(true),
-                false => {
-                    self.prepare(&target.name.database, &mut prepared).and_then(|()| self.create(target))
-                }
+                false => self.prepare(target, &mut prepared).and_then(|()| self.create(target)),
             };
             // Without its denials, a table gets no documents.
             let closed = created.and_then(|is_marked| self.deny(target, false).map(|()| is_marked));
@@ -52,18 +50,51 @@ impl<D: Destination> Restorer<'_, D> {
     }
 
     /// Creates a database if it is missing, and notes if it has no tables.
-    fn prepare(&mut self, database: &str, prepared: &mut BTreeSet<String>) -> Result<(), D::Error> {
+    fn prepare(&mut self, target: &Target, prepared: &mut BTreeSet<String>) -> Result<(), D::Error> {
+        let database = target.name.database.as_str();
         if prepared.contains(database) {
             return Ok(());
         }
-        if !names(self.destination, &Term::call(TermType::DbList, &[], &[]))?.contains(database) {
-            self.destination.run(&method(TermType::DbCreate, &database.into()))?;
+        if self.create_database(database)? || self.options.final_database.is_some() {
+            let restored = self.restore_kinds(target);
+            self.keep(target, "the kind of the database", restored)?;
         }
         if names(self.destination, &Term::db(database).table_list())?.is_empty() {
             self.new_databases.insert(database.to_owned());
         }
         prepared.insert(database.to_owned());
         Ok(())
+    }
+
+    /// Returns whether the database was missing.
+    fn create_database(&mut self, database: &str) -> Result<bool, D::Error> {
+        let is_missing =
+            !names(self.destination, &Term::call(TermType::DbList, &[], &[]))?.contains(database);
+        if is_missing {
+            self.destination.run(&method(TermType::DbCreate, &database.into()))?;
+        }
+        Ok(is_missing)
+    }
+
+    /// Makes a new database what the saved one was to SQL. A copy of a schema gets the name of the copy.
+    fn restore_kinds(&mut self, target: &Target) -> Result<(), D::Error> {
+        let mut kinds = items(target.saved(DATABASE_KINDS)).into_iter();
+        let Some(Datum::Object(mut kind)) = kinds.next() else { return Ok(()) };
+        let set = |destination: &mut D, database: &str, kind| {
+            configure(destination, &Term::db(database), &Datum::object([("sql", kind)]))
+        };
+        if let Some(parent) = kind.get("db").as_ref().and_then(Datum::as_str) {
+            if self.create_database(parent)?
+                && let Some(kind) = kinds.next()
+            {
+                set(self.destination, parent, kind)?;
+            }
+            let name = self.label(target).database;
+            if target.description.as_ref().is_some_and(|saved| saved.database != name) {
+                kind = kind.with("name".into(), name.into());
+            }
+        }
+        set(self.destination, &target.name.database, Datum::Object(kind))
     }
 
     pub(crate) fn expiry(&self, target: &Target) -> Expiry {

@@ -2,18 +2,22 @@
 
 use photondb_archive::TableDescription;
 use photondb_catalog::DELETED_ROWS_SUFFIX;
+use photondb_client::Term;
 use photondb_datum::Datum;
 use photondb_files::DeclaredColumns;
 use photondb_reql::TermType;
 
 use crate::denials::{DENIALS, Denials};
-use crate::server::{Cause, Server, method};
+use crate::server::{Cause, Server, find, method, text};
 use crate::target::TableName;
 
 /// The field with the row of `table_config`. Dumps of RethinkDB and of earlier versions lack it.
 pub(crate) const CONFIG: &str = "config";
 /// The field that says that times are stored with their microseconds. Earlier versions wrote such times as strings.
 pub(crate) const EXACT_TIMES: &str = "exact_times";
+
+/// The field with what the table's database is to SQL, and for a schema also what its own database is.
+pub(crate) const DATABASE_KINDS: &str = "database_kinds";
 
 /// A description with what it lacks.
 pub struct Described {
@@ -46,11 +50,19 @@ pub fn describe<S: Server>(
         .map_err(|error| S::refusal(error.to_string()))?
         .with(CONFIG, config)
         .with(EXACT_TIMES, Datum::Bool(true));
+    if let Some(kind) = database_kind(server, &name.database)? {
+        let parent = text(&kind, "db").map(|parent| database_kind(server, &parent)).transpose()?.flatten();
+        description = description.with(DATABASE_KINDS, Datum::array([kind].into_iter().chain(parent)));
+    }
     let denials = denials.of(name);
     if !denials.is_empty() {
         description = description.with(DENIALS, Datum::array(denials));
     }
     Ok(Described { description, omissions })
+}
+
+fn database_kind<S: Server>(server: &mut S, database: &str) -> Result<Option<Datum>, S::Error> {
+    Ok(find(server, &method(TermType::Config, &Term::db(database)))?.and_then(|config| config.get("sql")))
 }
 
 /// The table with the rows that SQL has deleted from another one, if the server has it. `tableList` leaves it out.

@@ -108,7 +108,7 @@ impl Output {
                 bytes.put_i16(number);
                 bytes.put_u32(ty.oid());
                 bytes.put_i16(ty.size());
-                bytes.put_i32(ty.modifier);
+                bytes.put_i32(ty.public_modifier());
                 bytes.put_i16(formats.is_binary(index).into());
             }
             Ok(())

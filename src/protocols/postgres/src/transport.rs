@@ -35,6 +35,8 @@ pub(crate) struct Transport {
     stream: Box<dyn Stream>,
     input: BytesMut,
     pub(crate) output: Output,
+    /// Where the replies to the last Bind and its Describe begin and end in the output, until anything is sent.
+    pub(crate) bind_replies: Option<std::ops::Range<usize>>,
     /// Present once the client has closed its direction.
     disconnect_grace: Option<Pin<Box<Sleep>>>,
     /// Completes when the server ends the connection.
@@ -56,6 +58,7 @@ impl Transport {
             stream,
             input: BytesMut::new(),
             output: Output::default(),
+            bind_replies: None,
             disconnect_grace: None,
             ending: Box::pin(pending()),
             canceller: None,
@@ -168,6 +171,7 @@ impl Transport {
     fn poll_send(&mut self, context: &mut Context<'_>) -> Poll<io::Result<()>> {
         self.has_large_buffers |= self.output.bytes.capacity() > KEPT_BYTES_MAX;
         while !self.output.bytes.is_empty() {
+            self.bind_replies = None;
             match ready!(Pin::new(&mut self.stream).poll_write(context, &self.output.bytes))? {
                 0 => return Poll::Ready(Err(io::ErrorKind::WriteZero.into())),
                 count if count == self.output.bytes.len() => self.output.bytes.clear(),

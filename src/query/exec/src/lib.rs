@@ -106,7 +106,7 @@ pub use tables::{
 pub use transaction::{
     Digest, HeldMemory, History, Marker, ReplayError, SharedDigest, StatementAllowance, StatementCaller,
     StatementChance, StatementTransaction, TransactionEntry, TransactionLimits, TransactionMetrics,
-    TransactionStatus, Transactions,
+    TransactionStatus, Transactions, commit_error,
 };
 pub use typed::check_view_numbers;
 pub use view::{ViewQuery, ViewTable};

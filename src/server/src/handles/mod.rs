@@ -29,6 +29,13 @@ pub use self::table::{HandleTable, RunningRequest};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct HandleId(pub u128);
 
+impl HandleId {
+    /// What the ids of one [`HandleSource`] have in common.
+    pub fn session(self) -> u64 {
+        (self.0 >> 64) as u64
+    }
+}
+
 /// The state behind a handle. Dropping it frees its memory.
 pub trait Resource: Any + Send {
     /// How long it is kept without a renewal. `None` if [`Resource::check`] enforces a time limit.

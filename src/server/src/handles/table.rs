@@ -20,6 +20,7 @@ const SWEEP_PAUSE: Duration = Duration::from_secs(1);
 /// The handles of one database.
 pub struct HandleTable {
     per_owner_max: usize,
+    opened_at: Instant,
     state: Mutex<State>,
 }
 
@@ -57,7 +58,12 @@ pub struct RunningRequest<'a> {
 
 impl HandleTable {
     pub(crate) fn new(per_owner_max: usize) -> Arc<Self> {
-        Arc::new(Self { per_owner_max, state: Mutex::default() })
+        Arc::new(Self { per_owner_max, opened_at: Instant::now(), state: Mutex::default() })
+    }
+
+    /// The time since its database was opened. Handles of an earlier leader may be in use for one lifetime after that.
+    pub fn age(&self) -> Duration {
+        self.opened_at.elapsed()
     }
 
     /// Fails if an owner has no room for another resource. Work that leaves one asks this before it has any effect.

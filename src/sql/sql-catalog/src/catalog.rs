@@ -24,6 +24,10 @@ pub struct Catalog {
     roles: OnceLock<Box<Directory>>,
     superusers: OnceLock<BTreeSet<String>>,
     objects: OnceLock<Result<Box<Objects>>>,
+    /// The same without inferred columns, which is quicker.
+    declared_objects: OnceLock<Result<Box<Objects>>>,
+    /// The names of the schemas besides `public`, by those of their databases.
+    schema_names: OnceLock<BTreeMap<String, String>>,
 }
 
 impl Catalog {
@@ -34,7 +38,7 @@ impl Catalog {
 
     /// The table and the position of the column that the sequence with an OID numbers.
     pub fn sequence(&self, source: &dyn Source, oid: u32) -> Result<(Arc<Table>, usize)> {
-        match (Context { catalog: self, source }).objects()?.relation(oid) {
+        match (Context { catalog: self, source }).declared_objects()?.relation(oid) {
             Some(Relation { table, part: Part::Sequence(position), .. }) => {
                 Ok((Arc::clone(table), *position))
             }
@@ -103,10 +107,36 @@ impl<'a> Context<'a> {
                 (INFORMATION_SCHEMA, oids::INFORMATION_SCHEMA),
                 (PUBLIC, oids::PUBLIC_SCHEMA),
             ];
-            let own = self.source.database();
-            let others = self.source.databases().into_iter().filter(|name| *name != own);
+            let others = self.schema_names().values().cloned();
             Directory::new(&fixed, others.chain(self.source.temporary_schema().map(str::to_owned)).collect())
         })
+    }
+
+    fn schema_names(self) -> &'a BTreeMap<String, String> {
+        let read = || self.source.schemas().into_iter().map(|(name, database)| (database, name)).collect();
+        self.catalog.schema_names.get_or_init(read)
+    }
+
+    /// The name of the schema that a database is.
+    pub(crate) fn schema_of<'b>(self, database: &'b str) -> &'b str
+    where
+        'a: 'b,
+    {
+        if database == self.source.database() {
+            PUBLIC
+        } else {
+            self.schema_names().get(database).map_or(database, String::as_str)
+        }
+    }
+
+    /// The name of the database that a schema is.
+    pub(crate) fn database_of(self, schema: &str) -> String {
+        let found = self.schema_names().iter().find(|(_, name)| *name == schema);
+        if schema == PUBLIC {
+            self.source.database()
+        } else {
+            found.map_or(schema, |(database, _)| database).to_owned()
+        }
     }
 
     pub(crate) fn roles(self) -> &'a Directory {
@@ -124,17 +154,26 @@ impl<'a> Context<'a> {
     pub(crate) fn objects(self) -> Result<&'a Objects> {
         self.catalog
             .objects
-            .get_or_init(|| Objects::read(self).map(Box::new))
+            .get_or_init(|| Objects::read(self, true).map(Box::new))
             .as_deref()
             .map_err(Clone::clone)
     }
 
-    /// The OID of a schema. `public` also has the name of its database.
+    /// The objects for questions that no inferred column concerns.
+    pub(crate) fn declared_objects(self) -> Result<&'a Objects> {
+        self.catalog
+            .declared_objects
+            .get_or_init(|| Objects::read(self, false).map(Box::new))
+            .as_deref()
+            .map_err(Clone::clone)
+    }
+
+    /// The OID of a schema, which also has the name of its database.
     pub(crate) fn schema_oid(self, name: &str) -> Option<u32> {
         if name == "pg_temp" {
             return self.temporary_schema();
         }
-        self.schemas().oid(name).or_else(|| (name == self.source.database()).then_some(oids::PUBLIC_SCHEMA))
+        self.schemas().oid(name).or_else(|| self.schemas().oid(self.schema_of(name)))
     }
 
     pub(crate) fn temporary_schema(self) -> Option<u32> {
@@ -144,7 +183,9 @@ impl<'a> Context<'a> {
     /// The OIDs of the schemas of the search path. The temporary one is implicit, and so is `pg_catalog` unless it is named.
     pub(crate) fn search_path(self, with_implicit: bool) -> Vec<u32> {
         let mut path = Vec::new();
-        for oid in self.source.search_path().iter().filter_map(|name| self.schema_oid(name)) {
+        for oid in
+            self.source.search_path().iter().filter_map(|database| self.schema_oid(self.schema_of(database)))
+        {
             if !path.contains(&oid) && (with_implicit || Some(oid) != self.temporary_schema()) {
                 path.push(oid);
             }

@@ -1,14 +1,16 @@
 //! Indexes, constraints, defaults and views as SQL text.
 
+use std::convert::Infallible;
 use std::ops::ControlFlow;
 
 use photondb_sql_plan::{
-    Identity, Index, IndexKind, ReferentialAction, Table, TableKind, ast, identifier, parse_expression,
+    Identity, Index, IndexKind, ReferentialAction, Syntax, Table, TableKind, TableName, ast,
+    custom_type_name, identifier, parse, parse_expression, table_name,
 };
-use photondb_sql_value::{Kind, Type};
 
+use crate::canonical::Canonical;
 use crate::catalog::Context;
-use crate::names::{qualified_name, quoted, type_name};
+use crate::names::{qualified_name, quoted};
 use crate::objects::{Constraint, Part, Relation, Rule, column_position};
 
 /// The OIDs and names of the methods of ordered, text and vector indexes.
@@ -88,7 +90,10 @@ pub(crate) fn index_definition(context: Context<'_>, relation: &Relation, is_pre
         _ => "",
     };
     let unique = if index.is_unique { "UNIQUE " } else { "" };
-    let filter = index.predicate.as_ref().map(|text| format!(" WHERE {}", condition(text, is_pretty)));
+    let filter = index
+        .predicate
+        .as_ref()
+        .map(|text| format!(" WHERE {}", condition(context, &relation.table, text, is_pretty)));
     Some(format!(
         "CREATE {unique}INDEX {} ON {table_name} USING {} ({}{class}){}",
         quoted(&index.name),
@@ -98,14 +103,9 @@ pub(crate) fn index_definition(context: Context<'_>, relation: &Relation, is_pre
     ))
 }
 
-/// A condition. Unless it is for people, PostgreSQL puts operators in parentheses.
-pub(crate) fn condition(text: &str, is_pretty: bool) -> String {
-    let is_bare = is_pretty
-        || matches!(
-            parse_expression(text),
-            Ok(ast::Expr::Identifier(_) | ast::Expr::Function(_) | ast::Expr::Nested(_))
-        );
-    if is_bare { text.to_owned() } else { format!("({text})") }
+/// A condition of a table. Unless it is for people, PostgreSQL puts operators in parentheses.
+pub(crate) fn condition(context: Context<'_>, table: &Table, text: &str, is_pretty: bool) -> String {
+    Canonical { context, table, is_pretty }.condition(text)
 }
 
 pub(crate) fn constraint_definition(
@@ -118,7 +118,7 @@ pub(crate) fn constraint_definition(
         Rule::Key(index, _) => {
             format!("{} ({})", constraint_type(constraint).1, column_list(table, &index.columns))
         }
-        Rule::Check(check) => format!("CHECK ({})", condition(&check.condition, is_pretty)),
+        Rule::Check(check) => format!("CHECK ({})", condition(context, table, &check.condition, is_pretty)),
         Rule::Reference(_) => {
             let (key, target) = context.objects().ok()?.reference(constraint)?;
             let mut text = format!(
@@ -132,6 +132,11 @@ pub(crate) fn constraint_definition(
                     text.extend([event, action_names(action).1]);
                 }
             }
+            text.push_str(match key.is_deferred {
+                Some(true) => " DEFERRABLE INITIALLY DEFERRED",
+                Some(false) => " DEFERRABLE",
+                None => "",
+            });
             text
         }
     })
@@ -165,7 +170,7 @@ pub(crate) fn constraint_columns(constraint: &Constraint) -> Vec<usize> {
         Rule::Check(check) => parse_expression(&check.condition).ok(),
     };
     let mut columns = Vec::new();
-    let ControlFlow::<std::convert::Infallible>::Continue(()) = ast::visit_expressions(&check, |part| {
+    let ControlFlow::<Infallible>::Continue(()) = ast::visit_expressions(&check, |part| {
         if let ast::Expr::Identifier(name) = part {
             let column = column_position(&constraint.relation.table, &identifier(name));
             columns.extend(column.filter(|column| !columns.contains(column)));
@@ -190,28 +195,54 @@ pub(crate) fn column_default(context: Context<'_>, table: &Table, position: usiz
         }
         Some(_) => None,
         None => {
-            let text = column.default.as_ref()?;
-            match text.starts_with('\'') && matches!(parse_expression(text), Ok(ast::Expr::Value(_))) {
-                true => Some(format!("{text}::{}", type_name(column.ty.oid(), Some(-1))?)),
-                false => Some(text.clone()),
-            }
+            let schema = context.schema_of(&table.schema);
+            let is_visible =
+                context.schema_oid(schema).is_some_and(|oid| context.search_path(true).contains(&oid));
+            let text = if is_visible { column.default.clone() } else { column.default_in(schema) };
+            Some(Canonical { context, table, is_pretty: false }.default(&text?, column.ty))
         }
     }
 }
 
-pub(crate) fn view_definition(relation: &Relation) -> Option<String> {
-    let query = match &relation.table.kind {
-        TableKind::View(query) => query,
+/// The stored query of a view, which names the databases of its tables and types.
+pub(crate) fn view_query(relation: &Relation) -> Option<ast::Query> {
+    let text = match &relation.table.kind {
+        _ if relation.part != Part::Rows => return None,
+        TableKind::View(text) => text,
         _ => relation.table.definition.as_ref()?,
     };
-    (relation.part == Part::Rows).then(|| format!(" {query};"))
+    let Syntax::Data(statement) = parse(text).ok()?.pop()?.syntax else { return None };
+    if let ast::Statement::Query(query) = *statement { Some(*query) } else { None }
 }
 
-/// The last value of the sequence of a column with this type.
-pub(crate) fn sequence_maximum(ty: Type) -> i64 {
-    match ty.kind {
-        Kind::Int2 => i16::MAX.into(),
-        Kind::Int4 => i32::MAX.into(),
-        _ => i64::MAX,
-    }
+/// The query of a view with the names of schemas where it needs them, so that it can be loaded into another database.
+pub(crate) fn view_definition(context: Context<'_>, relation: &Relation) -> Option<String> {
+    let mut query = view_query(relation)?;
+    let path = context.search_path(true);
+    let respell = |name: &mut ast::ObjectName, is_table: bool| {
+        let Ok(TableName { schema: Some(database), name: own }) = table_name(name) else { return };
+        let schema = context.schema_of(&database);
+        let first = context.declared_objects().ok().and_then(|objects| objects.find(&path, &own));
+        name.0.remove(0);
+        if !is_table || first.is_none_or(|first| *first.schema != *schema) {
+            let is_plain = quoted(schema) == schema;
+            name.0.insert(
+                0,
+                ast::ObjectNamePart::Identifier(if is_plain {
+                    ast::Ident::new(schema)
+                } else {
+                    ast::Ident::with_quote('"', schema)
+                }),
+            );
+        }
+    };
+    let ControlFlow::<Infallible>::Continue(()) = ast::visit_relations_mut(&mut query, |name| {
+        respell(name, true);
+        ControlFlow::Continue(())
+    });
+    let ControlFlow::<Infallible>::Continue(()) = ast::visit_expressions_mut(&mut query, |expr| {
+        custom_type_name(expr).into_iter().for_each(|name| respell(name, false));
+        ControlFlow::Continue(())
+    });
+    Some(format!(" {query};"))
 }

@@ -3,7 +3,9 @@
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
-use photondb_sql_plan::{Check, ForeignKey, Index, Table, TableColumn, TableKind};
+use photondb_sql_plan::{
+    Check, Enumeration, ForeignKey, Index, SequenceFacts, Table, TableColumn, TableKind,
+};
 use photondb_sql_value::Result;
 
 use crate::catalog::{Context, INFORMATION_SCHEMA, PG_CATALOG, PUBLIC};
@@ -52,6 +54,27 @@ impl Relation {
         if let Part::Index(position) = self.part { self.table.indexes.get(position) } else { None }
     }
 
+    pub(crate) fn sequence(&self) -> Option<&SequenceFacts> {
+        let Part::Sequence(position) = self.part else { return None };
+        self.table.columns.get(position)?.sequence.as_deref()
+    }
+
+    /// The text of `COMMENT ON`.
+    pub(crate) fn comment(&self) -> Option<&String> {
+        match self.part {
+            _ if self.oid == self.table.oid => self.table.comment.as_ref(),
+            Part::Sequence(position) => {
+                self.table.part_comments.get(&format!("sequence {}", self.table.columns.get(position)?.name))
+            }
+            _ => self.table.part_comments.get(&format!("index {}", self.name)),
+        }
+    }
+
+    /// The OID of the type of its rows, or 0.
+    pub(crate) fn row_type(&self) -> u32 {
+        if self.part == Part::Rows && !self.is_system() { crate::oids::companion(self.oid) } else { 0 }
+    }
+
     /// Whether it describes the server.
     pub(crate) fn is_system(&self) -> bool {
         self.table.kind == TableKind::System
@@ -65,6 +88,17 @@ pub(crate) struct Constraint {
     /// Its table.
     pub relation: Relation,
     pub rule: Rule,
+}
+
+impl Constraint {
+    pub(crate) fn comment(&self) -> Option<&String> {
+        self.relation.table.part_comments.get(&format!("constraint {}", self.name))
+    }
+
+    /// `None` unless it is deferrable, and else whether it is initially deferred.
+    pub(crate) fn is_deferred(&self) -> Option<bool> {
+        if let Rule::Reference(key) = &self.rule { key.is_deferred } else { None }
+    }
 }
 
 /// What a constraint demands.
@@ -84,11 +118,20 @@ pub(crate) struct Target<'a> {
     pub index: Option<&'a Relation>,
 }
 
+/// An enum type.
+pub(crate) struct EnumType {
+    pub facts: Arc<Enumeration>,
+    pub schema_oid: u32,
+    pub comment: Option<String>,
+}
+
 /// All relations and constraints that a user may see.
 #[derive(Default)]
 pub(crate) struct Objects {
     pub relations: Vec<Relation>,
     pub constraints: Vec<Constraint>,
+    /// By their OIDs.
+    pub enums: std::collections::BTreeMap<u32, EnumType>,
     /// The OIDs of the tables at either end of a foreign key.
     pub linked_tables: HashSet<u32>,
     relation_by_oid: HashMap<u32, usize>,
@@ -99,9 +142,9 @@ pub(crate) struct Objects {
 }
 
 impl Objects {
-    pub(crate) fn read(context: Context<'_>) -> Result<Self> {
+    pub(crate) fn read(context: Context<'_>, infers_columns: bool) -> Result<Self> {
         let own = context.source.database();
-        let mut tables = context.source.tables()?;
+        let mut tables = context.source.tables(infers_columns)?;
         // SQL cannot name the databases that have these names.
         tables.retain(|table| {
             table.schema == own || ![PUBLIC, PG_CATALOG, INFORMATION_SCHEMA].contains(&table.schema.as_str())
@@ -109,16 +152,37 @@ impl Objects {
         tables.sort_by(|a, b| (&a.schema, &a.name).cmp(&(&b.schema, &b.name)));
         let mut objects = Self::default();
         for table in tables.into_iter().chain(system_tables()) {
-            let is_public = table.schema == own && table.kind != TableKind::System;
-            let schema: Arc<str> = if is_public { PUBLIC } else { &table.schema }.into();
-            if let Some(schema_oid) = context.schemas().oid(&schema) {
-                let name = table.name.as_str().into();
-                objects.add(Relation { oid: table.oid, name, schema, schema_oid, table, part: Part::Rows });
-            }
+            let is_system = table.kind == TableKind::System;
+            let schema: Arc<str> =
+                if is_system { &table.schema } else { context.schema_of(&table.schema) }.into();
+            let Some(schema_oid) = context.schemas().oid(&schema) else { continue };
+            let part = match &table.kind {
+                // A restored copy has the same OID.
+                TableKind::Enum(facts) if table.schema != own && objects.enums.contains_key(&facts.oid) => {
+                    continue;
+                }
+                TableKind::Enum(facts) => {
+                    objects.enums.insert(
+                        facts.oid,
+                        EnumType { facts: Arc::clone(facts), schema_oid, comment: table.comment.clone() },
+                    );
+                    continue;
+                }
+                TableKind::Sequence => Part::Sequence(0),
+                _ => Part::Rows,
+            };
+            objects.add(Relation {
+                oid: table.oid,
+                name: table.name.as_str().into(),
+                schema,
+                schema_oid,
+                table,
+                part,
+            });
         }
         // Afterwards, so that a name means the table if an index has it too.
-        for relation in objects.relations.clone() {
-            objects.add_parts(&relation);
+        for relation in objects.relations.clone().iter().filter(|relation| relation.part == Part::Rows) {
+            objects.add_parts(relation);
         }
         Ok(objects)
     }
@@ -131,10 +195,19 @@ impl Objects {
                 self.add_constraint(owner, &index.name, Rule::Key(index.clone(), oid));
             }
         }
-        for (position, column) in
-            table.columns.iter().enumerate().filter(|(_, column)| column.identity.is_some())
-        {
-            self.add_part(owner, &format!("{}_{}_seq", table.name, column.name), Part::Sequence(position));
+        for (position, column) in table.columns.iter().enumerate() {
+            if let Some(sequence) = &column.sequence {
+                self.add_part(owner, &sequence.name, Part::Sequence(position));
+            }
+            // The user may not see the schema of the type.
+            if let Some(facts) = &column.enumeration {
+                let schema_oid = owner.schema_oid;
+                self.enums.entry(facts.oid).or_insert_with(|| EnumType {
+                    facts: Arc::clone(facts),
+                    schema_oid,
+                    comment: None,
+                });
+            }
         }
         for check in &table.checks {
             self.add_constraint(owner, &check.name, Rule::Check(check.clone()));
@@ -210,12 +283,8 @@ impl Objects {
         self.relations.iter().filter_map(|relation| Some((relation, relation.index()?)))
     }
 
-    /// The sequences, with the positions of the columns that they number, and these columns.
-    pub(crate) fn sequences(&self) -> impl Iterator<Item = (&Relation, usize, &TableColumn)> {
-        self.relations.iter().filter_map(|relation| match relation.part {
-            Part::Sequence(position) => Some((relation, position, relation.table.columns.get(position)?)),
-            _ => None,
-        })
+    pub(crate) fn sequences(&self) -> impl Iterator<Item = (&Relation, &SequenceFacts)> {
+        self.relations.iter().filter_map(|relation| Some((relation, relation.sequence()?)))
     }
 
     /// The foreign key that a constraint is, and its other side.

@@ -7,6 +7,8 @@ pub(crate) const OWNER: u32 = 10;
 pub(crate) const CATALOG_SCHEMA: u32 = 11;
 pub(crate) const PUBLIC_SCHEMA: u32 = 2200;
 pub(crate) const INFORMATION_SCHEMA: u32 = 13_000;
+pub(crate) const PLPGSQL_EXTENSION: u32 = 13_500;
+pub(crate) const VECTOR_EXTENSION: u32 = 16_003;
 pub(crate) const HEAP: u32 = 2;
 pub(crate) const DEFAULT_COLLATION: u32 = 100;
 pub(crate) const C_COLLATION: u32 = 950;
@@ -27,4 +29,19 @@ impl OidAllocator {
         }
         oid
     }
+}
+
+/// The OID of a database in `pg_database`.
+pub fn database_oid(name: &str) -> u32 {
+    OidAllocator::default().derive(0, name)
+}
+
+/// The OID of the type of a table's rows, of a view's rule, or of the table of such a type.
+pub(crate) fn companion(oid: u32) -> u32 {
+    oid ^ DERIVED_MIN
+}
+
+/// The OID of a column's default.
+pub(crate) fn of_default(table: u32, column: &str) -> u32 {
+    OidAllocator::default().derive(table, &format!("default {column}"))
 }

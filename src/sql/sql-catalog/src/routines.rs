@@ -31,7 +31,8 @@ impl Routines {
         let conversions: BTreeSet<String> =
             all_types().flat_map(|ty| CONVERSIONS.map(|ending| conversion_name(ty, ending))).collect();
         let conversions = conversions.into_iter().map(|name| Routine { name, function: None });
-        let functions = all_functions().filter(|function| !function.is_operator());
+        let functions =
+            all_functions().filter(|function| !function.is_operator() && function.name != "enum_in");
         let functions =
             functions.map(|function| Routine { name: function.name.to_owned(), function: Some(function) });
         let mut routines = Self::default();
@@ -59,6 +60,7 @@ pub(crate) fn conversion_name(ty: Type, ending: &str) -> String {
     let name = ty.internal_name();
     match ty.kind {
         _ if ty.is_array => format!("array_{ending}"),
+        Kind::Enum => format!("enum_{ending}"),
         Date | Interval | Json | Jsonb | Numeric | Record | Time | Timestamp | Timestamptz | Uuid
         | Vector | Void => format!("{name}_{ending}"),
         _ => format!("{name}{ending}"),

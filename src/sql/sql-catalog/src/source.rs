@@ -13,8 +13,7 @@ pub trait Source {
     /// The database of the connection, which appears as the schema `public`.
     fn database(&self) -> String;
 
-    /// The schemas in which names without a schema are looked up, in order. `public` and the name of the connection's
-    /// database mean the same. Names of no schema are ignored.
+    /// The databases in which names without a schema are looked up, in order. Names of no schema are ignored.
     fn search_path(&self) -> Vec<String>;
 
     /// The schema of the session's temporary tables, once it has one. It is in the search path, but is no database.
@@ -23,9 +22,15 @@ pub trait Source {
     /// The names of the databases that the user may see.
     fn databases(&self) -> Vec<String>;
 
-    /// The tables and views of all databases that the user may see. A [`Catalog`](crate::Catalog) calls this at most
-    /// once, and only if it needs them.
-    fn tables(&self) -> Result<Vec<Arc<Table>>>;
+    /// The schemas besides `public` that the user may see: their names, and those of their databases.
+    fn schemas(&self) -> Vec<(String, String)>;
+
+    /// The names of the session's cursors, and whether each outlives its transaction.
+    fn cursors(&self) -> Vec<(String, bool)>;
+
+    /// What the user may see in all schemas, with or without the inferred columns. A [`Catalog`](crate::Catalog) asks
+    /// for each at most once, and only if it needs them.
+    fn tables(&self, infers_columns: bool) -> Result<Vec<Arc<Table>>>;
 
     /// The users that the user may see, including the user.
     fn roles(&self) -> Vec<Role>;
@@ -41,6 +46,9 @@ pub trait Source {
 
     /// The approximate size of the documents of a table, if the user may read all of them.
     fn estimated_bytes(&self, table: &Table) -> Option<u64>;
+
+    /// The last number of a table's sequence, if it has given one and the user may read it.
+    fn last_value(&self, table: &Table, sequence: &str) -> Option<i64>;
 
     /// The settings that `SHOW ALL` lists.
     fn settings(&self) -> Vec<Setting>;

@@ -75,6 +75,7 @@ impl<'a> Compiler<'a> {
             Plan::Sort(input, keys) => self.sort(input, keys, demand),
             Plan::Distinct(input, keys, order) => self.distinct(input, keys, order, &demand),
             Plan::Limit(input, limit) => self.limit(input, limit, demand),
+            Plan::Lock(input, locks) => self.lock(input, locks, demand),
             Plan::Set(operator, columns, inputs) => self.set(*operator, columns, inputs, &demand),
             Plan::With(id, definition, body) => self.with(*id, definition, body, demand),
             Plan::CommonTable(id, columns) => Ok(self.common_table(*id, columns)),

@@ -3,7 +3,7 @@
 use std::ops::Bound;
 use std::sync::Arc;
 
-use photondb_sql_plan::{Field, Table};
+use photondb_sql_plan::{Field, LockStrength, LockWait, Table};
 use photondb_sql_value::{Numeric, Result, Value};
 
 /// Facts about tables for the optimizer.
@@ -22,6 +22,11 @@ pub trait TableReader: Send + Sync {
 
     /// Starts to read some fields of some rows. Subqueries may call it once for each outer row.
     fn open(&self, table: &Arc<Table>, fields: &[Field], access: Access<'_>) -> Result<Box<dyn Cursor>>;
+
+    /// Locks the row with a [`Field::Key`]. Returns false if it has to be skipped.
+    fn lock_row(&self, _table: u128, _key: &Value, _strength: LockStrength, _wait: LockWait) -> Result<bool> {
+        Err(photondb_sql_value::Error::unsupported("FOR UPDATE or FOR SHARE in this place"))
+    }
 }
 
 /// Which rows are read. Each `index` is a position in [`Table::indexes`].

@@ -31,7 +31,6 @@ pub(crate) static FUNCTIONS: &[Function] = &[
     scalar("uuid_generate_v4", &[], UUID, random_uuid).volatile(),
     scalar("uuidv7", &[], UUID, |_| Ok(Value::Uuid(Uuid::now_v7().into_bytes()))).volatile(),
     // Connection pools call this. No advisory lock can be held, so there is nothing to release.
-    scalar("pg_advisory_unlock_all", &[], VOID, |_| Ok(Value::text(""))).volatile(),
     scalar("pg_sleep", &[FLOAT8], VOID, |call| sleep(call, call.float(0)?)).volatile(),
     scalar("pg_sleep_for", &[INTERVAL], VOID, |call| sleep(call, call.interval(0)?.span() as f64 / 1e6))
         .volatile(),

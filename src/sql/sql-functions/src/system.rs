@@ -5,7 +5,9 @@ use photondb_sql_value::{Kind, Result, Value};
 use crate::call::Call;
 use crate::function::{Function, Rows, set, single_column, system};
 use crate::strings::quoting::KEYWORDS;
-use crate::types::{BOOL, INT2, INT4, INT8, NAME, OID, RECORD, TEXT, TypePattern, array_of, exact};
+use crate::types::{
+    BOOL, INT2, INT4, INT8, NAME, OID, RECORD, TEXT, TEXT_ARRAY, TypePattern, VOID, array_of, exact,
+};
 
 const REGCLASS: TypePattern = exact(Kind::Regclass);
 
@@ -27,7 +29,16 @@ pub(crate) static FUNCTIONS: &[Function] = &[
     system("setval", &[REGCLASS, INT8, BOOL], INT8).optional(1).volatile(),
     system("currval", &[REGCLASS], INT8).volatile(),
     system("lastval", &[], INT8).volatile(),
+    system("pg_sequence_last_value", &[REGCLASS], INT8).volatile(),
+    system("pg_sequence_next_value", &[REGCLASS], INT8).volatile(),
+    system("acldefault", &[exact(Kind::Char), OID], TEXT_ARRAY),
+    system("to_regprocedure", &[TEXT], exact(Kind::Regprocedure)),
+    set("pg_options_to_table", &[TEXT_ARRAY], RECORD, options)
+        .with_columns(&[("option_name", TEXT), ("option_value", TEXT)]),
     system("pg_backend_pid", &[], INT4),
+    system("pg_blocking_pids", &[INT4], array_of(Kind::Int4)).volatile(),
+    system("pg_notify", &[TEXT, TEXT], VOID).called_on_null().volatile(),
+    system("pg_advisory_unlock_all", &[], VOID).volatile(),
     system("pg_is_in_recovery", &[], BOOL),
     system("pg_my_temp_schema", &[], OID),
     system("pg_is_other_temp_schema", &[OID], BOOL),
@@ -82,6 +93,35 @@ pub(crate) static FUNCTIONS: &[Function] = &[
         ("catdesc", TEXT),
     ]),
 ];
+
+/// The overloads of functions whose key is one large number, or two small ones.
+macro_rules! advisory_functions {
+    ($($name:literal $result:expr),*) => {
+        &[$(system($name, &[INT8], $result).volatile(), system($name, &[INT4, INT4], $result).volatile(),)*]
+    };
+}
+
+pub(crate) static ADVISORY_FUNCTIONS: &[Function] = advisory_functions! {
+    "pg_advisory_lock" VOID,
+    "pg_advisory_lock_shared" VOID,
+    "pg_advisory_xact_lock" VOID,
+    "pg_advisory_xact_lock_shared" VOID,
+    "pg_try_advisory_lock" BOOL,
+    "pg_try_advisory_lock_shared" BOOL,
+    "pg_try_advisory_xact_lock" BOOL,
+    "pg_try_advisory_xact_lock_shared" BOOL,
+    "pg_advisory_unlock" BOOL,
+    "pg_advisory_unlock_shared" BOOL
+};
+
+/// Splits texts of the form `name=value`.
+fn options(call: &Call<'_>) -> Result<Rows> {
+    let row = |option: &str| match option.split_once('=') {
+        Some((name, value)) => Ok(vec![Value::text(name), Value::text(value)]),
+        None => Ok(vec![Value::text(option), Value::Null]),
+    };
+    Ok(Box::new(call.array(0)?.iter().filter_map(Value::as_text).map(row).collect::<Vec<_>>().into_iter()))
+}
 
 /// The words that clients should quote in names.
 fn keywords(_: &Call<'_>) -> Result<Rows> {

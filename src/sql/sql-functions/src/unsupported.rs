@@ -10,10 +10,6 @@ const BUILT_IN: &str = include_str!("postgres_functions.txt");
 /// Names, in which a final `*` stands for any rest, and what to do instead.
 const GROUPS: &[(&str, &str)] = &[
     (
-        "pg_advisory_* pg_try_advisory_*",
-        "There are no advisory locks. Update a row in a transaction instead.",
-    ),
-    (
         "pg_read_file pg_read_binary_file pg_stat_file pg_ls_* pg_file_* pg_current_logfile",
         "SQL cannot reach the server's files. Use COPY with STDIN or STDOUT.",
     ),
@@ -23,18 +19,16 @@ const GROUPS: &[(&str, &str)] = &[
          to_tsvector to_tsquery plainto_tsquery phraseto_tsquery websearch_to_tsquery ts_* tsvector_* setweight",
         "Create a text index, and search it with column @@ 'words'.",
     ),
-    ("jsonb_path_* @? @@", "There is no jsonpath. Use ->, #>, @> or jsonb_array_elements."),
     (
         "json_populate_* jsonb_populate_* json_to_record* jsonb_to_record*",
         "Select the fields with ->> and cast them.",
     ),
     (
         "pg_cancel_backend pg_terminate_backend pg_stat_* txid_* pg_current_xact_id* inet_server_* \
-         inet_client_* pg_postmaster_start_time aclexplode acldefault",
+         inet_client_* pg_postmaster_start_time aclexplode",
         "The system tables of ReQL show jobs, statistics and permissions.",
     ),
     ("current_time timeofday", "Use localtime, now() or clock_timestamp()."),
-    ("pg_notify pg_listening_channels", "Use a changefeed to be notified of changes."),
     ("xml* xpath* query_to_xml* table_to_xml*", "There is no type xml."),
     (
         "int4range int8range numrange daterange tsrange tstzrange range_* isempty -|-",
@@ -42,7 +36,6 @@ const GROUPS: &[(&str, &str)] = &[
     ),
     ("point box circle polygon lseg st_*", "Geometry is available in ReQL."),
     ("host masklen netmask network inet_merge", "There are no types for network addresses. Use text."),
-    ("enum_*", "There are no enum types. Use text with a CHECK constraint."),
     (
         "crypt digest hmac gen_salt gen_random_bytes levenshtein soundex pgp_* dblink* crosstab* hstore* similarity word_similarity unaccent",
         "Extensions cannot be installed.",
@@ -51,11 +44,8 @@ const GROUPS: &[(&str, &str)] = &[
         "pg_current_wal_* pg_last_wal_* pg_wal* pg_switch_wal pg_create_* pg_logical_* pg_replication_* pg_backup_*",
         "PostgreSQL's replication and backups do not apply to PhotonDB.",
     ),
-    ("setseed hashtext hashtextextended hashint*", "Use md5 for a repeatable order or sample."),
-    (
-        "convert set_bit parse_ident to_ascii normalize is_normalized unistr",
-        "Convert the string in the application.",
-    ),
+    ("setseed hashint*", "Use md5 for a repeatable order or sample."),
+    ("convert set_bit to_ascii normalize is_normalized unistr", "Convert the string in the application."),
 ];
 
 /// Fails if the function or operator is known but left out.

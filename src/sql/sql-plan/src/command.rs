@@ -84,6 +84,24 @@ pub enum Command {
     CopyTo(Box<Statement>, Vec<CopyOption>),
     /// `REFRESH MATERIALIZED VIEW name`
     Refresh(TableName),
+    /// A definition of a type or a sequence, or a change of an owner.
+    Object(Box<crate::ObjectStatement>),
+    /// `DO`
+    Do(std::sync::Arc<crate::procedural::Block>),
+    /// `CREATE FUNCTION pg_temp.name`, and whether it has `OR REPLACE`.
+    CreateFunction(std::sync::Arc<crate::procedural::Function>, bool),
+    /// `DROP FUNCTION`, and whether it has `IF EXISTS`.
+    DropFunction(Vec<TableName>, bool),
+    /// `LOCK TABLE`, and whether it has `NOWAIT`.
+    Lock(Vec<TableName>, TableLockMode, bool),
+    /// `SET CONSTRAINTS`, and whether they are deferred. No names means all.
+    SetConstraints(Vec<TableName>, bool),
+    /// `LISTEN channel`
+    Listen(String),
+    /// `UNLISTEN` of one channel, or of all.
+    Unlisten(Option<String>),
+    /// `NOTIFY channel, payload`
+    Notify(String, String),
     /// `USE namespace`
     Use(String),
     /// `EXECUTE AS USER 'name' (statement)`
@@ -112,4 +130,39 @@ pub struct CopyOption {
     pub name: String,
     /// No value, one, a list of columns, or `*`.
     pub values: Vec<String>,
+}
+
+/// The modes of `LOCK TABLE`, from the weakest on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum TableLockMode {
+    /// `ACCESS SHARE`
+    AccessShare,
+    /// `ROW SHARE`, which `FOR UPDATE` takes.
+    RowShare,
+    /// `ROW EXCLUSIVE`, which writes take.
+    RowExclusive,
+    /// `SHARE UPDATE EXCLUSIVE`
+    ShareUpdateExclusive,
+    /// `SHARE`
+    Share,
+    /// `SHARE ROW EXCLUSIVE`
+    ShareRowExclusive,
+    /// `EXCLUSIVE`
+    Exclusive,
+    /// `ACCESS EXCLUSIVE`
+    AccessExclusive,
+}
+
+impl TableLockMode {
+    /// All modes in their order, with their words.
+    pub const ALL: [(Self, &'static str); 8] = [
+        (Self::AccessShare, "access share"),
+        (Self::RowShare, "row share"),
+        (Self::RowExclusive, "row exclusive"),
+        (Self::ShareUpdateExclusive, "share update exclusive"),
+        (Self::Share, "share"),
+        (Self::ShareRowExclusive, "share row exclusive"),
+        (Self::Exclusive, "exclusive"),
+        (Self::AccessExclusive, "access exclusive"),
+    ];
 }

@@ -17,8 +17,10 @@ mod command;
 mod equivalence;
 mod expr;
 mod names;
+mod objects;
 mod parser;
 mod plan;
+pub mod procedural;
 mod schema;
 mod statement;
 pub mod template;
@@ -28,21 +30,25 @@ pub use administration::{
     Administration, BackupStatement, Inspection, Secret, StorageOption, StorageStatement, Subscription,
     TableSelection, UserOptions, UserStatement,
 };
-pub use binder::{bind, bind_copy, bind_query, bind_row_expression, qualified_text, with_absolute_times};
-pub use command::{Command, CopyOption, TransactionModes};
+pub use binder::{
+    bind, bind_copy, bind_query, bind_row_expression, bind_with_enums, qualified_text, with_absolute_times,
+};
+pub use command::{Command, CopyOption, TableLockMode, TransactionModes};
 pub use expr::{Column, ColumnId, Comparison, Expr, ExprKind, SubqueryKind};
-pub use names::{TableName, identifier, resolve_type, resolve_type_in, table_name};
+pub use names::{TableName, custom_type_name, identifier, resolve_type, resolve_type_in, table_name};
+pub use objects::{EnumChange, ObjectAction, ObjectKind, ObjectStatement, SequenceOptions};
 pub use parser::{Statement, Syntax, expected_table_type, parse, parse_expression, with_double_quotes};
 pub use plan::{
-    AggregateCall, CommonTableId, Field, FrameBound, FrameUnit, Join, JoinKind, Limit, Plan, Recursive, Scan,
-    Search, SetCall, SetOperator, SortKey, WindowCall,
+    AggregateCall, CommonTableId, Field, FrameBound, FrameUnit, Join, JoinKind, Limit, LockStrength,
+    LockWait, Plan, Recursive, RowLocking, Scan, Search, SetCall, SetOperator, SortKey, WindowCall,
 };
 pub use schema::{
-    COLUMNS_MAX, Check, DELETED_COLUMN, ForeignKey, HiddenColumns, Identity, Index, IndexKind,
-    ReferentialAction, RowSet, Schema, Table, TableColumn, TableKind,
+    COLUMNS_MAX, Check, DELETED_COLUMN, Enumeration, ForeignKey, HiddenColumns, Identity, Index, IndexKind,
+    ReferentialAction, RowSet, SEQUENCE_COLUMNS, Schema, SequenceFacts, Table, TableColumn, TableKind,
+    sequence_call,
 };
 pub use sqlparser::ast;
 pub use statement::{
-    Action, Assignment, BoundStatement, Change, Insert, InsertSource, OnConflict, OutputColumn, Targets,
-    Write,
+    Action, Assignment, BoundStatement, Change, Insert, InsertSource, OnConflict, OutputColumn, Step,
+    Targets, Write,
 };

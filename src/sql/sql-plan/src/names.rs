@@ -28,16 +28,70 @@ pub fn identifier(ident: &ast::Ident) -> String {
     if ident.quote_style.is_some() { ident.value.clone() } else { ident.value.to_ascii_lowercase() }
 }
 
-/// Splits a name into its schema and the rest. `database.public.name` means `database.name`.
+impl TableName {
+    /// A name with up to three parts. `database.public` means that database, and `database.schema` stays together.
+    pub fn from_parts(mut parts: Vec<String>) -> Result<Self> {
+        let improper = |parts: &[String]| {
+            Error::new(SqlState::SYNTAX_ERROR, format!("improper qualified name: {}", parts.join(".")))
+        };
+        let schema = match &parts[..] {
+            [_] => None,
+            [schema, _] => Some(schema.clone()),
+            [database, schema, _] => Some(match schema.as_str() {
+                "public" => database.clone(),
+                "pg_catalog" | "information_schema" | "pg_temp" | "system" => schema.clone(),
+                _ => format!("{database}.{schema}"),
+            }),
+            _ => return Err(improper(&parts)),
+        };
+        Ok(Self { schema, name: parts.pop().unwrap_or_default() })
+    }
+}
+
+/// Splits a name into its schema and the rest.
 pub fn table_name(name: &ast::ObjectName) -> Result<TableName> {
     let parts: Option<Vec<String>> = name.0.iter().map(|part| part.as_ident().map(identifier)).collect();
-    let mut parts = parts.unwrap_or_default();
-    if parts.len() == 3 {
-        parts.remove(usize::from(parts[1] == "public"));
+    TableName::from_parts(parts.unwrap_or_default())
+}
+
+/// The name in a type that may be an enum, and whether the type is an array. Built-in names need a schema for that.
+pub(crate) fn custom_type(mut data_type: &DataType) -> Option<(&ast::ObjectName, bool)> {
+    let mut is_array = false;
+    while let DataType::Array(
+        ArrayElemTypeDef::SquareBracket(inner, _) | ArrayElemTypeDef::Qualified(inner, _),
+    ) = data_type
+    {
+        (data_type, is_array) = (inner, true);
     }
-    match parts.pop() {
-        Some(name) if parts.len() < 2 => Ok(TableName { schema: parts.pop(), name }),
-        _ => Err(Error::new(SqlState::SYNTAX_ERROR, format!("improper qualified name: {name}"))),
+    match data_type {
+        DataType::Custom(name, modifiers) if modifiers.is_empty() => {
+            let is_built_in = match &name.0[..] {
+                [only] => only.as_ident().is_some_and(|name| Type::from_name(&identifier(name), &[]).is_ok()),
+                [schema, ..] => schema.as_ident().is_some_and(|schema| identifier(schema) == "pg_catalog"),
+                [] => true,
+            };
+            (!is_built_in).then_some((name, is_array))
+        }
+        _ => None,
+    }
+}
+
+/// The name in the type of a cast, if that may be an enum.
+pub fn custom_type_name(expr: &mut ast::Expr) -> Option<&mut ast::ObjectName> {
+    let (ast::Expr::Cast { data_type, .. } | ast::Expr::TypedString(ast::TypedString { data_type, .. })) =
+        expr
+    else {
+        return None;
+    };
+    let mut data_type = data_type;
+    loop {
+        match data_type {
+            DataType::Array(
+                ArrayElemTypeDef::SquareBracket(inner, _) | ArrayElemTypeDef::Qualified(inner, _),
+            ) => data_type = inner,
+            DataType::Custom(name, _) => return Some(name),
+            _ => return None,
+        }
     }
 }
 
@@ -79,21 +133,19 @@ pub fn resolve_type(data_type: &DataType) -> Result<Type> {
     }
 }
 
-/// Like [`resolve_type`], but refuses the name of a table, which in PostgreSQL is the type of its rows.
+/// Like [`resolve_type`], but also finds enums. It refuses the name of a table, which in PostgreSQL is the type of its rows.
 pub fn resolve_type_in(data_type: &DataType, schema: &dyn Schema) -> Result<Type> {
+    let Some((name, is_array)) = custom_type(data_type) else { return resolve_type(data_type) };
+    let name = table_name(name)?;
+    if let Some((_, found)) = schema.enumeration(name.schema.as_deref(), &name.name) {
+        return Ok(Type { is_array, ..Type::enumeration(found.oid) });
+    }
     resolve_type(data_type).map_err(|error| {
-        let mut element = data_type;
-        while let DataType::Array(ArrayElemTypeDef::SquareBracket(inner, _)) = element {
-            element = inner;
+        let is_missing = error.state() == SqlState::UNDEFINED_OBJECT;
+        match is_missing && matches!(schema.table(name.schema.as_deref(), &name.name), Ok(Some(_))) {
+            true => Error::unsupported(format!("the row type of table \"{name}\"")),
+            false => error,
         }
-        if let DataType::Custom(name, _) = element
-            && error.state() == SqlState::UNDEFINED_OBJECT
-            && let Ok(name) = table_name(name)
-            && let Ok(Some(_)) = schema.table(name.schema.as_deref(), &name.name)
-        {
-            return Error::unsupported(format!("the row type of table \"{name}\""));
-        }
-        error
     })
 }
 

@@ -34,6 +34,8 @@ pub enum Plan {
     Distinct(Box<Plan>, Vec<Expr>, Vec<SortKey>),
     /// A part of the rows.
     Limit(Box<Plan>, Box<Limit>),
+    /// Locks each row that is read from it, and leaves out those that `SKIP LOCKED` skips. It keeps their order.
+    Lock(Box<Plan>, Vec<RowLocking>),
     /// Combines inputs whose columns have the types of the result's, by position. Only a union has more than two.
     Set(SetOperator, Vec<Column>, Vec<Plan>),
     /// Defines a common table as the first plan, and returns the second. Its rows are computed at most once.
@@ -226,4 +228,41 @@ pub struct Recursive {
     pub step: Plan,
     /// Whether rows that were returned before are dropped.
     pub is_distinct: bool,
+}
+
+/// How `FOR UPDATE` or `FOR SHARE` locks the rows of one table.
+#[derive(Clone, Debug, PartialEq)]
+pub struct RowLocking {
+    /// The id of the table.
+    pub table: u128,
+    /// The [`Field::Key`] of a row. It is null where an outer join has found none.
+    pub key: Expr,
+    /// What others cannot do with the row.
+    pub strength: LockStrength,
+    /// What happens if another transaction has locked it.
+    pub wait: LockWait,
+}
+
+/// The clauses that lock rows, from the weakest on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum LockStrength {
+    /// `FOR KEY SHARE`
+    KeyShare,
+    /// `FOR SHARE`
+    Share,
+    /// `FOR NO KEY UPDATE`
+    NoKeyUpdate,
+    /// `FOR UPDATE`
+    Update,
+}
+
+/// What a statement does about a lock of another transaction. Of several choices, the last one here applies.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum LockWait {
+    /// It waits.
+    Wait,
+    /// `SKIP LOCKED`
+    Skip,
+    /// `NOWAIT`
+    Fail,
 }

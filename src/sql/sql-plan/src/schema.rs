@@ -2,12 +2,22 @@
 
 use std::sync::Arc;
 
-use photondb_sql_value::{Result, Type};
+use photondb_sql_value::{Kind, Result, Type};
 
 /// Finds the tables of one user, with one search path.
 pub trait Schema {
     /// Finds a table or a view in a schema, or else in the search path.
     fn table(&self, schema: Option<&str>, name: &str) -> Result<Option<Arc<Table>>>;
+
+    /// Finds a table by the name of its database, as the text of a view names it.
+    fn table_in_database(&self, database: &str, name: &str) -> Result<Option<Arc<Table>>> {
+        self.table(Some(database), name)
+    }
+
+    /// Finds an enum type like a table, and returns it with the name of its database.
+    fn enumeration(&self, _schema: Option<&str>, _name: &str) -> Option<(String, Arc<Enumeration>)> {
+        None
+    }
 }
 
 /// A table or a view.
@@ -37,6 +47,8 @@ pub struct Table {
     pub foreign_keys: Vec<ForeignKey>,
     /// The text of `COMMENT ON`.
     pub comment: Option<String>,
+    /// The same for its indexes, constraints and sequences, by their kinds and names, such as `index a_pkey`.
+    pub part_comments: std::collections::BTreeMap<String, String>,
     /// The query of a materialized view that was created in SQL.
     pub definition: Option<String>,
     /// What a user, shared or stream table has besides its columns.
@@ -98,6 +110,10 @@ pub enum TableKind {
     View(String),
     /// A description of the server.
     System,
+    /// It has none, and stands for the sequence of its only column.
+    Sequence,
+    /// It has none, and stands for a type.
+    Enum(Arc<Enumeration>),
 }
 
 /// A column of a table.
@@ -123,13 +139,70 @@ pub struct TableColumn {
     pub default: Option<String>,
     /// How it numbers new rows.
     pub identity: Option<Identity>,
-    /// Whether the default reads the clock. A statement then evaluates its text, with the time and the zone of its
+    /// Whether the default reads the clock or a sequence. A statement then evaluates its text, with the time and the zone of its
     /// session. The table applies all other defaults.
-    pub has_clock_default: bool,
+    pub has_session_default: bool,
+    /// The sequences of its schema that the default draws from.
+    pub used_sequences: Vec<String>,
+    /// The sequences of its schema that are dropped with it.
+    pub owned_sequences: Vec<String>,
+    /// The sequence of its identity.
+    pub sequence: Option<Arc<SequenceFacts>>,
+    /// Its type, or that of its elements, if that is an enum.
+    pub enumeration: Option<Arc<Enumeration>>,
     /// How many decimal places the values of a `numeric` without a modifier have at least. Their own scales are not stored.
     pub scale_min: u32,
     /// The text of `COMMENT ON`.
     pub comment: Option<String>,
+}
+
+impl TableColumn {
+    /// Its default, in which sequences have the name of a schema.
+    pub fn default_in(&self, schema: &str) -> Option<String> {
+        let qualify = |text: String, name: &String| {
+            text.replace(&sequence_call(None, name), &sequence_call(Some(schema), name))
+        };
+        Some(self.used_sequences.iter().fold(self.default.clone()?, qualify))
+    }
+}
+
+/// The text with which a default draws from a sequence.
+pub fn sequence_call(schema: Option<&str>, name: &str) -> String {
+    let parts: Vec<_> =
+        schema.into_iter().chain([name]).map(photondb_sql_functions::quote_identifier).collect();
+    format!("nextval('{}'::regclass)", parts.join(".").replace('\'', "''"))
+}
+
+/// A type whose values are labels.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Enumeration {
+    /// Its OID, which it also has in a dump.
+    pub oid: u32,
+    /// Its name, without the schema.
+    pub name: String,
+    /// Its values, in their order.
+    pub labels: Vec<String>,
+}
+
+/// The columns that a query finds in a sequence.
+pub const SEQUENCE_COLUMNS: [(&str, Kind); 3] =
+    [("last_value", Kind::Int8), ("log_cnt", Kind::Int8), ("is_called", Kind::Bool)];
+
+/// How a sequence counts.
+#[derive(Clone, Debug, PartialEq)]
+pub struct SequenceFacts {
+    /// Its name, without the schema.
+    pub name: String,
+    /// The type of its numbers.
+    pub ty: Type,
+    /// The first number.
+    pub start: i64,
+    /// The step, which is positive.
+    pub increment: i64,
+    /// The lowest number.
+    pub minimum: i64,
+    /// The highest number.
+    pub maximum: i64,
 }
 
 /// The ways to declare that a column numbers new rows.
@@ -211,6 +284,8 @@ pub struct ForeignKey {
     pub on_delete: ReferentialAction,
     /// What a change of the referenced values does.
     pub on_update: ReferentialAction,
+    /// `None` unless it is deferrable, and else whether it is initially deferred.
+    pub is_deferred: Option<bool>,
 }
 
 /// What happens to referring rows.

@@ -13,18 +13,29 @@ use crate::schema::Table;
 pub struct BoundStatement {
     /// What it does.
     pub action: Action,
+    /// The tables of a `WITH` that has writes. They are computed before the action, in this order. Each of their columns
+    /// becomes a further parameter, as an array.
+    pub steps: Vec<Step>,
     /// The types of its parameters.
     pub parameters: Vec<Type>,
     /// The columns of the result, or `None` for a write without `RETURNING`.
     pub columns: Option<Vec<OutputColumn>>,
     /// All tables and views that it names, also through views.
     pub tables: Vec<Arc<Table>>,
-    /// Whether it has `FOR UPDATE` or `FOR SHARE`.
-    pub locks_rows: bool,
+
     /// Whether it could mean something else if a sample has missed a field.
     pub needs_all_fields: bool,
     /// Whether a select list has a `*`.
     pub has_wildcard: bool,
+}
+
+/// A query or a write within `WITH`.
+#[derive(Clone, Debug)]
+pub struct Step {
+    /// What it does.
+    pub action: Action,
+    /// The number of its columns.
+    pub width: usize,
 }
 
 /// A column of a result.

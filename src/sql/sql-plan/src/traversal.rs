@@ -17,7 +17,7 @@ macro_rules! inputs {
             | Plan::Expand(input, ..)
             | Plan::Sort(input, _)
             | Plan::Distinct(input, ..)
-            | Plan::Limit(input, _) => vec![input],
+            | Plan::Lock(input, _) | Plan::Limit(input, _) => vec![input],
             Plan::Join(join) => vec![&$($mutable)? join.left, &$($mutable)? join.right],
             Plan::Set(_, _, inputs) => inputs.$iter().collect(),
             Plan::With(_, definition, body) => vec![definition, body],
@@ -61,6 +61,7 @@ macro_rules! expressions {
             }
             Plan::Expand(_, sets, _) => all.extend(sets.$iter().flat_map(|set| set.arguments.$iter())),
             Plan::Sort(_, order) => orders.push(order),
+            Plan::Lock(_, locks) => all.extend(locks.$iter().map(|lock| &$($mutable)? lock.key)),
             Plan::Distinct(_, keys, order) => {
                 all.extend(keys);
                 orders.push(order);
@@ -99,6 +100,7 @@ impl Plan {
             | Self::Sort(input, _)
             | Self::Distinct(input, ..)
             | Self::Limit(input, _)
+            | Self::Lock(input, _)
             | Self::With(_, _, input) => input.columns(),
             Self::Project(_, columns) => defined(columns).collect(),
             Self::Join(join) if matches!(join.kind, JoinKind::Semi | JoinKind::Anti) => join.left.columns(),

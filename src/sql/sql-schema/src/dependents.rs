@@ -192,4 +192,12 @@ impl Schema for Overlay<'_> {
         };
         Ok(self.schema.table(schema, name)?.map(stored))
     }
+
+    fn enumeration(
+        &self,
+        schema: Option<&str>,
+        name: &str,
+    ) -> Option<(String, Arc<photondb_sql_plan::Enumeration>)> {
+        self.schema.enumeration(schema, name)
+    }
 }

@@ -2,6 +2,7 @@
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use photondb_catalog::{self as catalog, State};
 use photondb_datum::{Datum, Text};
@@ -15,6 +16,7 @@ use photondb_table::{self as declared, Column, ColumnDefault};
 use crate::described_indexes::describe_indexes;
 use crate::hidden_columns::{self, visible_declarations};
 use crate::notes::{Notes, default_as_reql};
+use crate::sequence::Sequence;
 use crate::types::column_type;
 
 /// The primary key field of a table whose key has several columns or none. It is not a column.
@@ -80,11 +82,18 @@ pub(crate) fn describe_with_columns(
         columns,
         is_sampled: needs_sample(table),
         comment: notes.comment.clone(),
+        part_comments: notes.comments.clone(),
         hidden: hidden_columns::describe(table),
         ..Table::default()
     };
     if let Some(view) = notes.view.as_ref().filter(|view| !view.is_materialized) {
         return Table { kind: TableKind::View(view.query.clone()), ..described };
+    }
+    if let Some(note) = &notes.enumeration {
+        return Table { kind: TableKind::Enum(note.describe()), ..described };
+    }
+    if notes.sequence.is_some() {
+        return Table { kind: TableKind::Sequence, ..described };
     }
     if notes.view.is_some() || table.view.is_some() {
         described.kind = TableKind::MaterializedView;
@@ -96,7 +105,8 @@ pub(crate) fn describe_with_columns(
         name: check.name.to_string(),
         condition: notes.check_text(check).map_or_else(|| reql_call(&check.function), str::to_owned),
     };
-    described.checks = declarations.checks.iter().map(check).collect();
+    let checks = declarations.checks.iter().filter(|check| notes.checked_enum(&check.name).is_none());
+    described.checks = checks.map(check).collect();
     let keys = declarations.foreign_keys.iter();
     described.foreign_keys = keys.filter_map(|key| foreign_key(state, &described, notes, key)).collect();
     described
@@ -122,7 +132,11 @@ fn columns(table: &catalog::Table, notes: &Notes, sample: &[Datum]) -> Vec<Table
         add_inferred_columns(table, sample, &mut columns);
     }
     for column in &mut columns {
+        column.sequence =
+            Sequence::of_column(table, &column.name).map(|sequence| Arc::new(sequence.facts(notes)));
         let Some(note) = notes.columns.get(&column.name) else { continue };
+        column.enumeration = note.enumeration.as_ref().map(|note| note.describe());
+        column.owned_sequences.clone_from(&note.owned_sequences);
         column.comment.clone_from(&note.comment);
         column.scale_min =
             note.scale_min.filter(|_| column.ty == Type::new(Kind::Numeric)).unwrap_or_default();
@@ -140,13 +154,16 @@ pub(crate) fn declared_column(column: &Column, notes: &Notes) -> TableColumn {
     let written = notes.default_text(column);
     let reads_clock =
         matches!(&column.default, Some(ColumnDefault::Function(text)) if text.contains("r.now()"));
+    let note = notes.columns.get(column.name.as_str()).filter(|_| written.is_some());
+    let used_sequences = note.map(|note| note.used_sequences.clone()).unwrap_or_default();
     TableColumn {
         name: column.name.to_string(),
         ty,
         is_required: !column.is_nullable,
         default: written.map(str::to_owned).or_else(|| default_text(column.default.as_ref()?, ty)),
         identity: column.is_identity().then_some(identity),
-        has_clock_default: reads_clock && written.is_some(),
+        has_session_default: reads_clock && written.is_some() || !used_sequences.is_empty(),
+        used_sequences,
         ..TableColumn::default()
     }
 }
@@ -202,7 +219,9 @@ fn add_inferred_columns(table: &catalog::Table, sample: &[Datum], columns: &mut 
         }
     }
     fields.retain(|name, _| {
-        declarations.column(name).is_none() && (*name != table.primary_key || key.contains(name))
+        declarations.column(name).is_none()
+            && !table.leftovers().contains(name)
+            && (*name != table.primary_key || key.contains(name))
     });
     let column = |(name, field): (Text, SampledField)| TableColumn {
         name: name.to_string(),
@@ -254,5 +273,6 @@ fn foreign_key(
         references: key.references.iter().map(Text::to_string).collect(),
         on_delete: action(key.on_delete, restricts_delete),
         on_update: action(key.on_update, restricts_update),
+        is_deferred: key.deferral.map(|deferral| deferral.is_initial),
     })
 }

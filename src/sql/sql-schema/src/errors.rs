@@ -67,15 +67,6 @@ pub fn conflict() -> Error {
         .with_hint("Nothing was written. Run the transaction again.")
 }
 
-/// The error of a `TRUNCATE` that could only replace its tables, and so could not be rolled back.
-pub fn truncation_too_large() -> Error {
-    Error::new(
-        SqlState::PROGRAM_LIMIT_EXCEEDED,
-        "the tables are too large to be truncated within a transaction",
-    )
-    .with_hint("Run TRUNCATE alone and outside of BEGIN, or let it commit with SET photondb.atomic = off.")
-}
-
 /// The error of a command. Statements check names beforehand, so a missing or taken one means a concurrent change.
 pub fn catalog_error(error: CatalogError) -> Error {
     let state = match error {

@@ -79,6 +79,11 @@ impl Draft<'_> {
     /// The declarations in the core.
     pub fn stored_declarations(&self) -> Declarations {
         let mut declarations = self.declarations.clone();
+        for column in self.declarations.columns.iter().filter(|_| self.notes.view.is_none()) {
+            let note =
+                self.notes.columns.get(column.name.as_str()).and_then(|note| note.enumeration.as_ref());
+            declarations.checks.extend(note.map(|note| note.check(column)));
+        }
         if declarations.table_type.is_some() {
             declarations.columns.push(column(UPDATED_COLUMN, ScalarType::TimestampTz, None));
         }

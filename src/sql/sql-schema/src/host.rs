@@ -1,42 +1,36 @@
 //! What definitions need from the session that runs them.
 
-use std::sync::{Arc, MutexGuard};
+use std::sync::Arc;
 
-use photondb_base::TableId;
-use photondb_catalog::{Catalog, Command, Principal, State, Table};
+use photondb_base::{DatabaseId, TableId};
+use photondb_catalog::{Catalog, Principal, State, Table};
 use photondb_datum::Datum;
 use photondb_exec::HeldMemory;
 use photondb_reql::text::TextQuery;
 use photondb_reql::{Ast, ReqlError};
-use photondb_sql_plan::{BoundStatement, Column, Expr, Schema};
+use photondb_sql_plan::{BoundStatement, Column, Expr, Schema, TableLockMode};
 use photondb_sql_value::{Environment, Error, Result, SqlState, Value};
-use photondb_table::{Shards, Transaction};
+use photondb_table::{RefusedRow, Shards, Transaction};
 
-use crate::change::{TemporaryChange, ViewRows};
+use crate::change::ViewRows;
 use crate::errors::reql_error;
 
 /// Computes an expression for a row.
 pub type RowFunction<'a> = Box<dyn FnMut(&[Value]) -> Result<Value> + 'a>;
-
-/// Keeps other definitions from being stored.
-pub type Publication<'a> = MutexGuard<'a, ()>;
 
 /// The transaction within which a definition runs.
 pub trait OpenWork {
     /// Its current attempt.
     fn fork(&self) -> Arc<Transaction>;
 
-    /// Moves it to the newest state.
-    fn refresh(&self) -> Result<()>;
+    /// Moves it to the newest rows and definitions. Returns a row of its own that does not fit them.
+    fn refresh(&self) -> Result<Option<RefusedRow>>;
 
-    /// Takes over a change, to publish it with the commit. After an error, the caller drops the staged tables.
-    fn defer(&self, change: TemporaryChange) -> Result<()>;
+    /// Makes the other writers of some tables wait until it ends, and moves it to their newest rows.
+    fn hold(&self, tables: &[TableId]) -> Result<()>;
 
-    /// The commands that its commit would execute.
-    fn pending_commands(&self) -> Vec<Command>;
-
-    /// Whether an early commit is acceptable: it has changed no rows, or its session allows commits in parts.
-    fn may_commit_early(&self) -> bool;
+    /// Undoes what the current statement has done.
+    fn undo_statement(&self) -> Result<()>;
 
     /// Memory for rows that the statement keeps.
     fn hold_rows(&self) -> HeldMemory;
@@ -53,7 +47,7 @@ pub trait Host {
     /// The metadata of the server.
     fn catalog(&self) -> &Catalog;
 
-    /// The newest metadata, with the temporary tables of the open transaction.
+    /// The newest metadata, with the definitions of the open transaction.
     fn state(&self) -> Arc<State>;
 
     /// The documents of all tables. Definitions check the permissions themselves.
@@ -88,12 +82,18 @@ pub trait Host {
     /// none, if that gets too large or violates a constraint.
     fn delete_rows(&self, tables: &[Arc<Table>]) -> Result<bool>;
 
-    /// The transaction of the session, unless it has none or that was committed.
+    /// The transaction of the session, if it has one.
     fn open_work(&self) -> Option<&dyn OpenWork>;
 
-    /// Precedes a change that cannot be rolled back. If there is an open transaction, it is committed, provided that `check`
-    /// expects the change to succeed. The caller keeps the result until it has stored the change.
-    fn before_storing(&self, check: &dyn Fn() -> Result<()>) -> Result<Publication<'_>>;
+    /// Locks a table until the transaction, or else the statement, ends. If that needs a wait, it fails, and the host runs
+    /// the statement again afterwards.
+    fn lock(&self, table: TableId, mode: TableLockMode) -> Result<()>;
+
+    /// The same for the name of an object that is being created, in a database or else among the databases.
+    fn lock_name(&self, database: Option<DatabaseId>, name: &str) -> Result<()>;
+
+    /// Changes a setting of the session.
+    fn set(&self, name: &str, value: &str) -> Result<()>;
 
     /// Prepares an expression without parameters and subqueries, for rows with these columns.
     fn row_function(&self, expression: &Expr, columns: &[Column]) -> Result<RowFunction<'_>>;

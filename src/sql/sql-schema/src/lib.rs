@@ -10,9 +10,8 @@
 //!
 //! # Transactions and user tables
 //!
-//! A definition within a transaction is verified against the fork, and its command is tried on a copy of the catalog.
-//! Only then is the transaction committed, and the command executed (`sql-schema::change::open_work`).
-//! A change of temporary tables commits nothing: it stays staged until the transaction ends (`sql-schema::change::temporary`).
+//! A definition within a transaction runs on a branch of the catalog, with the same code as any other. It locks and holds
+//! the tables that it changes, and takes the rows of the transaction into account (`sql-schema::change::locking`).
 //!
 //! A user table is declared with `_user` before each key. `sql-schema` hides that from the planner, and `sql-tables`
 //! puts the caller before each range (`docs/decisions/034-table-types.md`).
@@ -23,10 +22,12 @@ mod dependents;
 mod describe;
 mod described_indexes;
 mod draft;
+mod enums;
 mod errors;
 mod hidden_columns;
 mod host;
 mod lookup;
+mod namespaces;
 mod notes;
 mod sequence;
 mod statements;
@@ -34,15 +35,18 @@ mod types;
 mod versions;
 mod violations;
 
-pub use change::{TemporaryChange, ViewRows};
+pub use change::ViewRows;
 pub use dependents::notes_in_schema;
 pub use describe::{HIDDEN_KEY, describe, needs_sample, table_oid};
-pub use errors::{catalog_error, conflict, reql_error, table_error, truncation_too_large};
-pub use host::{Host, OpenWork, Publication, RowFunction};
+pub use enums::enumeration;
+pub use errors::{catalog_error, conflict, reql_error, table_error};
+pub use host::{Host, OpenWork, RowFunction};
 pub use lookup::TEMPORARY_SCHEMA;
+pub use namespaces::{schema_database, schemas_of};
 pub use sequence::Sequence;
 pub use statements::{
-    check_complete, define, discard_temporary_tables, drop_committed_tables, refresh, table_options,
+    check_complete, define, define_object, discard_temporary_tables, drop_committed_tables, refresh,
+    table_options,
 };
 pub use versions::{SchemaVersion, VersionColumn, schema_versions};
-pub use violations::refused_write;
+pub use violations::{refused_row, refused_write};

@@ -10,7 +10,9 @@ use crate::dependents::view_note;
 use crate::describe::key_columns;
 use crate::described_indexes::{index_name, primary_key_name};
 use crate::host::Host;
+use crate::namespaces::schema_database;
 use crate::notes::Notes;
+use crate::sequence::Sequence;
 
 /// The name by which each session knows the schema of its temporary tables.
 pub const TEMPORARY_SCHEMA: &str = "pg_temp";
@@ -22,12 +24,16 @@ pub(crate) enum RelationKind {
     Table,
     View,
     MaterializedView,
+    Sequence,
+    Type,
 }
 
 impl RelationKind {
     pub fn from_table(table: &Table) -> Self {
         match view_note(table) {
             Some(view) if !view.is_materialized => Self::View,
+            None if Notes::field(table, "sequence").is_some() => Self::Sequence,
+            None if Notes::field(table, "enumeration").is_some() => Self::Type,
             None if table.view.is_none() => Self::Table,
             _ => Self::MaterializedView,
         }
@@ -37,6 +43,8 @@ impl RelationKind {
         match self {
             Self::Table => "table",
             Self::View => "view",
+            Self::Sequence => "sequence",
+            Self::Type => "type",
             Self::MaterializedView => "materialized view",
         }
     }
@@ -56,12 +64,11 @@ pub(crate) struct Lookup<'a> {
     pub state: &'a State,
 }
 
-impl Lookup<'_> {
+impl<'a> Lookup<'a> {
     fn database_name(self, schema: &str) -> String {
         match schema {
-            "public" => self.host.database(),
             TEMPORARY_SCHEMA => self.host.temporary_schema().unwrap_or(schema).to_owned(),
-            _ => schema.to_owned(),
+            _ => schema_database(self.state, &self.host.database(), schema).to_owned(),
         }
     }
 
@@ -115,6 +122,29 @@ impl Lookup<'_> {
         kind.check(&table).map(|()| table)
     }
 
+    /// The table that stands for an enum type.
+    pub fn enum_type(self, name: &TableName) -> Result<Arc<Table>> {
+        self.relation(name, RelationKind::Type).map_err(|error| match error.state() {
+            SqlState::UNDEFINED_TABLE => {
+                Error::new(SqlState::UNDEFINED_OBJECT, format!("type \"{name}\" does not exist"))
+            }
+            _ => error,
+        })
+    }
+
+    /// A sequence of its own, or that of a column, with its table.
+    pub fn sequence(self, name: &TableName) -> Result<(&'a Arc<Table>, Sequence<'a>)> {
+        let found = self
+            .databases(name)?
+            .iter()
+            .find_map(|database| Sequence::named(self.state, database.id, &name.name));
+        let found = found.and_then(|sequence| Some((self.state.table_by_id(sequence.table.id)?, sequence)));
+        found.ok_or_else(|| match self.any_relation(name) {
+            Ok(_) => Error::new(SqlState::WRONG_OBJECT_TYPE, format!("\"{name}\" is not a sequence")),
+            Err(missing) => missing,
+        })
+    }
+
     /// The table that has an index.
     pub fn indexed_table(self, index: &TableName) -> Result<Arc<Table>> {
         let mut tables =
@@ -130,7 +160,11 @@ impl Lookup<'_> {
     pub fn check_unused(self, database: &Database, name: &str) -> Result<()> {
         let is_used =
             self.state.tables_of(database.id).any(|table| table.name == *name || has_index(table, name));
-        if is_used { Err(relation_exists(name)) } else { Ok(()) }
+        if is_used || Sequence::named(self.state, database.id, name).is_some() {
+            Err(relation_exists(name))
+        } else {
+            Ok(())
+        }
     }
 
     pub fn require(self, table: &Table, permissions: &[Permission]) -> Result<()> {

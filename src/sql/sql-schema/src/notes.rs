@@ -42,6 +42,15 @@ pub(crate) struct Notes {
     pub indexes: BTreeMap<String, IndexNote>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub view: Option<ViewNote>,
+    /// The type that the table stands for.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub enumeration: Option<EnumNote>,
+    /// The sequence that the table stands for.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub sequence: Option<SequenceNote>,
+    /// The comments on indexes, constraints and sequences, by their kinds and names.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub comments: BTreeMap<String, String>,
     /// Whether a temporary table has `ON COMMIT DROP`.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub drops_on_commit: bool,
@@ -60,6 +69,17 @@ pub(crate) struct ColumnNote {
     /// Absent for `serial`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub identity: Option<IdentityNote>,
+    /// The name of its identity's sequence, unless that follows from its own.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub sequence_name: Option<String>,
+    /// The sequences of its database that its default draws from.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub used_sequences: Vec<String>,
+    /// Those that are dropped with it.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub owned_sequences: Vec<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub enumeration: Option<EnumNote>,
     /// The smallest scale among the decimals of the query that has filled it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub scale_min: Option<u32>,
@@ -75,6 +95,24 @@ pub(crate) struct TypeNote(u32, i32);
 pub(crate) struct IdentityNote {
     pub is_always: bool,
     pub start: u64,
+}
+
+#[derive(Clone, PartialEq, Serialize, Deserialize)]
+pub(crate) struct EnumNote {
+    pub oid: u32,
+    pub name: String,
+    pub labels: Vec<String>,
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct SequenceNote {
+    #[serde(rename = "type")]
+    pub ty: TypeNote,
+    pub start: i64,
+    pub increment: i64,
+    pub minimum: i64,
+    /// Its digits, which may be too many for a number.
+    pub maximum: String,
 }
 
 /// An expression, and what it was compiled to.
@@ -141,6 +179,21 @@ impl Notes {
     /// One field of a table's notes, without reading the others.
     pub fn field(table: &Table, name: &str) -> Option<Datum> {
         table.declarations().sql.as_ref()?.get(name)
+    }
+
+    /// Whether the note of any column has one of some fields, without reading the notes.
+    pub fn has_column_field(table: &Table, names: &[&str]) -> bool {
+        let columns = Self::field(table, "columns");
+        let mut notes = columns.iter().filter_map(Datum::as_object).flat_map(|columns| columns.values());
+        notes.any(|note| names.iter().any(|name| note.get(name).is_some()))
+    }
+
+    /// Lets a comment follow an index or a constraint.
+    pub fn move_comment(&mut self, old: &str, new: &str) {
+        for kind in ["index", "constraint"] {
+            let comment = self.comments.remove(&format!("{kind} {old}"));
+            self.comments.extend(comment.map(|comment| (format!("{kind} {new}"), comment)));
+        }
     }
 
     /// The value of the setting. `None` if there is nothing to note.

@@ -14,6 +14,7 @@ pub(crate) fn declared_type(ty: Type) -> Result<ColumnType> {
     let name = match ty.kind {
         Kind::Vector if !ty.is_array => return Ok(ColumnType { scalar: ScalarType::Real, is_array: true }),
         Kind::Name | Kind::Char => "text".to_owned(),
+        Kind::Enum if ty.enum_oid().is_some() => "text".to_owned(),
         Kind::Bpchar if element.length().is_none() => "text".to_owned(),
         Kind::Oid => "bigint".to_owned(),
         Kind::Numeric | Kind::Varchar | Kind::Bpchar => element.to_string(),

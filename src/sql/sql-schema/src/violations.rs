@@ -36,6 +36,20 @@ pub fn refused_write(
     violations.error(row)
 }
 
+/// The same for a row that was checked after its statement.
+pub fn refused_row(
+    state: &State,
+    table: TableId,
+    environment: &dyn Environment,
+    row: &RefusedRow,
+    is_restricted: bool,
+) -> Error {
+    let Some(stored) = state.table_by_id(table) else { return crate::conflict() };
+    let table = &crate::describe(state, stored, &[]);
+    Violations { state, table, notes: &Notes::read(stored), environment, is_definition: false, is_restricted }
+        .error(row)
+}
+
 /// Converts the violations of one table.
 pub(crate) struct Violations<'a> {
     pub state: &'a State,
@@ -82,6 +96,10 @@ impl Violations<'_> {
 
     fn failed_check(&self, check: &FailedCheck) -> Error {
         let name = check.name.as_str();
+        if let Some(note) = self.notes.checked_enum(name) {
+            let message = format!("invalid input value for enum {}", note.name);
+            return Error::new(SqlState::INVALID_TEXT_REPRESENTATION, message);
+        }
         let table = &self.table.name;
         let text = if self.is_definition {
             format!("check constraint \"{name}\" of relation \"{table}\" is violated by some row")

@@ -117,3 +117,18 @@ pub(crate) fn require_worker() -> Result<()> {
 pub(crate) fn check_inline_budget() -> Result<()> {
     inline_budget::before_steps(1).map_err(|error| Error::internal(error.to_string()))
 }
+
+/// Ends the connection, which is how the clients of PostgreSQL learn of it.
+pub(crate) fn registration_lost() -> Error {
+    Error::new(SqlState::ADMIN_SHUTDOWN, "the session has lost its advisory locks and its channels")
+        .with_hint(
+            "The leader has changed or was out of reach, or the notifications were not read. Connect again.",
+        )
+}
+
+pub(crate) fn denied_to_restricted(what: &str) -> Error {
+    Error::new(
+        SqlState::INSUFFICIENT_PRIVILEGE,
+        format!("permission denied: users under row rules cannot use {what}"),
+    )
+}

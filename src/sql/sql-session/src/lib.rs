@@ -8,7 +8,9 @@
 //!
 //! * A statement reads one snapshot, and its writes are stored together or not at all, unless `photondb.atomic` is off.
 //! * A write is answered only when it has its durability. One whose outcome is unknown is never repeated.
-//! * A transaction lives at one host for one term. After a conflict it only commits if a replay gives the same answers.
+//! * A transaction lives at one host for one term. At `READ COMMITTED` it locks the rows that it writes, and moves its
+//!   writes to newer states. Otherwise it only commits after a conflict if a replay gives the same answers.
+//! * No worker waits for a lock. The statement is undone, and runs again when it has the lock.
 //! * Only work within the inline budget runs on the thread of a connection.
 //!
 //! Does not know about: the messages of protocols, how plans are run, how rows are stored, which server leads.
@@ -30,7 +32,7 @@ use photondb_server::ProcessState;
 
 pub use limits::ConversionLimits;
 pub use photondb_sql_value::budget::set_allocation_counter;
-pub use reply::{CopyIn, Notice, Prepared, Reply, Tag};
+pub use reply::{CopyIn, Notice, Notification, Prepared, Reply, Tag};
 pub use session::{Canceller, Rows, SqlSession, TransactionStatus};
 pub use settings::Settings;
 pub use statement::Statement;

@@ -121,3 +121,15 @@ impl Notice {
         Self { is_warning: true, code, message: message.into() }
     }
 }
+
+/// What `NOTIFY` has sent to a channel on which the session listens.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub struct Notification {
+    /// The `pg_backend_pid()` of the sender.
+    pub process_id: i32,
+    /// The channel.
+    pub channel: String,
+    /// The text, which may be empty.
+    pub payload: String,
+}

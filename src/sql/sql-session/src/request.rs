@@ -6,7 +6,7 @@ use photondb_exec::Marker;
 use photondb_server::handles::HandleId;
 use photondb_server::routing::Access;
 use photondb_sql_exec::Row;
-use photondb_sql_plan::{Administration, OutputColumn};
+use photondb_sql_plan::{Administration, Command, OutputColumn, Syntax};
 use photondb_sql_value::{Error, Kind, Reason, Result, SqlState, Type, Value};
 
 use crate::reply::Notice;
@@ -17,7 +17,12 @@ pub(crate) struct Request {
     pub(crate) facts: SessionFacts,
     pub(crate) work: Work,
     pub(crate) transaction: Option<TransactionPart>,
+    /// The advisory locks and the channels of the session, if it has any.
+    pub(crate) registration: Option<HandleId>,
 }
+
+/// Lists the cursors for a statement that reads `pg_cursors`. Each line tells whether one is held, and has its name.
+pub(crate) const CURSORS_SETTING: &str = "pg_cursors.names";
 
 /// What the results of a statement depend on, apart from tables and parameters.
 #[derive(Clone)]
@@ -64,7 +69,7 @@ pub(crate) enum Work {
     /// Finds the types of a query, a write or `COPY FROM`.
     Describe(Statement, Arc<[Type]>),
     Execute(Execution),
-    /// Runs a definition, or `REFRESH`.
+    /// Runs a definition, `REFRESH`, or a command about locks, constraints or notifications.
     Define(Statement),
     /// Runs a statement that inspects or manages the server.
     Administer(Statement),
@@ -77,6 +82,14 @@ pub(crate) enum Work {
     Commit,
     /// Checks that the rest of a result may still be fetched. It has the `text` of the first response.
     CheckAccess(String),
+    /// Applies the markers of the transaction, which may release locks.
+    ApplyMarkers,
+    /// Creates the registration that the request names.
+    Register,
+    /// Counts what that registration has.
+    CountRegistered,
+    /// Renews it, and waits a moment for notifications. Each row has a process id, a channel and a payload.
+    Watch,
 }
 
 /// One run of a query or a write, or a part of `COPY FROM`.
@@ -148,14 +161,13 @@ pub(crate) struct Response {
     pub(crate) sequence_values: Vec<SequenceValue>,
 }
 
-/// What a definition has left of its transaction.
-#[derive(Clone, Copy)]
+/// What a rollback would undo after a definition.
+#[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum EarlierWork {
-    /// It is open, and has changed no rows.
+    /// At most the creation of tables.
     Empty = 0,
-    /// It is open, with changes.
+    /// Changes of rows, or of existing tables.
     Pending = 1,
-    Committed = 2,
 }
 
 /// The result of an output function, such as `regclassout`.
@@ -175,7 +187,16 @@ impl Request {
     /// Whether it may store changes, so that its outcome can be unknown.
     pub(crate) fn commits(&self) -> bool {
         match &self.work {
-            Work::Connect | Work::Describe(..) | Work::CheckAccess(_) => false,
+            Work::Connect
+            | Work::Describe(..)
+            | Work::CheckAccess(_)
+            | Work::ApplyMarkers
+            | Work::Register
+            | Work::CountRegistered
+            | Work::Watch => false,
+            Work::Define(_) | Work::UpdateUsers(..) | Work::Administer(_) if self.transaction.is_some() => {
+                false
+            }
             Work::Execute(execution) => execution.writes() && self.transaction.is_none(),
             Work::Administer(statement) => {
                 !statement.administration().is_some_and(Administration::is_read_only)
@@ -193,7 +214,13 @@ impl Request {
         match &self.transaction {
             _ if self.commits() => Access::Write,
             Some(part) if !part.begins => Access::Pinned,
-            None if !self.work.changes_sequences() => Access::Read,
+            None if matches!(self.work, Work::Watch | Work::CountRegistered) => Access::Pinned,
+            None if !self.work.changes_sequences()
+                && !self.work.needs_transaction()
+                && !matches!(self.work, Work::Register) =>
+            {
+                Access::Read
+            }
             _ => Access::AtLeader,
         }
     }
@@ -204,6 +231,26 @@ impl Work {
         matches!(self, Self::Execute(execution) if execution.statement.effects().changes_sequences)
     }
 
+    /// Whether it gets a transaction of its own if the session has none.
+    pub(crate) fn needs_transaction(&self) -> bool {
+        match self {
+            Self::Execute(execution) => {
+                execution.inputs.output != Output::Plan && execution.statement.effects().needs_transaction()
+            }
+            Self::Define(statement) => matches!(
+                statement.syntax(),
+                Syntax::Command(
+                    Command::Lock(..)
+                        | Command::SetConstraints(..)
+                        | Command::Listen(_)
+                        | Command::Unlisten(_)
+                        | Command::Notify(..)
+                )
+            ),
+            _ => false,
+        }
+    }
+
     pub(crate) fn statement(&self) -> Option<&Statement> {
         match self {
             Self::Connect
@@ -211,6 +258,10 @@ impl Work {
             | Self::CreateTemporarySchema(_)
             | Self::DropCommittedTables
             | Self::CheckAccess(_)
+            | Self::ApplyMarkers
+            | Self::Register
+            | Self::CountRegistered
+            | Self::Watch
             | Self::Commit => None,
             Self::Describe(statement, _)
             | Self::Define(statement)

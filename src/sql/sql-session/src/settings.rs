@@ -44,6 +44,8 @@ struct ParsedSettings {
     time_zone: TimeZone,
     search_path: Vec<String>,
     statement_timeout: Option<Duration>,
+    lock_timeout: Option<Duration>,
+    defers_foreign_keys: bool,
     idle_in_transaction_timeout: Option<Duration>,
     memory_limit: Option<usize>,
     is_atomic: bool,
@@ -61,6 +63,8 @@ impl ParsedSettings {
             time_zone: TimeZone::parse(text("TimeZone")).unwrap_or_default(),
             search_path: parse_names(text("search_path")).unwrap_or_default(),
             statement_timeout: duration("statement_timeout"),
+            lock_timeout: duration("lock_timeout"),
+            defers_foreign_keys: text("session_replication_role") == "replica",
             idle_in_transaction_timeout: duration("idle_in_transaction_session_timeout"),
             memory_limit: positive("photondb.memory_limit", MEMORY_UNITS)
                 .map(|kilobytes| (kilobytes as usize).saturating_mul(1024)),
@@ -265,6 +269,16 @@ impl Settings {
     /// The time after which a statement is cancelled.
     pub fn statement_timeout(&self) -> Option<Duration> {
         self.parsed.statement_timeout
+    }
+
+    /// The time after which a statement gives up waiting for a lock.
+    pub(crate) fn lock_timeout(&self) -> Option<Duration> {
+        self.parsed.lock_timeout
+    }
+
+    /// Whether all foreign keys are checked at the commit.
+    pub(crate) fn defers_foreign_keys(&self) -> bool {
+        self.parsed.defers_foreign_keys
     }
 
     /// The time after which a session is closed that is idle in a transaction.

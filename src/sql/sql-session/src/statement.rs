@@ -70,16 +70,30 @@ pub(crate) struct Template {
 /// What a statement does to rows. It follows from the syntax, so a server without tables knows where to send it.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Effects {
-    /// `INSERT`, `UPDATE` or `DELETE`.
+    /// `INSERT`, `UPDATE` or `DELETE`, or `SELECT` if it only writes within `WITH`.
     pub(crate) write: Option<&'static str>,
     /// Whether PostgreSQL would lock rows that exist.
     pub(crate) locks_rows: bool,
     /// Whether the client also learns the values of those rows.
     pub(crate) returns_locked_rows: bool,
+    /// Whether it has `FOR UPDATE` or `FOR SHARE`.
+    pub(crate) has_locking_clause: bool,
+    /// Whether it calls a function for advisory locks, or `pg_notify`.
+    pub(crate) calls_leader: bool,
+    /// Whether it takes advisory locks that outlast their transaction.
+    pub(crate) locks_for_session: bool,
+    /// Whether it may leave the session without such locks.
+    pub(crate) may_leave_no_locks: bool,
     /// Whether it calls `currval` or `lastval`.
     pub(crate) reads_sequences: bool,
     /// Whether it calls `nextval` or `setval`.
     pub(crate) changes_sequences: bool,
+    /// Whether it has writes within `WITH`.
+    pub(crate) has_steps: bool,
+    /// Whether it calls a function of the temporary schema.
+    pub(crate) calls_own_function: bool,
+    /// Whether it reads `pg_cursors`.
+    pub(crate) reads_cursors: bool,
     /// Whether it is an `UPDATE` of `system.users`.
     pub(crate) updates_users: bool,
 }
@@ -89,6 +103,18 @@ impl Effects {
         let Ok(function) = table_name(function) else { return };
         self.reads_sequences |= matches!(function.name.as_str(), "currval" | "lastval");
         self.changes_sequences |= matches!(function.name.as_str(), "nextval" | "setval");
+        let name = function.name.as_str();
+        self.calls_own_function |= function.schema.as_deref() == Some(photondb_sql_schema::TEMPORARY_SCHEMA);
+        let tries_lock = name.starts_with("pg_try_advisory_lock");
+        self.calls_leader |=
+            name.starts_with("pg_advisory_") || name.starts_with("pg_try_advisory_") || name == "pg_notify";
+        self.locks_for_session |= tries_lock || name.starts_with("pg_advisory_lock");
+        self.may_leave_no_locks |= tries_lock || name.starts_with("pg_advisory_unlock");
+    }
+
+    /// Whether it needs a transaction at the leader even if it writes nothing.
+    pub(crate) fn needs_transaction(self) -> bool {
+        self.has_locking_clause || self.calls_leader || self.has_steps
     }
 }
 
@@ -111,9 +137,27 @@ impl Visitor for Effects {
         ControlFlow::Continue(())
     }
 
+    fn pre_visit_relation(&mut self, name: &ast::ObjectName) -> ControlFlow<()> {
+        let last = name.0.last().and_then(ast::ObjectNamePart::as_ident);
+        self.reads_cursors |= last.is_some_and(|last| last.value.eq_ignore_ascii_case("pg_cursors"));
+        ControlFlow::Continue(())
+    }
+
+    fn post_visit_query(&mut self, query: &ast::Query) -> ControlFlow<()> {
+        let writes = |query: &ast::Query| {
+            matches!(*query.body, ast::SetExpr::Insert(_) | ast::SetExpr::Update(_) | ast::SetExpr::Delete(_))
+        };
+        if query.with.iter().flat_map(|with| &with.cte_tables).any(|table| writes(&table.query)) {
+            self.has_steps = true;
+            self.write = if writes(query) { self.write } else { Some("SELECT") };
+        }
+        ControlFlow::Continue(())
+    }
+
     fn pre_visit_query(&mut self, query: &ast::Query) -> ControlFlow<()> {
         self.locks_rows |= !query.locks.is_empty();
         self.returns_locked_rows |= !query.locks.is_empty();
+        self.has_locking_clause |= !query.locks.is_empty();
         ControlFlow::Continue(())
     }
 

@@ -166,7 +166,7 @@ wire_numbers!(u8, i16, i32, u32, i64, u64, u128);
 
 wire_structs! {
     HandleId { 0 }
-    Request { facts, work, transaction }
+
     SessionFacts {
         database, settings, process_id, transaction_time_us, statement_time_us, temporary_schema, acting_user,
         sequence_values
@@ -190,7 +190,7 @@ wire_enums! {
     Work {
         0 Connect, 1 Describe(statement, types), 2 Execute(execution), 3 Define(statement), 4 Commit,
         5 CreateTemporarySchema(id), 6 DropCommittedTables, 7 Administer(statement), 8 UpdateUsers(columns, rows),
-        9 CheckAccess(access)
+        9 CheckAccess(access), 10 ApplyMarkers, 11 Register, 12 CountRegistered, 13 Watch
     }
     Output { 0 Rows, 1 HeldRows, 2 Plan, 3 TimedPlan }
     Marker { 0 Save, 1 Release(position), 2 RollBackTo(position) }
@@ -218,6 +218,27 @@ pub(crate) fn settings_bytes(settings: &Settings) -> Vec<u8> {
     let mut bytes = Vec::new();
     settings.encode(&mut bytes);
     bytes
+}
+
+/// A request ends its message. So it can end with a registration, of which an earlier version has none.
+impl Wire for Request {
+    fn write(&self, output: &mut Vec<u8>) {
+        self.facts.write(output);
+        self.work.write(output);
+        self.transaction.write(output);
+        if let Some(registration) = self.registration {
+            registration.write(output);
+        }
+    }
+
+    fn read(input: &mut &[u8]) -> Option<Self> {
+        Some(Self {
+            facts: Wire::read(input)?,
+            work: Wire::read(input)?,
+            transaction: Wire::read(input)?,
+            registration: if input.is_empty() { None } else { Some(Wire::read(input)?) },
+        })
+    }
 }
 
 impl Wire for Value {

@@ -1,15 +1,15 @@
 //! The tables of one statement.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
 use photondb_base::TableId;
-use photondb_datum::Text;
+use photondb_datum::{Datum, Text};
 use photondb_exec::{StatementTable, StatementTables};
 use photondb_sql_exec::{Access, Cursor, Row, Statistics, TableReader};
-use photondb_sql_plan::{Field, RowSet, Table, TableKind};
-use photondb_sql_value::{Error, Result};
+use photondb_sql_plan::{Field, LockStrength, LockWait, RowSet, Table, TableKind};
+use photondb_sql_value::{Error, Result, Value};
 use photondb_table::{DatumRange, Source};
 
 use crate::error::access_error;
@@ -23,10 +23,14 @@ const USER_ROWS: u64 = 1000;
 /// Returns all rows of a system table, with all their columns.
 pub type SystemRows = Box<dyn Fn(&Table) -> Result<Vec<Row>> + Send + Sync>;
 
+/// Locks the row with a primary key. Returns false if it has to be skipped.
+pub type RowLocker = Box<dyn Fn(TableId, &Datum, LockStrength, LockWait) -> Result<bool> + Send + Sync>;
+
 /// The tables as one run of a statement sees them.
 pub struct Tables {
     pub(crate) handle: StatementTables,
     system_rows: SystemRows,
+    locker: OnceLock<RowLocker>,
     /// Joins open the same fields once for each row.
     projections: Mutex<Vec<Arc<Projection>>>,
     refuses_misfits: AtomicBool,
@@ -35,7 +39,18 @@ pub struct Tables {
 impl Tables {
     /// The tables of a handle, and the system tables.
     pub fn new(handle: StatementTables, system_rows: SystemRows) -> Self {
-        Self { handle, system_rows, projections: Mutex::default(), refuses_misfits: AtomicBool::new(false) }
+        Self {
+            handle,
+            system_rows,
+            locker: OnceLock::new(),
+            projections: Mutex::default(),
+            refuses_misfits: AtomicBool::new(false),
+        }
+    }
+
+    /// Sets what `FOR UPDATE` does. Without it, such a query is refused.
+    pub fn lock_rows_with(&self, locker: RowLocker) {
+        self.locker.get_or_init(|| locker);
     }
 
     /// Makes reads fail on values that do not fit their inferred columns. A write must not take them for null.
@@ -125,6 +140,12 @@ impl Statistics for Tables {
 }
 
 impl TableReader for Tables {
+    fn lock_row(&self, table: u128, key: &Value, strength: LockStrength, wait: LockWait) -> Result<bool> {
+        let locker =
+            self.locker.get().ok_or_else(|| Error::unsupported("FOR UPDATE or FOR SHARE in this place"))?;
+        locker(TableId(table), &read::decode_key(key)?, strength, wait)
+    }
+
     fn count(&self, table: &Arc<Table>) -> Result<Option<u64>> {
         if table.kind == TableKind::System || table.rows != RowSet::Live {
             return Ok(None);

@@ -27,6 +27,10 @@ pub fn write_binary(value: &Value, value_type: Type, out: &mut Vec<u8>) -> Resul
         Value::Float(number) => out.extend(number.to_be_bytes()),
         Value::Numeric(number) => write_numeric(number, out),
         Value::Text(text) if value_type.kind == Kind::Char => out.push(text.bytes().next().unwrap_or(0)),
+        Value::Text(path) if value_type.kind == Kind::Jsonpath => {
+            out.push(JSONB_VERSION);
+            out.extend_from_slice(path.as_bytes());
+        }
         Value::Text(_) => write_text(value, value_type, &FixedEnvironment::default(), out)?,
         Value::Bytes(bytes) => out.extend_from_slice(bytes),
         Value::Date(days) if is_finite_date(*days) => {
@@ -120,9 +124,12 @@ fn read(input: &mut &[u8], target: Type) -> Result<Value> {
         Kind::Int2 => Value::Int(i16::from_be_bytes(take(input)?).into()),
         Kind::Int4 => i32::from_be_bytes(take(input)?).into(),
         Kind::Int8 => i64::from_be_bytes(take(input)?).into(),
-        Kind::Oid | Kind::Regclass | Kind::Regtype | Kind::Regproc | Kind::Regnamespace => {
-            u32::from_be_bytes(take(input)?).into()
-        }
+        Kind::Oid
+        | Kind::Regclass
+        | Kind::Regtype
+        | Kind::Regproc
+        | Kind::Regprocedure
+        | Kind::Regnamespace => u32::from_be_bytes(take(input)?).into(),
         Kind::Float4 => Value::Float(f32::from_be_bytes(take(input)?).into()),
         Kind::Float8 => f64::from_be_bytes(take(input)?).into(),
         Kind::Numeric => read_numeric(input)?.into(),
@@ -156,12 +163,17 @@ fn read(input: &mut &[u8], target: Type) -> Result<Value> {
             [0] => Value::text(""),
             byte => read_text(&byte, target)?,
         },
-        Kind::Jsonb => {
+        Kind::Jsonb | Kind::Jsonpath => {
             read_text(std::mem::take(input).strip_prefix(&[JSONB_VERSION]).ok_or_else(invalid)?, target)?
         }
-        Kind::Unknown | Kind::Void | Kind::Text | Kind::Varchar | Kind::Bpchar | Kind::Name | Kind::Json => {
-            read_text(std::mem::take(input), target)?
-        }
+        Kind::Unknown
+        | Kind::Void
+        | Kind::Text
+        | Kind::Varchar
+        | Kind::Bpchar
+        | Kind::Name
+        | Kind::Json
+        | Kind::Enum => read_text(std::mem::take(input), target)?,
     })
 }
 

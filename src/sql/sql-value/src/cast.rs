@@ -47,6 +47,7 @@ fn convert(value: Value, from: Type, to: Type, environment: &dyn Environment) ->
             elements.iter().map(|value| element(value, to.element())),
             Value::size_bytes,
         )?),
+        Value::Array(_) if kind == Kind::OidVector => value,
         Value::Array(elements) if kind == Kind::Vector => vector::collect(elements.iter().map(|value| {
             let number = element(value, Kind::Float8.into())?.as_float().map(|number| number as f32);
             number.ok_or_else(|| Error::new(SqlState::NULL_VALUE_NOT_ALLOWED, "a vector cannot contain NULL"))

@@ -17,6 +17,8 @@ pub enum CastContext {
 pub fn cast_context(from: Type, to: Type) -> Option<CastContext> {
     match (from.is_array, to.is_array) {
         _ if from.is(Kind::Unknown) => Some(CastContext::Implicit),
+        _ if from.kind == Kind::Enum && to.kind == Kind::Enum && from != to => None,
+        (true, false) if to.kind == Kind::OidVector && from.kind.is_oid() => Some(CastContext::Explicit),
         (false, false) | (true, true) => scalar_context(from.kind, to.kind),
         (true, false) => (to.kind.is_string() || (to.kind == Kind::Vector && from.kind.is_number()))
             .then_some(CastContext::Assignment),
@@ -46,6 +48,7 @@ fn scalar_context(from: Kind, to: Kind) -> Option<CastContext> {
     Some(match (from, to) {
         _ if from == to || from == Kind::Unknown => Implicit,
         (Name | Char, Text) | (Text | Varchar, Regclass) => Implicit,
+        (Kind::Regproc, Kind::Regprocedure) | (Kind::Regprocedure, Kind::Regproc) => Implicit,
         (Int2 | Int4 | Int8 | Oid, _) if to.is_oid() => Implicit,
         (_, Oid) if from.is_oid() => Implicit,
         (_, Int4 | Int8) if from.is_oid() => Assignment,

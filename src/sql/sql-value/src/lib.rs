@@ -40,6 +40,6 @@ pub use photondb_reason::{Entity, Reason};
 pub use state::SqlState;
 pub use text::scanner::Scanner;
 pub use text::{float_text, parse_bool, parse_text, to_text, write_text};
-pub use types::{Category, Kind, Type};
+pub use types::{Category, ENUM_OIDS, Kind, Type};
 pub use value::{Record, Value};
 pub use vector::MAX_VECTOR_DIMENSIONS;

@@ -38,6 +38,12 @@ macro_rules! states {
                 #[doc = concat!("The code `", stringify!($code), "`.")]
                 pub const $name: Self = Self(*$code);
             )*
+
+            /// The state of a condition, such as `unique_violation`.
+            pub fn from_name(name: &str) -> Option<Self> {
+                let all = [$((stringify!($name), Self::$name)),*];
+                all.into_iter().find(|(known, _)| known.eq_ignore_ascii_case(name)).map(|(_, state)| state)
+            }
         }
     };
 }
@@ -76,15 +82,24 @@ states! {
     INVALID_PARAMETER_VALUE = b"22023",
     INVALID_ESCAPE_SEQUENCE = b"22025",
     ARRAY_SUBSCRIPT_ERROR = b"2202E",
+    INVALID_SQL_JSON_SUBSCRIPT = b"22033",
+    NON_NUMERIC_SQL_JSON_ITEM = b"22036",
+    SINGLETON_SQL_JSON_ITEM_REQUIRED = b"22038",
+    SQL_JSON_ARRAY_NOT_FOUND = b"22039",
+    SQL_JSON_MEMBER_NOT_FOUND = b"2203A",
+    SQL_JSON_NUMBER_NOT_FOUND = b"2203B",
+    SQL_JSON_OBJECT_NOT_FOUND = b"2203C",
     INVALID_TEXT_REPRESENTATION = b"22P02",
     INVALID_BINARY_REPRESENTATION = b"22P03",
     BAD_COPY_FILE_FORMAT = b"22P04",
     UNTRANSLATABLE_CHARACTER = b"22P05",
     INTEGRITY_CONSTRAINT_VIOLATION = b"23000",
+    RESTRICT_VIOLATION = b"23001",
     NOT_NULL_VIOLATION = b"23502",
     FOREIGN_KEY_VIOLATION = b"23503",
     UNIQUE_VIOLATION = b"23505",
     CHECK_VIOLATION = b"23514",
+    EXCLUSION_VIOLATION = b"23P01",
     INVALID_CURSOR_STATE = b"24000",
     INVALID_TRANSACTION_STATE = b"25000",
     ACTIVE_SQL_TRANSACTION = b"25001",
@@ -96,6 +111,7 @@ states! {
     INVALID_AUTHORIZATION_SPECIFICATION = b"28000",
     INVALID_PASSWORD = b"28P01",
     DEPENDENT_OBJECTS_STILL_EXIST = b"2BP01",
+    FUNCTION_EXECUTED_NO_RETURN_STATEMENT = b"2F005",
     INVALID_CURSOR_NAME = b"34000",
     INVALID_SAVEPOINT_SPECIFICATION = b"3B001",
     INVALID_CATALOG_NAME = b"3D000",
@@ -114,6 +130,7 @@ states! {
     UNDEFINED_OBJECT = b"42704",
     DUPLICATE_OBJECT = b"42710",
     DUPLICATE_ALIAS = b"42712",
+    DUPLICATE_FUNCTION = b"42723",
     AMBIGUOUS_FUNCTION = b"42725",
     GROUPING_ERROR = b"42803",
     DATATYPE_MISMATCH = b"42804",
@@ -157,6 +174,9 @@ states! {
     SYSTEM_ERROR = b"58000",
     IO_ERROR = b"58030",
     RAISE_EXCEPTION = b"P0001",
+    NO_DATA_FOUND = b"P0002",
+    TOO_MANY_ROWS = b"P0003",
+    ASSERT_FAILURE = b"P0004",
     INTERNAL_ERROR = b"XX000",
     DATA_CORRUPTED = b"XX001",
 }

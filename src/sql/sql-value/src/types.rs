@@ -8,6 +8,8 @@ use crate::{Error, MAX_VECTOR_DIMENSIONS, Result, SqlState};
 const MODIFIER_OFFSET: i32 = 4;
 /// The upper half of an interval's modifier if it has all fields.
 const ALL_INTERVAL_FIELDS: i32 = 0x7fff_0000;
+/// The OIDs of enum types, which are even. The next one belongs to their arrays.
+pub const ENUM_OIDS: std::ops::Range<u32> = 1 << 29..1 << 30;
 const MAX_DECLARED_LENGTH: i32 = 10 << 20;
 const MAX_DECLARED_PRECISION: i32 = 1000;
 
@@ -21,6 +23,8 @@ pub enum Category {
     Boolean = b'B',
     /// Dates and times.
     DateTime = b'D',
+    /// Types with a list of labels.
+    Enum = b'E',
     /// Numbers and object ids.
     Numeric = b'N',
     /// Types that no column can have.
@@ -110,12 +114,15 @@ kinds! {
     Regnamespace "regnamespace" "regnamespace" 4089 4090 4 Numeric,
     Int2Vector "int2vector" "int2vector" 22 1006 -1 Array,
     OidVector "oidvector" "oidvector" 30 1013 -1 Array,
+    Regprocedure "regprocedure" "regprocedure" 2202 2207 4 Numeric,
+    Jsonpath "jsonpath" "jsonpath" 4072 4073 -1 User,
+    Enum "anyenum" "anyenum" 3500 0 4 Enum,
 }
 
 /// Types of PostgreSQL that are refused as unsupported rather than as unknown.
 const UNSUPPORTED_TYPES: &str = "timetz,time with time zone,money,inet,cidr,macaddr,macaddr8,bit,varbit,\
-    bit varying,xml,point,line,lseg,box,path,polygon,circle,tsvector,tsquery,jsonpath,int4range,int8range,\
-    numrange,tsrange,tstzrange,daterange,pg_lsn,tid,xid,regrole,regconfig,regprocedure,regoper,\
+    bit varying,xml,point,line,lseg,box,path,polygon,circle,tsvector,tsquery,int4range,int8range,\
+    numrange,tsrange,tstzrange,daterange,pg_lsn,tid,xid,regrole,regconfig,regoper,\
     regoperator,regcollation,regdictionary,cid,xid8,pg_snapshot,txid_snapshot,refcursor,cstring,aclitem,\
     int4multirange,int8multirange,nummultirange,tsmultirange,tstzmultirange,datemultirange";
 
@@ -150,7 +157,15 @@ impl Kind {
 
     /// Whether it is `oid` or one of the types that print an object id as a name.
     pub const fn is_oid(self) -> bool {
-        matches!(self, Self::Oid | Self::Regclass | Self::Regtype | Self::Regproc | Self::Regnamespace)
+        matches!(self, Self::Oid) || self.is_object_name()
+    }
+
+    /// Whether it is one of the types that print an object id as a name, such as `regclass`.
+    pub const fn is_object_name(self) -> bool {
+        matches!(
+            self,
+            Self::Regclass | Self::Regtype | Self::Regproc | Self::Regprocedure | Self::Regnamespace
+        )
     }
 
     fn from_name(name: &str) -> Option<Self> {
@@ -182,7 +197,7 @@ pub struct Type {
     pub kind: Kind,
     /// Whether the value is an array.
     pub is_array: bool,
-    /// The length or precision, encoded as on the wire, or -1.
+    /// The length or precision, encoded as on the wire, or -1. For an enum type, its OID.
     pub modifier: i32,
 }
 
@@ -213,6 +228,21 @@ impl Type {
         }
     }
 
+    /// The enum type with one of the [`ENUM_OIDS`].
+    pub const fn enumeration(oid: u32) -> Self {
+        Self { kind: Kind::Enum, is_array: false, modifier: oid as i32 }
+    }
+
+    /// The OID of the enum type that it is, or that its elements have.
+    pub const fn enum_oid(self) -> Option<u32> {
+        if matches!(self.kind, Kind::Enum) && self.modifier > 0 { Some(self.modifier as u32) } else { None }
+    }
+
+    /// The modifier that clients see.
+    pub const fn public_modifier(self) -> i32 {
+        if self.enum_oid().is_some() { -1 } else { self.modifier }
+    }
+
     /// The type of arrays of this type.
     pub const fn array(self) -> Self {
         Self { is_array: true, ..self }
@@ -229,7 +259,7 @@ impl Type {
 
     /// The type with any length or precision.
     pub const fn without_modifier(self) -> Self {
-        Self { modifier: -1, ..self }
+        if self.enum_oid().is_some() { self } else { Self { modifier: -1, ..self } }
     }
 
     /// Whether it is the scalar type of this kind.
@@ -244,11 +274,17 @@ impl Type {
 
     /// The object id, which is 0 for arrays of `unknown` and `void`.
     pub const fn oid(self) -> u32 {
+        if let Some(oid) = self.enum_oid() {
+            return oid + self.is_array as u32;
+        }
         if self.is_array { self.kind.properties().array_oid } else { self.kind.properties().oid }
     }
 
     /// The type with this object id.
     pub fn from_oid(oid: u32) -> Option<Self> {
+        if ENUM_OIDS.contains(&oid) {
+            return Some(Self { is_array: oid % 2 == 1, ..Self::enumeration(oid - oid % 2) });
+        }
         Kind::ALL
             .into_iter()
             .flat_map(|kind| [Self::new(kind), Self::new(kind).array()])
@@ -337,7 +373,7 @@ fn encode_modifier(kind: Kind, arguments: &[i32]) -> Result<i32> {
 
 impl fmt::Display for Type {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let name = self.kind.properties().name;
+        let name = if self.enum_oid().is_some() { "enum" } else { self.kind.properties().name };
         if let Some(length) = self.length() {
             write!(formatter, "{name}({length})")?;
         } else if let Some((precision, scale)) = self.precision_and_scale() {

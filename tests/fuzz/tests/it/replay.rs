@@ -21,6 +21,23 @@ fn corpus_is_accepted() {
 }
 
 #[test]
+fn damaged_paths_procedures_and_binary_rows_are_accepted() {
+    for (name, seed) in
+        [("sql_function", "path_language"), ("sql_text", "procedures"), ("sql_copy", "binary")]
+    {
+        let target = Target::named(name).expect("a target");
+        let bytes = fs::read(target.corpus().join(seed)).expect(seed);
+        for position in 0..bytes.len() {
+            let (start, end) = bytes.split_at(position);
+            let other = &bytes[position * 7919 % bytes.len()..];
+            for damaged in [start.to_vec(), [start, &end[1..]].concat(), [start, other].concat()] {
+                (target.check)(&damaged);
+            }
+        }
+    }
+}
+
+#[test]
 fn replay_detects_faults() {
     let decoy = photondb_fuzz::DECOY;
     assert!(panic::catch_unwind(|| (decoy.check)(b"photon")).is_err());

@@ -6,7 +6,7 @@
 \dm
 \ds
 \df
-\dT
+\dT billing.*
 \d
 \d customers
 \d+ customers

@@ -152,7 +152,7 @@ class Limits(Client):
     def test_what_would_not_be_honoured_is_refused(self) -> None:
         for setting in ["datestyle = german", "client_encoding = latin1", "bytea_output = 'escape'", "role = other"]:
             self.check(query("set " + setting), "E:0A000 Z:I")
-        self.check(query("copy notes to stdout (format binary)"), "E:0A000 Z:I")
+        self.check(query("copy notes to program 'true'"), "E:0A000 Z:I")
 
     def test_a_disconnect_cancels(self) -> None:
         self.socket.sendall(query("insert into notes values (1); select pg_sleep(600)"))

@@ -86,7 +86,7 @@ fn tables_and_functions_match_postgresql() {
 fn psql_lists_databases_and_users() {
     let server = start();
     for (command, expected) in [
-        ("\\l", "billing|admin|UTF8|C|C||libc|\ntest|admin|UTF8|C|C||libc|\n"),
+        ("\\l", "test|admin|UTF8|C|C||libc|\n"),
         ("\\dn", "billing|admin\npublic|admin\n"),
         ("\\du", "admin|Superuser, Create role, Create DB, Bypass RLS|{}\n"),
         ("\\dt+ customers", "public|customers|table|admin|permanent|heap|0 bytes|People who buy\n"),
@@ -161,7 +161,7 @@ fn sizes_are_estimated_and_missing_statistics_are_refused() {
     let sizes =
         "select relname::text from pg_class where pg_table_size(oid) between 80 and pg_database_size('test')";
     assert_eq!(texts(&mut client, sizes), ["customers"]);
-    let error = client.batch_execute("select * from pg_locks").expect_err("there is no such table");
+    let error = client.batch_execute("select * from pg_stat_activity").expect_err("there is no such table");
     assert_eq!(error.code().map(|state| state.code()), Some("0A000"));
 }
 
@@ -170,6 +170,7 @@ fn oids_do_not_depend_on_other_objects_or_on_the_connection() {
     let server = start();
     let query = "select relname || oid::text from pg_class where relname not like 'another%' \
         union all select conname || oid::text from pg_constraint where conname not like 'another%'";
+    server.connect().batch_execute("create table billing.another_first (n int)").expect("a table");
     let before = texts(&mut server.connect(), query);
     let mut billing = Config::new()
         .host("127.0.0.1")
@@ -179,12 +180,13 @@ fn oids_do_not_depend_on_other_objects_or_on_the_connection() {
         .connect(NoTls)
         .expect("a login");
     billing
-        .batch_execute("create table another (id serial primary key); truncate lines")
+        .batch_execute(
+            "drop table another_first; create table another (id serial primary key); truncate lines",
+        )
         .expect("the changes");
-    assert_eq!(texts(&mut billing, query), before);
+    assert_eq!(texts(&mut server.connect(), query), before);
+    let own = texts(&mut billing, query);
+    assert!(own.iter().any(|name| name.starts_with("lines")) && own.iter().all(|name| before.contains(name)));
     let names = "select schemaname || '.' || tablename from pg_tables where schemaname <> 'pg_catalog'";
-    assert_eq!(
-        texts(&mut billing, names),
-        ["public.another", "public.lines", "test.customers", "test.orders"]
-    );
+    assert_eq!(texts(&mut billing, names), ["public.another", "public.lines"]);
 }

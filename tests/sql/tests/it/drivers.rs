@@ -12,18 +12,18 @@ use tempfile::TempDir;
 
 /// Long enough for a busy machine.
 const TIMEOUT: Duration = Duration::from_secs(600);
-const PASSWORD: &str = "secret";
+pub(crate) const PASSWORD: &str = "secret";
 const JDBC_DRIVER: &str = "/usr/share/java/postgresql.jar";
 const PORT: [&str; 2] = ["--postgres-port", "0"];
 
 /// A server, and the folder in which its clients run.
-struct Site {
+pub(crate) struct Site {
     server: Server,
     folder: TempDir,
 }
 
 impl Site {
-    fn start(uses_tls: bool, flags: &[&str]) -> Self {
+    pub(crate) fn start(uses_tls: bool, flags: &[&str]) -> Self {
         Self::start_with(uses_tls, flags, |folder, options| {
             Server::start_with(&folder.join("data"), &options).expect("a server")
         })
@@ -32,6 +32,21 @@ impl Site {
     /// A server that demands TLS and a password.
     fn secured() -> Self {
         Self::start(true, &["--initial-password", PASSWORD])
+    }
+
+    /// The only member of a new cluster that has the port.
+    pub(crate) fn follower(folder: &Path) -> (Cluster, Self) {
+        let mut cluster = Cluster::start_with_http(folder, |_| {}).expect("a cluster");
+        let leader = cluster.leader().expect("a leader");
+        let follower = Self::start_with(false, &[], |_, options| {
+            let member = &mut cluster.members[(leader + 1) % 3];
+            member.server.take().expect("it runs").kill().expect("killed");
+            member.arguments = options.arguments;
+            member.start().expect("it starts");
+            member.server.take().expect("it runs")
+        });
+        cluster.wait_until_ready(3).expect("all are ready");
+        (cluster, follower)
     }
 
     fn start_with(
@@ -54,17 +69,25 @@ impl Site {
         Self { server, folder }
     }
 
-    fn port(&self) -> u16 {
+    pub(crate) fn folder(&self) -> &Path {
+        self.folder.path()
+    }
+
+    pub(crate) fn port(&self) -> u16 {
         self.server.postgres_port().expect("the port is open")
     }
 
     /// Runs a client, which must succeed, and returns its output.
-    fn run(&self, mut client: Command) -> String {
+    pub(crate) fn run(&self, mut client: Command) -> String {
         for (name, _) in std::env::vars_os().filter(|(name, _)| name.as_encoded_bytes().starts_with(b"PG")) {
             client.env_remove(name);
         }
+        let is_chosen = client.get_envs().any(|(name, value)| name == "PGDATABASE" && value.is_some());
+        if !is_chosen {
+            client.env("PGDATABASE", "test");
+        }
         client.current_dir(&self.folder).env("PGHOST", "127.0.0.1").env("PGPORT", self.port().to_string());
-        client.envs([("PGUSER", "admin"), ("PGPASSWORD", PASSWORD), ("PGDATABASE", "test")]);
+        client.envs([("PGUSER", "admin"), ("PGPASSWORD", PASSWORD)]);
         let certificate = self.folder.path().join("cert");
         if certificate.exists() {
             client.env("PGSSLMODE", "verify-full").env("PGSSLROOTCERT", certificate);
@@ -75,7 +98,7 @@ impl Site {
         output.stdout
     }
 
-    fn connect(&self) -> Result<postgres::Client, postgres::Error> {
+    pub(crate) fn connect(&self) -> Result<postgres::Client, postgres::Error> {
         postgres::Config::new().host("127.0.0.1").port(self.port()).user("admin").connect(NoTls)
     }
 
@@ -154,15 +177,23 @@ fn pgbench() {
     run("-i -q");
     for script in ["tpcb-like", "simple-update", "select-only"] {
         for mode in ["simple", "extended", "prepared"] {
-            let report = run(&format!("-n -c 3 -t 10 -b {script} -M {mode}"));
-            assert!(report.contains("actually processed: 30/30"), "{report}");
+            let report = run(&format!("-n -c 16 -t 5 -b {script} -M {mode}"));
+            assert!(report.contains("actually processed: 80/80"), "{report}");
         }
     }
     let totals = "select count(*), sum(delta) = (select sum(abalance) from pgbench_accounts)
         and (select sum(bbalance) from pgbench_branches) = (select sum(tbalance) from pgbench_tellers)
         from pgbench_history";
     let row = site.connect().expect("it connects").query_one(totals, &[]).expect("the totals");
-    assert_eq!((row.get(0), row.get(1)), (180_i64, true));
+    assert_eq!((row.get(0), row.get(1)), (480_i64, true));
+}
+
+#[test]
+#[ignore = "needs PostgreSQL"]
+fn pg_dump_copies_a_database() {
+    let mut shell = Command::new("sh");
+    shell.arg(script("dump.sh")).arg(script("dump.sql"));
+    Site::secured().run(shell);
 }
 
 #[test]
@@ -182,17 +213,8 @@ fn logins_at_a_single_server() {
 #[ignore = "needs Python"]
 fn logins_at_a_follower_and_a_proxy_while_the_leader_has_no_port() {
     let folder = tempfile::tempdir().expect("a folder");
-    let mut cluster = Cluster::start_with_http(folder.path(), |_| {}).expect("a cluster");
-    let leader = cluster.leader().expect("a leader");
-    let follower = Site::start_with(false, &[], |_, options| {
-        let member = &mut cluster.members[(leader + 1) % 3];
-        member.server.take().expect("it runs").kill().expect("killed");
-        member.arguments = options.arguments;
-        member.start().expect("it starts");
-        member.server.take().expect("it runs")
-    });
-    cluster.wait_until_ready(3).expect("all are ready");
-    let leader = &cluster.members[leader];
+    let (cluster, follower) = Site::follower(folder.path());
+    let leader = &cluster.members[cluster.leader().expect("a leader")];
     let proxy = Site::start_with(true, &[], |_, options| {
         Server::start_proxy_with(&[leader.address()], options).expect("a proxy")
     });

@@ -1,6 +1,7 @@
 //! SQL through the port of a running server.
 
 mod administration;
+mod applications;
 mod catalog;
 mod definitions;
 mod drivers;

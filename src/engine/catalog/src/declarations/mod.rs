@@ -31,6 +31,9 @@ use crate::tables::{self, TableEdit};
 
 type Result<T> = std::result::Result<T, CatalogError>;
 
+/// The first document that violates a proposal.
+type Verified = std::result::Result<Option<photondb_table::RefusedRow>, TableError>;
+
 /// Declarations, with the indexes that their keys need.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Definition {
@@ -104,15 +107,17 @@ impl CatalogEditor<'_> {
     }
 
     /// Verifies declarations for a table that must not change meanwhile, and sets them together with the commands that
-    /// `complete` then returns. It can wait for further indexes of the definition.
+    /// `complete` then returns. It can wait for further indexes of the definition. `verify` does the work of
+    /// [`Tables::verify_proposal`](photondb_table::Tables::verify_proposal).
     pub fn declare(
         &self,
         table: &Arc<Table>,
         definition: Definition,
+        verify: impl FnOnce(&Declarations) -> Verified,
         complete: impl FnOnce() -> Result<Vec<Command>>,
     ) -> Result<()> {
         let edit = Box::new(TableEdit { declarations: Some(definition.clone()), ..TableEdit::default() });
-        self.with_proposal(table.id, definition, |proposal| {
+        self.with_verified_proposal(table.id, definition, verify, |proposal| {
             self.execute_all(vec![
                 Command::ExpectTable(Arc::clone(table)),
                 Command::ConfigureTable {
@@ -135,11 +140,22 @@ impl CatalogEditor<'_> {
         definition: Definition,
         confirm: impl FnOnce(u64) -> Result<T>,
     ) -> Result<T> {
+        let verify = |declarations: &Declarations| self.catalog.tables.verify_proposal(table, declarations);
+        self.with_verified_proposal(table, definition, verify, confirm)
+    }
+
+    fn with_verified_proposal<T>(
+        &self,
+        table: TableId,
+        definition: Definition,
+        verify: impl FnOnce(&Declarations) -> Verified,
+        confirm: impl FnOnce(u64) -> Result<T>,
+    ) -> Result<T> {
         let declarations = definition.declarations.clone();
         let proposed =
             self.execute(Command::ProposeDeclarations { table, definition: Box::new(definition) })?;
         let version = proposed.map(|_, new| new.version).outcome;
-        let confirmed = match self.catalog.tables.verify_proposal(table, &declarations) {
+        let confirmed = match verify(&declarations) {
             Ok(None) => confirm(version),
             Ok(Some(violation)) => Err(CatalogError::Violated(violation)),
             Err(TableError::Cancelled) => Err(invalid(
@@ -156,6 +172,7 @@ impl Catalog {
     /// Also drops their staged and temporary tables.
     pub fn withdraw_proposals(&self) {
         self.drop_staged_tables();
+        self.drop_reserved_trees();
         self.drop_temporary_databases();
         for table in self.state().unsettled_tables() {
             table.proposal.iter().for_each(|proposal| self.withdraw(table.id, proposal.version));
@@ -173,6 +190,9 @@ impl Catalog {
 fn require_level(edit: &mut Edit, declarations: &Declarations) -> Result<()> {
     if declarations.columns.iter().any(|column| column.column_type.is_wide_numeric()) {
         edit.require_reshaping_level("Decimals of more than 38 digits")?;
+    }
+    if declarations.foreign_keys.iter().any(|key| key.deferral.is_some()) {
+        edit.require_deferrals_level()?;
     }
     edit.require_declarations_level()
 }

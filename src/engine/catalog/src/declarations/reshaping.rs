@@ -66,42 +66,69 @@ impl State {
 }
 
 impl Catalog {
-    /// Waits for other changes of a table's documents, and removes what they have left.
+    /// Waits for other changes of a table's documents, and removes what they have left. A branch keeps the table until it
+    /// ends, and its own leftovers until its commit.
     pub fn lock_shape(&self, table: TableId) -> Result<ShapeLock<'_>> {
+        match &self.pending {
+            Some(pending) => pending.hold(&[table])?,
+            None => self.acquire_shape(table)?,
+        }
+        Ok(ShapeLock { catalog: self, table })
+    }
+
+    /// The same for a caller that ends it with [`Catalog::release_shape`].
+    pub(crate) fn acquire_shape(&self, table: TableId) -> Result<()> {
         while !self.locked_tables.0.lock().insert(table) {
             TableError::check_cancelled()?;
             std::thread::sleep(WAIT_INTERVAL);
         }
-        let lock = ShapeLock { catalog: self, table };
-        lock.remove_leftovers()?;
-        Ok(lock)
+        self.remove_leftovers(table).inspect_err(|_| self.release_shape(table))
+    }
+
+    pub(crate) fn release_shape(&self, table: TableId) {
+        self.locked_tables.0.lock().remove(&table);
+    }
+
+    pub(crate) fn remove_leftovers(&self, table: TableId) -> Result<()> {
+        let state = self.state();
+        let fields = state.table_by_id(table).map_or(&[][..], |table| table.leftovers());
+        if fields.is_empty() {
+            return Ok(());
+        }
+        self.remove_fields(table, fields)?;
+        self.set_leftovers(table, Vec::new())
+    }
+
+    pub(crate) fn remove_fields(&self, table: TableId, fields: &[Text]) -> Result<()> {
+        let removal = Reshaping(fields.iter().cloned().map(FieldChange::Remove).collect());
+        self.tables
+            .reshape(table, removal, None)?
+            .map_or(Ok(()), |refusal| Err(CatalogError::Violated(refusal)))
+    }
+
+    pub(crate) fn set_leftovers(&self, table: TableId, fields: Vec<Text>) -> Result<()> {
+        self.edit().execute(Command::SetLeftovers { table, fields }).map(drop)
     }
 }
 
 impl ShapeLock<'_> {
     /// Notes the fields that are about to be written. No document may have them.
     pub fn set_leftovers(&self, fields: Vec<Text>) -> Result<()> {
-        self.catalog.edit().execute(Command::SetLeftovers { table: self.table, fields }).map(drop)
+        match &self.catalog.pending {
+            Some(pending) => pending.add_fields(self.table, fields),
+            None => self.catalog.set_leftovers(self.table, fields),
+        }
     }
 
-    /// Removes the leftovers from all documents.
+    /// Removes the leftovers from all documents. In a branch, that waits until it ends.
     pub fn remove_leftovers(&self) -> Result<()> {
-        let state = self.catalog.state();
-        let fields = state.table_by_id(self.table).map_or(&[][..], |table| table.leftovers());
-        if fields.is_empty() {
-            return Ok(());
-        }
-        let removal = Reshaping(fields.iter().cloned().map(FieldChange::Remove).collect());
-        match self.catalog.tables.reshape(self.table, removal, None)? {
-            Some(refusal) => Err(CatalogError::Violated(refusal)),
-            None => self.set_leftovers(Vec::new()),
-        }
+        if self.catalog.pending.is_some() { Ok(()) } else { self.catalog.remove_leftovers(self.table) }
     }
 }
 
 impl Drop for ShapeLock<'_> {
     fn drop(&mut self) {
-        self.catalog.locked_tables.0.lock().remove(&self.table);
+        self.catalog.release_shape(self.table);
     }
 }
 

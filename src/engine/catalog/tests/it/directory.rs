@@ -94,7 +94,7 @@ fn assert_same_tables(found: &State, expected: &State) {
     assert!(found.tables().eq(expected.tables()));
     let unsettled = |state: &State| state.unsettled_tables().map(|table| table.id).collect::<BTreeSet<_>>();
     assert_eq!(unsettled(found), unsettled(expected));
-    let nowhere = Database { id: DatabaseId(1), name: Text::from("nowhere") };
+    let nowhere = Database { id: DatabaseId(1), name: Text::from("nowhere"), kind: Default::default() };
     assert!(found.table_in(&nowhere, "t1").is_err());
     assert_eq!(found.table_names(nowhere.id).count(), 0);
 }

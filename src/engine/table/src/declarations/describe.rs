@@ -3,7 +3,7 @@
 use photondb_base::TableId;
 use photondb_datum::{Datum, Text};
 
-use super::{Check, Column, ColumnDefault, Declarations, ForeignKey, TableType, UniqueKey};
+use super::{Check, Column, ColumnDefault, Declarations, Deferral, ForeignKey, TableType, UniqueKey};
 
 /// How a foreign key names the table that it refers to.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -81,7 +81,12 @@ impl ForeignKey {
             ("on_delete", Datum::from(self.on_delete.name())),
             ("on_update", Datum::from(self.on_update.name())),
         ];
-        Datum::object(fields.into_iter().chain(database.map(|database| ("db", Datum::String(database)))))
+        let database = database.map(|database| ("db", Datum::String(database)));
+        let deferral = self.deferral.map(|deferral| {
+            let flags = [deferral.is_initial, deferral.restricts_delete, deferral.restricts_update];
+            ("deferred", Datum::object(Deferral::FIELDS.into_iter().zip(flags.map(Datum::Bool))))
+        });
+        Datum::object(fields.into_iter().chain(database).chain(deferral))
     }
 }
 

@@ -105,6 +105,24 @@ pub struct ForeignKey {
     pub on_delete: ReferentialAction,
     /// What happens to them when the referenced values change.
     pub on_update: ReferentialAction,
+    /// Set if a transaction of SQL may check it at its commit. ReQL always checks it at once.
+    pub deferral: Option<Deferral>,
+}
+
+/// How the checks of a deferrable foreign key can wait.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Deferral {
+    /// Whether they wait unless the transaction says otherwise.
+    pub is_initial: bool,
+    /// Whether the deletion of a referenced document is checked at once nevertheless.
+    pub restricts_delete: bool,
+    /// The same for a change of the referenced values.
+    pub restricts_update: bool,
+}
+
+impl Deferral {
+    /// The fields of its description.
+    const FIELDS: [&str; 3] = ["initially", "restrict_delete", "restrict_update"];
 }
 
 /// What happens to documents when the values that they refer to go away.

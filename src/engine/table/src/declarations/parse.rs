@@ -8,8 +8,8 @@ use thiserror::Error;
 
 use super::value::EXACT_INTEGER_MAX;
 use super::{
-    Check, Column, ColumnDefault, ColumnType, Declarations, ForeignKey, ReferentialAction, TableName,
-    TableType, UniqueKey, listed,
+    Check, Column, ColumnDefault, ColumnType, Declarations, Deferral, ForeignKey, ReferentialAction,
+    TableName, TableType, UniqueKey, listed,
 };
 use crate::limits::{DECLARATIONS_MAX, DEFAULT_DEPTH_MAX, KEY_COLUMNS_MAX};
 
@@ -241,7 +241,8 @@ pub(super) fn foreign_key(
     table: &DeclaringTable<'_>,
     primary: &[Text],
 ) -> Result<ForeignKey> {
-    const FIELDS: [&str; 7] = ["name", "columns", "db", "table", "references", "on_delete", "on_update"];
+    const FIELDS: [&str; 8] =
+        ["name", "columns", "db", "table", "references", "on_delete", "on_update", "deferred"];
     let entry = Entry::new(place, item, &FIELDS)?;
     let (name, columns) = entry.key()?;
     let target = TableName { database: entry.text("db")?, table: entry.required_text("table")? };
@@ -257,7 +258,25 @@ pub(super) fn foreign_key(
         return Err(entry.invalid("columns", problem));
     }
     let (on_delete, on_update) = (entry.action("on_delete")?, entry.action("on_update")?);
-    Ok(ForeignKey { name, columns, table: target.id, references, on_delete, on_update })
+    let deferral =
+        entry.get("deferred").map(|item| deferral(entry.place_of("deferred"), &item)).transpose()?;
+    Ok(ForeignKey { name, columns, table: target.id, references, on_delete, on_update, deferral })
+}
+
+fn deferral(place: String, item: &Datum) -> Result<Deferral> {
+    let entry = Entry::new(place, item, &Deferral::FIELDS)?;
+    let [is_initial, restricts_delete, restricts_update] =
+        Deferral::FIELDS.map(|field| match entry.get(field) {
+            None => Ok(false),
+            Some(value) => {
+                value.as_bool().ok_or_else(|| expected(&entry.place_of(field), "a boolean", &value))
+            }
+        });
+    Ok(Deferral {
+        is_initial: is_initial?,
+        restricts_delete: restricts_delete?,
+        restricts_update: restricts_update?,
+    })
 }
 
 /// An element of a setting. A field that is null counts as missing.

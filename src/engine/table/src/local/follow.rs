@@ -35,6 +35,9 @@ impl Tables for LocalShards {
         if self.following.is_some() {
             return Ok(());
         }
+        if let Some(branch) = &self.branch {
+            return changes.into_iter().try_for_each(|(id, layout)| branch.follow(self, id, layout));
+        }
         let (mut closed, mut added, mut result) = (Vec::new(), Vec::new(), Ok(()));
         for (id, layout) in changes {
             let changed = match (layout, self.table(id)) {
@@ -68,6 +71,10 @@ impl Tables for LocalShards {
         Ok(freeze(tables.iter().map(|table| self.table(*table)).collect::<Result<_, _>>()?))
     }
 
+    fn branch(&self) -> Arc<Self> {
+        Arc::new(self.new_branch())
+    }
+
     fn expire_all(&self, table: TableId) -> Result<(), TableError> {
         self.expire_documents(table)
     }
@@ -82,7 +89,8 @@ impl Tables for LocalShards {
         reshaping: Reshaping,
         computed: Option<ComputedFields<'_>>,
     ) -> Result<Option<RefusedRow>, TableError> {
-        reshape_documents(self, &self.table(table)?, reshaping, computed)
+        let shards = self.branch.as_ref().map_or(self, |branch| branch.begin_reshaping(self, table));
+        reshape_documents(shards, &shards.table(table)?, reshaping, computed)
     }
 
     fn movable(&self, table: TableId) -> Result<MovableTable, TableError> {
@@ -252,7 +260,7 @@ impl LocalShards {
     }
 
     /// Empties the trees of indexes that will be built, before writes store entries in them.
-    fn clear(&self, trees: impl Iterator<Item = TreeId>) -> Result<(), TableError> {
+    pub(super) fn clear(&self, trees: impl Iterator<Item = TreeId>) -> Result<(), TableError> {
         let mut trees = trees.peekable();
         if trees.peek().is_none() {
             return Ok(());

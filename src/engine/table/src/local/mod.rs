@@ -1,5 +1,6 @@
 //! The tables of this server. Each is a single shard on the storage engine of this process.
 
+mod branch;
 mod build;
 mod cached_scan;
 mod census;
@@ -76,7 +77,9 @@ use self::served::Served;
 use self::snapshots::{of_read_snapshot, to_read_snapshot};
 use self::stream::{LocalStream, StreamContext};
 use self::table::{OpenIndex, OpenTable, TableState};
-pub use self::transaction::{Savepoint, StatementWrites, Transaction};
+pub use self::transaction::{
+    Deferrals, RebaseError, RowLock, RowModes, Savepoint, StatementWrites, Transaction,
+};
 pub(crate) use self::value_range::ValueRange;
 use self::watch::{Watch, Watcher};
 use crate::change::{CloseReason, Subscriber, Subscription};
@@ -118,6 +121,8 @@ pub struct LocalShards {
     /// The tables that may have subscribers, locked while changes of another server are applied. `None` if this
     /// server writes.
     following: Option<Mutex<Vec<Arc<OpenTable>>>>,
+    /// Set if these are the tables of one transaction that has changed definitions.
+    branch: Option<Arc<branch::Branch>>,
 }
 
 impl LocalShards {
@@ -148,7 +153,7 @@ impl LocalShards {
             columns,
         };
         let context = Arc::new(context);
-        Self { context, evaluator, tables, builder, expirer, materializer, following: None }
+        Self { context, evaluator, tables, builder, expirer, materializer, following: None, branch: None }
     }
 
     /// Keeps all documents from expiring, for as long as the tables are open.
@@ -179,8 +184,8 @@ impl LocalShards {
     }
 
     /// Another handle to the same tables, for a transaction that a write begins.
-    fn share(&self) -> Arc<Self> {
-        Arc::new(Self {
+    fn share(&self) -> Self {
+        Self {
             context: Arc::clone(&self.context),
             evaluator: Arc::clone(&self.evaluator),
             tables: Arc::clone(&self.tables),
@@ -188,7 +193,8 @@ impl LocalShards {
             expirer: Arc::clone(&self.expirer),
             materializer: Arc::clone(&self.materializer),
             following: self.following.as_ref().map(|_| Mutex::default()),
-        })
+            branch: self.branch.clone(),
+        }
     }
 
     fn engine(&self) -> &dyn Engine {
@@ -196,6 +202,9 @@ impl LocalShards {
     }
 
     fn table(&self, id: TableId) -> Result<Arc<OpenTable>, TableError> {
+        if let Some(branch) = &self.branch {
+            return branch.table(id);
+        }
         let writer = self.following.is_none().then_some(self.builder.as_ref());
         let (table, outdated) = self.tables.table(id, &self.evaluator, writer)?;
         outdated.into_iter().for_each(|index| self.builder.build(table.clone(), index));
@@ -291,7 +300,7 @@ impl Shards for LocalShards {
     fn read(&self, op: ReadOp) -> Result<Box<dyn ShardStream>, TableError> {
         let table = self.table(op.table)?;
         if matches!(op.source.unrestricted(), Source::Nearest(_)) {
-            self.builder.keep_up_table(&table);
+            self.builder_of(&table).keep_up_table(&table);
         }
         let state = table.state();
         let scan = Scan::new(&state, &op)?;
@@ -343,7 +352,7 @@ impl Shards for LocalShards {
         let table = self.table(op.table).map_err(|error| (error, Acknowledgement::default()))?;
         self.builder.record_stale(&table).map_err(|error| (error, Acknowledgement::default()))?;
         let summary = write::write(self.engine(), Some(self), &table, &op);
-        self.builder.keep_up_table(&table);
+        self.builder_of(&table).keep_up_table(&table);
         summary
     }
 
@@ -378,6 +387,14 @@ impl Shards for LocalShards {
 
     fn sync(&self, table: TableId) -> Result<LogPosition, TableError> {
         let table = self.table(table)?;
+        if let Some(branch) = &self.branch {
+            // Views are only updated after the commit.
+            return if table.origin.is_some() || !branch.is_private(table.id) {
+                branch.parent.sync(table.id)
+            } else {
+                Ok(self.engine().applied())
+            };
+        }
         if self.following.is_none() {
             self.materializer.sync(&table)?;
         }

@@ -45,7 +45,9 @@ pub(crate) struct OpenTable {
     value_latches: OnceLock<Latches>,
     /// Latches for the owners of quotas. They are taken before those of keys.
     quota_latches: OnceLock<Latches>,
-    pub(crate) sequences: Sequences,
+    pub(crate) sequences: Arc<Sequences>,
+    /// The served table, if this is its private copy in a branch.
+    pub(super) origin: Option<Arc<Self>>,
     /// No document expires before this time. Not valid while the index of expiry times is built.
     pub(crate) due: AtomicU64,
     /// Whether rollups may have to be updated.
@@ -163,7 +165,8 @@ impl OpenTable {
             latches: Latches::new(),
             value_latches: OnceLock::new(),
             quota_latches: OnceLock::new(),
-            sequences: Sequences::default(),
+            sequences: Arc::default(),
+            origin: None,
             due: AtomicU64::new(0),
             has_changed_windows: AtomicBool::new(true),
             window_changes: AtomicU64::new(0),
@@ -173,6 +176,23 @@ impl OpenTable {
             rows_written: AtomicU64::new(0),
             upkeep_at: AtomicU64::new(0),
             size_estimate: SizeEstimate::default(),
+        }
+    }
+
+    /// A copy of a served table that can get another state. It has the same subscribers and identities.
+    pub(super) fn copy_of(origin: Arc<Self>, evaluator: &Arc<dyn Evaluator>) -> Self {
+        let state = origin.state();
+        let empty = Self::new(
+            TableLayout { declarations: None, write_hook: None, ..state.layout.clone() },
+            evaluator,
+        );
+        Self {
+            is_tiered: AtomicBool::new(origin.is_tiered.load(Ordering::Relaxed)),
+            state: RwLock::new(state),
+            sequences: Arc::clone(&origin.sequences),
+            listeners: Arc::clone(&origin.listeners),
+            origin: Some(origin),
+            ..empty
         }
     }
 

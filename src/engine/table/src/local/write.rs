@@ -20,7 +20,7 @@ pub(super) use self::declared::DefaultSource;
 pub(super) use self::foreign_keys::write_for_foreign_key;
 pub(super) use self::new_row::Refusal;
 use self::pending::Pending;
-pub(super) use self::reshaping::reshape_documents;
+pub(super) use self::reshaping::{reshape_documents, reshape_on_fork};
 use super::LocalShards;
 use super::cold::note_writes;
 use super::effect::Effect;
@@ -28,7 +28,7 @@ use super::expiry::NEVER_DUE;
 use super::in_flight::StageLocks;
 use super::row;
 use super::table::{OpenTable, TableState};
-use super::transaction::Transaction;
+use super::transaction::{RowLock, RowModes, Transaction};
 use super::unique::{Latched, ValueLatches};
 use crate::error::TableError;
 use crate::function::WriteFunction;
@@ -294,6 +294,11 @@ impl<'a> Writer<'a> {
                 }
             };
             let old = pending.current(key, &tasks[position..])?;
+            if let Some(transaction) = self.locking_transaction().filter(|_| !old.is_null()) {
+                let is_insert = matches!(task.kind, TaskKind::Insert(_, Conflict::Error));
+                let modes = if is_insert { RowModes::CLAIM } else { RowModes::NO_KEY_UPDATE };
+                transaction.note_lock(RowLock::of_key(self.table.id, key, modes));
+            }
             match self.op.rules.as_deref() {
                 Some(rules) => self.row_under_rules(rules, &mut pending, (task, key), old, tasks.len())?,
                 None => match self.new_row(&state, task, &old) {
@@ -306,6 +311,12 @@ impl<'a> Writer<'a> {
             }
         }
         self.commit(&mut pending).map(|()| Outcome::Written)
+    }
+
+    /// The transaction, if it notes the locks that its writes need.
+    #[inline]
+    fn locking_transaction(&self) -> Option<&'a Transaction> {
+        self.transaction.filter(|transaction| transaction.notes_locks())
     }
 
     /// Counts a changed row and adds its effect to the batch.
@@ -331,10 +342,16 @@ impl<'a> Writer<'a> {
             if let Err(error) = effect.prepare(pending.state, &mut pending.scratch) {
                 return self.refused(&old, error.into());
             }
-            if let Some(error) = self.duplicate(pending, &effect)? {
+            let duplicate = self.duplicate(pending, &effect)?;
+            if let Some(transaction) = self.locking_transaction() {
+                transaction.note_locks_of(pending.state, &effect, duplicate.is_none())?;
+            }
+            if let Some(error) = duplicate {
                 return self.refused(&old, error);
             }
             pending.add(effect, self.expires);
+        } else if let Some(transaction) = self.locking_transaction().filter(|_| !old.is_null()) {
+            transaction.expect(self.table, key.clone(), old.clone());
         }
         let summary = &mut self.summary;
         *match (old.is_null(), new.is_null()) {

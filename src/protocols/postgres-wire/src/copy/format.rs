@@ -9,6 +9,7 @@ use super::encoding::Encoding;
 pub struct CopyFormat {
     pub(super) columns: Vec<Column>,
     pub(super) is_csv: bool,
+    pub(super) is_binary: bool,
     pub(super) delimiter: u8,
     pub(super) quote: u8,
     pub(super) escape: u8,
@@ -53,12 +54,11 @@ impl CopyFormat {
     ) -> Result<Self> {
         let arguments_of =
             |wanted: &str| options.iter().find(|(name, _)| name == wanted).map(|(_, arguments)| arguments);
-        let is_csv = match arguments_of("format").map(|words| words.concat().to_lowercase()).as_deref() {
-            None | Some("text") => false,
+        let name = arguments_of("format").map(|words| words.concat().to_lowercase());
+        let is_csv = match name.as_deref() {
+            None | Some("text" | "binary") => false,
             Some("csv") => true,
-            Some("binary") => {
-                return Err(Error::unsupported("binary COPY").with_hint("Use the format text or csv."));
-            }
+
             Some(other) => {
                 return Err(Error::invalid_parameter(format!("COPY format \"{other}\" not recognized")));
             }
@@ -66,6 +66,7 @@ impl CopyFormat {
         let mut format = Self {
             columns: columns.into_iter().map(|(name, ty)| Column { name, ty, ..Column::default() }).collect(),
             is_csv,
+            is_binary: name.as_deref() == Some("binary"),
             delimiter: if is_csv { b',' } else { b'\t' },
             quote: b'"',
             escape: b'"',
@@ -85,6 +86,11 @@ impl CopyFormat {
         format.check().map(|()| format)
     }
 
+    /// The code of the format in the protocol.
+    pub fn code(&self) -> i8 {
+        self.is_binary.into()
+    }
+
     fn apply(&mut self, name: &str, arguments: &[String], is_input: bool) -> Result<()> {
         let text = || match arguments {
             [text] => Ok(text.as_str()),
@@ -96,6 +102,7 @@ impl CopyFormat {
         };
         match name {
             "format" | "freeze" => {}
+            _ if self.is_binary => return Err(syntax_error(format!("cannot specify {name} in BINARY mode"))),
             "delimiter" => self.delimiter = byte()?,
             "null" => text()?.clone_into(&mut self.null),
             "encoding" => self.encoding = Encoding::parse(text()?)?,

@@ -1,5 +1,6 @@
-//! The text and CSV formats of `COPY`.
+//! The formats of `COPY`.
 
+mod binary;
 mod encoding;
 mod fields;
 mod format;

@@ -3,6 +3,7 @@
 use photondb_sql_value::budget::Tally;
 use photondb_sql_value::{Environment, Error, Result, SqlState, Value, parse_text};
 
+use super::binary::BinaryRows;
 use super::fields::Fields;
 use super::format::Header;
 use super::lines::Lines;
@@ -15,6 +16,8 @@ const QUOTED_CHARACTERS_MAX: usize = 100;
 pub struct CopyReader {
     format: CopyFormat,
     lines: Lines,
+    /// Replaces the lines in the binary format.
+    binary: Option<BinaryRows>,
     unescaped: Vec<u8>,
     has_seen_end_marker: bool,
     /// What follows the number of the line in the context of an error.
@@ -25,6 +28,7 @@ impl CopyReader {
     /// A reader at the start of a file.
     pub fn new(format: CopyFormat) -> Self {
         Self {
+            binary: format.is_binary.then(BinaryRows::default),
             format,
             lines: Lines::default(),
             unescaped: Vec::new(),
@@ -35,7 +39,9 @@ impl CopyReader {
 
     /// Adds a piece of the file.
     pub fn push(&mut self, bytes: &[u8]) {
-        if !self.has_seen_end_marker {
+        if let Some(binary) = &mut self.binary {
+            binary.push(bytes);
+        } else if !self.has_seen_end_marker {
             self.lines.push(bytes, &self.format);
         }
     }
@@ -47,11 +53,16 @@ impl CopyReader {
 
     /// The size of the input that no row has taken yet.
     pub fn pending_bytes(&self) -> usize {
-        self.lines.pending_bytes()
+        self.binary.as_ref().map_or_else(|| self.lines.pending_bytes(), BinaryRows::pending_bytes)
     }
 
     /// The next row, or `None` if none is complete.
     pub fn next_row(&mut self, environment: &dyn Environment) -> Result<Option<Vec<Value>>> {
+        if let Some(binary) = &mut self.binary {
+            let row = binary.next(&self.format.columns, self.lines.is_complete);
+            self.lines.number = binary.rows + u64::from(row.is_err());
+            return row;
+        }
         while !self.has_seen_end_marker {
             let Some(line) = self.lines.next(&self.format)? else { break };
             if line == END_MARKER {

@@ -21,8 +21,11 @@ impl CopyWriter {
         Self { format, line: Vec::new(), text: Vec::new() }
     }
 
-    /// The line with the names of the columns, if the format has one.
+    /// What precedes the rows, if anything does.
     pub fn header(&mut self) -> Result<Option<Cow<'_, [u8]>>> {
+        if self.format.is_binary {
+            return Ok(Some(super::binary::HEADER.into()));
+        }
         if self.format.header == Header::Absent {
             return Ok(None);
         }
@@ -37,6 +40,10 @@ impl CopyWriter {
     /// The line of a row.
     pub fn row(&mut self, row: &[Value], environment: &dyn Environment) -> Result<Cow<'_, [u8]>> {
         self.line.clear();
+        if self.format.is_binary {
+            super::binary::write_row(row, &self.format.columns, &mut self.line)?;
+            return Ok(Cow::Borrowed(&self.line));
+        }
         for (value, column) in row.iter().zip(&self.format.columns) {
             if value.is_null() {
                 self.line.extend(self.format.null.as_bytes());
@@ -49,6 +56,11 @@ impl CopyWriter {
             check_row_size(self.line.len())?;
         }
         self.end_line()
+    }
+
+    /// What follows the rows, if anything does.
+    pub fn trailer(&self) -> Option<&'static [u8]> {
+        self.format.is_binary.then_some(super::binary::TRAILER)
     }
 
     /// Replaces the last delimiter by a newline.

@@ -10,9 +10,6 @@ use super::Connection;
 use crate::failure::{Failure, Outcome};
 use crate::limits::{BATCH_BYTES_MAX, BATCH_ROWS_MAX};
 
-/// The format code of text, which includes CSV.
-const TEXT: i8 = 0;
-
 /// Rows that have been read and not inserted.
 #[derive(Default)]
 struct Batch {
@@ -39,9 +36,11 @@ impl Batch {
 
 impl Connection<'_> {
     pub(super) async fn copy_in(&mut self, mut copy: CopyIn) -> Outcome<Tag> {
-        let mut reader = CopyReader::new(checked_format(copy.options(), copy.columns(), true)?);
+        let format = checked_format(copy.options(), copy.columns(), true)?;
+        let code = format.code();
+        let mut reader = CopyReader::new(format);
         let width = copy.columns().len();
-        self.transport.output.send(&CopyInResponse::new(TEXT, width as i16, vec![TEXT.into(); width]))?;
+        self.transport.output.send(&CopyInResponse::new(code, width as i16, vec![code.into(); width]))?;
         let mut batch = Batch::default();
         let mut limits = self.session.conversion_limits();
         let mut has_more = true;
@@ -105,9 +104,11 @@ impl Connection<'_> {
     }
 
     pub(super) async fn copy_out(&mut self, mut rows: Rows, options: &[CopyOption]) -> Outcome<Tag> {
-        let mut writer = CopyWriter::new(checked_format(options, rows.columns(), false)?);
+        let format = checked_format(options, rows.columns(), false)?;
+        let code = format.code();
+        let mut writer = CopyWriter::new(format);
         let width = rows.columns().len();
-        self.transport.output.send(&CopyOutResponse::new(TEXT, width as i16, vec![TEXT.into(); width]))?;
+        self.transport.output.send(&CopyOutResponse::new(code, width as i16, vec![code.into(); width]))?;
         if let Some(header) = writer.header()? {
             self.transport.output.copy_line(&header)?;
         }
@@ -121,6 +122,9 @@ impl Connection<'_> {
                     self.transport.flush().await?;
                 }
             }
+        }
+        if let Some(trailer) = writer.trailer() {
+            self.transport.output.copy_line(trailer)?;
         }
         self.transport.output.send(&CopyDone::new())?;
         Ok(rows.tag())

@@ -8,7 +8,7 @@ use photondb_postgres_wire::messages::response::EmptyQueryResponse;
 use photondb_postgres_wire::{Formats, Target, check_text, protocol_violation};
 use photondb_sql_session::{Prepared, Rows};
 use photondb_sql_value::budget::collect;
-use photondb_sql_value::{Error, Kind, Result, SqlState, Type, Value, parse_binary, parse_text};
+use photondb_sql_value::{Error, Kind, Reason, Result, SqlState, Type, Value, parse_binary, parse_text};
 
 use super::Connection;
 use super::portals::{Portal, PortalState};
@@ -99,7 +99,10 @@ impl Connection<'_> {
         let portal = Portal { prepared, formats, state: PortalState::Bound(values), size_bytes };
         let bytes_max = limits.restricted_bytes_max().unwrap_or(PORTALS_BYTES_MAX);
         self.portals.add(checked_name(bind.portal_name)?, portal, bytes_max)?;
-        self.transport.output.send(&BindComplete::new())
+        let start = self.transport.output.bytes.len();
+        self.transport.output.send(&BindComplete::new())?;
+        self.transport.bind_replies = Some(start..self.transport.output.bytes.len());
+        Ok(())
     }
 
     pub(super) fn describe(&mut self, target: &Target) -> Result<()> {
@@ -120,7 +123,14 @@ impl Connection<'_> {
                     Some(portal) => (portal.prepared.as_ref().and_then(Prepared::columns), &portal.formats),
                     None => (Some(self.session.cursor_columns(name).ok_or_else(|| no_portal(name))?), &text),
                 };
-                describe_columns(columns, formats, &mut self.transport.output)
+                let start = self.transport.output.bytes.len();
+                describe_columns(columns, formats, &mut self.transport.output)?;
+                if let Some(replies) =
+                    self.transport.bind_replies.as_mut().filter(|replies| replies.end == start)
+                {
+                    replies.end = self.transport.output.bytes.len();
+                }
+                Ok(())
             }
         }
     }
@@ -133,10 +143,20 @@ impl Connection<'_> {
             (None, _) => self.transport.output.send(&EmptyQueryResponse::new())?,
             (Some(prepared), PortalState::Bound(values)) => {
                 let is_last = self.transport.is_sync_next();
-                let reply = self
-                    .transport
-                    .watch(self.session.execute(prepared, std::mem::take(values), is_last))
-                    .await?;
+                let mut is_outdated = false;
+                let work = async {
+                    let reply = self.session.execute(prepared, std::mem::take(values), is_last).await;
+                    reply.inspect_err(|error| is_outdated = error.reason() == Reason::OutdatedStatement)
+                };
+                let reply = self.transport.watch(work).await;
+                // PostgreSQL notices this at the Bind, and some drivers only prepare again if that has failed.
+                if let Some(replies) = self.transport.bind_replies.take()
+                    && is_outdated
+                    && replies.end == self.transport.output.bytes.len()
+                {
+                    self.transport.output.bytes.truncate(replies.start);
+                }
+                let reply = reply?;
                 portal.state = match self.begin_reply(prepared.statement(), reply).await? {
                     Progress::Done(tag) => self.transport.output.complete(tag).map(|()| PortalState::Done)?,
                     Progress::Rows(rows) => PortalState::Fetching(rows),

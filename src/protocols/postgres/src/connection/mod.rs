@@ -9,7 +9,9 @@ use std::collections::HashSet;
 use std::convert::Infallible;
 use std::time::Instant;
 
-use photondb_postgres_wire::messages::response::{self, EmptyQueryResponse, ReadyForQuery};
+use photondb_postgres_wire::messages::response::{
+    self, EmptyQueryResponse, NotificationResponse, ReadyForQuery,
+};
 use photondb_postgres_wire::messages::startup::{BackendKeyData, ParameterStatus, SecretKey};
 use photondb_postgres_wire::{Formats, Frame, Request, Severity};
 use photondb_server::metrics::QueryKind;
@@ -102,14 +104,34 @@ impl<'a> Connection<'a> {
     async fn receive(&mut self) -> Outcome<Frame> {
         // A long pipeline must not keep other connections from this thread.
         consume_budget().await;
-        let received = self.transport.receive(self.message_bytes_max());
-        let Some(limit) = self.session.idle_timeout() else { return received.await };
-        Box::pin(timeout(limit, received)).await.map_err(|_| {
+        let Some(limit) = self.session.idle_timeout() else { return self.receive_or_notify().await };
+        Box::pin(timeout(limit, self.receive_or_notify())).await.map_err(|_| {
             Failure::fatal(
                 SqlState::IDLE_IN_TRANSACTION_SESSION_TIMEOUT,
                 "the transaction was idle for too long",
             )
         })?
+    }
+
+    /// Waits for the next message, and sends notifications meanwhile.
+    async fn receive_or_notify(&mut self) -> Outcome<Frame> {
+        let bytes_max = self.message_bytes_max();
+        loop {
+            let notification = tokio::select! {
+                biased;
+                notification = self.session.next_notification() => notification.map_err(Failure::Fatal)?,
+                frame = self.transport.receive(bytes_max) => return frame,
+            };
+            let message = NotificationResponse::new(
+                notification.process_id,
+                notification.channel,
+                notification.payload,
+            );
+            self.transport.output.send(&message)?;
+            if self.transport.is_full() {
+                self.transport.flush().await?;
+            }
+        }
     }
 
     async fn answer(&mut self, frame: Frame) -> Outcome {

@@ -145,6 +145,10 @@ fn check_functions(declarations: &Declarations, now_seconds: f64) -> Result<(), 
         let invalid =
             |problem| DeclarationError::new(format!("columns[{position}].default_function"), problem);
         let function = LoadedDefault::parse(text, Arc::new(SystemRandom::default())).map_err(invalid)?;
+        // Such a default demands that the writer gives a value. SQL does so for its sequences.
+        if text.starts_with("() => r.error(") {
+            continue;
+        }
         let value = function.value(now_seconds).map_err(|error| invalid(error.message))?;
         let misfit =
             |expected| invalid(format!("Expected {expected}, but it returned {}.", value.print_truncated()));

@@ -189,6 +189,16 @@ impl TableStore {
         Self { shards: transaction, feeds: Arc::clone(&self.feeds) }
     }
 
+    /// The same tables with the definitions of a transaction.
+    pub(crate) fn on_branch(&self, shards: Arc<photondb_table::LocalShards>) -> Self {
+        Self { shards, feeds: Arc::clone(&self.feeds) }
+    }
+
+    /// For a caller that checks permissions itself.
+    pub(crate) fn unchecked(&self) -> &dyn Shards {
+        self.shards.as_ref()
+    }
+
     /// Whether tables can have indexes of this kind.
     pub(crate) fn has_index_kind(&self, kind: &IndexKind) -> bool {
         self.shards.has_index_kind(kind)

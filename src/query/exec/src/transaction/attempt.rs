@@ -58,6 +58,15 @@ pub(super) struct Rows {
     guard: Option<CursorGuard>,
 }
 
+/// The error of a commit, which says whether its outcome is unknown.
+pub fn commit_error(error: TableError) -> ReqlError {
+    if matches!(error, TableError::NoTable(_)) {
+        return ReqlError::op_failed("A table of the transaction was dropped.  Nothing was written.")
+            .because(Reason::Dropped(Entity::Table));
+    }
+    EvalError::of_write(error).without_location()
+}
+
 /// A private fork of the newest state.
 pub(super) fn fork(services: &QueryServices) -> Result<Transaction, ReqlError> {
     services
@@ -140,6 +149,11 @@ impl Attempt {
         *self = Self::new(self.transaction.successor(), Arc::clone(&self.budget));
     }
 
+    /// Continues with an attempt that has the same writes.
+    pub(super) fn continue_with(&mut self, transaction: Transaction) {
+        self.transaction = Arc::new(transaction);
+    }
+
     fn complete(
         &self,
         Answer { outcome, profile, .. }: Answer,
@@ -181,13 +195,7 @@ impl Attempt {
         if caller.cancel.is_cancelled() {
             return Err(ReqlError::op_failed(cancelled(caller.cancel).message()).because(Reason::Cancelled));
         }
-        let acknowledgement = self.transaction.commit().map_err(|error| {
-            if matches!(error, TableError::NoTable(_)) {
-                return ReqlError::op_failed("A table of the transaction was dropped.  Nothing was written.")
-                    .because(Reason::Dropped(Entity::Table));
-            }
-            EvalError::of_write(error).without_location()
-        })?;
+        let acknowledgement = self.transaction.commit().map_err(commit_error)?;
         // A query that only reads may have exceeded the budget of its thread, and will run again.
         if inline_budget::before_change().is_ok() {
             caller.services.transactions.metrics.commits.fetch_add(1, Ordering::Relaxed);

@@ -153,12 +153,6 @@ impl<S> History<S> {
         Ok(())
     }
 
-    /// Keeps only the savepoints, after a commit.
-    pub fn forget_steps(&mut self) {
-        self.entries.retain(|entry| matches!(entry, Entry::Marker(_)));
-        self.identity_restarts.fill(0);
-    }
-
     /// Runs all steps in a new attempt. `run` gets the earlier answer, and returns the new one, or `None` if any will do.
     pub fn replay<E>(
         &mut self,

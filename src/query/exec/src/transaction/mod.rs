@@ -24,6 +24,7 @@ use photondb_reql::{
 use photondb_table::Acknowledgement;
 
 pub(crate) use self::attempt::QueryTransaction;
+pub use self::attempt::commit_error;
 use self::attempt::{Attempt, Results};
 use self::chance::Chance;
 pub use self::history::{Digest, History, Marker, ReplayError, SharedDigest};

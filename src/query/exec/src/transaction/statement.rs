@@ -5,9 +5,9 @@
 use std::sync::Arc;
 
 use photondb_base::{Cancel, inline_budget};
-use photondb_catalog::Principal;
+use photondb_catalog::{Catalog, CatalogBranch, Principal};
 use photondb_reql::{ErrorKind, ReqlError};
-use photondb_table::{Acknowledgement, Transaction};
+use photondb_table::{Acknowledgement, RebaseError, Shards, Transaction};
 
 use super::Caller;
 use super::attempt::Attempt;
@@ -101,10 +101,37 @@ impl StatementCaller {
         &self.memory
     }
 
-    /// A copy whose memory is reported as that of another caller's statement.
+    /// A copy for a part of another caller's statement, with whose memory and definitions it runs.
     #[must_use]
-    pub fn with_memory_of(self, other: &Self) -> Self {
-        Self { memory: Arc::clone(&other.memory), ..self }
+    pub fn as_part_of(self, other: &Self) -> Self {
+        let QueryServices { catalog, tables, .. } = &*other.services;
+        let services = QueryServices {
+            catalog: Arc::clone(catalog),
+            tables: tables.clone(),
+            ..(*self.services).clone()
+        };
+        Self { services: Arc::new(services), memory: Arc::clone(&other.memory), ..self }
+    }
+
+    /// A copy that sees the definitions of a transaction.
+    #[must_use]
+    pub fn on_branch(&self, branch: &CatalogBranch) -> Self {
+        let services = QueryServices {
+            catalog: Arc::clone(branch.catalog()),
+            tables: self.services.tables.on_branch(Arc::clone(branch.tables())),
+            ..(*self.services).clone()
+        };
+        Self { services: Arc::new(services), ..self.clone() }
+    }
+
+    /// The metadata that the statement sees.
+    pub fn catalog(&self) -> &Arc<Catalog> {
+        &self.services.catalog
+    }
+
+    /// The committed documents of its tables. They check no permissions.
+    pub fn shards(&self) -> &dyn Shards {
+        self.services.tables.unchecked()
     }
 
     /// The tables outside a transaction.
@@ -243,6 +270,17 @@ impl StatementTransaction {
         self.0.restart();
     }
 
+    /// Continues with the same writes on the newest state. See [`Transaction::rebase`].
+    pub fn rebase(
+        &mut self,
+        branch: Option<&CatalogBranch>,
+        keeps_reads: bool,
+    ) -> std::result::Result<(), RebaseError> {
+        let next = self.0.transaction.rebase(branch.map(CatalogBranch::tables), keeps_reads)?;
+        self.0.continue_with(next);
+        Ok(())
+    }
+
     /// Stores the changes. It does not wait for the log. Afterwards, the transaction can only be restarted.
     pub fn commit(&self, caller: &StatementCaller) -> Result<Acknowledgement> {
         self.0.commit(Caller { services: &caller.services, cancel: &caller.cancel, memory: &caller.memory })
@@ -281,9 +319,16 @@ impl TransactionEntry {
         self.open.note_idle();
     }
 
-    /// Begins another transaction under this entry, after a commit.
-    pub fn begin_next(&self, caller: &StatementCaller) -> Result<StatementTransaction> {
-        Attempt::begin(&caller.services, Arc::clone(&self.open.budget)).map(StatementTransaction)
+    /// Counts a commit that has not passed [`StatementTransaction::commit`], or its conflict.
+    pub fn count_commit(&self, is_stored: bool) {
+        let metrics = &self.transactions.metrics;
+        let counter = if is_stored { &metrics.commits } else { &metrics.conflicts };
+        counter.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
+    }
+
+    /// The id under which the transaction is listed.
+    pub fn id(&self) -> uuid::Uuid {
+        self.open.id
     }
 
     /// An empty history, which counts towards the memory of the transaction.

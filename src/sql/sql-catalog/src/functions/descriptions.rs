@@ -1,7 +1,7 @@
 //! The functions that describe an object. They return null for the OID of none.
 
 use photondb_sql_functions::{Class, Function};
-use photondb_sql_plan::{ast, parse_expression};
+use photondb_sql_plan::parse_expression;
 use photondb_sql_value::{Error, Result, SqlState, Value};
 
 use super::{Arguments, entry};
@@ -19,14 +19,20 @@ pub(super) fn call(context: Context<'_>, name: &str, arguments: Arguments<'_>) -
     Ok(match name {
         "format_type" if arguments.integer(0).is_none() => Value::Null,
         "format_type" => {
-            let name = type_name(oid, arguments.integer(1).map(|modifier| modifier as i32));
+            let name = context.type_name(oid, arguments.integer(1).map(|modifier| modifier as i32));
             name.as_deref().unwrap_or(if oid == 0 { "-" } else { "???" }).value()
         }
         "pg_get_userbyid" => {
             context.roles().name(oid).map_or_else(|| format!("unknown (OID={oid})"), str::to_owned).value()
         }
         "pg_get_expr" => match arguments.text(0).filter(|_| arguments.is_true(2)).map(parse_expression) {
-            Some(Ok(ast::Expr::Nested(inner))) => inner.to_string().value(),
+            Some(Ok(_)) if let Some(relation) = context.objects()?.relation(arguments.oid(1)) => {
+                let canonical =
+                    crate::canonical::Canonical { context, table: &relation.table, is_pretty: true };
+                canonical
+                    .default(arguments.text(0).unwrap_or_default(), photondb_sql_value::Kind::Text.into())
+                    .value()
+            }
             _ => arguments.text(0).value(),
         },
         "pg_get_constraintdef" => {
@@ -39,7 +45,18 @@ pub(super) fn call(context: Context<'_>, name: &str, arguments: Arguments<'_>) -
         "pg_get_function_arguments" | "pg_get_function_identity_arguments" => {
             function().map(parameters_text).value()
         }
-        "pg_type_is_visible" => type_name(oid, None).map(|_| true).value(),
+        "pg_type_is_visible" => context
+            .type_place(oid, None)
+            .map(|(schema, _)| context.search_path(true).contains(&schema))
+            .value(),
+        // Permissions are not shown as lists.
+        "acldefault" => Vec::<String>::new().value(),
+        "obj_description"
+            if arguments.text(1) != Some("pg_class")
+                && let Some(comment) = other_comment(context, oid)? =>
+        {
+            comment.value()
+        }
         "pg_function_is_visible" => ROUTINES.by_oid.get(&oid).map(|_| true).value(),
         "pg_collation_is_visible" => {
             [oids::DEFAULT_COLLATION, oids::C_COLLATION].contains(&oid).then_some(true).value()
@@ -76,7 +93,7 @@ fn describe_relation(
     Ok(match name {
         "pg_table_is_visible" => context.is_visible(relation).value(),
         "pg_table_size" | "pg_relation_size" | "pg_total_relation_size" => size(context, relation).value(),
-        "pg_get_viewdef" => view_definition(relation).value(),
+        "pg_get_viewdef" => view_definition(context, relation).value(),
         "pg_get_indexdef" if number == 0 => index_definition(context, relation, arguments.is_true(2)).value(),
         "pg_get_indexdef" => {
             let part = relation.index().map(|index| index_parts(table, index).into_iter().nth(position));
@@ -86,19 +103,25 @@ fn describe_relation(
             let column = arguments.text(1).unwrap_or_default();
             let position = column_position(table, column)
                 .ok_or_else(|| missing(SqlState::UNDEFINED_COLUMN, "column", column))?;
-            context.objects()?.part(table, Part::Sequence(position)).map(qualified_name).value()
+            let objects = context.objects()?;
+            let owned =
+                || objects.find(&[relation.schema_oid], table.columns[position].owned_sequences.first()?);
+            objects.part(table, Part::Sequence(position)).or_else(owned).map(qualified_name).value()
         }
         "obj_description" | "col_description" => match number {
-            _ if relation.part != Part::Rows
-                || arguments.text(1).is_some_and(|class| class != "pg_class") =>
-            {
-                Value::Null
-            }
-            0 => table.comment.as_ref().value(),
+            _ if arguments.text(1).is_some_and(|class| class != "pg_class") => Value::Null,
+            0 => relation.comment().value(),
+            _ if relation.part != Part::Rows => Value::Null,
             _ => table.columns.get(position).and_then(|column| column.comment.as_ref()).value(),
         },
         _ => return Err(Error::unsupported(name)),
     })
+}
+
+/// The comment on a type or a constraint.
+fn other_comment(context: Context<'_>, oid: u32) -> Result<Option<&String>> {
+    let objects = context.objects()?;
+    Ok(objects.enums.get(&oid).map_or_else(|| objects.constraint(oid)?.comment(), |ty| ty.comment.as_ref()))
 }
 
 fn size(context: Context<'_>, relation: &Relation) -> Option<i64> {
@@ -124,7 +147,7 @@ fn result_text(function: &Function) -> Option<String> {
     Some(format!("{prefix}{}", type_name(function.result.oid(), None)?))
 }
 
-fn parameters_text(function: &Function) -> String {
+pub(super) fn parameters_text(function: &Function) -> String {
     let mut names: Vec<String> =
         function.parameters.iter().filter_map(|parameter| type_name(parameter.oid(), None)).collect();
     if let Some(last) = names.last_mut().filter(|_| function.is_variadic) {

@@ -1,11 +1,12 @@
 //! The conversions between names and `regclass`, `regtype`, `regproc` and `regnamespace`.
 
+use photondb_sql_functions::Function;
 use photondb_sql_value::{Error, Result, SqlState, Value};
 
 use super::Arguments;
 use crate::catalog::{Context, PG_CATALOG};
 use crate::cell::Cell;
-use crate::names::{missing, parse_type, quoted, split_name, type_name};
+use crate::names::{missing, quoted, split_name};
 use crate::routines::ROUTINES;
 
 /// The errors for which `to_regclass` and its relatives return null.
@@ -35,8 +36,14 @@ pub(super) fn call(context: Context<'_>, function: &str, arguments: Arguments<'_
     let oid = arguments.oid(0);
     let name = match function {
         _ if oid == 0 => Some(NO_OBJECT.to_owned()),
-        "regclassout" => context.objects()?.relation(oid).map(|relation| context.shortest_name(relation)),
-        "regtypeout" => type_name(oid, None),
+        "regclassout" => {
+            context.declared_objects()?.relation(oid).map(|relation| context.shortest_name(relation))
+        }
+        "regtypeout" => context.type_name(oid, None),
+        "regprocedureout" => ROUTINES.by_oid.get(&oid).map(|routine| {
+            let parameters = routine.function.map(super::descriptions::parameters_text).unwrap_or_default();
+            format!("{}({})", routine.name, parameters.replace(", ", ","))
+        }),
         "regprocout" => ROUTINES.by_oid.get(&oid).map(|routine| routine.name.clone()),
         "regnamespaceout" => context.schemas().name(oid).map(quoted),
         _ => return Err(Error::unsupported(function)),
@@ -47,7 +54,22 @@ pub(super) fn call(context: Context<'_>, function: &str, arguments: Arguments<'_
 fn find(context: Context<'_>, kind: &str, text: &str) -> Result<u32> {
     match kind {
         "regclass" => Ok(context.named_relation(text)?.oid),
-        "regtype" => Ok(parse_type(text)?.oid()),
+        "regtype" => context.named_type(text),
+        "regprocedure" => {
+            let malformed = || Error::invalid_input("regprocedure", text);
+            let (name, list) =
+                text.trim().strip_suffix(')').and_then(|rest| rest.split_once('(')).ok_or_else(malformed)?;
+            let types = list.split(',').filter(|ty| !ty.trim().is_empty()).map(|ty| context.named_type(ty));
+            let types = types.collect::<Result<Vec<_>>>()?;
+            let fits = |function: &Function| {
+                function.parameters.iter().map(|parameter| parameter.oid()).eq(types.iter().copied())
+            };
+            let found = ROUTINES
+                .named(&split_name(name)?.1)
+                .iter()
+                .find(|oid| ROUTINES.by_oid[oid].function.is_none_or(fits));
+            found.copied().ok_or_else(|| missing(SqlState::UNDEFINED_FUNCTION, "function", text))
+        }
         "regnamespace" => match split_name(text)? {
             (None, name) => context.existing_schema(&name),
             _ => Err(Error::new(SqlState::INVALID_NAME, "invalid name syntax")),

@@ -40,7 +40,7 @@ impl<'a> Arguments<'a> {
     /// The relation of the first argument. An unknown name is an error, but an unknown OID is not.
     fn relation(self, context: Context<'_>) -> Result<Option<&Relation>> {
         match self.text(0) {
-            Some(name) => context.named_relation(name).map(Some),
+            Some(name) => Ok(context.objects()?.relation(context.named_relation(name)?.oid)),
             None => Ok(context.objects()?.relation(self.oid(0))),
         }
     }

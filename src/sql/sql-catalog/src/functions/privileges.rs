@@ -112,7 +112,9 @@ impl Request<'_> {
             ("CREATE", PUBLIC) => {
                 self.is_permitted(Permission::Config, Scope::Database(&context.source.database()))
             }
-            ("CREATE", database) => self.is_permitted(Permission::Config, Scope::Database(database)),
+            ("CREATE", schema) => {
+                self.is_permitted(Permission::Config, Scope::Database(&context.database_of(schema)))
+            }
             _ => return Err(self.unknown_privilege()),
         }))
     }

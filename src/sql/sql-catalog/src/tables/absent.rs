@@ -14,17 +14,55 @@ pub(super) static TABLES: &[Definition] = &[
         "pg_default_acl",
         "oid:oid defaclrole:oid defaclnamespace:oid defaclobjtype:char defaclacl:_text",
     ),
-    empty(3501, "pg_enum", "oid:oid enumtypid:oid enumsortorder:float4 enumlabel"),
+    empty(
+        2602,
+        "pg_amop",
+        "oid:oid amopfamily:oid amoplefttype:oid amoprighttype:oid amopstrategy:int2 amopopr:oid amopmethod:oid",
+    ),
+    empty(
+        2603,
+        "pg_amproc",
+        "oid:oid amprocfamily:oid amproclefttype:oid amprocrighttype:oid amprocnum:int2 amproc:regproc",
+    ),
+    empty(
+        2607,
+        "pg_conversion",
+        "oid:oid conname connamespace:oid conowner:oid conforencoding:int4 contoencoding:int4",
+    ),
+    empty(3394, "pg_init_privs", "objoid:oid classoid:oid objsubid:int4 privtype:char initprivs:_text"),
+    empty(2613, "pg_largeobject", "loid:oid pageno:int4 data:bytea"),
+    empty(2995, "pg_largeobject_metadata", "oid:oid lomowner:oid lomacl:_text"),
+    empty(2753, "pg_opfamily", "oid:oid opfmethod:oid opfname opfnamespace:oid opfowner:oid"),
+    empty(3592, "pg_shseclabel", "objoid:oid classoid:oid provider:text label:text"),
+    empty(
+        6100,
+        "pg_subscription",
+        "oid:oid subdbid:oid subskiplsn:text subname subowner:oid subenabled:bool subbinary:bool substream:bool \
+         subtwophasestate:char subdisableonerr:bool subconninfo:text subslotname subsynccommit:text subpublications:_text",
+    ),
+    empty(3576, "pg_transform", "oid:oid trftype:oid trflang:oid trffromsql:regproc trftosql:regproc"),
+    empty(3602, "pg_ts_config", "oid:oid cfgname cfgnamespace:oid cfgowner:oid cfgparser:oid"),
+    empty(
+        3600,
+        "pg_ts_dict",
+        "oid:oid dictname dictnamespace:oid dictowner:oid dicttemplate:oid dictinitoption:text",
+    ),
+    empty(
+        3601,
+        "pg_ts_parser",
+        "oid:oid prsname prsnamespace:oid prsstart:regproc prstoken:regproc prsend:regproc prsheadline:regproc \
+         prslextype:regproc",
+    ),
+    empty(3764, "pg_ts_template", "oid:oid tmplname tmplnamespace:oid tmplinit:regproc tmpllexize:regproc"),
+    empty(
+        12036,
+        "pg_seclabels",
+        "objoid:oid classoid:oid objsubid:int4 objtype:text objnamespace:oid objname:text provider:text label:text",
+    ),
     empty(
         3466,
         "pg_event_trigger",
         "oid:oid evtname evtevent evtowner:oid evtfoid:oid evtenabled:char evttags:_text",
-    ),
-    empty(
-        3079,
-        "pg_extension",
-        "oid:oid extname extowner:oid extnamespace:oid extrelocatable:bool extversion:text \
-            extconfig:_oid extcondition:_text",
     ),
     empty(
         2328,
@@ -66,12 +104,6 @@ pub(super) static TABLES: &[Definition] = &[
         "rngtypid:oid rngsubtype:oid rngmultitypid:oid rngcollation:oid rngsubopc:oid \
             rngcanonical:regproc rngsubdiff:regproc",
     ),
-    empty(
-        2618,
-        "pg_rewrite",
-        "oid:oid rulename ev_class:oid ev_type:char ev_enabled:char is_instead:bool ev_qual:text \
-            ev_action:text",
-    ),
     empty(3596, "pg_seclabel", "objoid:oid classoid:oid objsubid:int4 provider:text label:text"),
     empty(2396, "pg_shdescription", "objoid:oid classoid:oid description:text"),
     empty(
@@ -88,7 +120,6 @@ pub(super) static TABLES: &[Definition] = &[
             tginitdeferred:bool tgnargs:int2 tgattr:int2vector tgargs:bytea tgqual:text tgoldtable \
             tgnewtable",
     ),
-    empty(12030, "pg_available_extensions", "name default_version:text installed_version:text comment:text"),
     empty(12031, "pg_group", "groname grosysid:oid grolist:_oid"),
     empty(
         12032,

@@ -2,6 +2,7 @@
 
 use photondb_sql_value::Result;
 
+use super::information::yes_or_no;
 use super::{Definition, Rows};
 use crate::catalog::Context;
 use crate::definitions::{action_names, condition, constraint_columns, constraint_type};
@@ -11,7 +12,7 @@ pub(super) static TABLES: &[Definition] = &[
     Definition {
         oid: 2606,
         name: "pg_constraint",
-        columns: "oid:oid conname connamespace:oid contype:char condeferrable:bool=f condeferred:bool=f \
+        columns: "oid:oid conname connamespace:oid contype:char condeferrable:bool condeferred:bool \
             convalidated:bool=t conrelid:oid contypid:oid=0 conindid:oid conparentid:oid=0 \
             confrelid:oid confupdtype:char confdeltype:char confmatchtype:char conislocal:bool=t \
             coninhcount:int4=0 connoinherit:bool conkey:_int2 confkey:_int2 conpfeqop:_oid \
@@ -22,8 +23,8 @@ pub(super) static TABLES: &[Definition] = &[
         oid: 13020,
         name: "table_constraints",
         columns: "constraint_catalog constraint_schema constraint_name table_catalog table_schema \
-            table_name constraint_type:varchar is_deferrable:varchar=NO \
-            initially_deferred:varchar=NO enforced:varchar=YES nulls_distinct:varchar",
+            table_name constraint_type:varchar is_deferrable:varchar \
+            initially_deferred:varchar enforced:varchar=YES nulls_distinct:varchar",
         rows: table_constraints,
     },
     Definition {
@@ -63,12 +64,16 @@ fn constraints(context: Context<'_>, rows: &mut Rows<'_>) -> Result<()> {
         let (key, target) = objects.reference(constraint).unzip();
         let (index, check) = match &constraint.rule {
             Rule::Key(_, index) => (Some(*index), None),
-            Rule::Check(check) => (None, Some(condition(&check.condition, false))),
+            Rule::Check(check) => {
+                (None, Some(condition(context, &constraint.relation.table, &check.condition, false)))
+            }
             Rule::Reference(_) => (target.as_ref().and_then(|target| Some(target.index?.oid)), None),
         };
         add_row! { rows,
             oid: constraint.oid, conname: &constraint.name, connamespace: constraint.relation.schema_oid,
-            contype: constraint_type(constraint).0, conrelid: constraint.relation.oid,
+            contype: constraint_type(constraint).0,
+            condeferrable: constraint.is_deferred().is_some(),
+            condeferred: constraint.is_deferred() == Some(true), conrelid: constraint.relation.oid,
             conindid: index.unwrap_or(0), confrelid: key.map_or(0, |key| key.table_oid),
             confupdtype: key.map_or(' ', |key| action_names(key.on_update).0),
             confdeltype: key.map_or(' ', |key| action_names(key.on_delete).0),
@@ -95,14 +100,18 @@ fn column_name(relation: &Relation, position: usize) -> Option<&String> {
 fn table_constraints(context: Context<'_>, rows: &mut Rows<'_>) -> Result<()> {
     let objects = context.objects()?;
     let database = context.source.database();
-    let declared =
-        objects.constraints.iter().map(|each| (&each.relation, each.name.clone(), constraint_type(each).1));
-    let implied = null_checks(objects).map(|(relation, name, _)| (relation, name, "CHECK"));
-    for (relation, name, kind) in declared.chain(implied) {
+    let declared = objects
+        .constraints
+        .iter()
+        .map(|each| (&each.relation, each.name.clone(), constraint_type(each).1, each.is_deferred()));
+    let implied = null_checks(objects).map(|(relation, name, _)| (relation, name, "CHECK", None));
+    for (relation, name, kind, is_deferred) in declared.chain(implied) {
         add_row! { rows,
             constraint_catalog: &database, constraint_schema: &relation.schema, constraint_name: name,
             table_catalog: &database, table_schema: &relation.schema, table_name: &relation.name,
-            constraint_type: kind, nulls_distinct: (kind == "UNIQUE").then_some("YES"),
+            constraint_type: kind,
+            is_deferrable: yes_or_no(is_deferred.is_some()),
+            initially_deferred: yes_or_no(is_deferred == Some(true)), nulls_distinct: (kind == "UNIQUE").then_some("YES"),
         }
     }
     Ok(())
@@ -170,7 +179,11 @@ fn checks(context: Context<'_>, rows: &mut Rows<'_>) -> Result<()> {
     let database = context.source.database();
     let declared = objects.constraints.iter().filter_map(|constraint| {
         let Rule::Check(check) = &constraint.rule else { return None };
-        Some((&constraint.relation, check.name.clone(), format!("({})", condition(&check.condition, false))))
+        Some((
+            &constraint.relation,
+            check.name.clone(),
+            format!("({})", condition(context, &constraint.relation.table, &check.condition, false)),
+        ))
     });
     let implied = null_checks(objects)
         .map(|(relation, name, column)| (relation, name, format!("{column} IS NOT NULL")));

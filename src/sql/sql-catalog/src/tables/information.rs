@@ -1,12 +1,13 @@
 //! The tables of `information_schema` that describe schemas, tables, columns and privileges.
 
-use photondb_sql_plan::Identity;
+use photondb_sql_plan::{Identity, SequenceFacts};
 use photondb_sql_value::{Kind, Result, Type};
 
 use super::{Definition, Rows};
 use crate::catalog::Context;
-use crate::definitions::{column_default, sequence_maximum, view_definition};
+use crate::definitions::{column_default, view_definition};
 use crate::functions::TABLE_PRIVILEGES;
+use crate::objects::Part;
 use crate::source::Scope;
 
 const CHARACTER_BYTES_MAX: usize = 4;
@@ -41,7 +42,7 @@ pub(super) static TABLES: &[Definition] = &[
             numeric_precision_radix:int4 numeric_scale:int4 datetime_precision:int4 \
             interval_type:varchar interval_precision:int4 character_set_catalog character_set_schema \
             character_set_name collation_catalog collation_schema collation_name domain_catalog \
-            domain_schema domain_name udt_catalog udt_schema=pg_catalog udt_name scope_catalog \
+            domain_schema domain_name udt_catalog udt_schema udt_name scope_catalog \
             scope_schema scope_name maximum_cardinality:int4 dtd_identifier \
             is_self_referencing:varchar=NO is_identity:varchar identity_generation:varchar \
             identity_start:varchar identity_increment:varchar identity_maximum:varchar \
@@ -78,7 +79,7 @@ pub(super) static TABLES: &[Definition] = &[
     Definition { oid: 13008, name: "role_table_grants", columns: PRIVILEGE_COLUMNS, rows: privileges },
 ];
 
-fn yes_or_no(is_true: bool) -> &'static str {
+pub(super) fn yes_or_no(is_true: bool) -> &'static str {
     if is_true { "YES" } else { "NO" }
 }
 
@@ -119,19 +120,32 @@ fn columns(context: Context<'_>, rows: &mut Rows<'_>) -> Result<()> {
             Some(Identity::ByDefault) => Some("BY DEFAULT"),
             Some(Identity::Serial) | None => None,
         };
-        let one = generation.and(Some("1"));
+        let sequence = column.sequence.as_ref().filter(|_| generation.is_some());
+        let number = |part: fn(&SequenceFacts) -> i64| sequence.map(|facts| part(facts).to_string());
+        let schema =
+            context.type_place(ty.oid(), None).and_then(|(schema, _)| context.schemas().name(schema));
         add_row! { rows,
             table_catalog: &database, table_schema: &relation.schema, table_name: &relation.name,
             column_name: &column.name, ordinal_position: position + 1,
             column_default: column_default(context, &relation.table, position),
             is_nullable: yes_or_no(!column.is_required),
-            data_type: if ty.is_array { "ARRAY".to_owned() } else { ty.kind.to_string() },
+            data_type: match ty.kind {
+                _ if ty.is_array => "ARRAY".to_owned(),
+                Kind::Enum | Kind::Vector => "USER-DEFINED".to_owned(),
+                kind => kind.to_string(),
+            },
             character_maximum_length: length, character_octet_length: is_string.then_some(bytes),
             numeric_precision: precision, numeric_precision_radix: radix, numeric_scale: scale,
-            datetime_precision: time_precision(ty), udt_catalog: &database, udt_name: ty.internal_name(),
+            datetime_precision: time_precision(ty), udt_catalog: &database, udt_schema: schema,
+            udt_name: match &column.enumeration {
+                Some(facts) => format!("{}{}", if ty.is_array { "_" } else { "" }, facts.name),
+                None => ty.internal_name().to_owned(),
+            },
             dtd_identifier: (position + 1).to_string(), is_identity: yes_or_no(generation.is_some()),
-            identity_generation: generation, identity_start: one, identity_increment: one,
-            identity_maximum: generation.map(|_| sequence_maximum(ty).to_string()), identity_minimum: one,
+            identity_generation: generation, identity_start: number(|facts| facts.start),
+            identity_increment: number(|facts| facts.increment),
+            identity_maximum: number(|facts| facts.maximum),
+            identity_minimum: number(|facts| facts.minimum),
             is_updatable: yes_or_no(relation.kind() == 'r' && !relation.is_system()),
         }
     }
@@ -164,20 +178,25 @@ fn views(context: Context<'_>, rows: &mut Rows<'_>) -> Result<()> {
     for view in context.objects()?.with_kinds("v") {
         add_row! { rows,
             table_catalog: context.source.database(), table_schema: &view.schema, table_name: &view.name,
-            view_definition: view_definition(view),
+            view_definition: view_definition(context, view),
         }
     }
     Ok(())
 }
 
 fn sequences(context: Context<'_>, rows: &mut Rows<'_>) -> Result<()> {
-    let sequences = context.objects()?.sequences();
-    for (relation, _, column) in sequences.filter(|(.., column)| column.identity == Some(Identity::Serial)) {
-        let [precision, ..] = numeric_format(column.ty);
-        add_row! { rows,
-            sequence_catalog: context.source.database(), sequence_schema: &relation.schema,
-            sequence_name: &relation.name, data_type: column.ty.to_string(), numeric_precision: precision,
-            maximum_value: sequence_maximum(column.ty).to_string(),
+    for (relation, facts) in context.declared_objects()?.sequences() {
+        let Part::Sequence(position) = relation.part else { continue };
+        if relation.table.columns[position].identity != Some(Identity::Serial) {
+            continue;
+        }
+        let [precision, ..] = numeric_format(facts.ty);
+        add_row! {
+            rows,
+            sequence_catalog: context.source.database(), sequence_schema: &relation.schema, sequence_name: &relation.name,
+            data_type: facts.ty.to_string(), numeric_precision: precision, start_value: facts.start.to_string(),
+            minimum_value: facts.minimum.to_string(), maximum_value: facts.maximum.to_string(),
+            increment: facts.increment.to_string(),
         }
     }
     Ok(())

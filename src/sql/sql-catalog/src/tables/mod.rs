@@ -9,6 +9,7 @@ macro_rules! add_row {
 
 mod absent;
 mod constraints;
+mod dependencies;
 mod information;
 mod relations;
 mod server;
@@ -43,6 +44,7 @@ static TABLES: LazyLock<BTreeMap<&str, SystemTable>> = LazyLock::new(|| {
     let groups = [
         absent::TABLES,
         constraints::TABLES,
+        dependencies::TABLES,
         information::TABLES,
         relations::TABLES,
         server::TABLES,
@@ -89,9 +91,9 @@ pub fn system_table(schema: Option<&str>, name: &str) -> Option<Arc<Table>> {
 
 /// Fails for the tables of `pg_catalog` that are left out, because it would be wrong to show them empty.
 pub fn check_supported(schema: Option<&str>, name: &str) -> Result<()> {
-    const LEFT_OUT: &str = "pg_aggregate pg_authid pg_cast pg_cursors pg_locks pg_operator pg_prepared_statements \
+    const LEFT_OUT: &str = "pg_aggregate pg_authid pg_prepared_statements \
         pg_replication_slots pg_shadow pg_stat_activity pg_stat_all_indexes pg_stat_all_tables pg_stat_database \
-        pg_stat_replication pg_stat_user_indexes pg_timezone_abbrevs pg_timezone_names";
+        pg_stat_replication pg_timezone_abbrevs pg_timezone_names";
     let is_system = name.starts_with("pg_") && schema.is_none_or(|schema| schema == PG_CATALOG);
     match is_system && LEFT_OUT.split(' ').any(|other| other == name) {
         true => Err(Error::unsupported(format!("the system table {name}"))),

@@ -1,26 +1,27 @@
 //! The tables of `pg_catalog` that describe tables, columns, indexes and sequences.
 
-use photondb_sql_plan::{Identity, Table, TableColumn, bind_row_expression, parse_expression};
+use photondb_sql_plan::{
+    Identity, SEQUENCE_COLUMNS, Table, TableColumn, bind_row_expression, parse_expression,
+};
 use photondb_sql_value::{Kind, Result, Type};
 
 use super::types::{alignment, collation, is_by_value, storage};
 use super::{Definition, Rows};
 use crate::catalog::Context;
 use crate::definitions::{
-    IndexPart, column_default, condition, index_definition, index_method, index_parts, sequence_maximum,
-    view_definition,
+    IndexPart, column_default, condition, index_definition, index_method, index_parts, view_definition,
 };
 use crate::objects::{Part, Relation};
-use crate::oids::{self, OidAllocator};
+use crate::oids;
 
 pub(super) static TABLES: &[Definition] = &[
     Definition {
         oid: 1259,
         name: "pg_class",
-        columns: "oid:oid relname relnamespace:oid reltype:oid=0 reloftype:oid=0 relowner:oid=10 relam:oid \
+        columns: "oid:oid relname relnamespace:oid reltype:oid reloftype:oid=0 relowner:oid=10 relam:oid \
             relfilenode:oid=0 reltablespace:oid=0 relpages:int4=0 reltuples:float4 \
             relallvisible:int4=0 reltoastrelid:oid=0 relhasindex:bool relisshared:bool=f \
-            relpersistence:char relkind:char relnatts:int2 relchecks:int2 relhasrules:bool=f \
+            relpersistence:char relkind:char relnatts:int2 relchecks:int2 relhasrules:bool \
             relhastriggers:bool relhassubclass:bool=f relrowsecurity:bool relforcerowsecurity:bool=f \
             relispopulated:bool=t relreplident:char relispartition:bool=f relrewrite:oid=0 \
             relfrozenxid:oid=0 relminmxid:oid=0 relacl:_text reloptions:_text relpartbound:text",
@@ -54,12 +55,6 @@ pub(super) static TABLES: &[Definition] = &[
         rows: indexes,
     },
     Definition {
-        oid: 2609,
-        name: "pg_description",
-        columns: "objoid:oid classoid:oid=1259 objsubid:int4=0 description:text",
-        rows: descriptions,
-    },
-    Definition {
         oid: 2224,
         name: "pg_sequence",
         columns: "seqrelid:oid seqtypid:oid seqstart:int8=1 seqincrement:int8=1 seqmax:int8 seqmin:int8=1 \
@@ -67,11 +62,10 @@ pub(super) static TABLES: &[Definition] = &[
         rows: sequences,
     },
     Definition {
-        oid: 2608,
-        name: "pg_depend",
-        columns: "classid:oid=1259 objid:oid objsubid:int4=0 refclassid:oid=1259 refobjid:oid \
-            refobjsubid:int4 deptype:char",
-        rows: sequence_owners,
+        oid: 12018,
+        name: "pg_stat_user_indexes",
+        columns: "relid:oid indexrelid:oid schemaname relname indexrelname idx_scan:int8 idx_tup_read:int8 idx_tup_fetch:int8",
+        rows: index_statistics,
     },
     Definition {
         oid: 12010,
@@ -148,17 +142,19 @@ fn classes(context: Context<'_>, rows: &mut Rows<'_>) -> Result<()> {
         let is_stored = is_stored(relation);
         let (method, columns) = match relation.index() {
             Some(index) => (index_method(index).0, index_parts(table, index).len()),
-            None if relation.part != Part::Rows => (0, 0),
+            None if relation.part != Part::Rows => (0, SEQUENCE_COLUMNS.len()),
             None => (if is_stored { oids::HEAP } else { 0 }, table.columns.len()),
         };
         let estimate = is_stored.then(|| context.source.estimated_rows(table)).flatten();
         add_row! { rows,
-            oid: relation.oid, relname: &relation.name, relnamespace: relation.schema_oid, relam: method,
+            oid: relation.oid, relname: &relation.name, relnamespace: relation.schema_oid,
+            reltype: relation.row_type(), relam: method,
             reltuples: f64::from(estimate.map_or(-1.0, |count| count as f32)),
             relhasindex: has_indexes(relation),
             relpersistence: if context.temporary_schema() == Some(relation.schema_oid) { 't' } else { 'p' },
             relkind: relation.kind(), relnatts: columns,
             relchecks: if is_stored { table.checks.len() } else { 0 },
+            relhasrules: matches!(relation.kind(), 'v' | 'm') && !relation.is_system(),
             // PostgreSQL enforces foreign keys with triggers, and psql looks for keys only if there are some.
             relhastriggers: objects.linked_tables.contains(&relation.oid),
             relrowsecurity: is_stored && context.source.has_row_rules(table),
@@ -172,6 +168,17 @@ fn attributes(context: Context<'_>, rows: &mut Rows<'_>) -> Result<()> {
     let objects = context.objects()?;
     for (relation, position, column) in objects.columns("rvm") {
         add_attribute(rows, relation, position, column)?;
+    }
+    for (relation, _) in objects.sequences() {
+        for (position, (name, kind)) in SEQUENCE_COLUMNS.into_iter().enumerate() {
+            let column = TableColumn {
+                name: name.to_owned(),
+                ty: kind.into(),
+                is_required: true,
+                ..TableColumn::default()
+            };
+            add_attribute(rows, relation, position, &column)?;
+        }
     }
     for (relation, index) in objects.indexes() {
         for (position, part) in index_parts(&relation.table, index).iter().enumerate() {
@@ -196,7 +203,7 @@ fn add_attribute(
     };
     add_row! { rows,
         attrelid: relation.oid, attname: &column.name, atttypid: ty.oid(), attlen: ty.size(),
-        attnum: position + 1, attndims: i32::from(ty.is_array), atttypmod: ty.modifier,
+        attnum: position + 1, attndims: i32::from(ty.is_array), atttypmod: ty.public_modifier(),
         attbyval: is_by_value(ty), attalign: alignment(ty), attstorage: storage(ty),
         attnotnull: column.is_required, atthasdef: has_default, attidentity: identity,
         attcollation: collation(ty),
@@ -217,10 +224,9 @@ fn index_column(table: &Table, part: &IndexPart) -> TableColumn {
 }
 
 fn defaults(context: Context<'_>, rows: &mut Rows<'_>) -> Result<()> {
-    let mut allocator = OidAllocator::default();
     for (relation, position, column) in context.objects()?.columns("r") {
         if let Some(text) = column_default(context, &relation.table, position) {
-            let oid = allocator.derive(relation.oid, &format!("default {}", column.name));
+            let oid = oids::of_default(relation.oid, &column.name);
             add_row! { rows, oid: oid, adrelid: relation.oid, adnum: position + 1, adbin: text }
         }
     }
@@ -241,35 +247,26 @@ fn indexes(context: Context<'_>, rows: &mut Rows<'_>) -> Result<()> {
             indclass: each(&|_| index_method(index).0),
             indoption: each(&|part| u32::from(part.is_descending) | u32::from(part.has_nulls_first) << 1),
             indexprs: (!expressions.is_empty()).then(|| expressions.join(", ")),
-            indpred: index.predicate.as_ref().map(|text| condition(text, false)),
-        }
-    }
-    Ok(())
-}
-
-fn descriptions(context: Context<'_>, rows: &mut Rows<'_>) -> Result<()> {
-    for Relation { table, .. } in context.objects()?.with_kinds("rvm") {
-        let comments = [&table.comment].into_iter().chain(table.columns.iter().map(|column| &column.comment));
-        for (number, comment) in comments.enumerate().filter(|(_, comment)| comment.is_some()) {
-            add_row! { rows, objoid: table.oid, objsubid: number, description: comment.as_ref() }
+            indpred: index.predicate.as_ref().map(|text| condition(context, &relation.table, text, false)),
         }
     }
     Ok(())
 }
 
 fn sequences(context: Context<'_>, rows: &mut Rows<'_>) -> Result<()> {
-    for (relation, _, column) in context.objects()?.sequences() {
-        add_row! { rows, seqrelid: relation.oid, seqtypid: column.ty.oid(), seqmax: sequence_maximum(column.ty) }
+    for (relation, facts) in context.declared_objects()?.sequences() {
+        add_row! {
+            rows,
+            seqrelid: relation.oid, seqtypid: facts.ty.oid(), seqstart: facts.start, seqincrement: facts.increment,
+            seqmax: facts.maximum, seqmin: facts.minimum,
+        }
     }
     Ok(())
 }
 
-fn sequence_owners(context: Context<'_>, rows: &mut Rows<'_>) -> Result<()> {
-    for (relation, position, column) in context.objects()?.sequences() {
-        add_row! { rows,
-            objid: relation.oid, refobjid: relation.table.oid, refobjsubid: position + 1,
-            deptype: if column.identity == Some(Identity::Serial) { 'a' } else { 'i' },
-        }
+fn index_statistics(context: Context<'_>, rows: &mut Rows<'_>) -> Result<()> {
+    for Relation { oid, name, schema, table, .. } in context.objects()?.with_kinds("i") {
+        add_row! { rows, relid: table.oid, indexrelid: *oid, schemaname: schema, relname: &table.name, indexrelname: name }
     }
     Ok(())
 }
@@ -288,7 +285,7 @@ fn table_list(context: Context<'_>, rows: &mut Rows<'_>) -> Result<()> {
 
 fn view_list(context: Context<'_>, rows: &mut Rows<'_>) -> Result<()> {
     for view in context.objects()?.with_kinds("v") {
-        add_row! { rows, schemaname: &view.schema, viewname: &view.name, definition: view_definition(view) }
+        add_row! { rows, schemaname: &view.schema, viewname: &view.name, definition: view_definition(context, view) }
     }
     Ok(())
 }
@@ -297,7 +294,7 @@ fn materialized_view_list(context: Context<'_>, rows: &mut Rows<'_>) -> Result<(
     for view in context.objects()?.with_kinds("m") {
         add_row! { rows,
             schemaname: &view.schema, matviewname: &view.name, hasindexes: has_indexes(view),
-            definition: view_definition(view),
+            definition: view_definition(context, view),
         }
     }
     Ok(())
@@ -314,10 +311,12 @@ fn index_list(context: Context<'_>, rows: &mut Rows<'_>) -> Result<()> {
 }
 
 fn sequence_list(context: Context<'_>, rows: &mut Rows<'_>) -> Result<()> {
-    for (relation, _, column) in context.objects()?.sequences() {
-        add_row! { rows,
-            schemaname: &relation.schema, sequencename: &relation.name, data_type: column.ty.oid(),
-            max_value: sequence_maximum(column.ty),
+    for (relation, facts) in context.declared_objects()?.sequences() {
+        add_row! {
+            rows,
+            schemaname: &relation.schema, sequencename: &relation.name, data_type: facts.ty.oid(), start_value: facts.start,
+            min_value: facts.minimum, max_value: facts.maximum, increment_by: facts.increment,
+            last_value: context.source.last_value(&relation.table, &relation.name),
         }
     }
     Ok(())

@@ -48,6 +48,34 @@ pub(super) static TABLES: &[Definition] = &[
         rows: settings,
     },
     Definition {
+        oid: 3079,
+        name: "pg_extension",
+        columns: "oid:oid extname extowner:oid=10 extnamespace:oid extrelocatable:bool=f extversion:text extconfig:_oid \
+                  extcondition:_text",
+        rows: extensions,
+    },
+    Definition {
+        oid: 12030,
+        name: "pg_available_extensions",
+        columns: "name default_version:text installed_version:text comment:text",
+        rows: available_extensions,
+    },
+    Definition {
+        oid: 12003,
+        name: "pg_cursors",
+        columns: "name:text statement:text is_holdable:bool is_binary:bool=f is_scrollable:bool=f creation_time:timestamptz",
+        rows: cursors,
+    },
+    // The session computes its rows.
+    Definition {
+        oid: 12004,
+        name: "pg_locks",
+        columns: "locktype:text database:oid relation:oid page:int4 tuple:int2 virtualxid:text transactionid:oid classid:oid \
+                  objid:oid objsubid:int2 virtualtransaction:text pid:int4 mode:text granted:bool fastpath:bool \
+                  waitstart:timestamptz",
+        rows: |_, _| Ok(()),
+    },
+    Definition {
         oid: 2601,
         name: "pg_am",
         columns: "oid:oid amname amhandler:regproc=0 amtype:char=i",
@@ -83,13 +111,42 @@ pub(super) static TABLES: &[Definition] = &[
     },
 ];
 
+/// The extensions that are built in: their OIDs, names, schemas and versions.
+const EXTENSIONS: [(u32, &str, u32, &str); 2] = [
+    (oids::PLPGSQL_EXTENSION, "plpgsql", oids::CATALOG_SCHEMA, "1.0"),
+    (oids::VECTOR_EXTENSION, "vector", oids::PUBLIC_SCHEMA, "0.5.0"),
+];
+
+fn extensions(_: Context<'_>, rows: &mut Rows<'_>) -> Result<()> {
+    for (oid, name, schema, version) in EXTENSIONS {
+        add_row! { rows, oid: oid, extname: name, extnamespace: schema, extversion: version }
+    }
+    Ok(())
+}
+
+fn available_extensions(_: Context<'_>, rows: &mut Rows<'_>) -> Result<()> {
+    for (_, name, _, version) in EXTENSIONS {
+        add_row! { rows, name: name, default_version: version, installed_version: version }
+    }
+    Ok(())
+}
+
+fn cursors(context: Context<'_>, rows: &mut Rows<'_>) -> Result<()> {
+    for (name, is_held) in context.source.cursors() {
+        add_row! { rows, name: name, is_holdable: is_held }
+    }
+    Ok(())
+}
+
 fn one_row(_: Context<'_>, rows: &mut Rows<'_>) -> Result<()> {
     rows.add([])
 }
 
 fn schemas(context: Context<'_>, rows: &mut Rows<'_>) -> Result<()> {
     for (name, oid) in context.schemas().iter() {
-        add_row! { rows, oid: oid, nspname: name }
+        // pg_dump takes anything else for a change of the usual privileges.
+        let privileges = (oid == oids::PUBLIC_SCHEMA).then(|| vec!["admin=UC/admin", "=U/admin"]);
+        add_row! { rows, oid: oid, nspname: name, nspacl: privileges }
     }
     Ok(())
 }

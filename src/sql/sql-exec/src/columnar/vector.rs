@@ -49,6 +49,7 @@ impl Layout {
             | Kind::Regclass
             | Kind::Regtype
             | Kind::Regproc
+            | Kind::Regprocedure
             | Kind::Regnamespace => Self::NUMBER,
             Kind::Date => Self::Int(Unit::Date),
             Kind::Time => Self::Int(Unit::Time),
@@ -60,6 +61,7 @@ impl Layout {
             | Kind::Name
             | Kind::Char
             | Kind::Json
+            | Kind::Enum
             | Kind::Unknown => Self::Text,
             Kind::Numeric => Self::Numeric,
             _ => Self::Packed,

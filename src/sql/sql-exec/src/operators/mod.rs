@@ -9,6 +9,7 @@ mod group_state;
 mod join;
 mod lateral;
 mod limit;
+mod lock;
 mod partition;
 mod projection;
 mod scan;

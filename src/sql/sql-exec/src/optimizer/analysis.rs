@@ -155,6 +155,7 @@ pub(crate) fn is_ordered(plan: &Plan) -> bool {
         | Plan::Project(input, _)
         | Plan::Expand(input, ..)
         | Plan::Limit(input, _)
+        | Plan::Lock(input, _)
         | Plan::With(_, _, input) => is_ordered(input),
         _ => false,
     }

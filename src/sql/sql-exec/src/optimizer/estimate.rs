@@ -135,7 +135,12 @@ impl Optimizer<'_> {
                     estimate.rows.min(literal_count(limit).map_or(UNKNOWN_ROWS, |count| count as f64))
             }
             Plan::Set(..) => estimate.rows += inputs.iter().map(|input| input.rows).sum::<f64>(),
-            Plan::Limit(..) | Plan::Window(..) | Plan::Sort(..) | Plan::Distinct(..) | Plan::With(..) => {}
+            Plan::Limit(..)
+            | Plan::Lock(..)
+            | Plan::Window(..)
+            | Plan::Sort(..)
+            | Plan::Distinct(..)
+            | Plan::With(..) => {}
         }
         estimate.rows = estimate.rows.clamp(1.0, ROWS_MAX);
         estimate

@@ -22,6 +22,7 @@ impl Optimizer<'_> {
                 return self.push_into_with(id, *definition, *body, conditions);
             }
             Plan::Limit(input, limit) => plan = self.limited(*input, limit),
+            Plan::Lock(input, locks) => plan = Plan::Lock(Box::new(self.optimize(*input)), locks),
             Plan::Project(input, mut columns) => {
                 let input = self.push(*input, move_below(&mut conditions, &columns, &ColumnSet::default()));
                 plan = Plan::Project(

@@ -5,6 +5,7 @@ pub(crate) mod construction;
 pub(crate) mod containment;
 pub(crate) mod mixed;
 pub(crate) mod modification;
+pub(crate) mod path;
 
 use photondb_sql_value::{Json, Result, Value};
 

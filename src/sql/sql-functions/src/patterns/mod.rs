@@ -17,3 +17,16 @@ fn escape_character(text: &str) -> Result<Option<char>> {
         }
     }
 }
+
+/// Whether a text matches an expression with the flags of XQuery, as `like_regex` tests it.
+pub(crate) fn matches_with_flags(text: &str, pattern: &str, letters: &str) -> Result<bool> {
+    let mut flags = translation::Flags::default();
+    flags.set(match (letters.contains('s'), letters.contains('m')) {
+        (true, true) => 'w',
+        (true, false) => 's',
+        (false, true) => 'n',
+        (false, false) => 'p',
+    })?;
+    letters.chars().filter(|letter| matches!(letter, 'i' | 'q')).try_for_each(|letter| flags.set(letter))?;
+    matcher::Matcher::cached(pattern, flags)?.is_match(text)
+}

@@ -13,6 +13,7 @@ use crate::limits::{append, check_size, limited};
 use crate::types::{ANY, ELEMENT, TEXT};
 
 pub(crate) static FUNCTIONS: &[Function] = &[
+    scalar("parse_ident", &[TEXT, crate::types::BOOL], crate::types::TEXT_ARRAY, parse_ident).optional(1),
     scalar("quote_ident", &[TEXT], TEXT, |call| limited(&*quote_identifier(call.text(0)?))),
     scalar("quote_literal", &[TEXT], TEXT, quote_nullable),
     scalar("quote_literal", &[ELEMENT], TEXT, quote_nullable).stable(),
@@ -143,5 +144,40 @@ impl Template<'_> {
         let missing = to_count(width.abs()).saturating_sub(text.chars().count());
         check_size(missing)?;
         Ok(if width < 0 { text + &" ".repeat(missing) } else { " ".repeat(missing) + &text })
+    }
+}
+
+/// Splits a name such as `shop."Order"` at its dots, and returns the text that follows it. `None` if it is malformed.
+pub fn name_parts(mut text: &str) -> Option<(Vec<String>, &str)> {
+    let mut parts = Vec::new();
+    loop {
+        text = text.trim_start();
+        let mut part = String::new();
+        if text.starts_with('"') {
+            while let Some(rest) = text.strip_prefix('"') {
+                let (piece, rest) = rest.split_once('"')?;
+                part.extend([piece, if rest.starts_with('"') { "\"" } else { "" }]);
+                text = rest;
+            }
+        } else {
+            let is_letter = |next: char| next.is_ascii_alphabetic() || next == '_' || !next.is_ascii();
+            let rest =
+                text.trim_start_matches(|next: char| is_letter(next) || next.is_ascii_digit() || next == '$');
+            part = text[..text.len() - rest.len()].to_ascii_lowercase();
+            text = Some(rest).filter(|_| part.starts_with(is_letter))?;
+        }
+        parts.push(Some(part).filter(|part| !part.is_empty())?);
+        text = text.trim_start();
+        let Some(rest) = text.strip_prefix('.') else { return Some((parts, text)) };
+        text = rest;
+    }
+}
+
+fn parse_ident(call: &Call<'_>) -> Result<Value> {
+    let text = call.text(0)?;
+    let is_strict = call.optional(1, Call::bool)?.unwrap_or(true);
+    match name_parts(text).filter(|(_, rest)| rest.is_empty() || !is_strict) {
+        Some((parts, _)) => crate::limits::collect_array(parts.into_iter().map(Value::from)),
+        None => Err(Error::invalid_parameter(format!("string is not a valid identifier: \"{text:.200}\""))),
     }
 }

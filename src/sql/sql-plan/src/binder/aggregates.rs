@@ -57,14 +57,16 @@ impl Binder<'_> {
             let demand = if syntax.within_group.is_empty() { "requires" } else { "cannot have" };
             return fail(SqlState::WRONG_OBJECT_TYPE, format!("{name} {demand} WITHIN GROUP"));
         }
-        let bind = |binder: &mut Self| binder.aggregate_call(name, syntax, list);
-        match &syntax.over {
+        let mut ranked = Type::default();
+        let bind = |binder: &mut Self| binder.aggregate_call(name, syntax, list, &mut ranked);
+        let result = match &syntax.over {
             Some(window) => self.window(window, bind),
             None if is_window => {
                 fail(SqlState::WRONG_OBJECT_TYPE, format!("window function {name} requires an OVER clause"))
             }
             None => self.aggregate(bind),
-        }
+        };
+        self.with_rank(result?, ranked)
     }
 
     /// Binds the arguments of an aggregate. Also returns its level: that of the innermost query whose columns they read.
@@ -113,11 +115,13 @@ impl Binder<'_> {
         register(&mut scope.calls.groupings, column, arguments, true)
     }
 
+    /// Sets `ranked` to the type of an extreme, which is found by the ranks of the values.
     fn aggregate_call(
         &mut self,
         name: &str,
         syntax: &ast::Function,
         list: &ast::FunctionArgumentList,
+        ranked: &mut Type,
     ) -> Result<(AggregateCall, Type)> {
         let mut arguments = match &list.args[..] {
             [FunctionArg::Unnamed(FunctionArgExpr::Wildcard)] => Vec::new(),
@@ -136,6 +140,11 @@ impl Binder<'_> {
         if is_distinct && !order.iter().all(|key| arguments.contains(&key.expr)) {
             let message = "in an aggregate with DISTINCT, ORDER BY expressions must appear in argument list";
             return fail(SqlState::INVALID_COLUMN_REFERENCE, message);
+        }
+        let order = self.rank_keys(order)?;
+        if let ("min" | "max", [value]) = (name, &arguments[..]) {
+            *ranked = value.ty;
+            arguments = vec![self.rank(arguments.remove(0))?];
         }
         let (resolution, mut arguments) = self.resolve(name, arguments)?;
         if is_distinct {
@@ -195,7 +204,7 @@ impl Binder<'_> {
                     .iter()
                     .map(|key| binder.key(key))
                     .collect::<Result<_>>()?,
-                order: binder.sort_keys(&specification.order_by)?,
+                order: binder.sort_keys(&specification.order_by).and_then(|keys| binder.rank_keys(keys))?,
                 unit: FrameUnit::Range,
                 start: FrameBound::Unbounded,
                 end: FrameBound::CurrentRow,

@@ -159,8 +159,14 @@ impl Binder<'_> {
                 Ok(Expr { kind: ExprKind::Coalesce(arguments), ty })
             }
             ("greatest" | "least", [_, ..]) => {
-                let (arguments, _) = self.unify(arguments, &name.to_ascii_uppercase())?;
-                self.call(name, arguments)
+                let (arguments, ty) = self.unify(arguments, &name.to_ascii_uppercase())?;
+                let ranks =
+                    arguments.into_iter().map(|argument| self.rank(argument)).collect::<Result<_>>()?;
+                let extreme = self.call(name, ranks)?;
+                self.with_rank(extreme, ty)
+            }
+            ("enum_first" | "enum_last" | "enum_range", [value]) if value.ty.is(Kind::Enum) => {
+                self.enum_constant(name, value.ty)
             }
             ("nullif", [_, _]) => self.null_if(arguments),
             ("pg_typeof", [value]) => {

@@ -36,7 +36,19 @@ pub(super) fn shared_type(types: &[Type], construct: &str) -> Result<Type> {
 
 impl Binder<'_> {
     /// Converts an expression. A type without a modifier is met by all of its modifiers.
-    pub(super) fn coerce(&mut self, mut expr: Expr, ty: Type, context: CastContext) -> Result<Expr> {
+    pub(super) fn coerce(&mut self, expr: Expr, ty: Type, context: CastContext) -> Result<Expr> {
+        let is_new = expr.ty.kind != ty.kind || matches!(expr.kind, ExprKind::Parameter(_));
+        let converted = self.convert(expr, ty, context)?;
+        match (ty.kind, &converted.kind) {
+            (Kind::Enum, _) if is_new => self.checked_label(converted),
+            (Kind::Jsonpath, ExprKind::Literal(Value::Text(path))) => {
+                photondb_sql_functions::check_json_path(path).map(|()| converted)
+            }
+            _ => Ok(converted),
+        }
+    }
+
+    fn convert(&mut self, mut expr: Expr, ty: Type, context: CastContext) -> Result<Expr> {
         if let (ExprKind::Parameter(index), Some(parameters)) = (&expr.kind, &mut self.parameters) {
             if parameters[*index] == UNKNOWN {
                 parameters[*index] = ty.without_modifier();
@@ -126,7 +138,7 @@ fn converted_literal(value: &Value, from: Type, to: Type, context: CastContext) 
     match value {
         Value::Null => Ok(Some(Value::Null)),
         Value::Text(text) if from == UNKNOWN => match to.kind {
-            Kind::Regclass | Kind::Regtype | Kind::Regproc | Kind::Regnamespace => Ok(None),
+            kind if kind.is_object_name() => Ok(None),
             Kind::Date | Kind::Time | Kind::Timestamp | Kind::Timestamptz => {
                 let text = text.to_ascii_lowercase();
                 let is_relative =

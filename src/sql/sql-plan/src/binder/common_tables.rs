@@ -81,7 +81,7 @@ impl Binder<'_> {
     /// Reads a table of `WITH`, if there is one with this name.
     pub(super) fn common_table(&mut self, name: &str) -> Result<Option<BoundQuery>> {
         let Some(table) = self.common_tables.iter_mut().rfind(|table| table.name == name) else {
-            return Ok(None);
+            return self.computed_table(name);
         };
         let Some(mut outputs) = table.outputs.clone() else { return misplaced_recursion(name) };
         table.references += 1;

@@ -97,6 +97,13 @@ fn unnamed_record(fields: Vec<Expr>) -> Expr {
     Expr { kind: ExprKind::Record(fields), ty: Type::new(Kind::Record) }
 }
 
+fn is_about_order(comparison: Comparison) -> bool {
+    matches!(
+        comparison,
+        Comparison::Less | Comparison::LessOrEqual | Comparison::Greater | Comparison::GreaterOrEqual
+    )
+}
+
 /// Whether values of two types are compared without a cast.
 fn are_alike(left: Type, right: Type) -> bool {
     let is_text = |ty: Type| matches!(ty.kind, Kind::Text | Kind::Varchar | Kind::Name);
@@ -148,11 +155,18 @@ impl Binder<'_> {
         let right = self.beside(comparison, &left, right)?;
         let left = self.beside(comparison, &right, left)?;
         let ty = comparison_type(comparison, left.ty, right.ty)?;
+        let left = self.compared(comparison, left, ty)?;
         Ok(Expr::predicate(ExprKind::Compare(
             comparison,
-            Box::new(self.operand(left, ty)?),
-            Box::new(self.operand(right, ty)?),
+            Box::new(left),
+            Box::new(self.compared(comparison, right, ty)?),
         )))
+    }
+
+    /// Converts one side of a comparison.
+    fn compared(&mut self, comparison: Comparison, expr: Expr, ty: Type) -> Result<Expr> {
+        let operand = self.operand(expr, ty)?;
+        if is_about_order(comparison) { self.rank(operand) } else { Ok(operand) }
     }
 
     /// Converts values so that any two of them can be compared.
@@ -267,6 +281,10 @@ impl Binder<'_> {
         if ty.is_array {
             return Err(Error::unsupported("an array with several dimensions"));
         }
+        super::refuse(&[(
+            ty.kind == Kind::Enum && is_about_order(comparison),
+            "ordering an enum against an array",
+        )])?;
         let array = self.implicitly(array, if are_alike(element, ty) { element } else { ty }.array())?;
         Ok(Expr::predicate(ExprKind::Any(comparison, Box::new(self.operand(value, ty)?), Box::new(array))))
     }
@@ -350,13 +368,13 @@ impl Binder<'_> {
         candidate = self.beside(comparison, &value, candidate)?;
         value = self.beside(comparison, &candidate, value)?;
         let ty = comparison_type(comparison, value.ty, candidate.ty)?;
-        let candidate = self.operand(candidate, ty)?;
+        let candidate = self.compared(comparison, candidate, ty)?;
         let plan = if candidate == output.column.into() {
             Box::new(query.plan)
         } else {
             self.project_one(query.plan, candidate)
         };
-        let kind = SubqueryKind::Any(comparison, Box::new(self.operand(value, ty)?));
+        let kind = SubqueryKind::Any(comparison, Box::new(self.compared(comparison, value, ty)?));
         Ok(Some(Expr::predicate(ExprKind::Subquery(kind, plan))))
     }
 

@@ -7,7 +7,7 @@ use super::comparisons::{Candidates, negate_if, symbol};
 use super::literals::{self, integer, null};
 use super::{Binder, UNKNOWN, fail, refuse, unsupported};
 use crate::expr::{Comparison, Expr, ExprKind, SubqueryKind};
-use crate::names::{identifier, resolve_type, resolve_type_in, table_name};
+use crate::names::{identifier, table_name};
 
 /// Words that `sqlparser` accepts as the names of columns, where PostgreSQL reports the mistake in the syntax.
 const RESERVED_WORDS: [&str; 14] = [
@@ -46,7 +46,7 @@ impl Binder<'_> {
                 let literal = self.literal(&typed.value)?;
                 let is_bare_char =
                     matches!(typed.data_type, ast::DataType::Char(None) | ast::DataType::Character(None));
-                let ty = resolve_type(&typed.data_type)?;
+                let ty = self.data_type(&typed.data_type)?;
                 self.coerce(
                     literal,
                     if is_bare_char { ty.without_modifier() } else { ty },
@@ -59,9 +59,7 @@ impl Binder<'_> {
                 data_type,
                 format: None,
             } => {
-                let ty = self
-                    .schema
-                    .map_or_else(|| resolve_type(data_type), |schema| resolve_type_in(data_type, schema))?;
+                let ty = self.data_type(data_type)?;
                 self.cast(expr, ty)
             }
             ast::Expr::Collate { expr, collation } => {

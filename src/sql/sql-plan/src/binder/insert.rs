@@ -66,7 +66,7 @@ impl Binder<'_> {
             }
             self.convert_column(&mut target, *field, &mut rows, position)?;
         }
-        self.add_clock_defaults(&target, &mut fields, &mut rows)?;
+        self.add_session_defaults(&target, &mut fields, &mut rows)?;
         let source = match plan {
             Some(plan) => {
                 InsertSource::Query(self.project(plan, rows.into_iter().flatten().flatten().collect()))
@@ -136,7 +136,7 @@ impl Binder<'_> {
         Ok(())
     }
 
-    fn add_clock_defaults(
+    fn add_session_defaults(
         &mut self,
         target: &Target,
         fields: &mut Vec<Field>,
@@ -144,7 +144,7 @@ impl Binder<'_> {
     ) -> Result<()> {
         for (position, column) in target.table.columns.iter().enumerate() {
             let field = Field::Column(position);
-            if column.has_clock_default
+            if column.has_session_default
                 && !fields.contains(&field)
                 && !fields.contains(&Field::Document)
                 && let Some(default) = self.assign(target, field, None)?

@@ -5,6 +5,7 @@ mod calls;
 mod coercion;
 mod common_tables;
 mod comparisons;
+mod enums;
 mod expressions;
 mod grouping;
 mod hidden_columns;
@@ -12,6 +13,7 @@ mod inferred;
 mod insert;
 mod joins;
 mod literals;
+mod locking;
 mod ordering;
 mod queries;
 mod records;
@@ -19,6 +21,7 @@ mod scope;
 mod search;
 mod select;
 mod select_list;
+mod steps;
 mod table_functions;
 mod tables;
 mod target;
@@ -69,7 +72,11 @@ pub fn bind(statement: &ast::Statement, schema: &dyn Schema, parameters: &[Type]
         if !is_provisional {
             return Ok(bound);
         }
-        binder = Binder { untyped_parameters, ..Binder::new(Some(schema), Some(bound.parameters)) };
+        binder = Binder {
+            untyped_parameters,
+            client_parameters: Some(bound.parameters.len()),
+            ..Binder::new(Some(schema), Some(bound.parameters))
+        };
     }
 }
 
@@ -88,7 +95,19 @@ pub fn bind_copy(table: &TableName, columns: &[String], schema: &dyn Schema) -> 
 /// Binds an expression of one row, in which `ColumnId(i)` is the table's column at position `i`. It is converted to
 /// `target` as in an assignment.
 pub fn bind_row_expression(expr: &ast::Expr, table: &Table, target: Option<Type>) -> Result<Expr> {
-    row_expression(&mut Binder::new(None, None), expr, table, target)
+    bind_with_enums(expr, table, target, None)
+}
+
+/// The same for an expression that may name an enum type which no column has.
+pub fn bind_with_enums(
+    expr: &ast::Expr,
+    table: &Table,
+    target: Option<Type>,
+    enumeration: Option<&Arc<crate::Enumeration>>,
+) -> Result<Expr> {
+    let mut binder = Binder::new(None, None);
+    binder.enums.extend(enumeration.cloned());
+    row_expression(&mut binder, expr, table, target)
 }
 
 fn row_expression(
@@ -97,6 +116,7 @@ fn row_expression(
     table: &Table,
     target: Option<Type>,
 ) -> Result<Expr> {
+    binder.note_enums(table);
     let columns =
         table.columns.iter().map(|column| NamedValue::new(&column.name, binder.column(column.ty).into()));
     let namespace = Namespace::of_relation(table.name.clone(), columns.collect());
@@ -126,6 +146,16 @@ struct Binder<'a> {
     /// The enclosing queries, from the outermost on.
     scopes: Vec<Scope>,
     common_tables: Vec<CommonTable>,
+    /// The tables of a `WITH` that has writes, with the name, the type and the parameter of each column.
+    computed_tables: Vec<(String, Vec<(String, Type, usize)>)>,
+    steps: Vec<crate::Step>,
+    /// The number of the client's parameters, after the first pass.
+    client_parameters: Option<usize>,
+    /// The enum types of its tables and casts.
+    enums: Vec<Arc<crate::Enumeration>>,
+    /// The positions of those that the text itself names, with their databases.
+    named_types: Vec<(Span, String)>,
+    is_in_view: bool,
     tables: Vec<Arc<Table>>,
     /// The tables that the text itself names, with the positions of their names.
     named_tables: Vec<(Span, Arc<Table>)>,
@@ -146,7 +176,7 @@ struct Binder<'a> {
     has_open_wildcard: bool,
     needs_all_fields: bool,
     is_write: bool,
-    locks_rows: bool,
+
     next_id: u32,
     depth: usize,
     nodes: usize,
@@ -178,24 +208,30 @@ impl<'a> Binder<'a> {
             self.parameters.into_iter().flatten().map(|ty| if ty == UNKNOWN { TEXT } else { ty });
         BoundStatement {
             action,
+            steps: self.steps,
             parameters: parameters.collect(),
             columns,
             tables: self.tables,
-            locks_rows: self.locks_rows,
+
             needs_all_fields: self.needs_all_fields,
             has_wildcard: self.has_wildcard,
         }
     }
 
     fn statement(&mut self, statement: &ast::Statement) -> Result<BoundAction> {
-        match statement {
-            ast::Statement::Query(query) => match &*query.body {
-                ast::SetExpr::Insert(write) | ast::SetExpr::Update(write) | ast::SetExpr::Delete(write) => {
-                    self.write(write, query.with.as_ref())
-                }
-                _ => self.result_query(query),
-            },
-            write => self.write(write, None),
+        let ast::Statement::Query(query) = statement else { return self.write(statement, None) };
+        let rest;
+        let query = match query.with.as_ref().filter(|with| steps::has_writes(with)) {
+            Some(with) => {
+                self.bind_steps(with)?;
+                rest = ast::Query { with: None, ..deep_copy(query) };
+                &rest
+            }
+            None => query,
+        };
+        match steps::write_of(query) {
+            Some(write) => self.write(write, query.with.as_ref()),
+            None => self.result_query(query),
         }
     }
 

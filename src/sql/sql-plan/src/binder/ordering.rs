@@ -14,7 +14,9 @@ use super::select_list::{Item, check_width};
 use super::{Binder, INT8, UNKNOWN, fail, refuse, unsupported};
 use crate::expr::{Comparison, Expr, ExprKind};
 use crate::names::identifier;
-use crate::plan::{AggregateCall, FrameBound, FrameUnit, Limit, Plan, SetCall, SortKey, WindowCall};
+use crate::plan::{
+    AggregateCall, FrameBound, FrameUnit, Limit, Plan, RowLocking, SetCall, SortKey, WindowCall,
+};
 
 /// Which rows a query returns, in which order. Keys are positions among its items.
 #[derive(Default)]
@@ -24,6 +26,7 @@ pub(super) struct Ordering<'a> {
     offset: Option<Expr>,
     count: Option<Expr>,
     keeps_ties: bool,
+    pub locks: Vec<RowLocking>,
 }
 
 impl Ordering<'_> {
@@ -224,7 +227,10 @@ impl Binder<'_> {
         if ordering.distinct.is_some()
             || ordering.keys.iter().any(|(position, _)| needs_one_evaluation(&values[*position]))
         {
-            let kept = if sets.is_empty() { Vec::new() } else { plan.columns() };
+            let mut kept = plan.columns();
+            kept.retain(|column| {
+                !sets.is_empty() || ordering.locks.iter().any(|lock| lock.key == (*column).into())
+            });
             let mut computed: Vec<_> = kept.into_iter().map(|column| (column, column.into())).collect();
             for value in values.iter_mut().filter(|value| !reads_any(value, &sets)) {
                 let column = self.column_for(value);
@@ -236,7 +242,8 @@ impl Binder<'_> {
             .keys
             .iter()
             .map(|(position, written)| sort_key(self.comparable(values[*position].clone())?, written));
-        let keys: Vec<SortKey> = keys.collect::<Result<_>>()?;
+        let keys = keys.collect::<Result<_>>()?;
+        let keys = self.rank_keys(keys)?;
         if let Some(positions) = ordering.distinct {
             let distinct: Vec<Expr> = positions
                 .into_iter()
@@ -250,6 +257,9 @@ impl Binder<'_> {
         }
         if !keys.is_empty() {
             plan = Plan::Sort(Box::new(plan), keys);
+        }
+        if !ordering.locks.is_empty() {
+            plan = Plan::Lock(Box::new(plan), ordering.locks);
         }
         if ordering.offset.is_some() || ordering.count.is_some() {
             plan = Plan::Limit(

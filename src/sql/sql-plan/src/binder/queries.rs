@@ -1,6 +1,6 @@
 //! Whole queries: set operations, `VALUES`, and what the client gets.
 
-use photondb_sql_value::{CastContext, Kind, Result, SqlState, Type};
+use photondb_sql_value::{CastContext, Result, SqlState, Type};
 use sqlparser::ast::{self, SetExpr, SetQuantifier};
 
 use super::coercion::shared_type;
@@ -63,7 +63,7 @@ impl Binder<'_> {
 
     /// Turns `regclass` and its relatives into text, because only the statement can look up their names.
     pub(super) fn for_client(&mut self, value: Expr) -> Result<Expr> {
-        if matches!(value.ty.kind, Kind::Regclass | Kind::Regtype | Kind::Regproc | Kind::Regnamespace) {
+        if value.ty.kind.is_object_name() {
             let ty = Type { is_array: value.ty.is_array, ..TEXT };
             return self.coerce(value, ty, CastContext::Explicit);
         }
@@ -97,7 +97,7 @@ impl Binder<'_> {
             ),
             (query.for_clause.is_some(), "FOR XML, JSON or BROWSE"),
         ])?;
-        self.locks_rows |= !query.locks.is_empty();
+
         self.nested(2, |binder| {
             let (mut bound, definitions) =
                 binder.with(query.with.as_ref(), |binder| binder.ordered_body(query))?;
@@ -118,6 +118,10 @@ impl Binder<'_> {
         if let SetExpr::Select(select) = body {
             return self.select(select, Some(query));
         }
+        refuse(&[(
+            !query.locks.is_empty(),
+            "FOR UPDATE or FOR SHARE outside of the parentheses of its query",
+        )])?;
         let body = self.body(&query.body)?;
         if !super::ordering::has_order_or_limit(query) {
             return Ok(body);
@@ -141,7 +145,7 @@ impl Binder<'_> {
                 binder.set_operation(*op, *set_quantifier, sides)
             }
             SetExpr::Table(table) => unsupported(table),
-            _ => Err(photondb_sql_value::Error::unsupported("a write within WITH or a subquery")),
+            _ => Err(photondb_sql_value::Error::unsupported("a write within a subquery")),
         })
     }
 

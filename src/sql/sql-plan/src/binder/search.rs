@@ -30,6 +30,10 @@ impl Binder<'_> {
             Some((Arc::clone(&scan.table), index, scan.key()))
         });
         let Some((table, index, key)) = found else {
+            if column.ty.is(photondb_sql_value::Kind::Jsonb) {
+                let operands = vec![column, self.expr(query)?];
+                return self.operator("@@", operands);
+            }
             return Err(Error::unsupported("@@ on anything but a table's column with a text index"));
         };
         let search = Search { index, query: self.argument(query, TEXT, "@@")?, best: None };

@@ -11,7 +11,7 @@ use super::queries::BoundQuery;
 use super::scope::{Clause, Scope};
 use super::{Binder, refuse};
 use crate::expr::{Expr, ExprKind};
-use crate::plan::{Plan, SetCall};
+use crate::plan::{Plan, RowLocking, SetCall};
 
 impl Binder<'_> {
     /// Binds a `SELECT`, with the order and the limit of the query whose body it is.
@@ -30,10 +30,11 @@ impl Binder<'_> {
             (has_foreign_order, "CLUSTER, DISTRIBUTE or SORT BY"),
         ])?;
         let outer = mem::replace(&mut self.deletion_filter, DeletionFilter::new(select.selection.as_ref()));
-        let source = self.sources(None, &select.from)?;
+        let mut source = self.sources(None, &select.from)?;
         self.deletion_filter = outer;
+        let locks = super::locking::row_locks(&mut source, query.map_or(&[], |query| &query.locks))?;
         let scope = Scope::new(source.namespace, Clause::Output);
-        Ok(self.in_scope(scope, |binder| binder.clauses(source.plan, select, query))?.0)
+        Ok(self.in_scope(scope, |binder| binder.clauses(source.plan, select, query, locks))?.0)
     }
 
     pub(super) fn where_clause(&mut self, plan: Plan, condition: Option<&ast::Expr>) -> Result<Plan> {
@@ -48,6 +49,7 @@ impl Binder<'_> {
         source: Plan,
         select: &ast::Select,
         query: Option<&ast::Query>,
+        locks: Vec<RowLocking>,
     ) -> Result<BoundQuery> {
         self.define_windows(&select.named_window)?;
         let mut items = self.select_list(&select.projection)?;
@@ -56,17 +58,28 @@ impl Binder<'_> {
             select.having.as_ref().map(|condition| binder.condition(condition, "HAVING")).transpose()
         })?;
         self.scope().calls.shares_volatile = true;
-        let ordering = self.ordering(&mut items, query, select.distinct.as_ref())?;
+        let mut ordering = self.ordering(&mut items, query, select.distinct.as_ref())?;
         let groups = self.in_clause(Clause::Expanded("GROUP BY"), |binder| {
             binder.group_by(&select.group_by, &mut items)
         })?;
         let mut calls = mem::take(&mut self.scope().calls);
 
-        if groups.is_written
+        let is_grouped = groups.is_written
             || having.is_some()
             || !calls.aggregates.is_empty()
-            || !calls.groupings.is_empty()
-        {
+            || !calls.groupings.is_empty();
+        if query.is_some_and(|query| !query.locks.is_empty()) {
+            refuse(&[
+                (is_grouped, "FOR UPDATE or FOR SHARE with aggregates or GROUP BY"),
+                (!calls.windows.is_empty(), "FOR UPDATE or FOR SHARE with window functions"),
+                (
+                    !matches!(select.distinct, None | Some(ast::Distinct::All)),
+                    "FOR UPDATE or FOR SHARE with DISTINCT",
+                ),
+            ])?;
+        }
+        ordering.locks = locks;
+        if is_grouped {
             plan = expand(plan, take_sets_of(&groups.keys, &mut calls.sets));
             let outputs = items.iter_mut().map(|item| &mut item.expr).chain(&mut having).collect();
             plan = self.group(plan, groups, &mut calls, outputs)?;

@@ -16,6 +16,8 @@ use crate::parser::{Syntax, parse};
 use crate::plan::{Field, Plan, Scan};
 use crate::schema::{Table, TableKind};
 
+use crate::Expr;
+
 /// The hidden column with the whole document.
 pub(super) const DOCUMENT_COLUMN: &str = "_doc";
 
@@ -143,13 +145,26 @@ impl Binder<'_> {
                 } else {
                     let known_as = alias.map_or_else(|| name.name.clone(), |alias| identifier(&alias.name));
                     let scan = self.scan(&with_rows(&table, self.deletion_filter.rows_of(&known_as)));
-                    (named_fields(&scan), Plan::Scan(scan))
+                    let mut fields = named_fields(&scan);
+                    if table.kind == TableKind::System {
+                        let oid = Expr::literal(
+                            photondb_sql_value::Value::Int(table.oid.into()),
+                            Type::new(Kind::Oid),
+                        );
+                        fields.push(NamedValue { is_hidden: true, ..NamedValue::new("tableoid", oid) });
+                    }
+                    (fields, Plan::Scan(scan))
                 }
             }
         };
         Source::new(
             plan,
-            Relation { name: name.name, schema: name.schema, columns, ..Relation::default() },
+            Relation {
+                name: name.name,
+                schema: name.schema.and_then(|schema| Some(schema.rsplit('.').next()?.to_owned())),
+                columns,
+                ..Relation::default()
+            },
             alias,
         )
     }
@@ -165,12 +180,17 @@ impl Binder<'_> {
     }
 
     pub(super) fn table(&mut self, name: &TableName) -> Result<Arc<Table>> {
-        let found = self.schema.map(|schema| schema.table(name.schema.as_deref(), &name.name)).transpose()?;
+        let find = |schema: &dyn crate::Schema| match &name.schema {
+            Some(database) if self.is_in_view => schema.table_in_database(database, &name.name),
+            _ => schema.table(name.schema.as_deref(), &name.name),
+        };
+        let found = self.schema.map(find).transpose()?;
         let Some(table) = found.flatten() else {
             return fail(SqlState::UNDEFINED_TABLE, format!("relation \"{name}\" does not exist"));
         };
         if !self.tables.iter().any(|known| known.name == table.name && known.schema == table.schema) {
             self.tables.push(Arc::clone(&table));
+            self.note_enums(&table);
         }
         Ok(with_hidden_columns(table))
     }
@@ -199,10 +219,12 @@ impl Binder<'_> {
         let common_tables = mem::take(&mut self.common_tables);
         let session_literals = self.session_literals.take();
         let named_tables = self.named_tables.len();
+        let was_in_view = mem::replace(&mut self.is_in_view, true);
         // Positions in the text of the view would mean nothing to the client.
         let query = self.query(query).map_err(|error| Error::new(error.state(), error.message()))?;
         self.session_literals = session_literals;
         self.scopes = scopes;
+        self.is_in_view = was_in_view;
         self.common_tables = common_tables;
         self.named_tables.truncate(named_tables);
         Ok(query)

@@ -26,6 +26,9 @@ impl Target {
                 Ok(Self { name: alias.map_or_else(|| table.name.clone(), identifier), table })
             }
             TableKind::View(_) => Err(Error::unsupported("writing to a view")),
+            TableKind::Sequence | TableKind::Enum(_) => {
+                fail(SqlState::WRONG_OBJECT_TYPE, format!("\"{}\" is not a table", table.name))
+            }
             TableKind::MaterializedView => fail(
                 SqlState::WRONG_OBJECT_TYPE,
                 format!("cannot change materialized view \"{}\"", table.name),

@@ -80,6 +80,16 @@ pub fn qualified_text(
             ControlFlow::Continue(())
         });
 
+    let ControlFlow::<std::convert::Infallible>::Continue(()) =
+        ast::visit_expressions_mut(&mut query, |expr| {
+            if let Some(name) = crate::custom_type_name(expr)
+                && let Some(last) = name.0.last().and_then(ast::ObjectNamePart::as_ident)
+                && let Some((_, database)) = binder.named_types.iter().find(|(span, _)| *span == last.span)
+            {
+                *name = vec![ast::Ident::with_quote('"', database), last.clone()].into();
+            }
+            ControlFlow::Continue(())
+        });
     let literals = binder.session_literals.unwrap_or_default();
     let outcome = ast::visit_expressions_mut(&mut query, literals.visitor(environment));
     outcome.break_value().map_or_else(|| Ok(query.to_string()), Err)

@@ -219,7 +219,7 @@ impl Binder<'_> {
         }
     }
 
-    /// Converts a value for a field. The table applies defaults, except those that need the session's clock and zone.
+    /// Converts a value for a field. The table applies defaults, except those that need the session.
     pub(super) fn assign(
         &mut self,
         target: &Target,
@@ -228,7 +228,8 @@ impl Binder<'_> {
     ) -> Result<Option<Expr>> {
         let value = match (value, target.column(field)) {
             (Some(value), _) => value,
-            (None, Some(TableColumn { has_clock_default: true, default: Some(text), .. })) => {
+            (None, Some(column @ TableColumn { has_session_default: true, .. })) => {
+                let text = &column.default_in(&target.table.schema).unwrap_or_default();
                 self.without_columns("DEFAULT", |binder| binder.expr(&parse_expression(text)?))?
             }
             (None, _) => return Ok(None),

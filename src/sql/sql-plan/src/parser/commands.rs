@@ -6,26 +6,21 @@ use sqlparser::tokenizer::Token;
 
 use super::cursor::Cursor;
 use super::{copy, parse_tokens};
-use crate::command::{Command, TransactionModes};
+use crate::command::{Command, TableLockMode, TransactionModes};
 use crate::names::resolve_type;
 
 /// Statements for which there is nothing to do, as their command tags.
-const IGNORED: [&str; 6] = ["VACUUM", "ANALYZE", "ANALYSE", "CHECKPOINT", "UNLISTEN", "DISCARD PLANS"];
-const REFUSED: [&str; 18] = [
+const IGNORED: [&str; 6] = ["VACUUM", "ANALYZE", "ANALYSE", "CHECKPOINT", "REINDEX", "DISCARD PLANS"];
+const REFUSED: [&str; 13] = [
     "CALL",
     "CLUSTER",
     "COMMIT PREPARED",
     "COPY BINARY",
-    "DO",
     "IMPORT FOREIGN SCHEMA",
-    "LISTEN",
     "LOAD",
-    "LOCK",
     "MERGE",
-    "NOTIFY",
     "PREPARE TRANSACTION",
     "REASSIGN OWNED",
-    "REINDEX",
     "ROLLBACK PREPARED",
     "SECURITY LABEL",
     "SET TRANSACTION SNAPSHOT",
@@ -80,6 +75,17 @@ pub(super) fn parse(mut cursor: Cursor<'_>) -> Result<Command> {
         "move" => fetch(cursor, true)?,
         "close" => Command::Close(cursor.name_or_all()?),
         "explain" => explain(cursor)?,
+        "lock" => lock(cursor)?,
+        "listen" => Command::Listen(cursor.name()?),
+        "unlisten" if cursor.symbol(&Token::Mul) => Command::Unlisten(None),
+        "unlisten" => Command::Unlisten(Some(cursor.name()?)),
+        "notify" => {
+            let channel = cursor.name()?;
+            Command::Notify(
+                channel,
+                if cursor.symbol(&Token::Comma) { cursor.string()? } else { String::new() },
+            )
+        }
         "copy" => copy::parse(cursor)?,
         "refresh" if cursor.words("materialized view") => {
             cursor.words("concurrently");
@@ -94,6 +100,20 @@ pub(super) fn parse(mut cursor: Cursor<'_>) -> Result<Command> {
     };
     cursor.expect_end()?;
     Ok(command)
+}
+
+fn lock(cursor: &mut Cursor<'_>) -> Result<Command> {
+    cursor.words("table");
+    let tables = cursor.list(|cursor| {
+        cursor.words("only");
+        cursor.table_name()
+    })?;
+    let mut mode = TableLockMode::AccessExclusive;
+    if cursor.words("in") {
+        let found = TableLockMode::ALL.into_iter().find(|(_, words)| cursor.words(&format!("{words} mode")));
+        mode = found.ok_or_else(|| cursor.error())?.0;
+    }
+    Ok(Command::Lock(tables, mode, cursor.words("nowait")))
 }
 
 fn transaction_modes(cursor: &mut Cursor<'_>) -> Result<TransactionModes> {
@@ -158,11 +178,9 @@ fn set(cursor: &mut Cursor<'_>) -> Result<Command> {
         return Ok(Command::SetTransactionDefaults(transaction_modes(cursor)?));
     }
     if cursor.words("constraints") {
-        cursor.list(Cursor::table_name)?;
-        if cursor.words("deferred") {
-            return Err(Error::unsupported("deferring constraints"));
-        }
-        return cursor.expect("immediate").map(|()| Command::Ignored("SET CONSTRAINTS"));
+        let names = if cursor.words("all") { Vec::new() } else { cursor.list(Cursor::table_name)? };
+        let mode = cursor.one_of(&["deferred", "immediate"]).ok_or_else(|| cursor.error())?;
+        return Ok(Command::SetConstraints(names, mode == "deferred"));
     }
     let is_local = !cursor.clone().words("session authorization")
         && cursor.one_of(&["local", "session"]) == Some("local");

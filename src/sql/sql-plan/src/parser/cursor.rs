@@ -69,12 +69,17 @@ impl<'a> Cursor<'a> {
         if self.words("all") { Ok(None) } else { self.name().map(Some) }
     }
 
-    pub fn table_name(&mut self) -> Result<TableName> {
-        let first = self.name()?;
-        if self.symbol(&Token::Period) {
-            return Ok(TableName { schema: Some(first), name: self.name()? });
+    /// Reads names with dots between them.
+    pub fn name_parts(&mut self) -> Result<Vec<String>> {
+        let mut parts = vec![self.name()?];
+        while self.symbol(&Token::Period) {
+            parts.push(self.name()?);
         }
-        Ok(TableName { schema: None, name: first })
+        Ok(parts)
+    }
+
+    pub fn table_name(&mut self) -> Result<TableName> {
+        TableName::from_parts(self.name_parts()?)
     }
 
     /// Reads a name, a string, a number or `*` as text.
@@ -92,6 +97,16 @@ impl<'a> Cursor<'a> {
         };
         self.rest.split_off_first();
         Ok(value)
+    }
+
+    /// Reads a string in any kind of quotes.
+    pub fn string(&mut self) -> Result<String> {
+        match self.peek() {
+            Token::SingleQuotedString(_) | Token::EscapedStringLiteral(_) | Token::DollarQuotedString(_) => {
+                self.value()
+            }
+            _ => Err(self.error()),
+        }
     }
 
     /// Reads at least one item, with commas between them.

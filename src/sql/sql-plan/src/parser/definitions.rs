@@ -1,29 +1,21 @@
 //! Respells the definitions whose syntax `sqlparser` lacks, or refuses them.
 
-use std::collections::BTreeSet;
-
 use photondb_sql_value::{Error, Result, SqlState};
+use sqlparser::keywords::Keyword;
 use sqlparser::tokenizer::{Span, Token, TokenWithSpan};
 
 use super::cursor::Cursor;
+use super::tokens::keyword;
 
 /// Beginnings of statements, and others that mean the same here.
-const SYNONYMS: [(&str, &str); 6] = [
-    ("alter database", "ALTER SCHEMA"),
+const SYNONYMS: [(&str, &str); 5] = [
     ("alter index if exists", "ALTER TABLE IF EXISTS"),
     ("alter materialized view", "ALTER TABLE"),
     ("alter view", "ALTER TABLE"),
     ("drop index concurrently", "DROP INDEX"),
     ("create unlogged table", "CREATE TABLE"),
 ];
-const MISSING_STATEMENTS: [&str; 6] = [
-    "alter default privileges",
-    "alter extension",
-    "alter type",
-    "comment on constraint",
-    "create sequence",
-    "create type",
-];
+const MISSING_STATEMENTS: [&str; 2] = ["alter default privileges", "alter extension"];
 const MISSING_CLAUSES: [&str; 9] = [
     "alter constraint",
     "cluster on",
@@ -60,9 +52,7 @@ pub(super) fn respell(mut cursor: Cursor<'_>) -> Result<Vec<TokenWithSpan>> {
     if let Some(statement) = cursor.one_of(&MISSING_STATEMENTS) {
         return Err(Error::unsupported(statement.to_ascii_uppercase()));
     }
-    if cursor.words("alter sequence") {
-        return alter_sequence(cursor);
-    }
+
     if let Some(tokens) = in_temporary_schema(cursor)? {
         return respell(Cursor::new(cursor.source, &tokens));
     }
@@ -72,22 +62,7 @@ pub(super) fn respell(mut cursor: Cursor<'_>) -> Result<Vec<TokenWithSpan>> {
         .flat_map(|(_, start)| keywords(start))
         .chain(cursor.rest.iter().cloned())
         .collect();
-    // An identity has no sequence that could be named.
-    let is_sequence_name = |start: &usize| {
-        let mut found = Cursor::new(cursor.source, &tokens[*start..]);
-        found.words("identity")
-            && found.symbol(&Token::LParen)
-            && found.words("sequence name")
-            && found.name().is_ok()
-    };
-    let names: BTreeSet<usize> =
-        (0..tokens.len()).filter(is_sequence_name).flat_map(|start| start + 2..start + 5).collect();
-    tokens = tokens
-        .into_iter()
-        .enumerate()
-        .filter(|(position, _)| !names.contains(position))
-        .map(|(_, token)| token)
-        .collect();
+    tokens = name_sequences(Cursor::new(cursor.source, &tokens));
     let mut missing_clauses = &MISSING_CLAUSES[..];
     if let Some(start) = query_start(Cursor::new(cursor.source, &tokens)) {
         // In a query, the others are names, as in `JOIN cluster ON`.
@@ -101,8 +76,7 @@ pub(super) fn respell(mut cursor: Cursor<'_>) -> Result<Vec<TokenWithSpan>> {
     {
         return Err(Error::unsupported(clause.to_ascii_uppercase()));
     }
-    let starts =
-        ["alter table", "create table", "create materialized view", "create database", "drop database"];
+    let starts = ["alter table", "create table", "create materialized view", "drop database"];
     let Some(start) = cursor.one_of(&starts) else { return Ok(tokens) };
     cursor.one_of(&["if exists", "if not exists"]);
     cursor.words("only");
@@ -112,7 +86,11 @@ pub(super) fn respell(mut cursor: Cursor<'_>) -> Result<Vec<TokenWithSpan>> {
         "alter table" => alter_table(cursor, &mut result)?,
         "create table" => create_table(cursor, &mut result)?,
         "create materialized view" => materialized_view(cursor, &mut result),
-        _ => check_database_options(cursor)?,
+        _ => {
+            cursor.words("with");
+            cursor.optional_list(|cursor| cursor.expect("force"))?;
+            cursor.expect_end()?;
+        }
     }
     Ok(result)
 }
@@ -173,18 +151,6 @@ fn in_temporary_schema(start: Cursor<'_>) -> Result<Option<Vec<TokenWithSpan>>> 
         }
     };
     Ok(Some([verb, passed(kind, cursor), &schema, cursor.rest].concat()))
-}
-
-/// `ALTER SEQUENCE s RESTART 5` becomes `ALTER TABLE s ALTER last_value OPTIONS (restart_sequence '5')`.
-fn alter_sequence(start: Cursor<'_>) -> Result<Vec<TokenWithSpan>> {
-    let mut cursor = start;
-    cursor.words("if exists");
-    cursor.table_name()?;
-    let name = passed(start, cursor).iter().cloned();
-    let number = restart(&mut cursor)?.filter(|_| cursor.rest.is_empty());
-    let number = number.ok_or_else(|| Error::unsupported("any change of a sequence but RESTART"))?;
-    let action = keywords("ALTER last_value").chain(option("OPTIONS", "restart_sequence", None, &number));
-    Ok(keywords("ALTER TABLE").chain(name).chain(action).collect())
 }
 
 /// Reads `RESTART [[WITH] number]`. A missing number is empty.
@@ -302,18 +268,47 @@ fn materialized_view(cursor: Cursor<'_>, result: &mut Vec<TokenWithSpan>) {
     );
 }
 
-/// Accepts the options that describe what happens anyway.
-fn check_database_options(mut cursor: Cursor<'_>) -> Result<()> {
-    cursor.words("with");
-    cursor.optional_list(|cursor| cursor.expect("force"))?;
+/// `IDENTITY (SEQUENCE NAME s …)` becomes `IDENTITY (…)`, and the name goes to a `NOT NULL` of the new
+/// column, or to a further change of an old one.
+fn name_sequences(mut cursor: Cursor<'_>) -> Vec<TokenWithSpan> {
+    let mut tokens = Vec::new();
     while !cursor.rest.is_empty() {
-        let name = cursor.name()?;
-        cursor.symbol(&Token::Eq);
-        match (name.as_str(), cursor.value()?.to_ascii_lowercase().as_str()) {
-            ("encoding", "utf8" | "utf-8" | "unicode") | ("template", "template0" | "template1") => {}
-            ("lc_collate" | "lc_ctype" | "locale", "c" | "posix") => {}
-            (name, value) => return Err(Error::unsupported(format!("a database with {name} {value}"))),
+        let start = cursor;
+        let options = if cursor.words("identity") { cursor.parenthesized() } else { None };
+        let Some(mut options) = options else {
+            cursor = start;
+            tokens.extend(cursor.rest.split_off_first().cloned());
+            continue;
+        };
+        let mut name = None;
+        let mut kept = Vec::new();
+        while !options.rest.is_empty() {
+            let mut after = options;
+            match after.words("sequence name").then(|| after.table_name()) {
+                Some(Ok(found)) => (name, options) = (Some(found.name), after),
+                _ => kept.extend(options.rest.split_off_first().cloned()),
+            }
+        }
+        let column =
+            tokens.iter().rposition(|word| keyword(word) == Keyword::GENERATED).and_then(|position| {
+                let [column, verb] = tokens[..position].last_chunk()?;
+                (keyword(verb) == Keyword::ADD).then(|| column.clone())
+            });
+        tokens.extend(keywords("IDENTITY"));
+        if !kept.is_empty() {
+            tokens.extend([token(Token::LParen)].into_iter().chain(kept).chain([token(Token::RParen)]));
+        }
+        match (name, column) {
+            (Some(name), Some(column)) => {
+                tokens.extend([token(Token::Comma)].into_iter().chain(keywords("ALTER")).chain([column]));
+                tokens.extend(option("OPTIONS", "sequence_name", None, &name));
+            }
+            (Some(name), None) => {
+                let label = token(Token::make_word(&name, Some(super::embedded::QUOTE)));
+                tokens.extend(keywords("CONSTRAINT").chain([label]).chain(keywords("NOT NULL")));
+            }
+            (None, _) => {}
         }
     }
-    Ok(())
+    tokens
 }

@@ -10,7 +10,7 @@ use super::parse_expression;
 use super::script::Source;
 use super::tokens::keyword;
 
-const QUOTE: char = '`';
+pub(super) const QUOTE: char = '`';
 /// Finding the text of each takes a pass over the statement.
 const EMBEDDED_MAX: usize = 100;
 

@@ -63,7 +63,6 @@ const DEFINITIONS: &[(&[&str], &[&str])] = &[
             "DEPENDS ON EXTENSION",
             "INHERIT",
             "OF",
-            "OWNER TO",
             "SET ACCESS METHOD",
             "SET TABLESPACE",
             "SET WITHOUT CLUSTER",
@@ -82,11 +81,6 @@ const DEFINITIONS: &[(&[&str], &[&str])] = &[
         ],
     ),
     (&["ALTER INDEX"], &["SET (", "RESET ("]),
-    (
-        &["ALTER DATABASE"],
-        &["SET", "RESET", "CONNECTION LIMIT", "ALLOW_CONNECTIONS", "IS_TEMPLATE", "REFRESH COLLATION"],
-    ),
-    (&["CREATE SCHEMA"], &["CREATE", "GRANT"]),
     (
         &["CREATE"],
         &[

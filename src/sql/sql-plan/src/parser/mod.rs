@@ -11,7 +11,9 @@ mod gaps;
 mod joins;
 mod lexer;
 mod limited_dialect;
+mod objects;
 mod operands;
+pub(crate) mod procedural;
 mod script;
 mod strings;
 mod table_options;
@@ -122,6 +124,12 @@ fn syntax(source: Source<'_>, tokens: Vec<TokenWithSpan>) -> Result<Syntax> {
             None => data_syntax(source, tokens),
         };
     }
+    if let Some(statement) = objects::parse(cursor)? {
+        return Ok(Syntax::Command(Command::Object(Box::new(statement))));
+    }
+    if let Some(command) = procedural::command(cursor)? {
+        return Ok(Syntax::Command(command));
+    }
     if let Some(syntax) = administration::parse(cursor)? {
         return Ok(syntax);
     }
@@ -132,7 +140,13 @@ fn syntax(source: Source<'_>, tokens: Vec<TokenWithSpan>) -> Result<Syntax> {
     if let Some(object) =
         cursor.one_of(MISSING_OBJECTS).filter(|_| matches!(verb, "create" | "alter" | "drop"))
     {
-        return Err(Error::unsupported(format!("{verb} {object}").to_ascii_uppercase()));
+        let error = Error::unsupported(format!("{verb} {object}").to_ascii_uppercase());
+        return Err(match object {
+            "trigger" | "rule" => error.with_hint("Use a default, a check, or a write hook of ReQL."),
+            "domain" => error.with_hint("Use its base type with a CHECK constraint."),
+            "procedure" => error.with_hint("Run its body with DO."),
+            _ => error,
+        });
     }
     let (tokens, table_type) = table_options::respell(Cursor::new(source, &tokens))?;
     let tokens = definitions::respell(Cursor::new(source, &tokens))?;

@@ -2,7 +2,7 @@
 
 use photondb_sql_value::Result;
 use sqlparser::keywords::Keyword;
-use sqlparser::tokenizer::{Token, TokenWithSpan, Word};
+use sqlparser::tokenizer::{Span, Token, TokenWithSpan, Word};
 
 use super::cursor::Cursor;
 use super::script::Source;
@@ -65,9 +65,11 @@ fn respell(tokens: &mut Vec<TokenWithSpan>, mut next: TokenWithSpan) {
             name.keyword = Keyword::NoKeyword
         }
         (Keyword::UPDATE, _) if remove_last(tokens, &[Keyword::FOR, Keyword::NO, Keyword::KEY]) => {
-            tokens.push(word("FOR"))
+            return tokens.extend([word("FOR"), word("UPDATE"), word("OF"), weaker_lock(span)]);
         }
-        (Keyword::SHARE, _) if remove_last(tokens, &[Keyword::FOR, Keyword::KEY]) => tokens.push(word("FOR")),
+        (Keyword::SHARE, _) if remove_last(tokens, &[Keyword::FOR, Keyword::KEY]) => {
+            return tokens.extend([word("FOR"), word("SHARE"), word("OF"), weaker_lock(span)]);
+        }
         // `(record).*` becomes a field with this name.
         (_, Token::Mul)
             if tokens.iter().rev().take(2).map(|last| &last.token).eq(&[Token::Period, Token::RParen]) =>
@@ -89,6 +91,14 @@ fn respell(tokens: &mut Vec<TokenWithSpan>, mut next: TokenWithSpan) {
         }
         (Keyword::ASYMMETRIC, _) if tokens.last().map(keyword) == Some(Keyword::BETWEEN) => return,
         (Keyword::ANY | Keyword::SOME | Keyword::ALL, _) => {
+            // `OPERATOR(pg_catalog.=) ANY` becomes `= ANY`.
+            if let [.., start, _, _, period, operator, end] = &tokens[..]
+                && (keyword(start), &period.token, &end.token)
+                    == (Keyword::OPERATOR, &Token::Period, &Token::RParen)
+            {
+                let operator = operator.clone();
+                tokens.splice(tokens.len() - 6.., [operator]);
+            }
             let operators: [(&[Keyword], Token); 4] = [
                 (&[Keyword::NOT, Keyword::LIKE], Token::ExclamationMarkDoubleTilde),
                 (&[Keyword::NOT, Keyword::ILIKE], Token::ExclamationMarkDoubleTildeAsterisk),
@@ -108,6 +118,11 @@ fn respell(tokens: &mut Vec<TokenWithSpan>, mut next: TokenWithSpan) {
         _ => {}
     }
     tokens.push(next);
+}
+
+/// Stands for `NO KEY` and `KEY`, as the first name after `FOR UPDATE OF` and `FOR SHARE OF`.
+fn weaker_lock(span: Span) -> TokenWithSpan {
+    TokenWithSpan::new(Token::make_word("key", Some(super::embedded::QUOTE)), span)
 }
 
 /// Puts a final `t.*` in parentheses, without which it cannot be an operand in a select list.
@@ -188,9 +203,16 @@ pub(super) fn for_data_statement(mut tokens: Vec<TokenWithSpan>) -> Vec<TokenWit
                 let words = [Token::make_keyword("SELECT"), Token::Mul, Token::make_keyword("FROM")];
                 result.extend(words.map(|token| TokenWithSpan::new(token, next.span)));
             }
-            // `FOR UPDATE OF a, b` locks nothing that `FOR UPDATE` would not.
+            // The tables of `FOR UPDATE OF a, b` become the parts of one name.
             Keyword::OF if matches!(previous, Some(Keyword::UPDATE | Keyword::SHARE)) => {
-                while rest.next().is_some() && rest.next_if(|token| token.token == Token::Comma).is_some() {}
+                result.push(next);
+                result.extend(rest.next());
+                while let Some(separator) =
+                    rest.next_if(|token| token.token == Token::Comma || keyword(token) == Keyword::OF)
+                {
+                    result.push(TokenWithSpan::new(Token::Period, separator.span));
+                    result.extend(rest.next());
+                }
             }
             // `GROUP BY ALL keys` is the default.
             Keyword::ALL if result.iter().rev().take(2).map(keyword).eq([Keyword::BY, Keyword::GROUP]) => {}

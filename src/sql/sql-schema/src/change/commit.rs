@@ -17,15 +17,15 @@ use photondb_datum::{Datum, Text};
 use photondb_exec::DeclarationTarget;
 use photondb_reql::ErrorKind;
 use photondb_sql_value::{Error, Result};
-use photondb_table::{ColumnDefault, DeclarationLayout, RefusedRow, RowError, TableError};
+use photondb_table::{ColumnDefault, DeclarationLayout, Declarations, RefusedRow, RowError, TableError};
 
 use super::Change;
 use super::copy::{fill, now_seconds};
-use super::open_work::{commit_open_work, freeze};
+use super::locking::{freeze, has_open_writes, lock_affected};
 use crate::describe::{describe_with_columns, table_oid};
 use crate::draft::{Content, Draft, Step};
-use crate::errors::{catalog_error, reql_error, table_error};
-use crate::host::Host;
+use crate::errors::{catalog_error, conflict, reql_error, table_error};
+use crate::host::{Host, OpenWork};
 use crate::violations::Violations;
 
 /// Interval at which the builds of indexes are checked.
@@ -68,17 +68,19 @@ impl Change<'_> {
     /// Stores the change, and returns how many documents were written.
     pub fn commit(mut self) -> Result<u64> {
         self.drafts.values_mut().filter(|draft| draft.is_requested).for_each(Draft::record_version);
+        if self.host.open_work().is_some() {
+            self.copy_where_needed();
+        }
         self.follow_deleted_rows()?;
         let verified = self.prepare()?;
         self.check_rules()?;
-        if let Some(work) = self.host.open_work()
-            && self.is_temporary()
-        {
-            return self.defer(work);
+        if self.host.open_work().is_some() && self.changes_nothing()? {
+            return Ok(0);
         }
+        self.lock_tables()?;
         let locks = self.lock_shapes()?;
         if self.drafts.values().any(Draft::is_staged) {
-            return match self.freeze_in_place(verified)? {
+            return match self.freeze_in_place()? {
                 Some(_pause) => self.commit_in_place(verified, &locks).map(|()| 0),
                 None => self.commit_staged(),
             };
@@ -91,12 +93,10 @@ impl Change<'_> {
         if let Some(old) = verified.and_then(|id| self.state.table_by_id(id)) {
             return self.commit_verified(old);
         }
-        if self.host.open_work().is_some() && self.changes_nothing()? {
-            return Ok(());
-        }
+
         let commands = self.commands()?;
         if !commands.is_empty() {
-            let _publication = commit_open_work(self.host, &commands)?;
+            lock_affected(self.host, &commands)?;
             self.host
                 .catalog()
                 .edit_as(self.host.principal())
@@ -109,26 +109,24 @@ impl Change<'_> {
     /// Stores a change for which the documents of one table are verified in place.
     fn commit_verified(mut self, old: &Arc<Table>) -> Result<()> {
         let host = self.host;
-        let whole = self.commands()?;
-        let pause = self.verify_open_work(old, &whole)?;
-        // The transaction is committed now, so it is too late to cancel.
-        let cancel = if pause.is_some() { Cancel::default() } else { Cancel::current().unwrap_or_default() };
+        lock_affected(host, &self.commands()?)?;
         let mut draft = self.drafts.remove(&old.id).ok_or_else(|| Error::internal("a draft is missing"))?;
         let definition = draft.definition()?;
         let added: Vec<Text> = added_indexes(old, &definition).map(|index| index.name.clone()).collect();
         let mut commands = self.commands()?;
         commands.extend(index_drops(old, &definition));
         commands.extend(draft.settings_command());
-        let mut publication = Ok(None);
-        let complete = || {
-            wait_for_indexes(host, old.id, &added)?;
-            publication = commit_open_work(host, &whole).map(Some);
-            if publication.is_ok() { Ok(commands) } else { Err(CatalogError::Overtaken) }
+        let mut failure = None;
+        let verify = |proposed: &Declarations| match host.open_work() {
+            None => host.catalog().tables().verify_proposal(old.id, proposed),
+            Some(work) => verify_with_open_rows(host, work, old.id, &added, proposed).map_err(|error| {
+                failure = Some(error);
+                TableError::Cancelled
+            }),
         };
-        let declared =
-            cancel.scope(|| host.catalog().edit_as(host.principal()).declare(old, definition, complete));
-        drop(publication?);
-        declared.map_err(|error| draft.verification_error(error))
+        let complete = || wait_for_indexes(host, old.id, &added).map(|()| commands);
+        let declared = host.catalog().edit_as(host.principal()).declare(old, definition, verify, complete);
+        declared.map_err(|error| failure.unwrap_or_else(|| draft.verification_error(error)))
     }
 
     /// Checks the permissions for all drafts, and returns the one whose documents have to be verified in place.
@@ -202,10 +200,10 @@ impl Change<'_> {
         let commands = self.commands()?;
         // Rules may have been set while the tables were copied.
         self.check_rules()?;
-        let publication = commit_open_work(self.host, &commands)?;
+        lock_affected(self.host, &commands)?;
         let published = std::mem::take(&mut staging.tables);
         let result = catalog.edit_as(self.host.principal()).execute_all(commands);
-        drop(publication);
+
         // A command can take effect and still report an error.
         let state = catalog.state();
         let is_hidden = |id: &TableId| {
@@ -479,6 +477,26 @@ fn index_drops(old: &Table, definition: &Definition) -> Vec<Command> {
         .filter(|name| old.declarations().unique_keys.iter().all(|key| key.name != *name))
         .map(|name| Command::DropIndex { table: old.id, name })
         .collect()
+}
+
+/// Verifies a proposal on the rows that a transaction sees, once its indexes have the stored ones.
+fn verify_with_open_rows(
+    host: &dyn Host,
+    work: &dyn OpenWork,
+    table: TableId,
+    indexes: &[Text],
+    proposed: &Declarations,
+) -> Result<Option<RefusedRow>> {
+    match wait_for_indexes(host, table, indexes) {
+        // The transaction may have removed the duplicates. The next attempt copies the table.
+        Err(CatalogError::Violated(_)) if has_open_writes(host, table) => return Err(conflict()),
+        Err(CatalogError::Violated(row)) => return Ok(Some(row)),
+        built => built.map_err(catalog_error)?,
+    }
+    match work.refresh()? {
+        None => work.fork().verify_proposal(table, proposed).map_err(table_error),
+        refused => Ok(refused),
+    }
 }
 
 /// Waits until the catalog knows that some indexes are ready.

@@ -11,7 +11,7 @@ use crate::dependents::dependent_views;
 use crate::draft::{Step, check_reference_types};
 use crate::lookup::RelationKind;
 
-fn described(table: &Table) -> String {
+pub(super) fn described(table: &Table) -> String {
     format!("{} {}", RelationKind::from_table(table).name(), table.name)
 }
 
@@ -49,6 +49,8 @@ impl Change<'_> {
                 }
             }
             self.drop_references(&table, &described(&table), cascades, |_| true)?;
+            self.drop_sequences_of(&table, None, cascades)?;
+            self.drop_uses_of_type(&table, cascades)?;
         }
         Ok(())
     }

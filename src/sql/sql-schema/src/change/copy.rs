@@ -123,6 +123,9 @@ fn copy(draft: &Draft<'_>, old: &Table, writer: &mut Writer<'_>) -> Result<()> {
         let has_more = stream.next_batch(Budget::default(), &mut documents).map_err(table_error)?;
         for original in documents.iter().filter_map(Datum::as_object) {
             let mut document = original.clone().into_builder();
+            for name in old.leftovers().iter().filter(|_| draft.host.open_work().is_some()) {
+                document.remove(name);
+            }
             if is_key_obsolete {
                 document.remove(&old.primary_key);
             }

@@ -14,7 +14,7 @@ use photondb_table::{ColumnDefault, ColumnType, ComputedFields, Declarations, Wr
 
 use super::Change;
 use super::commit::added_indexes;
-use super::open_work::{commit_open_work, freeze};
+use super::locking::{freeze, has_open_writes};
 use crate::draft::{Content, Draft, Step};
 use crate::errors::{catalog_error, table_error};
 
@@ -35,7 +35,7 @@ impl<'a> Change<'a> {
     }
 
     /// Holds back the writes of the changed tables, if all of them can be changed in place.
-    pub(super) fn freeze_in_place(&mut self, verified: Option<TableId>) -> Result<Option<WritePause>> {
+    pub(super) fn freeze_in_place(&mut self) -> Result<Option<WritePause>> {
         let mut tables = Vec::new();
         for draft in self.drafts.values_mut().filter(|draft| draft.is_staged()) {
             if !draft.can_change_in_place()? {
@@ -43,10 +43,7 @@ impl<'a> Change<'a> {
             }
             tables.push(draft.id);
         }
-        // Rows of the open transaction could only be verified after their commit.
-        if verified.is_some() && self.has_open_writes(&tables) {
-            return Ok(None);
-        }
+
         for table in tables.iter().filter_map(|id| self.state.table_by_id(*id)) {
             self.check_replaceable(table)?;
         }
@@ -64,10 +61,6 @@ impl<'a> Change<'a> {
             }
         }
         Ok(Some(pause))
-    }
-
-    fn has_open_writes(&self, tables: &[TableId]) -> bool {
-        self.host.open_work().is_some_and(|work| tables.iter().any(|table| work.fork().has_written(*table)))
     }
 
     /// Stores the change, while its tables are frozen.
@@ -91,18 +84,13 @@ impl<'a> Change<'a> {
             self.revisions.push(Command::ReviseTable(draft.id, Box::new(draft.revision()?)));
             steps.insert(draft.id, std::mem::replace(&mut draft.content, Content::Unchanged));
         }
-        let mut cancel = Cancel::current().unwrap_or_default();
-        if self.has_open_writes(&Vec::from_iter(steps.keys().copied())) {
-            drop(commit_open_work(self.host, &self.commands()?)?);
-            // The transaction is committed now, so it is too late to cancel.
-            cancel = Cancel::default();
-        }
+
         for (id, content) in steps {
             let (Some(draft), Some(lock)) = (self.drafts.get_mut(&id), locks.get(&id)) else {
                 return Err(Error::internal("a changed table is not locked"));
             };
             draft.content = content;
-            cancel.scope(|| draft.write_added_fields(lock))?;
+            draft.write_added_fields(lock)?;
         }
         // Rules may have been set meanwhile.
         self.check_rules()?;
@@ -141,6 +129,13 @@ impl Draft<'_> {
     fn can_change_in_place(&mut self) -> Result<bool> {
         let (Content::Copy(steps), Some(old)) = (&self.content, self.old.clone()) else { return Ok(false) };
         let converts = steps.iter().any(|step| matches!(step, Step::Compute(..) | Step::Convert(..)));
+        let is_computed = |step: &Step| match step {
+            Step::Complete(.., default) => is_volatile(default),
+            other => matches!(other, Step::Number(_)),
+        };
+        if steps.iter().any(is_computed) && has_open_writes(self.host, old.id) {
+            return Ok(false);
+        }
         if converts || self.needs_copy || !self.state.allows_reshaping() {
             return Ok(false);
         }
@@ -173,7 +168,10 @@ impl Draft<'_> {
             Step::Rename(name, _) | Step::Remove(name) => Some(name.clone()),
             _ => None,
         };
-        let leftovers = self.steps().iter().filter_map(former).collect();
+        // Those of a transaction's earlier statements stay until its commit.
+        let earlier =
+            self.old.iter().filter(|_| self.host.open_work().is_some()).flat_map(|old| old.leftovers());
+        let leftovers = earlier.cloned().chain(self.steps().iter().filter_map(former)).collect();
         let mut indexes = Vec::new();
         if let Some(old) = self.old.clone().filter(|_| self.renames_column()) {
             indexes.extend(added_indexes(&old, &self.definition()?).cloned());
@@ -196,8 +194,14 @@ impl Draft<'_> {
             values.collect::<Result<Vec<_>>>().map_err(|error| failure = Some(error)).ok()
         };
         let computed = is_computed.then_some(&mut compute as ComputedFields<'_>);
-        let written = self.host.catalog().tables().reshape(self.id, reshaping, computed);
+        let mut written = self.host.catalog().tables().reshape(self.id, reshaping.clone(), computed);
         drop(generators);
+        if let (Ok(None), Some(work)) = (&written, self.host.open_work()) {
+            written = match work.refresh()? {
+                None => work.fork().reshape(self.id, reshaping),
+                refused => Ok(refused),
+            };
+        }
         match (failure, written.map_err(table_error)) {
             (Some(error), _) | (None, Err(error)) => Err(error),
             (None, Ok(Some(refusal))) => Err(self.violation(&refusal)),

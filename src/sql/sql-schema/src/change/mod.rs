@@ -4,26 +4,27 @@ mod commit;
 mod consequences;
 mod copy;
 mod deleted_rows;
+mod enums;
 mod in_place;
-mod open_work;
+mod locking;
 mod rules;
-mod temporary;
+mod sequences;
 mod view_rows;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use photondb_base::TableId;
+use photondb_base::{DatabaseId, TableId};
 use photondb_catalog::{Command, NameKind, Permission, State, Table, check_name};
 use photondb_sql_plan::TableName;
 use photondb_sql_value::Result;
 
-pub use self::temporary::TemporaryChange;
 pub use self::view_rows::ViewRows;
 use crate::draft::Draft;
 use crate::errors::catalog_error;
 use crate::host::Host;
 use crate::lookup::{Lookup, skippable};
+use crate::notes::{ColumnNote, Notes};
 
 /// The changes of a statement, relative to one state of the metadata.
 pub(crate) struct Change<'a> {
@@ -36,6 +37,8 @@ pub(crate) struct Change<'a> {
     revisions: Vec<Command>,
     /// Further commands, which are executed last.
     pub commands: Vec<Command>,
+    /// Whether an earlier attempt has failed, perhaps because of stored rows that the transaction has replaced.
+    pub prefers_copies: bool,
 }
 
 impl<'a> Change<'a> {
@@ -47,6 +50,7 @@ impl<'a> Change<'a> {
             dropped: Vec::new(),
             revisions: Vec::new(),
             commands: Vec::new(),
+            prefers_copies: false,
         }
     }
 
@@ -61,6 +65,9 @@ impl<'a> Change<'a> {
         check_name(NameKind::Table, &name.name).map_err(catalog_error)?;
         let is_unused =
             skippable(self.host, if_not_exists, self.lookup().check_unused(&database, &name.name))?;
+        if is_unused.is_some() {
+            self.host.lock_name(Some(database.id), &name.name)?;
+        }
         let draft = is_unused.map(|()| Draft::new(self.host, self.state, &database, &name.name));
         Ok(draft.map(|draft| self.drafts.entry(draft.id).or_insert(draft)))
     }
@@ -85,6 +92,27 @@ impl<'a> Change<'a> {
         let ids =
             table.declared.iter().flat_map(|declared| &declared.referrers).map(|referrer| referrer.table);
         ids.filter(|id| !self.is_dropped(*id)).filter_map(|id| self.state.table_by_id(id)).collect()
+    }
+
+    /// The columns of some databases whose notes pass a test. Only notes with one of the fields can.
+    fn columns_with(
+        &self,
+        databases: impl Iterator<Item = DatabaseId>,
+        fields: &[&str],
+        test: impl Fn(&ColumnNote) -> bool,
+    ) -> Vec<(&'a Arc<Table>, String)> {
+        let mut found = Vec::new();
+        for table in databases.flat_map(|database| self.state.tables_of(database)) {
+            let notes = match self.drafts.get(&table.id) {
+                Some(draft) => draft.notes.columns.clone(),
+                None if Notes::has_column_field(table, fields) && !self.is_dropped(table.id) => {
+                    Notes::read(table).columns
+                }
+                None => continue,
+            };
+            found.extend(notes.into_iter().filter(|(_, note)| test(note)).map(|(name, _)| (table, name)));
+        }
+        found
     }
 
     fn is_dropped(&self, id: TableId) -> bool {

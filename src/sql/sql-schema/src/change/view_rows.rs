@@ -17,19 +17,12 @@ use crate::host::OpenWork;
 use crate::notes::Notes;
 use crate::violations::Violations;
 
-/// The result of a materialized view's query. A replay stores the same rows.
+/// The result of a materialized view's query.
 pub struct ViewRows {
     batches: Vec<Vec<Datum>>,
-    /// The view may be replaced by another one with its name before a replay.
-    query: Option<String>,
 }
 
 impl ViewRows {
-    /// Their memory.
-    pub fn size_bytes(&self) -> usize {
-        self.batches.iter().map(|batch| batch_bytes(batch)).sum()
-    }
-
     /// Writes them to the emptied view.
     pub fn insert(
         &self,
@@ -40,9 +33,7 @@ impl ViewRows {
     ) -> Result<()> {
         let view = state.table_by_id(id).ok_or_else(conflict)?;
         let notes = &Notes::read(view);
-        if notes.view.as_ref().map(|note| &note.query) != self.query.as_ref() {
-            return Err(conflict());
-        }
+
         for batch in &self.batches {
             environment.check_cancelled()?;
             let write = WriteOp { durability: None, ..insertion(id, batch.clone(), environment) };
@@ -86,21 +77,21 @@ impl Change<'_> {
             Err(error) if error.state() == SqlState::OUT_OF_MEMORY => return Ok(false),
             result => result?,
         };
-        let query = draft.notes.view.as_ref().map(|note| note.query.clone());
-        // The denials and the scales of decimals must precede the rows, so they are stored at once.
+
+        // The denials and the scales of decimals precede the rows.
         let mut commands = draft.denials()?;
         draft.content = Content::Unchanged;
         if !self.changes_nothing()? {
             commands.extend(self.commands()?);
         }
         if !commands.is_empty() {
+            super::locking::lock_affected(self.host, &commands)?;
             self.host
                 .catalog()
                 .edit_as(self.host.principal())
                 .execute_all(commands)
                 .map_err(catalog_error)?;
-            work.refresh()?;
         }
-        work.replace_rows(view, ViewRows { batches, query })
+        work.replace_rows(view, ViewRows { batches })
     }
 }

@@ -363,7 +363,7 @@ impl<'a> Compiler<'a> {
         // The column checks the length of a value that is assigned to it.
         let is_unlimited = to.modifier < 0 || context == CastContext::Assignment;
         let keeps_text = matches!(to.kind, Kind::Text | Kind::Varchar)
-            && (from.kind.is_string() || from.kind == Kind::Uuid);
+            && (from.kind.is_string() || matches!(from.kind, Kind::Uuid | Kind::Enum));
         if from.is_array == to.is_array && (keeps_text && is_unlimited || from.without_modifier() == to) {
             return self.term(operand);
         }

@@ -246,7 +246,10 @@ fn lookup<'a>(side: &'a Plan, condition: &'a Expr) -> Option<(&'a Scan, &'a Expr
         return None;
     };
     let (key, _) = scan.columns.iter().find(|(_, field)| *field == Field::Column(position))?;
-    if key.ty.is_array || !(key.ty.kind.is_integer() || key.ty.kind.is_string() || key.ty.kind == Kind::Uuid)
+    if key.ty.is_array
+        || !(key.ty.kind.is_integer()
+            || key.ty.kind.is_string()
+            || matches!(key.ty.kind, Kind::Uuid | Kind::Enum))
     {
         return None;
     }

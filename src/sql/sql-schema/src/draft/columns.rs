@@ -3,7 +3,7 @@
 use photondb_datum::Text;
 use photondb_sql_plan::ast::{self, ColumnOption, SequenceOptions, TableConstraint};
 use photondb_sql_plan::{
-    COLUMNS_MAX, Expr, ExprKind, Table, TableColumn, bind_row_expression, identifier, parse_expression,
+    COLUMNS_MAX, Expr, ExprKind, Table, TableColumn, bind_with_enums, identifier, parse_expression,
     resolve_type_in, with_absolute_times,
 };
 use photondb_sql_value::{Error, Kind, Result, SqlState, Type, Value, stored};
@@ -49,6 +49,23 @@ impl Draft<'_> {
             ));
         }
         self.table.columns.push(TableColumn { name: name.to_owned(), ty, ..TableColumn::default() });
+        self.note_enum(name, ty)
+    }
+
+    /// Gives a column the labels of its new type, if that has any.
+    fn note_enum(&mut self, name: &str, ty: Type) -> Result<()> {
+        let find = |oid| {
+            crate::enums::with_oid(&self.state, self.database, oid).ok_or_else(|| {
+                Error::new(
+                    SqlState::UNDEFINED_OBJECT,
+                    format!("the type of column \"{name}\" does not exist"),
+                )
+            })
+        };
+        let note = ty.enum_oid().map(find).transpose()?.map(|(_, note)| note);
+        let position = self.position(name)?;
+        self.table.columns[position].enumeration = note.as_ref().map(|note| note.describe());
+        self.notes.column(name).enumeration = note;
         Ok(())
     }
 
@@ -77,6 +94,9 @@ impl Draft<'_> {
         self.add_field(name, ty)?;
         self.declare(name)?.default = serial.map(|_| ColumnDefault::Identity { start: 1 });
         self.set_required(name, serial.is_some())?;
+        if serial.is_some() {
+            self.name_sequence(name, None)?;
+        }
         let mut constraints = Vec::new();
         let has_option = |wanted| definition.options.iter().any(|option| option.option == wanted);
         for option in &definition.options {
@@ -87,6 +107,13 @@ impl Draft<'_> {
                     return conflict("conflicting NULL/NOT NULL declarations");
                 }
                 ColumnOption::Null => {}
+                // The parser has put the `SEQUENCE NAME` of an identity here.
+                ColumnOption::NotNull
+                    if let Some(label) =
+                        option.name.as_ref().filter(|label| label.quote_style == Some('`')) =>
+                {
+                    self.name_sequence(name, Some(&label.value))?
+                }
                 ColumnOption::NotNull => self.set_required(name, true)?,
                 ColumnOption::Default(_) | ColumnOption::Generated { .. }
                     if self.declare(name)?.default.is_some() =>
@@ -137,19 +164,27 @@ impl Draft<'_> {
             ));
         }
         self.declare(name)?.default = None;
-        self.notes.column(name).default = None;
+        let note = self.notes.column(name);
+        (note.default, note.sequence_name, note.used_sequences) = (None, None, Vec::new());
         let Some(default) = default else { return Ok(None) };
+        let (sql, sequences) = self.with_sequences(default)?;
+        if !sequences.is_empty() {
+            return self.set_drawn_default(name, sql, sequences).map(Some);
+        }
+        let enumeration = self.table.columns[self.position(name)?].enumeration.clone();
         let ty = self.table.columns[self.position(name)?].ty;
         let absolute = with_absolute_times(default, ty, self.host.environment());
         let default = absolute.as_ref().unwrap_or(default);
-        let bound = bind_row_expression(default, &Table::default(), Some(ty)).map_err(|error| match error
-            .state()
-        {
-            SqlState::UNDEFINED_COLUMN => Error::unsupported("a column reference in DEFAULT"),
-            _ => error,
-        })?;
+        let bound =
+            bind_with_enums(default, &Table::default(), Some(ty), enumeration.as_ref()).map_err(|error| {
+                match error.state() {
+                    SqlState::UNDEFINED_COLUMN => Error::unsupported("a column reference in DEFAULT"),
+                    _ => error,
+                }
+            })?;
         let mut compiler = Compiler::new(self.host, "DEFAULT", &[]);
-        let compiled = match compiler.constant(&bound)? {
+        let constant = compiler.constant(&bound)?;
+        let compiled = match constant.clone() {
             Some(Value::Null) => return Ok(None),
             Some(value) => {
                 let value = stored::to_datum(&value, ty)?;
@@ -161,6 +196,15 @@ impl Draft<'_> {
             },
         };
         let sql = match default {
+            // Without the name of the type, which can change.
+            _ if let Some(value) = constant.filter(|_| ty.kind == Kind::Enum) => {
+                photondb_sql_functions::quote_literal(&photondb_sql_value::to_text(
+                    &value,
+                    ty,
+                    self.host.environment(),
+                )?)
+                .to_string()
+            }
             ast::Expr::Value(literal)
                 if matches!(literal.value, ast::Value::SingleQuotedString(_)) && ty.kind != Kind::Bpchar =>
             {
@@ -196,7 +240,7 @@ impl Draft<'_> {
         column.default = Some(ColumnDefault::Identity { start });
         self.notes.column(name).identity =
             Some(IdentityNote { is_always: kind == ast::GeneratedAs::Always, start });
-        Ok(())
+        self.name_sequence(name, None)
     }
 
     /// Lets an identity continue with a number, or else with its first one.
@@ -220,28 +264,37 @@ impl Draft<'_> {
     pub fn set_type(&mut self, name: &str, ty: Type, using: Option<&ast::Expr>) -> Result<()> {
         let position = self.position(name)?;
         let old = self.table.columns[position].clone();
+        self.note_enum(name, ty)?;
         if old.is_inferred && using.is_none() {
             self.rewrite(Some(Step::Convert(name.into(), ty)));
         } else if using.is_some() || !is_widening(old.ty, ty) {
             let own = ast::Expr::Identifier(column_ident(name));
             let before = Table { columns: self.old_columns.clone(), ..self.table.clone() };
-            let value =
-                bind_row_expression(using.unwrap_or(&own), &before, Some(ty)).map_err(|error| match error
-                    .state()
-                {
-                    SqlState::DATATYPE_MISMATCH => Error::new(
-                        error.state(),
-                        format!("column \"{name}\" cannot be cast automatically to type {ty}"),
-                    )
-                    .with_hint(format!("Add USING {own}::{ty}.")),
-                    _ => error,
-                })?;
+            let value = bind_with_enums(
+                using.unwrap_or(&own),
+                &before,
+                Some(ty),
+                self.table.columns[position].enumeration.as_ref(),
+            )
+            .map_err(|error| match error.state() {
+                SqlState::DATATYPE_MISMATCH => Error::new(
+                    error.state(),
+                    format!("column \"{name}\" cannot be cast automatically to type {ty}"),
+                )
+                .with_hint(format!("Add USING {own}::{ty}.")),
+                _ => error,
+            })?;
             self.rewrite(Some(Step::Compute(name.into(), ty, value)));
         }
         self.table.columns[position].ty = ty;
         let column = self.declare(name)?.clone();
-        if let Some(default) = self.notes.default_text(&column).map(parse_expression).transpose()? {
-            self.set_default(name, Some(&default))?;
+        if let Some(text) = self.notes.default_text(&column).map(str::to_owned) {
+            match self.notes.column(name).used_sequences.clone() {
+                sequences if sequences.is_empty() => {
+                    _ = self.set_default(name, Some(&parse_expression(&text)?))?
+                }
+                sequences => _ = self.set_drawn_default(name, text, sequences)?,
+            }
         }
         self.recompile_checks(name, name)?;
         self.recompile_indexes(name, name)
@@ -251,6 +304,9 @@ impl Draft<'_> {
         let position = self.position(old)?;
         self.check_new_column(new)?;
         self.check_unused_by_reql(old)?;
+        self.keep_sequence_names();
+        let comment = self.notes.comments.remove(&format!("sequence {old}"));
+        self.notes.comments.extend(comment.map(|comment| (format!("sequence {new}"), comment)));
         new.clone_into(&mut self.table.columns[position].name);
         let declarations = &mut self.declarations;
         let mut names: Vec<&mut Text> = vec![&mut self.primary_key];

@@ -5,7 +5,7 @@ use photondb_datum::Text;
 use photondb_sql_plan::ast::{self, TableConstraint};
 use photondb_sql_plan::{bind_row_expression, identifier, parse_expression, table_name};
 use photondb_sql_value::{Error, Kind, Result, SqlState, Type, common_type};
-use photondb_table::{Check, Declarations, ForeignKey, ReferentialAction};
+use photondb_table::{Check, Declarations, Deferral, ForeignKey, ReferentialAction};
 
 use super::{Draft, column_ident, mentions, normalized, repeated_column, with_renamed_column};
 use crate::compile::Compiler;
@@ -218,10 +218,21 @@ impl Draft<'_> {
     }
 
     fn add_foreign_key(&mut self, key: &ast::ForeignKeyConstraint) -> Result<()> {
-        // Without `SET CONSTRAINTS`, a foreign key that could be deferred never is.
-        check_immediate(
-            key.characteristics.map(|given| ast::ConstraintCharacteristics { deferrable: None, ..given }),
-        )?;
+        let given = key.characteristics.unwrap_or_default();
+        check_immediate(Some(ast::ConstraintCharacteristics { deferrable: None, initially: None, ..given }))?;
+        let is_initial = given.initially == Some(ast::DeferrableInitial::Deferred);
+        if is_initial && given.deferrable == Some(false) {
+            return Err(Error::new(
+                SqlState::SYNTAX_ERROR,
+                "a constraint that is INITIALLY DEFERRED must be DEFERRABLE",
+            ));
+        }
+        let restricts =
+            [key.on_delete, key.on_update].map(|action| action == Some(ast::ReferentialAction::Restrict));
+        let deferral =
+            Deferral { is_initial, restricts_delete: restricts[0], restricts_update: restricts[1] };
+        let deferral = Some(deferral)
+            .filter(|_| is_initial || given.deferrable == Some(true) && self.state.allows_sql_objects());
         let columns = self.columns(&key.columns)?;
         if columns.len() > 1
             && key.match_kind.is_some_and(|kind| kind != ast::ConstraintReferenceMatchKind::Simple)
@@ -258,6 +269,7 @@ impl Draft<'_> {
         let (references, columns) = referenced.referenced_key(&key.referred_columns, &columns)?;
         let [on_delete, on_update] = [action(key.on_delete)?, action(key.on_update)?];
         let declared = ForeignKey {
+            deferral,
             name: name.as_str().into(),
             columns,
             table: referenced.id,
@@ -267,8 +279,6 @@ impl Draft<'_> {
         };
         check_reference_types(&declared, &self.declarations, &referenced.declarations)?;
         self.declarations.foreign_keys.push(declared);
-        let restricts =
-            [key.on_delete, key.on_update].map(|action| action == Some(ast::ReferentialAction::Restrict));
         self.notes.foreign_keys.insert(name, restricts);
         Ok(())
     }
@@ -316,6 +326,7 @@ impl Draft<'_> {
     pub fn rename_constraint(&mut self, old: &str, new: &str) -> Result<()> {
         let constraint = self.existing_constraint(old)?;
         self.check_constraint_name(new)?;
+        self.notes.move_comment(old, new);
         match constraint {
             Constraint::Primary | Constraint::Unique(_) => self.rename_index(old, new)?,
             Constraint::Check(position) => {
@@ -344,9 +355,10 @@ fn check_immediate(characteristics: Option<ast::ConstraintCharacteristics>) -> R
             || given.initially == Some(ast::DeferrableInitial::Deferred)
             || given.enforced == Some(false)
     };
-    characteristics
-        .filter(is_deferred)
-        .map_or(Ok(()), |given| Err(Error::unsupported(format!("a constraint that is {given}"))))
+    characteristics.filter(is_deferred).map_or(Ok(()), |given| {
+        Err(Error::unsupported(format!("a constraint that is {given}"))
+            .with_hint("Only foreign keys can be deferred."))
+    })
 }
 
 fn action(action: Option<ast::ReferentialAction>) -> Result<ReferentialAction> {

@@ -257,6 +257,7 @@ impl Draft<'_> {
     /// Renames an existing index, which may be the primary key.
     pub fn rename_index(&mut self, old: &str, new: &str) -> Result<()> {
         self.check_relation_name(new)?;
+        self.notes.move_comment(old, new);
         let Some(stored) = self.stored_index(old) else {
             self.notes.primary_key = Some(new.to_owned());
             return Ok(());
@@ -278,6 +279,15 @@ impl Draft<'_> {
 
     /// The declarations with their notes, and all indexes.
     pub fn definition(&mut self) -> Result<Definition> {
+        let mut comments = std::mem::take(&mut self.notes.comments);
+        comments.retain(|key, _| match key.split_once(' ') {
+            Some(("sequence", column)) => {
+                self.declarations.column(column).is_some_and(|column| column.is_identity())
+            }
+            Some((_, name)) => self.constraint(name).is_some() || self.stored_index(name).is_some(),
+            None => false,
+        });
+        self.notes.comments = comments;
         let Self { declarations, notes, indexes, .. } = self;
         notes.checks.retain(|name, _| declarations.checks.iter().any(|check| check.name == **name));
         notes.unique_keys.retain(|name, _| declarations.unique_keys.iter().any(|key| key.name == **name));

@@ -24,6 +24,10 @@ impl Draft<'_> {
                     }),
                     None => model.declarations.column(name).and_then(|declared| declared.default.clone()),
                 };
+                if !note.used_sequences.is_empty() && model.database != self.database {
+                    return Err(Error::unsupported("a default with a sequence of another schema"));
+                }
+                self.notes.column(name).used_sequences = note.used_sequences;
                 self.notes.column(name).default = note.default;
                 self.notes.column(name).identity = note.identity;
             }

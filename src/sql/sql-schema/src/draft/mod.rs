@@ -4,6 +4,7 @@ mod columns;
 mod constraints;
 mod indexes;
 mod like;
+mod sequences;
 mod settings;
 
 use std::collections::BTreeMap;
@@ -121,6 +122,9 @@ impl<'a> Draft<'a> {
         let own = own.filter(|index| !is_hidden_index(old, &index.name));
         let (primary_key, declarations) = visible_declarations(old);
         let table = describe(state, old, &[]);
+        let notes = Notes::read(old);
+        let mut declarations = declarations.into_owned();
+        declarations.checks.retain(|check| notes.checked_enum(&check.name).is_none());
         Self {
             host,
             state: Arc::clone(state),
@@ -130,8 +134,8 @@ impl<'a> Draft<'a> {
             old_columns: table.columns.clone(),
             table,
             primary_key,
-            declarations: declarations.into_owned(),
-            notes: Notes::read(old),
+            declarations,
+            notes,
             indexes: own.map(|index| (index.name.to_string(), indexes::options(index))).collect(),
             content: Content::Unchanged,
             needs_copy: false,
@@ -166,6 +170,13 @@ impl<'a> Draft<'a> {
             }
             _ => {}
         }
+    }
+
+    /// Makes it a table that stands for something else, and can have no rows.
+    pub fn refuse_rows(&mut self, kind: &str) {
+        let function = format!("row => r.error(\"The table stands for {kind} of SQL.\")").into();
+        let name = kind.rsplit(' ').next().unwrap_or(kind).into();
+        self.declarations.checks = vec![photondb_table::Check { name, function }];
     }
 
     pub fn steps(&self) -> &[Step] {

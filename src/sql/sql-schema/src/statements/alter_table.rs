@@ -7,7 +7,7 @@ use photondb_catalog::{Command, NameKind, Permission, Table, TableEdit, check_na
 use photondb_sql_plan::ast::{
     self, AlterColumnOperation, AlterTableOperation as Operation, DropBehavior, TableConstraint,
 };
-use photondb_sql_plan::{TableName, identifier, resolve_type, table_name};
+use photondb_sql_plan::{TableName, identifier, resolve_type_in, sequence_call, table_name};
 use photondb_sql_value::{Error, Result, SqlState};
 
 use super::{indexes, options, plain_name};
@@ -30,10 +30,28 @@ pub(super) fn alter(change: &mut Change<'_>, alter: &ast::AlterTable) -> Result<
         };
         return indexes::rename(change, &name, &plain_name(new)?);
     }
+    let found = match (found, change.lookup().sequence(&name), &alter.operations[..]) {
+        (Err(_), Ok(_), [Operation::RenameTable { table_name: ast::RenameTableNameKind::To(new) }]) => {
+            return super::sequences::rename(change, &name, &table_name(new)?);
+        }
+        (Err(_), Ok((table, _)), [Operation::OwnerTo { .. }]) => Ok(Arc::clone(table)),
+        (found, ..) => found,
+    };
     let Some(table) = &skippable(change.host, alter.if_exists, found)? else { return Ok(()) };
     if let [Operation::RenameTable { table_name: ast::RenameTableNameKind::To(new) }] = &alter.operations[..]
     {
         return rename(change, table, &table_name(new)?);
+    }
+    match &alter.operations[..] {
+        [Operation::DisableTrigger { name }] => return switch_foreign_keys(change, table, name, false),
+        [Operation::EnableTrigger { name }] => return switch_foreign_keys(change, table, name, true),
+        [Operation::OwnerTo { new_owner }] => {
+            change.lookup().require(table, &[Permission::Config])?;
+            let owner = if let ast::Owner::Ident(name) = new_owner { Some(identifier(name)) } else { None };
+            super::grants::check_owner(change, owner.as_deref());
+            return Ok(());
+        }
+        _ => {}
     }
     change.alter(table)?;
     if RelationKind::from_table(table) != RelationKind::Table && alter.operations.iter().all(suits_views) {
@@ -49,7 +67,7 @@ pub(super) fn alter(change: &mut Change<'_>, alter: &ast::AlterTable) -> Result<
     let mut constraints = Vec::new();
     let mut cascades = false;
     for operation in operations {
-        constraints.extend(apply(change.adapt(table), operation)?);
+        constraints.extend(apply_with_sequences(change, table, operation)?);
         if let Operation::DropColumn { drop_behavior, .. } | Operation::DropConstraint { drop_behavior, .. } =
             operation
         {
@@ -63,6 +81,30 @@ pub(super) fn alter(change: &mut Change<'_>, alter: &ast::AlterTable) -> Result<
         change.follow_types(table)?;
     }
     change.follow_columns(table, cascades)
+}
+
+/// `DISABLE TRIGGER ALL` and `ENABLE TRIGGER ALL`, by which PostgreSQL's clients load rows in any order.
+fn switch_foreign_keys(
+    change: &Change<'_>,
+    table: &Table,
+    trigger: &ast::Ident,
+    is_enabled: bool,
+) -> Result<()> {
+    change.lookup().require(table, &[Permission::Config])?;
+    match identifier(trigger).as_str() {
+        "user" => Ok(()),
+        "all" if is_enabled => change.host.set("session_replication_role", "origin"),
+        "all" => {
+            change.host.notice(
+                "the foreign keys of all tables are now checked when this session commits".to_owned(),
+            );
+            change.host.set("session_replication_role", "replica")
+        }
+        name => Err(Error::new(
+            SqlState::UNDEFINED_OBJECT,
+            format!("trigger \"{name}\" for table \"{}\" does not exist", table.name),
+        )),
+    }
 }
 
 /// Whether PostgreSQL allows a change of a view.
@@ -115,6 +157,41 @@ fn pass(operation: &Operation) -> Pass {
         | Operation::ModifyColumn { .. } => Pass::Retype,
         Operation::AddColumn { .. } => Pass::AddColumn,
         _ => Pass::Other,
+    }
+}
+
+/// Applies one part of a statement, and keeps the ties between columns and sequences.
+fn apply_with_sequences(
+    change: &mut Change<'_>,
+    table: &Arc<Table>,
+    operation: &Operation,
+) -> Result<Vec<TableConstraint>> {
+    match operation {
+        Operation::AlterColumn {
+            column_name,
+            op: op @ (AlterColumnOperation::SetDefault { .. } | AlterColumnOperation::DropDefault),
+        } => {
+            let column = &identifier(column_name);
+            let draft = change.adapt(table);
+            if let AlterColumnOperation::SetDefault { value } = op
+                && draft.declare(column)?.is_identity()
+                && draft.with_sequences(value)?.0 == sequence_call(None, &draft.sequence_name(column))
+            {
+                return Ok(Vec::new());
+            }
+            change.release_sequence(table, column)?;
+            apply(change.adapt(table), operation)?;
+            change.adopt_sequence(table, column).map(|()| Vec::new())
+        }
+        Operation::DropColumn { column_names, drop_behavior, .. } => {
+            apply(change.adapt(table), operation)?;
+            let cascades = *drop_behavior == Some(DropBehavior::Cascade);
+            let mut names = column_names.iter().map(identifier);
+            names
+                .try_for_each(|name| change.drop_sequences_of(table, Some(&name), cascades))
+                .map(|()| Vec::new())
+        }
+        _ => apply(change.adapt(table), operation),
     }
 }
 
@@ -175,7 +252,7 @@ fn modify_column(
     if options.iter().any(|option| matches!(option, ast::ColumnOption::Default(_))) {
         draft.set_default(name, None)?;
     }
-    draft.set_type(name, resolve_type(data_type)?, None)?;
+    draft.set_type(name, resolve_type_in(data_type, draft.host.schema())?, None)?;
     options.iter().try_for_each(|option| match option {
         ast::ColumnOption::Null => draft.set_required(name, false),
         ast::ColumnOption::NotNull => draft.set_required(name, true),
@@ -191,7 +268,7 @@ fn alter_column(draft: &mut Draft<'_>, name: &str, operation: &AlterColumnOperat
         AlterColumnOperation::SetDefault { value } => draft.set_default(name, Some(value)).map(drop),
         AlterColumnOperation::DropDefault => draft.set_default(name, None).map(drop),
         AlterColumnOperation::SetDataType { data_type, using, .. } => {
-            draft.set_type(name, resolve_type(data_type)?, using.as_ref())
+            draft.set_type(name, resolve_type_in(data_type, draft.host.schema())?, using.as_ref())
         }
         AlterColumnOperation::AddGenerated { generated_as: Some(kind), sequence_options } => {
             draft.add_identity(name, *kind, sequence_options.as_deref().unwrap_or_default())
@@ -206,7 +283,7 @@ fn alter_column(draft: &mut Draft<'_>, name: &str, operation: &AlterColumnOperat
     }
 }
 
-/// `DROP IDENTITY [IF EXISTS]` and `RESTART [WITH number]`, which the parser has respelled as options.
+/// `DROP IDENTITY [IF EXISTS]`, `SEQUENCE NAME` and `RESTART [WITH number]`, which the parser has respelled as options.
 fn alter_identity(draft: &mut Draft<'_>, name: &str, action: &str, argument: &str) -> Result<()> {
     draft.position(name)?;
     match action {
@@ -217,6 +294,7 @@ fn alter_identity(draft: &mut Draft<'_>, name: &str, action: &str, argument: &st
             }
             Ok(())
         }
+        "sequence_name" => draft.name_sequence(name, Some(argument)),
         "restart" => {
             let start = Some(argument).filter(|number| !number.is_empty()).map(str::parse).transpose();
             draft.restart_identity(
@@ -243,15 +321,17 @@ fn rename_column(change: &mut Change<'_>, table: &Arc<Table>, old: &str, new: &s
 }
 
 /// Renames a table or a view. With a schema in its new name, it moves there.
-fn rename(change: &mut Change<'_>, table: &Arc<Table>, new: &TableName) -> Result<()> {
+pub(super) fn rename(change: &mut Change<'_>, table: &Arc<Table>, new: &TableName) -> Result<()> {
     let lookup = change.lookup();
     lookup.require(table, &[Permission::Config])?;
-    let database = lookup.schema(new.schema.as_deref().unwrap_or(&change.state.database_name(table)))?;
+    let own = || change.state.database_by_id(table.database).cloned().ok_or_else(crate::conflict);
+    let database = new.schema.as_deref().map_or_else(own, |schema| lookup.schema(schema))?;
     if database.id != table.database {
         if is_temporary_database(&database.name) || is_temporary_database(&change.state.database_name(table))
         {
             return Err(Error::unsupported("moving a table into or out of the temporary schema"));
         }
+        change.check_movable(table)?;
         lookup.require_schema(&database)?;
         // Otherwise, the permissions on the new schema could open it.
         lookup.require(table, &[Permission::Read, Permission::Write])?;
@@ -276,5 +356,11 @@ fn rename(change: &mut Change<'_>, table: &Arc<Table>, new: &TableName) -> Resul
         rollups: Vec::new(),
         proposal: 0,
     });
+    match RelationKind::from_table(table) {
+        RelationKind::Sequence => change.follow_sequence(table, &table.name, &new.name),
+        RelationKind::Type => change.follow_type(table, [&database.name, &new.name])?,
+        _ if crate::Sequence::all(table).next().is_some() => change.adapt(table).keep_sequence_names(),
+        _ => {}
+    }
     change.follow_name(table, [&database.name, &new.name])
 }

@@ -3,8 +3,7 @@
 use std::collections::BTreeMap;
 
 use photondb_catalog::{
-    ADMIN, Command, Permission, PermissionsEdit, Role, SYSTEM_DATABASE_ID, Scope, State,
-    is_temporary_database,
+    ADMIN, Permission, PermissionsEdit, Role, SYSTEM_DATABASE_ID, Scope, State, is_temporary_database,
 };
 use photondb_datum::Datum;
 use photondb_exec::system_table_id;
@@ -15,9 +14,8 @@ use photondb_table::{AccessLevel, TableType};
 
 use super::plain_name;
 use crate::change::Change;
-use crate::compile::quoted;
+
 use crate::errors::catalog_error;
-use crate::host::run_reql;
 
 pub(super) fn grant(change: &Change<'_>, grant: &ast::Grant) -> Result<()> {
     if grant.with_grant_option
@@ -37,7 +35,7 @@ pub(super) fn revoke(change: &Change<'_>, revoke: &ast::Revoke) -> Result<()> {
     set(change, &revoke.privileges, revoke.objects.as_ref(), &revoke.grantees, false)
 }
 
-/// Checks everything first, and then runs ReQL's `grant`, which knows who may do that.
+/// Checks everything first, with the permissions that ReQL's `grant` needs.
 fn set(
     change: &Change<'_>,
     privileges: &Privileges,
@@ -47,15 +45,25 @@ fn set(
 ) -> Result<()> {
     let is_about_rows =
         matches!(objects, Some(GrantObjects::Tables(_) | GrantObjects::AllTablesInSchema { .. }));
-    let permissions = permissions(privileges, is_about_rows, is_granted)?;
+    let permissions = match (objects, privileges) {
+        (Some(GrantObjects::Sequences(_) | GrantObjects::AllSequencesInSchema { .. }), _) => {
+            change.host.notice("the sequence of a column has the permissions of its table".to_owned());
+            match privileges {
+                Privileges::Actions(actions) if *actions == [Action::Select { columns: None }] => {
+                    vec![Permission::Read]
+                }
+                _ => vec![Permission::Read, Permission::Write],
+            }
+        }
+        _ => permissions(privileges, is_about_rows, is_granted)?,
+    };
     let mut scopes = scopes(change, objects)?;
     // No grant opens or closes a temporary table.
-    scopes.retain(|(scope, _)| !is_temporary(change.state, *scope));
-    let mut queries = Vec::new();
-    let mut changes_grants = false;
+    scopes.retain(|scope| !is_temporary(change.state, *scope));
+    let mut grants = Vec::new();
     for user in grantees.iter().map(|grantee| user(change, grantee)) {
         let user = user?;
-        for (scope, term) in scopes.iter().filter(|_| !permissions.is_empty()) {
+        for scope in scopes.iter().filter(|_| !permissions.is_empty()) {
             let mut values: BTreeMap<_, _> =
                 permissions.iter().map(|permission| (permission.name(), is_granted)).collect();
             // Otherwise, `write` would include it.
@@ -72,46 +80,26 @@ fn set(
                     .host
                     .notice(format!("the grant has no effect while \"{user}\" has the role user: {reason}"));
             }
-            if change.host.open_work().is_some() {
-                changes_grants |= preview(change, &user, *scope, &values)?;
-            }
-            queries.push(format!("{term}.grant({}, {})", quoted(&user), serde_json::json!(values)));
+            let values = Datum::object(values.iter().map(|(name, value)| (*name, Datum::Bool(*value))));
+            let edit = PermissionsEdit::parse(&values, *scope)
+                .map_err(|error| Error::internal(error.to_string()))?;
+            grants.push((user.clone(), *scope, edit));
         }
     }
-    let _publication = changes_grants.then(|| change.host.before_storing(&|| Ok(()))).transpose()?;
-    queries.iter().try_for_each(|query| run_reql(change.host, query).map(drop))
+    let principal = change.host.principal();
+    for permission in [Permission::Read, Permission::Write].into_iter().filter(|_| !grants.is_empty()) {
+        let table = Scope::Table(SYSTEM_DATABASE_ID, system_table_id("permissions"));
+        change.state.check_access(principal, permission, table).map_err(catalog_error)?;
+    }
+    let editor = change.host.catalog().edit_as(principal);
+    grants
+        .into_iter()
+        .try_for_each(|(user, scope, edit)| editor.grant(&user, scope, edit).map(drop).map_err(catalog_error))
 }
 
 fn is_temporary(state: &State, scope: Scope) -> bool {
     let (Scope::Database(id) | Scope::Table(id, _)) = scope else { return false };
     state.database_by_id(id).is_some_and(|database| is_temporary_database(&database.name))
-}
-
-/// Fails if a grant would. Returns whether it changes what the user may do.
-fn preview(
-    change: &Change<'_>,
-    user: &str,
-    scope: Scope,
-    values: &BTreeMap<&'static str, bool>,
-) -> Result<bool> {
-    let principal = change.host.principal();
-    for permission in [Permission::Read, Permission::Write] {
-        let table = Scope::Table(SYSTEM_DATABASE_ID, system_table_id("permissions"));
-        change.state.check_access(principal, permission, table).map_err(catalog_error)?;
-    }
-    let is_revocation = values.values().all(|is_granted| !is_granted);
-    let values = Datum::object(values.iter().map(|(name, value)| (*name, Datum::Bool(*value))));
-    let edit = PermissionsEdit::parse(&values, scope).map_err(|error| Error::internal(error.to_string()))?;
-    let command = Command::Grant { name: user.into(), scope, edit };
-    let next = change.host.catalog().edit_as(principal).preview(command).map_err(catalog_error)?;
-    let rights = |state: &State| {
-        [Permission::Read, Permission::Write, Permission::Delete, Permission::Config]
-            .map(|permission| state.user(user).is_some_and(|user| state.grants(user, permission, scope)))
-    };
-    if is_revocation {
-        return Ok(rights(&next) != rights(change.state));
-    }
-    Ok(next.user(user) != change.state.user(user))
 }
 
 /// Why a user with the role `user` cannot use an object despite a grant.
@@ -164,7 +152,7 @@ fn permissions(privileges: &Privileges, is_about_rows: bool, is_granted: bool) -
 }
 
 /// The objects of a statement, with their terms in ReQL.
-fn scopes(change: &Change<'_>, objects: Option<&GrantObjects>) -> Result<Vec<(Scope, String)>> {
+fn scopes(change: &Change<'_>, objects: Option<&GrantObjects>) -> Result<Vec<Scope>> {
     let lookup = change.lookup();
     let databases = |names: &[ast::ObjectName]| {
         names.iter().map(|name| lookup.schema(&plain_name(name)?)).collect::<Result<Vec<_>>>()
@@ -178,20 +166,32 @@ fn scopes(change: &Change<'_>, objects: Option<&GrantObjects>) -> Result<Vec<(Sc
             .flat_map(|database| change.state.tables_of(database.id))
             .cloned()
             .collect(),
+        Some(GrantObjects::Sequences(names)) => {
+            let found =
+                names.iter().map(|name| lookup.sequence(&table_name(name)?)).collect::<Result<Vec<_>>>()?;
+            found
+                .into_iter()
+                .filter(|(_, sequence)| sequence.is_free())
+                .map(|(table, _)| table.clone())
+                .collect()
+        }
+        Some(GrantObjects::AllSequencesInSchema { schemas }) => databases(schemas)?
+            .iter()
+            .flat_map(|database| change.state.tables_of(database.id))
+            .filter(|table| crate::lookup::RelationKind::Sequence.check(table).is_ok())
+            .cloned()
+            .collect(),
         Some(GrantObjects::Schemas(names) | GrantObjects::Databases(names)) => {
             let databases = databases(names)?.into_iter();
-            return Ok(databases
-                .map(|database| (Scope::Database(database.id), format!("r.db({})", quoted(&database.name))))
-                .collect());
+            return Ok(databases.map(|database| Scope::Database(database.id)).collect());
         }
-        _ => return Err(Error::unsupported("a privilege on anything but tables, schemas and databases")),
+        _ => {
+            return Err(Error::unsupported(
+                "a privilege on anything but tables, sequences, schemas and databases",
+            ));
+        }
     };
-    let scopes = tables.iter().map(|table| {
-        let term =
-            format!("r.db({}).table({})", quoted(&change.state.database_name(table)), quoted(&table.name));
-        (Scope::Table(table.database, table.id), term)
-    });
-    Ok(scopes.collect())
+    Ok(tables.iter().map(|table| Scope::Table(table.database, table.id)).collect())
 }
 
 fn user(change: &Change<'_>, grantee: &ast::Grantee) -> Result<String> {
@@ -204,5 +204,16 @@ fn user(change: &Change<'_>, grantee: &ast::Grantee) -> Result<String> {
         }
         name if change.state.user(&name).is_some() => Ok(name),
         name => Err(Error::new(SqlState::UNDEFINED_OBJECT, format!("role \"{name}\" does not exist"))),
+    }
+}
+
+/// Objects have no owners, so `OWNER TO` changes nothing. It says so if that leaves the user without rights.
+pub(super) fn check_owner(change: &Change<'_>, owner: Option<&str>) {
+    let Some(name) = owner else { return };
+    let has_all = [Permission::Read, Permission::Write, Permission::Config]
+        .into_iter()
+        .all(|permission| change.state.allows(name, permission, Scope::Global));
+    if name != change.host.principal().user().as_str() && !has_all {
+        change.host.notice(format!("objects have no owners; use GRANT to give \"{name}\" permissions"));
     }
 }

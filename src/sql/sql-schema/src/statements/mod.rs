@@ -1,8 +1,10 @@
 //! Running the statements that define objects.
 
 mod alter_table;
+mod enums;
 mod grants;
 mod indexes;
+mod objects;
 mod options;
 mod schemas;
 mod sequences;
@@ -13,7 +15,7 @@ use std::time::Duration;
 
 use photondb_catalog::Table;
 use photondb_sql_plan::ast::{self, ObjectType, Statement};
-use photondb_sql_plan::{TableName, identifier, table_name};
+use photondb_sql_plan::{ObjectStatement, TableName, identifier, table_name};
 use photondb_sql_value::{Error, Reason, Result, SqlState};
 
 pub use self::options::table_options;
@@ -27,17 +29,33 @@ use crate::notes::Notes;
 /// How often a statement is tried while others change the same tables.
 const ATTEMPTS_MAX: u32 = 10;
 
+/// The extensions that can be named, with the only function of those that are not built in completely.
+const EXTENSIONS: [(&str, Option<&str>); 4] = [
+    ("plpgsql", None),
+    ("vector", None),
+    ("uuid-ossp", Some("uuid_generate_v4")),
+    ("pgcrypto", Some("gen_random_uuid")),
+];
+
 /// Runs `CREATE`, `ALTER`, `DROP`, `TRUNCATE`, `COMMENT`, `GRANT` or `REVOKE`, and returns its command tag. The caller
 /// waits until the position of the catalog is durable.
 pub fn define(host: &dyn Host, statement: &Statement) -> Result<String> {
     with_retries(host, |mut change| match statement {
         Statement::CreateTable(create) if create.query.is_some() => tables::create_from_query(change, create),
         Statement::CreateView(create) if create.materialized => views::create_materialized(change, create),
+        Statement::Truncate(truncate) => {
+            tables::truncate(change, truncate).map(|()| "TRUNCATE TABLE".to_owned())
+        }
         _ => {
             let tag = plan(&mut change, statement)?;
             change.commit().map(|_| tag).map_err(|error| alter_table::explain_violation(statement, error))
         }
     })
+}
+
+/// The same for the statements that have their own syntax trees.
+pub fn define_object(host: &dyn Host, statement: &ObjectStatement) -> Result<String> {
+    with_retries(host, |change| objects::run(change, statement)).map(|()| objects::tag(statement))
 }
 
 /// Runs `REFRESH MATERIALIZED VIEW`.
@@ -73,14 +91,17 @@ fn with_retries<T>(host: &dyn Host, attempt: impl Fn(Change<'_>) -> Result<T>) -
     }
     let mut attempts = 1;
     loop {
-        match attempt(Change::new(host, &host.state())) {
+        let state = host.state();
+        let mut change = Change::new(host, &state);
+        change.prefers_copies = attempts > 1;
+        match attempt(change) {
             Err(error) if is_overtaken(&error) && attempts < ATTEMPTS_MAX => attempts += 1,
             result => return result,
         }
         std::thread::sleep(Duration::from_millis(host.environment().random() % (2 << attempts)));
         host.environment().check_cancelled()?;
         if let Some(work) = host.open_work() {
-            work.refresh()?;
+            work.undo_statement()?;
         }
     }
 }
@@ -90,25 +111,17 @@ fn plan(change: &mut Change<'_>, statement: &Statement) -> Result<String> {
     options::check_expected_type(change.lookup(), statement)?;
     let (result, tag) = match statement {
         Statement::CreateTable(create) => (tables::create(change, create), "CREATE TABLE"),
-        Statement::AlterTable(alter) => match sequences::restart(change.lookup(), alter)? {
-            Some(tag) => (Ok(()), tag),
-            None => (alter_table::alter(change, alter), "ALTER TABLE"),
-        },
-        Statement::Truncate(truncate) => (tables::truncate(change, truncate), "TRUNCATE TABLE"),
+        Statement::AlterTable(alter) if sequences::restart_column(change.lookup(), alter)? => {
+            (Ok(()), "ALTER TABLE")
+        }
+        Statement::AlterTable(alter) => (alter_table::alter(change, alter), "ALTER TABLE"),
+
         Statement::CreateIndex(create) => (indexes::create(change, create), "CREATE INDEX"),
         Statement::AlterIndex { name, operation: ast::AlterIndexOperation::RenameIndex { index_name } } => {
             (indexes::rename(change, &table_name(name)?, &plain_name(index_name)?), "ALTER INDEX")
         }
         Statement::CreateView(create) => (views::create(change, create), "CREATE VIEW"),
-        Statement::CreateSchema { schema_name: ast::SchemaName::Simple(name), if_not_exists, .. }
-            if ends_with(statement, name) =>
-        {
-            (Container::Schema.create(change, name, *if_not_exists), "CREATE SCHEMA")
-        }
-        Statement::CreateDatabase { db_name, if_not_exists, .. } if ends_with(statement, db_name) => {
-            (Container::Database.create(change, db_name, *if_not_exists), "CREATE DATABASE")
-        }
-        Statement::AlterSchema(alter) => (schemas::alter(change, alter), "ALTER SCHEMA"),
+
         Statement::Drop {
             object_type, if_exists, names, cascade, purge: false, temporary: false, ..
         } => {
@@ -123,9 +136,7 @@ fn plan(change: &mut Change<'_>, statement: &Statement) -> Result<String> {
         Statement::CreateExtension(create) => {
             (create_extension(change.host, &identifier(&create.name)), "CREATE EXTENSION")
         }
-        Statement::CreateSchema { .. } | Statement::CreateDatabase { .. } => {
-            return Err(Error::unsupported(statement));
-        }
+
         other => {
             return Err(Error::unsupported(
                 other.to_string().split(' ').take(2).collect::<Vec<_>>().join(" "),
@@ -137,14 +148,21 @@ fn plan(change: &mut Change<'_>, statement: &Statement) -> Result<String> {
 
 /// Accepts the extensions whose most used parts are built in.
 fn create_extension(host: &dyn Host, name: &str) -> Result<()> {
-    let function = match name {
-        "vector" => return Ok(()),
-        "uuid-ossp" => "uuid_generate_v4",
-        "pgcrypto" => "gen_random_uuid",
-        _ => return Err(Error::unsupported(format!("the extension \"{name}\""))),
+    let Some((_, function)) = EXTENSIONS.iter().find(|(known, _)| *known == name) else {
+        return Err(Error::unsupported(format!("the extension \"{name}\"")));
     };
-    host.notice(format!("{function}() is built in; the other functions of \"{name}\" are not supported"));
+    if let Some(function) = function {
+        host.notice(format!("{function}() is built in; the other functions of \"{name}\" are not supported"));
+    }
     Ok(())
+}
+
+/// Fails while a cluster has servers that would take such an object for a table.
+fn check_objects_allowed(change: &Change<'_>, what: &str) -> Result<()> {
+    match change.state.allows_sql_objects() {
+        true => Ok(()),
+        false => Err(Error::unsupported(format!("{what}, until all servers of the cluster are upgraded,"))),
+    }
 }
 
 fn drop_objects(
@@ -165,29 +183,29 @@ fn drop_objects(
         }
         ObjectType::Schema => return Container::Schema.drop(change, names, if_exists, cascades),
         ObjectType::Database => return Container::Database.drop(change, names, if_exists, cascades),
-        // None can be created, so none exists.
-        ObjectType::Type | ObjectType::Sequence if if_exists => return Ok(()),
+        ObjectType::Sequence => return sequences::drop(change, names, if_exists, cascades),
+        ObjectType::Type => RelationKind::Type,
         other => return Err(Error::unsupported(format!("DROP {other}"))),
     };
     let mut tables = Vec::new();
     for name in names {
-        tables.extend(skippable(change.host, if_exists, change.lookup().relation(&table_name(name)?, kind))?);
+        let (lookup, name) = (change.lookup(), table_name(name)?);
+        let found =
+            if kind == RelationKind::Type { lookup.enum_type(&name) } else { lookup.relation(&name, kind) };
+        tables.extend(skippable(change.host, if_exists, found)?);
     }
     change.drop_tables(tables, cascades)
 }
 
-/// Whether no clause follows the name in a statement.
-fn ends_with(statement: &Statement, name: &ast::ObjectName) -> bool {
-    statement.to_string().ends_with(&format!(" {name}"))
-}
-
 /// A name that must not have a schema.
 fn plain_name(name: &ast::ObjectName) -> Result<String> {
-    match table_name(name)? {
-        TableName { schema: None, name } => Ok(name),
-        qualified => {
-            Err(Error::new(SqlState::SYNTAX_ERROR, format!("the name {qualified} must not be qualified")))
-        }
+    unqualified(&table_name(name)?).map(str::to_owned)
+}
+
+fn unqualified(name: &TableName) -> Result<&str> {
+    match name.schema {
+        None => Ok(&name.name),
+        Some(_) => Err(Error::new(SqlState::SYNTAX_ERROR, format!("the name {name} must not be qualified"))),
     }
 }
 

@@ -5,13 +5,12 @@ use std::sync::Arc;
 use photondb_catalog::{Permission, Scope, Table, is_temporary_database};
 use photondb_sql_plan::ast::helpers::stmt_create_table::CreateTableBuilder;
 use photondb_sql_plan::ast::{self, CommentObject};
-use photondb_sql_plan::{BoundStatement, bind_query, identifier, table_name};
+use photondb_sql_plan::{BoundStatement, TableLockMode, bind_query, identifier, table_name};
 use photondb_sql_value::{Error, Result, SqlState};
 
 use super::options;
 use crate::change::Change;
 use crate::draft::{Content, Draft};
-use crate::errors::truncation_too_large;
 use crate::lookup::{Lookup, RelationKind, TEMPORARY_SCHEMA};
 use crate::sequence::Sequence;
 
@@ -134,7 +133,20 @@ pub(super) fn add_result_columns<'a>(
     })
 }
 
-pub(super) fn truncate(change: &mut Change<'_>, truncate: &ast::Truncate) -> Result<()> {
+pub(super) fn truncate(mut change: Change<'_>, truncate: &ast::Truncate) -> Result<()> {
+    let host = change.host;
+    let mut owned_sequences = Vec::new();
+    empty(&mut change, truncate, &mut owned_sequences)?;
+    change.commit()?;
+    owned_sequences.into_iter().try_for_each(|sequence| sequence.restart(host, None))
+}
+
+/// Empties the tables, and lists the sequences of their own that have to restart afterwards.
+fn empty<'a>(
+    change: &mut Change<'a>,
+    truncate: &ast::Truncate,
+    owned_sequences: &mut Vec<Sequence<'a>>,
+) -> Result<()> {
     if truncate.partitions.is_some() || truncate.on_cluster.is_some() || truncate.if_exists {
         return Err(Error::unsupported("this form of TRUNCATE"));
     }
@@ -168,12 +180,26 @@ pub(super) fn truncate(change: &mut Change<'_>, truncate: &ast::Truncate) -> Res
             tables.push(referrer.clone());
         }
     }
+    if truncate.identity == Some(ast::TruncateIdentityOption::Restart) {
+        for owned in tables.iter().flat_map(|table| change.owned_sequences(table, None)) {
+            lookup.require(owned, &[Permission::Config])?;
+            owned_sequences.extend(Sequence::all(owned));
+        }
+    }
     let restarts = truncate.identity == Some(ast::TruncateIdentityOption::Restart)
         && tables.iter().any(|table| Sequence::all(table).next().is_some());
     let user_table = tables.iter().find(|table| table.declarations().is_per_user());
     let is_in_transaction = change.host.open_work().is_some();
     if restarts {
         tables.iter().try_for_each(|table| lookup.require(table, &[Permission::Config]))?;
+    }
+    for table in &tables {
+        // The other users of a user table keep their rows.
+        let is_shared = !table.declarations().is_per_user();
+        change.host.lock(
+            table.id,
+            if is_shared { TableLockMode::AccessExclusive } else { TableLockMode::RowExclusive },
+        )?;
     }
     if (!restarts || is_in_transaction && user_table.is_none()) && delete_rows(change, &tables)? {
         let mut sequences = tables.iter().filter(|_| restarts).flat_map(|table| Sequence::all(table));
@@ -184,9 +210,7 @@ pub(super) fn truncate(change: &mut Change<'_>, truncate: &ast::Truncate) -> Res
         return Err(Error::new(SqlState::FEATURE_NOT_SUPPORTED, message).with_hint("Use DELETE."));
     }
     let is_permanent = |table: &Arc<Table>| !is_temporary_database(&lookup.state.database_name(table));
-    if is_in_transaction && tables.iter().any(is_permanent) {
-        return Err(truncation_too_large());
-    }
+
     for table in tables {
         if is_permanent(&table) {
             change.host.notice(format!("table \"{}\" is replaced, which ends its changefeeds", table.name));

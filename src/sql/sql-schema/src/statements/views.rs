@@ -11,11 +11,11 @@ use photondb_catalog::{
 };
 use photondb_exec::ViewQuery;
 use photondb_sql_plan::{
-    Action, BoundStatement, DELETED_COLUMN, ExprKind, Field, Plan, Scan, TableName, ast, bind_query,
-    qualified_text, table_name,
+    Action, BoundStatement, DELETED_COLUMN, ExprKind, Field, Plan, Scan, TableLockMode, TableName, ast,
+    bind_query, qualified_text, table_name,
 };
 use photondb_sql_value::{Error, Result, SqlState};
-use photondb_table::{AccessLevel, Check, Shards, TableType, ViewLayout};
+use photondb_table::{AccessLevel, Shards, TableType, ViewLayout};
 
 use super::check_storage_parameters;
 use super::tables::{add_result_columns, fill_new_table};
@@ -115,8 +115,7 @@ pub(super) fn create(change: &mut Change<'_>, create: &ast::CreateView) -> Resul
         let message = format!("cannot drop, rename or retype column \"{}\" of view \"{name}\"", lost.name);
         return Err(Error::new(SqlState::INVALID_TABLE_DEFINITION, message));
     }
-    let refusal = "row => r.error(\"The table stands for a view of SQL.\")";
-    draft.declarations.checks = vec![Check { name: "view".into(), function: refusal.into() }];
+    draft.refuse_rows("a view");
     set_note(draft, text, false);
     old.map_or(Ok(()), |old| change.follow_columns(old, false))
 }
@@ -154,10 +153,17 @@ pub(super) fn create_materialized(mut change: Change<'_>, create: &ast::CreateVi
     let id = draft.id;
     let view = start(draft, &live)?;
     change.commands.push(view);
-    let commits_work = host.open_work().is_some();
     change.commit()?;
-    let count = catch_up_after(host, id, commits_work)
-        .inspect_err(|_| drop(host.catalog().edit().drop_table_by_id(id)))?;
+    if let Some(work) = host.open_work() {
+        work.refresh_live_view(id);
+        let mut count = 0;
+        host.run_query(query, &mut |_| {
+            count += 1;
+            Ok(())
+        })?;
+        return Ok(format!("SELECT {count}"));
+    }
+    let count = catch_up(host, id).inspect_err(|_| drop(host.catalog().edit().drop_table_by_id(id)))?;
     Ok(format!("SELECT {count}"))
 }
 
@@ -208,17 +214,6 @@ fn start(draft: &Draft<'_>, live: &LiveView) -> Result<Command> {
     })))
 }
 
-/// A statement that has committed a transaction must not fail any more. Queries still notice if the view lacks rows.
-fn catch_up_after(host: &dyn Host, view: TableId, has_committed: bool) -> Result<u64> {
-    match catch_up(host, view) {
-        Err(error) if has_committed => {
-            host.notice(format!("the view is not complete: {}", error.message()));
-            Ok(0)
-        }
-        result => result,
-    }
-}
-
 /// Waits until a live view includes all earlier writes, and returns the number of its rows.
 fn catch_up(host: &dyn Host, view: TableId) -> Result<u64> {
     host.shards().sync(view).map_err(table_error)?;
@@ -250,17 +245,11 @@ pub(super) fn refresh(change: Change<'_>, name: &TableName) -> Result<()> {
     let Some(note) = view_note(&table).filter(|_| table.view.is_none()) else {
         return refresh_live(&change, &table);
     };
-    if let Some(work) = host.open_work() {
-        if with_new_rows(Change::new(host, change.state), &table, &note)?.refill(&table, work)? {
-            return Ok(());
-        }
-        if !work.may_commit_early() {
-            return Err(Error::unsupported(format!(
-                "replacing the table of view \"{name}\" after a transaction's writes"
-            ))
-            .with_detail("Its rows exceed the transaction.")
-            .with_hint("Run REFRESH after COMMIT, or let it commit with SET photondb.atomic = off."));
-        }
+    host.lock(table.id, TableLockMode::Exclusive)?;
+    if let Some(work) = host.open_work()
+        && with_new_rows(Change::new(host, change.state), &table, &note)?.refill(&table, work)?
+    {
+        return Ok(());
     }
     with_new_rows(change, &table, &note)?.commit().map(drop)
 }

@@ -25,7 +25,7 @@ impl Runner<'_> {
             self.caller.cancel().clone(),
             self.facts.settings.memory_limit(),
         );
-        work(Runner { caller: &caller.with_memory_of(self.caller), ..self })
+        work(Runner { caller: &caller.as_part_of(self.caller), ..self })
     }
 }
 

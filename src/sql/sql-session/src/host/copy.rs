@@ -5,7 +5,7 @@ use photondb_sql_plan::{Field, Table, bind_row_expression, parse_expression};
 use photondb_sql_tables::{Tables, insert_rows};
 use photondb_sql_value::Result;
 
-/// Inserts rows, and returns their number. Defaults that read the clock use the time and the zone of the session.
+/// Inserts rows, and returns their number. The session computes the defaults that read the clock or a sequence.
 pub(super) fn copy_rows(
     tables: &Tables,
     context: &Context,
@@ -15,9 +15,10 @@ pub(super) fn copy_rows(
 ) -> Result<u64> {
     let mut fields = fields.to_vec();
     let mut defaults = Vec::new();
-    for (position, column) in table.columns.iter().enumerate().filter(|(_, column)| column.has_clock_default)
+    for (position, column) in
+        table.columns.iter().enumerate().filter(|(_, column)| column.has_session_default)
     {
-        if let Some(text) = &column.default
+        if let Some(text) = &column.default_in(&table.schema)
             && !fields.contains(&Field::Column(position))
             && !fields.contains(&Field::Document)
         {

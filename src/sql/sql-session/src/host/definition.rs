@@ -2,25 +2,28 @@
 
 use std::cell::RefCell;
 use std::hash::RandomState;
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 
-use photondb_base::TableId;
+use photondb_base::{DatabaseId, TableId};
 use photondb_catalog::{Catalog, Principal, State, Table as StoredTable};
 use photondb_datum::Datum;
 use photondb_exec::{Outcome, Request, StatementTables};
 use photondb_reql::{Ast, GlobalOptions, Reason, ReqlError, StartQuery};
 use photondb_sql_exec::{PreparedExpressions, PreparedQuery};
-use photondb_sql_plan::{Action, BoundStatement, Column, Command, Expr, Schema, Syntax, Table};
+use photondb_sql_plan::{
+    Action, BoundStatement, Column, Command, Expr, Schema, Syntax, Table, TableLockMode,
+};
 use photondb_sql_schema::{
-    Host, OpenWork, Publication, RowFunction, define, discard_temporary_tables, drop_committed_tables,
-    needs_sample, refresh,
+    Host, OpenWork, RowFunction, define, discard_temporary_tables, drop_committed_tables, needs_sample,
+    refresh,
 };
 use photondb_sql_tables::Coverage;
-use photondb_sql_value::{Environment, Error, Result, SqlState, Value};
+use photondb_sql_value::{Environment, Error, Result, Value};
 use photondb_table::{Acknowledgement, Durability, Shards};
 
 use super::Served;
 use super::execution::{Resources, Runner, is_about_rows};
+use super::locks::Lock;
 use super::names::Sampling;
 use super::transaction::Enclosing;
 use super::truncation::Truncation;
@@ -41,15 +44,6 @@ impl<'a> Definer<'a> {
         Self { runner, enclosing, resources: runner.new_resources(), notices: RefCell::default() }
     }
 
-    fn open_transaction(&self) -> Option<&'a Enclosing<'a>> {
-        self.enclosing.filter(|enclosing| enclosing.is_open())
-    }
-
-    /// Commits the open transaction, for a statement that has to find its rows in the tables.
-    pub(super) fn commit_open_work(&self) -> Result<()> {
-        self.before_storing(&|| Ok(())).map(drop)
-    }
-
     pub(super) fn into_notices(self) -> Vec<Notice> {
         self.notices.take()
     }
@@ -62,25 +56,24 @@ pub(super) fn run(
     acknowledgement: &mut Acknowledgement,
 ) -> Result<Served> {
     require_worker()?;
-    if runner.caller.restricted_limits().is_some() {
-        return Err(Error::new(
-            SqlState::INSUFFICIENT_PRIVILEGE,
-            "permission denied: users under row rules can only read and write rows",
-        ));
-    }
+    runner.check_may_define()?;
     let definer = Definer::new(runner, enclosing);
     let tag = runner.caller.cancel().scope(|| match statement.syntax() {
         Syntax::Definition(tree) => define(&definer, tree),
         Syntax::Command(Command::Refresh(view)) => {
             refresh(&definer, view).map(|()| "REFRESH MATERIALIZED VIEW".to_owned())
         }
+        Syntax::Command(Command::Object(object)) => photondb_sql_schema::define_object(&definer, object),
         Syntax::Command(Command::DiscardTemporary) => {
             discard_temporary_tables(&definer).map(|()| "DISCARD TEMP".to_owned())
         }
         _ => Err(Error::internal("this statement is no definition")),
     });
     *acknowledgement = Acknowledgement::of(runner.host.descriptions.position(), Durability::Hard);
-    Ok((Response { text: tag?, notices: definer.into_notices(), ..Response::default() }, None))
+    let mut response = Response { text: tag?, ..Response::default() };
+    definer.resources.environment.report_changes(&mut response);
+    response.notices.extend(definer.into_notices());
+    Ok((response, None))
 }
 
 /// Drops the tables that have `ON COMMIT DROP`.
@@ -92,15 +85,25 @@ pub(super) fn drop_committed(runner: Runner<'_>) -> Result<Served> {
 
 /// A definition sees the effects of its own earlier steps.
 impl Schema for Definer<'_> {
+    fn table_in_database(&self, database: &str, name: &str) -> Result<Option<Arc<Table>>> {
+        self.table(Some(&format!("{database}.public")), name)
+    }
+
+    fn enumeration(
+        &self,
+        schema: Option<&str>,
+        name: &str,
+    ) -> Option<(String, Arc<photondb_sql_plan::Enumeration>)> {
+        self.runner.names().lookup(Sampling::EXACT).enumeration(schema, name)
+    }
+
     fn table(&self, schema: Option<&str>, name: &str) -> Result<Option<Arc<Table>>> {
         let names = self.runner.names();
         let found = names.lookup(Sampling::EXACT).table(schema, name)?;
         let stored = found.as_ref().and_then(|table| names.state.table_by_id(TableId(table.id)));
-        match self.open_transaction().zip(stored.filter(|stored| needs_sample(stored))) {
+        match self.enclosing.zip(stored.filter(|stored| needs_sample(stored))) {
             Some((enclosing, stored)) if enclosing.fork().has_written(stored.id) => enclosing
-                .read(&[stored], |handle| {
-                    names.lookup(Sampling::Own(&handle, Coverage::Complete)).table(schema, name)
-                }),
+                .read(|handle| names.lookup(Sampling::Own(&handle, Coverage::Complete)).table(schema, name)),
             _ => Ok(found),
         }
     }
@@ -108,7 +111,7 @@ impl Schema for Definer<'_> {
 
 impl Host for Definer<'_> {
     fn catalog(&self) -> &Catalog {
-        &self.runner.host.descriptions.catalog
+        self.runner.caller.catalog()
     }
 
     fn state(&self) -> Arc<State> {
@@ -116,7 +119,7 @@ impl Host for Definer<'_> {
     }
 
     fn shards(&self) -> &dyn Shards {
-        self.runner.host.descriptions.sources.shards.as_ref()
+        self.runner.caller.shards()
     }
 
     fn principal(&self) -> &Principal {
@@ -184,32 +187,34 @@ impl Host for Definer<'_> {
             }
             Ok(())
         };
-        match self.open_transaction() {
-            Some(enclosing) => enclosing.read(&tables, run),
+        match self.enclosing {
+            Some(enclosing) => enclosing.read(run),
             None => run(self.runner.caller.tables()),
         }
     }
 
     fn open_work(&self) -> Option<&dyn OpenWork> {
-        Some(self.open_transaction()?)
+        Some(self.enclosing?)
     }
 
-    fn before_storing(&self, check: &dyn Fn() -> Result<()>) -> Result<Publication<'_>> {
-        let lock = || self.runner.host.publication.lock().unwrap_or_else(PoisonError::into_inner);
-        let Some(enclosing) = self.open_transaction() else { return Ok(lock()) };
-        // Under the lock, the commit must not wait for the rewrite of another session.
-        let _pause = enclosing.forbid_waiting()?;
-        let publication = lock();
-        check()?;
-        enclosing.commit()?;
-        Ok(publication)
+    fn lock(&self, table: TableId, mode: TableLockMode) -> Result<()> {
+        self.runner.locks.map_or(Ok(()), |locks| locks.take(Lock::table(table, mode)))
+    }
+
+    fn lock_name(&self, database: Option<DatabaseId>, name: &str) -> Result<()> {
+        self.runner.locks.map_or(Ok(()), |locks| locks.take_name(database, name))
+    }
+
+    fn set(&self, name: &str, value: &str) -> Result<()> {
+        photondb_sql_catalog::Source::set(self.resources.environment.as_ref(), name, Some(value), false)
+            .map(drop)
     }
 
     fn delete_rows(&self, tables: &[Arc<StoredTable>]) -> Result<bool> {
         let version = self.catalog().state().version();
         let truncation = Truncation { tables: tables.to_vec(), rows: None };
-        let deleted = match self.open_transaction() {
-            Some(enclosing) => enclosing.truncate(truncation),
+        let deleted = match self.enclosing {
+            Some(enclosing) => enclosing.truncate(&truncation),
             None => truncation.commit(self.runner),
         };
         match deleted {
@@ -224,6 +229,8 @@ impl Host for Definer<'_> {
     fn row_function(&self, expression: &Expr, columns: &[Column]) -> Result<RowFunction<'_>> {
         let prepared =
             PreparedExpressions::new(vec![expression.clone()], columns, self.resources.tables.as_ref())?;
+        // The default of a new column may draw from a sequence.
+        self.resources.environment.sequences.lock().effects.changes_sequences = true;
         let evaluator = prepared.start(&self.runner.context(&self.resources, Arc::default()));
         Ok(Box::new(move |row| evaluator.evaluate(0, row)))
     }
@@ -236,8 +243,7 @@ impl Host for Definer<'_> {
 impl Definer<'_> {
     /// Whether tables can only be emptied by replacing them, because the disk is full or some of their cold files are lost.
     fn needs_replacement(&self, tables: &[Arc<StoredTable>], error: &Error) -> bool {
-        if self.open_transaction().is_some() || tables.iter().any(|table| table.declarations().is_per_user())
-        {
+        if self.enclosing.is_some() || tables.iter().any(|table| table.declarations().is_per_user()) {
             return false;
         }
         let has_lost_files = |table: &Arc<StoredTable>| {

@@ -1,26 +1,31 @@
 //! What the expressions and the system catalogs of a running statement can ask.
 
 use std::hash::{BuildHasher, RandomState};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use photondb_base::TableId;
 use photondb_catalog::{
-    AUTH_DATABASE, Permission, SYSTEM_DATABASE_ID, Scope, Table as StoredTable, is_temporary_database,
+    AUTH_DATABASE, Database, DatabaseKind, Permission, SYSTEM_DATABASE_ID, Scope, Table as StoredTable,
+    is_temporary_database,
 };
 use photondb_sql_catalog::{self as catalogs, Catalog, Role, Setting, Source};
 use photondb_sql_exec::Row;
 use photondb_sql_plan::Table;
+use photondb_sql_schema::{enumeration, schemas_of};
 use photondb_sql_value::{Environment, Error, Result, SqlState, TimeZone, Value};
 use photondb_table::ids::IdKind;
 
+use super::advisory::AdvisoryFunction;
+use super::locks::RequestLocks;
 use super::names::{Names, Sampling};
 use super::sequences::SequenceCalls;
 use super::system::{self, SYSTEM_NAMESPACE};
-use crate::errors::{cancelled, require_worker};
-use crate::request::{ObjectName, Response, SettingChange};
+use crate::errors::{cancelled, denied_to_restricted, require_worker};
+use crate::reply::{Notice, Notification};
+use crate::request::{CURSORS_SETTING, ObjectName, Response, SettingChange};
 use crate::settings::Settings;
 
 /// A statement that computes for longer moves to a worker, at its next check for cancellation.
@@ -35,6 +40,8 @@ pub(super) struct StatementEnvironment {
     drawn: AtomicU64,
     changes: Mutex<Changes>,
     pub(super) sequences: Mutex<SequenceCalls>,
+    /// The request does not wait for the unread rows of its statement.
+    locks: Weak<RequestLocks>,
 }
 
 /// What the session has to learn with the next rows.
@@ -43,10 +50,12 @@ struct Changes {
     /// The settings after calls of `set_config`.
     settings: Option<Settings>,
     setting_changes: Vec<SettingChange>,
+    notices: Vec<Notice>,
+    notifications: Vec<Arc<Notification>>,
 }
 
 impl StatementEnvironment {
-    pub(super) fn new(names: Names, seed: RandomState) -> Arc<Self> {
+    pub(super) fn new(names: Names, seed: RandomState, locks: Option<&Arc<RequestLocks>>) -> Arc<Self> {
         Arc::new(Self {
             names,
             catalog: Catalog::default(),
@@ -55,6 +64,7 @@ impl StatementEnvironment {
             drawn: AtomicU64::new(0),
             changes: Mutex::default(),
             sequences: Mutex::default(),
+            locks: locks.map(Arc::downgrade).unwrap_or_default(),
         })
     }
 
@@ -62,14 +72,46 @@ impl StatementEnvironment {
         require_worker()?;
         if table.schema == SYSTEM_NAMESPACE {
             system::rows(&self.names, &table.name)
+        } else if table.name == "pg_locks" {
+            system::locks::rows(&self.names, table)
         } else {
             self.catalog.rows(self, table)
         }
     }
 
     pub(super) fn report_changes(&self, response: &mut Response) {
-        response.setting_changes.append(&mut self.changes.lock().setting_changes);
+        let mut changes = self.changes.lock();
+        response.setting_changes.append(&mut changes.setting_changes);
+        response.notices.append(&mut changes.notices);
+        drop(changes);
         response.sequence_values = std::mem::take(&mut self.sequences.lock().values);
+    }
+
+    /// The locks of the request, if the session has expected the statement to need the leader.
+    pub(super) fn leader_locks(&self, purpose: &str) -> Result<Arc<RequestLocks>> {
+        if self.names.caller.restricted_limits().is_some() {
+            return Err(denied_to_restricted(purpose));
+        }
+        let locks = self.locks.upgrade().filter(|_| self.sequences.lock().effects.calls_leader);
+        locks.ok_or_else(|| Error::unsupported(format!("using {purpose} in a view or a definition")))
+    }
+
+    pub(super) fn add_notice(&self, notice: Notice) {
+        self.changes.lock().notices.push(notice);
+    }
+
+    /// The calls of `pg_notify`.
+    pub(super) fn take_notifications(&self) -> Vec<Arc<Notification>> {
+        std::mem::take(&mut self.changes.lock().notifications)
+    }
+
+    fn notify(&self, channel: &Value, payload: &Value) -> Result<Value> {
+        self.leader_locks("notifications")?;
+        let [channel, payload] = [channel, payload].map(|value| value.as_text().unwrap_or_default());
+        let notification = Notification::checked(self.names.facts.process_id, channel, payload)?;
+        self.sequences.lock().count_memory(notification.size_bytes())?;
+        self.changes.lock().notifications.push(notification);
+        Ok(Value::text(""))
     }
 
     /// Calls an output function, such as `regclassout`.
@@ -87,6 +129,15 @@ impl StatementEnvironment {
 
     fn stored(&self, table: &Table) -> Option<&Arc<StoredTable>> {
         self.names.state.table_by_id(TableId(table.id))
+    }
+
+    fn sees(&self, database: &Database) -> bool {
+        let Names { state, caller, facts, .. } = &self.names;
+        database.name.as_str() == &*facts.database
+            || database.name.as_str() != AUTH_DATABASE
+                && !is_temporary_database(&database.name)
+                && (caller.restricted_limits().is_none()
+                    || state.tables_of(database.id).any(|table| self.names.is_visible(table)))
     }
 
     fn sees_all_users(&self) -> bool {
@@ -136,6 +187,16 @@ impl Environment for StatementEnvironment {
                 self.sequences.lock().change(&self.names, column(oid)?, rest)
             }
             ("currval", [Value::Int(oid)]) => self.sequences.lock().current(&self.names, Some(column(oid)?)),
+            ("pg_sequence_last_value" | "pg_sequence_next_value", [Value::Int(oid)]) => {
+                let (table, position) = column(oid)?;
+                let number = self.sequences.lock().inspect(
+                    &self.names,
+                    &table,
+                    &table.columns[position].name,
+                    name == "pg_sequence_last_value",
+                )?;
+                return Ok(number.map_or(Value::Null, Value::Int));
+            }
             ("lastval", []) => self.sequences.lock().current(&self.names, None),
             ("current_user", []) if let Some(user) = &self.names.facts.acting_user => {
                 return Ok(Value::text(user));
@@ -148,6 +209,11 @@ impl Environment for StatementEnvironment {
                     .uid()
                     .map_or(Value::Null, |uid| Value::text(uid.as_str())));
             }
+            ("pg_notify", [channel, payload]) => return self.notify(channel, payload),
+            ("pg_blocking_pids", [Value::Int(process_id)]) => {
+                return system::locks::blocking(&self.names, *process_id);
+            }
+            _ if let Some(function) = AdvisoryFunction::parse(name) => return function.call(self, arguments),
             (_, []) if let Some(kind) = IdKind::parse(name) => return new_id(kind),
             _ => return self.catalog.call(self, name, arguments),
         };
@@ -184,28 +250,50 @@ impl Source for StatementEnvironment {
     }
 
     fn databases(&self) -> Vec<String> {
-        let Names { state, caller, facts, .. } = &self.names;
-        let visible = state.databases().filter(|database| {
-            database.name.as_str() == &*facts.database
-                || database.name.as_str() != AUTH_DATABASE
-                    && !is_temporary_database(&database.name)
-                    && (caller.restricted_limits().is_none()
-                        || state.tables_of(database.id).any(|table| self.names.is_visible(table)))
-        });
+        let is_database = |database: &&Arc<Database>| !matches!(database.kind, DatabaseKind::Schema { .. });
+        let visible =
+            self.names.state.databases().filter(|database| is_database(database) && self.sees(database));
         visible.map(|database| database.name.to_string()).collect()
     }
 
-    fn tables(&self) -> Result<Vec<Arc<Table>>> {
+    fn schemas(&self) -> Vec<(String, String)> {
+        let Names { state, facts, .. } = &self.names;
+        let mut schemas = schemas_of(state, &facts.database);
+        for named in self.names.search_path().filter_map(|name| state.database(name).ok()) {
+            if named.name.as_str() != &*facts.database
+                && schemas.iter().all(|(_, listed)| listed.id != named.id)
+            {
+                schemas.push((&named.name, named));
+            }
+        }
+        schemas.retain(|(_, database)| self.sees(database));
+        schemas.into_iter().map(|(name, database)| (name.to_owned(), database.name.to_string())).collect()
+    }
+
+    fn cursors(&self) -> Vec<(String, bool)> {
+        let text = self.setting(CURSORS_SETTING).unwrap_or_default();
+        let cursors = text.lines().filter_map(|line| line.split_once(' '));
+        cursors.map(|(is_held, name)| (name.to_owned(), is_held == "true")).collect()
+    }
+
+    fn tables(&self, infers_columns: bool) -> Result<Vec<Arc<Table>>> {
         require_worker()?;
         let state = &self.names.state;
         let mut tables = Vec::new();
-        let schemas = self.databases().into_iter().chain(self.temporary_schema().map(str::to_owned));
+        let others = self.schemas().into_iter().map(|(_, database)| database);
+        let schemas = others.chain([self.database()]).chain(self.temporary_schema().map(str::to_owned));
+        let is_open_type =
+            |table| self.names.caller.restricted_limits().is_none() && enumeration(table).is_some();
         for database in schemas.filter_map(|name| state.database(&name).ok()) {
-            for stored in state.tables_of(database.id).filter(|table| self.names.is_visible(table)) {
-                let described = self.names.describe(stored, Sampling::QUERIES);
+            for stored in state
+                .tables_of(database.id)
+                .filter(|table| self.names.is_visible(table) || is_open_type(table))
+            {
+                let described =
+                    infers_columns.then(|| self.names.describe(stored, Sampling::QUERIES).ok()).flatten();
                 self.check_cancelled()?;
                 // A table that cannot be read now must not hide the others.
-                tables.push(described.unwrap_or_else(|_| self.names.descriptions.declared(state, stored)));
+                tables.push(described.unwrap_or_else(|| self.names.descriptions.declared(state, stored)));
             }
         }
         Ok(tables)
@@ -260,13 +348,21 @@ impl Source for StatementEnvironment {
         let stored = self.stored(table).filter(|stored| {
             self.names.caller.restricted_limits().is_none() && self.names.may(Permission::Read, stored)
         })?;
-        Some(self.names.descriptions.sources.shards.statistics(stored.id).ok()?.rows)
+        Some(self.names.caller.shards().statistics(stored.id).ok()?.rows)
     }
 
     fn estimated_bytes(&self, table: &Table) -> Option<u64> {
         // It needs the same permissions.
         self.estimated_rows(table)?;
-        Some(self.names.descriptions.sources.shards.sizes(TableId(table.id)).ok()?.document_bytes)
+        Some(self.names.caller.shards().sizes(TableId(table.id)).ok()?.document_bytes)
+    }
+
+    fn last_value(&self, table: &Table, sequence: &str) -> Option<i64> {
+        let column = table
+            .columns
+            .iter()
+            .find(|column| column.sequence.as_ref().is_some_and(|own| own.name == sequence))?;
+        self.sequences.lock().inspect(&self.names, table, &column.name, true).ok()?
     }
 
     fn settings(&self) -> Vec<Setting> {

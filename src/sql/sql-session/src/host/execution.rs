@@ -1,10 +1,9 @@
 //! Running one query or write.
 
 use std::hash::RandomState;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
-use parking_lot::Mutex;
 use photondb_catalog::{State, Table};
 use photondb_exec::{StatementCaller, StatementTables, StatementTransaction, has_written};
 use photondb_sql_exec::{Context, Row};
@@ -17,11 +16,13 @@ use photondb_table::{Acknowledgement, observe_identities};
 
 use super::copy::copy_rows;
 use super::environment::StatementEnvironment;
+use super::locks::{RequestLocks, without_lock};
 use super::names::Names;
-use super::pending::Overlay;
 use super::plans::{Operation, Plan, Planner};
+use super::replay::Conditions;
 use super::sequences::SequenceLog;
 use super::stream::RowStream;
+use super::transaction::Overlay;
 use super::{Host, RowAccess, Served};
 use crate::errors::{from_reql, require_worker};
 use crate::limits::Allowance;
@@ -41,6 +42,8 @@ pub(super) struct Runner<'a> {
     pub(super) caller: &'a StatementCaller,
     pub(super) facts: &'a SessionFacts,
     pub(super) overlay: Option<&'a Arc<Overlay>>,
+    /// Absent for restricted users, and for queries outside of transactions.
+    pub(super) locks: Option<&'a Arc<RequestLocks>>,
 }
 
 /// What one run of a statement works with.
@@ -49,20 +52,6 @@ pub(super) struct Resources {
     pub(super) handle: StatementTables,
     pub(super) tables: Arc<Tables>,
     pub(super) allowance: Allowance,
-}
-
-impl Resources {
-    /// Lets `nextval` and `setval` use the sequences that a transaction has restarted.
-    pub(super) fn with_sequences_of(self, attempt: &StatementTransaction) -> Self {
-        self.environment.sequences.lock().transaction = Arc::downgrade(attempt.fork());
-        self
-    }
-
-    /// Lets this run share the results of `nextval` and `setval` with other runs of the statement.
-    pub(super) fn with_sequence_log(self, log: Option<Arc<Mutex<SequenceLog>>>) -> Self {
-        self.environment.sequences.lock().log = log;
-        self
-    }
 }
 
 impl Drop for Resources {
@@ -86,11 +75,7 @@ pub(super) struct ReadyPlan {
 impl Runner<'_> {
     /// The newest catalog, as the statement's transaction sees it.
     pub(super) fn state(self) -> Arc<State> {
-        let state = self.host.descriptions.catalog.state();
-        match self.overlay {
-            Some(overlay) => overlay.apply(&state),
-            None => state,
-        }
+        self.caller.catalog().state()
     }
 
     pub(super) fn names(self) -> Names {
@@ -105,11 +90,45 @@ impl Runner<'_> {
     }
 
     pub(super) fn resources(self, handle: StatementTables, seed: RandomState) -> Resources {
-        let environment = StatementEnvironment::new(self.names(), seed);
+        let environment = StatementEnvironment::new(self.names(), seed, self.locks);
         let catalogs = Arc::clone(&environment);
         let tables =
             Arc::new(Tables::new(handle.clone(), Box::new(move |table| catalogs.system_rows(table))));
         Resources { environment, handle, tables, allowance: Allowance::new(self.caller) }
+    }
+
+    /// The resources for a run within a transaction.
+    pub(super) fn resources_in(
+        self,
+        attempt: &StatementTransaction,
+        handle: StatementTables,
+        conditions: &Conditions,
+    ) -> Resources {
+        let resources = self.resources(handle, conditions.seed.clone());
+        let mut sequences = resources.environment.sequences.lock();
+        sequences.transaction = Arc::downgrade(attempt.fork());
+        sequences.log.clone_from(&conditions.sequences);
+        drop(sequences);
+        let fork = Arc::downgrade(attempt.fork());
+        let locks = self.locks.map(Arc::downgrade);
+        resources.tables.lock_rows_with(Box::new(move |table, key, strength, wait| {
+            match locks.as_ref().and_then(Weak::upgrade).zip(fork.upgrade()) {
+                Some((locks, fork)) => locks.take_row(&fork, table, key, strength, wait),
+                None => without_lock(wait),
+            }
+        }));
+        resources
+    }
+
+    /// Fails for a restricted user.
+    pub(super) fn check_may_define(self) -> Result<()> {
+        if self.caller.restricted_limits().is_none() {
+            return Ok(());
+        }
+        Err(Error::new(
+            SqlState::INSUFFICIENT_PRIVILEGE,
+            "permission denied: users under row rules can only read and write rows",
+        ))
     }
 
     /// The resources for the newest state, outside a transaction.
@@ -189,7 +208,7 @@ impl Runner<'_> {
         if self.overlay.is_some_and(|overlay| overlay.refreshed.contains(&table.id)) {
             return Ok(());
         }
-        check_complete(self.host.descriptions.sources.shards.as_ref(), table)
+        check_complete(self.caller.shards(), table)
     }
 
     fn own_plan(self, resources: &Resources, execution: &Execution, samples_own: bool) -> Result<ReadyPlan> {
@@ -256,17 +275,20 @@ impl Runner<'_> {
         }
         if inputs.output == Output::Plan {
             return RowStream::new(resources, statement, Arc::new(Description::of_plan()))
-                .with_rows(lines(explain(plan)));
+                .with_rows(lines(plan.operation.explain()));
         }
         let began = (inputs.output == Output::TimedPlan).then(Instant::now);
         let context = self.context(&resources, Arc::clone(parameters));
-        let Resources { allowance, tables, environment, .. } = &mut resources;
-        environment.sequences.lock().effects = statement.effects();
+        let Resources { allowance, tables, environment, handle } = &mut resources;
+        let write = statement.effects().write.or((!inputs.rows.is_empty()).then_some("COPY"));
+        environment.sequences.lock().effects = crate::statement::Effects { write, ..statement.effects() };
         let operation = || match &plan.operation {
             Operation::Query(query) => query.run(&context).map(|rows| (0, Vec::new(), Some(rows))),
             Operation::Write(write) => {
                 write.run(tables, &context).map(|written| (written.count, written.rows, None))
             }
+            Operation::Steps(steps) => super::steps::run(plan, steps, handle, tables, context.clone())
+                .map(|written| (written.count, written.rows, None)),
             Operation::Copy(table, fields) => copy_rows(tables, &context, table, fields, &inputs.rows)
                 .map(|count| (count, Vec::new(), None)),
         };
@@ -281,14 +303,15 @@ impl Runner<'_> {
         stream.access = access;
         stream.plan_memory.clone_from(&plan.memory);
         stream.first_table = plan.used.first().map(|used| used.stored.id);
-        // Only the first batch waits for the log, which must have the changes of sequences by then.
+        // Only the first batch waits for locks, and for the log, which must have the changes of sequences by then.
         if inputs.output == Output::HeldRows && stream.is_in_transaction()
             || statement.effects().changes_sequences
+            || statement.effects().needs_transaction()
         {
             stream.materialize()?;
         }
         let Some(began) = began else { return Ok(stream) };
-        let mut explanation = explain(plan);
+        let mut explanation = plan.operation.explain();
         explanation.push(format!("Rows: {}", stream.skip_all()?.max(count)));
         explanation.push(format!("Peak Memory: {} kB", self.caller.memory().peak_bytes() >> 10));
         explanation.push(format!("Execution Time: {:.3} ms", began.elapsed().as_secs_f64() * 1000.0));
@@ -328,7 +351,7 @@ impl Runner<'_> {
 
     /// Whether an error may be caused by a change of the catalog after this version.
     pub(super) fn may_follow_definition(self, error: &Error, version: u64) -> bool {
-        let has_changed = || self.host.descriptions.catalog.state().version() != version;
+        let has_changed = || self.state().version() != version;
         if matches!(error.reason(), Reason::Dropped(_)) && require_worker().is_ok() {
             let began = Instant::now();
             while !has_changed() && began.elapsed() < PUBLICATION_WAIT_MAX {
@@ -340,6 +363,7 @@ impl Runner<'_> {
             SqlState::TRANSACTION_RESOLUTION_UNKNOWN
                 | SqlState::STATEMENT_COMPLETION_UNKNOWN
                 | SqlState::OUT_OF_MEMORY
+                | SqlState::LOCK_NOT_AVAILABLE
                 | SqlState::INTERNAL_ERROR
         ) && !is_about_rows(error)
             && !self.caller.cancel().is_cancelled()
@@ -353,6 +377,12 @@ impl Runner<'_> {
         acknowledgement: &mut Acknowledgement,
     ) -> Result<Served> {
         let ready = self.plan(&resources, execution, false)?;
+        if let Some((locks, table)) =
+            self.locks.zip(ready.plan.targets().next()).filter(|_| execution.writes())
+        {
+            let state = &resources.environment.names.state;
+            locks.enter_directly(state, table.id, !self.facts.settings.is_atomic())?;
+        }
         // A use of `currval` can be refused after the rows are written.
         let writes_directly = (ready.plan.is_point_write() || !self.facts.settings.is_atomic())
             && !execution.statement.effects().reads_sequences;
@@ -366,7 +396,8 @@ impl Runner<'_> {
         let log = SequenceLog::new(self.caller, execution.statement.effects());
         let committed = transaction.repeat(self.caller, true, |attempt, _| {
             let write = |handle| {
-                let resources = self.resources(handle, RandomState::new()).with_sequence_log(log.clone());
+                let resources = self.resources(handle, RandomState::new());
+                resources.environment.sequences.lock().log.clone_from(&log);
                 self.start(resources, &ready, execution)?.first_batch()
             };
             let served = attempt.run(self.caller, None, write).map_err(from_reql)??;
@@ -388,6 +419,7 @@ pub(super) fn output_function(ty: Type) -> Option<&'static str> {
         Kind::Regclass => Some("regclassout"),
         Kind::Regtype => Some("regtypeout"),
         Kind::Regproc => Some("regprocout"),
+        Kind::Regprocedure => Some("regprocedureout"),
         Kind::Regnamespace => Some("regnamespaceout"),
         _ => None,
     }
@@ -415,14 +447,6 @@ fn resolve_names(
         return Ok(Arc::clone(parameters));
     }
     parameters.iter().zip(types).map(|(value, ty)| resolve(value, *ty, environment)).collect()
-}
-
-fn explain(plan: &Plan) -> Vec<String> {
-    match &plan.operation {
-        Operation::Query(query) => query.explain(),
-        Operation::Write(write) => write.explain(),
-        Operation::Copy(..) => Vec::new(),
-    }
 }
 
 fn lines(lines: Vec<String>) -> Vec<Row> {

@@ -2,57 +2,57 @@
 
 mod acting;
 mod administration;
+mod advisory;
 mod copy;
 mod definition;
 mod descriptions;
 mod environment;
 mod execution;
 mod forwarded;
+mod locks;
 mod names;
-mod pending;
 mod plans;
+mod registration;
 mod replay;
 mod row_access;
 mod sequences;
+mod steps;
 mod stream;
 pub(crate) mod subscription;
 mod system;
+mod task;
 mod temporary;
 mod transaction;
 mod truncation;
-mod turns;
 
 use std::path::Path;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use photondb_base::Cancel;
-use photondb_base::inline_budget::run_inline;
 use photondb_catalog::{Principal, is_temporary_database};
 use photondb_exec::{Executor, StatementCaller, has_written};
-use photondb_reql::ReqlError;
 use photondb_server::access::request_too_large;
 use photondb_server::database::OpenDatabase;
 use photondb_server::durability::wait_for_log;
 use photondb_server::handles::HandleTable;
-use photondb_server::limits::{INLINE_BUDGET, INLINE_QUERY_BYTES_MAX};
-use photondb_server::{Context, RecordedQuery, guarded};
+use photondb_server::limits::{INLINE_QUERY_BYTES_MAX, WORKERS_MAX};
+use photondb_server::{Context, Workers};
 use photondb_sql_value::{Error, Result, SqlState};
-use photondb_table::{Acknowledgement, Durability};
 
 pub(crate) use self::administration::result_columns;
 use self::descriptions::Descriptions;
-use self::execution::Runner;
 pub(crate) use self::forwarded::ForwardedCalls;
+use self::locks::LockTable;
 use self::plans::Plans;
+use self::registration::Channels;
+pub(crate) use self::registration::{NOTIFICATIONS_BYTES_MAX, WATCH_ANSWER_MAX};
 pub(crate) use self::row_access::RowAccess;
 pub(crate) use self::stream::RowStream;
 pub(crate) use self::system::SYSTEM_NAMESPACE;
 use self::system::jobs::JobHistory;
-use self::transaction::OpenTransaction;
-use self::turns::Turns;
-use crate::errors::{cancelled, from_reql, outcome_unknown, transaction_lost};
+use self::task::Task;
+use crate::errors::{cancelled, from_reql, outcome_unknown};
 use crate::request::{Request, Response, Work};
-use crate::statement::Statement;
 
 /// The database of a session that names none.
 pub(crate) const DEFAULT_DATABASE: &str = "test";
@@ -67,18 +67,11 @@ pub(crate) struct Host {
     spill_directory: Option<Arc<Path>>,
     plans: Plans,
     handles: Arc<HandleTable>,
-    turns: Arc<Turns>,
+    locks: Arc<LockTable>,
+    channels: Arc<Channels>,
     jobs: JobHistory,
-    /// Held from the last check of a definition until it is stored.
-    publication: Mutex<()>,
-}
-
-/// A request that can move to a worker.
-struct Task {
-    host: Arc<Host>,
-    caller: StatementCaller,
-    request: Arc<Request>,
-    transaction: Option<Arc<OpenTransaction>>,
+    /// For the transactions that have frozen tables. The writers that wait for them may occupy all other workers.
+    reserved_workers: Workers,
 }
 
 impl Host {
@@ -90,9 +83,10 @@ impl Host {
                 spill_directory: database.spill_directory.clone(),
                 plans: Plans::new(),
                 handles: Arc::clone(&database.handles),
-                turns: Arc::default(),
+                locks: Arc::default(),
+                channels: Arc::default(),
                 jobs: JobHistory::default(),
-                publication: Mutex::default(),
+                reserved_workers: Workers::new(WORKERS_MAX),
             })
         };
         Arc::clone(database.sql.get_or_init(|| new()))
@@ -120,6 +114,9 @@ impl Host {
         caller: StatementCaller,
         request: &Arc<Request>,
     ) -> Result<Served> {
+        if matches!(request.work, Work::Register | Work::CountRegistered | Work::Watch) {
+            return Box::pin(self.serve_registration(caller.principal(), request)).await;
+        }
         let input_bytes =
             if let Work::Execute(execution) = &request.work { execution.inputs.size_bytes() } else { 0 };
         admit(context, &caller, &request.work, input_bytes)?;
@@ -132,28 +129,13 @@ impl Host {
             ))
             .await;
         }
-        let transaction =
-            request.transaction.as_ref().map(|part| self.transaction(context, &caller, part)).transpose()?;
-        if let (Some(transaction), Work::Execute(execution)) = (&transaction, &request.work)
-            && execution.statement.effects().returns_locked_rows
-        {
-            Box::pin(self.turns.take(&transaction.turns, &caller, &request.facts, execution)).await;
-        }
         // In a cluster, a commit waits for other servers.
         let is_short =
             input_bytes <= INLINE_QUERY_BYTES_MAX && !(request.commits() && database.engine.is_replicated());
         let limits = caller.restricted_limits();
         let principal = caller.principal().clone();
-        let task = Task { host: self, caller, request: Arc::clone(request), transaction };
         let (result, acknowledgement) =
-            match is_short.then(|| run_inline(INLINE_BUDGET, || guarded(|| task.run()))) {
-                Some(Ok(done)) => {
-                    task.finish();
-                    done
-                }
-                _ => Box::pin(task.run_on_worker(context)).await,
-            }
-            .map_err(from_reql)?;
+            Task::new(self, context, caller, request)?.complete(context, is_short).await?;
         wait_for_log(database, acknowledgement).await.map_err(from_reql)?;
         let (response, mut stream) = result?;
         if let (Some(stream), Some(limits)) = (&mut stream, limits) {
@@ -193,7 +175,7 @@ fn admit(context: &Context, caller: &StatementCaller, work: &Work, input_bytes: 
     }
     // Describing the tables of a restricted user may read rows each time.
     if matches!(work, Work::Connect | Work::Describe(..)) && limits.is_none()
-        || matches!(work, Work::CheckAccess(_))
+        || matches!(work, Work::CheckAccess(_) | Work::ApplyMarkers)
     {
         return Ok(());
     }
@@ -202,74 +184,6 @@ fn admit(context: &Context, caller: &StatementCaller, work: &Work, input_bytes: 
         return Ok(());
     }
     context.count_request(caller.principal(), limits.as_ref()).map_err(from_reql)
-}
-
-/// The result of a task, and what the log must reach before it is sent.
-type Done = (Result<Served>, Acknowledgement);
-
-impl Task {
-    fn run(&self) -> Done {
-        let Self { host, caller, request, transaction } = self;
-        let runner = Runner { host, caller, facts: &request.facts, overlay: None };
-        let mut acknowledgement = Acknowledgement::default();
-        let result = match (transaction, &request.work) {
-            (Some(transaction), _) => transaction.serve(runner, request, &mut acknowledgement),
-            (None, Work::Connect) => host.connect(&request.facts.database),
-            (None, Work::Describe(statement, declared)) => {
-                runner.acting(|runner| runner.describe(statement, declared, None))
-            }
-            (None, Work::Execute(execution)) => {
-                runner.acting(|runner| runner.execute_alone(execution, &mut acknowledgement))
-            }
-            (None, Work::Define(statement)) => definition::run(runner, None, statement, &mut acknowledgement),
-            (None, Work::Administer(statement)) => {
-                runner.acting(|runner| administration::run(runner, None, statement, &mut acknowledgement))
-            }
-            (None, Work::UpdateUsers(columns, rows)) => {
-                administration::update_users(runner, None, columns, rows, &mut acknowledgement)
-            }
-            (None, Work::CheckAccess(access)) => {
-                runner.acting(|runner| RowAccess::decode(access)?.check(runner))
-            }
-            (None, Work::DropCommittedTables) => definition::drop_committed(runner),
-            (None, Work::CreateTemporarySchema(_)) => Err(Error::internal("this request is no task")),
-            (None, Work::Commit) => Err(transaction_lost()),
-        };
-        if request.work.changes_sequences() && result.is_ok() {
-            acknowledgement = Acknowledgement::of(host.descriptions.position(), Durability::Hard);
-        }
-        (result.map_err(|error| final_error(error, caller.cancel())), acknowledgement)
-    }
-
-    /// Ends a committed transaction. Those that wait for its turns need not wait for the log.
-    fn finish(self) {
-        if let (Work::Commit, Some(part)) = (&self.request.work, &self.request.transaction) {
-            self.host.handles.release(part.id, self.caller.principal());
-        }
-    }
-
-    async fn run_on_worker(self, context: &Context) -> Result<Done, ReqlError> {
-        let jobs = Arc::clone(&context.process.jobs);
-        let principal = self.caller.principal().clone();
-        let limits = self.caller.restricted_limits();
-        let work = move || {
-            let text = self
-                .request
-                .work
-                .statement()
-                .map_or_else(|| RecordedQuery::encode_statement("COMMIT", "COMMIT"), Statement::job);
-            let _job = jobs.begin(
-                self.caller.principal().clone(),
-                text,
-                self.caller.cancel().clone(),
-                Arc::clone(self.caller.memory()),
-            );
-            let done = self.run();
-            self.finish();
-            done
-        };
-        context.on_worker(&principal, limits, work).await
-    }
 }
 
 /// Layers report a cancellation or an unknown outcome in their own words. Limits that stop a statement keep their errors.

@@ -8,22 +8,22 @@ use photondb_catalog::{
 };
 use photondb_exec::{StatementCaller, StatementTables};
 use photondb_sql_catalog::{check_supported, system_table};
-use photondb_sql_plan::{Schema, Table, TableKind};
-use photondb_sql_schema::{TEMPORARY_SCHEMA, describe, needs_sample};
+use photondb_sql_plan::{Enumeration, Schema, Table, TableColumn, TableKind};
+use photondb_sql_schema::{Sequence, TEMPORARY_SCHEMA, describe, enumeration, needs_sample, schema_database};
 use photondb_sql_tables::{Coverage, sample};
 use photondb_sql_value::budget::unmeasured;
-use photondb_sql_value::{Error, Result, SqlState};
+use photondb_sql_value::{Error, Kind, Result, SqlState};
 
 use super::descriptions::{Descriptions, Tolerance};
-use super::pending::Overlay;
 use super::system::{self, SYSTEM_NAMESPACE};
+use super::transaction::Overlay;
 use crate::request::SessionFacts;
 
 /// The tables as one session sees them, in one state of the catalog.
 pub(super) struct Names {
     pub(super) descriptions: Arc<Descriptions>,
     pub(super) state: Arc<State>,
-    /// It has been applied to the state.
+
     pub(super) overlay: Option<Arc<Overlay>>,
     pub(super) caller: StatementCaller,
     pub(super) facts: SessionFacts,
@@ -64,10 +64,14 @@ impl Names {
 
     pub(super) fn database_of<'a>(&'a self, schema: &'a str) -> &'a str {
         match schema {
-            "public" => &self.facts.database,
             TEMPORARY_SCHEMA => self.facts.temporary_schema.as_deref().unwrap_or(schema),
-            _ => schema,
+            _ => schema_database(&self.state, &self.facts.database, schema),
         }
+    }
+
+    /// The same for statements that manage the server, which can also name the schemas of others as ReQL does.
+    pub(super) fn any_database<'a>(&'a self, name: &'a str) -> &'a str {
+        Some(self.database_of(name)).filter(|found| !found.is_empty()).unwrap_or(name)
     }
 
     /// The databases of the search path. `$user` is left out: a database with the user's name must not hide the
@@ -185,7 +189,8 @@ impl Lookup<'_> {
             return Ok(None);
         }
         let Ok(stored) = self.names.state.table(database, name) else {
-            return Ok((database == SYSTEM_NAMESPACE).then(|| system::table(name)).flatten());
+            let system = (database == SYSTEM_NAMESPACE).then(|| system::table(name)).flatten();
+            return Ok(system.or_else(|| self.sequence_row(database, name)));
         };
         if self.names.caller.restricted_limits().is_some() && !self.names.is_visible(stored) {
             // Restricted users cannot tell a closed table from a missing one.
@@ -196,12 +201,54 @@ impl Lookup<'_> {
             return Ok(Some(Arc::clone(&known.table)));
         }
         let table = unmeasured(|| self.names.open(stored, self.sampling))?;
+        match table.kind {
+            TableKind::Sequence => return Ok(self.sequence_row(database, name)),
+            TableKind::Enum(_) => {
+                return Err(Error::new(SqlState::WRONG_OBJECT_TYPE, format!("\"{name}\" is a type")));
+            }
+            _ => {}
+        }
         used.push(UsedTable { stored: Arc::clone(stored), table: Arc::clone(&table) });
         Ok(Some(table))
+    }
+
+    /// What a query finds in a sequence.
+    fn sequence_row(&self, database: &str, name: &str) -> Option<Arc<Table>> {
+        let state = &self.names.state;
+        Sequence::named(state, state.database(database).ok()?.id, name)
+            .filter(|found| self.names.is_visible(found.table()))?;
+        let quoted = [database, name].map(|part| part.replace('"', "\"\"").replace('\'', "''")).join("\".\"");
+        let query = format!(
+            "SELECT coalesce(last, pg_sequence_next_value('\"{quoted}\"')), 0::int8, last IS NOT NULL \
+             FROM pg_sequence_last_value('\"{quoted}\"') AS drawn (last)"
+        );
+        let column = |(name, kind): (&str, Kind)| TableColumn {
+            name: name.to_owned(),
+            ty: kind.into(),
+            ..TableColumn::default()
+        };
+        let columns = photondb_sql_plan::SEQUENCE_COLUMNS.map(column).into();
+        let [schema, name] = [database, name].map(str::to_owned);
+        Some(Arc::new(Table { schema, name, kind: TableKind::View(query), columns, ..Table::default() }))
     }
 }
 
 impl Schema for Lookup<'_> {
+    fn table_in_database(&self, database: &str, name: &str) -> Result<Option<Arc<Table>>> {
+        self.find(database, name)
+    }
+
+    /// As in PostgreSQL, every user may use a type.
+    fn enumeration(&self, schema: Option<&str>, name: &str) -> Option<(String, Arc<Enumeration>)> {
+        let find = |database: &str| {
+            Some((database.to_owned(), enumeration(self.names.state.table(database, name).ok()?)?))
+        };
+        match schema {
+            Some(schema) => find(self.names.database_of(schema)),
+            None => self.names.search_path().find_map(find),
+        }
+    }
+
     fn table(&self, schema: Option<&str>, name: &str) -> Result<Option<Arc<Table>>> {
         check_supported(schema, name)?;
         match schema {

@@ -46,6 +46,8 @@ pub(super) struct Plan {
 pub(super) enum Operation {
     Query(Box<PreparedQuery>),
     Write(Box<PreparedWrite>),
+    /// The tables of a `WITH` that has writes, with their numbers of columns, and then the rest of the statement.
+    Steps(Vec<(Operation, usize)>),
     /// Inserts rows of the client into these columns.
     Copy(Arc<Table>, Vec<Field>),
 }
@@ -121,8 +123,49 @@ impl Plan {
         self.is_point_write() || matches!(&self.operation, Operation::Query(query) if query.is_point_read())
     }
 
+    /// The tables that it writes.
+    pub(super) fn targets(&self) -> impl Iterator<Item = &Arc<photondb_catalog::Table>> {
+        self.used.iter().map(|used| &used.stored).filter(|stored| self.operation.writes(stored.id.0))
+    }
+
     pub(super) fn has_inferred_columns(&self) -> bool {
         self.used.iter().any(|used| needs_sample(&used.stored))
+    }
+}
+
+impl Operation {
+    fn new(action: Action, statistics: &Tables) -> Result<Self> {
+        Ok(match action {
+            Action::Query(plan) => Self::Query(Box::new(PreparedQuery::new(plan, statistics)?)),
+            Action::Write(write) => Self::Write(Box::new(PreparedWrite::new(&write, statistics)?)),
+        })
+    }
+
+    fn writes(&self, table: u128) -> bool {
+        match self {
+            Self::Query(_) => false,
+            Self::Write(write) => write.table().id == table,
+            Self::Steps(steps) => steps.iter().any(|(step, _)| step.writes(table)),
+            Self::Copy(target, _) => target.id == table,
+        }
+    }
+
+    fn is_stale(&self, statistics: &Tables) -> bool {
+        match self {
+            Self::Query(query) => query.is_stale(statistics),
+            Self::Write(write) => write.is_stale(statistics),
+            Self::Steps(steps) => steps.iter().any(|(step, _)| step.is_stale(statistics)),
+            Self::Copy(..) => false,
+        }
+    }
+
+    pub(super) fn explain(&self) -> Vec<String> {
+        match self {
+            Self::Query(query) => query.explain(),
+            Self::Write(write) => write.explain(),
+            Self::Steps(steps) => steps.iter().flat_map(|(step, _)| step.explain()).collect(),
+            Self::Copy(..) => Vec::new(),
+        }
     }
 }
 
@@ -137,7 +180,11 @@ impl<'a> Planner<'a> {
             search_path_hash: self.plans.hasher.hash_one((
                 facts.settings.search_path(),
                 &facts.temporary_schema,
-                &self.names.overlay,
+                self.names
+                    .overlay
+                    .as_ref()
+                    .map(|overlay| &overlay.refreshed)
+                    .filter(|views| !views.is_empty()),
             )),
         });
         if let Some(plan) = key.as_ref().and_then(|key| self.plans.cache.get(key))
@@ -203,11 +250,7 @@ impl<'a> Planner<'a> {
                 return Ok(false);
             }
         }
-        Ok(match &plan.operation {
-            Operation::Query(query) => !query.is_stale(self.statistics),
-            Operation::Write(write) => !write.is_stale(self.statistics),
-            Operation::Copy(..) => true,
-        })
+        Ok(!plan.operation.is_stale(self.statistics))
     }
 
     /// `None` if the meaning of the statement needs exact columns.
@@ -251,14 +294,14 @@ impl<'a> Planner<'a> {
                     // Ordering joins takes time.
                     require_worker()?;
                 }
-                let operation = match bound.action {
-                    Action::Query(plan) => {
-                        Operation::Query(Box::new(PreparedQuery::new(plan, self.statistics)?))
-                    }
-                    Action::Write(write) => {
-                        Operation::Write(Box::new(PreparedWrite::new(&write, self.statistics)?))
-                    }
-                };
+                let mut operation = Operation::new(bound.action, self.statistics)?;
+                if !bound.steps.is_empty() {
+                    let steps = bound
+                        .steps
+                        .into_iter()
+                        .map(|step| Ok((Operation::new(step.action, self.statistics)?, step.width)));
+                    operation = Operation::Steps(steps.chain([Ok((operation, 0))]).collect::<Result<_>>()?);
+                }
                 (Description { parameters: bound.parameters.into(), columns: bound.columns }, operation)
             }
             Syntax::Command(Command::CopyFrom(table, columns, _)) => {

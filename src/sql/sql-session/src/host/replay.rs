@@ -3,21 +3,16 @@
 use std::hash::RandomState;
 use std::sync::Arc;
 
-use parking_lot::Mutex;
-use photondb_base::TableId;
-use photondb_datum::packed;
 use photondb_exec::{
     Digest, History, ReplayError, SharedDigest, StatementChance, StatementTables, StatementTransaction,
 };
 use photondb_sql_exec::Row;
-use photondb_sql_schema::table_error;
+
 use photondb_sql_value::{Error, Result};
-use photondb_table::{Budget, ReadOp, Shards};
 
 use super::execution::{Runner, is_about_rows};
-use super::pending::Overlay;
-use super::sequences::SequenceLog;
-use super::truncation::Truncation;
+use super::sequences::SharedLog;
+use super::transaction::Overlay;
 use crate::errors::{check_inline_budget, conflict, from_reql, require_worker};
 use crate::request::{Execution, Inputs, SessionFacts};
 use crate::settings::Settings;
@@ -40,12 +35,7 @@ pub(super) struct Recorder {
     last_settings: Option<Settings>,
 }
 
-pub(super) enum Step {
-    Statement(Box<RecordedStatement>),
-    Truncation(Truncation, Option<Arc<Overlay>>),
-    /// A definition has copied this temporary table. That counts as a query of all its rows.
-    Copy(TableId),
-}
+pub(super) type Step = Box<RecordedStatement>;
 
 /// All that a statement needs to run again.
 pub(super) struct RecordedStatement {
@@ -62,7 +52,7 @@ pub(super) struct RecordedStatement {
 pub(super) struct Conditions {
     pub(super) chance: StatementChance,
     pub(super) seed: RandomState,
-    pub(super) sequences: Option<Arc<Mutex<SequenceLog>>>,
+    pub(super) sequences: Option<SharedLog>,
     /// Whether columns are inferred within the transaction.
     pub(super) samples_own: bool,
 }
@@ -99,32 +89,6 @@ impl Recorder {
     /// Whether the commit cannot rely on the reads of the current attempt.
     pub(super) fn needs_replay(&self) -> bool {
         self.lacks_reads && self.checks_queries
-    }
-
-    /// Runs a truncation, and adds it. A replay may delete other rows, because the client has learned nothing about them.
-    pub(super) fn truncate(
-        &mut self,
-        runner: Runner<'_>,
-        truncation: Truncation,
-        attempt: &StatementTransaction,
-    ) -> Result<()> {
-        self.history.reserve(truncation.size_bytes()).map_err(from_reql)?;
-        truncation.run(runner, attempt).inspect_err(|_| attempt.rewind_defaults())?;
-        self.history.add_step(Step::Truncation(truncation, runner.overlay.cloned()), SharedDigest::default());
-        Ok(())
-    }
-
-    /// Adds the copy of a temporary table. A replay does not repeat it, so it must give the original the same rows.
-    pub(super) fn add_copy(&mut self, table: TableId, attempt: &StatementTransaction) -> Result<()> {
-        self.history.reserve(0).map_err(from_reql)?;
-        self.history.add_step(Step::Copy(table), Arc::new(Mutex::new(table_digest(table, attempt)?)));
-        Ok(())
-    }
-
-    /// Keeps only the savepoints, after a commit.
-    pub(super) fn forget_statements(&mut self) {
-        self.history.forget_steps();
-        self.checks_queries = false;
     }
 
     /// Takes the memory for a statement, before that runs.
@@ -169,47 +133,25 @@ impl Recorder {
             },
             conditions,
         };
-        self.history.add_step(Step::Statement(Box::new(recorded)), answer);
+        self.history.add_step(Box::new(recorded), answer);
     }
 
     /// Runs all steps in a new attempt. Fails with a conflict if one of them has another answer there.
     pub(super) fn replay(&mut self, runner: Runner<'_>, attempt: &StatementTransaction) -> Result<()> {
         self.lacks_reads = self.history.has_open_result();
-        let replayed = self.history.replay(attempt.fork(), |step, expected| match step {
-            Step::Statement(statement) if statement.writes || self.checks_queries => {
-                statement.replay(runner, attempt, expected).map(Some)
+        let replayed = self.history.replay(attempt.fork(), |statement, expected| {
+            if statement.writes || self.checks_queries {
+                return statement.replay(runner, attempt, expected).map(Some);
             }
-            Step::Truncation(truncation, overlay) => {
-                truncation.run(Runner { overlay: overlay.as_ref(), ..runner }, attempt).map(|()| None)
-            }
-            Step::Copy(table) if self.checks_queries => table_digest(*table, attempt).map(Some),
-            Step::Statement(_) | Step::Copy(_) => {
-                self.lacks_reads = true;
-                Ok(None)
-            }
+            self.lacks_reads = true;
+            Ok(None)
         });
         replayed.map_err(|error| match error {
-            ReplayError::Differs(Step::Statement(statement)) => conflict()
+            ReplayError::Differs(statement) => conflict()
                 .with_detail(format!("This statement now has another result: {:.200}", statement.text)),
-            ReplayError::Differs(Step::Truncation(..) | Step::Copy(_)) | ReplayError::Void => conflict(),
+            ReplayError::Void => conflict(),
             ReplayError::Failed(error) => error,
         })
-    }
-}
-
-fn table_digest(table: TableId, attempt: &StatementTransaction) -> Result<Digest> {
-    require_worker()?;
-    let mut stream = attempt.fork().read(ReadOp::all(table)).map_err(table_error)?;
-    let mut digest = Digest::default();
-    loop {
-        let mut documents = Vec::new();
-        let has_more = stream.next_batch(Budget::default(), &mut documents).map_err(table_error)?;
-        for document in &documents {
-            digest.add_row(&packed::encode(document));
-        }
-        if !has_more {
-            return Ok(digest);
-        }
     }
 }
 
@@ -221,6 +163,7 @@ impl RecordedStatement {
         expected: &Digest,
     ) -> Result<Digest> {
         let runner = Runner { facts: &self.facts, overlay: self.overlay.as_ref(), ..runner };
+        runner.set_deferrals(attempt);
         let found = runner.acting(|runner| {
             attempt
                 .run(runner.caller, Some(&self.conditions.chance), |handle| {
@@ -247,10 +190,7 @@ impl RecordedStatement {
             }
         };
         let execution = Execution { statement, inputs: self.inputs.clone() };
-        let resources = runner
-            .resources(handle, self.conditions.seed.clone())
-            .with_sequences_of(attempt)
-            .with_sequence_log(self.conditions.sequences.clone());
+        let resources = runner.resources_in(attempt, handle, &self.conditions);
         let plan = runner.plan(&resources, &execution, self.conditions.samples_own)?;
         let mut stream = runner.start(resources, &plan, &execution)?;
         let mut digest = Digest::new(stream.changed_rows);

@@ -37,7 +37,7 @@ impl RowAccess {
         }
         let stored = plan.used.iter().map(|used| &used.stored);
         let access = Self {
-            version: names.state.version(),
+            version: names.state.version().min(names.descriptions.catalog.state().version()),
             under_rules: names.caller.restricted_limits().is_some(),
             tables: stored
                 .map(|table| ReadTable {

@@ -12,23 +12,26 @@ use photondb_sql_schema::{Sequence, table_oid};
 use photondb_sql_value::{Error, Result, SqlState, Value};
 use photondb_table::{DrawnIdentity, Transaction};
 
+use super::locks::Lock;
 use super::names::Names;
 use crate::errors::{from_reql, read_only, require_worker};
 use crate::request::SequenceValue;
 use crate::statement::Effects;
 
-/// A call that changes a sequence.
+/// A call whose effect outlasts a run of its statement.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
-struct Change {
-    table_oid: u32,
-    column: usize,
-    /// The arguments of `setval`: a number, and whether it is used.
-    setting: Option<(i64, bool)>,
+pub(super) enum LoggedCall {
+    /// `nextval` or `setval` for the OID of a table and a column, with the number to set and whether it is used.
+    Sequence(u32, usize, Option<(i64, bool)>),
+    /// An advisory lock of the session, and whether it is released.
+    Advisory(Lock, bool),
 }
+
+pub(super) type SharedLog = Arc<Mutex<SequenceLog>>;
 
 /// The results of a statement's changes. A replay gets them again, and leaves the sequences as they are.
 pub(super) struct SequenceLog {
-    results: HashMap<Change, Vec<i64>>,
+    results: HashMap<LoggedCall, Vec<i64>>,
     memory: HeldMemory,
 }
 
@@ -36,7 +39,7 @@ impl SequenceLog {
     /// `None` if the statement needs none.
     pub(super) fn new(caller: &StatementCaller, effects: Effects) -> Option<Arc<Mutex<Self>>> {
         let new = || Self { results: HashMap::new(), memory: caller.hold_rows() };
-        effects.changes_sequences.then(|| Arc::new(Mutex::new(new())))
+        (effects.changes_sequences || effects.calls_leader).then(|| Arc::new(Mutex::new(new())))
     }
 }
 
@@ -48,7 +51,7 @@ pub(super) struct SequenceCalls {
     pub(super) log: Option<Arc<Mutex<SequenceLog>>>,
     pub(super) transaction: Weak<Transaction>,
     /// How many results of the log this run has used.
-    used: HashMap<Change, usize>,
+    used: HashMap<LoggedCall, usize>,
     /// The OIDs of the tables whose sequences it has read, and `None` for `lastval`.
     read: HashSet<Option<u32>>,
     /// The same for those that it has changed repeatedly or for defaults. That happens in batches instead of row by row.
@@ -113,7 +116,8 @@ impl SequenceCalls {
         (table, position): (Arc<Table>, usize),
         arguments: &[Value],
     ) -> Result<i64> {
-        check_expected(self.effects.changes_sequences)?;
+        // A default may draw from a sequence.
+        check_expected(self.effects.changes_sequences || self.effects.write.is_some())?;
         require_worker()?;
         let column = table.columns[position].name.clone();
         let transaction = self.transaction.upgrade();
@@ -126,9 +130,9 @@ impl SequenceCalls {
             self.changed_in_batches.extend([None, Some(table.oid)]);
             self.check_order()?;
         }
-        let catalog = &names.descriptions.catalog;
+        let catalog = names.caller.catalog();
         let number =
-            self.repeat_or(Change { table_oid: table.oid, column: position, setting }, || match setting {
+            self.repeat_or(LoggedCall::Sequence(table.oid, position, setting), || match setting {
                 Some((number, is_used)) => sequence.set(catalog, number, is_used).map(|()| number),
                 None => sequence.draw(catalog),
             })?;
@@ -139,14 +143,34 @@ impl SequenceCalls {
         Ok(number)
     }
 
+    /// `pg_sequence_last_value`, or else the number that `nextval` would return.
+    pub(super) fn inspect(
+        &self,
+        names: &Names,
+        table: &Table,
+        column: &str,
+        is_last: bool,
+    ) -> Result<Option<i64>> {
+        require_worker()?;
+        let transaction = self.transaction.upgrade();
+        let sequence = permitted(names, table, column, Permission::Read)?.within(transaction.as_deref());
+        let catalog = names.caller.catalog();
+        if is_last { sequence.last(catalog) } else { sequence.peek(catalog).map(Some) }
+    }
+
+    /// Counts something that the statement keeps until its end.
+    pub(super) fn count_memory(&self, bytes: usize) -> Result<()> {
+        self.log.as_ref().map_or(Ok(()), |log| log.lock().memory.grow(bytes).map_err(from_reql))
+    }
+
     /// The result from an earlier run, or else a new one.
-    fn repeat_or(&mut self, change: Change, run: impl FnOnce() -> Result<i64>) -> Result<i64> {
+    pub(super) fn repeat_or(&mut self, change: LoggedCall, run: impl FnOnce() -> Result<i64>) -> Result<i64> {
         let Some(log) = &self.log else { return run() };
         let SequenceLog { results, memory } = &mut *log.lock();
         let results = results.entry(change).or_default();
         let used = self.used.entry(change).or_default();
         if *used == results.len() {
-            let entry_bytes = if results.is_empty() { 2 * size_of::<(Change, Vec<i64>)>() } else { 0 };
+            let entry_bytes = if results.is_empty() { 2 * size_of::<(LoggedCall, Vec<i64>)>() } else { 0 };
             memory.grow(entry_bytes + size_of::<i64>()).map_err(from_reql)?;
             results.push(run()?);
         }
@@ -164,10 +188,19 @@ fn changeable<'a>(names: &'a Names, table: &Table, column: &str) -> Result<Seque
     if names.facts.settings.is_read_only() {
         return Err(read_only("nextval() or setval()"));
     }
+    permitted(names, table, column, Permission::Write)
+}
+
+fn permitted<'a>(
+    names: &'a Names,
+    table: &Table,
+    column: &str,
+    permission: Permission,
+) -> Result<Sequence<'a>> {
     let stored = names
         .state
         .table_by_id(TableId(table.id))
-        .filter(|stored| names.caller.restricted_limits().is_none() && names.may(Permission::Write, stored));
+        .filter(|stored| names.caller.restricted_limits().is_none() && names.may(permission, stored));
     stored.and_then(|stored| Sequence::of_column(stored, column)).ok_or_else(|| {
         Error::new(
             SqlState::INSUFFICIENT_PRIVILEGE,

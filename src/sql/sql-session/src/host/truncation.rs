@@ -1,4 +1,4 @@
-//! The deletions of `TRUNCATE` and the writes of `REFRESH`, which a transaction can replay.
+//! The deletions of `TRUNCATE` and the writes of `REFRESH`.
 
 use std::sync::Arc;
 
@@ -18,10 +18,6 @@ pub(super) struct Truncation {
 }
 
 impl Truncation {
-    pub(super) fn size_bytes(&self) -> usize {
-        size_of_val(self.tables.as_slice()) + self.rows.as_ref().map_or(0, ViewRows::size_bytes)
-    }
-
     /// Finds the tables by their names, because a rewrite changes their ids.
     pub(super) fn run(&self, runner: Runner<'_>, attempt: &StatementTransaction) -> Result<()> {
         require_worker()?;

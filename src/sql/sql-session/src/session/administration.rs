@@ -2,15 +2,16 @@
 
 use std::sync::Arc;
 
-use photondb_sql_plan::{Administration, Command, Syntax, UserStatement};
+use photondb_sql_plan::{Administration, BackupStatement, Command, StorageStatement, Syntax, UserStatement};
 use photondb_sql_value::{Error, Result, SqlState, Type};
 
 use super::SqlSession;
+use super::definition::REASON;
 use super::rows::{Completion, Rows};
 use crate::errors::no_namespace;
 use crate::host::SYSTEM_NAMESPACE;
 use crate::reply::{Reply, Tag};
-use crate::request::{Description, Inputs, Request, Response, SessionFacts, Work};
+use crate::request::{Description, Execution, Inputs, Request, Response, SessionFacts, Work};
 use crate::statement::Statement;
 
 impl SqlSession {
@@ -18,6 +19,7 @@ impl SqlSession {
         &mut self,
         statement: &Statement,
         syntax: &Administration,
+        is_last: bool,
     ) -> Result<Reply> {
         let facts = self.environment.facts.clone();
         let work = Work::Administer(statement.clone());
@@ -29,9 +31,16 @@ impl SqlSession {
                 self.check_not_acting()?;
                 self.send_beside_transaction(facts, work).await?
             }
+            Administration::User(statement)
+                if !matches!(statement, UserStatement::Drop { purges: true, .. }) =>
+            {
+                self.check_may_define()?;
+                self.send_definition(work, is_last).await?
+            }
             _ => {
                 self.check_may_define()?;
-                self.send_definition(work).await?
+                self.leave_transaction(syntax).await?;
+                self.send_beside_transaction(facts, work).await?
             }
         };
         let tag = Tag { command: text.into(), rows: None };
@@ -39,6 +48,31 @@ impl SqlSession {
             Some(description) => Reply::Rows(Rows::new(description, rows, None, Completion::Fixed(tag))),
             None => Reply::Done(tag),
         })
+    }
+
+    /// Precedes a statement that cannot be a part of a transaction. Within `BEGIN`, it must leave nothing to roll back.
+    async fn leave_transaction(&mut self, statement: &Administration) -> Result<()> {
+        if !self.block().is_explicit || !self.settings().is_atomic() {
+            return self.commit_early(REASON).await;
+        }
+        let keeps_contents = matches!(
+            statement,
+            Administration::Backup(BackupStatement::Take { .. })
+                | Administration::Storage(
+                    StorageStatement::Flush(_)
+                        | StorageStatement::Compact(_)
+                        | StorageStatement::Check(_)
+                        | StorageStatement::ExportUser { .. }
+                )
+        );
+        if keeps_contents && !self.block().is_hosted() {
+            return Ok(());
+        }
+        Err(Error::new(
+            SqlState::ACTIVE_SQL_TRANSACTION,
+            "this statement cannot run inside a transaction block",
+        )
+        .with_hint("Run it after COMMIT, or let it commit the transaction with SET photondb.atomic = off."))
     }
 
     /// The audit log must name the real author of every change of the catalog.
@@ -57,25 +91,41 @@ impl SqlSession {
         facts: SessionFacts,
         work: Work,
     ) -> Result<Response> {
-        let result = self.dispatch(Request { facts, work, transaction: None }).await;
+        let result = self
+            .dispatch(Request { facts, work, transaction: None, registration: self.registration_id() })
+            .await;
         let (mut response, _) = result.inspect_err(|error| self.forget_lost_tables(error))?;
         self.absorb(&mut response)?;
         Ok(response)
     }
 
-    /// Makes an existing namespace the search path.
+    /// Makes one schema the search path, if it exists.
     pub(super) async fn use_namespace(&mut self, name: &str) -> Result<()> {
-        let mut name = name.to_owned();
-        if name != "public" && name != SYSTEM_NAMESPACE {
-            let facts = SessionFacts { database: name.as_str().into(), ..self.environment.facts.clone() };
-            name = match self.send_beside_transaction(facts, Work::Connect).await {
-                Err(error) if error.state() == SqlState::INVALID_CATALOG_NAME => {
-                    return Err(no_namespace(&name));
-                }
-                response => response?.text,
-            };
+        self.use_schema(name)?;
+        if name == "public" || name == SYSTEM_NAMESPACE {
+            return Ok(());
         }
-        self.change_settings(false, |settings| settings.set_list("search_path", std::slice::from_ref(&name)))
+        // The query sees what the transaction has created.
+        for query in self.parse_inner("SELECT current_schema()".to_owned()).await? {
+            let (response, _) =
+                self.send(Work::Execute(Execution { statement: query, inputs: Inputs::default() })).await?;
+            if response.rows.iter().flatten().any(|schema| !schema.is_null()) {
+                return Ok(());
+            }
+        }
+        // A restricted user only sees the schemas that have open tables.
+        if name != "postgres" && self.client.restricted_limits().is_none() {
+            return Err(no_namespace(name));
+        }
+        let facts = SessionFacts { database: name.into(), ..self.environment.facts.clone() };
+        match self.send_beside_transaction(facts, Work::Connect).await {
+            Err(error) if error.state() == SqlState::INVALID_CATALOG_NAME => Err(no_namespace(name)),
+            response => self.use_schema(&response?.text),
+        }
+    }
+
+    fn use_schema(&mut self, name: &str) -> Result<()> {
+        self.change_settings(false, |settings| settings.set_list("search_path", &[name.to_owned()]))
     }
 
     pub(super) async fn describe_as(
@@ -101,7 +151,7 @@ impl SqlSession {
         let reply = match statement.syntax() {
             Syntax::Data(_) => Box::pin(self.run_data(statement, inputs, is_last)).await,
             Syntax::Command(Command::Administer(syntax)) => {
-                Box::pin(self.administer(&statement, syntax)).await
+                Box::pin(self.administer(&statement, syntax, is_last)).await
             }
             Syntax::Command(command) => {
                 Box::pin(self.run_command(&statement, command, inputs, is_last)).await

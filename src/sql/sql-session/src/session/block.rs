@@ -7,6 +7,7 @@ use photondb_server::handles::Handle;
 use photondb_sql_value::{Error, Result, SqlState};
 
 use super::SqlSession;
+use super::functions::Functions;
 use super::requests::Rest;
 use super::temporary::TemporaryTables;
 use crate::errors::{temporary_tables_lost, too_many, transaction_lost};
@@ -36,9 +37,10 @@ pub(super) struct Block {
     is_failed: bool,
     /// Whether a query or a write has run, after which the isolation level is fixed.
     pub(super) has_run: bool,
-    /// Whether a definition has run, and has left no changes that a rollback would undo.
+    /// Whether a definition has run, and a rollback would undo no more than the creation of tables.
     pub(super) has_defined: bool,
     settings_before: Settings,
+    functions_before: Functions,
     /// The settings without those of `SET LOCAL`.
     lasting_settings: Settings,
     savepoints: Vec<Savepoint>,
@@ -48,6 +50,7 @@ pub(super) struct Block {
 struct Savepoint {
     name: String,
     settings: Settings,
+    functions: Functions,
     lasting_settings: Settings,
     /// Whether the transaction at the host had begun before.
     is_hosted: bool,
@@ -110,6 +113,7 @@ impl SqlSession {
         let committed = self.commit_implicit().await;
         // After a failure, the next request tries again.
         drop(self.drop_committed_tables().await);
+        self.drop_unused_registration().await;
         self.cancellation.end_statement();
         self.round += 1;
         committed
@@ -147,6 +151,7 @@ impl SqlSession {
                 has_run: false,
                 has_defined: false,
                 settings_before: facts.settings.clone(),
+                functions_before: self.functions.clone(),
                 lasting_settings: facts.settings.clone(),
                 savepoints: Vec::new(),
                 hosted: None,
@@ -170,6 +175,9 @@ impl SqlSession {
         let settings = &mut self.environment.facts.settings;
         *settings = if is_committed { block.lasting_settings } else { block.settings_before };
         settings.end_transaction();
+        if !is_committed {
+            self.functions = block.functions_before;
+        }
         self.temporary.iter_mut().for_each(TemporaryTables::end_transaction);
         self.cursors.retain(|_, cursor| cursor.depth.take().is_none() || is_committed && cursor.is_held);
     }
@@ -208,16 +216,19 @@ impl SqlSession {
             block.savepoints.retain(|savepoint| !savepoint.is_hosted);
             return Err(error);
         }
-        self.note_early_commit(reason);
-        Ok(())
-    }
 
-    /// Lets the block go on after the host has committed the work so far.
-    pub(super) fn note_early_commit(&mut self, reason: &str) {
         let block = self.block();
         block.savepoints.iter_mut().for_each(|savepoint| savepoint.is_hosted = false);
         if block.hosted.take().is_some() || block.is_explicit {
             self.notify(Notice::plain(format!("{reason}, so the transaction has been committed up to here")));
+        }
+        Ok(())
+    }
+
+    /// Lets the host release the locks that a return to a savepoint has freed. After a failure, the next request does.
+    pub(super) async fn apply_markers(&mut self) {
+        if self.block().hosted.as_ref().is_some_and(|hosted| hosted.has_begun) {
+            drop(Box::pin(self.send(Work::ApplyMarkers)).await);
         }
     }
 
@@ -259,7 +270,12 @@ impl SqlSession {
         if work.statement().is_some_and(|statement| statement.effects().reads_sequences) {
             facts.sequence_values.clone_from(&self.sequence_values);
         }
-        let request = Request { facts, work, transaction };
+        if work.statement().is_some_and(|statement| statement.effects().reads_cursors) {
+            let lines: Vec<_> =
+                self.cursors.iter().map(|(name, cursor)| format!("{} {name}", cursor.is_held)).collect();
+            facts.settings.set(crate::request::CURSORS_SETTING, Some(&lines.join("\n")))?;
+        }
+        let request = Request { facts, work, transaction, registration: self.registration_id() };
         let result = self.dispatch(request).await;
         let hosted = self.block.as_mut().and_then(|block| block.hosted.as_mut());
         match (hosted, &result) {
@@ -316,8 +332,8 @@ impl SqlSession {
     }
 
     pub(super) fn add_savepoint(&mut self, name: &str) -> Result<()> {
-        let settings = self.settings().clone();
-        let block = self.explicit_block("SAVEPOINT")?;
+        let (settings, functions) = (self.settings().clone(), self.functions.clone());
+        let block = self.block();
         if block.depth() >= SAVEPOINTS_MAX {
             return Err(too_many("savepoints", SAVEPOINTS_MAX));
         }
@@ -335,6 +351,7 @@ impl SqlSession {
         block.savepoints.push(Savepoint {
             name: name.to_owned(),
             settings,
+            functions,
             lasting_settings,
             is_hosted: block.is_hosted(),
             total_bytes,
@@ -343,7 +360,7 @@ impl SqlSession {
     }
 
     pub(super) fn release_savepoint(&mut self, name: &str) -> Result<()> {
-        let block = self.explicit_block("RELEASE SAVEPOINT")?;
+        let block = self.block();
         let position = block.position(name)?;
         block.mark(Marker::Release(position))?;
         block.savepoints.truncate(position);
@@ -352,7 +369,7 @@ impl SqlSession {
     }
 
     pub(super) fn roll_back_to(&mut self, name: &str) -> Result<()> {
-        let block = self.explicit_block("ROLLBACK TO SAVEPOINT")?;
+        let block = self.block();
         let position = block.position(name)?;
         block.mark(Marker::RollBackTo(position))?;
         block.savepoints.truncate(position + 1);
@@ -362,7 +379,8 @@ impl SqlSession {
             block.hosted = None;
         }
         block.lasting_settings = savepoint.lasting_settings.clone();
-        self.environment.facts.settings = savepoint.settings.clone();
+        (self.functions, self.environment.facts.settings) =
+            (savepoint.functions.clone(), savepoint.settings.clone());
         self.cursors.retain(|_, cursor| cursor.depth <= Some(position));
         Ok(())
     }

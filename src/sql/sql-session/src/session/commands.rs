@@ -23,6 +23,9 @@ impl SqlSession {
         declared: &Arc<[Type]>,
     ) -> Result<Arc<Description>> {
         let command = match statement.syntax() {
+            Syntax::Data(_) if statement.effects().calls_own_function => {
+                return Box::pin(self.describe_call(statement, declared)).await;
+            }
             Syntax::Data(_) => return self.describe_data(statement.clone(), declared).await,
             Syntax::Command(Command::ExecuteAs(user, statement)) => {
                 return self.describe_as(user, inner(statement), declared).await;
@@ -107,7 +110,7 @@ impl SqlSession {
                 done("DISCARD TEMP")
             }
             Command::DiscardAll => Box::pin(self.discard_all(is_last)).await.map(|()| done("DISCARD ALL"))?,
-            Command::Administer(syntax) => Box::pin(self.administer(statement, syntax)).await?,
+            Command::Administer(syntax) => Box::pin(self.administer(statement, syntax, is_last)).await?,
             Command::Subscribe(_) => {
                 return Err(Error::unsupported("SUBSCRIBE TO on this connection").with_hint(
                     "Send it to the WebSocket /v1/ws of the HTTP port, or run it last in `photondb query`.",
@@ -117,7 +120,19 @@ impl SqlSession {
             Command::ExecuteAs(user, statement) => {
                 self.execute_as(user, inner(statement), inputs, is_last).await?
             }
-            Command::Refresh(_) => Box::pin(self.define(statement, is_last)).await?,
+            Command::Do(block) => Box::pin(self.run_block(block, is_last)).await.map(|()| done("DO"))?,
+            Command::Refresh(_) | Command::Object(_) => Box::pin(self.define(statement, is_last)).await?,
+            Command::Lock(..)
+            | Command::SetConstraints(..)
+            | Command::Listen(_)
+            | Command::Unlisten(_)
+            | Command::Notify(..) => Box::pin(self.run_at_host(statement, command, is_last)).await?,
+            Command::RollbackTo(name) => {
+                self.explicit_block("ROLLBACK TO SAVEPOINT")?;
+                self.roll_back_to(name)?;
+                self.apply_markers().await;
+                done("ROLLBACK")
+            }
             other => done(self.change_state(other, is_last)?),
         };
         if let (Some(expected), Reply::Rows(rows)) = (expected, &reply) {
@@ -130,9 +145,21 @@ impl SqlSession {
     fn change_state(&mut self, command: &Command, is_last: bool) -> Result<&'static str> {
         match command {
             Command::Begin(tag, modes) => self.begin(*modes).map(|()| *tag),
-            Command::Savepoint(name) => self.add_savepoint(name).map(|()| "SAVEPOINT"),
-            Command::Release(name) => self.release_savepoint(name).map(|()| "RELEASE"),
-            Command::RollbackTo(name) => self.roll_back_to(name).map(|()| "ROLLBACK"),
+            Command::Savepoint(name) => {
+                self.explicit_block("SAVEPOINT")?;
+                self.add_savepoint(name).map(|()| "SAVEPOINT")
+            }
+            Command::Release(name) => {
+                self.explicit_block("RELEASE SAVEPOINT")?;
+                self.release_savepoint(name).map(|()| "RELEASE")
+            }
+            Command::CreateFunction(function, replaces) => {
+                self.create_function(function, *replaces).map(|()| "CREATE FUNCTION")
+            }
+            Command::DropFunction(names, if_exists) => {
+                self.drop_functions(names, *if_exists).map(|()| "DROP FUNCTION")
+            }
+
             Command::SetTransaction(modes) => {
                 self.warn_outside_block("SET TRANSACTION", is_last);
                 self.change_settings(true, |settings| set_modes(settings, "", *modes)).map(|()| "SET")
@@ -178,7 +205,7 @@ impl SqlSession {
         }
     }
 
-    fn warn_outside_block(&mut self, command: &str, is_alone: bool) {
+    pub(super) fn warn_outside_block(&mut self, command: &str, is_alone: bool) {
         if is_alone && let Err(error) = self.explicit_block(command) {
             self.notify(Notice::warning(error.state(), error.message()));
         }
@@ -235,6 +262,7 @@ impl SqlSession {
         self.sequence_values.clear();
         self.discard_temporary(is_last).await?;
         self.cursors.clear();
+        self.discard_registration().await;
         self.reset_all()
     }
 

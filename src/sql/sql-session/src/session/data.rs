@@ -38,7 +38,7 @@ impl SqlSession {
             && inputs.output == Output::Rows
             && let Some(update) = Box::pin(self.user_update(&statement, &inputs.declared)).await?
         {
-            return Box::pin(self.update_users(update, inputs)).await;
+            return Box::pin(self.update_users(update, inputs, is_last)).await;
         }
         let write = statement.effects().write;
         let is_plan = matches!(inputs.output, Output::Plan | Output::TimedPlan);
@@ -74,13 +74,17 @@ impl SqlSession {
         if needs_fork && self.settings().is_read_only() {
             return Err(read_only(effects.write.unwrap_or("SELECT FOR UPDATE")));
         }
+        if effects.locks_for_session || effects.may_leave_no_locks {
+            Box::pin(self.prepare_registration(effects.locks_for_session, effects.may_leave_no_locks))
+                .await?;
+        }
         let may_split = writes
             && (!self.settings().is_atomic()
                 || self.block().has_defined && is_frozen_copy(&execution.statement));
         let block = self.block();
         block.has_run = true;
         let is_alone = !block.is_explicit && (is_last || writes && !self.settings().is_atomic());
-        if !is_alone && (needs_fork || !self.settings().is_read_committed()) {
+        if !is_alone && (needs_fork || effects.calls_leader || !self.settings().is_read_committed()) {
             self.host_block();
         }
         let again = (may_split && self.block().is_hosted()).then(|| execution.clone());

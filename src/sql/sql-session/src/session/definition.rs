@@ -1,7 +1,6 @@
-//! Definitions, and the other statements that cannot be rolled back. The host decides whether they commit their transaction.
+//! Definitions, and the commands that a host runs within a transaction.
 
-use photondb_sql_plan::{Syntax, ast};
-use photondb_sql_schema::truncation_too_large;
+use photondb_sql_plan::Command;
 use photondb_sql_value::Result;
 
 use super::SqlSession;
@@ -16,20 +15,40 @@ impl SqlSession {
     pub(super) async fn define(&mut self, statement: &Statement, is_last: bool) -> Result<Reply> {
         self.check_may_define()?;
         self.prepare_temporary_schema(statement).await?;
-        let truncates = matches!(statement.syntax(), Syntax::Definition(tree) if matches!(**tree, ast::Statement::Truncate(_)));
-        // Only the host knows whether a name means a temporary table.
-        if (truncates || self.temporary.is_some()) && self.may_roll_back(is_last) {
-            self.host_block();
-        }
-        // The replacement of a table cannot be rolled back, so nothing that could fail may follow it.
-        let may_replace = is_last && !self.block().is_explicit || !self.settings().is_atomic();
-        let work = Work::Define(statement.clone());
-        let Response { text: tag, count, .. } = self.send_definition_or_replace(work, may_replace).await?;
+        let Response { text: tag, count, .. } =
+            self.send_definition(Work::Define(statement.clone()), is_last).await?;
         self.block().has_defined = count != EarlierWork::Pending as u64;
         Ok(Reply::Done(match tag.strip_prefix("SELECT ").and_then(|rows| rows.parse().ok()) {
             Some(rows) => Tag::counted("SELECT", rows),
             None => Tag { command: tag.into(), rows: None },
         }))
+    }
+
+    /// Runs a command about locks, constraints or notifications.
+    pub(super) async fn run_at_host(
+        &mut self,
+        statement: &Statement,
+        command: &Command,
+        is_last: bool,
+    ) -> Result<Reply> {
+        self.check_not_acting()?;
+        match command {
+            Command::Lock(..) if is_last && !self.block().is_hosted() => {
+                self.explicit_block("LOCK TABLE")?;
+            }
+            Command::SetConstraints(..) => self.warn_outside_block("SET CONSTRAINTS", is_last),
+            Command::Listen(_) => self.prepare_registration(true, true).await?,
+            Command::Unlisten(_) if self.registration.is_none() => {
+                return Ok(Reply::Done(Tag { command: "UNLISTEN".into(), rows: None }));
+            }
+            Command::Unlisten(_) => self.prepare_registration(false, true).await?,
+            _ => {}
+        }
+        if self.block().is_explicit || !is_last {
+            self.host_block();
+        }
+        let (response, _) = self.send(Work::Define(statement.clone())).await?;
+        Ok(Reply::Done(Tag { command: response.text.into(), rows: None }))
     }
 
     /// Whether a later statement could undo the current one.
@@ -45,26 +64,18 @@ impl SqlSession {
         Ok(())
     }
 
-    pub(super) async fn send_definition(&mut self, work: Work) -> Result<Response> {
-        self.send_definition_or_replace(work, false).await
-    }
-
-    /// With `may_replace`, a `TRUNCATE` that exceeds the transaction commits that, and replaces its tables.
-    async fn send_definition_or_replace(&mut self, work: Work, may_replace: bool) -> Result<Response> {
+    pub(super) async fn send_definition(&mut self, work: Work, is_last: bool) -> Result<Response> {
+        if self.may_roll_back(is_last) {
+            self.block().has_run = true;
+            self.host_block();
+        }
         match self.send(work.clone()).await {
-            Ok((response, _)) => {
-                if response.count == EarlierWork::Committed as u64 || !self.block().is_hosted() {
-                    self.note_early_commit(REASON);
-                }
-                Ok(response)
-            }
-            Err(error)
-                if error == outside_transactions() || may_replace && error == truncation_too_large() =>
-            {
+            // The leader has an earlier version.
+            Err(error) if error == outside_transactions() => {
                 self.commit_early(REASON).await?;
                 Ok(self.send(work).await?.0)
             }
-            Err(error) => Err(error),
+            result => Ok(result?.0),
         }
     }
 }

@@ -7,6 +7,9 @@ mod commands;
 mod data;
 mod definition;
 mod environment;
+mod functions;
+mod interpreter;
+mod registration;
 mod requests;
 mod rows;
 mod temporary;
@@ -66,7 +69,9 @@ pub struct SqlSession {
     cursors: HashMap<String, Cursor>,
     notices: Vec<Notice>,
     temporary: Option<TemporaryTables>,
+    registration: Option<registration::Registration>,
     sequence_values: Vec<SequenceValue>,
+    functions: functions::Functions,
     /// Counts statements and syncs.
     round: u64,
 }
@@ -87,7 +92,9 @@ impl SqlSession {
             cursors: HashMap::new(),
             notices: Vec::new(),
             temporary: None,
+            registration: None,
             sequence_values: Vec::new(),
+            functions: None,
             round: 0,
         };
         if database.is_some() {
@@ -175,6 +182,9 @@ impl SqlSession {
         let began = Instant::now();
         let _counted = self.client.metrics().queries.enter();
         let reply = match statement.syntax() {
+            Syntax::Data(_) if statement.effects().calls_own_function => {
+                Box::pin(self.call_function(statement, inputs, is_last)).await
+            }
             Syntax::Data(_) => self.run_data(statement.clone(), inputs, is_last).await,
             Syntax::Definition(_) => Box::pin(self.define(statement, is_last)).await,
             Syntax::Command(command) => Box::pin(self.run_command(statement, command, inputs, is_last)).await,

@@ -29,6 +29,17 @@ pub(super) enum Rest {
 
 type Batch = (Response, Option<Rest>);
 
+/// Routes a request that has no more rows than its response, apart from any statement.
+pub(super) async fn dispatch_aside(
+    client: &ClientSession,
+    handles: &mut HandleSource,
+    request: Request,
+) -> Result<Response> {
+    let cancellation = &Cancellation::default();
+    let mut routed = Routed { client, cancellation, handles, request: Arc::new(request) };
+    Ok(dispatch(client.context().backend.as_ref(), &mut routed).await?.0)
+}
+
 impl SqlSession {
     pub(super) async fn dispatch(&mut self, request: Request) -> Result<Batch> {
         let Self { client, cancellation, handles, .. } = self;

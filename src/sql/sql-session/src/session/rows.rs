@@ -121,6 +121,12 @@ impl SqlSession {
     /// Returns the next rows, at most `rows_max`, and none only at the end. After an error, drop the rows.
     pub async fn fetch(&mut self, rows: &mut Rows, rows_max: usize) -> Result<Vec<Row>> {
         self.check_not_failed()?;
+        let batch = self.next_rows(rows, rows_max).await;
+        self.checked(batch)
+    }
+
+    /// The same without aborting the transaction after an error.
+    pub(super) async fn next_rows(&mut self, rows: &mut Rows, rows_max: usize) -> Result<Vec<Row>> {
         let batch = match &mut rows.source {
             Source::Own(buffer) => self.take(buffer, rows_max).await,
             Source::Cursor(name, count) => {
@@ -128,7 +134,7 @@ impl SqlSession {
                 self.take_from_cursor(name, wanted as usize).await
             }
         };
-        self.checked(batch).inspect(|batch| rows.fetched += batch.len() as u64)
+        batch.inspect(|batch| rows.fetched += batch.len() as u64)
     }
 
     /// The guard for the `text` of a response.

@@ -59,6 +59,7 @@ impl SqlSession {
                 facts: self.environment.facts.clone(),
                 work: Work::DropCommittedTables,
                 transaction: None,
+                registration: None,
             };
             Box::pin(self.dispatch(request)).await?;
             if let Some(temporary) = &mut self.temporary {
@@ -70,6 +71,7 @@ impl SqlSession {
 
     /// Runs `DISCARD TEMP`. A transaction drops the tables, and keeps the schema for a rollback.
     pub(super) async fn discard_temporary(&mut self, is_last: bool) -> Result<()> {
+        self.functions = None;
         if self.temporary.is_some() && (self.may_roll_back(is_last) || self.block().is_hosted()) {
             let statement = Statement::parse("DISCARD TEMP")?.pop();
             let work = Work::Define(statement.ok_or_else(|| Error::internal("a statement is missing"))?);

@@ -84,7 +84,12 @@ impl SqlSession {
         Ok(Arc::new(Description { parameters, columns: None }))
     }
 
-    pub(super) async fn update_users(&mut self, update: UserUpdate, mut inputs: Inputs) -> Result<Reply> {
+    pub(super) async fn update_users(
+        &mut self,
+        update: UserUpdate,
+        mut inputs: Inputs,
+        is_last: bool,
+    ) -> Result<Reply> {
         self.check_may_define()?;
         if let Some(expected) = inputs.expected.take() {
             inputs.declared = Arc::clone(&expected.parameters);
@@ -98,7 +103,7 @@ impl SqlSession {
             rest = next;
         }
         let count = rows.len() as u64;
-        self.send_definition(Work::UpdateUsers(update.columns, rows)).await?;
+        self.send_definition(Work::UpdateUsers(update.columns, rows), is_last).await?;
         Ok(Reply::Done(Tag::counted("UPDATE", count)))
     }
 }

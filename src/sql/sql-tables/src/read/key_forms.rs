@@ -20,7 +20,8 @@ pub(crate) fn has_one_stored_form(column: &TableColumn) -> bool {
     use Kind::*;
     match column.ty.kind {
         _ if column.ty.is_array => false,
-        Bool | Int2 | Int4 | Int8 | Float8 | Text | Varchar | Name | Bytea | Timestamp | Timestamptz => true,
+        Bool | Int2 | Int4 | Int8 | Float8 | Text | Varchar | Name | Enum | Bytea | Timestamp
+        | Timestamptz => true,
         Float4 | Numeric | Bpchar | Date | Time | Uuid => !column.is_inferred,
         _ => false,
     }

@@ -88,6 +88,7 @@ impl Upsert<'_> {
             return destination.write_one(writer, insertion(vec![proposed])).map(Some);
         };
         if clause.does_nothing {
+            destination.checked(writer.depend_on_row(&key_of(&existing)))?;
             return Ok(None);
         }
         if part.is_marked(&key_of(&existing)) {

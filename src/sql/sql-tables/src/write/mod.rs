@@ -83,6 +83,11 @@ impl PreparedWrite {
         }
     }
 
+    /// The table that it changes.
+    pub fn table(&self) -> &Table {
+        &self.table
+    }
+
     /// Whether it should be planned again, because the sizes of its tables have changed much.
     pub fn is_stale(&self, statistics: &dyn Statistics) -> bool {
         self.query().is_some_and(|query| query.is_stale(statistics))

@@ -32,7 +32,9 @@ pub fn from_view(view: DatumRef<'_>, column_type: Type) -> Option<Value> {
         (Kind::Float4, DatumRef::Number(number)) => Value::Float((number as f32).into()),
         (Kind::Float8, DatumRef::Number(number)) => Value::Float(number),
         (Kind::Numeric, _) => numeric(view, column_type)?.into(),
-        (Kind::Text | Kind::Varchar | Kind::Bpchar | Kind::Name | Kind::Char, _) => view.as_str()?.into(),
+        (Kind::Text | Kind::Varchar | Kind::Bpchar | Kind::Name | Kind::Char | Kind::Enum, _) => {
+            view.as_str()?.into()
+        }
         (Kind::Bytea, DatumRef::Binary(bytes)) => Value::Bytes(bytes.into()),
         (Kind::Date, DatumRef::Object(time)) => {
             Value::Date(datetime::checked_date((epoch_seconds(time)? as i64).div_euclid(86_400)).ok()?)

@@ -30,7 +30,8 @@ pub(crate) fn parse_unmodified(text: &str, target: Type, environment: &dyn Envir
                 "text cannot contain the byte 0x00",
             ));
         }
-        Kind::Unknown | Kind::Text | Kind::Varchar => Value::text(text),
+        // The binder checks labels and paths.
+        Kind::Unknown | Kind::Text | Kind::Varchar | Kind::Enum | Kind::Jsonpath => Value::text(text),
         Kind::Bpchar => Value::text(text.trim_end_matches(' ')),
         Kind::Name => Value::text(&text[..text.floor_char_boundary(MAX_NAME_BYTES)]),
         Kind::Char => Value::text(&text[..text.ceil_char_boundary(1)]),
@@ -53,13 +54,15 @@ pub(crate) fn parse_unmodified(text: &str, target: Type, environment: &dyn Envir
         Kind::Int2Vector | Kind::OidVector => {
             Value::Array(collect(text.split_ascii_whitespace().map(element), Value::size_bytes)?)
         }
-        Kind::Regclass | Kind::Regtype | Kind::Regproc | Kind::Regnamespace => match text.parse::<u32>() {
-            Ok(oid) => oid.into(),
-            Err(_) if text == "-" => Value::Int(0),
-            Err(_) => {
-                environment.system_function(&format!("{}in", target.internal_name()), &[text.into()])?
+        Kind::Regclass | Kind::Regtype | Kind::Regproc | Kind::Regprocedure | Kind::Regnamespace => {
+            match text.parse::<u32>() {
+                Ok(oid) => oid.into(),
+                Err(_) if text == "-" => Value::Int(0),
+                Err(_) => {
+                    environment.system_function(&format!("{}in", target.internal_name()), &[text.into()])?
+                }
             }
-        },
+        }
     })
 }
 

@@ -15,6 +15,16 @@ use super::{
 
 pub(super) const PORT: [&str; 2] = ["--postgres-port", "0"];
 
+/// Starts a cluster, and returns its leader and its followers, with what must outlive them.
+pub(super) fn start_three() -> (impl Sized, [Server; 3]) {
+    let directory = tempfile::tempdir().expect("a directory");
+    let mut cluster = Cluster::start(directory.path(), None, &PORT, |_| {}).expect("a cluster");
+    let position = cluster.leader().expect("a leader");
+    let servers =
+        [0, 1, 2].map(|step| cluster.members[(position + step) % 3].server.take().expect("it runs"));
+    ((cluster, directory), servers)
+}
+
 #[test]
 #[ignore = "needs a cluster"]
 fn sessions_work_everywhere_and_survive_a_failover() {
@@ -36,7 +46,9 @@ fn sessions_work_everywhere_and_survive_a_failover() {
 
     run(&mut observer, ACCOUNTS);
     let mut idle = [&follower, &other, &proxy].map(connect);
-    idle.iter_mut().for_each(|client| drop(run(client, "BEGIN; UPDATE accounts SET sum = 0; SAVEPOINT a")));
+    for (id, client) in (5..).zip(&mut idle) {
+        run(client, &format!("BEGIN; INSERT INTO accounts VALUES ({id}, 0); SAVEPOINT a"));
+    }
     let is_killed = &AtomicBool::new(false);
     let acknowledged = scope(|scope| {
         let threads = [&follower, &proxy]
@@ -105,11 +117,11 @@ fn check_positions(client: &mut Client) {
     }
 }
 
-/// The session has to recognise the leader's refusal.
 fn check_large_truncation(client: &mut Client) {
     run(client, "CREATE TABLE large AS SELECT repeat('x', 10000) FROM generate_series(1, 200)");
     run(client, "SET photondb.memory_limit = '1MB'");
-    assert_fails(client, "TRUNCATE large; SELECT 1 / 0", "54000");
+    assert_fails(client, "TRUNCATE large; SELECT 1 / 0", "22012");
+    assert_eq!(run(client, "SELECT count(*) FROM large"), "200");
     run(client, "INSERT INTO large VALUES ('y'); TRUNCATE large");
     assert_eq!(run(client, "TABLE large"), "");
 }

@@ -7,7 +7,7 @@ use photondb_test_support::Server;
 use postgres::Client;
 
 use super::{
-    ACCOUNTS, CONFLICT, assert_balanced, assert_fails, connect, options, run, state, transfer, try_run,
+    ACCOUNTS, CONFLICT, assert_balanced, assert_fails, connect, options, reql, run, transfer, try_run,
     wait_until,
 };
 
@@ -18,10 +18,21 @@ fn bank() -> (PhotonDb, Client, Client) {
     (server, first, second)
 }
 
+/// Changes the first account in ReQL, which waits for no lock.
+fn add(database: &PhotonDb, amount: i32) {
+    reql(
+        &database.server,
+        &format!("r.table('accounts').get(1).update(row => ({{sum: row('sum').add({amount})}}))"),
+    );
+}
+
 #[test]
 fn a_replay_keeps_savepoints_identities_and_chance() {
-    let (_server, mut first, mut second) = bank();
-    run(&mut first, "BEGIN; UPDATE accounts SET sum = sum + 1 WHERE id = 1; SAVEPOINT a");
+    let (server, mut first, mut second) = bank();
+    run(
+        &mut first,
+        "BEGIN ISOLATION LEVEL REPEATABLE READ; UPDATE accounts SET sum = sum + 1 WHERE id = 1; SAVEPOINT a",
+    );
     run(&mut first, "INSERT INTO transfers (source) VALUES (7); UPDATE accounts SET sum = 0 WHERE id = 2");
     assert_fails(&mut first, "INSERT INTO accounts VALUES (1, 0)", "23505");
     run(&mut first, "ROLLBACK TO a");
@@ -29,7 +40,8 @@ fn a_replay_keeps_savepoints_identities_and_chance() {
         &mut first,
         "INSERT INTO transfers (source, target) VALUES (random() * 1e9, extract(microseconds FROM now())) RETURNING *",
     );
-    run(&mut second, "UPDATE accounts SET sum = sum + 10 WHERE id = 1; INSERT INTO transfers DEFAULT VALUES");
+    add(&server, 10);
+    run(&mut second, "INSERT INTO transfers DEFAULT VALUES");
     run(&mut first, "COMMIT");
     assert_eq!(run(&mut second, "SELECT sum FROM accounts ORDER BY id"), "111 100 100 100");
     assert_eq!(run(&mut second, "SELECT * FROM transfers WHERE source IS NOT NULL"), inserted);
@@ -37,37 +49,42 @@ fn a_replay_keeps_savepoints_identities_and_chance() {
 
 #[test]
 fn a_changed_answer_is_a_conflict() {
-    let (_server, mut first, mut second) = bank();
+    let (server, mut first, _) = bank();
     for beginning in [
         "BEGIN; SELECT sum FROM accounts WHERE id = 1 FOR UPDATE",
         "BEGIN; UPDATE accounts SET sum = sum - 1 WHERE id = 1 RETURNING sum",
-        "BEGIN; UPDATE accounts SET sum = sum - 1 WHERE id = 1; SELECT sum FROM accounts WHERE id = 1",
-        "BEGIN; INSERT INTO transfers DEFAULT VALUES; SELECT sum FROM accounts WHERE id = 1",
+        "BEGIN; UPDATE accounts SET sum = sum - 1 WHERE id = 1",
+        "BEGIN ISOLATION LEVEL REPEATABLE READ; INSERT INTO transfers DEFAULT VALUES; SELECT sum FROM accounts WHERE id = 1",
         "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT sum(sum) FROM accounts",
         "BEGIN ISOLATION LEVEL SERIALIZABLE; DECLARE c CURSOR FOR SELECT sum FROM accounts, generate_series(1, 4000); MOVE ALL c",
     ] {
         run(&mut first, beginning);
-        run(&mut second, "UPDATE accounts SET sum = sum + 1 WHERE id = 1");
-        run(&mut first, "UPDATE accounts SET sum = 0 WHERE id = 2");
-        assert_fails(&mut first, "COMMIT", CONFLICT);
+        add(&server, 1);
+        assert_fails(&mut first, "UPDATE accounts SET sum = 0 WHERE id = 2; COMMIT", CONFLICT);
+        run(&mut first, "ROLLBACK");
     }
     assert_eq!(run(&mut first, "SELECT sum FROM accounts ORDER BY id"), "106 100 100 100");
 
     run(&mut first, "BEGIN; INSERT INTO accounts VALUES (5, 1)");
-    run(&mut second, "INSERT INTO accounts VALUES (5, 2)");
+    reql(&server.server, "r.table('accounts').insert({id: 5, sum: 2})");
     assert_fails(&mut first, "COMMIT", CONFLICT);
     assert_eq!(run(&mut first, "SELECT sum FROM accounts WHERE id = 5"), "2");
 }
 
 #[test]
-fn a_transaction_follows_a_table_that_is_rewritten() {
+fn a_definition_waits_for_the_writers_of_its_table() {
     let (_server, mut first, mut second) = bank();
     run(&mut first, "BEGIN; UPDATE accounts SET sum = sum + 1 WHERE id = 1");
-    run(&mut second, "ALTER TABLE accounts ADD COLUMN note text DEFAULT 'new'");
-    assert_eq!(run(&mut first, "SELECT * FROM accounts WHERE id = 1"), "1 101 new");
+    assert_fails(
+        &mut second,
+        "SET lock_timeout = 20; ALTER TABLE accounts ADD note text DEFAULT 'new'",
+        "55P03",
+    );
+    // An index is built beside the writers.
     run(&mut second, "CREATE INDEX ON accounts (sum)");
     run(&mut first, "COMMIT");
-    assert_eq!(run(&mut second, "SELECT id FROM accounts WHERE sum = 101"), "1");
+    run(&mut second, "ALTER TABLE accounts ADD note text DEFAULT 'new'");
+    assert_eq!(run(&mut second, "SELECT * FROM accounts WHERE sum = 101"), "1 101 new");
 }
 
 #[test]
@@ -78,23 +95,14 @@ fn increments_with_for_update_are_never_lost() {
         let sum = try_run(client, "BEGIN; SELECT sum FROM accounts WHERE id = 1 FOR UPDATE")?;
         client.batch_execute(&format!("UPDATE accounts SET sum = {sum} + 1 WHERE id = 1; COMMIT"))
     };
-    let conflicts: usize = scope(|scope| {
-        let threads = [(); 4].map(|()| server.connect()).map(|mut client| {
+    scope(|scope| {
+        for mut client in [(); 4].map(|()| server.connect()) {
             scope.spawn(move || {
-                (0..rounds)
-                    .filter_map(|_| increment(&mut client).err())
-                    .inspect(|error| assert_eq!(state(error), CONFLICT))
-                    .count()
-            })
-        });
-        threads.into_iter().map(|thread| thread.join().expect("no panic")).sum()
+                (0..rounds).for_each(|_| increment(&mut client).expect("the clients take turns"))
+            });
+        }
     });
-    assert_eq!(
-        run(&mut first, "SELECT sum - 100 FROM accounts WHERE id = 1"),
-        (4 * rounds - conflicts).to_string()
-    );
-    // The clients take turns, unless one of them stalls for seconds.
-    assert!(conflicts < rounds / 2, "{conflicts} conflicts");
+    assert_eq!(run(&mut first, "SELECT sum - 100 FROM accounts WHERE id = 1"), (4 * rounds).to_string());
 }
 
 #[test]

@@ -14,8 +14,9 @@ use super::{assert_fails, connect, reql, run, try_run, wait_until};
 
 const TABLE: &str = "CREATE TABLE t (id int PRIMARY KEY, a int, old text) WITH (STORAGE_ID = 'local');
     CREATE INDEX by_a ON t (a); INSERT INTO t SELECT i, i * 10, 'x' FROM generate_series(1, 600) i";
-const MIGRATION: &str = "ALTER TABLE t ADD c int NOT NULL DEFAULT 7; ALTER TABLE t RENAME a TO b;
-    ALTER TABLE t DROP old; ALTER TABLE t ADD old text";
+/// Within one transaction, using the name of a dropped column again would copy the table.
+const MIGRATION: &str = "BEGIN; ALTER TABLE t ADD c int NOT NULL DEFAULT 7; ALTER TABLE t RENAME a TO b;
+    ALTER TABLE t DROP old; COMMIT; ALTER TABLE t ADD old text";
 const HOT_ROWS: &str = "r.db('rethinkdb').table('cold_status').sum('hot_rows')";
 const SHAPES: &str = "r.table('t').map(row => row.keys().orderBy(name => name)).distinct()";
 

@@ -4,16 +4,20 @@ mod cluster;
 mod cold_files;
 mod cold_tier;
 mod conflicts;
+mod databases;
 mod declared_values;
 mod freshness;
 mod full_disk;
+mod interleavings;
 mod limits;
+mod locks;
 mod migrations;
 mod objects;
 mod plans;
 mod rights;
 mod rollbacks;
 mod temporary;
+mod transactional_definitions;
 mod versions;
 
 use std::time::{Duration, Instant};
@@ -94,7 +98,10 @@ fn wait_until(mut condition: impl FnMut() -> bool) {
 
 /// Moves a unit between two random accounts, with a round trip for each statement. Returns the id of the transfer.
 fn transfer(client: &mut Client) -> Result<String, postgres::Error> {
-    let [source, target] = [(); 2].map(|()| fastrand::i32(1..=4));
+    let mut accounts = [(); 2].map(|()| fastrand::i32(1..=4));
+    // Locking them in one order avoids deadlocks.
+    accounts.sort_unstable();
+    let [source, target] = accounts;
     client.batch_execute("BEGIN")?;
     client.execute("UPDATE accounts SET sum = sum - 1 WHERE id = $1", &[&source])?;
     let id = try_run(

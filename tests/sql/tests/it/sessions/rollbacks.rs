@@ -35,8 +35,8 @@ fn a_failed_definition_commits_nothing() {
         ("SET LOCAL statement_timeout = 50; CREATE TABLE v AS SELECT pg_sleep(600)::text", "57014"),
         ("GRANT SELECT ON t TO nobody", "42704"),
         ("CREATE USER admin", "42710"),
-        ("DROP STORAGE absent", "42704"),
-        ("BACKUP DATABASE absent TO 'copy'", "3F000"),
+        ("DROP STORAGE absent", "25001"),
+        ("BACKUP DATABASE absent TO 'copy'", "25001"),
     ] {
         run(
             &mut client,
@@ -75,16 +75,18 @@ fn definitions_without_effect_and_temporary_tables_commit_nothing() {
 #[test]
 fn a_definition_sees_the_rows_of_its_transaction() {
     let (database, mut client) = start();
-    let id = || reql(&database.server, "r.table('u').config()('id')");
-    let before = id();
+
     run(&mut client, "BEGIN; UPDATE u SET n = 7 WHERE id = 2; CREATE UNIQUE INDEX ON u (n)");
     run(&mut client, "INSERT INTO t VALUES (7, 7); ALTER TABLE u ADD FOREIGN KEY (n) REFERENCES t");
     run(&mut client, "UPDATE t SET word = n; ALTER TABLE t ALTER word SET NOT NULL");
     run(&mut client, "UPDATE t SET n = 0 WHERE id = 1");
-    run(&mut database.connect(), "INSERT INTO t VALUES (8, 8, '8')");
+    assert_fails(&mut database.connect(), "SET lock_timeout = 20; INSERT INTO t VALUES (8, 8, '8')", "55P03");
     run(&mut client, "ALTER TABLE t ALTER word TYPE int USING word::int + n; COMMIT");
-    assert_eq!(run(&mut client, "SELECT word FROM t ORDER BY id"), "1 4 14 16");
+    assert_eq!(run(&mut client, "SELECT word FROM t ORDER BY id"), "1 4 14");
     assert_fails(&mut client, "INSERT INTO u VALUES (3, 7)", "23505");
+    let id = || reql(&database.server, "r.table('u').config()('id')");
+    let before = id();
+    run(&mut client, "BEGIN; INSERT INTO u VALUES (3, 2); CREATE UNIQUE INDEX ON u (n, id); COMMIT");
     assert_eq!(id(), before, "an index does not replace its table");
 }
 
@@ -109,20 +111,21 @@ fn truncate_rolls_back_with_identities_hooks_and_cycles() {
     assert_fails(&mut client, "TRUNCATE t, u; SELECT 1 / 0", "22012");
 
     assert_eq!(run(&mut client, &format!("BEGIN; {restart}; {insert}")), "1");
-    assert_eq!(run(&mut database.connect(), &format!("{insert}; SELECT count(*) FROM t")), "6 6");
+    assert_eq!(run(&mut database.connect(), "SELECT nextval('t_id_seq'), count(*) FROM t"), "6 5");
     assert_eq!(run(&mut client, &format!("COMMIT; {insert}; {ROWS}")), "2 1 NULL 2 NULL");
 }
 
 #[test]
-fn truncate_is_refused_if_it_could_not_be_rolled_back() {
+fn truncate_rolls_back_however_large_its_table_is() {
     let (_database, mut client) = start();
     run(&mut client, "CREATE TABLE large AS SELECT repeat('x', 10000) FROM generate_series(1, 500)");
     run(&mut client, "SET photondb.memory_limit = '1MB'");
-    assert_fails(&mut client, "TRUNCATE large; SELECT 1 / 0", "54000");
-    assert_fails(&mut client, "INSERT INTO large VALUES ('y'); TRUNCATE large; SELECT 1", "54000");
-    assert_fails(&mut client, "BEGIN; TRUNCATE large", "54000");
-    assert_eq!(run(&mut client, "ROLLBACK; SELECT count(*) FROM large"), "500");
-    assert_eq!(run(&mut client, "SET photondb.atomic = off; BEGIN; TRUNCATE large; COMMIT; TABLE large"), "");
+    assert_fails(&mut client, "INSERT INTO large VALUES ('y'); TRUNCATE large; SELECT 1 / 0", "22012");
+    assert_eq!(
+        run(&mut client, "BEGIN; TRUNCATE large; TABLE large; ROLLBACK; SELECT count(*) FROM large"),
+        "500"
+    );
+    assert_eq!(run(&mut client, "BEGIN; TRUNCATE large; COMMIT; TABLE large"), "");
 }
 
 #[test]
@@ -138,26 +141,26 @@ fn refresh_belongs_to_its_transaction() {
         assert_eq!(run(other, "TABLE m"), "1 2");
         assert_eq!(run(&mut client, "ROLLBACK; TABLE m; SELECT count(*) FROM u"), "1 2 2");
         run(&mut client, refresh);
-        run(other, "REFRESH MATERIALIZED VIEW m; UPDATE t SET n = 0");
-        assert_eq!(run(&mut client, &format!("COMMIT; TABLE m; {ROWS}")), "1 1 1 1 2 1");
+        run(other, "INSERT INTO t VALUES (9, 9); DELETE FROM t WHERE id = 9");
+        assert_eq!(run(&mut client, &format!("COMMIT; TABLE m; UPDATE t SET n = id; {ROWS}")), "1 1 1 1 2 2");
         run(&mut client, "DROP MATERIALIZED VIEW m; INSERT INTO u VALUES (2, 1)");
     }
 }
 
 #[test]
-fn a_failed_refresh_commits_nothing() {
+fn a_failed_or_large_refresh_commits_nothing() {
     let (_database, mut client) = start();
     run(
         &mut client,
         "CREATE MATERIALIZED VIEW m AS SELECT i, repeat('x', 1000) FROM t, generate_series(2, n) i",
     );
     run(&mut client, "CREATE UNIQUE INDEX ON m (i); SET photondb.memory_limit = '4MB'");
-    for (update, state) in [("n = 2", "23505"), ("n = 5000 WHERE id = 2", "0A000")] {
-        assert_fails(
-            &mut client,
-            &format!("BEGIN; UPDATE t SET {update}; REFRESH MATERIALIZED VIEW m"),
-            state,
-        );
-        assert_eq!(run(&mut client, &format!("ROLLBACK; {ROWS}; SELECT i FROM m")), "1 1 2 2 2");
-    }
+    let refresh =
+        |update| format!("BEGIN; UPDATE t SET {update}; REFRESH MATERIALIZED VIEW m; SELECT count(*) FROM m");
+    let rollback = format!("ROLLBACK; {ROWS}; SELECT i FROM m");
+    assert_fails(&mut client, &refresh("n = 2"), "23505");
+    assert_eq!(run(&mut client, &rollback), "1 1 2 2 2");
+    // These rows exceed the memory of the transaction.
+    assert_eq!(run(&mut client, &refresh("n = 5000 WHERE id = 2")), "4999");
+    assert_eq!(run(&mut client, &rollback), "1 1 2 2 2");
 }

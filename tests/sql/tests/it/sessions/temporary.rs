@@ -17,7 +17,7 @@ fn start() -> (PhotonDb, Client) {
 }
 
 #[test]
-fn staging_commits_nothing_and_survives_a_replay() {
+fn staging_commits_nothing_and_survives_the_commits_of_others() {
     let (database, mut client) = start();
     let other = &mut database.connect();
     run(other, "CREATE USER ann");
@@ -34,8 +34,8 @@ fn staging_commits_nothing_and_survives_a_replay() {
         );
         assert_eq!(run(&mut client, &format!("{script}; ROLLBACK; {ROWS}; {NAMES}")), "1 1", "{change}");
         run(&mut client, &script);
-        run(other, "UPDATE k SET n = n + 10");
-        assert_eq!(run(&mut client, &format!("COMMIT; {ROWS}; {NAMES}")), "1 12 2 7", "{change}");
+        run(other, "INSERT INTO k VALUES (3, 3)");
+        assert_eq!(run(&mut client, &format!("COMMIT; {ROWS}; {NAMES}")), "1 2 2 7 3 3", "{change}");
         run(other, "DELETE FROM k; INSERT INTO k VALUES (1, 1)");
     }
     let tables = "r.db('rethinkdb').table('table_config').count(row => row('db').match('^pg_temp').ne(null))";
@@ -95,13 +95,13 @@ fn a_copy_with_outdated_rows_is_a_conflict() {
         "BEGIN ISOLATION LEVEL SERIALIZABLE; CREATE TEMP TABLE s (LIKE k); INSERT INTO s SELECT * FROM k",
     );
     run(&mut client, "CREATE INDEX ON s (n); UPDATE k SET n = (SELECT n + 1 FROM s)");
-    run(&mut database.connect(), "UPDATE k SET n = 10");
+    reql(&database.server, "r.table('k').update({n: 10})");
     assert_fails(&mut client, "COMMIT", CONFLICT);
     assert_eq!(run(&mut client, &format!("{ROWS}; {NAMES}")), "1 10");
 }
 
 #[test]
-fn a_permanent_definition_commits_temporary_ones() {
+fn permanent_and_temporary_definitions_commit_together() {
     let (_database, mut client) = start();
     run(&mut client, "BEGIN; CREATE TEMP VIEW v AS SELECT n FROM k; ALTER TABLE k RENAME TO renamed");
     run(&mut client, "CREATE TEMP TABLE s AS SELECT * FROM v; CREATE TABLE kept AS SELECT * FROM s");

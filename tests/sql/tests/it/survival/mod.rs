@@ -199,6 +199,8 @@ fn restarts_and_every_kind_of_backup() {
     let said = succeed(folder, &logical, "restore dump.tar.gz --users");
     assert!(!said.contains("note") && !said.contains("warning"), "{said}");
     check_copy(&logical, "from a dump");
+    assert_eq!(answer(&mut connect(&logical, "admin", "shop"), "TABLE app.items"), "42P01");
+    assert_eq!(sql(&logical, "SELECT count(*) FROM app.items"), "0");
     assert_eq!(ask(&logical, "analyst", "SELECT count(*) FROM salaries"), "1");
     succeed(folder, &logical, "restore dump.tar.gz --force -i test");
     check_copy(&logical, "after --force");

@@ -13,7 +13,7 @@ use std::sync::atomic::AtomicU64;
 use photondb_datum::Text;
 
 pub(super) use self::field_search::has_any_field;
-pub(super) use self::references::{Cause, enforce_foreign_keys};
+pub(super) use self::references::{Cause, check_foreign_keys, enforce_foreign_keys};
 pub(super) use self::sequences::Sequences;
 pub use self::sequences::{DrawnIdentity, delete_sequences, observe_identities};
 pub(super) use self::validator::{LoadedColumn, LoadedDefault, Validator};
@@ -25,7 +25,7 @@ use crate::write::{Conflict, Verb, WriteKind};
 pub(crate) struct OpenDeclarations {
     pub(crate) layout: Arc<DeclarationLayout>,
     /// One for the current declarations, and one for the proposed ones if there are any.
-    pub(super) validators: Vec<Validator>,
+    pub(crate) validators: Vec<Validator>,
     has_foreign_keys: bool,
     /// Whether a foreign key refers to columns that an update can change.
     has_referenced_unique_key: bool,

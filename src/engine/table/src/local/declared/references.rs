@@ -16,7 +16,8 @@ use crate::error::{RowError, TableError};
 use crate::function::WriteFunction;
 use crate::limits::{CASCADE_BYTES_MAX, WRITE_CHUNK_ROWS_MAX};
 use crate::local::effect::Effect;
-use crate::local::transaction::Transaction;
+use crate::local::table::TableState;
+use crate::local::transaction::{RowModes, Transaction};
 use crate::local::unique::shown;
 use crate::local::write::{Refusal, write_for_foreign_key};
 use crate::read::ReadMode;
@@ -66,7 +67,9 @@ pub(crate) fn enforce_foreign_keys(
         for effect in &effects {
             for referrer in &declared.layout.referrers {
                 let Some(value) = removed_value(effect, &referrer.key.references) else { continue };
-                if !enforcer.act(referrer, &value, effect.new.as_ref())? {
+                if !enforcer.act(referrer, &value, effect.new.as_ref())?
+                    && !transaction.defers_removal(&referrer.key, effect)
+                {
                     restricted.push((referrer.clone(), value, may_quote(number)));
                 }
             }
@@ -77,11 +80,37 @@ pub(crate) fn enforce_foreign_keys(
     }
     for number in first.. {
         let Some((state, effects)) = transaction.write_number(number) else { break };
-        for key in state.declarations.iter().flat_map(|declared| declared.layout.foreign_keys()) {
+        let keys = state.declarations.iter().flat_map(|declared| declared.layout.foreign_keys());
+        for key in keys.filter(|key| !transaction.defers(key)) {
             let (table, primary_key) = (state.layout.id, &state.layout.primary_key);
             effects.iter().try_for_each(|effect| {
                 enforcer.check_reference(table, primary_key, key, effect, may_quote(number))
             })?;
+        }
+    }
+    Ok(())
+}
+
+/// Checks the net changes of a table against the foreign keys that `is_checked` accepts. Their actions have run before.
+pub(crate) fn check_foreign_keys(
+    transaction: &Transaction,
+    state: &TableState,
+    effects: &[Effect],
+    is_checked: &dyn Fn(&ForeignKey) -> bool,
+    may_quote: bool,
+) -> Result<(), Refusal> {
+    let Some(declared) = &state.declarations else { return Ok(()) };
+    let cause = Cause { durability: None, now_seconds: 0.0, moved: BTreeMap::new(), reads_all: may_quote };
+    let enforcer = Enforcer { transaction, cause: &cause, memory_bytes_before: 0 };
+    for effect in effects {
+        TableError::check_cancelled()?;
+        for referrer in declared.layout.referrers.iter().filter(|referrer| is_checked(&referrer.key)) {
+            if let Some(value) = removed_value(effect, &referrer.key.references) {
+                enforcer.check_unreferenced(referrer, &value, may_quote)?;
+            }
+        }
+        for key in declared.layout.foreign_keys().filter(|key| is_checked(key)) {
+            enforcer.check_reference(state.layout.id, &state.layout.primary_key, key, effect, may_quote)?;
         }
     }
     Ok(())
@@ -190,8 +219,8 @@ impl Enforcer<'_> {
     /// Fails if a document still refers to a value, unless another one has taken it over.
     fn check_unreferenced(&self, referrer: &Referrer, value: &Datum, may_quote: bool) -> Result<(), Refusal> {
         let key = &referrer.key;
-        if !self.exists(referrer.table, &key.columns, value)?
-            || self.exists(key.table, &key.references, value)?
+        if !self.exists(referrer.table, &key.columns, value, RowModes::CLAIM)?
+            || self.exists(key.table, &key.references, value, RowModes::KEY_SHARE)?
         {
             return Ok(());
         }
@@ -214,7 +243,7 @@ impl Enforcer<'_> {
     ) -> Result<(), Refusal> {
         let Some(new) = &effect.new else { return Ok(()) };
         let Some(value) = lost_value(new, effect.old.as_ref(), &key.columns) else { return Ok(()) };
-        if self.exists(key.table, &key.references, &value)? {
+        if self.exists(key.table, &key.references, &value, RowModes::KEY_SHARE)? {
             return Ok(());
         }
         let id = new.get(primary_key).unwrap_or(Datum::Null);
@@ -225,8 +254,19 @@ impl Enforcer<'_> {
         }
     }
 
-    fn exists(&self, table: TableId, columns: &[Text], value: &Datum) -> Result<bool, TableError> {
-        Ok(!self.search(table, columns, value, 1)?.is_empty())
+    /// Whether a document has a value. The answer holds for as long as that document is locked with `modes`.
+    fn exists(
+        &self,
+        table: TableId,
+        columns: &[Text],
+        value: &Datum,
+        modes: RowModes,
+    ) -> Result<bool, TableError> {
+        let Some(key) = self.search(table, columns, value, 1)?.pop() else { return Ok(false) };
+        if self.transaction.notes_locks() {
+            self.transaction.note_lock(self.transaction.row_lock(table, &key, modes)?);
+        }
+        Ok(true)
     }
 
     fn search(

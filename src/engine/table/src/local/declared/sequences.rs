@@ -135,6 +135,16 @@ impl Sequences {
         Record { engine, documents, column }.write(&block)
     }
 
+    /// Frees the reserved numbers, so that whoever opens the table next continues without a gap.
+    pub(crate) fn return_unused(&self, engine: &dyn Engine, documents: TreeId) -> Result<(), TableError> {
+        let mut blocks = self.0.lock();
+        for (column, mut block) in blocks.drain() {
+            block.numbers.end = block.numbers.start;
+            Record { engine, documents, column: &column }.write(&block)?;
+        }
+        Ok(())
+    }
+
     /// Notifies [`observe_identities`] that a row has got a number.
     pub(crate) fn note_drawn(table: TableId, column: &Text, number: u64) {
         DRAWN.with_borrow_mut(|drawn| {

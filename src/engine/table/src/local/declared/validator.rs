@@ -90,7 +90,7 @@ impl Validator {
     }
 
     /// Checks a stored row, whose columns must have their stored form already.
-    pub(super) fn verify(&self, row: &Object, now_seconds: f64) -> Result<(), RefusedRow> {
+    pub(crate) fn verify(&self, row: &Object, now_seconds: f64) -> Result<(), RefusedRow> {
         for column in &self.columns {
             if let Some((found, stored)) = column.conversion(row)?.filter(|(found, stored)| found != stored) {
                 let message = format!(

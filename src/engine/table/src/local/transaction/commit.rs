@@ -25,25 +25,34 @@ use crate::local::unique::{ValueHash, ValueLatches};
 use crate::local::write::{Committed, SORTED_ROWS_MIN};
 
 /// The net changes of one table.
-struct TableChanges {
-    table: Arc<OpenTable>,
-    state: Arc<TableState>,
-    effects: Vec<Effect>,
+pub(super) struct TableChanges {
+    pub(super) table: Arc<OpenTable>,
+    pub(super) state: Arc<TableState>,
+    pub(super) effects: Vec<Effect>,
 }
 
 impl Transaction {
     /// Stores all changes in one batch, unless something that was read has changed. It does not wait for the log. After
     /// any result, this attempt must not be used again, except to restart it.
     pub fn commit(&self) -> Result<Acknowledgement, TableError> {
-        self.with_restarted_identities(|| self.commit_documents())
+        self.with_restarted_identities(|| self.commit_documents(None))
     }
 
-    fn commit_documents(&self) -> Result<Acknowledgement, TableError> {
+    /// The same for a transaction on a branch, with the batch of its metadata. The caller has paused the served tables
+    /// that this changes, and so the commit has a conflict where another one would wait. After an error it can be rebased.
+    pub fn commit_with(&self, metadata: Batch) -> Result<Acknowledgement, TableError> {
+        let kept = self.progress.lock().clone();
+        let committed = self.with_restarted_identities(|| self.commit_documents(Some(metadata)));
+        committed.inspect_err(|_| *self.progress.lock() = kept)
+    }
+
+    fn commit_documents(&self, metadata: Option<Batch>) -> Result<Acknowledgement, TableError> {
         let Progress { fork, writes, quotas, .. } = std::mem::take(&mut *self.progress.lock());
-        let is_hard = writes.iter().any(|write| write.durability == Durability::Hard);
+        let may_wait = metadata.is_none();
+        let is_hard = metadata.is_some() || writes.iter().any(|write| write.durability == Durability::Hard);
         let mut changes =
             net_changes(writes).filter(|_| !self.has_conflict()).ok_or_else(|| self.conflict())?;
-        if changes.is_empty() {
+        if changes.is_empty() && metadata.is_none() {
             // It takes effect at its snapshot. What it has read there must survive a power failure.
             return Ok(Acknowledgement::of(fork.base().position(), Durability::Hard));
         }
@@ -52,7 +61,10 @@ impl Transaction {
         let tables: Vec<Arc<OpenTable>> = changes.iter().map(|changes| Arc::clone(&changes.table)).collect();
         let gates = match &self.closed {
             None => {
-                tables.iter().try_for_each(|table| self.shards.builder.record_stale(table))?;
+                tables
+                    .iter()
+                    .filter(|_| may_wait)
+                    .try_for_each(|table| self.shards.builder.record_stale(table))?;
                 self.enter_gates(&tables)?
             }
             Some(closed) if tables.iter().all(|table| closed.contains(&table.id)) => Vec::new(),
@@ -62,7 +74,7 @@ impl Transaction {
         if let Some(frozen) = tables.iter().find(|table| table.is_frozen() && self.is_frozen_by_others(table))
         {
             drop(gates);
-            if self.closed.is_none() && !self.holds_freeze() {
+            if self.closed.is_none() && may_wait {
                 frozen.wait_until_thawed()?;
             }
             return Err(self.conflict());
@@ -75,10 +87,11 @@ impl Transaction {
             state.indexes.iter().try_for_each(|index| index.check_writable())?;
         }
         let durability = if is_hard { Durability::Hard } else { Durability::Soft };
-        let stored = store(self.shards.engine(), &tables, &mut changes, (reads, &quotas), durability)?;
+        let stored =
+            store(self.shards.engine(), &tables, &mut changes, (reads, &quotas), durability, metadata)?;
         drop(gates);
         for table in &tables {
-            self.shards.builder.keep_up_table(table);
+            self.shards.builder_of(table).keep_up_table(table);
         }
         stored.ok_or_else(|| self.conflict())
     }
@@ -100,9 +113,18 @@ impl Transaction {
 
 /// Combines the changes of each document, and leaves out those that cancel each other. `None` if the indexes or the hook
 /// of a table have changed between two writes.
-fn net_changes(writes: Vec<Write>) -> Option<Vec<TableChanges>> {
+pub(super) fn net_changes(writes: Vec<Write>) -> Option<Vec<TableChanges>> {
+    let changed = combined(writes)?.filter_map(|mut changes| {
+        changes.effects.retain(|effect| effect.old != effect.new);
+        (!changes.effects.is_empty()).then_some(changes)
+    });
+    Some(changed.collect())
+}
+
+/// The same with the documents that stay as they are.
+pub(super) fn combined(writes: Vec<Write>) -> Option<impl Iterator<Item = TableChanges>> {
     let mut tables = BTreeMap::<TableId, (TableChanges, FxHashMap<_, usize>)>::new();
-    for Write { table, state, effects, .. } in writes {
+    for Write { table, state, effects, .. } in writes.into_iter().filter(|write| !write.is_dropped) {
         let (changes, positions) = tables.entry(table.id).or_insert_with(|| {
             (TableChanges { table, state: Arc::clone(&state), effects: Vec::new() }, FxHashMap::default())
         });
@@ -119,11 +141,7 @@ fn net_changes(writes: Vec<Write>) -> Option<Vec<TableChanges>> {
             }
         }
     }
-    let changed = tables.into_values().filter_map(|(mut changes, _)| {
-        changes.effects.retain(|effect| effect.old != effect.new);
-        (!changes.effects.is_empty()).then_some(changes)
-    });
-    Some(changed.collect())
+    Some(tables.into_values().map(|(changes, _)| changes))
 }
 
 /// Passes the gates of some tables. `pass` fails at a paused one. Then all gates are released until it is resumed,
@@ -147,6 +165,7 @@ fn store(
     changes: &mut [TableChanges],
     (reads, quotas): (ReadSet, &Quotas),
     durability: Durability,
+    metadata: Option<Batch>,
 ) -> Result<Option<Acknowledgement>, TableError> {
     let mut batch = Batch::new();
     let mut held = Vec::with_capacity(tables.len());
@@ -177,6 +196,13 @@ fn store(
     if effects().count() >= SORTED_ROWS_MIN {
         batch.sort();
     }
+    if let Some(mut metadata) = metadata {
+        if !batch.is_empty() && batch.purpose() == Purpose::Adding {
+            metadata.set_purpose(Purpose::Adding);
+        }
+        metadata.extend(&batch);
+        batch = metadata;
+    }
     if durability == Durability::Hard {
         batch.expect_sync();
     }
@@ -184,7 +210,7 @@ fn store(
     let Some(position) = engine.append_if(batch, reads)? else { return Ok(None) };
     for ((changes, subscribers), committed) in changes.iter_mut().zip(&subscribers).zip(notes) {
         subscribers.deliver(&changes.state, position, std::mem::take(&mut changes.effects));
-        committed.note(&changes.table);
+        committed.note(changes.table.origin.as_ref().unwrap_or(&changes.table));
     }
     Ok(Some(Acknowledgement::of(position, durability)))
 }

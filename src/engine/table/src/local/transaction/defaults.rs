@@ -50,6 +50,11 @@ impl ComputedDefaults {
         self.0.lock().values_mut().for_each(|values| values.used = values.marked);
     }
 
+    /// Hands the values over to an attempt that has the same writes.
+    pub(super) fn take(&self) -> Self {
+        Self(Mutex::new(std::mem::take(&mut *self.0.lock())))
+    }
+
     /// Hands the values over to the next attempt.
     pub(super) fn take_for_restart(&self) -> Self {
         let mut columns = std::mem::take(&mut *self.0.lock());

@@ -58,7 +58,8 @@ impl Transaction {
         &self,
         commit: impl FnOnce() -> Result<Acknowledgement, TableError>,
     ) -> Result<Acknowledgement, TableError> {
-        let restarted = self.restarted.lock().clone();
+        let mut restarted = self.restarted.lock().clone();
+        restarted.retain(|identity| !self.has_dropped(identity.table));
         if restarted.is_empty() {
             return commit();
         }

@@ -5,14 +5,17 @@
 
 mod commit;
 mod defaults;
+mod deferrals;
 mod definitions;
 mod identities;
+mod locks;
 mod reads;
+mod rebase;
 mod statement;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, OnceLock, Weak};
+use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
 use photondb_base::{LogPosition, TableId, inline_budget};
@@ -20,7 +23,10 @@ use photondb_datum::Datum;
 use photondb_storage::{Batch, Durability, Engine, Fork, Snapshot, StorageError};
 
 use self::defaults::ComputedDefaults;
+pub use self::deferrals::Deferrals;
 use self::identities::RestartedIdentity;
+pub use self::locks::{RowLock, RowModes};
+pub use self::rebase::RebaseError;
 pub use self::statement::StatementWrites;
 use super::LocalShards;
 use super::effect::Effect;
@@ -44,12 +50,15 @@ pub struct Transaction {
     defers_foreign_keys: AtomicBool,
     pub(super) defaults: ComputedDefaults,
     restarted: Mutex<Vec<RestartedIdentity>>,
-    /// The tables that it has frozen itself, while that lasts.
-    frozen: Mutex<Weak<BTreeSet<TableId>>>,
+    /// The foreign keys whose checks wait. `None` checks all at once.
+    deferrals: Mutex<Option<Arc<Deferrals>>>,
+    notes_locks: AtomicBool,
+    /// The locks that its writes have needed since they were last taken from here.
+    locks: Mutex<Vec<RowLock>>,
 }
 
 /// What a transaction has done so far.
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Progress {
     fork: Fork,
     writes: Vec<Write>,
@@ -58,6 +67,8 @@ struct Progress {
     written: BTreeSet<TableId>,
     /// The owners whose rows were counted for a quota.
     quotas: Quotas,
+    /// Whether a check of a foreign key was skipped.
+    has_deferred: bool,
 }
 
 /// Owners of quotas, by table.
@@ -73,11 +84,14 @@ struct Totals {
 }
 
 /// Some changes of one table.
+#[derive(Clone)]
 struct Write {
     table: Arc<OpenTable>,
     state: Arc<TableState>,
     durability: Durability,
     effects: Vec<Effect>,
+    /// Whether the transaction has dropped the table. A return to a savepoint can bring it back.
+    is_dropped: bool,
 }
 
 /// A point to which a transaction can return. What was read after it still has to be unchanged at the commit.
@@ -103,7 +117,9 @@ impl Transaction {
             defers_foreign_keys: AtomicBool::new(false),
             defaults: ComputedDefaults::default(),
             restarted: Mutex::default(),
-            frozen: Mutex::default(),
+            deferrals: Mutex::default(),
+            notes_locks: AtomicBool::new(false),
+            locks: Mutex::default(),
         }
     }
 
@@ -119,7 +135,7 @@ impl Transaction {
             used: Mutex::new(self.used.lock().clone()),
             defaults: self.defaults.take_for_restart(),
             restarted: Mutex::new(self.restarted.lock().clone()),
-            frozen: Mutex::new(self.frozen.lock().clone()),
+            notes_locks: AtomicBool::new(self.notes_locks()),
             ..Self::begin(Arc::clone(&self.shards))
         }
     }
@@ -131,11 +147,16 @@ impl Transaction {
             // A read replica has no writers of its own.
             return attempt(self.restart());
         }
+        self.with_closed_gates(|closed| attempt(Self { closed: Some(closed), ..self.restart() }))
+    }
+
+    /// Does some work while other writers wait at the used tables, whose ids it gets.
+    fn with_closed_gates<T>(&self, work: impl FnOnce(Vec<TableId>) -> T) -> T {
         let used = self.used.lock().clone();
         // If this fails for a table that is written, the commit fails too.
         used.values().for_each(|table| drop(self.shards.builder.record_stale(table)));
         let _gates = commit::pass_gates(used.values(), |table| table.gate.close_unless_paused());
-        attempt(Self { closed: Some(used.keys().copied().collect()), ..self.restart() })
+        work(used.keys().copied().collect())
     }
 
     /// The current point, to which [`Transaction::roll_back_to`] returns.
@@ -168,7 +189,7 @@ impl Transaction {
     }
 
     /// The position in the log of the state that it reads.
-    fn position(&self) -> LogPosition {
+    pub fn position(&self) -> LogPosition {
         self.base().position()
     }
 
@@ -208,7 +229,7 @@ impl Transaction {
     }
 
     /// Number of batches that the fork has applied.
-    pub(super) fn write_count(&self) -> usize {
+    pub fn write_count(&self) -> usize {
         self.progress.lock().writes.len()
     }
 
@@ -284,6 +305,7 @@ impl Transaction {
             state: Arc::clone(state),
             durability,
             effects,
+            is_dropped: false,
         });
         Ok(())
     }

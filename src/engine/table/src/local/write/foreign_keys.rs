@@ -1,5 +1,7 @@
 //! Rows that concern foreign keys. They are written in a transaction: that of their query, or one of their own.
 
+use std::sync::Arc;
+
 use photondb_base::inline_budget;
 use photondb_datum::Datum;
 use photondb_storage::StorageError;
@@ -47,7 +49,7 @@ impl Writer<'_> {
             }
             Ok(summary)
         };
-        let mut transaction = Transaction::begin(self.shards.ok_or(TableError::ReadOnly)?.share());
+        let mut transaction = Transaction::begin(Arc::new(self.shards.ok_or(TableError::ReadOnly)?.share()));
         let mut result = attempt(&transaction);
         for number in 2..=TRANSACTION_ATTEMPTS_MAX {
             if !matches!(result, Err(TableError::Conflict)) {

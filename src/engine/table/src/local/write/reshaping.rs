@@ -25,6 +25,7 @@ use crate::local::effect::Effect;
 use crate::local::expiry::NEVER_DUE;
 use crate::local::rollup::Touched;
 use crate::local::table::{OpenIndex, OpenTable, TableState};
+use crate::local::transaction::Transaction;
 use crate::shards::ComputedFields;
 use crate::violation::RefusedRow;
 use crate::write::{ReturnChanges, Verb, WriteKind, WriteOp};
@@ -48,6 +49,8 @@ impl WriteFunction for RowChange {
 /// One pass over a table.
 struct Pass<'a> {
     shards: &'a LocalShards,
+    /// The transaction whose own documents are changed instead of the stored ones.
+    transaction: Option<&'a Transaction>,
     table: &'a Arc<OpenTable>,
     reshaping: Arc<Reshaping>,
     /// Its number in the ledger, from the first cold document on.
@@ -65,7 +68,8 @@ pub(crate) fn reshape_documents(
     let only_removes = reshaping.0.iter().all(|change| matches!(change, FieldChange::Remove(_)));
     // A change that has filled the disk must be undone nevertheless.
     let purpose = if only_removes && computed.is_none() { Purpose::Freeing } else { Purpose::Adding };
-    let mut pass = Pass { shards, table, reshaping: Arc::new(reshaping), number: None, purpose };
+    let mut pass =
+        Pass { shards, transaction: None, table, reshaping: Arc::new(reshaping), number: None, purpose };
     shards.builder.record_stale(table)?;
     let mut rest = KeyRange::all();
     loop {
@@ -89,6 +93,33 @@ pub(crate) fn reshape_documents(
             return Ok(Some(refusal));
         }
     }
+}
+
+/// Changes the documents with some keys on the fork of a transaction.
+pub(crate) fn reshape_on_fork(
+    transaction: &Transaction,
+    table: &Arc<OpenTable>,
+    reshaping: Reshaping,
+    keys: &[Bytes],
+) -> Result<Option<RefusedRow>, TableError> {
+    let reshaping = Arc::new(reshaping);
+    let function: Arc<dyn WriteFunction> =
+        Arc::new(RowChange { reshaping: Arc::clone(&reshaping), computed: Vec::new() });
+    let shards = transaction.shards();
+    let pass = Pass {
+        shards,
+        transaction: Some(transaction),
+        table,
+        reshaping,
+        number: None,
+        purpose: Purpose::Adding,
+    };
+    for keys in keys.chunks(WRITE_CHUNK_ROWS_MAX) {
+        if let Some(refusal) = pass.write(keys.to_vec(), &vec![Arc::clone(&function); keys.len()])? {
+            return Ok(Some(refusal));
+        }
+    }
+    Ok(None)
 }
 
 impl Pass<'_> {
@@ -141,11 +172,12 @@ impl Pass<'_> {
             .collect();
         let mut writer = Writer {
             reshapes: Some(self.purpose),
+            transaction: self.transaction,
             are_foreign_keys_enforced: true,
             ..Writer::new(self.shards.engine(), self.table, &op)
         };
         writer.chunk(&tasks)?;
-        self.shards.builder.keep_up_table(self.table);
+        self.shards.builder_of(self.table).keep_up_table(self.table);
         Ok(writer.summary.refusal())
     }
 

@@ -201,6 +201,14 @@ impl StatementWriter<'_> {
         Ok(self.env.query()?.services.tables.shards.index_values(self.table.config.id, index, document)?)
     }
 
+    /// Makes the statement wait for a transaction that is changing the row with a primary key.
+    pub fn depend_on_row(&self, key: &Datum) -> Result<()> {
+        match self.env.query()?.services.tables.shards.as_transaction() {
+            Some(transaction) => Ok(transaction.claim_row(self.table.config.id, key)?),
+            None => Ok(()),
+        }
+    }
+
     /// Adds the defaults of those columns that a row lacks and `is_wanted` accepts.
     pub fn with_defaults(&self, row: Object, is_wanted: &dyn Fn(&str) -> bool) -> Result<Object> {
         self.table.check_write(Verb::Insert)?;

@@ -74,7 +74,7 @@ fn command(cursor: &mut Cursor<'_>) -> Result<Option<Command>> {
 
 fn namespace_as_schema(mut cursor: Cursor<'_>) -> Option<Vec<TokenWithSpan>> {
     let tokens = cursor.rest;
-    cursor.one_of(&["create namespace", "alter namespace", "drop namespace"])?;
+    cursor.one_of(&["drop namespace"])?;
     let mut tokens = tokens.to_vec();
     tokens[1].token = Token::make_keyword("SCHEMA");
     Some(tokens)
@@ -202,10 +202,6 @@ impl<'a> Cursor<'a> {
             self.peek(),
             Token::SingleQuotedString(_) | Token::EscapedStringLiteral(_) | Token::DollarQuotedString(_)
         )
-    }
-
-    fn string(&mut self) -> Result<String> {
-        if self.is_at_string() { self.value() } else { Err(self.error()) }
     }
 
     fn name_or_string(&mut self) -> Result<String> {

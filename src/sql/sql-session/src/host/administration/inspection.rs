@@ -70,7 +70,7 @@ pub(super) fn run(administrator: &Administrator<'_>, statement: &Inspection) -> 
 }
 
 fn tables(names: &Names, namespace: Option<&str>) -> Result<Vec<Row>> {
-    let namespace = namespace.map(|name| names.database_of(name));
+    let namespace = namespace.map(|name| names.any_database(name));
     let mut rows = Vec::new();
     match namespace {
         Some(SYSTEM_NAMESPACE) => rows.extend(objects::system_table_rows()),

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use photondb_catalog::{ADMIN, CatalogEditor, CatalogError, Command, Permission, Role, User};
+use photondb_catalog::{ADMIN, CatalogEditor, CatalogError, Permission, Role, User};
 use photondb_datum::Text;
 use photondb_server::auth::{erase_users, has_form_of_uid, is_uid_of_account, now_ms, random_bytes};
 use photondb_sql_exec::Row;
@@ -75,10 +75,7 @@ fn store(administrator: &Administrator<'_>, plan: impl Fn(&Editor<'_>) -> Result
             return Ok(());
         }
         changes.iter_mut().for_each(|(_, user)| user.profile.updated_at_ms = Some(now_ms()));
-        let check = || {
-            editor.catalog().preview(Command::ReplaceUsers(changes.clone())).map(drop).map_err(catalog_error)
-        };
-        let _publication = administrator.definer.before_storing(&check)?;
+
         match editor.catalog().replace_users(changes) {
             Err(CatalogError::Overtaken) => {}
             result => return result.map(drop).map_err(catalog_error),
@@ -97,7 +94,7 @@ fn purge(administrator: &Administrator<'_>, names: &[String]) -> Result<()> {
 
 impl Editor<'_> {
     fn catalog(&self) -> CatalogEditor<'_> {
-        self.names.descriptions.catalog.edit_as(self.names.caller.principal())
+        self.names.caller.catalog().edit_as(self.names.caller.principal())
     }
 
     fn require(&self, permission: Permission) -> Result<()> {

@@ -101,7 +101,7 @@ impl Subscription {
             has_fixed_columns,
         } = request;
         let caller = host.executor.statement_caller(principal, cancel, None);
-        let runner = Runner { host: &host, caller: &caller, facts: &facts, overlay: None };
+        let runner = Runner { host: &host, caller: &caller, facts: &facts, overlay: None, locks: None };
         let resources = runner.new_resources();
         let names = &resources.environment.names;
         let tables = resources.tables.as_ref();
@@ -218,7 +218,8 @@ impl Subscription {
 
     /// Converts the first rows of the feed, at least one. Returns their number, and the changes of the result.
     pub(crate) fn convert(&self, rows: &[FeedRow]) -> Result<(usize, Vec<RowChange>)> {
-        let runner = Runner { host: &self.host, caller: &self.caller, facts: &self.facts, overlay: None };
+        let runner =
+            Runner { host: &self.host, caller: &self.caller, facts: &self.facts, overlay: None, locks: None };
         let Bindings { current, former, .. } = self.bindings(runner)?;
         let mut resources = runner.new_resources();
         let context = runner.context(&resources, Arc::clone(&self.parameters));
@@ -272,12 +273,7 @@ fn bind_query(query: &Statement, names: &Names) -> Result<BoundQuery> {
         bound = bind(tree, &lookup, &[]);
     }
     let BoundStatement {
-        action: Action::Query(plan),
-        parameters,
-        columns: Some(columns),
-        locks_rows: false,
-        has_wildcard,
-        ..
+        action: Action::Query(plan), parameters, columns: Some(columns), has_wildcard, ..
     } = bound?
     else {
         return Err(refusal());

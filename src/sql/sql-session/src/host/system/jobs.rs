@@ -39,6 +39,7 @@ pub(in crate::host) const JOBS: SystemTable = SystemTable {
         ("node_id", Text),
         ("created_at", Timestamptz),
         ("finished_at", Timestamptz),
+        ("blocked_by", Text),
     ],
     rows: jobs,
 };
@@ -82,6 +83,8 @@ struct Job {
     server: Option<String>,
     created_at_ms: Option<u64>,
     finished_at_ms: Option<u64>,
+    /// Those whose locks it waits for.
+    blocked_by: Option<String>,
 }
 
 /// The last flushes, backups and similar statements, including those that still run.
@@ -184,6 +187,7 @@ impl Job {
             self.server,
             self.created_at_ms.map(timestamp),
             self.finished_at_ms.map(timestamp),
+            self.blocked_by,
         ]
     }
 }
@@ -200,6 +204,18 @@ fn running_jobs(names: &Names) -> Result<Vec<Job>> {
 
 fn jobs(names: &Names) -> Result<Vec<Row>> {
     let mut running = running_jobs(names)?;
+    let sources = &names.leading_database()?.sources;
+    let statements = sources.process.jobs.list();
+    for (memory, blockers) in super::locks::visible(names)?.into_iter().filter_map(|status| status.wait) {
+        let statement = statements.iter().find(|job| Arc::ptr_eq(&job.memory, &memory));
+        let id = statement.map(|job| sources.job_id(job).to_string());
+        if let Some(job) = running.iter_mut().find(|job| Some(&job.id) == id.as_ref()) {
+            job.status = "waiting";
+            job.blocked_by = Some(
+                blockers.iter().map(|holder| super::locks::describe(holder)).collect::<Vec<_>>().join(", "),
+            );
+        }
+    }
     let recorded = Host::of(&names.leading_database()?).jobs.0.lock().clone();
     let ids: HashSet<_> = recorded.iter().map(|job| &job.id).collect();
     running.retain(|job| !ids.contains(&job.id));

@@ -6,6 +6,7 @@ macro_rules! row {
 }
 
 pub(super) mod jobs;
+pub(super) mod locks;
 mod nodes;
 pub(super) mod objects;
 

@@ -163,6 +163,8 @@ pub(in crate::host) fn table_type(names: &Names, table: &Table) -> &'static str 
         Some(table_type) => table_type.name(),
         None => match names.descriptions.declared(&names.state, table).kind {
             TableKind::View(_) => "view",
+            TableKind::Sequence => "sequence",
+            TableKind::Enum(_) => "type",
             TableKind::MaterializedView => "materialized view",
             TableKind::Stored | TableKind::System => "table",
         },

@@ -1,16 +1,17 @@
 //! A transaction as a definition within it sees it.
 
-use std::cell::Cell;
 use std::sync::Arc;
 
+use parking_lot::MutexGuard;
 use photondb_base::TableId;
-use photondb_catalog::{Command, Table};
+use photondb_catalog::{BranchSavepoint, CatalogBranch, Table};
 use photondb_exec::{HeldMemory, StatementTables};
-use photondb_sql_schema::{OpenWork, TemporaryChange, ViewRows, table_error};
-use photondb_sql_value::{Result, SqlState};
-use photondb_table::{Acknowledgement, Durability, Transaction, WritePause};
+use photondb_sql_schema::{OpenWork, ViewRows, catalog_error};
+use photondb_sql_value::Result;
+use photondb_table::{Acknowledgement, RefusedRow, Savepoint, Transaction};
 
-use super::{OpenTransaction, Progress, is_known, is_untouched, wait_for_views};
+use super::OpenTransaction;
+use super::progress::{Overlay, Progress};
 use crate::errors::{from_reql, is_too_large, outside_transactions};
 use crate::host::execution::Runner;
 use crate::host::truncation::Truncation;
@@ -20,108 +21,99 @@ use crate::request::{EarlierWork, Response, Work};
 pub(in crate::host) struct Enclosing<'a> {
     transaction: &'a OpenTransaction,
     runner: Runner<'a>,
-    is_committed: Cell<bool>,
+    branch: CatalogBranch,
+    /// The transaction before the statement.
+    definitions: BranchSavepoint,
+    rows: Savepoint,
+    overlay: Option<Arc<Overlay>>,
 }
 
 impl<'a> Enclosing<'a> {
-    /// Runs a definition, or a statement that manages the server.
-    pub(super) fn serve(
-        transaction: &'a OpenTransaction,
-        runner: Runner<'a>,
-        work: &Work,
-        acknowledgement: &mut Acknowledgement,
-    ) -> Result<Served> {
-        let enclosing = &Self { transaction, runner, is_committed: Cell::new(false) };
+    /// Runs a definition, or a statement that manages users. If it fails, it has changed nothing.
+    pub(super) fn serve(transaction: &OpenTransaction, runner: Runner<'_>, work: &Work) -> Result<Served> {
+        let mut progress = transaction.progress.lock();
+        let branch = progress.begin_definitions(runner)?;
+        let view = progress.view(runner);
+        let runner = view.runner(runner);
+        let definitions = branch.savepoint();
+        let rows = progress.attempt.fork().savepoint();
+        let enclosing =
+            Enclosing { transaction, runner, branch, definitions, rows, overlay: progress.overlay.clone() };
+        drop(progress);
+        // Nothing is stored before the commit.
+        let unused = &mut Acknowledgement::default();
         let result = match work {
-            Work::Define(statement) => definition::run(runner, Some(enclosing), statement, acknowledgement),
-            Work::Administer(statement) => {
-                administration::run(runner, Some(enclosing), statement, acknowledgement)
-            }
+            Work::Define(statement) => definition::run(runner, Some(&enclosing), statement, unused),
+            Work::Administer(statement) => administration::run(runner, Some(&enclosing), statement, unused),
             Work::UpdateUsers(columns, rows) => {
-                administration::update_users(runner, Some(enclosing), columns, rows, acknowledgement)
+                administration::update_users(runner, Some(&enclosing), columns, rows, unused)
             }
             _ => Err(outside_transactions()),
         };
-        let earlier = if !enclosing.is_open() {
-            wait_for_views(runner);
-            *acknowledgement = Acknowledgement::of(runner.host.descriptions.position(), Durability::Hard);
-            EarlierWork::Committed
-        } else if enclosing.fork().changes() > 0 {
-            EarlierWork::Pending
-        } else {
-            EarlierWork::Empty
-        };
-        match result {
-            Ok((response, rest)) => Ok((Response { count: earlier as u64, ..response }, rest)),
-            Err(error)
-                if enclosing.is_open() || error.state() == SqlState::TRANSACTION_RESOLUTION_UNKNOWN =>
-            {
-                Err(error)
+        match result.and_then(|served| enclosing.current().map(|progress| (served, progress))) {
+            Ok(((response, rest), mut progress)) => {
+                progress.statements += 1;
+                let is_pending = progress.attempt.changes() > 0
+                    || enclosing.branch.has_changes() && enclosing.branch.holds_tables();
+                let earlier = if is_pending { EarlierWork::Pending } else { EarlierWork::Empty };
+                Ok((Response { count: earlier as u64, ..response }, rest))
             }
-            Err(error) => Err(error.with_hint("The transaction has been committed up to this statement.")),
+            Err(error) => enclosing.undo().and(Err(error)),
         }
     }
 
-    pub(in crate::host) fn is_open(&self) -> bool {
-        !self.is_committed.get()
-    }
-
-    /// Reads some tables as a query of the transaction would. `work` must not use the transaction in another way.
-    pub(in crate::host) fn read<T>(
-        &self,
-        tables: &[&Arc<Table>],
-        work: impl FnOnce(StatementTables) -> Result<T>,
-    ) -> Result<T> {
-        let runner = self.runner;
+    /// The progress, on the newest definitions.
+    fn current(&self) -> Result<MutexGuard<'a, Progress>> {
         let mut progress = self.transaction.progress.lock();
-        if progress.is_behind(runner)
-            && tables.iter().all(|table| is_untouched(runner, &progress.attempt, table))
-        {
-            return work(runner.caller.tables());
+        if !progress.is_intact || progress.has_old_definitions(self.runner) {
+            progress.advance(self.runner)?;
         }
-        self.catch_up(&mut progress, tables.iter().copied())?;
-        progress.attempt.run(runner.caller, None, work).map_err(from_reql)?
+        Ok(progress)
     }
 
-    pub(in crate::host) fn truncate(&self, truncation: Truncation) -> Result<()> {
-        let progress = &mut *self.transaction.progress.lock();
-        self.catch_up(progress, truncation.tables.iter())?;
-        progress.recorder.truncate(self.runner, truncation, &progress.attempt)
-    }
-
-    fn catch_up<'t>(
-        &self,
-        progress: &mut Progress,
-        mut tables: impl Iterator<Item = &'t Arc<Table>>,
-    ) -> Result<()> {
-        if progress.is_behind(self.runner) || !tables.all(|table| is_known(&progress.catalog, table)) {
-            progress.restart(self.runner)?;
+    /// The same with the rows that a statement would see now.
+    fn caught_up(&self) -> Result<MutexGuard<'a, Progress>> {
+        let mut progress = self.current()?;
+        if progress.is_behind(self.runner) {
+            progress.advance(self.runner)?;
         }
-        Ok(())
+        Ok(progress)
     }
 
-    /// Waits for the running rewrites of its tables. While the result exists, a later one is a conflict for the commit.
-    pub(in crate::host) fn forbid_waiting(&self) -> Result<WritePause> {
-        let fork = self.fork();
-        if fork.holds_freeze() { Ok(WritePause::default()) } else { fork.freeze(&[]).map_err(table_error) }
-    }
-
-    /// Commits the work so far. An empty transaction with the same savepoints remains, in case the definition still fails.
-    pub(in crate::host) fn commit(&self) -> Result<()> {
+    fn undo(&self) -> Result<()> {
         let mut progress = self.transaction.progress.lock();
-        let committed = progress.commit(self.runner);
-        // Work that may have been stored must not be replayed.
-        if committed
-            .as_ref()
-            .err()
-            .is_none_or(|error| error.state() == SqlState::TRANSACTION_RESOLUTION_UNKNOWN)
-        {
-            self.is_committed.set(true);
-            progress.recorder.forget_statements();
-            progress.attempt = self.transaction.entry.begin_next(self.runner.caller).map_err(from_reql)?;
-            progress.is_intact = false;
+        progress.attempt.fork().roll_back_to(self.rows.clone());
+        progress.overlay.clone_from(&self.overlay);
+        progress.is_intact = false;
+        progress.roll_back_definitions(self.definitions)
+    }
+
+    /// Reads tables as a query of the transaction would. `work` must not use the transaction in another way.
+    pub(in crate::host) fn read<T>(&self, work: impl FnOnce(StatementTables) -> Result<T>) -> Result<T> {
+        self.caught_up()?.attempt.run(self.runner.caller, None, work).map_err(from_reql)?
+    }
+
+    pub(in crate::host) fn truncate(&self, truncation: &Truncation) -> Result<()> {
+        let progress = self.caught_up()?;
+        let truncated = truncation.run(self.runner, &progress.attempt);
+        let locked = self.runner.locks.map_or(Ok(()), |locks| locks.take_noted(progress.attempt.fork()));
+        locked.and(truncated)
+    }
+}
+
+impl Progress {
+    /// Gives the transaction a branch of the catalog. From then on, it cannot be replayed.
+    fn begin_definitions(&mut self, runner: Runner<'_>) -> Result<CatalogBranch> {
+        if let Some(branch) = &self.branch {
+            return Ok(branch.clone());
         }
-        committed.map(drop)
+        if self.replays {
+            runner.check_may_define()?;
+            self.advance(runner)?;
+            self.replays = false;
+        }
+        let branch = self.branch.insert(CatalogBranch::new(&runner.host.descriptions.catalog)).clone();
+        self.advance(runner).map(|()| branch)
     }
 }
 
@@ -130,28 +122,21 @@ impl OpenWork for Enclosing<'_> {
         Arc::clone(self.transaction.progress.lock().attempt.fork())
     }
 
-    fn refresh(&self) -> Result<()> {
-        self.transaction.progress.lock().restart(self.runner)
+    fn refresh(&self) -> Result<Option<RefusedRow>> {
+        Ok(self.transaction.progress.lock().try_advance(self.runner)?.map(|(_, row)| row))
     }
 
-    fn defer(&self, change: TemporaryChange) -> Result<()> {
-        let Progress { attempt, recorder, pending, .. } = &mut *self.transaction.progress.lock();
-        // Earlier statements keep the former overlay.
-        let former_bytes = pending.overlay.as_ref().map_or(0, |overlay| overlay.size_bytes());
-        recorder.history.reserve(former_bytes).map_err(from_reql)?;
-        for table in change.copied.iter().filter(|table| attempt.fork().has_written(**table)) {
-            recorder.add_copy(*table, attempt)?;
-        }
-        pending.add(change);
-        Ok(())
+    fn hold(&self, tables: &[TableId]) -> Result<()> {
+        let before = self.branch.savepoint();
+        self.branch.hold(tables).map_err(catalog_error)?;
+        // Others may have written these tables until now.
+        self.transaction.progress.lock().is_intact &= self.branch.savepoint() == before;
+        self.current().map(drop)
     }
 
-    fn pending_commands(&self) -> Vec<Command> {
-        self.transaction.progress.lock().pending.commands()
-    }
-
-    fn may_commit_early(&self) -> bool {
-        self.fork().changes() == 0 || !self.runner.facts.settings.is_atomic()
+    fn undo_statement(&self) -> Result<()> {
+        self.undo()?;
+        self.current().map(drop)
     }
 
     fn hold_rows(&self) -> HeldMemory {
@@ -159,13 +144,13 @@ impl OpenWork for Enclosing<'_> {
     }
 
     fn replace_rows(&self, view: &Arc<Table>, rows: ViewRows) -> Result<bool> {
-        match self.truncate(Truncation { tables: vec![Arc::clone(view)], rows: Some(rows) }) {
+        match self.truncate(&Truncation { tables: vec![Arc::clone(view)], rows: Some(rows) }) {
             Err(error) if is_too_large(&error) => Ok(false),
             result => result.map(|()| true),
         }
     }
 
     fn refresh_live_view(&self, view: TableId) {
-        self.transaction.progress.lock().pending.overlay_mut().refreshed.insert(view);
+        self.transaction.progress.lock().overlay_mut().refreshed.insert(view);
     }
 }

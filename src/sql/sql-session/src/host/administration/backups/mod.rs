@@ -48,12 +48,12 @@ pub(super) fn run(administrator: &Administrator<'_>, statement: &BackupStatement
     let (tag, outcome, skipped) = match statement {
         BackupStatement::Take { database, if_exists, .. } => (
             "BACKUP DATABASE",
-            snapshot::take(administrator, names.database_of(database), &directory),
+            snapshot::take(administrator, names.any_database(database), &directory),
             if_exists.then_some(SqlState::INVALID_SCHEMA_NAME),
         ),
         BackupStatement::Restore { database, if_not_exists, pauses_expiry, .. } => (
             "RESTORE DATABASE",
-            restore::run(administrator, names.database_of(database), &directory, *pauses_expiry),
+            restore::run(administrator, names.any_database(database), &directory, *pauses_expiry),
             if_not_exists.then_some(SqlState::DUPLICATE_DATABASE),
         ),
         BackupStatement::Show(_) => ("SHOW", directory.verify(names.caller.cancel()), None),
@@ -78,7 +78,7 @@ pub(super) fn list(administrator: &Administrator<'_>, database: Option<&str>) ->
             Err(error) => administrator.definer.notice(format!("{}, skipping", error.message())),
         }
     }
-    found.retain(|(manifest, _)| database.is_none_or(|name| manifest.database == names.database_of(name)));
+    found.retain(|(manifest, _)| database.is_none_or(|name| manifest.database == names.any_database(name)));
     found.sort_by_key(|(manifest, _)| manifest.created_at_ms);
     Ok(found
         .into_iter()

@@ -31,7 +31,7 @@ pub(super) fn take(
     let tables: Vec<_> = names.state.tables_of(database.id).collect();
     tables.iter().try_for_each(|table| names.check_readable(table))?;
     let staged = directory.stage()?;
-    host.commit_open_work()?;
+
     let snapshot =
         tables.first().map(|table| host.shards().snapshot(table.id)).transpose().map_err(table_error)?;
     // After the snapshot, so that identities continue beyond its rows.
@@ -67,6 +67,17 @@ pub(super) fn take(
 }
 
 fn describe(host: &dyn Host, database: &str, tables: &[&Arc<Table>]) -> Result<Vec<TableDescription>> {
+    let state = host.state();
+    let own = state.database(database).ok().map(|own| own.id);
+    for other in state.databases() {
+        if matches!(other.kind, photondb_catalog::DatabaseKind::Schema { parent, .. } if Some(parent) == own)
+        {
+            host.notice(format!(
+                "the schema \"{}\" is not included; it needs a backup of its own",
+                other.name
+            ));
+        }
+    }
     let server = &mut Reql(host);
     let denials = Denials::read(server)?.unwrap_or_else(|| {
         host.notice("denials are not included, because they cannot be read".to_owned());

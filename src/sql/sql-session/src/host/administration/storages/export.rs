@@ -49,7 +49,7 @@ pub(super) fn run(administrator: &Administrator<'_>, user: &str, path: &str) -> 
         store: open_destination(administrator, &state, path)?,
         files: Vec::new(),
     };
-    administrator.definer.commit_open_work()?;
+
     let rows = export.write_tables(&state).map_err(|error| {
         match export.files.iter().try_for_each(|file| export.store.delete(file)) {
             Ok(()) => error,

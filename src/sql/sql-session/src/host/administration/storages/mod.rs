@@ -75,7 +75,7 @@ fn move_rows(
     let tables: Vec<_> = match selection {
         TableSelection::Table(name) => vec![find_stored(administrator, name)?],
         TableSelection::Namespace(name) => {
-            let name = name.as_deref().map(|name| names.database_of(name));
+            let name = name.as_deref().map(|name| names.any_database(name));
             let name = name
                 .or_else(|| names.search_path().find(|name| !is_temporary_database(name)))
                 .unwrap_or_default();
@@ -110,7 +110,6 @@ fn move_rows(
     }
     let mut rows = Vec::new();
     for table in tables {
-        administrator.definer.commit_open_work()?;
         let moved = operation(&administrator.database.cold, table.id, administrator.runner.caller.cancel());
         let moved = moved.map_err(|error| tier_error(error, SqlState::IO_ERROR))?;
         rows.push(moved_row(&names.state.database_name(table), table, &moved));

@@ -1,0 +1,126 @@
+//! What can be locked, and which locks exclude each other.
+
+use photondb_base::{DatabaseId, TableId};
+use photondb_sql_plan::{LockStrength, TableLockMode};
+use photondb_table::{RowLock, RowModes};
+
+/// The mode in which a lone write has its tables. It takes no locks on rows, so it excludes the transactions that do.
+const DIRECT: u16 = 1 << 8;
+const SHARED: u16 = 1;
+const EXCLUSIVE: u16 = 2;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(in crate::host) enum Target {
+    Table(TableId),
+    /// A row or a unique value, by its hash.
+    Row(TableId, u64),
+    /// The name of an object that is being created, by its hash.
+    Name(Option<DatabaseId>, u64),
+    /// A key of applications, and whether it was given as two numbers.
+    Advisory(DatabaseId, i64, bool),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(in crate::host) struct Lock {
+    pub(in crate::host) target: Target,
+    /// One bit for each mode.
+    pub(super) modes: u16,
+}
+
+impl Lock {
+    pub(in crate::host) fn table(table: TableId, mode: TableLockMode) -> Self {
+        Self { target: Target::Table(table), modes: 1 << mode as u16 }
+    }
+
+    pub(in crate::host) fn direct(table: TableId) -> Self {
+        Self { target: Target::Table(table), modes: DIRECT }
+    }
+
+    pub(in crate::host) fn new(target: Target, is_shared: bool) -> Self {
+        Self { target, modes: if is_shared { SHARED } else { EXCLUSIVE } }
+    }
+
+    /// The modes that no other session can have at the same time.
+    pub(super) fn excluded(self) -> u16 {
+        /// PostgreSQL's table of conflicts, and that of [`DIRECT`].
+        const TABLE_CONFLICTS: [u16; 9] = [
+            0b0_1000_0000,
+            0b1_1100_0000,
+            0b1_1111_0000,
+            0b0_1111_1000,
+            0b1_1110_1100,
+            0b1_1111_1100,
+            0b1_1111_1110,
+            0b1_1111_1111,
+            0b0_1111_0110,
+        ];
+        match self.target {
+            Target::Table(_) => {
+                let own = TABLE_CONFLICTS.iter().enumerate().filter(|(bit, _)| self.modes >> bit & 1 == 1);
+                own.fold(0, |all, (_, conflicts)| all | conflicts)
+            }
+            Target::Row(..) => RowModes(self.modes).excluded().0,
+            Target::Name(..) | Target::Advisory(..) if self.modes == SHARED => EXCLUSIVE,
+            Target::Name(..) | Target::Advisory(..) => SHARED | EXCLUSIVE,
+        }
+    }
+
+    /// PostgreSQL's names of its modes.
+    pub(in crate::host) fn mode_names(self) -> Vec<&'static str> {
+        let names: &[&str] = match self.target {
+            Target::Table(_) => &[
+                "AccessShareLock",
+                "RowShareLock",
+                "RowExclusiveLock",
+                "ShareUpdateExclusiveLock",
+                "ShareLock",
+                "ShareRowExclusiveLock",
+                "ExclusiveLock",
+                "AccessExclusiveLock",
+                "RowExclusiveLock",
+            ],
+            Target::Row(..) => {
+                return vec![if self.modes <= RowModes::SHARE.0 { "ShareLock" } else { "ExclusiveLock" }];
+            }
+            Target::Name(..) | Target::Advisory(..) => &["ShareLock", "ExclusiveLock"],
+        };
+        names
+            .iter()
+            .enumerate()
+            .filter(|(bit, _)| self.modes >> bit & 1 == 1)
+            .map(|(_, name)| *name)
+            .collect()
+    }
+}
+
+impl From<RowLock> for Lock {
+    fn from(lock: RowLock) -> Self {
+        Self { target: Target::Row(lock.table, lock.hash), modes: lock.modes.0 }
+    }
+}
+
+pub(in crate::host) fn row_modes(strength: LockStrength) -> RowModes {
+    match strength {
+        LockStrength::KeyShare => RowModes::KEY_SHARE,
+        LockStrength::Share => RowModes::SHARE,
+        LockStrength::NoKeyUpdate => RowModes::NO_KEY_UPDATE,
+        LockStrength::Update => RowModes::UPDATE,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn conflicts_of_tables_are_mutual() {
+        let lock = |bit: u16| Lock { target: Target::Table(TableId(1)), modes: 1 << bit };
+        for (left, right) in (0..9).flat_map(|left| (0..9).map(move |right| (lock(left), lock(right)))) {
+            assert_eq!(
+                left.excluded() & right.modes != 0,
+                right.excluded() & left.modes != 0,
+                "{left:?}, {right:?}"
+            );
+        }
+    }
+}

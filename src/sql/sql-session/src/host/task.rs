@@ -1,0 +1,213 @@
+//! Running a request: on the thread of its connection or on a worker, and again after each wait for a lock.
+
+use std::sync::Arc;
+
+use photondb_base::inline_budget::run_inline;
+use photondb_exec::StatementCaller;
+use photondb_reql::ReqlError;
+use photondb_server::limits::INLINE_BUDGET;
+use photondb_server::{Context, RecordedQuery, guarded};
+use photondb_server::{JobGuard, Jobs};
+use photondb_sql_value::{Error, Result};
+use photondb_table::{Acknowledgement, Durability};
+
+use super::execution::Runner;
+use super::locks::{Obstacle, RequestLocks};
+use super::transaction::OpenTransaction;
+use super::{Host, RowAccess, Served, administration, definition, final_error};
+use crate::errors::{from_reql, transaction_lost};
+use crate::request::{Request, Work};
+use crate::statement::Statement;
+
+/// The result of a task, and what the log must reach before it is sent.
+type Done = (Result<Served>, Acknowledgement);
+
+/// A request that can move to a worker.
+pub(super) struct Task {
+    host: Arc<Host>,
+    caller: StatementCaller,
+    request: Arc<Request>,
+    transaction: Option<Arc<OpenTransaction>>,
+    locks: Option<Arc<RequestLocks>>,
+}
+
+impl Task {
+    pub(super) fn new(
+        host: Arc<Host>,
+        context: &Context,
+        caller: StatementCaller,
+        request: &Arc<Request>,
+    ) -> Result<Self> {
+        let part = request.transaction.as_ref();
+        let transaction = part.map(|part| host.transaction(context, &caller, request, part)).transpose()?;
+        let session = part.map(|part| part.id).or(request.registration).map(|id| id.session());
+        Self { host, caller, request: Arc::clone(request), transaction, locks: None }.with_locks(session)
+    }
+
+    fn with_locks(self, session: Option<u64>) -> Result<Self> {
+        let Self { host, caller, request, transaction, .. } = &self;
+        let registered =
+            request.registration.map(|id| host.registered(id, caller.principal())).transpose()?;
+        let locks = (caller.restricted_limits().is_none() && (transaction.is_some() || request.commits()))
+            .then(|| {
+                let own = host.locks.new_set(
+                    session,
+                    request.facts.process_id,
+                    transaction.as_ref().map(|open| open.id()),
+                );
+                RequestLocks::new(own, transaction.as_ref().map(|open| Arc::clone(&open.locks)), registered)
+            });
+        Ok(Self { locks, ..self })
+    }
+
+    /// Runs the request to its end. It begins on this thread if it `is_short`.
+    pub(super) async fn complete(self, context: &Context, is_short: bool) -> Result<Done> {
+        let mut task = self;
+        if task.transaction.is_some() || !task.request.work.needs_transaction() {
+            match task.repeat(context, is_short).await? {
+                Ok(done) => return Ok(done),
+                Err(stopped) => task = stopped,
+            }
+        }
+        Box::pin(task.in_own_transaction(context, is_short)).await
+    }
+
+    /// Runs a statement in a transaction that ends with it.
+    async fn in_own_transaction(self, context: &Context, is_short: bool) -> Result<Done> {
+        let session =
+            self.request.registration.map_or_else(|| uuid::Uuid::new_v4().as_u64_pair().0, |id| id.session());
+        let transaction = Some(Arc::new(OpenTransaction::begin(
+            context,
+            &self.host,
+            &self.caller,
+            &self.request.facts,
+            session,
+        )?));
+        let Request { facts, registration, .. } = &*self.request;
+        let commit = Request {
+            facts: facts.clone(),
+            work: Work::Commit,
+            transaction: None,
+            registration: *registration,
+        };
+        let commit = Self {
+            host: Arc::clone(&self.host),
+            caller: self.caller.clone(),
+            request: Arc::new(commit),
+            transaction: transaction.clone(),
+            locks: None,
+        };
+        let unexpected = |_| Error::internal("a transaction needs another one");
+        let statement = Self { transaction, ..self }.with_locks(Some(session))?;
+        let (served, drawn) = statement.repeat(context, is_short).await?.map_err(unexpected)?;
+        if served.is_err() {
+            return Ok((served, drawn));
+        }
+        let commit = commit.with_locks(Some(session))?;
+        let (committed, acknowledgement) = commit.repeat(context, is_short).await?.map_err(unexpected)?;
+        Ok((committed.and(served), acknowledgement.and(drawn)))
+    }
+
+    /// Runs it until no lock stops it. Returns itself if it needs a transaction.
+    async fn repeat(mut self, context: &Context, is_short: bool) -> Result<Result<Done, Self>> {
+        loop {
+            let done = match is_short.then(|| run_inline(INLINE_BUDGET, || guarded(|| self.run()))) {
+                Some(Ok(done)) => done.map_err(from_reql)?,
+                _ => {
+                    let done;
+                    (self, done) = Box::pin(self.run_on_worker(context)).await.map_err(from_reql)?;
+                    done
+                }
+            };
+            match self.locks.as_ref().and_then(|locks| locks.take_obstacle()).filter(|_| done.0.is_err()) {
+                None => {
+                    self.finish();
+                    return Ok(Ok(done));
+                }
+                Some(Obstacle::NoTransaction) => return Ok(Err(self)),
+                Some(obstacle) => Box::pin(self.wait(context, obstacle)).await?,
+            }
+        }
+    }
+
+    async fn wait(&self, context: &Context, obstacle: Obstacle) -> Result<()> {
+        let Some(locks) = &self.locks else { return Ok(()) };
+        let _job = self.begin_job(&context.process.jobs);
+        let wait = locks.wait(obstacle, &self.caller, &self.request.facts.settings);
+        let waited = match &self.transaction {
+            Some(transaction) => transaction.while_waiting(self.caller.cancel(), wait).await,
+            None => wait.await,
+        };
+        waited.map_err(|error| final_error(error, self.caller.cancel()))
+    }
+
+    fn run(&self) -> Done {
+        let Self { host, caller, request, transaction, locks } = self;
+        let locks = locks.as_ref().inspect(|locks| _ = locks.take_obstacle());
+        let runner = Runner { host, caller, facts: &request.facts, overlay: None, locks };
+        let mut acknowledgement = Acknowledgement::default();
+        let result = match (transaction, &request.work) {
+            (Some(transaction), _) => transaction.serve(runner, request, &mut acknowledgement),
+            (None, Work::Connect) => host.connect(&request.facts.database),
+            (None, Work::Describe(statement, declared)) => {
+                runner.acting(|runner| runner.describe(statement, declared, None))
+            }
+            (None, Work::Execute(execution)) => {
+                runner.acting(|runner| runner.execute_alone(execution, &mut acknowledgement))
+            }
+            (None, Work::Define(statement)) => definition::run(runner, None, statement, &mut acknowledgement),
+            (None, Work::Administer(statement)) => {
+                runner.acting(|runner| administration::run(runner, None, statement, &mut acknowledgement))
+            }
+            (None, Work::UpdateUsers(columns, rows)) => {
+                administration::update_users(runner, None, columns, rows, &mut acknowledgement)
+            }
+            (None, Work::CheckAccess(access)) => {
+                runner.acting(|runner| RowAccess::decode(access)?.check(runner))
+            }
+            (None, Work::DropCommittedTables) => definition::drop_committed(runner),
+            (None, Work::CreateTemporarySchema(_) | Work::Register | Work::CountRegistered | Work::Watch) => {
+                Err(Error::internal("this request is no task"))
+            }
+            (None, Work::Commit | Work::ApplyMarkers) => Err(transaction_lost()),
+        };
+        if request.work.changes_sequences() && result.is_ok() {
+            acknowledgement = Acknowledgement::of(host.descriptions.position(), Durability::Hard);
+        }
+        (result.map_err(|error| final_error(error, caller.cancel())), acknowledgement)
+    }
+
+    /// Ends a committed transaction. Those that wait for its locks need not wait for the log.
+    fn finish(self) {
+        if let (Work::Commit, Some(part)) = (&self.request.work, &self.request.transaction) {
+            self.host.handles.release(part.id, self.caller.principal());
+        }
+    }
+
+    fn begin_job(&self, jobs: &Arc<Jobs>) -> JobGuard {
+        let Self { caller, request, .. } = self;
+        let text = request
+            .work
+            .statement()
+            .map_or_else(|| RecordedQuery::encode_statement("COMMIT", "COMMIT"), Statement::job);
+        jobs.begin(caller.principal().clone(), text, caller.cancel().clone(), Arc::clone(caller.memory()))
+    }
+
+    async fn run_on_worker(self, context: &Context) -> Result<(Self, Done), ReqlError> {
+        let jobs = Arc::clone(&context.process.jobs);
+        let host = Arc::clone(&self.host);
+        let principal = self.caller.principal().clone();
+        let limits = self.caller.restricted_limits();
+        let holds_tables = self.transaction.as_ref().is_some_and(|transaction| transaction.holds_tables());
+        let work = move || {
+            let _job = self.begin_job(&jobs);
+            let done = self.run();
+            (self, done)
+        };
+        if holds_tables {
+            host.reserved_workers.run(work).await
+        } else {
+            context.on_worker(&principal, limits, work).await
+        }
+    }
+}

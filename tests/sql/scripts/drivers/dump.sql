@@ -1,0 +1,16 @@
+CREATE SCHEMA app;
+CREATE TYPE size AS ENUM ('small', 'large');
+CREATE SEQUENCE tickets START 100 INCREMENT 10;
+CREATE TABLE shelf (
+  id serial PRIMARY KEY, label varchar(40) NOT NULL UNIQUE CHECK (label NOT IN ('a', 'b')), ticket int DEFAULT nextval('tickets'),
+  size size DEFAULT 'small' CHECK (size <> 'large' OR ticket > 0), made timestamptz DEFAULT now(), shape vector(2));
+CREATE TABLE app.book (
+  id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY, shelf int REFERENCES shelf ON DELETE CASCADE INITIALLY DEFERRED,
+  price numeric(8, 2) CHECK (price BETWEEN 0 AND 99.5), facts jsonb DEFAULT '{}', tags text[]);
+CREATE INDEX by_price ON app.book (price DESC) WHERE shelf IS NOT NULL;
+CREATE UNIQUE INDEX ON shelf (lower(label));
+CREATE VIEW app.prices AS SELECT label, price FROM shelf JOIN app.book ON shelf.id = book.shelf WHERE size = 'small'::size;
+COMMENT ON TABLE shelf IS 'It''s made of wood';
+COMMENT ON INDEX app.by_price IS 'For offers';
+INSERT INTO shelf (label, shape) VALUES ('Poems', '[1, 2]');
+INSERT INTO app.book (shelf, price, facts, tags) VALUES (1, 2.5, '{"tab": "\t"}', '{x,"y z"}');
