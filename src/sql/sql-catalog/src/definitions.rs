@@ -27,8 +27,10 @@ pub(crate) fn index_method(index: &Index) -> (u32, &'static str) {
 
 /// A column or an expression of an index.
 pub(crate) struct IndexPart {
-    /// Its text without the order.
+    /// Its text without the operator class and the order.
     pub text: String,
+    /// Its operator class after a space, or nothing.
+    class: String,
     /// The position of the column, unless it is an expression.
     pub column: Option<usize>,
     pub is_descending: bool,
@@ -41,12 +43,16 @@ impl IndexPart {
         let names_first = strip(" NULLS FIRST");
         let names_last = strip(" NULLS LAST");
         let is_descending = !strip(" ASC") && strip(" DESC");
+        let class_start = text.rfind(' ').filter(|_| text.trim_end_matches('"').ends_with("_ops"));
+        let class_start = class_start.filter(|start| parse_expression(&text[..*start]).is_ok());
+        let (text, class) = text.split_at(class_start.unwrap_or(text.len()));
         let column = match parse_expression(text) {
             Ok(ast::Expr::Identifier(name)) => column_position(table, &identifier(&name)),
             _ => None,
         };
         Self {
             text: text.to_owned(),
+            class: class.to_owned(),
             column,
             is_descending,
             has_nulls_first: names_first || is_descending && !names_last,
@@ -55,6 +61,7 @@ impl IndexPart {
 
     fn text_with_order(&self) -> String {
         self.text.clone()
+            + &self.class
             + match (self.is_descending, self.has_nulls_first) {
                 (false, false) => "",
                 (false, true) => " NULLS FIRST",
@@ -65,7 +72,13 @@ impl IndexPart {
 }
 
 pub(crate) fn index_parts(table: &Table, index: &Index) -> Vec<IndexPart> {
-    let part = |text, column| IndexPart { text, column, is_descending: false, has_nulls_first: false };
+    let part = |text, column| IndexPart {
+        text,
+        class: String::new(),
+        column,
+        is_descending: false,
+        has_nulls_first: false,
+    };
     if !index.expressions.is_empty() {
         index.expressions.iter().map(|text| IndexPart::new(table, text)).collect()
     } else if index.columns.is_empty() {

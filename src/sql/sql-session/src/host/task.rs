@@ -46,18 +46,16 @@ impl Task {
 
     fn with_locks(self, session: Option<u64>) -> Result<Self> {
         let Self { host, caller, request, transaction, .. } = &self;
+        // A plain read can run at a follower, which knows no registration.
+        if caller.restricted_limits().is_some() || transaction.is_none() && !request.commits() {
+            return Ok(self);
+        }
         let registered =
             request.registration.map(|id| host.registered(id, caller.principal())).transpose()?;
-        let locks = (caller.restricted_limits().is_none() && (transaction.is_some() || request.commits()))
-            .then(|| {
-                let own = host.locks.new_set(
-                    session,
-                    request.facts.process_id,
-                    transaction.as_ref().map(|open| open.id()),
-                );
-                RequestLocks::new(own, transaction.as_ref().map(|open| Arc::clone(&open.locks)), registered)
-            });
-        Ok(Self { locks, ..self })
+        let own =
+            host.locks.new_set(session, request.facts.process_id, transaction.as_ref().map(|open| open.id()));
+        let held = transaction.as_ref().map(|open| Arc::clone(&open.locks));
+        Ok(Self { locks: Some(RequestLocks::new(own, held, registered)), ..self })
     }
 
     /// Runs the request to its end. It begins on this thread if it `is_short`.

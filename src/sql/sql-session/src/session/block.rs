@@ -78,6 +78,10 @@ impl Block {
         self.hosted.is_some()
     }
 
+    fn may_hold_failed_work(&self) -> bool {
+        self.is_failed && self.hosted.as_ref().is_some_and(|hosted| !hosted.markers.is_empty())
+    }
+
     fn mark(&mut self, marker: Marker) -> Result<()> {
         let Some(hosted) = &mut self.hosted else { return Ok(()) };
         if hosted.markers.len() >= 2 * SAVEPOINTS_MAX {
@@ -115,6 +119,10 @@ impl SqlSession {
         drop(self.drop_committed_tables().await);
         self.drop_unused_registration().await;
         self.cancellation.end_statement();
+        if self.block.as_ref().is_some_and(Block::may_hold_failed_work) {
+            self.apply_markers().await;
+            self.cancellation.end_statement();
+        }
         self.round += 1;
         committed
     }
@@ -123,9 +131,12 @@ impl SqlSession {
     pub fn fail(&mut self) {
         match &mut self.block {
             Some(block) if block.is_explicit => {
-                block.is_failed = true;
-                if block.savepoints.is_empty() {
-                    block.hosted = None;
+                let has_failed_before = std::mem::replace(&mut block.is_failed, true);
+                match block.depth().checked_sub(1) {
+                    None => block.hosted = None,
+                    // Only a rollback can follow, so others need not wait for the locks after the last savepoint.
+                    Some(last) if !has_failed_before => drop(block.mark(Marker::RollBackTo(last))),
+                    Some(_) => {}
                 }
             }
             _ => self.end_block(false),

@@ -121,6 +121,8 @@ fn followers_share_the_locks_and_close_connections_that_lose_one() {
     check_notifications(&mut connect(&follower), &mut connect(&other));
     let holder = &mut connect(&follower);
     run(holder, "SELECT pg_advisory_lock(1)");
+    assert_eq!(run(holder, "SELECT count(*) > 0 FROM pg_tables"), "t");
+    assert_eq!(run(holder, "SELECT count(*) FROM pg_locks WHERE locktype = 'advisory'"), "1");
     assert_eq!(run(&mut connect(&other), "SELECT pg_try_advisory_lock(1)"), "f");
     leader.kill().expect("it ends");
     let successor = &mut connect(&other);
