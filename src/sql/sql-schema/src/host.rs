@@ -92,6 +92,9 @@ pub trait Host {
     /// The same for the name of an object that is being created, in a database or else among the databases.
     fn lock_name(&self, database: Option<DatabaseId>, name: &str) -> Result<()>;
 
+    /// Waits in the same way for the open transactions that have written a table, but keeps no lock.
+    fn wait_for_writers(&self, table: TableId) -> Result<()>;
+
     /// Changes a setting of the session.
     fn set(&self, name: &str, value: &str) -> Result<()>;
 

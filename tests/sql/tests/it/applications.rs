@@ -59,6 +59,7 @@ fn run_at(site: &Site, file: &str, packages: &[&str]) {
         .envs([("LANG", "C.UTF-8"), ("TZ", "UTC"), ("NO_COLOR", "1"), ("PGDATABASE", "journey")])
         .env("PATH", join_paths(path.chain(["/usr/sbin".into()])).expect("a path"))
         .env("HOME", site.folder())
+        .env("NODE_COMPILE_CACHE", site.folder().join("compiled"))
         .env("SPARE_PORT", spare_port.to_string())
         .env("PRISMA_ENGINES_MIRROR", format!("http://127.0.0.1:{spare_port}"))
         .env("DATABASE_URL", format!("postgresql://admin:{PASSWORD}@127.0.0.1:{}/journey", site.port()));

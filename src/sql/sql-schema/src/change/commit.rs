@@ -113,6 +113,12 @@ impl Change<'_> {
         let mut draft = self.drafts.remove(&old.id).ok_or_else(|| Error::internal("a draft is missing"))?;
         let definition = draft.definition()?;
         let added: Vec<Text> = added_indexes(old, &definition).map(|index| index.name.clone()).collect();
+        let refuses_rows = added_indexes(old, &definition).any(|index| index.kind.is_unique())
+            || !definition.declarations.beyond(old.declarations()).is_empty();
+        // Otherwise their commits would fail, although their writes were accepted.
+        if refuses_rows && !self.is_concurrent && host.open_work().is_none() {
+            host.wait_for_writers(old.id)?;
+        }
         let mut commands = self.commands()?;
         commands.extend(index_drops(old, &definition));
         commands.extend(draft.settings_command());

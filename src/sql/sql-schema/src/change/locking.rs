@@ -5,17 +5,21 @@
 //! stored yet, so they are moved to each new definition, and verified there.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use photondb_base::TableId;
-use photondb_catalog::Command;
+use photondb_catalog::{Command, Table};
 use photondb_sql_plan::TableLockMode;
 use photondb_sql_value::Result;
 use photondb_table::WritePause;
 
 use super::Change;
+use crate::dependents::view_note;
 use crate::draft::Draft;
-use crate::errors::{catalog_error, table_error};
+use crate::enums::with_oid;
+use crate::errors::{catalog_error, conflict, table_error};
 use crate::host::Host;
+use crate::notes::Notes;
 
 /// Locks some tables against writers, and holds back those of other protocols.
 pub(super) fn freeze(host: &dyn Host, tables: &[TableId]) -> Result<WritePause> {
@@ -31,8 +35,15 @@ pub(super) fn lock_affected(host: &dyn Host, commands: &[Command]) -> Result<()>
     let before = host.catalog().state();
     let after = host.catalog().edit_as(host.principal()).preview(Command::Sequence(commands.to_vec()));
     let after = after.map_err(catalog_error)?;
-    let tables: Vec<_> =
-        before.changed_tables(&after).into_iter().filter_map(|(old, _)| Some(old?.id)).collect();
+    let mut tables = Vec::new();
+    for (old, new) in before.changed_tables(&after) {
+        let Some(old) = old else { continue };
+        // An open transaction may have created a view with the former name.
+        if new.is_none_or(|new| (&new.name, new.database) != (&old.name, old.database)) {
+            host.lock(old.id, TableLockMode::AccessExclusive)?;
+        }
+        tables.push(old.id);
+    }
     if host.open_work().is_some() {
         return freeze(host, &tables).map(drop);
     }
@@ -40,24 +51,65 @@ pub(super) fn lock_affected(host: &dyn Host, commands: &[Command]) -> Result<()>
 }
 
 impl Change<'_> {
-    /// Locks the tables that it changes or drops.
+    /// Locks the tables that it changes or drops, and those that it builds on.
     pub(super) fn lock_tables(&self) -> Result<()> {
         let work = self.host.open_work();
-        let altered =
-            self.drafts.values().filter_map(|draft| Some((draft.old.as_ref()?.id, draft.is_staged())));
+        let foundations = self.foundations();
+        foundations.iter().try_for_each(|table| self.host.lock(*table, TableLockMode::AccessShare))?;
+        let altered = self.drafts.values().filter_map(|draft| {
+            let has_no_rows = draft.notes.enumeration.is_some()
+                || draft.notes.view.as_ref().is_some_and(|view| !view.is_materialized);
+            Some((draft.old.as_ref()?.id, draft.is_staged() || has_no_rows))
+        });
         let tables: BTreeSet<_> = altered.chain(self.dropped.iter().map(|table| (table.id, true))).collect();
-        for (table, changes_rows) in &tables {
-            let excludes_writes = *changes_rows || work.is_some();
-            let mode = if excludes_writes {
+        for (table, is_exclusive) in &tables {
+            let mode = if *is_exclusive || work.is_some() {
                 TableLockMode::AccessExclusive
             } else {
                 TableLockMode::ShareUpdateExclusive
             };
             self.host.lock(*table, mode)?;
         }
-        work.map_or(Ok(()), |work| work.hold(&Vec::from_iter(tables.into_iter().map(|(table, _)| table))))
+        let has_exclusive = tables.iter().any(|(_, is_exclusive)| *is_exclusive);
+        if let Some(work) = work {
+            work.hold(&Vec::from_iter(tables.into_iter().map(|(table, _)| table)))?;
+        }
+        self.check_dependencies(&foundations, has_exclusive)
     }
 
+    /// The tables that its views read, and the types and sequences of its columns.
+    fn foundations(&self) -> BTreeSet<TableId> {
+        let mut tables: BTreeSet<_> = self.read_tables.iter().copied().collect();
+        for draft in self.drafts.values() {
+            for note in draft.notes.columns.values() {
+                let ty =
+                    note.enumeration.as_ref().and_then(|own| with_oid(self.state, draft.database, own.oid));
+                let sequences = note
+                    .used_sequences
+                    .iter()
+                    .filter_map(|name| self.state.table(&draft.table.schema, name).ok());
+                tables.extend(ty.map(|(table, _)| table).into_iter().chain(sequences).map(|table| table.id));
+            }
+        }
+        tables
+    }
+
+    /// Begins the statement again if, before it had its locks, others have changed what it builds on, or perhaps have built on what it changes.
+    fn check_dependencies(&self, foundations: &BTreeSet<TableId>, has_exclusive: bool) -> Result<()> {
+        let newest = self.host.catalog().state();
+        let has_mattered =
+            self.state.changed_tables(&newest).into_iter().filter(|(old, new)| old != new).any(
+                |(old, new)| {
+                    let is_dependent = |table: &Arc<Table>| {
+                        view_note(table).is_some()
+                            || Notes::has_column_field(table, &["enumeration", "used_sequences"])
+                    };
+                    old.is_some_and(|old| foundations.contains(&old.id))
+                        || has_exclusive && new.is_some_and(is_dependent)
+                },
+            );
+        if has_mattered { Err(conflict()) } else { Ok(()) }
+    }
     /// Whether a change that stages no table leaves everything as it is.
     pub(super) fn changes_nothing(&mut self) -> Result<bool> {
         for draft in self.drafts.values_mut() {

@@ -39,6 +39,10 @@ pub(crate) struct Change<'a> {
     pub commands: Vec<Command>,
     /// Whether an earlier attempt has failed, perhaps because of stored rows that the transaction has replaced.
     pub prefers_copies: bool,
+    /// The tables that its new views read.
+    pub read_tables: Vec<TableId>,
+    /// Whether it must not make the writers of a table wait, not even behind others.
+    pub is_concurrent: bool,
 }
 
 impl<'a> Change<'a> {
@@ -51,6 +55,8 @@ impl<'a> Change<'a> {
             revisions: Vec::new(),
             commands: Vec::new(),
             prefers_copies: false,
+            read_tables: Vec::new(),
+            is_concurrent: false,
         }
     }
 

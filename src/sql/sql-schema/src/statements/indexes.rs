@@ -1,4 +1,4 @@
-//! `CREATE`, `ALTER` and `DROP INDEX`. No build blocks writes, so `CONCURRENTLY` changes nothing.
+//! `CREATE`, `ALTER` and `DROP INDEX`.
 
 use photondb_datum::Text;
 use photondb_sql_plan::ast::{self, IndexType};
@@ -21,6 +21,7 @@ pub(super) fn create(change: &mut Change<'_>, create: &ast::CreateIndex) -> Resu
     if RelationKind::from_table(&table) == RelationKind::View {
         return RelationKind::Table.check(&table);
     }
+    change.is_concurrent = create.concurrently;
     let draft = change.alter(&table)?;
     let included = draft.columns(&create.include)?;
     let name = match &create.name {

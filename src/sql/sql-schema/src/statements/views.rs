@@ -30,7 +30,8 @@ use crate::notes::{TypeNote, ViewNote};
 use crate::types::declared_type;
 
 /// Checks the clauses of a statement, and returns the text to store with what that means.
-fn bind(host: &dyn Host, create: &ast::CreateView) -> Result<(String, BoundStatement)> {
+fn bind(change: &mut Change<'_>, create: &ast::CreateView) -> Result<(String, BoundStatement)> {
+    let host = change.host;
     let has_flags = create.or_alter || create.secure || create.copy_grants || create.with_no_schema_binding;
     if has_flags
         || create.temporary
@@ -43,6 +44,7 @@ fn bind(host: &dyn Host, create: &ast::CreateView) -> Result<(String, BoundState
     check_storage_parameters(&create.options)?;
     let text = qualified_text(&create.query, host.schema(), host.environment())?;
     let bound = bind_query(&parse_query(&text)?, host.schema())?;
+    change.read_tables.extend(bound.tables.iter().map(|table| TableId(table.id)));
     Ok((text, bound))
 }
 
@@ -87,7 +89,7 @@ fn reads_open_tables(change: &Change<'_>, query: &BoundStatement) -> bool {
 }
 
 pub(super) fn create(change: &mut Change<'_>, create: &ast::CreateView) -> Result<()> {
-    let (text, query) = bind(change.host, create)?;
+    let (text, query) = bind(change, create)?;
     let name = view_name(create, &query)?;
     let database = change.lookup().target_schema(&name)?;
     let old = change.state.table_in(&database, &name.name).ok().filter(|_| create.or_replace);
@@ -122,7 +124,7 @@ pub(super) fn create(change: &mut Change<'_>, create: &ast::CreateView) -> Resul
 
 pub(super) fn create_materialized(mut change: Change<'_>, create: &ast::CreateView) -> Result<String> {
     let host = change.host;
-    let (text, query) = bind(host, create)?;
+    let (text, query) = bind(&mut change, create)?;
     if query.tables.iter().any(|table| table.is_per_user()) {
         return Err(Error::unsupported("a materialized view of a user table")
             .with_hint("A plain view shows each user their own rows."));

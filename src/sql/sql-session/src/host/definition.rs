@@ -201,6 +201,11 @@ impl Host for Definer<'_> {
         self.runner.locks.map_or(Ok(()), |locks| locks.take(Lock::table(table, mode)))
     }
 
+    fn wait_for_writers(&self, table: TableId) -> Result<()> {
+        let lock = Lock::table(table, TableLockMode::Share);
+        self.runner.locks.map_or(Ok(()), |locks| locks.take(lock).map(|()| locks.held().release(lock)))
+    }
+
     fn lock_name(&self, database: Option<DatabaseId>, name: &str) -> Result<()> {
         self.runner.locks.map_or(Ok(()), |locks| locks.take_name(database, name))
     }

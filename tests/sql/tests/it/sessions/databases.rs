@@ -78,3 +78,26 @@ fn reql_obeys_enums_and_sequences() {
     copy.finish().expect("it is stored");
     assert_eq!(run(client, "SELECT n FROM t WHERE id = 11"), "11");
 }
+
+#[test]
+fn a_change_of_a_type_reaches_the_columns_of_open_transactions() {
+    let database = PhotonDb::start();
+    let [mut first, mut second, mut watcher] = [(); 3].map(|()| database.connect());
+    run(&mut first, "CREATE TYPE e AS ENUM ('a', 'b')");
+    for (open, waiting) in [
+        ("CREATE TABLE one (e e); INSERT INTO one VALUES ('a')", "ALTER TYPE e RENAME VALUE 'a' TO 'c'"),
+        ("ALTER TYPE e ADD VALUE 'd'", "CREATE TABLE two (e e)"),
+    ] {
+        run(&mut first, &format!("BEGIN; {open}"));
+        std::thread::scope(|scope| {
+            scope.spawn(|| run(&mut second, waiting));
+            super::wait_until(|| run(&mut watcher, "SELECT count(*) FROM pg_locks WHERE NOT granted") == "1");
+            run(&mut first, "COMMIT");
+        });
+    }
+    assert_eq!(
+        run(&mut first, "INSERT INTO two VALUES ('d'); TABLE one UNION ALL TABLE two ORDER BY 1"),
+        "c d"
+    );
+    assert_fails(&mut first, "INSERT INTO one VALUES ('a')", "22P02");
+}

@@ -228,10 +228,13 @@ impl<'a> Parser<'a> {
 
     fn instruction(&mut self) -> Result<Instruction> {
         let start = self.words;
-        if let Ok(target) = self.target()
-            && self.words.one_of(&[":=", "="]).is_some()
-        {
-            return Ok(Instruction::Assign(target, self.expression(&[])?));
+        if let Ok(target) = self.target() {
+            if self.words.one_of(&[":=", "="]).is_some() {
+                return Ok(Instruction::Assign(target, self.expression(&[])?));
+            }
+            if self.words.one_of(&["["]).is_some() {
+                return Err(Error::unsupported("assigning to an element of an array"));
+            }
         }
         self.words = start;
         self.refuse_missing()?;
