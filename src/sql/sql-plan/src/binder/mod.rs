@@ -134,6 +134,9 @@ fn row_expression(
 /// What a statement does, and the columns that it returns.
 type BoundAction = (Action, Option<Vec<OutputColumn>>);
 
+/// The name and the type of a column, and the parameter that has its values.
+type ComputedColumn = (String, Type, usize);
+
 /// The state of binding one statement. After an error, it is not used again.
 #[derive(Default)]
 struct Binder<'a> {
@@ -146,8 +149,8 @@ struct Binder<'a> {
     /// The enclosing queries, from the outermost on.
     scopes: Vec<Scope>,
     common_tables: Vec<CommonTable>,
-    /// The tables of a `WITH` that has writes, with the name, the type and the parameter of each column.
-    computed_tables: Vec<(String, Vec<(String, Type, usize)>)>,
+    /// The tables of a `WITH` that has writes.
+    computed_tables: Vec<(String, Vec<ComputedColumn>)>,
     steps: Vec<crate::Step>,
     /// The number of the client's parameters, after the first pass.
     client_parameters: Option<usize>,

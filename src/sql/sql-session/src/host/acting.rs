@@ -19,7 +19,9 @@ impl Runner<'_> {
     /// Does the work of a statement on behalf of the user that it names, or else of its caller.
     pub(super) fn acting<T>(self, work: impl FnOnce(Runner<'_>) -> Result<T>) -> Result<T> {
         let Some(name) = &self.facts.acting_user else { return work(self) };
-        let principal = self.host.acting_principal(self.caller.principal(), name)?;
+        // The transaction may have created the user.
+        let state = self.caller.catalog().state();
+        let principal = principal(&state, self.caller.shards(), self.caller.principal(), name)?;
         let caller = self.host.executor.statement_caller(
             principal,
             self.caller.cancel().clone(),

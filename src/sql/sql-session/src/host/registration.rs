@@ -56,7 +56,9 @@ struct Inbox {
 
 /// The listeners, by their database and channel.
 #[derive(Default)]
-pub(super) struct Channels(Mutex<HashMap<(Arc<str>, String), Vec<Weak<Registered>>>>);
+pub(super) struct Channels(Mutex<HashMap<(Arc<str>, String), Listeners>>);
+
+type Listeners = Vec<Weak<Registered>>;
 
 /// What a transaction does when it commits.
 #[derive(Clone, PartialEq, Eq, Hash)]

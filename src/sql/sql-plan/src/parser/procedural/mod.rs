@@ -141,7 +141,8 @@ pub fn find_call(text: &str) -> Result<Call<'_>> {
     let after = words.rest();
     let clauses = [",", "where", "join", "left", "cross", "inner", "order", "group", "limit", "union"];
     let has_alias = !words.is_empty() && words.one_of(&clauses).is_none();
-    if !is_source && !after.is_empty() && !(words.take("as") && words.name().is_ok() && words.is_empty()) {
+    let is_alone = after.is_empty() || words.take("as") && words.name().is_ok() && words.is_empty();
+    if !is_source && !is_alone {
         return Err(refusal());
     }
     Ok(Call { name, arguments, around: [before, after], is_source, has_alias })

@@ -24,6 +24,9 @@ fn without_position(error: Error) -> Error {
     Error::from(ErrorFields { position: None, ..ErrorFields::clone(&error) }).because(error.reason())
 }
 
+/// The rows of a statement, and the number of those that it has changed.
+type Started = (Option<Rows>, u64);
+
 impl Interpreter<'_> {
     /// The text of a query with parameters for its variables, except for the name at one position, and their values.
     fn with_parameters(&mut self, query: &Query, kept: Option<usize>) -> Result<(String, Vec<Typed>)> {
@@ -79,7 +82,7 @@ impl Interpreter<'_> {
         &'b mut self,
         statement: &'b Statement,
         inputs: Inputs,
-    ) -> Pin<Box<dyn Future<Output = Result<(Option<Rows>, u64)>> + Send + 'b>> {
+    ) -> Pin<Box<dyn Future<Output = Result<Started>> + Send + 'b>> {
         Box::pin(async move {
             let session = &mut *self.session;
             let reply = match statement.syntax() {
