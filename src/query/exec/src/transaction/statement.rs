@@ -68,7 +68,28 @@ impl Executor {
         cancel: Cancel,
         memory_limit: Option<usize>,
     ) -> StatementCaller {
-        let limits = self.restricted_limits(&principal);
+        self.caller_with(self.restricted_limits(&principal), principal, cancel, memory_limit)
+    }
+
+    /// The same for a part of another caller's statement, with whose memory and definitions it runs.
+    pub fn caller_within(
+        &self,
+        outer: &StatementCaller,
+        principal: Principal,
+        memory_limit: Option<usize>,
+    ) -> StatementCaller {
+        let is_restricted = !principal.is_admin() && outer.catalog().state().is_restricted(&principal);
+        let limits = is_restricted.then(|| *outer.services.restricted_limits.read());
+        self.caller_with(limits, principal, outer.cancel.clone(), memory_limit).into_part_of(outer)
+    }
+
+    fn caller_with(
+        &self,
+        limits: Option<RestrictedLimits>,
+        principal: Principal,
+        cancel: Cancel,
+        memory_limit: Option<usize>,
+    ) -> StatementCaller {
         let executor = if limits.is_some() { self.for_restricted() } else { self };
         let services = executor.services();
         let mut options = Arc::clone(executor.default_options());
@@ -101,9 +122,7 @@ impl StatementCaller {
         &self.memory
     }
 
-    /// A copy for a part of another caller's statement, with whose memory and definitions it runs.
-    #[must_use]
-    pub fn as_part_of(self, other: &Self) -> Self {
+    fn into_part_of(self, other: &Self) -> Self {
         let QueryServices { catalog, tables, .. } = &*other.services;
         let services = QueryServices {
             catalog: Arc::clone(catalog),

@@ -22,12 +22,9 @@ impl Runner<'_> {
         // The transaction may have created the user.
         let state = self.caller.catalog().state();
         let principal = principal(&state, self.caller.shards(), self.caller.principal(), name)?;
-        let caller = self.host.executor.statement_caller(
-            principal,
-            self.caller.cancel().clone(),
-            self.facts.settings.memory_limit(),
-        );
-        work(Runner { caller: &caller.as_part_of(self.caller), ..self })
+        let caller =
+            self.host.executor.caller_within(self.caller, principal, self.facts.settings.memory_limit());
+        work(Runner { caller: &caller, ..self })
     }
 }
 
