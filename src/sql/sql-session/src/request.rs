@@ -21,7 +21,7 @@ pub(crate) struct Request {
     pub(crate) registration: Option<HandleId>,
 }
 
-/// Lists the cursors for a statement that reads `pg_cursors`. Each line tells whether one is held, and has its name.
+/// Lists the cursors for a statement that reads `pg_cursors`. Each line has the hold flag and the name of one.
 pub(crate) const CURSORS_SETTING: &str = "pg_cursors.names";
 
 /// What the results of a statement depend on, apart from tables and parameters.

@@ -1,7 +1,7 @@
 //! The tables as a transaction sees them that has changed definitions.
 //!
 //! A branch has private copies of the changed tables, and finds all others in the served ones. It stores new tables and
-//! builds new indexes in the engine like any others, because nobody else knows their trees. The served originals are
+//! builds new indexes in the engine like any others, because no other session uses their trees. The served originals are
 //! frozen meanwhile, so those indexes stay complete.
 
 use std::collections::{BTreeMap, BTreeSet};

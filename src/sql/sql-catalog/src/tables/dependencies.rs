@@ -1,4 +1,4 @@
-//! The tables that tell what belongs to what: dependencies, the rules of views, and comments.
+//! The tables of dependencies, the rules of views, and comments.
 
 use std::collections::BTreeSet;
 use std::convert::Infallible;

@@ -135,7 +135,7 @@ impl Sequences {
         Record { engine, documents, column }.write(&block)
     }
 
-    /// Frees the reserved numbers, so that whoever opens the table next continues without a gap.
+    /// Frees the reserved numbers, so that the next opening of the table continues without a gap.
     pub(crate) fn return_unused(&self, engine: &dyn Engine, documents: TreeId) -> Result<(), TableError> {
         let mut blocks = self.0.lock();
         for (column, mut block) in blocks.drain() {

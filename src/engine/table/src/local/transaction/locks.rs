@@ -1,6 +1,6 @@
 //! The locks that the writes of a transaction need, so that no other transaction makes them void.
 //!
-//! This crate only names them. Whoever keeps the table of locks takes them after each statement.
+//! This crate only names them. The lock manager of SQL takes them after each statement.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::ops::BitOr;

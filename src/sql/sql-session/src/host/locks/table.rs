@@ -216,7 +216,7 @@ impl LockSet {
         state.waiting.insert(session, lock.target);
         state.wake(lock.target, true);
         if state.cycle(session, false).is_some() {
-            // Nobody else may see this wait, or the cycle would have two victims.
+            // No other session may see this wait, or the cycle would have two victims.
             state.leave(self.holder.as_ref(), lock.target);
             drop(state);
             return None;
