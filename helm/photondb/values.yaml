@@ -35,6 +35,8 @@ postgres:
 resp:
   enabled: false
   port: 6379
+  # Stores large collections with a row for each member, as job queues need. ReQL then sees no `value` in their documents.
+  spread: false
 
 # The port for the clients of FluxionDB.
 fluxion:

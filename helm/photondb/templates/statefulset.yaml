@@ -126,6 +126,9 @@ spec:
             {{- end }}
             {{- with $ports.resp }}
             - {name: PHOTONDB_RESP_PORT, value: "{{ . }}"}
+            {{- if $.Values.resp.spread }}
+            - {name: PHOTONDB_RESP_SPREAD, value: "true"}
+            {{- end }}
             {{- end }}
             {{- with $ports.fluxion }}
             - {name: PHOTONDB_FLUXION_PORT, value: "{{ . }}"}

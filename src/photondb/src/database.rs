@@ -15,7 +15,7 @@ use photondb_server::database::{
     DatabaseOptions, DatabaseOwner, DatabaseRole, OpenError, Place, local_tables, open_engine,
 };
 use photondb_server::issues::{self, Issue};
-use photondb_server::protocol::Identity;
+use photondb_server::protocol::{ClientSession, Identity};
 use photondb_server::sql_text::{SqlChannel, open_channel};
 use photondb_server::{Capacity, Context, LocalBackend, ProcessState, ServerError};
 use photondb_storage::{Engine, ReservePolicy, StorageError};
@@ -139,11 +139,19 @@ impl Database {
     /// A channel for the SQL of `admin`, for the command line. Must be called within a Tokio runtime.
     #[doc(hidden)]
     pub fn sql_channel(&self) -> Option<Box<dyn SqlChannel>> {
+        let admin = self.admin_session()?;
+        let client = (Ipv4Addr::LOCALHOST, 0).into();
+        Some(open_channel(Arc::clone(admin.context()), Arc::default(), admin.identity().clone(), client))
+    }
+
+    /// The same for the calls of procedures.
+    #[doc(hidden)]
+    pub fn admin_session(&self) -> Option<ClientSession> {
         let identity = Identity::trusted(&self.state(), Principal::embedded_admin().user())?;
         let backend = Arc::new(LocalBackend(self.core.components()));
         let cache_bytes = self.core.engine.statistics().cache_bytes_max;
         let context = Context::new(Arc::clone(self.process()), backend, cache_bytes);
-        Some(open_channel(context, Arc::default(), identity, (Ipv4Addr::LOCALHOST, 0).into()))
+        Some(ClientSession::new(context, Arc::default(), identity, (Ipv4Addr::LOCALHOST, 0).into()))
     }
 
     /// Runs a term as `admin` and returns its rows, or its single value. Blocks until its writes

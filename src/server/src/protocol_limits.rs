@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-/// The limits of Redis's scripts, and of those clients of trees that are no administrators.
+/// The limits of Redis's scripts and collections, and of those clients of trees that are no administrators.
 ///
 /// A limit of trees that is `None` has its default, unless the same limit of restricted users is below its own default or
 /// above that of trees.
@@ -11,6 +11,8 @@ use std::time::Duration;
 pub struct ProtocolLimits {
     /// CPU time of a script.
     pub script_duration_max: Duration,
+    /// Number of members above which a collection of Redis gets a row for each. With `None`, that only happens above 1 MiB.
+    pub resp_spread_members: Option<usize>,
     /// Size of a request to a tree, in bytes.
     pub tree_request_bytes_max: Option<usize>,
     /// Size of the result of a read, in bytes.
@@ -29,6 +31,7 @@ impl Default for ProtocolLimits {
     fn default() -> Self {
         Self {
             script_duration_max: Duration::from_secs(5),
+            resp_spread_members: None,
             tree_request_bytes_max: None,
             tree_read_bytes_max: None,
             tree_values_written_max: None,

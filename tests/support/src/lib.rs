@@ -30,7 +30,7 @@ pub use handshake::Version;
 pub use network::{Link, Network};
 pub use port::free_port;
 pub use process::Process;
-pub use resp::{RespClient, redis_program};
+pub use resp::{RedisServer, RespClient, redis_program};
 pub use script::{Script, ScriptOutput};
 pub use server::{Server, ServerOptions};
 pub use volumes::Volumes;

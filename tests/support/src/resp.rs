@@ -3,9 +3,10 @@
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::{Ipv4Addr, TcpStream};
 use std::path::PathBuf;
-use std::time::Duration;
+use std::process::{Child, Command, Stdio};
+use std::time::{Duration, Instant};
 
-use crate::installed_program;
+use crate::{free_port, installed_program};
 
 /// Far longer than any reply takes.
 const PATIENCE: Duration = Duration::from_secs(120);
@@ -114,4 +115,40 @@ impl RespClient {
 /// A program of Redis, such as `redis-server`, in the build folder or in `PATH`.
 pub fn redis_program(name: &str) -> PathBuf {
     installed_program("redis", name)
+}
+
+/// A Redis on this machine that stores nothing. Dropping it ends the process.
+pub struct RedisServer {
+    process: Child,
+    port: u16,
+}
+
+impl RedisServer {
+    /// Starts it with further options, and connects to it.
+    pub fn start(options: &[&str]) -> (Self, RespClient) {
+        let port = free_port().expect("a port");
+        let mut command = Command::new(redis_program("redis-server"));
+        command.args(["--bind", "127.0.0.1", "--port", &port.to_string(), "--save", ""]);
+        command.args(options.iter().flat_map(|option| option.split(' ')));
+        let server = Self { process: command.stdout(Stdio::null()).spawn().expect("Redis starts"), port };
+        let end = Instant::now() + PATIENCE;
+        loop {
+            match RespClient::connect(port) {
+                Ok(client) => return (server, client),
+                Err(error) => assert!(Instant::now() < end, "Redis does not listen: {error}"),
+            }
+            std::thread::sleep(Duration::from_millis(5));
+        }
+    }
+
+    /// Its port.
+    pub fn port(&self) -> u16 {
+        self.port
+    }
+}
+
+impl Drop for RedisServer {
+    fn drop(&mut self) {
+        drop(self.process.kill().and_then(|()| self.process.wait()));
+    }
 }

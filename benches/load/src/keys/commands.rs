@@ -57,7 +57,7 @@ impl Target {
     }
 
     /// Lets all clients repeat an operation, which receives the number of its client.
-    fn measure(
+    pub(super) fn measure(
         &self,
         plan: &Plan,
         operation: impl Fn(&mut Client, u64, &mut SeededRandom) -> Result<(), LoadError> + Sync,

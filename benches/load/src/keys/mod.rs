@@ -1,5 +1,6 @@
 //! Measures the ports for the clients of Redis and FluxionDB, beside Redis and beside the same work by ReQL.
 
+mod collections;
 mod commands;
 mod fluxion;
 mod records;
@@ -53,8 +54,12 @@ const BESIDE_REDIS: [Work; 6] = [
 /// Starts servers, and prints a comparison.
 type Comparison = fn(&Plan) -> Result<(), LoadError>;
 
-const OTHERS: [(&str, Comparison); 3] =
-    [("cluster", compare_counters), ("ins", records::compare_inserts), ("qry", records::compare_queries)];
+const OTHERS: [(&str, Comparison); 4] = [
+    ("members", collections::compare_sizes),
+    ("cluster", compare_counters),
+    ("ins", records::compare_inserts),
+    ("qry", records::compare_queries),
+];
 
 /// Starts servers, and prints the rates. `chosen` has the names of the comparisons; all run if it is empty.
 pub fn compare(plan: &Plan, redis_server: Option<&Path>, chosen: &[String]) -> Result<(), LoadError> {

@@ -15,8 +15,8 @@ fn keys_are_measured() {
     let output = run("--keys", &["--documents=2000"]);
     let table = String::from_utf8_lossy(&output.stdout);
     assert!(output.status.success(), "{table}{}", String::from_utf8_lossy(&output.stderr));
-    // The heading, six kinds of work without Redis beside them, and three comparisons.
-    assert_eq!(table.lines().count(), 1 + 6 + 3 * 2, "{table}");
+    // The heading, six kinds of work without Redis beside them, and nine comparisons.
+    assert_eq!(table.lines().count(), 1 + 6 + 9 * 2, "{table}");
 }
 
 #[test]

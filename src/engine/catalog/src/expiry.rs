@@ -2,8 +2,13 @@
 
 use photondb_base::{IndexId, TreeId};
 use photondb_datum::{Datum, Text};
+use photondb_storage::KeyRange;
 use photondb_table::ExpiryLayout;
 use thiserror::Error;
+
+use crate::catalog::Catalog;
+use crate::error::CatalogError;
+use crate::model::Table;
 
 /// The value of `ttl`: how documents expire.
 #[derive(Clone, Debug, PartialEq)]
@@ -42,6 +47,14 @@ pub enum TimeToLiveError {
     /// The seconds are not a number, or negative.
     #[error("`seconds` in `ttl` must be a number and not negative.")]
     Seconds,
+}
+
+impl Catalog {
+    /// The number of documents in the index of a table's expiry times.
+    pub fn count_expiring(&self, table: &Table) -> Result<u64, CatalogError> {
+        let Some(expiry) = &table.expiry else { return Ok(0) };
+        Ok(self.engine.snapshot().count(expiry.tree, &KeyRange::all())?)
+    }
 }
 
 impl TimeToLive {

@@ -54,6 +54,8 @@ const LEVEL_RESUMED_ROLLUPS: u64 = 3;
 
 /// The level since which servers know deferred foreign keys, and the kinds of databases.
 const LEVEL_SQL_OBJECTS: u64 = 3;
+/// The level since which servers know the streams and spread collections of Redis.
+const LEVEL_SPREAD_COLLECTIONS: u64 = 3;
 
 impl Edit {
     /// Prepares the metadata for a deferrable foreign key, which an earlier version could not read.
@@ -133,6 +135,11 @@ impl State {
     /// Whether all servers know the schemas, enums and sequences of SQL.
     pub fn allows_sql_objects(&self) -> bool {
         !self.is_member || self.level >= LEVEL_SQL_OBJECTS
+    }
+
+    /// Whether all servers know the streams and spread collections of Redis.
+    pub fn allows_spread_collections(&self) -> bool {
+        !self.is_member || self.level >= LEVEL_SPREAD_COLLECTIONS
     }
 
     /// Whether columns may be changed in place.

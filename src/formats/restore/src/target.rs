@@ -17,6 +17,10 @@ use crate::server::{Cause, Server, find, items, method, text};
 pub const PRIMARY_KEY_DEFAULT: &str = "id";
 /// The field in the setting `data` of a table that a restore has not finished.
 pub(crate) const UNFINISHED: &str = "unfinished_restore";
+/// The database with the keys of Redis.
+const BUCKETS_DATABASE: &str = "keys";
+/// Each spread collection there has a row whose primary key begins with this.
+const COLLECTION_OWNERS: &str = "$owner";
 
 /// The full name of a table.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -188,6 +192,20 @@ pub fn check<S: Server>(server: &mut S, targets: &[Target], may_exist: bool) -> 
                  tables of that tree first, or choose other databases with --import"
             )));
         }
+        let is_saved_bucket = name.database == BUCKETS_DATABASE && target.description.is_some();
+        if is_saved_bucket && !target.is_unfinished && has_spread_collections(server, target)? {
+            return Err(S::refusal(format!(
+                "table {name} has streams or large collections of Redis, whose members cannot be mixed with saved ones; \
+                 drop it first, or choose other tables with --import"
+            )));
+        }
     }
     Ok(())
+}
+
+fn has_spread_collections<S: Server>(server: &mut S, target: &Target) -> Result<bool, S::Error> {
+    let [start, end] =
+        [Term::minval(), Term::maxval()].map(|bound| Term::array(&[COLLECTION_OWNERS.into(), bound]));
+    let owners = Term::call(TermType::Between, &[target.term(), start, end], &[]);
+    Ok(server.run(&method(TermType::IsEmpty, &owners))? != Datum::Bool(true))
 }

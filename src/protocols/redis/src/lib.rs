@@ -1,7 +1,7 @@
 //! The port of PhotonDB for the clients of Redis: RESP2, RESP3, and EnvelopeDB's commands.
 //!
 //! A connection reads requests, and passes the commands that use keys to one procedure, which runs where their documents
-//! are. A bucket is a table of the database `keys`, and a key is a document.
+//! are. A bucket is a table of the database `keys`, and a key is a document. A large collection has further ones for its members.
 //!
 //! Invariants:
 //!
@@ -9,6 +9,7 @@
 //! * A command, a transaction and a script are atomic. A write is answered when it has its table's durability, and is never
 //!   repeated after its outcome was lost.
 //! * A limit that Redis lacks undoes the whole transaction or script.
+//! * The procedure never waits. A blocked client holds no worker, snapshot or query slot.
 //! * A subscriber receives every message between its confirmations, in the order of the log, or is disconnected.
 //! * Everything that a client can make the server hold in memory has a limit.
 //!
@@ -22,15 +23,20 @@ mod listener;
 mod numbers;
 mod procedure;
 mod pubsub;
+mod queries;
 mod reply;
 mod request;
 mod script;
+mod sweeper;
+mod waiters;
 
 use std::sync::Arc;
 
 use photondb_server::ProcessState;
 
+pub use keyspace::DEFAULT_BUCKET;
 pub use listener::listener;
+pub use procedure::import::import_call;
 pub use request::{
     ANONYMOUS_REQUEST_BYTES_MAX, LINE_BYTES_MAX, ProtocolError, REQUEST_BYTES_MAX, RequestParser,
 };
@@ -38,6 +44,7 @@ pub use script::run_script_alone;
 
 use crate::keyspace::{DATABASE, Shared};
 use crate::procedure::Commands;
+use crate::procedure::import::{IMPORT, Import};
 use crate::pubsub::{ANNOUNCEMENTS, Hub};
 
 /// The name of the listener, and of its procedure.
@@ -49,5 +56,8 @@ pub fn register(process: &ProcessState) {
     process.accept_internal_sessions(DATABASE);
     process.leader_calls.register(ANNOUNCEMENTS, Arc::<Hub>::clone(&hub));
     let shared = Shared { hub, limits: Arc::clone(&process.protocol_limits), ..Shared::default() };
-    process.procedures.register(RESP, Arc::new(Commands(shared)));
+    let commands = Arc::new(Commands(shared));
+    process.procedures.register(IMPORT, Arc::new(Import(Arc::clone(&commands))));
+    process.procedures.register(RESP, commands);
+    process.register_leader_task(RESP, |context, database| Box::pin(sweeper::run(context, database)));
 }

@@ -33,16 +33,18 @@ async fn accept_all(mut listener: ProtocolListener) {
     let port = Arc::new(Port::new(listener.state().clone()));
     let mut connections = JoinSet::new();
     let mut announcing = Box::pin(port.announcer.run());
+    let mut cleaning = Box::pin(port.waiters.clean_up());
     loop {
         let accepted = tokio::select! {
             accepted = listener.accept() => accepted,
             Some(_) = connections.join_next() => continue,
             never = &mut announcing => match never {},
+            never = &mut cleaning => match never {},
         };
         let Some(accepted) = accepted else { break };
         connections.spawn(serve(Arc::clone(&port), accepted));
     }
-    drop(announcing);
+    drop((announcing, cleaning));
     drop(listener);
     drop(timeout(STOP_TIMEOUT, async { while connections.join_next().await.is_some() {} }).await);
     connections.shutdown().await;

@@ -5,6 +5,11 @@ use photondb_reql::{ErrorKind, ReqlError};
 
 use crate::numbers::{write_double, write_integer};
 
+/// Number of bytes of a name, and of its arguments, that Redis repeats in an error.
+pub(crate) const QUOTED_BYTES_MAX: usize = 128;
+/// What a part of a reply takes at least, apart from its text, in bytes.
+const PART_BYTES: usize = 3;
+
 /// The version of RESP that a connection speaks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Version {
@@ -40,6 +45,8 @@ pub(crate) enum Reply {
     Map(Vec<(Reply, Reply)>),
     /// Members with their scores: a flat array in RESP2, and an array of pairs in RESP3.
     Pairs(Vec<(Reply, Reply)>),
+    /// Keys with their results: an array of pairs in RESP2, and a map in RESP3.
+    ByKey(Vec<(Reply, Reply)>),
     /// A message that no request has asked for, or the confirmation of a subscription.
     Push(Vec<Reply>),
 }
@@ -85,6 +92,31 @@ impl Reply {
         Self::Array(items.into_iter().map(Self::Bulk).collect())
     }
 
+    /// The reply to the subcommand `HELP`.
+    pub(crate) fn help(command: &str, subcommands: impl Iterator<Item = &'static str>) -> Self {
+        let title = format!("{} <subcommand> [<argument> ...]. The subcommands are:", command.to_uppercase());
+        let lines = std::iter::once(title).chain(subcommands.map(str::to_uppercase));
+        Self::Array(lines.map(|line| Self::Status(line.into())).collect())
+    }
+
+    /// About its size in RESP.
+    pub(crate) fn size_bytes(&self) -> usize {
+        PART_BYTES
+            + match self {
+                Self::Status(text)
+                | Self::Error(text)
+                | Self::Bulk(text)
+                | Self::Verbatim(text)
+                | Self::Formatted(_, text)
+                | Self::BigNumber(text) => text.len(),
+                Self::Array(items) | Self::Set(items) => items.iter().map(Self::size_bytes).sum(),
+                Self::Map(pairs) | Self::Pairs(pairs) | Self::ByKey(pairs) => {
+                    pairs.iter().map(|(first, second)| first.size_bytes() + second.size_bytes()).sum()
+                }
+                _ => 0,
+            }
+    }
+
     /// Appends its bytes.
     pub(crate) fn write(&self, version: Version, out: &mut Vec<u8>) {
         let is_resp3 = version == Version::Resp3;
@@ -118,12 +150,13 @@ impl Reply {
             Self::Array(items) => write_items(b'*', items, version, out),
             Self::Set(items) => write_items(marker(b'~', b'*'), items, version, out),
             Self::Push(items) => write_items(marker(b'>', b'*'), items, version, out),
-            Self::Map(pairs) | Self::Pairs(pairs) => {
-                let is_map = matches!(self, Self::Map(_));
-                let count = if is_resp3 { pairs.len() } else { 2 * pairs.len() };
-                write_header(if is_map { marker(b'%', b'*') } else { b'*' }, count as i64, out);
+            Self::Map(pairs) | Self::Pairs(pairs) | Self::ByKey(pairs) => {
+                let is_nested =
+                    if is_resp3 { matches!(self, Self::Pairs(_)) } else { matches!(self, Self::ByKey(_)) };
+                let count = if is_resp3 || is_nested { pairs.len() } else { 2 * pairs.len() };
+                write_header(if is_nested { b'*' } else { marker(b'%', b'*') }, count as i64, out);
                 for (first, second) in pairs {
-                    if is_resp3 && !is_map {
+                    if is_nested {
                         write_header(b'*', 2, out);
                     }
                     first.write(version, out);
@@ -179,4 +212,14 @@ fn write_items(marker: u8, items: &[Reply], version: Version, out: &mut Vec<u8>)
     for item in items {
         item.write(version, out);
     }
+}
+
+/// An error that repeats an argument between two texts.
+pub(crate) fn error_about(before: &str, argument: &[u8], after: &str) -> Reply {
+    Reply::error([before.as_bytes(), quotable(argument, QUOTED_BYTES_MAX), after.as_bytes()].concat())
+}
+
+/// The start of an argument. Redis formats it as a string of C, which ends at a zero.
+pub(crate) fn quotable(argument: &[u8], bytes_max: usize) -> &[u8] {
+    &argument[..argument.iter().take(bytes_max).take_while(|byte| **byte != 0).count()]
 }

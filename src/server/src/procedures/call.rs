@@ -54,6 +54,12 @@ impl Call {
         Self { queue: Some(queue), ..Self::at_leader(procedure, request) }
     }
 
+    /// The procedure of a call that writes, if the query begins as [`Call::encode`] writes it. The rest is not parsed.
+    pub fn procedure_in(query: &[u8]) -> Option<&str> {
+        let rest = query.strip_prefix(format!("[{WRITING_CALL_QUERY_TYPE},[\"").as_bytes())?;
+        str::from_utf8(rest.split(|byte| *byte == b'"').next()?).ok()
+    }
+
     /// Whether it may write.
     pub fn writes(&self) -> bool {
         self.queue.is_some()
@@ -81,7 +87,7 @@ impl Call {
     }
 
     /// The query `[type, [procedure, queue, request]]`.
-    pub(crate) fn encode(&self) -> Result<Vec<u8>, ReqlError> {
+    pub fn encode(&self) -> Result<Vec<u8>, ReqlError> {
         let queue = self.queue.clone().map_or(Datum::Null, Datum::String);
         let parts = [Datum::String(self.procedure.clone()), queue, Datum::Binary(self.request.clone())];
         let mut query = Vec::new();

@@ -50,6 +50,11 @@ pub trait Procedure: Send + Sync {
     /// Returns the reply to a request. After an error, nothing is written.
     fn run(&self, documents: &mut Documents, request: &Bytes) -> Result<Bytes, ReqlError>;
 
+    /// Whether the command line may call it at the port for drivers. It must then distrust its requests.
+    fn is_open_to_drivers(&self) -> bool {
+        false
+    }
+
     /// Describes a request for `jobs` and `slow_queries`. `None` for the server's own work, which is not listed.
     fn outline(&self, _principal: &Principal, _request: &Bytes) -> Option<CallOutline> {
         None

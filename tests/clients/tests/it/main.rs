@@ -12,6 +12,7 @@ mod pandas;
 mod peers;
 mod python;
 mod redis;
+mod redis_data;
 mod redis_queues;
 mod rethinkdbdash;
 mod search_guide;

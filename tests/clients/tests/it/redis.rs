@@ -27,8 +27,7 @@ const JAVASCRIPT_PACKAGES: [&str; 14] = [
     "rate-limit-redis@6.0.1",
     "redlock@4.2.0",
 ];
-const BENCHMARKS: &str =
-    "ping_inline,ping_mbulk,set,get,incr,lpush,rpush,lpop,rpop,sadd,hset,spop,zadd,zpopmin,lrange_100,mset";
+const BENCHMARKS: &str = "ping_inline,ping_mbulk,set,get,incr,lpush,rpush,lpop,rpop,sadd,hset,spop,zadd,zpopmin,lrange_100,mset,xadd";
 
 #[test]
 fn python_clients() {

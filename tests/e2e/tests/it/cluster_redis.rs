@@ -95,6 +95,29 @@ fn every_server_serves_all_keys_and_channels() {
 }
 
 #[test]
+fn waits_and_scripts_outlast_the_leader() {
+    let _turn = cluster_turn();
+    let folder = tempfile::tempdir().expect("a folder");
+    let (mut cluster, proxy) = start(folder.path());
+    let leader = cluster.leader().expect("a leader");
+    let mut writer = connect(&proxy);
+    let digest =
+        writer.call(&["SCRIPT", "LOAD", "return redis.call('rpush', 'jobs', 'a', 'a')"]).split_off(4);
+    let mut waiters = [member(&cluster, leader + 1), &proxy].map(|server| {
+        let mut waiter = connect(server);
+        waiter.send(b"BLPOP jobs 0\r\nXREAD BLOCK 0 STREAMS events 0\r\n").expect("sent");
+        wait_until(|| connect(server).ask("INFO clients").contains("blocked_clients:1"));
+        waiter
+    });
+    cluster.members[leader].server.take().expect("it runs").kill().expect("killed");
+    wait_until(|| writer.ask("SET k v") == OK);
+    writer.check(&[("MULTI", OK), (&format!("EVALSHA {digest} 0"), "+QUEUED"), ("EXEC", "*1 :2")]);
+    assert_eq!(waiters.each_mut().map(RespClient::line), ["*2 $4 jobs $1 a"; 2]);
+    writer.check(&[("XADD events 1 a b", "$3 1-0")]);
+    assert_eq!(waiters.each_mut().map(RespClient::line), ["*1 *2 $6 events *1 *2 $3 1-0 *2 $1 a $1 b"; 2]);
+}
+
+#[test]
 fn a_proxy_refuses_restricted_users_and_revoked_keys() {
     let folder = tempfile::tempdir().expect("a folder");
     let (server, address) = Server::found_cluster(folder.path(), &with_http()).expect("it starts");

@@ -2,16 +2,25 @@
 
 use std::time::Duration;
 
+use clap::builder::FalseyValueParser;
 use clap::{Args, value_parser};
 use photondb::{MemorySize, ProtocolLimits};
 
+/// Up to this size, Redis keeps the order of the fields of a hash.
+const SPREAD_MEMBERS: usize = 128;
+
 /// The limits of Redis's scripts, and of those clients of trees that are no administrators.
 #[derive(Debug, Args)]
-#[command(next_help_heading = "Limits of Redis's scripts and of the users of trees")]
+#[command(next_help_heading = "Limits of Redis's scripts and collections, and of the users of trees")]
 pub struct ProtocolLimitArguments {
     /// Milliseconds of CPU time after which a script is stopped and undone
     #[arg(long, value_name = "MILLISECONDS", default_value_t = ProtocolLimits::default().script_duration_max.as_millis() as u32, env = "PHOTONDB_RESP_SCRIPT_TIME_MS", value_parser = value_parser!(u32).range(1..))]
     resp_script_time_ms: u32,
+
+    /// Store collections above 128 members or 16 KiB with a row for each member, as job queues need. ReQL then sees no
+    /// `value` in their documents
+    #[arg(long, env = "PHOTONDB_RESP_SPREAD", value_parser = FalseyValueParser::new())]
+    resp_spread: bool,
 
     /// Size of a request: megabytes, or a size such as 256kB; `auto` is 16 MB
     #[arg(long, value_name = "SIZE", default_value = "auto", env = "PHOTONDB_TREE_REQUEST_SIZE")]
@@ -44,6 +53,7 @@ impl ProtocolLimitArguments {
         let bytes = |size| if let MemorySize::Bytes(bytes) = size { Some(bytes) } else { None };
         let mut limits = ProtocolLimits::default();
         limits.script_duration_max = Duration::from_millis(self.resp_script_time_ms.into());
+        limits.resp_spread_members = self.resp_spread.then_some(SPREAD_MEMBERS);
         limits.tree_request_bytes_max = bytes(self.tree_request_size);
         limits.tree_read_bytes_max = bytes(self.tree_read_size);
         limits.tree_values_written_max = self.tree_values_written;

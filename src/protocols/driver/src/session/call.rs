@@ -1,4 +1,5 @@
-//! The calls of procedures that a follower or a proxy passes on for the client of another protocol.
+//! The calls of procedures that a follower or a proxy passes on for the client of another protocol, and those of the
+//! command line.
 
 use std::sync::Arc;
 
@@ -16,7 +17,7 @@ use crate::host::Origin;
 impl Session {
     /// Starts a call. Its reply is a binary value.
     pub(super) async fn start_call(self: &Arc<Self>, token: Token, body: Bytes) {
-        if self.origin != Origin::OtherProtocol {
+        if self.origin != Origin::OtherProtocol && !is_open_to_drivers(&self.runner, &body) {
             return self.send_error(token, &ReqlError::client("Only servers may call procedures."));
         }
         let Ok(permit) = Arc::clone(&self.permits).acquire_owned().await else { return };
@@ -30,6 +31,11 @@ impl Session {
             drop(permit);
         });
     }
+}
+
+fn is_open_to_drivers(runner: &QueryRunner, body: &[u8]) -> bool {
+    let procedure = Call::procedure_in(body).and_then(|name| runner.context.process.procedures.find(name));
+    runner.restricted_limits().is_none() && procedure.is_some_and(|procedure| procedure.is_open_to_drivers())
 }
 
 async fn call(runner: &QueryRunner, body: Bytes) -> Result<Bytes, ReqlError> {

@@ -1,12 +1,16 @@
 //! Reading the arguments of commands.
 
 use std::ops::Range;
+use std::time::Duration;
 
 use bytes::Bytes;
 
 use crate::keyspace::limits::spend;
 use crate::numbers::{Extended, integer_text, parse_double, parse_integer};
 use crate::reply::Reply;
+
+/// Redis refuses a timeout whose end overflows. This one leaves a century for the current time.
+const TIMEOUT_MS_MAX: i64 = i64::MAX - 100 * 365 * 24 * 60 * 60 * 1000;
 
 pub(super) fn syntax_error() -> Reply {
     Reply::error("ERR syntax error")
@@ -44,6 +48,37 @@ pub(super) fn symmetric_integer(argument: &[u8]) -> Result<i64, Reply> {
 /// An integer that is not negative, with one error for everything else.
 pub(super) fn natural(argument: &[u8], error: &'static str) -> Result<usize, Reply> {
     parse_integer(argument).and_then(|number| number.try_into().ok()).ok_or_else(|| Reply::error(error))
+}
+
+/// The same for one above zero.
+pub(super) fn positive(argument: &[u8], error: &'static str) -> Result<usize, Reply> {
+    Some(natural(argument, error)?).filter(|number| *number > 0).ok_or_else(|| Reply::error(error))
+}
+
+/// A count in which 0 means all.
+pub(super) fn all_if_zero(count: usize) -> usize {
+    if count == 0 { usize::MAX } else { count }
+}
+
+pub(super) fn timeout_seconds(argument: &[u8]) -> Result<Duration, Reply> {
+    let seconds =
+        parse_double(argument).ok_or_else(|| Reply::error("ERR timeout is not a float or out of range"))?;
+    timeout((seconds * 1000.0).ceil() as i64)
+}
+
+pub(super) fn timeout_ms(argument: &[u8]) -> Result<Duration, Reply> {
+    timeout(
+        parse_integer(argument)
+            .ok_or_else(|| Reply::error("ERR timeout is not an integer or out of range"))?,
+    )
+}
+
+fn timeout(milliseconds: i64) -> Result<Duration, Reply> {
+    match milliseconds {
+        ..0 => Err(Reply::error("ERR timeout is negative")),
+        0..=TIMEOUT_MS_MAX => Ok(Duration::from_millis(milliseconds as u64)),
+        _ => Err(Reply::error("ERR timeout is out of range")),
+    }
 }
 
 /// The optional number of elements to remove, after the key.

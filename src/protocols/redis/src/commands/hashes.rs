@@ -1,12 +1,12 @@
-//! Commands for hashes. Fields keep the order in which they were added.
+//! Commands for hashes. The fields of a packed one keep the order in which they were added.
 
 use bytes::Bytes;
 
 use super::arguments::{NOT_A_FLOAT, extended, extended_sum, integer, integer_sum};
 use super::scan::scan_members;
 use super::{Command, Outcome, members, wrong_arity};
+use crate::keyspace::Keyspace;
 use crate::keyspace::limits::spend;
-use crate::keyspace::{Keyspace, Slot};
 use crate::numbers::{Extended, parse_integer};
 use crate::reply::Reply;
 
@@ -27,14 +27,14 @@ pub(super) const COMMANDS: &[Command] = &[
         Ok(Reply::count(members::get::<Bytes>(keyspace, arguments)?.map_or(0, |value| value.len())))
     }),
     Command::reading("hgetall", 2, |keyspace, arguments| {
-        let fields = fields(&keyspace.slot(&arguments[1])?)?.into_iter();
+        let fields = members::all::<Bytes>(keyspace, arguments)?.into_iter();
         Ok(Reply::Map(fields.map(|(name, value)| (Reply::Bulk(name), Reply::Bulk(value))).collect()))
     }),
     Command::reading("hkeys", 2, |keyspace, arguments| {
-        Ok(Reply::bulks(fields(&keyspace.slot(&arguments[1])?)?.into_iter().map(|(name, _)| name)))
+        Ok(Reply::bulks(members::all::<Bytes>(keyspace, arguments)?.into_iter().map(|(name, _)| name)))
     }),
     Command::reading("hvals", 2, |keyspace, arguments| {
-        Ok(Reply::bulks(fields(&keyspace.slot(&arguments[1])?)?.into_iter().map(|(_, value)| value)))
+        Ok(Reply::bulks(members::all::<Bytes>(keyspace, arguments)?.into_iter().map(|(_, value)| value)))
     }),
     Command::reading("hlen", 2, members::count::<Bytes>),
     Command::writing("hdel", -3, members::remove::<Bytes>),
@@ -43,48 +43,41 @@ pub(super) const COMMANDS: &[Command] = &[
     Command::reading("hrandfield", -2, |keyspace, arguments| {
         members::random(keyspace, arguments, Some(("withvalues", Reply::Bulk)))
     }),
-    Command::reading("hscan", -3, |keyspace, arguments| scan_members(keyspace, arguments, fields, Some)),
+    Command::reading("hscan", -3, |keyspace, arguments| scan_members(keyspace, arguments, Some)).at_leader(),
 ];
 
-fn fields(slot: &Slot) -> Result<Vec<(Bytes, Bytes)>, Reply> {
-    Ok(slot.members()?.into_elements())
-}
-
 /// Returns the number of new fields.
-fn write_fields(keyspace: &mut Keyspace<'_>, slot: Slot, pairs: &[[Bytes; 2]]) -> Result<usize, Reply> {
+fn write_fields(keyspace: &mut Keyspace<'_>, key: &Bytes, pairs: &[[Bytes; 2]]) -> Result<usize, Reply> {
     spend(2 * pairs.len())?;
-    let mut fields = slot.members::<Bytes>()?;
-    let old_count = fields.elements().len();
+    let mut fields = keyspace.collection(key)?;
+    let old_count = fields.len();
     for [name, value] in pairs {
-        if let Some(old) = fields.add(name.clone(), value.clone()) {
-            *old = value.clone();
-        }
+        let old = fields.get(keyspace, name)?;
+        fields.put(keyspace, name, old, value.clone())?;
     }
-    keyspace.write(slot.with_members(fields.elements())?)?;
-    Ok(fields.elements().len() - old_count)
+    let added = fields.len() - old_count;
+    fields.save(keyspace).map(|()| added)
 }
 
 fn set(keyspace: &mut Keyspace<'_>, arguments: &[Bytes], command: &str) -> Result<usize, Reply> {
     let (pairs, []) = arguments[2..].as_chunks() else { return Err(wrong_arity(command)) };
-    let slot = keyspace.slot(&arguments[1])?;
-    write_fields(keyspace, slot, pairs)
+    write_fields(keyspace, &arguments[1], pairs)
 }
 
 fn set_if_absent(keyspace: &mut Keyspace<'_>, arguments: &[Bytes]) -> Outcome {
-    let slot = keyspace.slot(&arguments[1])?;
-    if slot.member::<Bytes>(&arguments[2])?.is_some() {
+    if keyspace.member::<Bytes>(&arguments[1], &arguments[2])?.is_some() {
         return Ok(Reply::flag(false));
     }
-    write_fields(keyspace, slot, arguments[2..].as_chunks().0).map(Reply::count)
+    write_fields(keyspace, &arguments[1], arguments[2..].as_chunks().0).map(Reply::count)
 }
 
 fn increment(keyspace: &mut Keyspace<'_>, arguments: &[Bytes]) -> Outcome {
     let amount = integer(&arguments[3])?;
-    let slot = keyspace.slot(&arguments[1])?;
-    let old = slot.member::<Bytes>(&arguments[2])?.map_or(Some(0), |old| parse_integer(&old));
+    let old =
+        keyspace.member::<Bytes>(&arguments[1], &arguments[2])?.map_or(Some(0), |old| parse_integer(&old));
     let (sum, text) =
         integer_sum(old.ok_or_else(|| Reply::error("ERR hash value is not an integer"))?, amount)?;
-    write_fields(keyspace, slot, &[[arguments[2].clone(), text]])?;
+    write_fields(keyspace, &arguments[1], &[[arguments[2].clone(), text]])?;
     Ok(Reply::Integer(sum))
 }
 
@@ -93,10 +86,9 @@ fn increment_float(keyspace: &mut Keyspace<'_>, arguments: &[Bytes]) -> Outcome 
     if !amount.is_finite() {
         return Err(Reply::error("ERR value is NaN or Infinity"));
     }
-    let slot = keyspace.slot(&arguments[1])?;
-    let old = slot.member::<Bytes>(&arguments[2])?;
+    let old = keyspace.member::<Bytes>(&arguments[1], &arguments[2])?;
     let old = old.map_or(Ok(Extended::ZERO), |old| extended(&old, "ERR hash value is not a float"))?;
     let sum = extended_sum(old, amount)?;
-    write_fields(keyspace, slot, &[[arguments[2].clone(), sum.clone()]])?;
+    write_fields(keyspace, &arguments[1], &[[arguments[2].clone(), sum.clone()]])?;
     Ok(Reply::Bulk(sum))
 }

@@ -79,11 +79,10 @@ fn copy(keyspace: &mut Keyspace<'_>, arguments: &[Bytes]) -> Outcome {
         return Err(Reply::error("ERR source and destination objects are the same"));
     }
     let source = keyspace.slot(&arguments[1])?;
-    let mut destination = keyspace.other(bucket);
-    if !source.exists() || !replaces && destination.slot(&arguments[2])?.exists() {
+    if !source.exists() || !replaces && keyspace.other(bucket.clone()).slot(&arguments[2])?.exists() {
         return Ok(Reply::flag(false));
     }
-    destination.write(Slot::unread(&arguments[2])?.with_copy_of(&source))?;
+    keyspace.copy(&source, bucket, &arguments[2])?;
     Ok(Reply::flag(true))
 }
 

@@ -3,11 +3,11 @@
 use bytes::Bytes;
 
 use super::arguments::{
-    integer, natural, pop_count, positions, symmetric_integer, syntax_error, value_of, word_of,
+    all_if_zero, integer, natural, pop_count, positions, symmetric_integer, syntax_error, value_of, word_of,
 };
 use super::{Command, Outcome, wrong_arity};
-use crate::keyspace::Keyspace;
 use crate::keyspace::limits::spend;
+use crate::keyspace::{End, Keyspace};
 use crate::reply::Reply;
 
 pub(super) const COMMANDS: &[Command] = &[
@@ -28,7 +28,7 @@ pub(super) const COMMANDS: &[Command] = &[
     Command::writing("linsert", 5, insert),
     Command::reading("lpos", -3, find),
     Command::writing("lmove", 5, |keyspace, arguments| {
-        move_element(keyspace, arguments, End::read(&arguments[3])?, End::read(&arguments[4])?)
+        move_element(keyspace, arguments, read_end(&arguments[3])?, read_end(&arguments[4])?)
     })
     .with_keys_to(2, 1),
     Command::writing("rpoplpush", 3, |keyspace, arguments| {
@@ -37,50 +37,14 @@ pub(super) const COMMANDS: &[Command] = &[
     .with_keys_to(2, 1),
 ];
 
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum End {
-    Left,
-    Right,
+pub(super) fn read_end(argument: &[u8]) -> Result<End, Reply> {
+    let word = word_of(argument, &["left", "right"]).ok_or_else(syntax_error)?;
+    Ok(if word == "left" { End::Left } else { End::Right })
 }
 
-impl End {
-    fn read(argument: &[u8]) -> Result<Self, Reply> {
-        let word = word_of(argument, &["left", "right"]).ok_or_else(syntax_error)?;
-        Ok(if word == "left" { Self::Left } else { Self::Right })
-    }
-
-    /// Adds elements one after the other.
-    fn push(self, list: &mut Vec<Bytes>, elements: &[Bytes]) {
-        match self {
-            Self::Left => drop(list.splice(..0, elements.iter().rev().cloned())),
-            Self::Right => list.extend_from_slice(elements),
-        }
-    }
-
-    /// Removes up to `count` elements one after the other.
-    fn pop(self, list: &mut Vec<Bytes>, count: usize) -> Vec<Bytes> {
-        let count = count.min(list.len());
-        match self {
-            Self::Left => list.drain(..count).collect(),
-            Self::Right => list.drain(list.len() - count..).rev().collect(),
-        }
-    }
-}
-
-/// The positions that have an element, from the left if the direction is positive or zero.
-fn positions_of<'a>(
-    list: &'a [Bytes],
-    element: &'a Bytes,
-    direction: i64,
-    examined_max: usize,
-) -> impl Iterator<Item = usize> + 'a {
-    let position = move |step| if direction < 0 { list.len() - 1 - step } else { step };
-    (0..list.len().min(examined_max)).map(position).filter(move |at| list[*at] == *element)
-}
-
-/// A count in which 0 means all.
-fn all_if_zero(count: usize) -> usize {
-    if count == 0 { usize::MAX } else { count }
+/// Where a search with a signed count begins.
+fn start_of(count: i64) -> End {
+    if count < 0 { End::Right } else { End::Left }
 }
 
 fn position(index: &[u8], length: usize) -> Result<Option<usize>, Reply> {
@@ -90,13 +54,30 @@ fn position(index: &[u8], length: usize) -> Result<Option<usize>, Reply> {
 
 fn push(keyspace: &mut Keyspace<'_>, arguments: &[Bytes], end: End, creates: bool) -> Outcome {
     spend(arguments.len())?;
-    let slot = keyspace.slot(&arguments[1])?;
-    let mut list = slot.list()?;
-    if creates || slot.exists() {
-        end.push(&mut list, &arguments[2..]);
-        keyspace.write(slot.with_list(&list)?)?;
+    let mut list = keyspace.list(&arguments[1])?;
+    if !creates && list.len() == 0 {
+        return Ok(Reply::Integer(0));
     }
-    Ok(Reply::count(list.len()))
+    list.push(keyspace, end, &arguments[2..])?;
+    list.save(keyspace).map(Reply::count)
+}
+
+/// Removes up to `count` elements. `None` if the key does not exist.
+pub(super) fn take(
+    keyspace: &mut Keyspace<'_>,
+    key: &Bytes,
+    end: End,
+    count: usize,
+) -> Result<Option<Vec<Bytes>>, Reply> {
+    let mut list = keyspace.list(key)?;
+    if list.len() == 0 {
+        return Ok(None);
+    }
+    let removed = list.pop(keyspace, end, count)?;
+    if count > 0 {
+        list.save(keyspace)?;
+    }
+    Ok(Some(removed))
 }
 
 fn pop(keyspace: &mut Keyspace<'_>, arguments: &[Bytes], end: End) -> Outcome {
@@ -104,15 +85,9 @@ fn pop(keyspace: &mut Keyspace<'_>, arguments: &[Bytes], end: End) -> Outcome {
         return Err(wrong_arity(if end == End::Left { "lpop" } else { "rpop" }));
     }
     let count = pop_count(arguments)?;
-    let slot = keyspace.slot(&arguments[1])?;
-    if !slot.exists() {
+    let Some(mut removed) = take(keyspace, &arguments[1], end, count.unwrap_or(1))? else {
         return Ok(if count.is_some() { Reply::NullArray } else { Reply::Null });
-    }
-    let mut list = slot.list()?;
-    let mut removed = end.pop(&mut list, count.unwrap_or(1));
-    if !removed.is_empty() {
-        keyspace.write(slot.with_list(&list)?)?;
-    }
+    };
     Ok(if count.is_some() { Reply::bulks(removed) } else { Reply::optional(removed.pop()) })
 }
 
@@ -120,36 +95,34 @@ fn get(keyspace: &mut Keyspace<'_>, arguments: &[Bytes]) -> Outcome {
     let slot = keyspace.slot(&arguments[1])?;
     let length @ 1.. = slot.list_length()? else { return Ok(Reply::Null) };
     let Some(at) = position(&arguments[2], length)? else { return Ok(Reply::Null) };
-    Ok(Reply::optional(slot.list_part(at..at + 1)?.pop()))
+    Ok(Reply::optional(slot.list_part(keyspace, at..at + 1)?.pop()))
 }
 
 fn range(keyspace: &mut Keyspace<'_>, arguments: &[Bytes]) -> Outcome {
     let (first, last) = (integer(&arguments[2])?, integer(&arguments[3])?);
     let slot = keyspace.slot(&arguments[1])?;
-    slot.list_part(positions(first, last, slot.list_length()?)).map(Reply::bulks)
+    slot.list_part(keyspace, positions(first, last, slot.list_length()?)).map(Reply::bulks)
 }
 
 fn set(keyspace: &mut Keyspace<'_>, arguments: &[Bytes]) -> Outcome {
-    let slot = keyspace.slot(&arguments[1])?;
-    if !slot.exists() {
+    let mut list = keyspace.list(&arguments[1])?;
+    if list.len() == 0 {
         return Err(Reply::error("ERR no such key"));
     }
-    let mut list = slot.list()?;
     let at = position(&arguments[2], list.len())?.ok_or_else(|| Reply::error("ERR index out of range"))?;
-    list[at] = arguments[3].clone();
-    keyspace.write(slot.with_list(&list)?).map(|()| Reply::ok())
+    list.set(keyspace, at, &arguments[3])?;
+    list.save(keyspace).map(|_| Reply::ok())
 }
 
 fn remove(keyspace: &mut Keyspace<'_>, arguments: &[Bytes]) -> Outcome {
     let count = integer(&arguments[2])?;
-    let slot = keyspace.slot(&arguments[1])?;
-    let list = slot.list()?;
-    let found = positions_of(&list, &arguments[3], count, usize::MAX);
-    let mut removed: Vec<usize> = found.take(all_if_zero(count.unsigned_abs() as usize)).collect();
+    let mut list = keyspace.list(&arguments[1])?;
+    let found_max = all_if_zero(count.unsigned_abs() as usize);
+    let mut removed = list.find(keyspace, &arguments[3], start_of(count), usize::MAX, found_max)?;
     if !removed.is_empty() {
         removed.sort_unstable();
-        let kept = list.into_iter().enumerate().filter(|(at, _)| removed.binary_search(at).is_err());
-        keyspace.write(slot.with_list(&kept.map(|(_, element)| element).collect::<Vec<_>>())?)?;
+        list.remove(keyspace, &removed)?;
+        list.save(keyspace)?;
     }
     Ok(Reply::count(removed.len()))
 }
@@ -160,8 +133,9 @@ fn trim(keyspace: &mut Keyspace<'_>, arguments: &[Bytes]) -> Outcome {
     let length = slot.list_length()?;
     let kept = positions(first, last, length);
     if kept.len() < length {
-        let list = slot.list_part(kept)?;
-        keyspace.write(slot.with_list(&list)?)?;
+        let mut list = keyspace.list(&arguments[1])?;
+        list.keep(keyspace, kept)?;
+        list.save(keyspace)?;
     } else if slot.exists() {
         // In Redis, this counts as a write for `WATCH`.
         keyspace.write(slot.rewrite())?;
@@ -171,14 +145,12 @@ fn trim(keyspace: &mut Keyspace<'_>, arguments: &[Bytes]) -> Outcome {
 
 fn insert(keyspace: &mut Keyspace<'_>, arguments: &[Bytes]) -> Outcome {
     let is_after = word_of(&arguments[2], &["before", "after"]).ok_or_else(syntax_error)? == "after";
-    let slot = keyspace.slot(&arguments[1])?;
-    let mut list = slot.list()?;
-    let Some(pivot) = list.iter().position(|element| *element == arguments[3]) else {
-        return Ok(Reply::Integer(if slot.exists() { -1 } else { 0 }));
+    let mut list = keyspace.list(&arguments[1])?;
+    let Some(pivot) = list.find(keyspace, &arguments[3], End::Left, usize::MAX, 1)?.pop() else {
+        return Ok(Reply::Integer(if list.len() > 0 { -1 } else { 0 }));
     };
-    list.insert(pivot + usize::from(is_after), arguments[4].clone());
-    keyspace.write(slot.with_list(&list)?)?;
-    Ok(Reply::count(list.len()))
+    list.insert(keyspace, pivot + usize::from(is_after), &arguments[4])?;
+    list.save(keyspace).map(Reply::count)
 }
 
 fn find(keyspace: &mut Keyspace<'_>, arguments: &[Bytes]) -> Outcome {
@@ -198,33 +170,25 @@ fn find(keyspace: &mut Keyspace<'_>, arguments: &[Bytes]) -> Outcome {
             ));
         }
     }
-    let list = keyspace.slot(&arguments[1])?.list()?;
-    let found = positions_of(&list, &arguments[2], rank, all_if_zero(examined_max));
-    let mut found = found.skip(rank.unsigned_abs() as usize - 1).map(Reply::count);
-    Ok(match count {
-        Some(count) => Reply::Array(found.take(all_if_zero(count)).collect()),
-        None => found.next().unwrap_or(Reply::Null),
-    })
+    let list = keyspace.list(&arguments[1])?;
+    let skipped = rank.unsigned_abs() as usize - 1;
+    let found_max = skipped.saturating_add(count.map_or(1, all_if_zero));
+    let found = list.find(keyspace, &arguments[2], start_of(rank), all_if_zero(examined_max), found_max)?;
+    let mut found = found.into_iter().skip(skipped).map(Reply::count);
+    Ok(if count.is_some() { Reply::Array(found.collect()) } else { found.next().unwrap_or(Reply::Null) })
 }
 
-fn move_element(keyspace: &mut Keyspace<'_>, arguments: &[Bytes], from: End, to: End) -> Outcome {
-    let source = keyspace.slot(&arguments[1])?;
-    let mut list = source.list()?;
-    let mut moved = from.pop(&mut list, 1);
-    if moved.is_empty() {
+pub(super) fn move_element(keyspace: &mut Keyspace<'_>, arguments: &[Bytes], from: End, to: End) -> Outcome {
+    let mut source = keyspace.list(&arguments[1])?;
+    if source.len() == 0 {
         return Ok(Reply::Null);
     }
-    let mut changes = Vec::with_capacity(2);
-    let destination = if arguments[1] == arguments[2] {
-        source
-    } else {
-        changes.push(source.with_list(&list)?);
-        let destination = keyspace.slot(&arguments[2])?;
-        list = destination.list()?;
-        destination
-    };
-    to.push(&mut list, &moved);
-    changes.push(destination.with_list(&list)?);
-    keyspace.write_all(changes)?;
+    let mut other = (arguments[1] != arguments[2]).then(|| keyspace.list(&arguments[2])).transpose()?;
+    let mut moved = source.pop(keyspace, from, 1)?;
+    other.as_mut().unwrap_or(&mut source).push(keyspace, to, &moved)?;
+    source.save(keyspace)?;
+    if let Some(other) = other {
+        other.save(keyspace)?;
+    }
     Ok(Reply::optional(moved.pop()))
 }

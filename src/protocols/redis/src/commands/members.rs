@@ -1,21 +1,34 @@
 //! What sets, hashes and sorted sets have in common.
 
+use std::collections::BTreeSet;
+
 use bytes::Bytes;
 
 use super::Outcome;
 use super::arguments::{is, symmetric_integer, syntax_error};
 use crate::keyspace::limits::{ReplySize, spend};
-use crate::keyspace::{Keyspace, Payload};
+use crate::keyspace::{Collection, Elements, Keyspace, Payload};
 use crate::reply::Reply;
+
+/// Reading a row by its rank costs about as much as scanning so many.
+const RANK_COST_ROWS: usize = 8;
+
+/// All elements of the collection at the key.
+pub(super) fn all<P: Payload>(
+    keyspace: &mut Keyspace<'_>,
+    arguments: &[Bytes],
+) -> Result<Elements<P>, Reply> {
+    keyspace.collection(&arguments[1])?.all(keyspace)
+}
 
 /// `SCARD`, `HLEN` and `ZCARD`.
 pub(super) fn count<P: Payload>(keyspace: &mut Keyspace<'_>, arguments: &[Bytes]) -> Outcome {
-    Ok(Reply::count(keyspace.slot(&arguments[1])?.members::<P>()?.elements().len()))
+    Ok(Reply::count(keyspace.collection::<P>(&arguments[1])?.len()))
 }
 
 /// The payload of the member after the key.
 pub(super) fn get<P: Payload>(keyspace: &mut Keyspace<'_>, arguments: &[Bytes]) -> Result<Option<P>, Reply> {
-    keyspace.slot(&arguments[1])?.member(&arguments[2])
+    keyspace.member(&arguments[1], &arguments[2])
 }
 
 /// `SMISMEMBER`, `HMGET` and `ZMSCORE`.
@@ -24,10 +37,10 @@ pub(super) fn get_each<P: Payload>(
     arguments: &[Bytes],
     reply: impl Fn(Option<P>) -> Reply,
 ) -> Outcome {
-    let (members, mut size) = (keyspace.slot(&arguments[1])?.members::<P>()?, ReplySize::default());
+    let (members, mut size) = (keyspace.collection::<P>(&arguments[1])?, ReplySize::default());
     let get = |member: &Bytes| {
-        let payload = members.get(member);
-        size.add(payload.map_or(0, P::bytes)).map(|()| reply(payload.cloned()))
+        let payload = members.get(keyspace, member)?;
+        size.add(payload.as_ref().map_or(0, P::bytes)).map(|()| reply(payload))
     };
     arguments[2..].iter().map(get).collect::<Result<_, _>>().map(Reply::Array)
 }
@@ -35,23 +48,44 @@ pub(super) fn get_each<P: Payload>(
 /// `SREM`, `HDEL` and `ZREM`.
 pub(super) fn remove<P: Payload>(keyspace: &mut Keyspace<'_>, arguments: &[Bytes]) -> Outcome {
     spend(arguments.len())?;
-    let slot = keyspace.slot(&arguments[1])?;
-    let (kept, removed) = slot.members::<P>()?.without(&arguments[2..]);
-    if removed > 0 {
-        keyspace.write(slot.with_members(&kept)?)?;
-    }
-    Ok(Reply::count(removed))
+    keyspace.collection::<P>(&arguments[1])?.remove(keyspace, &arguments[2..]).map(Reply::count)
 }
 
-/// Removes up to `count` random elements, and returns them. Both parts keep their order.
-pub(super) fn take_random<E>(keyspace: &Keyspace<'_>, elements: &mut Vec<E>, count: usize) -> Vec<E> {
-    let (mut wanted, mut left) = (count, elements.len());
-    let is_taken = |_: &mut E| {
-        let is_taken = wanted > 0 && keyspace.random_below(left) < wanted;
-        (wanted, left) = (wanted - usize::from(is_taken), left - 1);
-        is_taken
+/// Up to `count` different random elements, in their order.
+pub(super) fn choose<P: Payload>(
+    keyspace: &mut Keyspace<'_>,
+    collection: &Collection<P>,
+    count: usize,
+) -> Result<Elements<P>, Reply> {
+    let length = collection.len();
+    ReplySize::default().add_many(count.min(length), 0)?;
+    // Floyd's algorithm.
+    let mut ranks = BTreeSet::new();
+    for highest in length.saturating_sub(count)..length {
+        if !ranks.insert(keyspace.random_below(highest + 1)) {
+            ranks.insert(highest);
+        }
+    }
+    at_ranks(keyspace, collection, ranks.into_iter().collect())
+}
+
+fn at_ranks<P: Payload>(
+    keyspace: &mut Keyspace<'_>,
+    collection: &Collection<P>,
+    ranks: Vec<usize>,
+) -> Result<Elements<P>, Reply> {
+    let all =
+        (ranks.len() * RANK_COST_ROWS >= collection.len()).then(|| collection.all(keyspace)).transpose()?;
+    let mut size = ReplySize::default();
+    let element = |rank: usize| {
+        let (member, payload) = match &all {
+            Some(all) => all[rank].clone(),
+            None => collection.range(keyspace, rank..rank + 1)?.swap_remove(0),
+        };
+        size.add(member.len() + payload.bytes())?;
+        Ok((member, payload))
     };
-    elements.extract_if(.., is_taken).collect()
+    ranks.into_iter().map(element).collect()
 }
 
 /// The option that adds payloads to random members, and the reply for a payload.
@@ -75,21 +109,19 @@ pub(super) fn random<P: Payload>(
     if payload_reply.is_some() && count.is_some_and(|count| count.abs() > i64::MAX / 2) {
         return Err(Reply::error("ERR value is out of range"));
     }
-    let mut elements = keyspace.slot(&arguments[1])?.members::<P>()?.into_elements();
+    let collection = keyspace.collection::<P>(&arguments[1])?;
     let chosen = match count {
         None => {
-            return Ok(Reply::optional(
-                take_random(keyspace, &mut elements, 1).pop().map(|(member, _)| member),
-            ));
+            return Ok(Reply::optional(choose(keyspace, &collection, 1)?.pop().map(|(member, _)| member)));
         }
-        Some(count @ ..0) if !elements.is_empty() => {
+        Some(count @ ..0) if collection.len() > 0 => {
             let count = count.unsigned_abs() as usize;
-            let bytes: usize = elements.iter().map(|(member, payload)| member.len() + payload.bytes()).sum();
             // Each is in memory twice, as an element and as a reply.
-            ReplySize::default().add_many(count, bytes / elements.len() + 2 * size_of::<(Bytes, P)>())?;
-            (0..count).map(|_| elements[keyspace.random_below(elements.len())].clone()).collect()
+            ReplySize::default().add_many(count, 2 * size_of::<(Bytes, P)>())?;
+            let ranks = (0..count).map(|_| keyspace.random_below(collection.len())).collect();
+            at_ranks(keyspace, &collection, ranks)?
         }
-        Some(count) => take_random(keyspace, &mut elements, count.unsigned_abs() as usize),
+        Some(count) => choose(keyspace, &collection, count.unsigned_abs() as usize)?,
     };
     Ok(match payload_reply {
         Some(reply) => Reply::Pairs(

@@ -4,6 +4,7 @@
 //! fails writes nothing.
 
 mod arguments;
+mod bitmaps;
 mod combination;
 mod expiry;
 mod flush;
@@ -12,6 +13,7 @@ mod json;
 mod keys;
 mod lists;
 mod members;
+mod pops;
 mod scan;
 pub(crate) mod selection;
 mod server;
@@ -19,6 +21,7 @@ mod sets;
 mod sorted_algebra;
 mod sorted_ranges;
 mod sorted_sets;
+mod streams;
 mod strings;
 
 use std::sync::LazyLock;
@@ -27,6 +30,8 @@ use bytes::Bytes;
 use hashbrown::HashMap;
 
 pub(crate) use flush::flush_step_from;
+pub(crate) use pops::Wait;
+pub(crate) use streams::{resolve_last_ids, subcommand};
 
 use crate::keyspace::Keyspace;
 use crate::reply::Reply;
@@ -73,8 +78,12 @@ impl Command {
     }
 
     /// A command that may write the key in its first argument.
-    const fn writing(name: &'static str, arity: i32, run: Run) -> Self {
+    pub(crate) const fn writing(name: &'static str, arity: i32, run: Run) -> Self {
         Self { access: Access::Write, ..Self::reading(name, arity, run) }
+    }
+
+    const fn at_leader(self) -> Self {
+        Self { access: Access::Leader, ..self }
     }
 
     const fn with_keys_to(self, last_key: i32, key_step: i32) -> Self {
@@ -82,8 +91,13 @@ impl Command {
     }
 
     /// No argument is a key by its position alone.
-    const fn without_keys(self) -> Self {
+    pub(crate) const fn without_keys(self) -> Self {
         Self { first_key: 0, last_key: 0, key_step: 0, ..self }
+    }
+
+    /// Runs it, and undoes its writes if it fails.
+    pub(crate) fn execute(&self, keyspace: &mut Keyspace<'_>, arguments: &[Bytes]) -> Outcome {
+        keyspace.atomically(|keyspace| (self.run)(keyspace, arguments))
     }
 
     /// Fails unless the command takes this number of arguments, including its name.
@@ -115,6 +129,9 @@ pub(crate) fn all() -> impl Iterator<Item = &'static Command> {
         sorted_sets::COMMANDS,
         sorted_ranges::COMMANDS,
         sorted_algebra::COMMANDS,
+        pops::COMMANDS,
+        streams::COMMANDS,
+        bitmaps::COMMANDS,
     ]
     .into_iter()
     .flatten()

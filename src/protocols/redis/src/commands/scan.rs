@@ -5,21 +5,23 @@ use photondb_base::{Random, SeededRandom};
 use photondb_server::procedures::Flow;
 
 use super::arguments::{integer, syntax_error, value_of, word_of};
-use super::{Access, Command, Outcome};
+use super::{Command, Outcome};
 use crate::glob;
-use crate::keyspace::limits::{EXACT_COUNT_MAX, RANDOM_KEYS_MAX, ReplySize, SCAN_DOCUMENTS_MAX, spend};
-use crate::keyspace::{Keyspace, Payload, Slot};
+use crate::keyspace::limits::{RANDOM_KEYS_MAX, ReplySize, SCAN_DOCUMENTS_MAX, spend};
+use crate::keyspace::{Keyspace, Payload};
 use crate::reply::Reply;
 
 pub(super) const COMMANDS: &[Command] = &[
     Command::reading("keys", 2, keys).without_keys(),
-    Command { access: Access::Leader, ..Command::reading("scan", -2, scan).without_keys() },
+    Command::reading("scan", -2, scan).without_keys().at_leader(),
     Command::reading("dbsize", 1, size).without_keys(),
     Command::reading("randomkey", 1, random_key).without_keys(),
 ];
 
 /// The number of documents that `SCAN` examines without `COUNT`.
 const COUNT_DEFAULT: usize = 10;
+/// Up to this size, Redis returns a collection in one page, whatever its `COUNT`.
+const MEMBERS_PAGE_MIN: usize = 128;
 
 struct Options<'a> {
     pattern: &'a [u8],
@@ -112,37 +114,30 @@ fn scan(keyspace: &mut Keyspace<'_>, arguments: &[Bytes]) -> Outcome {
     Ok(page(unfinished.map_or(0, |id| cursors.remember(&bucket, &id, keyspace.documents().random())), found))
 }
 
-/// `HSCAN`, `SSCAN` and `ZSCAN`. A collection is read whole, so the first page has all matches, as for small ones in Redis.
+/// `HSCAN`, `SSCAN` and `ZSCAN`.
 pub(super) fn scan_members<P: Payload>(
     keyspace: &mut Keyspace<'_>,
     arguments: &[Bytes],
-    elements: impl FnOnce(&Slot) -> Result<Vec<(Bytes, P)>, Reply>,
     text_of: impl Fn(P) -> Option<Bytes>,
 ) -> Outcome {
-    read_cursor(&arguments[2])?;
-    let slot = keyspace.slot(&arguments[1])?;
+    let cursor = read_cursor(&arguments[2])?;
+    let collection = keyspace.collection(&arguments[1])?;
+    if collection.len() == 0 {
+        return Ok(page(0, Vec::new()));
+    }
+    let options = Options::read(&arguments[3..], &["match", "count"])?;
+    let (elements, next) = collection.page(keyspace, cursor, options.count.max(MEMBERS_PAGE_MIN))?;
     let mut found = Vec::new();
-    if slot.entry_of(P::KIND)?.is_some() {
-        let options = Options::read(&arguments[3..], &["match", "count"])?;
-        for (member, payload) in elements(&slot)? {
-            if is_match(options.pattern, &member)? {
-                found.extend([Some(member), text_of(payload)].into_iter().flatten().map(Reply::Bulk));
-            }
+    for (member, payload) in elements {
+        if is_match(options.pattern, &member)? {
+            found.extend([Some(member), text_of(payload)].into_iter().flatten().map(Reply::Bulk));
         }
     }
-    Ok(page(0, found))
+    Ok(page(next, found))
 }
 
 fn size(keyspace: &mut Keyspace<'_>, _: &[Bytes]) -> Outcome {
-    let mut count = keyspace.count_documents()?;
-    if count <= EXACT_COUNT_MAX {
-        count = 0;
-        keyspace.walk(b"", None, |visited| {
-            count += u64::from(visited.existing().is_some());
-            Ok(Flow::Continue)
-        })?;
-    }
-    Ok(Reply::Integer(count as i64))
+    Ok(Reply::Integer(keyspace.count_keys()?.0 as i64))
 }
 
 fn random_key(keyspace: &mut Keyspace<'_>, _: &[Bytes]) -> Outcome {

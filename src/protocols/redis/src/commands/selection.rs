@@ -43,7 +43,7 @@ fn numbered(index: &[u8]) -> Result<Text, Reply> {
     }
 }
 
-fn named(name: &[u8]) -> Result<Text, Reply> {
+pub(crate) fn named(name: &[u8]) -> Result<Text, Reply> {
     let is_allowed = |byte: &u8| byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'-');
     if !(1..=BUCKET_BYTES_MAX).contains(&name.len()) || !name.iter().all(is_allowed) {
         return Err(Reply::Limit(format!(

@@ -3,10 +3,10 @@
 use bytes::Bytes;
 
 use super::arguments::{integer, syntax_error, value_of, word_of};
-use super::combination::{Operation, replace};
+use super::combination::{Operand, Operation, read_count_max, replace};
 use super::sorted_sets::elements_reply;
 use super::{Command, Outcome};
-use crate::keyspace::{Keyspace, Kind, Members, Slot, by_score};
+use crate::keyspace::{Collection, Elements, Keyspace, Kind};
 use crate::numbers::parse_double;
 use crate::reply::Reply;
 
@@ -24,9 +24,10 @@ pub(super) const COMMANDS: &[Command] = &[
     Command::writing("zdiffstore", -4, |keyspace, arguments| {
         store(keyspace, arguments, Operation::Difference)
     }),
+    Command::reading("zintercard", -3, count_intersection).without_keys(),
 ];
 
-struct Operand<'a> {
+struct Input<'a> {
     key: &'a Bytes,
     size: usize,
     weight: f64,
@@ -34,7 +35,7 @@ struct Operand<'a> {
 
 struct Request<'a> {
     operation: Operation,
-    operands: Vec<Operand<'a>>,
+    inputs: Vec<Input<'a>>,
     aggregate: fn(f64, f64) -> f64,
     with_scores: bool,
 }
@@ -48,35 +49,94 @@ fn sum(left: f64, right: f64) -> f64 {
     zero_if_nan(left + right)
 }
 
-fn scores(slot: &Slot) -> Result<Members<f64>, Reply> {
-    if slot.entry_of(Kind::Set).is_ok() { Ok(slot.members::<()>()?.map(|()| 1.0)) } else { slot.members() }
+/// A set or a sorted set, whose scores are multiplied by a weight.
+struct Weighted {
+    source: Source,
+    weight: f64,
+    /// In an intersection, Redis leaves later products to the aggregate even if they are not numbers.
+    keeps_nan: bool,
+}
+
+enum Source {
+    Set(Collection<()>),
+    SortedSet(Collection<f64>),
+}
+
+impl Source {
+    fn open(keyspace: &mut Keyspace<'_>, key: &Bytes) -> Result<Self, Reply> {
+        let slot = keyspace.slot(key)?;
+        if slot.entry_of(Kind::Set).is_ok() {
+            Collection::of(slot).map(Self::Set)
+        } else {
+            Collection::of(slot).map(Self::SortedSet)
+        }
+    }
+
+    fn len(&self) -> usize {
+        match self {
+            Self::Set(set) => set.len(),
+            Self::SortedSet(set) => set.len(),
+        }
+    }
+}
+
+impl Weighted {
+    fn weigh(&self, score: f64) -> f64 {
+        if self.keeps_nan { score * self.weight } else { zero_if_nan(score * self.weight) }
+    }
+}
+
+impl Operand<f64> for Weighted {
+    fn all(&self, keyspace: &mut Keyspace<'_>) -> Result<Elements<f64>, Reply> {
+        let elements = match &self.source {
+            Source::Set(set) => set.all(keyspace)?.into_iter().map(|(member, ())| (member, 1.0)).collect(),
+            Source::SortedSet(set) => set.all(keyspace)?,
+        };
+        Ok(elements.into_iter().map(|(member, score)| (member, self.weigh(score))).collect())
+    }
+
+    fn get(&self, keyspace: &mut Keyspace<'_>, member: &[u8]) -> Result<Option<f64>, Reply> {
+        let score = match &self.source {
+            Source::Set(set) => set.get(keyspace, member)?.map(|()| 1.0),
+            Source::SortedSet(set) => set.get(keyspace, member)?,
+        };
+        Ok(score.map(|score| self.weigh(score)))
+    }
 }
 
 impl<'a> Request<'a> {
-    /// Reads the arguments from the number of keys, which is at the position `start`.
-    fn read(
+    /// Reads the keys from their number, which is at the position `start`. Also returns the options after them.
+    fn read_keys(
         keyspace: &mut Keyspace<'_>,
         arguments: &'a [Bytes],
         start: usize,
         operation: Operation,
-    ) -> Result<Self, Reply> {
+    ) -> Result<(Self, &'a [Bytes]), Reply> {
         let key_count @ 1.. = integer(&arguments[start])? else {
             let name = String::from_utf8_lossy(&arguments[0]).to_lowercase();
             return Err(Reply::error(format!("ERR at least 1 input key is needed for '{name}' command")));
         };
         let (keys, options) =
             arguments[start + 1..].split_at_checked(key_count as usize).ok_or_else(syntax_error)?;
-        let operand =
-            |key| Ok(Operand { key, size: scores(&keyspace.slot(key)?)?.elements().len(), weight: 1.0 });
-        let operands = keys.iter().map(operand).collect::<Result<_, Reply>>()?;
-        let mut request = Self { operation, operands, aggregate: sum, with_scores: false };
+        let input = |key| Ok(Input { key, size: Source::open(keyspace, key)?.len(), weight: 1.0 });
+        let inputs = keys.iter().map(input).collect::<Result<_, Reply>>()?;
+        Ok((Self { operation, inputs, aggregate: sum, with_scores: false }, options))
+    }
+
+    fn read(
+        keyspace: &mut Keyspace<'_>,
+        arguments: &'a [Bytes],
+        start: usize,
+        operation: Operation,
+    ) -> Result<Self, Reply> {
+        let (mut request, options) = Self::read_keys(keyspace, arguments, start, operation)?;
         let (merges, stores) = (operation != Operation::Difference, start > 1);
         let mut rest = options.iter();
         while let Some(option) = rest.next() {
             match word_of(option, &["weights", "aggregate", "withscores"]) {
-                Some("weights") if merges && rest.len() >= keys.len() => {
-                    for (operand, weight) in request.operands.iter_mut().zip(&mut rest) {
-                        operand.weight = parse_double(weight)
+                Some("weights") if merges && rest.len() >= request.inputs.len() => {
+                    for (input, weight) in request.inputs.iter_mut().zip(&mut rest) {
+                        input.weight = parse_double(weight)
                             .ok_or_else(|| Reply::error("ERR weight value is not a float"))?;
                     }
                 }
@@ -92,35 +152,35 @@ impl<'a> Request<'a> {
                 _ => return Err(syntax_error()),
             }
         }
-        if merges {
-            // Redis begins with the smallest, and the order of a sum decides how it is rounded.
-            request.operands.sort_by_key(|operand| operand.size);
-        }
         Ok(request)
     }
 
-    fn combine(&self, keyspace: &mut Keyspace<'_>) -> Result<Vec<(Bytes, f64)>, Reply> {
-        let weighted = |(at, operand): (usize, &Operand<'_>)| {
-            // In an intersection, Redis leaves later products to the aggregate even if they are not numbers.
+    fn combine(&mut self, keyspace: &mut Keyspace<'_>) -> Result<Elements<f64>, Reply> {
+        if self.operation != Operation::Difference {
+            // Redis begins with the smallest, and the order of a sum decides how it is rounded.
+            self.inputs.sort_by_key(|input| input.size);
+        }
+        let open = |keyspace: &mut Keyspace<'_>, at: usize| {
+            let Input { key, weight, .. } = self.inputs[at];
             let keeps_nan = at > 0 && self.operation == Operation::Intersection;
-            let weigh = |score: f64| {
-                if keeps_nan { score * operand.weight } else { zero_if_nan(score * operand.weight) }
-            };
-            Ok(scores(&keyspace.slot(operand.key)?)?.map(weigh))
+            Ok(Weighted { source: Source::open(keyspace, key)?, weight, keeps_nan })
         };
-        let operands = self.operands.iter().enumerate().map(weighted);
-        let mut elements = self.operation.apply(operands, |left, right| (self.aggregate)(*left, *right))?;
-        elements.sort_by(by_score);
-        Ok(elements)
+        self.operation.apply(keyspace, self.inputs.len(), open, |left, right| (self.aggregate)(*left, *right))
     }
 }
 
 fn read(keyspace: &mut Keyspace<'_>, arguments: &[Bytes], operation: Operation) -> Outcome {
-    let request = Request::read(keyspace, arguments, 1, operation)?;
+    let mut request = Request::read(keyspace, arguments, 1, operation)?;
     Ok(elements_reply(request.combine(keyspace)?, request.with_scores))
 }
 
 fn store(keyspace: &mut Keyspace<'_>, arguments: &[Bytes], operation: Operation) -> Outcome {
     let elements = Request::read(keyspace, arguments, 2, operation)?.combine(keyspace)?;
-    replace(keyspace, &arguments[1], &elements)
+    replace(keyspace, &arguments[1], elements)
+}
+
+fn count_intersection(keyspace: &mut Keyspace<'_>, arguments: &[Bytes]) -> Outcome {
+    let (mut request, options) = Request::read_keys(keyspace, arguments, 1, Operation::Intersection)?;
+    let count_max = read_count_max(options)?;
+    Ok(Reply::count(request.combine(keyspace)?.len().min(count_max)))
 }

@@ -8,7 +8,7 @@ use super::arguments::{integer, positions, syntax_error, word_of};
 use super::combination::replace;
 use super::sorted_sets::elements_reply;
 use super::{Command, Outcome};
-use crate::keyspace::Keyspace;
+use crate::keyspace::{Collection, Keyspace};
 use crate::numbers::parse_double_bound;
 use crate::reply::Reply;
 
@@ -45,7 +45,7 @@ enum By {
 }
 
 /// A member as the bound of a range, or one of the bounds `-` and `+`.
-#[derive(Clone, Copy, PartialEq, PartialOrd)]
+#[derive(Clone, Copy)]
 enum MemberBound<'a> {
     Lowest,
     At(&'a [u8]),
@@ -81,28 +81,52 @@ impl<'a> Bounds<'a> {
         })
     }
 
-    /// The positions of the elements within the bounds.
-    fn find(&self, elements: &[(Bytes, f64)]) -> Range<usize> {
-        match *self {
-            Self::Rank(first, last) => positions(first, last, elements.len()),
-            Self::Score(bounds) => run_within(elements.iter().map(|(_, score)| *score), bounds),
-            Self::Member(bounds) => {
-                run_within(elements.iter().map(|(member, _)| MemberBound::At(member)), bounds)
+    /// The ranks of the elements within the bounds.
+    fn find(&self, keyspace: &mut Keyspace<'_>, set: &Collection<f64>) -> Result<Range<usize>, Reply> {
+        let ranks = match *self {
+            Self::Rank(first, last) => positions(first, last, set.len()),
+            Self::Score([(lower, has_lower), (upper, has_upper)]) => {
+                count_to_score(keyspace, set, lower, !has_lower)?
+                    ..count_to_score(keyspace, set, upper, has_upper)?
             }
-        }
+            Self::Member([(lower, has_lower), (upper, has_upper)]) => {
+                count_to_member(keyspace, set, lower, !has_lower)?
+                    ..count_to_member(keyspace, set, upper, has_upper)?
+            }
+        };
+        Ok(ranks.start..ranks.end.max(ranks.start))
     }
 }
 
-/// The first run of values within bounds. Members are only in order if their scores are equal, so this does not bisect.
-fn run_within<T: PartialOrd>(
-    values: impl Iterator<Item = T> + Clone,
-    bounds: [(T, bool); 2],
-) -> Range<usize> {
-    let [(lower, has_lower), (upper, has_upper)] = bounds;
-    let start = values.clone().take_while(|value| *value < lower || !has_lower && *value == lower).count();
-    start
-        ..start
-            + values.skip(start).take_while(|value| *value < upper || has_upper && *value == upper).count()
+/// The number of elements below a score, or up to it.
+fn count_to_score(
+    keyspace: &mut Keyspace<'_>,
+    set: &Collection<f64>,
+    score: f64,
+    is_included: bool,
+) -> Result<usize, Reply> {
+    match (score, is_included) {
+        (f64::NEG_INFINITY, false) => Ok(0),
+        (f64::INFINITY, true) => Ok(set.len()),
+        (_, false) => set.rank(keyspace, &Bytes::new(), score),
+        (_, true) => set.rank(keyspace, &Bytes::new(), score.next_up()),
+    }
+}
+
+fn count_to_member(
+    keyspace: &mut Keyspace<'_>,
+    set: &Collection<f64>,
+    bound: MemberBound<'_>,
+    is_included: bool,
+) -> Result<usize, Reply> {
+    match bound {
+        MemberBound::Lowest => Ok(0),
+        MemberBound::Highest => Ok(set.len()),
+        MemberBound::At(member) if is_included => {
+            set.rank_by_member(keyspace, &[member, &[0]].concat().into())
+        }
+        MemberBound::At(member) => set.rank_by_member(keyspace, &Bytes::copy_from_slice(member)),
+    }
 }
 
 /// The options of `ZRANGE`. The older commands fix the first two.
@@ -148,21 +172,23 @@ impl Options {
         let (by, is_reversed) = (self.by.unwrap_or(By::Rank), self.is_reversed == Some(true));
         let (lower, upper) = if is_reversed && by != By::Rank { (2, 1) } else { (1, 2) };
         let bounds = Bounds::read(by, &arguments[lower], &arguments[upper])?;
-        let mut elements = keyspace.slot(&arguments[0])?.sorted_set()?;
-        if by == By::Rank {
-            if is_reversed {
-                elements.reverse();
-            }
-            return Ok(elements.drain(bounds.find(&elements)).collect());
+        let set = keyspace.collection(&arguments[0])?;
+        let mirrored = |ranks: Range<usize>| {
+            if is_reversed { set.len() - ranks.end..set.len() - ranks.start } else { ranks }
+        };
+        let mut ranks = bounds.find(keyspace, &set)?;
+        if by != By::Rank {
+            // A negative offset skips everything, and a negative limit is none.
+            let all_if_negative = |count: i64| usize::try_from(count).unwrap_or(usize::MAX);
+            ranks = mirrored(ranks);
+            ranks.start += all_if_negative(self.offset).min(ranks.len());
+            ranks.end = ranks.start + self.limit.map_or(usize::MAX, all_if_negative).min(ranks.len());
         }
-        let found = bounds.find(&elements);
+        let mut elements = set.range(keyspace, mirrored(ranks))?;
         if is_reversed {
-            elements[found.clone()].reverse();
+            elements.reverse();
         }
-        // A negative offset skips everything, and a negative limit is none.
-        let all_if_negative = |count: i64| usize::try_from(count).unwrap_or(usize::MAX);
-        let limit = self.limit.map_or(usize::MAX, all_if_negative);
-        Ok(elements.drain(found).skip(all_if_negative(self.offset)).take(limit).collect())
+        Ok(elements)
     }
 }
 
@@ -179,25 +205,20 @@ fn range(
 
 fn store(keyspace: &mut Keyspace<'_>, arguments: &[Bytes]) -> Outcome {
     let options = Options::default().read(&arguments[5..], &["limit", "rev", "byscore", "bylex"])?;
-    let mut elements = options.select(keyspace, &arguments[2..])?;
-    if options.is_reversed == Some(true) {
-        elements.reverse();
-    }
-    replace(keyspace, &arguments[1], &elements)
+    let elements = options.select(keyspace, &arguments[2..])?;
+    replace(keyspace, &arguments[1], elements)
 }
 
 fn count(keyspace: &mut Keyspace<'_>, arguments: &[Bytes], by: By) -> Outcome {
     let bounds = Bounds::read(by, &arguments[2], &arguments[3])?;
-    Ok(Reply::count(bounds.find(&keyspace.slot(&arguments[1])?.sorted_set()?).len()))
+    let set = keyspace.collection(&arguments[1])?;
+    Ok(Reply::count(bounds.find(keyspace, &set)?.len()))
 }
 
 fn remove(keyspace: &mut Keyspace<'_>, arguments: &[Bytes], by: By) -> Outcome {
     let bounds = Bounds::read(by, &arguments[2], &arguments[3])?;
-    let slot = keyspace.slot(&arguments[1])?;
-    let mut elements = slot.sorted_set()?;
-    let removed = elements.drain(bounds.find(&elements)).len();
-    if removed > 0 {
-        keyspace.write(slot.with_members(&elements)?)?;
-    }
-    Ok(Reply::count(removed))
+    let set = keyspace.collection(&arguments[1])?;
+    let ranks = bounds.find(keyspace, &set)?;
+    set.remove_range(keyspace, ranks.clone())?;
+    Ok(Reply::count(ranks.len()))
 }

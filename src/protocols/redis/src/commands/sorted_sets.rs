@@ -6,7 +6,7 @@ use super::arguments::{double, is, pop_count, syntax_error, word_of};
 use super::scan::scan_members;
 use super::{Command, Outcome, members, wrong_arity};
 use crate::keyspace::limits::spend;
-use crate::keyspace::{Keyspace, Slot, by_score};
+use crate::keyspace::{Elements, End, Keyspace};
 use crate::numbers::write_double;
 use crate::reply::Reply;
 
@@ -21,18 +21,19 @@ pub(super) const COMMANDS: &[Command] = &[
     }),
     Command::reading("zrank", -3, |keyspace, arguments| rank(keyspace, arguments, false)),
     Command::reading("zrevrank", -3, |keyspace, arguments| rank(keyspace, arguments, true)),
-    Command::writing("zpopmin", -2, |keyspace, arguments| pop(keyspace, arguments, false)),
-    Command::writing("zpopmax", -2, |keyspace, arguments| pop(keyspace, arguments, true)),
+    Command::writing("zpopmin", -2, |keyspace, arguments| pop(keyspace, arguments, End::Left)),
+    Command::writing("zpopmax", -2, |keyspace, arguments| pop(keyspace, arguments, End::Right)),
     Command::reading("zrandmember", -2, |keyspace, arguments| {
         members::random(keyspace, arguments, Some(("withscores", Reply::Double)))
     }),
     Command::reading("zscan", -3, |keyspace, arguments| {
-        scan_members(keyspace, arguments, Slot::sorted_set, |score| {
+        scan_members(keyspace, arguments, |score| {
             let mut text = Vec::new();
             write_double(score, &mut text);
             Some(text.into())
         })
-    }),
+    })
+    .at_leader(),
 ];
 
 fn score_reply(score: Option<f64>) -> Reply {
@@ -106,22 +107,17 @@ fn add(keyspace: &mut Keyspace<'_>, arguments: &[Bytes], increments: bool) -> Ou
     spend(4 * arguments.len())?;
     let (options, pairs) = Options::read(&arguments[2..], increments)?;
     let scores = pairs.iter().map(|[score, _]| double(score)).collect::<Result<Vec<_>, _>>()?;
-    let slot = keyspace.slot(&arguments[1])?;
-    let mut set = slot.members::<f64>()?;
+    let mut set = keyspace.collection::<f64>(&arguments[1])?;
     let (mut added, mut updated, mut last_score) = (0, 0, None);
     for ([_, member], given) in pairs.iter().zip(scores) {
-        last_score = options.new_score(set.get(member).copied(), given)?;
-        let Some(score) = last_score else { continue };
-        match set.add(member.clone(), score) {
-            Some(old) => updated += usize::from(std::mem::replace(old, score) != score),
-            None => added += 1,
-        }
+        let old = set.get(keyspace, member)?;
+        last_score = options.new_score(old, given)?;
+        let Some(score) = last_score.filter(|score| old != Some(*score)) else { continue };
+        set.put(keyspace, member, old, score)?;
+        added += usize::from(old.is_none());
+        updated += usize::from(old.is_some());
     }
-    if added + updated > 0 {
-        let mut elements = set.into_elements();
-        elements.sort_by(by_score);
-        keyspace.write(slot.with_members(&elements)?)?;
-    }
+    set.save(keyspace)?;
     let count = if options.counts_updates { added + updated } else { added };
     Ok(if options.increments { score_reply(last_score) } else { Reply::count(count) })
 }
@@ -133,27 +129,36 @@ fn rank(keyspace: &mut Keyspace<'_>, arguments: &[Bytes], is_reversed: bool) -> 
         [_] => return Err(syntax_error()),
         _ => return Err(wrong_arity(if is_reversed { "zrevrank" } else { "zrank" })),
     };
-    let elements = keyspace.slot(&arguments[1])?.sorted_set()?;
-    let Some(at) = elements.iter().position(|(member, _)| *member == arguments[2]) else {
+    let set = keyspace.collection::<f64>(&arguments[1])?;
+    let Some(score) = set.get(keyspace, &arguments[2])? else {
         return Ok(if with_score { Reply::NullArray } else { Reply::Null });
     };
-    let rank = Reply::count(if is_reversed { elements.len() - 1 - at } else { at });
-    Ok(if with_score { Reply::Array(vec![rank, Reply::Double(elements[at].1)]) } else { rank })
+    let at = set.rank(keyspace, &arguments[2], score)?;
+    let rank = Reply::count(if is_reversed { set.len().saturating_sub(at + 1) } else { at });
+    Ok(if with_score { Reply::Array(vec![rank, Reply::Double(score)]) } else { rank })
 }
 
-fn pop(keyspace: &mut Keyspace<'_>, arguments: &[Bytes], takes_highest: bool) -> Outcome {
-    let count = pop_count(arguments)?;
-    let slot = keyspace.slot(&arguments[1])?;
-    let mut kept = slot.sorted_set()?;
-    let taken = count.unwrap_or(1).min(kept.len());
-    let removed: Vec<_> = if takes_highest {
-        kept.drain(kept.len() - taken..).rev().collect()
-    } else {
-        kept.drain(..taken).collect()
-    };
-    if taken > 0 {
-        keyspace.write(slot.with_members(&kept)?)?;
+/// Removes up to `count` elements one after the other. The lowest score is at the left.
+pub(super) fn take(
+    keyspace: &mut Keyspace<'_>,
+    key: &Bytes,
+    end: End,
+    count: usize,
+) -> Result<Elements<f64>, Reply> {
+    let set = keyspace.collection(key)?;
+    let count = count.min(set.len());
+    let ranks = if end == End::Left { 0..count } else { set.len() - count..set.len() };
+    let mut removed = set.range(keyspace, ranks.clone())?;
+    set.remove_range(keyspace, ranks)?;
+    if end == End::Right {
+        removed.reverse();
     }
+    Ok(removed)
+}
+
+fn pop(keyspace: &mut Keyspace<'_>, arguments: &[Bytes], end: End) -> Outcome {
+    let count = pop_count(arguments)?;
+    let removed = take(keyspace, &arguments[1], end, count.unwrap_or(1))?;
     if count.is_some() {
         return Ok(elements_reply(removed, true));
     }

@@ -7,13 +7,14 @@ use bytes::Bytes;
 use photondb_datum::Text;
 use photondb_server::metrics::QueryKind;
 use photondb_server::procedures::Call;
+use photondb_server::protocol::ClientSession;
 
 use super::{Connection, End};
 use crate::RESP;
 use crate::commands::{Access, Command};
 use crate::numbers::parse_integer;
 use crate::procedure::format::{Operation, Reader, command_bytes, write_command};
-use crate::pubsub::Hub;
+use crate::pubsub::{Hub, Topic};
 use crate::reply::{Reply, Version};
 
 /// Maximum number of commands in a batch.
@@ -33,6 +34,7 @@ struct Entry {
     /// Its share of [`Batch::encoded`].
     bytes: usize,
     access: Access,
+    is_script: bool,
     /// For `PUBLISH`, its receivers at this server. A new leader may not know them yet.
     receivers: Option<usize>,
 }
@@ -46,6 +48,10 @@ impl Batch {
         self.entries.len()
     }
 
+    pub(super) fn has_scripts(&self) -> bool {
+        self.entries.iter().any(|entry| entry.is_script)
+    }
+
     /// Whether a command may join the others.
     pub(super) fn has_room(&self, arguments: &[Bytes], commands_max: usize) -> bool {
         self.is_empty()
@@ -56,10 +62,11 @@ impl Batch {
     pub(super) fn push(&mut self, command: &Command, arguments: &[Bytes], version: Version, hub: &Hub) {
         let start = self.encoded.len();
         write_command(version, arguments, &mut self.encoded);
-        let receivers = (command.name == "publish").then(|| hub.receivers(&arguments[1]));
+        let receivers = Topic::published_by(command.name).map(|topic| hub.receivers(topic, &arguments[1]));
         self.entries.push_back(Entry {
             bytes: self.encoded.len() - start,
             access: command.access,
+            is_script: command.name.starts_with("eval") || command.name == "script",
             receivers,
         });
     }
@@ -101,7 +108,9 @@ impl Connection {
             self.make_room().await?;
             let began = Instant::now();
             let request = Operation::Pipeline.begin(&self.bucket, self.batch.encoded.len());
-            let replies = self.call(self.batch.call(request, &self.bucket, false)).await;
+            let batch = std::mem::take(&mut self.batch);
+            let replies = self.call_batch(&batch, request, false).await;
+            self.batch = batch;
             let elapsed = began.elapsed();
             if let Err(error) = replies.and_then(|replies| self.answer_batch(Reader(replies), elapsed)) {
                 for _ in std::mem::take(&mut self.batch).entries {
@@ -133,11 +142,15 @@ impl Connection {
 
     /// Calls the procedure with the permissions of the login.
     pub(super) async fn call(&mut self, call: Call) -> Result<Bytes, Reply> {
+        Ok(self.session_for(&call)?.call(call).await?)
+    }
+
+    /// The session of the login, for a call that is about to be made.
+    pub(super) fn session_for(&mut self, call: &Call) -> Result<&ClientSession, Reply> {
         if call.writes() && self.written_bucket.as_ref() != Some(&self.bucket) {
             self.written_bucket = Some(self.bucket.clone());
         }
-        let session = self.login.session()?;
-        Ok(session.call(call).await?)
+        self.login.session()
     }
 
     /// Runs an operation that takes nothing and only reads.

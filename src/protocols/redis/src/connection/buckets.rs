@@ -3,17 +3,15 @@
 use std::time::Instant;
 
 use bytes::Bytes;
-use photondb_datum::{Datum, Text, json};
-use photondb_reql::{ReqlError, TermType};
+use photondb_datum::Text;
 use photondb_server::procedures::Call;
-use photondb_server::protocol::ClientQuery;
 
 use super::Connection;
-use crate::RESP;
 use crate::commands::selection;
-use crate::keyspace::{DATABASE, DEFAULT_BUCKET};
+use crate::keyspace::DEFAULT_BUCKET;
 use crate::procedure::format::{Operation, Reader, write_command, write_string};
 use crate::reply::Reply;
+use crate::{RESP, queries};
 
 impl Connection {
     pub(super) fn select(&mut self, arguments: &[Bytes]) -> Result<Reply, Reply> {
@@ -59,23 +57,11 @@ impl Connection {
     pub(super) async fn sync(&mut self) -> Result<Reply, Reply> {
         let names = self.ask(Operation::Buckets).await?;
         let exists = |bucket: &&Text| names.split(|byte| *byte == b' ').any(|name| name == bucket.as_bytes());
-        let query = self.written_bucket.iter().chain([&self.bucket]).find(exists).map(sync_query);
+        let query = self.written_bucket.iter().chain([&self.bucket]).find(exists).map(queries::sync);
         if let Some(query) = query {
             let session = self.login.session()?;
             session.run(query?).await?;
         }
         Ok(Reply::ok())
     }
-}
-
-/// `r.db('keys').table(bucket).sync()`
-fn sync_query(bucket: &Text) -> Result<ClientQuery, ReqlError> {
-    let term = |term: TermType, arguments: Vec<Datum>| {
-        Datum::array([Datum::Number(term.id() as f64), Datum::array(arguments)])
-    };
-    let table =
-        term(TermType::Table, vec![term(TermType::Db, vec![DATABASE.into()]), Datum::String(bucket.clone())]);
-    let mut wire = Vec::new();
-    json::write(&Datum::array([Datum::from(1), term(TermType::Sync, vec![table])]), &mut wire)?;
-    ClientQuery::decode(wire.into())
 }

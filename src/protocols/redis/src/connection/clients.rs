@@ -11,10 +11,10 @@ use photondb_datum::Text;
 use photondb_server::connections::NAME_BYTES_MAX;
 
 use super::Connection;
-use super::table::{error_about, is_word, syntax_error};
+use super::table::{is_word, syntax_error};
 use crate::numbers::parse_integer;
 use crate::pubsub::Topic;
-use crate::reply::{Reply, Version};
+use crate::reply::{Reply, Version, error_about};
 
 /// The connections of a port, by their ids.
 #[derive(Default)]
@@ -40,6 +40,7 @@ struct Facts {
     version: Version,
     channels: usize,
     patterns: usize,
+    shard_channels: usize,
     is_in_transaction: bool,
 }
 
@@ -57,6 +58,7 @@ impl Clients {
             version: Version::Resp2,
             channels: 0,
             patterns: 0,
+            shard_channels: 0,
             is_in_transaction: false,
         }));
         self.0.lock().insert(id, Arc::clone(&facts));
@@ -72,11 +74,22 @@ impl Drop for Listing {
 
 impl Facts {
     fn subscribes(&self) -> bool {
-        self.channels + self.patterns > 0
+        self.channels + self.patterns + self.shard_channels > 0
     }
 
     fn line(&self) -> String {
-        let Self { id, client, name, library, library_version, bucket, channels, patterns, .. } = self;
+        let Self {
+            id,
+            client,
+            name,
+            library,
+            library_version,
+            bucket,
+            channels,
+            patterns,
+            shard_channels,
+            ..
+        } = self;
         let flags = match (self.subscribes(), self.is_in_transaction) {
             (false, false) => "N",
             (false, true) => "x",
@@ -89,7 +102,7 @@ impl Facts {
         let user = self.user.replace(|letter: char| letter.is_whitespace(), "_");
         format!(
             "id={id} addr={client} name={name} age={age} flags={flags} db={index} bucket={bucket} sub={channels} \
-             psub={patterns} ssub=0 user={user} resp={resp} lib-name={library} lib-ver={library_version}\n"
+             psub={patterns} ssub={shard_channels} user={user} resp={resp} lib-name={library} lib-ver={library_version}\n"
         )
     }
 }
@@ -103,6 +116,7 @@ impl Connection {
             self.login.session().map(|session| session.identity().user().clone()).unwrap_or_default();
         (facts.bucket, facts.version) = (self.bucket.clone(), self.version);
         (facts.channels, facts.patterns) = (count(Topic::Channel), count(Topic::Pattern));
+        facts.shard_channels = count(Topic::Shard);
         facts.is_in_transaction = self.queue.is_some();
     }
 

@@ -8,7 +8,7 @@ use photondb_datum::Text;
 use super::table::{Action, Local, Target, is_word};
 use super::transaction::Watches;
 use super::{Connection, End, info, introspection};
-use crate::commands::wrong_arity;
+use crate::commands::{Wait, wrong_arity};
 use crate::keyspace::DEFAULT_BUCKET;
 use crate::reply::{Reply, Version};
 
@@ -24,9 +24,17 @@ impl Connection {
             }
             Err(error) => Err(error),
         };
+        if let Ok(Target::Procedure(command)) = &admitted {
+            self.scripts.note(command, &arguments);
+        }
         if let (Ok(Target::Procedure(command)), None) = (&admitted, &self.queue)
             && !matches!(command.name, "flushdb" | "flushall")
         {
+            if let Some(wait) = Wait::of(command, &arguments) {
+                self.run_batch().await?;
+                self.make_room().await?;
+                return Box::pin(self.run_blocking(command, &arguments, wait)).await;
+            }
             if !self.batch.has_room(&arguments, self.port.batch_commands_max) {
                 self.run_batch().await?;
             }
@@ -73,7 +81,7 @@ impl Connection {
         checked.map_err(|error| if action == Some(Action::Exec) { self.refuse_exec(error) } else { error })
     }
 
-    fn refuse(&mut self, error: &Reply) {
+    pub(super) fn refuse(&mut self, error: &Reply) {
         if let Some(queue) = &mut self.queue {
             queue.abort();
         }
@@ -120,11 +128,11 @@ impl Connection {
             Action::Discard => self.discard(),
             Action::Hello => Box::pin(self.hello(rest)).await,
             Action::Help => Ok(introspection::help(command.name)),
-            Action::Info => Ok(info::sections(&self.port, rest)),
+            Action::Info => Box::pin(self.info(rest)).await,
             Action::ListBuckets => Box::pin(self.list_buckets()).await,
             Action::Multi => self.multi(),
             Action::Ping => self.ping(rest),
-            Action::PubsubChannels | Action::PubsubNumPat | Action::PubsubNumSub => {
+            Action::PubsubChannels(_) | Action::PubsubNumPat | Action::PubsubNumSub(_) => {
                 Box::pin(self.pubsub(command.action, arguments)).await
             }
             Action::Reset => Ok(self.reset()),

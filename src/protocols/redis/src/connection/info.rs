@@ -1,11 +1,15 @@
 //! `INFO` and `CONFIG GET`. Every server of a cluster describes itself as a single Redis, since it serves all keys.
 
+use std::time::Duration;
+
 use bytes::Bytes;
 use photondb_server::metrics::QueryKind;
+use tokio::time::timeout;
 
-use super::Port;
 use super::table::is_word;
+use super::{Connection, Port};
 use crate::glob;
+use crate::procedure::format::Operation;
 use crate::reply::Reply;
 use crate::request::REQUEST_BYTES_MAX;
 
@@ -13,18 +17,36 @@ use crate::request::REQUEST_BYTES_MAX;
 pub(super) const REDIS_VERSION: &str = "7.2.0";
 /// Maximum length of a pattern for settings, in bytes. Longer ones match nothing.
 const PATTERN_BYTES_MAX: usize = 256;
+/// Time after which `INFO` goes without the counts of keys.
+const KEYSPACE_TIMEOUT: Duration = Duration::from_secs(2);
 const SECONDS_PER_DAY: u64 = 24 * 60 * 60;
 
-/// The text of the named sections, or of all.
-pub(super) fn sections(port: &Port, names: &[Bytes]) -> Reply {
-    let is_named = |word| names.iter().any(|name| is_word(name, word));
-    let wants_all = names.is_empty() || ["default", "all", "everything"].into_iter().any(is_named);
-    let wanted = all_sections(port).into_iter().filter(|(title, _)| wants_all || is_named(title));
+impl Connection {
+    /// The text of the named sections, or of all.
+    pub(super) async fn info(&mut self, names: &[Bytes]) -> Result<Reply, Reply> {
+        let is_named = |word: &str| names.iter().any(|name| is_word(name, word));
+        let wants_all = names.is_empty() || ["default", "all", "everything"].into_iter().any(is_named);
+        let mut texts = sections(&self.port, |title| wants_all || is_named(title));
+        let keyspace = if is_named("keyspace") {
+            Some(self.ask(Operation::KeyCounts).await?)
+        } else if wants_all {
+            // Clients ask for all sections when they connect, which must also work without a leader.
+            timeout(KEYSPACE_TIMEOUT, self.ask(Operation::KeyCounts)).await.ok().and_then(Result::ok)
+        } else {
+            None
+        };
+        texts.extend(keyspace.map(|lines| format!("# Keyspace\r\n{}", String::from_utf8_lossy(&lines))));
+        Ok(Reply::Verbatim(texts.join("\r\n").into()))
+    }
+}
+
+fn sections(port: &Port, is_wanted: impl Fn(&str) -> bool) -> Vec<String> {
+    let wanted = all_sections(port).into_iter().filter(|(title, _)| is_wanted(title));
     let text = |(title, fields): (&str, Vec<(&str, String)>)| {
         let lines = fields.iter().map(|(name, value)| format!("{name}:{value}\r\n"));
         std::iter::once(format!("# {title}\r\n")).chain(lines).collect::<String>()
     };
-    Reply::Verbatim(wanted.map(text).collect::<Vec<_>>().join("\r\n").into())
+    wanted.map(text).collect()
 }
 
 fn all_sections(port: &Port) -> [(&'static str, Vec<(&'static str, String)>); 7] {
@@ -45,7 +67,7 @@ fn all_sections(port: &Port) -> [(&'static str, Vec<(&'static str, String)>); 7]
     let clients = vec![
         ("connected_clients", metrics.connections.now().to_string()),
         ("maxclients", process.capacity.read().connections_max.to_string()),
-        ("blocked_clients", "0".into()),
+        ("blocked_clients", port.waiters.count().to_string()),
     ];
     let statistics = vec![
         ("total_connections_received", metrics.connections.total().to_string()),

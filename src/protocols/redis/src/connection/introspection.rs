@@ -20,9 +20,13 @@ fn key_positions(target: Target) -> [i64; 3] {
     }
 }
 
-/// Whether its second argument is the number of the keys that follow.
-fn counts_its_keys(target: Target) -> bool {
-    target.name().starts_with("eval")
+/// The position of the argument with the number of the keys that follow.
+fn key_count_position(target: Target) -> Option<usize> {
+    match target.name() {
+        "lmpop" | "zmpop" | "sintercard" | "zintercard" | "zunion" | "zinter" | "zdiff" => Some(1),
+        "blmpop" | "bzmpop" => Some(2),
+        name => name.starts_with("eval").then_some(2),
+    }
 }
 
 fn with_subcommands(target: Target) -> impl Iterator<Item = Target> {
@@ -49,8 +53,8 @@ fn description(target: Target) -> Reply {
         Target::Connection(command) => (command.arity, Some("noscript")),
         Target::Procedure(command) => {
             let flag = match command.access {
-                _ if counts_its_keys(target) => Some("movablekeys"),
-                _ if command.name == "publish" => Some("pubsub"),
+                _ if key_count_position(target).is_some() => Some("movablekeys"),
+                _ if command.name.ends_with("publish") => Some("pubsub"),
                 Access::Write if command.name != "script" => Some("write"),
                 _ => (first > 0).then_some("readonly"),
             };
@@ -94,15 +98,15 @@ pub(super) fn names(arguments: &[Bytes]) -> Result<Reply, Reply> {
 pub(super) fn keys(arguments: &[Bytes]) -> Result<Reply, Reply> {
     let target = Target::of(arguments).map_err(|_| Reply::error("ERR Invalid command specified"))?;
     let [first, last, step] = key_positions(target);
-    if first == 0 && !counts_its_keys(target) {
+    if first == 0 && key_count_position(target).is_none() {
         return Err(Reply::error("ERR The command has no key arguments"));
     }
     let wrong_arity = |_| Reply::error("ERR Invalid number of arguments specified for command");
     target.check_arity(arguments.len()).map_err(wrong_arity)?;
-    if counts_its_keys(target) {
-        let count = parse_integer(&arguments[2]).and_then(|count| usize::try_from(count).ok());
+    if let Some(at) = key_count_position(target) {
+        let count = parse_integer(&arguments[at]).and_then(|count| usize::try_from(count).ok());
         return Ok(Reply::bulks(
-            count.and_then(|count| arguments[3..].get(..count)).unwrap_or_default().to_vec(),
+            count.and_then(|count| arguments[at + 1..].get(..count)).unwrap_or_default().to_vec(),
         ));
     }
     let last = if last < 0 { arguments.len() as i64 + last } else { last };
@@ -113,7 +117,5 @@ pub(super) fn keys(arguments: &[Bytes]) -> Result<Reply, Reply> {
 /// The subcommands of the command to which `command|help` belongs.
 pub(super) fn help(name: &'static str) -> Reply {
     let command = name.split_once('|').map_or(name, |(command, _)| command);
-    let title = format!("{} <subcommand> [<argument> ...]. The subcommands are:", command.to_uppercase());
-    let lines = std::iter::once(title).chain(subcommands(command).map(|(name, _)| name.to_uppercase()));
-    Reply::Array(lines.map(|line| Reply::Status(line.into())).collect())
+    Reply::help(command, subcommands(command).map(|(name, _)| name))
 }

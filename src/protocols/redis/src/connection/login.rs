@@ -18,11 +18,11 @@ use super::Connection;
 use super::clients::check_client_name;
 use super::failure::WRONG_PASSWORD;
 use super::info::REDIS_VERSION;
-use super::table::{error_about, is_word, syntax_error};
+use super::table::{is_word, syntax_error};
 use crate::RESP;
 use crate::numbers::parse_integer;
 use crate::procedure::format::Operation;
-use crate::reply::{Reply, Version};
+use crate::reply::{Reply, Version, error_about};
 
 /// The user that clients name when they only have a password.
 const DEFAULT_USER: &[u8] = b"default";

@@ -1,6 +1,7 @@
 //! A connection: reading its requests, and sending replies and messages.
 
 mod batch;
+mod blocking;
 mod buckets;
 mod clients;
 mod dispatch;
@@ -8,6 +9,7 @@ mod failure;
 mod info;
 mod introspection;
 mod login;
+mod sent_scripts;
 mod subscriptions;
 mod table;
 mod transaction;
@@ -29,12 +31,14 @@ use tokio::time::timeout;
 use self::batch::{BATCH_COMMANDS_MAX, Batch};
 use self::clients::{Clients, Listing};
 use self::login::Login;
+use self::sent_scripts::SentScripts;
 use self::transaction::{Queue, Watches};
 use self::transport::Transport;
 use crate::keyspace::DEFAULT_BUCKET;
 use crate::pubsub::{Announcer, Hub, Subscriber};
 use crate::reply::{Reply, Version};
 use crate::request::{ANONYMOUS_REQUEST_BYTES_MAX, REQUEST_BYTES_MAX, RequestParser};
+use crate::waiters::Waiters;
 
 /// Size of the unsent replies from which messages stay in their inbox, where subscribers share them, in bytes.
 const MESSAGES_OUTPUT_BYTES_MAX: usize = 64 << 10;
@@ -46,6 +50,7 @@ pub(crate) struct Port {
     pub(crate) state: ProtocolState,
     hub: Arc<Hub>,
     pub(crate) announcer: Announcer,
+    pub(crate) waiters: Arc<Waiters>,
     clients: Arc<Clients>,
     /// Maximum number of pipelined commands in a call.
     batch_commands_max: usize,
@@ -64,7 +69,10 @@ pub(crate) struct Connection {
     bucket: Text,
     /// The bucket of the last call that may have written.
     written_bucket: Option<Text>,
+    /// The bucket of the last command that has waited.
+    awaited_bucket: Option<Text>,
     batch: Batch,
+    scripts: SentScripts,
     /// Present between `MULTI` and the end of `EXEC`.
     queue: Option<Queue>,
     watches: Watches,
@@ -85,6 +93,8 @@ enum End {
 enum Goal {
     /// More bytes of the client, or their end.
     Input,
+    /// That end. The bytes before it are read ahead.
+    EndOfInput,
     /// Fewer unsent bytes than these.
     UnsentBelow(usize),
     /// No unsent bytes at all.
@@ -109,7 +119,8 @@ impl Port {
         let batch_commands_max = if limits_queries { 1 } else { BATCH_COMMANDS_MAX };
         let hub = Hub::of(process);
         let announcer = Announcer::new(Arc::clone(&state.context), Arc::clone(&hub));
-        Self { hub, announcer, clients, batch_commands_max, state }
+        let waiters = Arc::new(Waiters::new(Arc::clone(&state.context)));
+        Self { hub, announcer, waiters, clients, batch_commands_max, state }
     }
 }
 
@@ -127,7 +138,9 @@ impl Connection {
             version: Version::Resp2,
             bucket: Text::from_static(DEFAULT_BUCKET),
             written_bucket: None,
+            awaited_bucket: None,
             batch: Batch::default(),
+            scripts: SentScripts::default(),
             queue: None,
             watches: Watches::default(),
             subscriber: None,
@@ -248,9 +261,13 @@ impl Connection {
             Goal::Input => self.transport.poll_receive(context).map_err(End::from),
             Goal::UnsentBelow(bytes) if self.transport.unsent() < bytes => Poll::Ready(Ok(())),
             Goal::Sent if is_sent => Poll::Ready(Ok(())),
-            Goal::UnsentBelow(_) | Goal::Sent => {
+            Goal::UnsentBelow(_) | Goal::Sent | Goal::EndOfInput => {
                 while self.may_read_ahead() && self.transport.poll_receive(context)?.is_ready() {}
-                Poll::Pending
+                if matches!(goal, Goal::EndOfInput) && self.transport.has_input_ended {
+                    Poll::Ready(Ok(()))
+                } else {
+                    Poll::Pending
+                }
             }
         }
     }

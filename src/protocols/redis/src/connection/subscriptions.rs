@@ -1,4 +1,4 @@
-//! `SUBSCRIBE`, `UNSUBSCRIBE`, their forms for patterns, and `PUBSUB`.
+//! `SUBSCRIBE`, `UNSUBSCRIBE`, their forms for patterns and shard channels, and `PUBSUB`.
 //!
 //! `PUBLISH` is answered before its message has passed the feed. So a change of subscriptions first waits for the messages
 //! that were published before it: a new subscription gets none of them, and an ending one gets all.
@@ -8,12 +8,12 @@ use photondb_datum::Text;
 use photondb_server::procedures::Call;
 
 use super::Connection;
-use super::table::{Action, error_about};
+use super::table::Action;
 use crate::RESP;
 use crate::keyspace::MESSAGES_TABLE;
 use crate::procedure::format::Operation;
 use crate::pubsub::{Question, Subscriber, Topic, check_name};
-use crate::reply::Reply;
+use crate::reply::{Reply, error_about};
 
 impl Connection {
     /// Appends a confirmation for each name, unless it fails.
@@ -37,10 +37,10 @@ impl Connection {
         subscriber.catch_up(sequence).await;
         let checked = subscriber.check_room(topic, names);
         if checked.is_ok() {
-            let kind = if topic == Topic::Channel { "subscribe" } else { "psubscribe" };
+            let kind = ["subscribe", "psubscribe", "ssubscribe"][topic as usize];
             for name in names {
                 subscriber.add(topic, name);
-                self.confirm(kind, Some(name.clone()), subscriber.count());
+                self.confirm(kind, Some(name.clone()), subscriber.confirmed_count(topic));
             }
         }
         self.subscriber = Some(subscriber).filter(|subscriber| subscriber.count() > 0);
@@ -69,14 +69,14 @@ impl Connection {
         if let Some(subscriber) = &mut subscriber {
             for (name, count) in &mut ended {
                 name.iter().for_each(|name| subscriber.remove(topic, name));
-                *count = subscriber.count();
+                *count = subscriber.confirmed_count(topic);
             }
             // No message may follow its confirmation, except that none fits into the array of `EXEC`.
             let bytes_max = if self.queue.is_some() { 0 } else { usize::MAX };
             has_lost_messages =
                 subscriber.take(self.version, bytes_max, &mut self.transport.output).is_none();
         }
-        let kind = if topic == Topic::Channel { "unsubscribe" } else { "punsubscribe" };
+        let kind = ["unsubscribe", "punsubscribe", "sunsubscribe"][topic as usize];
         if !has_lost_messages {
             ended.into_iter().for_each(|(name, count)| self.confirm(kind, name, count));
         }
@@ -89,13 +89,13 @@ impl Connection {
 
     pub(super) async fn pubsub(&mut self, action: Action, arguments: &[Bytes]) -> Result<Reply, Reply> {
         let question = match (action, &arguments[2..]) {
-            (Action::PubsubNumPat, _) => Question::Patterns,
-            (Action::PubsubNumSub, channels) => Question::Subscribers(channels),
+            (Action::PubsubNumSub(topic), channels) => Question::Subscribers(topic, channels),
             (_, [_, _, ..]) => {
                 let before = "ERR unknown subcommand or wrong number of arguments for '";
                 return Err(error_about(before, &arguments[1], "'. Try PUBSUB HELP."));
             }
-            (_, pattern) => Question::Channels(pattern.first()),
+            (Action::PubsubChannels(topic), pattern) => Question::Channels(topic, pattern.first()),
+            _ => Question::Patterns,
         };
         arguments[2..].iter().try_for_each(|name| check_name(name))?;
         // The names of channels are only for those who may subscribe.

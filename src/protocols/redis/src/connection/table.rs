@@ -2,13 +2,25 @@
 
 use bytes::Bytes;
 
-use crate::commands::{Command, wrong_arity};
+use crate::commands::{Command, subcommand, wrong_arity};
 use crate::procedure;
 use crate::pubsub::Topic;
-use crate::reply::Reply;
+use crate::reply::{QUOTED_BYTES_MAX, Reply, error_about, quotable};
 
-/// Number of bytes of a name, and of its arguments, that Redis repeats in an error.
-const QUOTED_BYTES_MAX: usize = 128;
+/// Commands that are left out, with what to use instead.
+const LEFT_OUT: [(&str, &str); 5] = [
+    ("pfadd pfcount pfmerge", "PhotonDB has no HyperLogLog; use a set"),
+    (
+        "geoadd geodist geohash geopos georadius georadius_ro georadiusbymember georadiusbymember_ro geosearch geosearchstore",
+        "PhotonDB has no geo commands; use the geometry of ReQL",
+    ),
+    ("function fcall fcall_ro", "PhotonDB has no functions; use EVAL"),
+    ("sort sort_ro", "PhotonDB has no SORT; use a sorted set or a script"),
+    (
+        "sync psync replconf replicaof slaveof failover migrate dump restore",
+        "PhotonDB has its own clusters and backups; `photondb import --redis` copies a Redis",
+    ),
+];
 
 /// What a command of the connection does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,9 +47,9 @@ pub(super) enum Action {
     ListBuckets,
     Multi,
     Ping,
-    PubsubChannels,
+    PubsubChannels(Topic),
     PubsubNumPat,
-    PubsubNumSub,
+    PubsubNumSub(Topic),
     Quit,
     Reset,
     Select,
@@ -84,6 +96,8 @@ pub(super) const COMMANDS: &[Local] = &[
     local("psubscribe", -2, Action::Subscribe(Topic::Pattern)),
     local("unsubscribe", -1, Action::Unsubscribe(Topic::Channel)),
     local("punsubscribe", -1, Action::Unsubscribe(Topic::Pattern)),
+    local("ssubscribe", -2, Action::Subscribe(Topic::Shard)),
+    local("sunsubscribe", -1, Action::Unsubscribe(Topic::Shard)),
     local("client", -2, Action::Help),
     local("command", -1, Action::CommandInfo),
     local("config", -2, Action::Help),
@@ -109,10 +123,12 @@ const SUBCOMMANDS: &[Local] = &[
     local("config|help", 2, Action::Help),
     local("list|buckets", 2, Action::ListBuckets),
     local("list|help", 2, Action::Help),
-    local("pubsub|channels", -2, Action::PubsubChannels),
+    local("pubsub|channels", -2, Action::PubsubChannels(Topic::Channel)),
     local("pubsub|help", 2, Action::Help),
     local("pubsub|numpat", 2, Action::PubsubNumPat),
-    local("pubsub|numsub", -2, Action::PubsubNumSub),
+    local("pubsub|numsub", -2, Action::PubsubNumSub(Topic::Channel)),
+    local("pubsub|shardchannels", -2, Action::PubsubChannels(Topic::Shard)),
+    local("pubsub|shardnumsub", -2, Action::PubsubNumSub(Topic::Shard)),
 ];
 
 /// A command, by where it runs.
@@ -130,6 +146,9 @@ impl Target {
             return Ok(Self::Connection(&PING));
         }
         if let Some(command) = procedure::find(name) {
+            if matches!(command.name, "xgroup" | "xinfo") {
+                subcommand(arguments)?;
+            }
             return Ok(Self::Procedure(command));
         }
         let command = COMMANDS.iter().find(|command| is_word(name, command.name));
@@ -192,12 +211,12 @@ pub(super) fn syntax_error() -> Reply {
     Reply::error("ERR syntax error")
 }
 
-/// An error that repeats an argument between two texts.
-pub(super) fn error_about(before: &str, argument: &[u8], after: &str) -> Reply {
-    Reply::error([before.as_bytes(), quotable(argument, QUOTED_BYTES_MAX), after.as_bytes()].concat())
-}
-
 fn unknown_command(arguments: &[Bytes]) -> Reply {
+    if let Some((_, hint)) =
+        LEFT_OUT.iter().find(|(names, _)| names.split(' ').any(|name| is_word(&arguments[0], name)))
+    {
+        return error_about("ERR unknown command '", &arguments[0], &format!("': {hint}"));
+    }
     let mut quoted = Vec::new();
     for argument in &arguments[1..] {
         let Some(room @ 1..) = QUOTED_BYTES_MAX.checked_sub(quoted.len()) else { break };
@@ -205,9 +224,4 @@ fn unknown_command(arguments: &[Bytes]) -> Reply {
     }
     let name = quotable(&arguments[0], QUOTED_BYTES_MAX);
     Reply::error([b"ERR unknown command '", name, b"', with args beginning with: ", &quoted].concat())
-}
-
-/// The start of an argument. Redis formats it as a string of C, which ends at a zero.
-fn quotable(argument: &[u8], bytes_max: usize) -> &[u8] {
-    &argument[..argument.iter().take(bytes_max).take_while(|byte| **byte != 0).count()]
 }

@@ -178,8 +178,7 @@ impl Connection {
         for ((bucket, key), hash) in &watches.hashes {
             [bucket.as_bytes(), key, hash].into_iter().for_each(|part| write_string(part, &mut request));
         }
-        let mut replies =
-            Reader(self.call(batch.call(request, &self.bucket, !watches.hashes.is_empty())).await?);
+        let mut replies = Reader(self.call_batch(batch, request, !watches.hashes.is_empty()).await?);
         if replies.is_empty() {
             return Ok(None);
         }

@@ -1,14 +1,19 @@
 //! The document of a key: `{id, value, type?, expires_at?}`, and whatever ReQL has added.
 
+use std::str::FromStr;
+
 use bytes::Bytes;
 use photondb_datum::{Datum, DatumRef, Object, ObjectBuilder, Text, json, pseudo};
 
 use super::ids::{KEY, bytes_of, datum_of, id_of, is_cut};
 use super::limits::{REDIS_STRING_BYTES_MAX, STRING_BYTES_MAX, spend_bytes};
+use super::owners::Ownership;
+use super::rows::{damaged, parsed};
+use super::spread::{Head, SPREAD};
 use crate::numbers::parse_integer;
 use crate::reply::Reply;
 
-const VALUE: &str = "value";
+pub(super) const VALUE: &str = "value";
 const TYPE: &str = "type";
 pub(super) const EXPIRES_AT: &str = "expires_at";
 /// The milliseconds as text, for an expiry so far away that a time cannot hold them.
@@ -17,13 +22,14 @@ const EXPIRES_AT_MS: &str = "expires_at_ms";
 pub(super) const FIELDS: [&str; 5] = [KEY, VALUE, TYPE, EXPIRES_AT, EXPIRES_AT_MS];
 
 /// The type of a value.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Kind {
     String,
     Hash,
     List,
     Set,
     SortedSet,
+    Stream,
 }
 
 impl Kind {
@@ -35,12 +41,13 @@ impl Kind {
             Self::List => "list",
             Self::Set => "set",
             Self::SortedSet => "zset",
+            Self::Stream => "stream",
         }
     }
 
-    fn of(document: DatumRef<'_>) -> Self {
-        let name = document.get(TYPE).and_then(DatumRef::as_str);
-        let collections = [Self::Hash, Self::List, Self::Set, Self::SortedSet];
+    /// The type for the field `type` of a document.
+    pub(crate) fn named(name: Option<&str>) -> Self {
+        let collections = [Self::Hash, Self::List, Self::Set, Self::SortedSet, Self::Stream];
         collections.into_iter().find(|kind| Some(kind.name()) == name).unwrap_or(Self::String)
     }
 }
@@ -51,6 +58,8 @@ pub(crate) struct Entry {
     /// The bytes that contain the value, so that replies can share them.
     storage: Option<Bytes>,
     pub(crate) kind: Kind,
+    /// Present if the collection is spread.
+    pub(super) head: Option<Head>,
     /// The last millisecond since 1970 in which it exists.
     pub(crate) expires_at_ms: Option<i64>,
 }
@@ -58,10 +67,14 @@ pub(crate) struct Entry {
 impl Entry {
     /// `None` if the document has expired, or is an empty collection.
     pub(super) fn of(document: Datum, now_ms: i64) -> Option<Self> {
-        let (kind, expires_at_ms) = (Kind::of(document.view()), expiry_of(&document));
+        let named = Kind::named(document.view().get(TYPE).and_then(DatumRef::as_str));
+        let head = if named == Kind::String { None } else { Head::of(document.view()) };
+        // ReQL may give any `type` to a document of its own.
+        let kind = if named == Kind::Stream && head.is_none() { Kind::String } else { named };
+        let expires_at_ms = expiry_of(&document);
         // A document that this group has written is not packed yet, but its value is.
         let storage = document.storage().cloned().or_else(|| document.get(VALUE)?.storage().cloned());
-        let entry = Self { document, storage, kind, expires_at_ms };
+        let entry = Self { document, storage, kind, head, expires_at_ms };
         let is_empty = kind != Kind::String
             && match entry.value() {
                 DatumRef::Array(elements) => elements.is_empty(),
@@ -101,7 +114,7 @@ fn milliseconds_of(time: &Datum) -> Option<i64> {
     Some((pseudo::epoch_time(time) * 1000.0).round() as i64)
 }
 
-fn expiry_of(document: &Datum) -> Option<i64> {
+pub(super) fn expiry_of(document: &Datum) -> Option<i64> {
     let time = document.get(EXPIRES_AT)?;
     let exact = document.view().get(EXPIRES_AT_MS).and_then(bytes_of).and_then(parse_integer);
     // ReQL may have changed the time alone.
@@ -113,6 +126,14 @@ pub(crate) struct Slot {
     pub(super) key: Bytes,
     pub(super) id: Datum,
     pub(crate) entry: Option<Entry>,
+    pub(super) replaced: Replaced,
+}
+
+/// What is known about the document that a write replaces.
+#[derive(Clone, Copy)]
+pub(super) enum Replaced {
+    Unread,
+    Read(Option<Ownership>),
 }
 
 /// A write that has been checked, but not made.
@@ -121,13 +142,14 @@ pub(crate) struct Change {
     pub(super) id: Datum,
     /// The new document, perhaps without its primary key. `None` deletes it.
     pub(super) fields: Option<ObjectBuilder>,
+    pub(super) replaced: Replaced,
 }
 
 impl Slot {
     /// A key whose document is to be replaced, without reading it.
     pub(crate) fn unread(key: &Bytes) -> Result<Self, Reply> {
         spend_bytes(256 + 4 * key.len())?;
-        Ok(Self { key: key.clone(), id: id_of(key), entry: None })
+        Ok(Self { key: key.clone(), id: id_of(key), entry: None, replaced: Replaced::Unread })
     }
 
     /// The same key, for replacing its document.
@@ -153,6 +175,17 @@ impl Slot {
         }
     }
 
+    /// The head, if the key has a spread collection. Fails if it has another type.
+    pub(super) fn head(&self, kind: Kind) -> Result<Option<Head>, Reply> {
+        Ok(self.entry_of(kind)?.and_then(|entry| entry.head))
+    }
+
+    /// One of the fields that the head has for its type.
+    pub(super) fn spread_field<T: FromStr>(&self, field: &str) -> Result<T, Reply> {
+        let state = self.entry.as_ref().and_then(|entry| entry.document.view().get(SPREAD));
+        parsed(state.ok_or_else(damaged)?, field)
+    }
+
     /// The value, which must be a string.
     pub(crate) fn string(&self) -> Result<Option<Bytes>, Reply> {
         self.entry_of(Kind::String)?.map(|entry| entry.text(entry.value())).transpose()
@@ -167,9 +200,18 @@ impl Slot {
     pub(super) fn with_value(self, kind: Kind, value: Datum) -> Change {
         let mut fields = self.entry.as_ref().map_or_else(|| ObjectBuilder::with_capacity(4), Entry::fields);
         if kind != Kind::String {
+            fields.remove(SPREAD);
             fields.insert(Text::from_static(TYPE), Text::from_static(kind.name()).into());
         }
         fields.insert(Text::from_static(VALUE), value);
+        self.with_fields(fields)
+    }
+
+    pub(super) fn with_spread_state(self, kind: Kind, state: Datum) -> Change {
+        let mut fields = self.entry.as_ref().map_or_else(ObjectBuilder::default, Entry::fields);
+        fields.remove(VALUE);
+        fields.insert(Text::from_static(TYPE), Text::from_static(kind.name()).into());
+        fields.insert(Text::from_static(SPREAD), state);
         self.with_fields(fields)
     }
 
@@ -186,16 +228,16 @@ impl Slot {
         if is_cut(&self.key) {
             fields.insert(Text::from_static(KEY), datum_of(self.key));
         }
-        Change { id: self.id, fields: Some(fields) }
+        Change { id: self.id, fields: Some(fields), replaced: self.replaced }
     }
 
     /// Writes the document as it is.
     pub(crate) fn rewrite(self) -> Change {
-        Change { fields: self.entry.as_ref().map(Entry::fields), id: self.id }
+        Change { fields: self.entry.as_ref().map(Entry::fields), id: self.id, replaced: self.replaced }
     }
 
     pub(crate) fn deletion(self) -> Change {
-        Change { id: self.id, fields: None }
+        Change { id: self.id, fields: None, replaced: self.replaced }
     }
 }
 

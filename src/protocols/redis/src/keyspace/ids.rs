@@ -48,7 +48,7 @@ pub(super) fn is_cut(key: &[u8]) -> bool {
 }
 
 /// The primary key. That of a cut key is too long to be the primary key of any other.
-pub(super) fn id_of(key: &Bytes) -> Datum {
+pub(crate) fn id_of(key: &Bytes) -> Datum {
     // A string in a primary key cannot contain a zero byte.
     let id = if key.contains(&0) { Datum::Binary(key.clone()) } else { datum_of(key.clone()) };
     let length = fitting_length(key);

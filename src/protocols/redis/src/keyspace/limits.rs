@@ -12,10 +12,18 @@ pub(crate) const PLAIN_KEY_BYTES_MAX: usize = 1024;
 pub(crate) const STRING_BYTES_MAX: usize = 48 << 20;
 /// Redis's own limit on that size.
 pub(crate) const REDIS_STRING_BYTES_MAX: usize = 512 << 20;
-/// Maximum stored size of a collection in bytes. Every change rewrites it.
-pub(crate) const COLLECTION_BYTES_MAX: usize = 1 << 20;
-/// Maximum number of elements in a collection, as in every array of a document.
-pub(crate) const COLLECTION_ELEMENTS_MAX: usize = 100_000;
+/// Maximum stored size of a packed collection in bytes. Every change rewrites it.
+pub(crate) const PACKED_BYTES_MAX: usize = 1 << 20;
+/// Maximum number of its elements, as in every array of a document.
+pub(crate) const PACKED_ELEMENTS_MAX: usize = 100_000;
+/// Maximum size of these elements with `--resp-spread`, in bytes.
+pub(crate) const SMALL_PACKED_BYTES_MAX: usize = 16 << 10;
+/// Number of packed elements from which a server recommends that flag.
+pub(crate) const SPREAD_HINT_ELEMENTS_MIN: usize = 1000;
+/// Number of removed elements from which a spread collection may be rebuilt from the others.
+pub(crate) const REBUILD_ROWS_MIN: usize = 1000;
+/// Maximum number of rows that one step of the sweeper deletes.
+pub(crate) const SWEEP_STEP_ROWS_MAX: usize = 2000;
 /// Maximum memory for a reply that can be much larger than its request and any single value, in bytes.
 pub(crate) const REPLY_BYTES_MAX: usize = 256 << 20;
 /// Number of `SCAN` cursors that a process remembers.
@@ -53,6 +61,11 @@ impl ReplySize {
     /// Counts a string of some length. Fails above [`REPLY_BYTES_MAX`].
     pub(crate) fn add(&mut self, bytes: usize) -> Result<(), Reply> {
         self.add_many(1, bytes)
+    }
+
+    /// Counts a part of the reply, and returns it.
+    pub(crate) fn counted(&mut self, part: Reply) -> Result<Reply, Reply> {
+        self.add(part.size_bytes()).map(|()| part)
     }
 
     /// Counts strings of the same length.

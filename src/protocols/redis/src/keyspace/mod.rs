@@ -1,30 +1,46 @@
 //! The keys of a bucket, as documents of its table.
 //!
-//! A command reads a [`Slot`] for each key, derives [`Change`]s from them, which checks all limits, and only then writes.
+//! A command reads a [`Slot`] for each key, and writes the [`Change`]s that it derives from them.
+//!
+//! A small collection is *packed* into the document of its key. A large one is *spread*: that document becomes its head, and
+//! its members become rows. Commands see no difference.
 
-mod collections;
+mod collection;
 mod cursors;
 mod entry;
+mod groups;
 mod ids;
 pub(crate) mod limits;
+mod list;
+mod owners;
+mod packed;
+mod rows;
+mod spread;
+mod stream;
 mod walk;
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 use bytes::Bytes;
 use parking_lot::RwLock;
 use photondb_datum::key::PRIMARY_KEY_BYTES_MAX;
-use photondb_datum::{Datum, Text, packed};
+use photondb_datum::{Datum, ObjectBuilder, Text};
 use photondb_reql::ErrorKind;
 use photondb_server::ProtocolLimits;
 use photondb_server::procedures::{DocumentTable, Documents, Durability, Permission, TableSetup};
 use sha2::{Digest, Sha256};
 
-pub(crate) use collections::{Members, Payload, by_score};
+pub(crate) use collection::{Collection, Elements};
 use cursors::Cursors;
 pub(crate) use entry::{Change, Kind, Slot, check_string_size};
-use entry::{EXPIRES_AT, Entry, FIELDS};
-use ids::id_of;
+use entry::{EXPIRES_AT, Entry, FIELDS, Replaced};
+pub(crate) use groups::{Group, Pending};
+pub(crate) use ids::id_of;
+pub(crate) use list::End;
+use owners::Ownership;
+pub(crate) use packed::{Members, Payload};
+pub(crate) use stream::{Stream, StreamEntry, StreamId};
 
 use crate::pubsub::Hub;
 use crate::reply::Reply;
@@ -32,7 +48,7 @@ use crate::reply::Reply;
 /// The database whose tables are the buckets.
 pub(crate) const DATABASE: &str = "keys";
 /// The bucket of a new connection, and of `SELECT 0`.
-pub(crate) const DEFAULT_BUCKET: &str = "default";
+pub const DEFAULT_BUCKET: &str = "default";
 /// The table of published messages, which is not a bucket.
 pub(crate) const MESSAGES_TABLE: &str = "_messages";
 
@@ -46,6 +62,8 @@ pub(crate) struct Shared {
     pub(crate) scripts: crate::script::Cache,
     pub(crate) hub: Arc<Hub>,
     pub(crate) limits: Arc<RwLock<ProtocolLimits>>,
+    /// Whether the log has recommended `--resp-spread`.
+    pub(crate) has_hinted: AtomicBool,
 }
 
 /// A bucket during one call.
@@ -140,6 +158,8 @@ impl<'a> Keyspace<'a> {
             let document = self.documents.get(table, &slot.id)?;
             slot.entry = document.and_then(|document| Entry::of(document, self.now_ms()));
         }
+        let spread = slot.entry.as_ref().filter(|entry| entry.head.is_some());
+        slot.replaced = Replaced::Read(spread.and_then(|entry| Ownership::of(&entry.document)));
         Ok(slot)
     }
 
@@ -147,7 +167,7 @@ impl<'a> Keyspace<'a> {
     pub(crate) fn watch_hash(&mut self, key: &Bytes) -> Result<[u8; 32], Reply> {
         let Some(entry) = self.slot(key)?.entry else { return Ok([0; 32]) };
         limits::spend_bytes(4 * entry.document.packed_bytes())?;
-        Ok(Sha256::digest(packed::encode(&entry.document)).into())
+        Ok(Sha256::digest(photondb_datum::packed::encode(&entry.document)).into())
     }
 
     /// A token that is valid until a command stores the key. A deletion shows in [`Keyspace::watch_hash`].
@@ -167,33 +187,51 @@ impl<'a> Keyspace<'a> {
         Ok(self.documents.check(&table, Permission::Delete)?)
     }
 
-    /// Makes a change. The first one creates the bucket's table.
-    pub(crate) fn write(&mut self, change: Change) -> Result<(), Reply> {
-        let Change { id, fields } = change;
-        let Some(mut fields) = fields else { return self.delete_document(&id) };
+    /// The bucket's table, which is created if it is missing.
+    pub(crate) fn created_table(&mut self) -> Result<DocumentTable, Reply> {
         let table = match &mut self.table {
             Some(table) => table,
             absent => absent.insert(create_bucket(self.documents, &self.bucket)?),
+        };
+        Ok(table.clone())
+    }
+
+    /// Makes a change. The first one creates the bucket's table.
+    pub(crate) fn write(&mut self, change: Change) -> Result<(), Reply> {
+        let Change { id, fields, replaced } = change;
+        if fields.is_none() && self.table()?.is_none() {
+            return Ok(());
+        }
+        let table = self.created_table()?;
+        let old = match replaced {
+            Replaced::Read(old) => old,
+            Replaced::Unread => self.documents.get_for_write(&table, &id)?.as_ref().and_then(Ownership::of),
+        };
+        let Some(mut fields) = fields else {
+            self.documents.delete(&table, &id)?;
+            return self.transfer(&id, old, None);
         };
         let primary_key = table.primary_key();
         if FIELDS.contains(&primary_key.as_str()) {
             return Err(Reply::error(format!("ERR a bucket cannot have the primary key `{primary_key}`")));
         }
         fields.insert(primary_key.clone(), id.clone());
-        self.documents.put(table, Datum::Object(fields.build()))?;
+        let document = Datum::Object(fields.build());
+        self.transfer(&id, old, Ownership::of(&document))?;
+        self.documents.put(&table, document)?;
         self.documents.touch(&self.bucket, &id);
         Ok(())
     }
 
-    /// Makes all changes, or none.
+    /// Makes several changes.
     pub(crate) fn write_all(&mut self, changes: Vec<Change>) -> Result<(), Reply> {
         if changes.iter().any(|change| change.fields.is_none()) {
             self.check_deletion()?;
         }
-        self.atomically(|keyspace| changes.into_iter().try_for_each(|change| keyspace.write(change)))
+        changes.into_iter().try_for_each(|change| self.write(change))
     }
 
-    /// Undoes the writes of work that fails. That is slow, so it is for what cannot be checked before, like a write hook.
+    /// Undoes the writes of work that fails. That is slow, so commands check what they can before they write.
     pub(crate) fn atomically<T>(
         &mut self,
         work: impl FnOnce(&mut Self) -> Result<T, Reply>,
@@ -204,7 +242,23 @@ impl<'a> Keyspace<'a> {
 
     /// Deletes a document by its primary key.
     pub(crate) fn delete_document(&mut self, id: &Datum) -> Result<(), Reply> {
-        let Some(table) = self.table()?.cloned() else { return Ok(()) };
-        Ok(self.documents.delete(&table, id)?)
+        self.write(Change { id: id.clone(), fields: None, replaced: Replaced::Unread })
+    }
+
+    fn document(&mut self, id: &Datum) -> Result<Option<Datum>, Reply> {
+        let Some(table) = self.table()?.cloned() else { return Ok(None) };
+        Ok(self.documents.get(&table, id)?)
+    }
+
+    /// Writes a document that is no key.
+    fn put_row(&mut self, id: Datum, mut fields: ObjectBuilder) -> Result<(), Reply> {
+        let table = self.created_table()?;
+        fields.insert(table.primary_key().clone(), id);
+        Ok(self.documents.put(&table, Datum::Object(fields.build()))?)
+    }
+
+    fn delete_row(&mut self, id: &Datum) -> Result<(), Reply> {
+        let table = self.created_table()?;
+        Ok(self.documents.delete_part(&table, id)?)
     }
 }

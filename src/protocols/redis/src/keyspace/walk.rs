@@ -9,7 +9,7 @@ use photondb_server::procedures::{DatumRange, Direction, Flow};
 use super::Keyspace;
 use super::entry::Entry;
 use super::ids::{bytes_of, key_of};
-use super::limits::PLAIN_KEY_BYTES_MAX;
+use super::limits::{EXACT_COUNT_MAX, PLAIN_KEY_BYTES_MAX};
 use crate::reply::Reply;
 
 /// This much of every key is in its primary key, even if it consists of zero bytes.
@@ -86,8 +86,27 @@ impl Keyspace<'_> {
         Ok(Flow::Continue)
     }
 
+    /// The number of keys, and of those with an expiry. In a large bucket, it includes those that have just expired.
+    pub(crate) fn count_keys(&mut self) -> Result<(u64, u64), Reply> {
+        let Some(table) = self.table()?.cloned() else { return Ok((0, 0)) };
+        let documents = self.count_documents()?;
+        if documents > EXACT_COUNT_MAX {
+            return Ok((documents, self.documents.count_expiring(&table)?.min(documents)));
+        }
+        let mut keys = 0;
+        let mut expiring = 0;
+        self.walk(b"", None, |visited| {
+            if let Some((_, entry)) = visited.existing() {
+                keys += 1;
+                expiring += u64::from(entry.expires_at_ms.is_some());
+            }
+            Ok(Flow::Continue)
+        })?;
+        Ok((keys, expiring))
+    }
+
     /// The number of documents that [`Keyspace::walk`] can visit. Does not read them.
-    pub(crate) fn count_documents(&mut self) -> Result<u64, Reply> {
+    fn count_documents(&mut self) -> Result<u64, Reply> {
         let Some(table) = self.table()?.cloned() else { return Ok(0) };
         let count =
             |(_, first, right)| self.documents.count(&table, DatumRange::new(Bound::Included(first), right));

@@ -34,10 +34,23 @@ pub(crate) enum Operation {
     Watch = 7,
     /// A [`Operation::Transaction`] with `SELECT` or `USE`. A leader that lacks these refuses all of it.
     TransactionAcrossBuckets = 8,
+    /// Takes a blocking command. Returns the byte 0 and its reply in RESP, or the byte 1 and the command to try later.
+    Attempt = 9,
+    /// Creates the table of the bucket.
+    CreateBucket = 10,
+    /// Returns the lines of `INFO keyspace`.
+    KeyCounts = 11,
+    /// Removes some rows of deleted collections.
+    Sweep = 12,
+    /// Takes a position, which is empty at first. Returns the next one, which is empty at the end.
+    FindOrphans = 13,
+    /// Takes the id of a cache of scripts, a number of scripts, these, and another call. Returns nothing if there are no
+    /// scripts and the id is that of another server. Otherwise it loads them, and returns its own id and that call's reply.
+    WithScripts = 14,
 }
 
 impl Operation {
-    const ALL: [Self; 9] = [
+    const ALL: [Self; 15] = [
         Self::Pipeline,
         Self::Transaction,
         Self::Hashes,
@@ -47,6 +60,12 @@ impl Operation {
         Self::FlushStep,
         Self::Watch,
         Self::TransactionAcrossBuckets,
+        Self::Attempt,
+        Self::CreateBucket,
+        Self::KeyCounts,
+        Self::Sweep,
+        Self::FindOrphans,
+        Self::WithScripts,
     ];
 
     /// The start of a call, with room for more bytes.

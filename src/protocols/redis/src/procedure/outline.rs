@@ -11,14 +11,27 @@ pub(super) fn of_call(mut call: Reader) -> Option<String> {
     let operation = call.operation().ok()?;
     let bucket = call.text().ok()?;
     let commands = match operation {
-        Operation::Pipeline => names(call)?,
+        Operation::Pipeline | Operation::Attempt => names(call)?,
         Operation::Transaction | Operation::TransactionAcrossBuckets => "EXEC".to_owned(),
         Operation::Hashes | Operation::Watch => "WATCH".to_owned(),
+        Operation::WithScripts => {
+            let _cache_id = call.string().ok()?;
+            for _ in 0..call.number().ok()? {
+                call.string().ok()?;
+            }
+            return of_call(call);
+        }
         Operation::FlushStep => {
             let _position = call.string().ok()?;
             names(call)?
         }
-        Operation::Buckets | Operation::Sequence | Operation::CreateMessages => return None,
+        Operation::Buckets
+        | Operation::Sequence
+        | Operation::CreateMessages
+        | Operation::CreateBucket
+        | Operation::KeyCounts
+        | Operation::Sweep
+        | Operation::FindOrphans => return None,
     };
     Some(format!("redis {commands} in {bucket}"))
 }

@@ -19,7 +19,6 @@ use tokio::sync::Mutex;
 use tokio::time::timeout;
 
 use super::{Hub, Topic};
-use crate::glob;
 use crate::keyspace::DATABASE;
 use crate::procedure::format::{Reader, write_number, write_string};
 
@@ -44,8 +43,8 @@ pub(super) struct Announced {
 struct Subscriptions {
     next_number: usize,
     heard_at: Instant,
-    channels: HashMap<Vec<u8>, usize>,
-    patterns: HashMap<Vec<u8>, usize>,
+    /// By [`Topic`].
+    counts: [HashMap<Vec<u8>, usize>; 3],
 }
 
 impl Default for Announced {
@@ -56,11 +55,16 @@ impl Default for Announced {
 
 impl Announced {
     /// The number of subscriptions that match a channel.
-    pub(super) fn receivers(&self, channel: &[u8]) -> usize {
+    pub(super) fn receivers(&self, topic: Topic, channel: &[u8]) -> usize {
         let mut receivers = 0;
         for server in self.servers.read().values().filter(|server| server.heard_at.elapsed() < LIFETIME) {
-            let matching = server.patterns.iter().filter(|(pattern, _)| glob::matches(pattern, channel));
-            receivers += matching.map(|(_, count)| count).chain(server.channels.get(channel)).sum::<usize>();
+            let matching = server.counts[Topic::Pattern as usize]
+                .iter()
+                .filter(|(pattern, _)| topic.matches(pattern, channel));
+            receivers += matching
+                .map(|(_, count)| count)
+                .chain(server.counts[topic as usize].get(channel))
+                .sum::<usize>();
         }
         receivers
     }
@@ -72,20 +76,17 @@ impl Announced {
         let mut servers = self.servers.write();
         // The leader also gets its own, but counts its subscribers directly.
         if number == 0 && id != self.own_id {
-            let empty = Subscriptions {
-                next_number: 0,
-                heard_at: Instant::now(),
-                channels: HashMap::new(),
-                patterns: HashMap::new(),
-            };
+            let empty =
+                Subscriptions { next_number: 0, heard_at: Instant::now(), counts: Default::default() };
             servers.insert(id.clone(), empty);
         }
         let Some(server) = servers.get_mut(&id).filter(|server| server.next_number == number) else {
             return Ok(false);
         };
         while !announcement.is_empty() {
-            let is_pattern = announcement.byte()? != 0;
-            let counts = if is_pattern { &mut server.patterns } else { &mut server.channels };
+            let Some(counts) = server.counts.get_mut(usize::from(announcement.byte()?)) else {
+                return Ok(false);
+            };
             let name = announcement.string()?.to_vec();
             match announcement.number()? {
                 0 => counts.remove(&name),
@@ -168,7 +169,7 @@ impl Announcer {
             write_string(&self.hub.announced.own_id, &mut request);
             write_number(number, &mut request);
             for (topic, name) in names.by_ref().take(NAMES_MAX) {
-                request.push(u8::from(*topic == Topic::Pattern));
+                request.push(*topic as u8);
                 write_string(name, &mut request);
                 write_number(self.hub.subscribers(*topic, name), &mut request);
             }
@@ -207,7 +208,7 @@ mod tests {
             write_string(name.as_bytes(), &mut request);
             write_number(count, &mut request);
             assert_eq!(announced.receive(Reader(request.into())), Ok(is_accepted));
-            assert_eq!(announced.receivers(b"news"), receivers);
+            assert_eq!(announced.receivers(Topic::Channel, b"news"), receivers);
         }
     }
 }

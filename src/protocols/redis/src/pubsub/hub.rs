@@ -34,9 +34,9 @@ pub(crate) struct Hub {
 /// What `PUBSUB` asks all servers.
 pub(crate) enum Question<'a> {
     /// The channels with subscribers, if they match a pattern.
-    Channels(Option<&'a Bytes>),
+    Channels(Topic, Option<&'a Bytes>),
     /// The number of subscribers of each of these channels.
-    Subscribers(&'a [Bytes]),
+    Subscribers(Topic, &'a [Bytes]),
     /// The number of different patterns.
     Patterns,
 }
@@ -61,11 +61,11 @@ impl Hub {
     }
 
     /// The number of subscriptions at this server that match a channel.
-    pub(crate) fn receivers(&self, channel: &[u8]) -> usize {
+    pub(crate) fn receivers(&self, topic: Topic, channel: &[u8]) -> usize {
         if channel.len() > NAME_BYTES_MAX {
             return 0;
         }
-        self.parties().iter().map(|party| party.receivers(channel)).sum()
+        self.parties().iter().map(|party| party.receivers(topic, channel)).sum()
     }
 
     /// The number of subscribers of a name at this server.
@@ -81,7 +81,7 @@ impl Hub {
     pub(super) fn names(&self) -> Vec<(Topic, Bytes)> {
         let mut names = Vec::new();
         for party in self.parties() {
-            for topic in [Topic::Channel, Topic::Pattern] {
+            for topic in Topic::ALL {
                 names.extend(party.audiences(topic).keys().map(|name| (topic, name.clone())));
             }
         }
@@ -117,15 +117,17 @@ impl Hub {
     /// The rows for [`Question::encode`]: names, or one array of numbers.
     fn answer(&self, question: &Datum) -> Vec<Datum> {
         let parties = self.parties();
+        let is_sharded = question.get("shard") == Some(Datum::Bool(true));
+        let topic = if is_sharded { Topic::Shard } else { Topic::Channel };
         if let Some(Datum::Array(channels)) = question.get("subscribers") {
             let count = |channel: Datum| {
-                let count = channel.as_binary().map_or(0, |name| self.subscribers(Topic::Channel, name));
+                let count = channel.as_binary().map_or(0, |name| self.subscribers(topic, name));
                 Datum::Number(count as f64)
             };
             return vec![Datum::array(channels.to_vec().into_iter().map(count))];
         }
         let filter = question.get("channels");
-        let topic = if filter.is_some() { Topic::Channel } else { Topic::Pattern };
+        let topic = if filter.is_some() { topic } else { Topic::Pattern };
         let pattern = filter.as_ref().and_then(Datum::as_binary);
         let mut names = Vec::new();
         for party in &parties {
@@ -144,9 +146,9 @@ impl Question<'_> {
         let rows = session.ask_servers(REPORT, self.encode()).await?;
         let names = || rows.iter().filter_map(Datum::as_binary).cloned().collect::<BTreeSet<Bytes>>();
         Ok(match self {
-            Self::Channels(_) => Reply::bulks(names()),
+            Self::Channels(..) => Reply::bulks(names()),
             Self::Patterns => Reply::count(names().len()),
-            Self::Subscribers(channels) => {
+            Self::Subscribers(_, channels) => {
                 let mut totals = vec![0; channels.len()];
                 for counts in rows.iter().filter_map(Datum::as_array) {
                     for (total, count) in totals.iter_mut().zip(counts.to_vec()) {
@@ -161,12 +163,14 @@ impl Question<'_> {
     }
 
     fn encode(&self) -> Datum {
-        Datum::object([match self {
-            Self::Channels(pattern) => ("channels", pattern.cloned().map_or(Datum::Null, Datum::Binary)),
-            Self::Subscribers(channels) => {
+        let is_sharded = matches!(self, Self::Channels(Topic::Shard, _) | Self::Subscribers(Topic::Shard, _));
+        let subject = match self {
+            Self::Channels(_, pattern) => ("channels", pattern.cloned().map_or(Datum::Null, Datum::Binary)),
+            Self::Subscribers(_, channels) => {
                 ("subscribers", Datum::array(channels.iter().cloned().map(Datum::Binary)))
             }
             Self::Patterns => ("patterns", Datum::Null),
-        }])
+        };
+        Datum::object([subject, ("shard", Datum::Bool(is_sharded))])
     }
 }

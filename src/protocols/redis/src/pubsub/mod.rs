@@ -15,20 +15,17 @@ pub(crate) use announcements::{ANNOUNCEMENTS, Announcer};
 pub(crate) use hub::{Hub, Question};
 pub(crate) use subscriber::Subscriber;
 
-use crate::commands::{Access, Command};
+use crate::commands::Command;
+use crate::glob;
 use crate::keyspace::{DATABASE, Keyspace, MESSAGES_TABLE};
 use crate::reply::Reply;
 
 /// The commands that the procedure runs.
-pub(crate) const COMMANDS: &[Command] = &[Command {
-    name: "publish",
-    arity: 3,
-    access: Access::Write,
-    first_key: 0,
-    last_key: 0,
-    key_step: 0,
-    run: publish,
-}];
+pub(crate) const COMMANDS: &[Command] = &[
+    Command::writing("publish", 3, |keyspace, arguments| publish(keyspace, arguments, Topic::Channel))
+        .without_keys(),
+    Command::writing("spublish", 3, |keyspace, arguments| publish(keyspace, arguments, Topic::Shard)),
+];
 
 /// The primary key of the journal row.
 const ROW: &str = "messages";
@@ -44,10 +41,30 @@ const SETUP: TableSetup =
 pub(crate) enum Topic {
     Channel,
     Pattern,
+    /// A channel of sharded pub/sub. These have names of their own, which no pattern matches.
+    Shard,
+}
+
+impl Topic {
+    const ALL: [Self; 3] = [Self::Channel, Self::Pattern, Self::Shard];
+
+    /// What a command publishes to, if it does.
+    pub(crate) fn published_by(command: &str) -> Option<Self> {
+        match command {
+            "publish" => Some(Self::Channel),
+            "spublish" => Some(Self::Shard),
+            _ => None,
+        }
+    }
+
+    /// Whether the subscribers of a pattern receive the messages of such a channel.
+    fn matches(self, pattern: &[u8], channel: &[u8]) -> bool {
+        self == Self::Channel && glob::matches(pattern, channel)
+    }
 }
 
 /// Sends a message to the subscribers at all servers, when the call is committed. Returns their number.
-fn publish(keyspace: &mut Keyspace<'_>, arguments: &[Bytes]) -> Result<Reply, Reply> {
+fn publish(keyspace: &mut Keyspace<'_>, arguments: &[Bytes], topic: Topic) -> Result<Reply, Reply> {
     let (channel, message) = (&arguments[1], &arguments[2]);
     check_name(channel)?;
     if message.len() > MESSAGE_BYTES_MAX {
@@ -55,10 +72,11 @@ fn publish(keyspace: &mut Keyspace<'_>, arguments: &[Bytes]) -> Result<Reply, Re
     }
     let documents = keyspace.documents();
     let table = create_table(documents)?;
-    let event = Datum::array([channel, message].map(|bytes| Datum::Binary(bytes.clone())));
+    let parts = [channel, message].map(|bytes| Datum::Binary(bytes.clone()));
+    let event = Datum::array(parts.into_iter().chain((topic == Topic::Shard).then_some(Datum::Bool(true))));
     documents.append_to_journal(&table, ROW, event)?;
     let hub = &keyspace.shared().hub;
-    Ok(Reply::count(hub.receivers(channel) + hub.announced.receivers(channel)))
+    Ok(Reply::count(hub.receivers(topic, channel) + hub.announced.receivers(topic, channel)))
 }
 
 /// Finds the table of the messages, or has it created.

@@ -18,7 +18,6 @@ use tokio::time::timeout;
 
 use super::inbox::Inbox;
 use super::{ROW, Topic};
-use crate::glob;
 use crate::keyspace::{DATABASE, MESSAGES_TABLE};
 use crate::reply::{Reply, Version};
 
@@ -33,8 +32,8 @@ pub(super) type Audiences = HashMap<Bytes, HashMap<u64, Arc<Inbox>>>;
 /// Subscriptions, and the task that delivers their messages. Dropping it ends that task.
 #[derive(Default)]
 pub(super) struct Party {
-    channels: RwLock<Audiences>,
-    patterns: RwLock<Audiences>,
+    /// By [`Topic`].
+    audiences: [RwLock<Audiences>; 3],
     /// The sequence of the last group whose messages are in the inboxes.
     delivered: watch::Sender<u64>,
     follower: OnceCell<JoinSet<()>>,
@@ -85,29 +84,28 @@ impl Party {
     }
 
     /// The number of subscriptions that match a channel.
-    pub(super) fn receivers(&self, channel: &[u8]) -> usize {
-        let direct = self.channels.read().get(channel).map_or(0, HashMap::len);
-        let patterns = self.patterns.read();
-        let matching = patterns.iter().filter(|(pattern, _)| glob::matches(pattern, channel));
+    pub(super) fn receivers(&self, topic: Topic, channel: &[u8]) -> usize {
+        let direct = self.audiences(topic).get(channel).map_or(0, HashMap::len);
+        let patterns = self.audiences(Topic::Pattern);
+        let matching = patterns.iter().filter(|(pattern, _)| topic.matches(pattern, channel));
         direct + matching.map(|(_, audience)| audience.len()).sum::<usize>()
     }
 
     fn of(&self, topic: Topic) -> &RwLock<Audiences> {
-        match topic {
-            Topic::Channel => &self.channels,
-            Topic::Pattern => &self.patterns,
-        }
+        &self.audiences[topic as usize]
     }
 
     fn deliver(&self, event: &Datum) {
         // ReQL can write anything into the row.
         let parts = event.as_array().map(|parts| parts.to_vec()).unwrap_or_default();
-        let [Datum::Binary(channel), Datum::Binary(message)] = &parts[..] else { return };
-        if let Some(audience) = self.channels.read().get(channel) {
-            send(audience, "message", &[channel, message]);
+        let [Datum::Binary(channel), Datum::Binary(message), shard @ ..] = &parts[..] else { return };
+        let (topic, kind) =
+            if shard.is_empty() { (Topic::Channel, "message") } else { (Topic::Shard, "smessage") };
+        if let Some(audience) = self.audiences(topic).get(channel) {
+            send(audience, kind, &[channel, message]);
         }
-        for (pattern, audience) in self.patterns.read().iter() {
-            if glob::matches(pattern, channel) {
+        for (pattern, audience) in self.audiences(Topic::Pattern).iter() {
+            if topic.matches(pattern, channel) {
                 send(audience, "pmessage", &[pattern, channel, message]);
             }
         }
@@ -115,7 +113,7 @@ impl Party {
 
     fn end(&self) {
         self.delivered.send_replace(ENDED);
-        for topic in [Topic::Channel, Topic::Pattern] {
+        for topic in Topic::ALL {
             self.audiences(topic).values().flat_map(HashMap::values).for_each(|inbox| inbox.close());
         }
     }

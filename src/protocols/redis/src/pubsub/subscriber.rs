@@ -25,7 +25,7 @@ pub(crate) struct Subscriber {
     party: Arc<Party>,
     inbox: Arc<Inbox>,
     /// By [`Topic`].
-    names: [BTreeSet<Bytes>; 2],
+    names: [BTreeSet<Bytes>; 3],
     bytes: usize,
 }
 
@@ -56,6 +56,12 @@ impl Subscriber {
     /// The number of channels and patterns.
     pub(crate) fn count(&self) -> usize {
         self.names.iter().map(BTreeSet::len).sum()
+    }
+
+    /// The number in a confirmation. Shard channels are counted apart from the rest.
+    pub(crate) fn confirmed_count(&self, topic: Topic) -> usize {
+        let shards = self.names(Topic::Shard).len();
+        if topic == Topic::Shard { shards } else { self.count() - shards }
     }
 
     /// Fails unless all these names can be added.
@@ -100,7 +106,7 @@ impl Subscriber {
 
 impl Drop for Subscriber {
     fn drop(&mut self) {
-        for topic in [Topic::Channel, Topic::Pattern] {
+        for topic in Topic::ALL {
             for name in self.names(topic) {
                 self.party.remove(topic, name, self.id);
                 self.hub.note_change(topic, name.clone());

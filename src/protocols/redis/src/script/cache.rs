@@ -1,10 +1,11 @@
 //! The scripts of a process, and its idle interpreters.
 
 use std::collections::HashMap;
+use std::sync::OnceLock;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
-use photondb_base::inline_budget;
+use photondb_base::{Random, inline_budget};
 
 use super::budget::Stop;
 use super::interpreter::Interpreter;
@@ -20,6 +21,7 @@ const INTERPRETERS_MAX: usize = 16;
 /// The scripts that `EVALSHA` can run. It is bounded, and clients load a script again after `NOSCRIPT`.
 #[derive(Default)]
 pub(crate) struct Cache {
+    id: OnceLock<u64>,
     scripts: Mutex<Scripts>,
     interpreters: Mutex<Vec<Interpreter>>,
     /// An argument of the last call that was stopped and will run again, and the reason.
@@ -41,6 +43,11 @@ struct Entry {
 }
 
 impl Cache {
+    /// Tells it from the caches of other processes.
+    pub(crate) fn id(&self, random: &dyn Random) -> [u8; 8] {
+        self.id.get_or_init(|| random.next_u64()).to_le_bytes()
+    }
+
     pub(super) fn get(&self, digest: &Digest) -> Option<Script> {
         let scripts = &mut *self.scripts.lock();
         let entry = scripts.entries.get_mut(digest)?;

@@ -77,20 +77,20 @@ pub(super) fn to_value(lua: &Lua, reply: &Reply, version: Version) -> Result<Val
         Reply::Array(items) | Reply::Set(items) | Reply::Push(items) => {
             array(lua, items.iter().map(|item| to_value(lua, item, version)))
         }
-        Reply::Map(pairs) if is_resp3 => {
+        Reply::Map(pairs) | Reply::ByKey(pairs) if is_resp3 => {
             let map = lua.create_table()?;
             for (key, value) in pairs {
                 map.raw_set(to_value(lua, key, version)?, to_value(lua, value, version)?)?;
             }
             tagged(lua, "map", map)
         }
-        Reply::Pairs(pairs) if is_resp3 => {
+        Reply::Pairs(pairs) | Reply::ByKey(pairs) if is_resp3 || matches!(reply, Reply::ByKey(_)) => {
             let pair = |first, second| {
                 array(lua, [first, second].into_iter().map(|item| to_value(lua, item, version)))
             };
             array(lua, pairs.iter().map(|(first, second)| pair(first, second)))
         }
-        Reply::Map(pairs) | Reply::Pairs(pairs) => {
+        Reply::Map(pairs) | Reply::Pairs(pairs) | Reply::ByKey(pairs) => {
             let items = pairs.iter().flat_map(|(first, second)| [first, second]);
             array(lua, items.map(|item| to_value(lua, item, version)))
         }

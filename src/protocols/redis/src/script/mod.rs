@@ -24,10 +24,10 @@ pub(crate) use cache::Cache;
 use interpreter::{Input, Interpreter};
 use source::{Digest, Script, Writes};
 
-use crate::commands::{self, Access, Command, Outcome, Run, selection, wrong_arity};
-use crate::keyspace::{Keyspace, Shared, bucket_names, permitted_buckets};
+use crate::commands::{self, Access, Command, Outcome, Run, Wait, selection, wrong_arity};
+use crate::keyspace::{Keyspace, Kind, Shared, bucket_names, permitted_buckets};
 use crate::numbers::parse_integer;
-use crate::reply::{Reply, Version};
+use crate::reply::{QUOTED_BYTES_MAX, Reply, Version, error_about};
 
 /// The commands for scripts. All of them need the cache of the leader.
 pub(crate) const COMMANDS: &[Command] = &[
@@ -40,7 +40,7 @@ pub(crate) const COMMANDS: &[Command] = &[
 
 /// Commands of the port that scripts cannot call, because they concern a connection or scripts.
 const REFUSED: &str = "auth client command config discard eval eval_ro evalsha evalsha_ro exec flush hello info list \
-    merge multi psubscribe pubsub punsubscribe quit reset script subscribe unsubscribe unwatch watch";
+    merge multi psubscribe pubsub punsubscribe quit reset script ssubscribe subscribe sunsubscribe unsubscribe unwatch watch";
 const HELP: [&str; 9] = [
     "SCRIPT <subcommand> [<argument> ...]. The subcommands are:",
     "EXISTS <sha1> [<sha1> ...]",
@@ -52,8 +52,6 @@ const HELP: [&str; 9] = [
     "LOAD <script>",
     "    Caches a script, and returns its SHA-1.",
 ];
-/// Number of bytes of an unknown subcommand that its error repeats.
-const QUOTED_BYTES_MAX: usize = 128;
 
 const fn command(name: &'static str, arity: i32, access: Access, run: Run) -> Command {
     Command { name, arity, access, first_key: 0, last_key: 0, key_step: 0, run }
@@ -108,6 +106,11 @@ fn key_count(arguments: &[Bytes]) -> Result<usize, Reply> {
         Ok(_) => Err(Reply::error("ERR Number of keys can't be greater than number of args")),
         Err(_) => Err(Reply::error("ERR Number of keys can't be negative")),
     }
+}
+
+/// Caches a script that a client has sent to an earlier leader. If it is invalid, that one has said so.
+pub(crate) fn load_again(shared: &Shared, text: &[u8]) {
+    drop(load(shared, text, true));
 }
 
 /// Caches a script unless it is invalid. `is_loaded` is that of [`Cache::insert`].
@@ -186,7 +189,10 @@ fn call(keyspace: &mut Keyspace<'_>, words: &[Bytes], only_reads: bool) -> Outco
     if only_reads && command.access == Access::Write {
         return Err(Reply::error("ERR Write commands are not allowed from read-only scripts."));
     }
-    (command.run)(keyspace, words)
+    if Wait::of(command, words).is_some_and(|wait| wait.kind == Kind::Stream) {
+        return Err(error_about("ERR ", &words[0], " command is not allowed with BLOCK option from scripts"));
+    }
+    command.execute(keyspace, words)
 }
 
 /// `SCRIPT`

@@ -31,6 +31,7 @@ Examples:
   photondb import -d photondb_export_2026-01-31T12-00-00
       Import an export of `photondb export` or RethinkDB's tool, with indexes and write hooks.
   photondb import -f events.ndjson --table test.events --conflict keep
+  photondb import --redis redis://localhost:6379
   curl https://example.org/films.json | photondb import -f - --format json --table test.films
 
 The database and the table are created if they do not exist. Use --force or --conflict to write to
@@ -53,8 +54,12 @@ Error messages contain the file and the line. Use --from-line to continue from t
 #[derive(Debug, Args)]
 pub struct ImportArguments {
     /// Folder written by an export
-    #[arg(short, long, value_name = "DIR", required_unless_present = "file")]
+    #[arg(short, long, value_name = "DIR", required_unless_present_any = ["file", "redis"])]
     pub(super) directory: Option<PathBuf>,
+
+    /// Copy the keys of a running Redis into the database `keys`: those of all its databases, unless the URL names one
+    #[arg(long, value_name = "URL", conflicts_with_all = ["directory", "file", "import", "db", "conflict", "Placement"])]
+    pub(super) redis: Option<String>,
 
     /// Import only this database or table of the folder; may be repeated
     #[arg(short, long, value_name = "DB|DB.TABLE", conflicts_with = "file")]

@@ -6,6 +6,7 @@ mod examination;
 mod flags;
 mod inputs;
 mod preview;
+mod redis;
 mod rows;
 
 use std::collections::BTreeSet;
@@ -154,6 +155,9 @@ fn jobs(arguments: &ImportArguments) -> Result<(Vec<Job<'_>>, Vec<Target>), Comm
 }
 
 fn import(arguments: &ImportArguments) -> Result<(), CommandError> {
+    if let Some(url) = &arguments.redis {
+        return redis::import(arguments, url);
+    }
     if arguments.dry_run {
         return arguments.file.iter().try_for_each(|file| preview::print(arguments, file));
     }

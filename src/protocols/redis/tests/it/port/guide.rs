@@ -2,7 +2,10 @@
 
 use super::Fixture;
 
-const GUIDE: &str = include_str!("../../../../../../docs/guide/redis.md");
+const GUIDE: &str = concat!(
+    include_str!("../../../../../../docs/guide/redis.md"),
+    include_str!("../../../../../../docs/guide/redis-queues.md")
+);
 
 /// The contents of the blocks of code in a language.
 fn blocks(language: &str) -> impl Iterator<Item = &'static str> {

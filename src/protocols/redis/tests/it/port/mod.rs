@@ -1,5 +1,6 @@
 //! Connections to a server in this process.
 
+mod blocking;
 mod buckets;
 mod dialogues;
 mod differential;
@@ -10,6 +11,7 @@ mod logins;
 mod pubsub;
 mod scripts;
 mod sizes;
+mod spread;
 mod transactions;
 
 use std::net::Ipv4Addr;
@@ -89,6 +91,10 @@ impl Fixture {
 
     fn limit_scripts(&self, duration_max: Duration) {
         self.admin.context().process.protocol_limits.write().script_duration_max = duration_max;
+    }
+
+    fn spread_above(&self, members: Option<usize>) {
+        self.admin.context().process.protocol_limits.write().resp_spread_members = members;
     }
 
     fn connect(&self) -> RespClient {

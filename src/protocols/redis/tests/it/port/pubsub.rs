@@ -108,3 +108,24 @@ fn names_and_messages_have_limits() {
     assert_eq!(client.call(&["PUBLISH", "a", &"m".repeat((8 << 20) + 1)]), "-ERR A message may have 8 MiB.");
     client.check(&[("PUBSUB CHANNELS", "*0")]);
 }
+
+#[test]
+fn shard_channels_are_apart_from_other_channels_and_patterns() {
+    let fixture = Fixture::start();
+    let [mut subscriber, mut publisher] = [(); 2].map(|()| fixture.connect());
+    subscriber.check(&[
+        ("PSUBSCRIBE *", "*3 $10 psubscribe $1 * :1"),
+        ("SSUBSCRIBE a", "*3 $10 ssubscribe $1 a :1"),
+    ]);
+    publisher.check(&[
+        ("PUBSUB SHARDCHANNELS", "*1 $1 a"),
+        ("PUBSUB CHANNELS", "*0"),
+        ("PUBSUB SHARDNUMSUB a", "*2 $1 a :1"),
+        ("SPUBLISH a 1", ":1"),
+        ("PUBLISH a 2", ":1"),
+    ]);
+    assert_eq!(subscriber.line(), "*3 $8 smessage $1 a $1 1");
+    assert_eq!(subscriber.line(), "*4 $8 pmessage $1 * $1 a $1 2");
+    subscriber.check(&[("SUNSUBSCRIBE", "*3 $12 sunsubscribe $1 a :0")]);
+    publisher.check(&[("SPUBLISH a 3", ":0")]);
+}

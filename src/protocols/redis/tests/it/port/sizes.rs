@@ -60,24 +60,6 @@ fn a_large_bucket_is_counted_listed_and_flushed() {
 }
 
 #[test]
-fn a_collection_above_its_limit_is_refused_whole() {
-    let (_fixture, mut client) = with_keys(1);
-    let large = "x".repeat(600_000);
-    assert_eq!(client.call(&["RPUSH", "a", &large]), ":1");
-    assert_eq!(client.call(&["RPUSH", "b", "small", &large]), ":2");
-    assert_begins(
-        client.ask("RPOPLPUSH b a"),
-        "-ERR a list may have 1 MiB and 100000 elements; keep more in a table",
-    );
-    client.check(&[("LLEN a", ":1"), ("LLEN b", ":2")]);
-    let many = |count: usize| {
-        ["SADD".into(), "s".into()].into_iter().chain((0..count).map(|number| format!("{number:x}")))
-    };
-    assert_begins(client.call(&many(100_001).collect::<Vec<_>>()), "-ERR a set may have");
-    assert_eq!(client.call(&many(100_000).collect::<Vec<_>>()), ":100000");
-}
-
-#[test]
 fn short_requests_cannot_ask_for_huge_values() {
     let (_fixture, mut client) = with_keys(1);
     client.check(&[("SADD s a", ":1"), ("SRANDMEMBER s -2", "*2 $1 a $1 a")]);
@@ -98,4 +80,14 @@ fn random_members_cover_the_set() {
     }
     let popped: BTreeSet<_> = (0..4).map(|_| client.ask("SPOP s")).collect();
     assert_eq!(popped, ["$1 a", "$1 b", "$1 c", "$-1"].map(str::to_owned).into());
+}
+
+#[test]
+fn info_counts_the_keys_of_readable_buckets() {
+    let (fixture, mut client) = with_keys(2000);
+    client.check(&[("EXPIRE key:1 1000", ":1"), ("XADD s 1 a b", "$3 1-0"), ("COPY key:1 k DB 2", ":1")]);
+    let expected = "# Keyspace db0:keys=2001,expires=1,avg_ttl=0 db2:keys=1,expires=1,avg_ttl=0 ";
+    assert_eq!(client.ask("INFO keyspace"), format!("$79 {expected}"));
+    fixture.create_user("ann", "{write: true}");
+    fixture.log_in("ann secret").check(&[("INFO keyspace", "$12 # Keyspace ")]);
 }

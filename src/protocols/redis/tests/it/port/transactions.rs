@@ -116,7 +116,7 @@ fn a_limit_that_redis_lacks_undoes_the_transaction() {
     watcher.check(&[("SET job 1", OK), ("WATCH job", OK)]);
     let large = "x".repeat(2 << 20);
     for command in
-        [&["RPUSH", "list", &large][..], &["SETRANGE", "text", "100000000", "x"], &["EVAL", &large, "0"]]
+        [&["PUBLISH", &large, "x"][..], &["SETRANGE", "text", "100000000", "x"], &["EVAL", &large, "0"]]
     {
         client.check(&[("MULTI", OK), ("INCR job", QUEUED), ("SELECT 1", QUEUED)]);
         assert_eq!(client.call(command), QUEUED);

@@ -6,6 +6,7 @@ mod setup;
 mod watches;
 mod writes;
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -67,6 +68,11 @@ impl DocumentTable {
     /// Fails unless the table's documents can have this primary key.
     pub fn check_key(&self, key: &Datum) -> Result<()> {
         self.encode(key).map(drop)
+    }
+
+    /// Whether it takes long keys, and has nothing that refuses or changes documents by their shape.
+    pub fn stores_any_document(&self) -> bool {
+        self.0.long_keys && self.0.declared.is_none() && self.0.write_hook.is_none()
     }
 
     fn encode(&self, key: &Datum) -> Result<Bytes> {
@@ -155,6 +161,16 @@ impl Documents {
     /// The document with a primary key.
     pub fn get(&mut self, table: &DocumentTable, key: &Datum) -> Result<Option<Datum>> {
         self.check(table, Permission::Read)?;
+        self.lookup(table, key)
+    }
+
+    /// Like [`Documents::get`], for the bookkeeping of a write. It needs only `write`, so the client must not see the result.
+    pub fn get_for_write(&mut self, table: &DocumentTable, key: &Datum) -> Result<Option<Datum>> {
+        self.check(table, Permission::Write)?;
+        self.lookup(table, key)
+    }
+
+    fn lookup(&mut self, table: &DocumentTable, key: &Datum) -> Result<Option<Datum>> {
         if let Access::Writing(writes) = &self.access
             && let Some(deferred) = writes.deferred(table, key)?
         {
@@ -170,18 +186,36 @@ impl Documents {
         table: &DocumentTable,
         range: DatumRange,
         direction: Direction,
+        visit: impl FnMut(Datum) -> Flow,
+    ) -> Result<()> {
+        self.scan_ranks(table, range, direction, 0..usize::MAX, visit)
+    }
+
+    /// Like [`Documents::scan`], for the documents at some ranks in that direction. It does not read those before them.
+    pub fn scan_ranks(
+        &mut self,
+        table: &DocumentTable,
+        range: DatumRange,
+        direction: Direction,
+        ranks: Range<usize>,
         mut visit: impl FnMut(Datum) -> Flow,
     ) -> Result<()> {
+        let mut left @ 1.. = ranks.len() else { return Ok(()) };
         let (shards, op) = self.read_op(table, range)?;
         let mut stream = shards.read(ReadOp { direction, ..op }).map_err(reql)?;
+        if ranks.start > 0 {
+            stream.skip(ranks.start as u64).map_err(reql)?;
+        }
         let (mut budget, mut rows) = (Budget { rows_max: 1, ..Budget::default() }, Vec::new());
         loop {
             let more = stream.next_batch(budget, &mut rows).map_err(reql)?;
-            if rows.drain(..).any(|row| visit(row) == Flow::Stop) || !more {
+            rows.truncate(left);
+            left -= rows.len();
+            if rows.drain(..).any(|row| visit(row) == Flow::Stop) || !more || left == 0 {
                 return Ok(());
             }
             self.check_cancel()?;
-            budget.rows_max = (budget.rows_max * BATCH_GROWTH).min(Budget::default().rows_max);
+            budget.rows_max = (budget.rows_max * BATCH_GROWTH).min(Budget::default().rows_max).min(left);
         }
     }
 
@@ -206,6 +240,17 @@ impl Documents {
         shards.count(&op).map_err(reql)
     }
 
+    /// The number of committed documents that the table will expire. Does not read them.
+    pub fn count_expiring(&self, table: &DocumentTable) -> Result<u64> {
+        self.check(table, Permission::Read)?;
+        self.services.catalog.count_expiring(&table.0).map_err(reql)
+    }
+
+    /// Whether every server that may become the leader knows the spread collections of Redis.
+    pub fn allows_spread_collections(&self) -> bool {
+        self.state.allows_spread_collections()
+    }
+
     /// Inserts a document, or replaces the one with its primary key. The table's write hook and indexes apply.
     pub fn put(&mut self, table: &DocumentTable, document: Datum) -> Result<()> {
         self.check(table, Permission::Write)?;
@@ -222,6 +267,12 @@ impl Documents {
     pub fn delete(&mut self, table: &DocumentTable, key: &Datum) -> Result<()> {
         self.check(table, Permission::Write)?;
         self.check(table, Permission::Delete)?;
+        self.writes()?.write(table, key.clone(), None)
+    }
+
+    /// Deletes a document that holds a part of a value. For the client that is an update, so it needs only `write`.
+    pub fn delete_part(&mut self, table: &DocumentTable, key: &Datum) -> Result<()> {
+        self.check(table, Permission::Write)?;
         self.writes()?.write(table, key.clone(), None)
     }
 

@@ -5,7 +5,7 @@ use photondb_base::{Random, SeededRandom};
 pub(super) type Request = Vec<Vec<u8>>;
 
 const TEMPLATES: &str = include_str!("templates.txt");
-const TYPES: [&str; 5] = ["string", "hash", "list", "set", "zset"];
+const TYPES: [&str; 6] = ["string", "hash", "list", "set", "zset", "stream"];
 /// Commands that can set an expiry from now, or one that Redis notices only at the next access.
 const EXPIRING: [&str; 6] = ["SET", "SETEX", "PSETEX", "GETEX", "EXPIRE", "PEXPIRE"];
 
@@ -40,7 +40,16 @@ pub(super) fn request(words: &str) -> Request {
 /// Commands that read everything about the usual keys.
 pub(super) fn inspection() -> Vec<Request> {
     let keys = TYPES.iter().flat_map(|kind| (0..3).map(|variant| key(kind, variant)));
-    let readers = ["PEXPIRETIME", "GET", "HGETALL", "LRANGE 0 -1", "SMEMBERS", "ZRANGE 0 -1 WITHSCORES"];
+    let readers = [
+        "PEXPIRETIME",
+        "GET",
+        "HGETALL",
+        "LRANGE 0 -1",
+        "SMEMBERS",
+        "ZRANGE 0 -1 WITHSCORES",
+        "XRANGE - +",
+        "XPENDING g - + 99",
+    ];
     let read = |key: &Vec<u8>, words| {
         let mut request = request(words);
         request.insert(1, key.clone());
@@ -51,7 +60,11 @@ pub(super) fn inspection() -> Vec<Request> {
 
 impl Generator {
     pub(super) fn new(seed: u64) -> Self {
-        let templates = TEMPLATES.lines().filter(|line| !line.is_empty() && !line.starts_with('#')).collect();
+        // A round prefers one paragraph, so that its commands build on each other.
+        let paragraphs: Vec<_> = TEMPLATES.split("\n\n").collect();
+        let preferred = paragraphs[(seed / 4) as usize % paragraphs.len()];
+        let lines = TEMPLATES.lines().chain((0..8).flat_map(|_| preferred.lines()));
+        let templates = lines.filter(|line| !line.is_empty() && !line.starts_with('#')).collect();
         Self { random: SeededRandom::new(seed), templates }
     }
 
@@ -68,8 +81,8 @@ impl Generator {
         let mut command = self.expand(self.templates[self.below(self.templates.len())]);
         let name = String::from_utf8_lossy(&command[0]).into_owned();
         let at = 1 + self.below(command.len());
-        // Without its `COUNT`, the pages of `SCAN` depend on the order of keys.
-        match if name == "SCAN" { usize::MAX } else { self.below(40) } {
+        // Without its `COUNT`, the pages of `SCAN` depend on the order of keys. A claim could get a short idle time.
+        match if name == "SCAN" || name.ends_with("CLAIM") { usize::MAX } else { self.below(40) } {
             0 => command.truncate(at),
             1 => command.insert(at, b"junk".into()),
             2 if at < command.len() => command[at] = b"junk".into(),
@@ -116,6 +129,21 @@ impl Generator {
             ("key", _) => key(TYPES[self.below(TYPES.len())], self.below(3)),
             (_, 0) if TYPES.contains(&name) => self.value("key"),
             (_, chance) if TYPES.contains(&name) => key(name, [0, 0, 0, 1, 1, 2][chance / 2]),
+            // The names of rows have only the start of these.
+            ("member", 0..3) => [vec![b'l'; 639], MEMBERS[self.below(MEMBERS.len())].into()].concat(),
+            ("id", 0) => self.one_of("0|0-0|x|1-|-|+|$|>|3-18446744073709551615|18446744073709551616").into(),
+            ("id", 1) => small(5, 0),
+            ("id", _) => format!("{}-{}", self.below(3), self.below(5)).into(),
+            ("new_id", 0..3) => self.value("id"),
+            ("new_id", _) => self.one_of("0-*|1-*|1-*|1-*|1-*|2-*").into(),
+            ("first" | "last", 0..6) => if name == "first" { b"-" } else { b"+" }.into(),
+            ("first" | "last", _) => [self.one_of("|(").into(), self.value("id")].concat(),
+            ("group", _) => self.one_of("g|g|g|g|h").into(),
+            ("consumer", _) => self.one_of("ann|bob|").into(),
+            ("timeout", _) => self.one_of("0.001|0.001|0.001|0.0001|0.0001|0.0001|-1|x|inf").into(),
+            ("bit", 0) => self.one_of("-1|x|4294967296|#1").into(),
+            ("bit", _) => small(90, 0),
+            ("field", _) => self.one_of("i1|u1|i5|u5|i8|u8|i32|u63|i64|i64|u64").into(),
             ("member", _) | ("text", ..8) => MEMBERS[self.below(MEMBERS.len())].into(),
             ("text", _) => (0..self.below(100)).map(|_| self.random.next_u64() as u8).collect(),
             ("integer" | "index", 0) | ("integer", 2..4) => self.one_of(LIMITS).into(),

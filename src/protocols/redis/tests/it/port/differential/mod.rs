@@ -2,34 +2,24 @@
 
 mod generator;
 
-use std::process::{Child, Command, Stdio};
-
-use photondb_test_support::{RespClient, free_port, redis_program};
+use photondb_test_support::{RedisServer, RespClient};
 
 use self::generator::{Generator, Request, inspection, request};
-use super::{Fixture, wait_until};
+use super::Fixture;
 
 /// The variable that repeats one round.
 const SEED_VARIABLE: &str = "PHOTONDB_REDIS_SEED";
-const COMMANDS_PER_ROUND: usize = 400;
+const COMMANDS_PER_ROUND: usize = 600;
+/// The rounds take turns with these numbers of members, above which collections are spread.
+const THRESHOLDS: [Option<usize>; 4] = [None, Some(0), Some(4), Some(128)];
 
-struct Redis(Child);
-
-impl Drop for Redis {
-    fn drop(&mut self) {
-        drop(self.0.kill().and_then(|()| self.0.wait()));
-    }
-}
-
-fn start_redis() -> (Redis, RespClient) {
-    let (mut command, port) = (Command::new(redis_program("redis-server")), free_port().expect("a port"));
-    command.args(["--bind", "127.0.0.1", "--port", &port.to_string(), "--save", ""]);
-    // In their compact form, hashes keep the order of their fields.
-    command.args(["--hash-max-listpack-value", "100000", "--zset-max-listpack-value", "100000"]);
-    let redis = Redis(command.stdout(Stdio::null()).spawn().expect("Redis starts"));
-    wait_until(|| RespClient::connect(port).is_ok());
-    (redis, RespClient::connect(port).expect("a connection"))
-}
+/// In their compact form, hashes keep the order of their fields, and cursors have one page. `hz` makes timeouts quick.
+const REDIS_OPTIONS: [&str; 4] = [
+    "--hash-max-listpack-value 100000",
+    "--set-max-listpack-value 100000",
+    "--zset-max-listpack-value 100000",
+    "--hz 500",
+];
 
 /// A reply: its first line with the content of a string, and its parts.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -51,13 +41,41 @@ impl Tree {
     }
 
     /// Removes what Redis leaves open in the reply to a command.
-    fn normalize(&mut self, command: &Request) {
+    fn normalize(&mut self, command: &Request, is_spread: bool) {
         match &command[0].to_ascii_uppercase()[..] {
             b"KEYS" | b"SMEMBERS" | b"SUNION" | b"SINTER" | b"SDIFF" => self.1.sort(),
             b"SCAN" | b"SSCAN" => self.1.iter_mut().for_each(|part| part.1.sort()),
             b"SPOP" | b"SRANDMEMBER" | b"HRANDFIELD" | b"ZRANDMEMBER" | b"RANDOMKEY" => self.forget_values(),
+            b"HKEYS" | b"HVALS" if is_spread => self.1.sort(),
+            b"HGETALL" if is_spread => self.sort_pairs(),
+            b"HSCAN" if is_spread => self.1.iter_mut().for_each(Self::sort_pairs),
+            b"XPENDING" => self
+                .1
+                .iter_mut()
+                .filter(|part| command.len() > 3 && part.1.len() == 4)
+                .for_each(|part| part.1[2].0.clear()),
+            b"XINFO" => self.forget_times(),
             b"TTL" | b"PTTL" if self.0.starts_with(':') && !self.0.starts_with(":-") => self.0.truncate(1),
             _ => {}
+        }
+    }
+
+    fn sort_pairs(&mut self) {
+        let mut pairs: Vec<_> = self.1.chunks(2).map(|pair| Self(format!("{pair:?}"), Vec::new())).collect();
+        pairs.sort();
+        self.1 = pairs;
+    }
+
+    /// Also forgets the size of Redis's radix tree.
+    fn forget_times(&mut self) {
+        let mut is_open = false;
+        for part in &mut self.1 {
+            let is_timestamp = part.0.starts_with(':') && part.0.len() == r":1700000000000\r\n".len();
+            if is_timestamp || is_open && !part.0.starts_with(":-") {
+                part.0.clear();
+            }
+            is_open = ["radix-tree", "idle", "inactive"].iter().any(|name| part.0.contains(name));
+            part.forget_times();
         }
     }
 
@@ -85,7 +103,7 @@ fn round(seed: u64) -> Vec<Request> {
     [requests, inspection()].concat()
 }
 
-fn replies(client: &mut RespClient, requests: &[Request]) -> Vec<Tree> {
+fn replies(client: &mut RespClient, requests: &[Request], is_spread: bool) -> Vec<Tree> {
     let (mut replies, mut queued) = (Vec::new(), Vec::new());
     for pipeline in requests.chunks(16) {
         client
@@ -95,12 +113,14 @@ fn replies(client: &mut RespClient, requests: &[Request]) -> Vec<Tree> {
             let mut reply = Tree::read(&mut &client.receive().expect("a reply")[..]);
             match &request[0][..] {
                 b"MULTI" => queued.clear(),
-                b"EXEC" => {
-                    reply.1.iter_mut().zip(&queued).for_each(|(part, &command)| part.normalize(command))
-                }
+                b"EXEC" => reply
+                    .1
+                    .iter_mut()
+                    .zip(&queued)
+                    .for_each(|(part, &command)| part.normalize(command, is_spread)),
                 _ => queued.push(request),
             }
-            reply.normalize(request);
+            reply.normalize(request, is_spread);
             replies.push(reply);
         }
     }
@@ -108,7 +128,7 @@ fn replies(client: &mut RespClient, requests: &[Request]) -> Vec<Tree> {
 }
 
 fn compare(version: &str) {
-    let (_redis, mut theirs) = start_redis();
+    let (_redis, mut theirs) = RedisServer::start(&REDIS_OPTIONS);
     let fixture = Fixture::start();
     let mut ours = fixture.connect();
     for client in [&mut ours, &mut theirs] {
@@ -116,12 +136,16 @@ fn compare(version: &str) {
     }
     let (first, count) = match std::env::var(SEED_VARIABLE) {
         Ok(seed) => (seed.parse().expect("a seed"), 1),
-        Err(_) => (photondb_sample::seed() / 2, photondb_sample::size(25, 1000, "rounds of random commands")),
+        Err(_) => (photondb_sample::seed() / 2, photondb_sample::size(28, 1000, "rounds of random commands")),
     };
     let mut differences = Vec::new();
     for seed in first..first + count {
         let requests = round(seed);
-        let both = replies(&mut ours, &requests).into_iter().zip(replies(&mut theirs, &requests));
+        let threshold = THRESHOLDS[seed as usize % THRESHOLDS.len()];
+        fixture.spread_above(threshold);
+        let [here, there] =
+            [&mut ours, &mut theirs].map(|client| replies(client, &requests, threshold.is_some()));
+        let both = here.into_iter().zip(there);
         // Later differences of a round may only follow from its first.
         if let Some((request, (ours, theirs))) =
             requests.iter().zip(both).find(|(_, (ours, theirs))| ours != theirs)

@@ -173,8 +173,8 @@ fn a_limit_that_redis_lacks_undoes_the_script_however_it_is_caught() {
     let mut client = fixture.connect();
     client.check(&[("SET job 1", OK)]);
     for call in [
-        "redis.call('rpush', 'list', ('x'):rep(2^21))",
-        "redis.pcall('hset', 'hash', 'field', ('x'):rep(2^21))",
+        "redis.call('rpush', 'list', ('x'):rep(2^21)) redis.call('setbit', 'bits', 2^31, 1)",
+        "redis.pcall('setbit', 'bits', 2^31, 1)",
         "pcall(redis.call, 'setrange', 'text', 1e8, 'x')",
         "xpcall(function() redis.call('publish', ('x'):rep(5000), 1) end, tostring)",
         "coroutine.resume(coroutine.create(function() redis.call('setrange', 'text', 1e8, 'x') end))",

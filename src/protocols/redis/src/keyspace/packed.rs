@@ -1,4 +1,4 @@
-//! Lists, sets, hashes and sorted sets in documents: arrays of strings, or of pairs.
+//! Packed collections, which are the `value` in the document of their key: arrays of strings, or of pairs.
 
 use std::cmp::Ordering;
 use std::hash::BuildHasher;
@@ -6,13 +6,18 @@ use std::hash::BuildHasher;
 use bytes::Bytes;
 use hashbrown::{DefaultHashBuilder, HashSet, HashTable};
 use photondb_datum::packed::Writer;
-use photondb_datum::{ArrayRef, DatumRef};
+use photondb_datum::{ArrayRef, Datum, DatumRef};
 
-use super::entry::{Change, Entry, Kind, Slot};
-use super::ids::bytes_of;
-use super::limits::{COLLECTION_BYTES_MAX, COLLECTION_ELEMENTS_MAX, spend, spend_bytes};
-use crate::numbers::parse_double;
+use super::Keyspace;
+use super::entry::{Entry, Kind, Slot, VALUE};
+use super::ids::{bytes_of, datum_of};
+use super::limits::{PACKED_BYTES_MAX, spend, spend_bytes};
+use super::rows::{Row, damaged};
+use crate::numbers::{parse_double, parse_integer};
 use crate::reply::Reply;
+
+/// Up to this size, Redis returns a set of integers in ascending order. Programs come to rely on that.
+const SORTED_INTEGERS_MAX: usize = 512;
 
 /// What a collection has with each member: nothing in a set, a value in a hash, and a score in a sorted set.
 pub(crate) trait Payload: Clone {
@@ -23,6 +28,19 @@ pub(crate) trait Payload: Clone {
     /// Writes the element with this payload.
     fn write(&self, member: &[u8], writer: &mut Writer);
 
+    /// Reads the `value` in the row of a spread collection.
+    fn of_row(row: &Row) -> Result<Self, Reply>;
+
+    /// That `value`.
+    fn to_datum(&self) -> Datum;
+
+    fn score(&self) -> Option<f64> {
+        None
+    }
+
+    /// Puts elements into the order that Redis has for them, if it has one.
+    fn arrange(_elements: &mut [(Bytes, Self)]) {}
+
     /// Its length in a reply, if that varies much.
     fn bytes(&self) -> usize {
         0
@@ -31,6 +49,22 @@ pub(crate) trait Payload: Clone {
 
 impl Payload for () {
     const KIND: Kind = Kind::Set;
+
+    fn of_row(_: &Row) -> Result<Self, Reply> {
+        Ok(())
+    }
+
+    fn to_datum(&self) -> Datum {
+        Datum::Null
+    }
+
+    fn arrange(elements: &mut [(Bytes, Self)]) {
+        if elements.len() <= SORTED_INTEGERS_MAX
+            && elements.iter().all(|(member, ())| parse_integer(member).is_some())
+        {
+            elements.sort_by_key(|(member, ())| parse_integer(member));
+        }
+    }
 
     fn read(_: &Entry, _: DatumRef<'_>) -> Result<Self, Reply> {
         Ok(())
@@ -43,6 +77,14 @@ impl Payload for () {
 
 impl Payload for Bytes {
     const KIND: Kind = Kind::Hash;
+
+    fn of_row(row: &Row) -> Result<Self, Reply> {
+        row.bytes(VALUE)
+    }
+
+    fn to_datum(&self) -> Datum {
+        datum_of(self.clone())
+    }
 
     fn read(entry: &Entry, stored: DatumRef<'_>) -> Result<Self, Reply> {
         entry.text(stored)
@@ -63,10 +105,24 @@ impl Payload for Bytes {
 impl Payload for f64 {
     const KIND: Kind = Kind::SortedSet;
 
+    fn of_row(row: &Row) -> Result<Self, Reply> {
+        score_of(row.field(VALUE)?).ok_or_else(damaged)
+    }
+
+    fn to_datum(&self) -> Datum {
+        if self.is_finite() { Datum::Number(self + 0.0) } else { self.to_string().into() }
+    }
+
+    fn score(&self) -> Option<f64> {
+        Some(*self)
+    }
+
+    fn arrange(elements: &mut [(Bytes, Self)]) {
+        elements.sort_by(by_score);
+    }
+
     fn read(entry: &Entry, stored: DatumRef<'_>) -> Result<Self, Reply> {
-        let score = stored.as_number().or_else(|| parse_double(bytes_of(stored)?));
-        // Adding zero turns a negative zero into a positive one, as in Redis's small sorted sets.
-        score.map(|score| score + 0.0).ok_or_else(|| entry.malformed())
+        score_of(stored).ok_or_else(|| entry.malformed())
     }
 
     fn write(&self, member: &[u8], writer: &mut Writer) {
@@ -79,6 +135,12 @@ impl Payload for f64 {
         }
         writer.end_array();
     }
+}
+
+fn score_of(stored: DatumRef<'_>) -> Option<f64> {
+    let score = stored.as_number().or_else(|| parse_double(bytes_of(stored)?));
+    // Adding zero turns a negative zero into a positive one, as in Redis's small sorted sets.
+    score.map(|score| score + 0.0)
 }
 
 fn write_bytes(bytes: &[u8], writer: &mut Writer) {
@@ -137,22 +199,11 @@ impl<P> Members<P> {
         None
     }
 
-    /// The same members with other payloads.
-    pub(crate) fn map<Q>(self, convert: impl Fn(P) -> Q) -> Members<Q> {
-        let elements =
-            self.elements.into_iter().map(|(member, payload)| (member, convert(payload))).collect();
-        Members { elements, positions: self.positions, hasher: self.hasher }
-    }
-
     /// The elements that remain without some members, and how many are gone.
     pub(crate) fn without(self, members: &[Bytes]) -> (Vec<(Bytes, P)>, usize) {
         let removed: HashSet<usize> = members.iter().filter_map(|member| self.position(member)).collect();
-        (self.without_positions(&removed), removed.len())
-    }
-
-    pub(crate) fn without_positions(self, removed: &HashSet<usize>) -> Vec<(Bytes, P)> {
         let kept = self.elements.into_iter().enumerate().filter(|(at, _)| !removed.contains(at));
-        kept.map(|(_, element)| element).collect()
+        (kept.map(|(_, element)| element).collect(), removed.len())
     }
 }
 
@@ -192,24 +243,20 @@ impl Entry {
 
 impl Slot {
     /// The length of a list. An absent collection is empty, here and below.
-    pub(crate) fn list_length(&self) -> Result<usize, Reply> {
+    pub(super) fn packed_length(&self) -> Result<usize, Reply> {
         self.entry_of(Kind::List)?.map_or(Ok(0), |entry| Ok(entry.array()?.len()))
     }
 
     /// The elements of a list at some positions.
-    pub(crate) fn list_part(&self, positions: std::ops::Range<usize>) -> Result<Vec<Bytes>, Reply> {
+    pub(super) fn packed_part(&self, positions: std::ops::Range<usize>) -> Result<Vec<Bytes>, Reply> {
         let Some(entry) = self.entry_of(Kind::List)? else { return Ok(Vec::new()) };
         let elements = entry.array()?;
         spend(positions.len())?;
         positions.map_while(|at| elements.get(at)).map(|element| entry.text(element)).collect()
     }
 
-    pub(crate) fn list(&self) -> Result<Vec<Bytes>, Reply> {
-        self.list_part(0..self.list_length()?)
-    }
-
     /// The elements of a set, a hash or a sorted set. Of a member that ReQL has repeated, the first one counts.
-    pub(crate) fn members<P: Payload>(&self) -> Result<Members<P>, Reply> {
+    pub(super) fn members<P: Payload>(&self) -> Result<Members<P>, Reply> {
         let Some(entry) = self.entry_of(P::KIND)? else { return Ok(Members::with_capacity(0)) };
         let stored = entry.stored_members()?;
         spend(stored.len())?;
@@ -218,11 +265,22 @@ impl Slot {
             let [member, payload] = element.ok_or_else(|| entry.malformed())?;
             members.add(entry.text(member)?, P::read(entry, payload)?);
         }
+        // ReQL may have left a sorted set in any order.
+        if P::KIND == Kind::SortedSet
+            && !members.elements.iter().map(|(member, payload)| (payload.score(), member)).is_sorted()
+        {
+            let mut elements = members.into_elements();
+            P::arrange(&mut elements);
+            members = Members::with_capacity(elements.len());
+            for (member, payload) in elements {
+                members.add(member, payload);
+            }
+        }
         Ok(members)
     }
 
     /// The payload of one member, without building the collection.
-    pub(crate) fn member<P: Payload>(&self, wanted: &[u8]) -> Result<Option<P>, Reply> {
+    pub(super) fn member<P: Payload>(&self, wanted: &[u8]) -> Result<Option<P>, Reply> {
         let Some(entry) = self.entry_of(P::KIND)? else { return Ok(None) };
         for element in entry.stored_members()? {
             let [member, payload] = element.ok_or_else(|| entry.malformed())?;
@@ -237,39 +295,37 @@ impl Slot {
         Ok(None)
     }
 
-    /// The elements of a sorted set in their order, whichever order ReQL has left.
-    pub(crate) fn sorted_set(&self) -> Result<Vec<(Bytes, f64)>, Reply> {
-        let mut elements = self.members()?.into_elements();
-        elements.sort_by(by_score);
-        Ok(elements)
+    /// The new `value` of this key. `None` if the collection has to be spread, here and below.
+    pub(super) fn pack_list(
+        &self,
+        keyspace: &mut Keyspace<'_>,
+        elements: &[Bytes],
+    ) -> Result<Option<Datum>, Reply> {
+        self.pack(keyspace, elements, Bytes::len, |element, writer| write_bytes(element, writer))
     }
 
-    pub(crate) fn with_list(self, elements: &[Bytes]) -> Result<Change, Reply> {
-        self.with_elements(Kind::List, elements, Bytes::len, |element, writer| write_bytes(element, writer))
-    }
-
-    pub(crate) fn with_members<P: Payload>(self, elements: &[(Bytes, P)]) -> Result<Change, Reply> {
+    pub(super) fn pack_members<P: Payload>(
+        &self,
+        keyspace: &mut Keyspace<'_>,
+        elements: &[(Bytes, P)],
+    ) -> Result<Option<Datum>, Reply> {
         let bytes = |(member, payload): &(Bytes, P)| member.len() + payload.bytes();
-        self.with_elements(P::KIND, elements, bytes, |(member, payload), writer| {
-            payload.write(member, writer)
-        })
+        self.pack(keyspace, elements, bytes, |(member, payload), writer| payload.write(member, writer))
     }
 
-    fn with_elements<E>(
-        self,
-        kind: Kind,
+    fn pack<E>(
+        &self,
+        keyspace: &mut Keyspace<'_>,
         elements: &[E],
         bytes: impl Fn(&E) -> usize,
         write: impl Fn(&E, &mut Writer),
-    ) -> Result<Change, Reply> {
-        if elements.is_empty() {
-            return Ok(self.deletion());
-        }
-        // A larger collection that ReQL has written may still shrink.
+    ) -> Result<Option<Datum>, Reply> {
+        // A larger collection that ReQL has written stays packed while it shrinks.
         let old_bytes = self.entry.as_ref().map_or(0, |entry| entry.value().packed_bytes());
-        let (bytes_min, bytes_max) = (elements.iter().map(bytes).sum(), old_bytes.max(COLLECTION_BYTES_MAX));
-        if elements.len() > COLLECTION_ELEMENTS_MAX || bytes_min > bytes_max {
-            return Err(too_large(kind));
+        let bytes_max = old_bytes.max(PACKED_BYTES_MAX);
+        let bytes_min = elements.iter().map(bytes).sum();
+        if bytes_min > bytes_max || !keyspace.may_pack(elements.len(), bytes_min)? {
+            return Ok(None);
         }
         spend(elements.len())?;
         spend_bytes(bytes_min)?;
@@ -280,14 +336,6 @@ impl Slot {
             writer.take_datum()
         });
         let value = packed.map_err(|error| Reply::error(format!("ERR {error}")))?;
-        if value.packed_bytes() > bytes_max { Err(too_large(kind)) } else { Ok(self.with_value(kind, value)) }
+        Ok((value.packed_bytes() <= bytes_max).then_some(value))
     }
-}
-
-fn too_large(kind: Kind) -> Reply {
-    Reply::Limit(format!(
-        "a {} may have {} MiB and {COLLECTION_ELEMENTS_MAX} elements; keep more in a table, with a document for each",
-        kind.name(),
-        COLLECTION_BYTES_MAX >> 20
-    ))
 }
