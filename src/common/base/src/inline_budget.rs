@@ -94,6 +94,11 @@ pub fn run_with_steps<T>(steps_max: u64, work: impl FnOnce() -> T) -> Result<T, 
     if IS_OUT_OF_STEPS.get() == Some(true) { Err(OverBudget) } else { Ok(result) }
 }
 
+/// Whether the work of this thread must not wait, and is still within its budget.
+pub fn is_inline() -> bool {
+    matches!(MODE.get(), Mode::Inline(_))
+}
+
 /// Must be called before waiting for a disk, a sync or the work of another thread.
 pub fn before_waiting() -> Result<(), OverBudget> {
     match MODE.get() {

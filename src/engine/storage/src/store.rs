@@ -23,6 +23,9 @@ use crate::pointer::Pointer;
 pub(crate) const DATA: &str = "data";
 /// Values up to this size are always cached.
 const CACHED_VALUE_BYTES_MIN: u64 = 256 * 1024;
+/// What a read from the operating system's memory takes of an inline budget, and the bytes for each further step.
+const READ_STEPS: usize = 32;
+const READ_STEP_BYTES: usize = 128;
 /// Larger values are cached if they are at most this fraction of the cache. Others would displace too
 /// many pages.
 const CACHED_VALUE_FRACTION: u64 = 64;
@@ -153,6 +156,16 @@ impl Store {
 
     /// Reads and checks the bytes of a pointer from the disk, bypassing the cache.
     pub(crate) fn read(&self, pointer: &Pointer) -> Result<Bytes, StorageError> {
+        if inline_budget::is_inline() {
+            let length = pointer.length as usize;
+            inline_budget::before_steps(READ_STEPS + length / READ_STEP_BYTES)?;
+            let mut buffer = vec![0; length];
+            if self.file.read_from_memory(&mut buffer, pointer.offset)
+                && crc32c::crc32c(&buffer) == pointer.checksum
+            {
+                return Ok(buffer.into());
+            }
+        }
         inline_budget::before_waiting()?;
         read_checked(&*self.file, pointer).inspect_err(|error| self.note_damage(error))
     }

@@ -65,6 +65,10 @@ pub struct Traffic {
 pub trait DiskFile: Send + Sync {
     /// Fills `buffer` from `offset`. Fails with `UnexpectedEof` if the file is too short.
     fn read_exact_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<()>;
+    /// The same if the operating system has all these bytes in memory. Returns `false` instead of waiting or failing.
+    fn read_from_memory(&self, _buffer: &mut [u8], _offset: u64) -> bool {
+        false
+    }
     /// Writes all of `bytes` at `offset`, growing the file as needed.
     fn write_all_at(&self, bytes: &[u8], offset: u64) -> io::Result<()>;
     /// Makes everything written so far durable, including the file's length.

@@ -272,6 +272,17 @@ impl DiskFile for RealFile {
         self.file.read_exact_at(buffer, offset)
     }
 
+    #[cfg(target_os = "linux")]
+    fn read_from_memory(&self, buffer: &mut [u8], offset: u64) -> bool {
+        use rustix::io::{ReadWriteFlags, preadv2};
+        let Ok(_open) = self.gate.enter() else { return false };
+        let length = buffer.len();
+        // The read is short if only the first pages are in memory, and some file systems refuse the flag.
+        let read = preadv2(&self.file, &mut [io::IoSliceMut::new(buffer)], offset, ReadWriteFlags::NOWAIT);
+        self.counts.read.fetch_add(read.unwrap_or(0) as u64, Ordering::Relaxed);
+        read == Ok(length)
+    }
+
     fn write_all_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
         let _open = self.gate.enter()?;
         self.counts.written.fetch_add(bytes.len() as u64, Ordering::Relaxed);

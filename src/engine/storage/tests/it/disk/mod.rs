@@ -504,3 +504,24 @@ fn inline_work_does_not_wait_for_the_disk() {
     engine.wait_durable(write).unwrap();
     assert!(matches!(run_inline(BUDGET, || engine.wait_durable(write)), Ok(Ok(()))));
 }
+
+#[test]
+fn inline_work_reads_a_few_pages_that_the_system_has_in_memory() {
+    const BUDGET: InlineBudget = InlineBudget { rows_max: 10, bytes_max: 10_000 };
+    let folder = tempfile::tempdir().unwrap();
+    let open =
+        || DiskEngine::open(OpenOptions::new(Arc::new(RealDisk::open(folder.path()).unwrap()))).unwrap();
+    let engine = open();
+    for n in 0..2000 {
+        put(&engine, n, 1000).unwrap();
+    }
+    engine.checkpoint().unwrap();
+    drop(engine);
+    // Only some systems and file systems can tell what they have.
+    let can_tell = RealDisk::open(folder.path()).unwrap().open("data").unwrap().read_from_memory(&mut [0], 0);
+    let engine = open();
+    let snapshot = engine.snapshot();
+    let length = |n: u32| snapshot.get(TREE, &n.to_be_bytes()).ok().flatten().map(|value| value.len());
+    assert_eq!(run_inline(BUDGET, || length(500)), if can_tell { Ok(Some(1000)) } else { Err(OverBudget) });
+    assert_eq!(run_inline(BUDGET, || (0..2000).filter_map(length).count()), Err(OverBudget));
+}
