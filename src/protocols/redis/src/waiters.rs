@@ -2,12 +2,12 @@
 //!
 //! The waiters of a key form a queue, with one changefeed on its type. So they notice every write, whichever protocol and
 //! server makes it. While the key has the type that they want, the first one is woken, and the next when that one leaves.
-//! Readers of a stream take nothing from each other, and are all woken.
+//! So it is with the consumers of each group. Other readers of a stream take nothing from each other, and are all woken.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::convert::Infallible;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -20,6 +20,7 @@ use tokio::sync::Notify;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
+use crate::commands::Wait;
 use crate::keyspace::{DATABASE, Kind, id_of};
 use crate::queries;
 
@@ -52,7 +53,7 @@ struct Followed {
 #[derive(Default)]
 struct Queue {
     /// By the type that they want, and then by their arrival.
-    waiting: BTreeMap<(Kind, u64), Arc<Notify>>,
+    waiting: BTreeMap<(Kind, u64), Arc<Client>>,
     /// The type of the key, as far as the feed has reported it.
     kind: Option<Kind>,
     /// Whether it has been empty since the last cleanup.
@@ -64,24 +65,43 @@ pub(crate) struct Waiter {
     waiters: Arc<Waiters>,
     queues: Vec<Arc<Mutex<Queue>>>,
     ticket: (Kind, u64),
-    woken: Arc<Notify>,
+    client: Arc<Client>,
+}
+
+/// What the queues know of a waiter.
+#[derive(Default)]
+struct Client {
+    woken: Notify,
+    group: Option<Bytes>,
+    has_found_nothing: AtomicBool,
 }
 
 impl Queue {
+    fn wanting(&self, kind: Kind) -> impl Iterator<Item = &Arc<Client>> {
+        self.waiting.range((kind, 0)..=(kind, u64::MAX)).map(|(_, client)| client)
+    }
+
+    /// Wakes the first of the clients that compete for the same elements.
+    fn wake_first(&self, kind: Kind, group: Option<&Bytes>) {
+        if let Some(first) = self.wanting(kind).find(|client| client.group.as_ref() == group) {
+            first.woken.notify_one();
+        }
+    }
+
+    /// Wakes those who have to look at a key of this type. Consumers always do, because their group may be gone.
     fn wake(&self, kind: Kind) {
-        let count = if kind == Kind::Stream { usize::MAX } else { 1 };
-        for (_, woken) in self.waiting.range((kind, 0)..=(kind, u64::MAX)).take(count) {
-            woken.notify_one();
+        self.wake_first(kind, None);
+        let mut groups = HashSet::new();
+        for client in self.wanting(Kind::Stream) {
+            if client.group.as_ref().map_or(kind == Kind::Stream, |group| groups.insert(group)) {
+                client.woken.notify_one();
+            }
         }
     }
 
     fn note_change(&mut self, kind: Kind) {
         self.kind = Some(kind);
         self.wake(kind);
-        if kind != Kind::Stream {
-            // The consumers of a group learn that it is gone.
-            self.wake(Kind::Stream);
-        }
     }
 }
 
@@ -101,10 +121,28 @@ impl Waiters {
         self.count.load(Ordering::Relaxed)
     }
 
-    /// Adds a client whose attempt has found nothing. It is woken if that may have changed since.
-    pub(crate) fn join(self: &Arc<Self>, bucket: &Text, keys: &[Bytes], kind: Kind) -> Waiter {
+    /// Whether a pop would overtake a client that has found one of its keys empty. Those that only queue behind such a client do
+    /// not count, or busy workers would keep each other in single file.
+    pub(crate) fn would_overtake(&self, bucket: &Text, wait: &Wait<'_>) -> bool {
+        let all = self.queues.lock();
+        let mut queues = wait.keys.iter().filter_map(|key| all.get(&(bucket.clone(), key.clone())));
+        wait.kind != Kind::Stream
+            && queues.any(|followed| {
+                followed
+                    .queue
+                    .lock()
+                    .wanting(wait.kind)
+                    .next()
+                    .is_some_and(|first| first.has_found_nothing.load(Ordering::Relaxed))
+            })
+    }
+
+    /// Adds a client. If a key is ready, it is woken in its turn.
+    pub(crate) fn join(self: &Arc<Self>, bucket: &Text, wait: &Wait<'_>) -> Waiter {
+        let Wait { keys, kind, group, .. } = *wait;
         let ticket = (kind, self.next_ticket.fetch_add(1, Ordering::Relaxed));
-        let woken = Arc::<Notify>::default();
+        let client =
+            Arc::new(Client { group: group.map(|name| Bytes::copy_from_slice(name)), ..Client::default() });
         let mut all = self.queues.lock();
         let join = |key: &Bytes| {
             let followed =
@@ -116,17 +154,17 @@ impl Waiters {
                 });
             let mut queue = followed.queue.lock();
             queue.is_unused = false;
-            queue.waiting.insert(ticket, Arc::clone(&woken));
+            queue.waiting.insert(ticket, Arc::clone(&client));
             match queue.kind {
-                Some(_) if kind == Kind::Stream => woken.notify_one(),
-                Some(current) if current == kind => queue.wake(kind),
+                Some(Kind::Stream) if kind == Kind::Stream && group.is_none() => client.woken.notify_one(),
+                Some(current) if current == kind || group.is_some() => queue.wake_first(kind, group),
                 _ => {}
             }
             Arc::clone(&followed.queue)
         };
         let queues = keys.iter().map(join).collect();
         self.count.fetch_add(1, Ordering::Relaxed);
-        Waiter { waiters: Arc::clone(self), queues, ticket, woken }
+        Waiter { waiters: Arc::clone(self), queues, ticket, client }
     }
 
     /// Closes the feeds of queues that stay empty.
@@ -150,20 +188,28 @@ impl Waiters {
 impl Waiter {
     /// Completes when another attempt may succeed.
     pub(crate) async fn woken(&self) {
-        self.woken.notified().await;
+        self.client.woken.notified().await;
+    }
+
+    /// Notes that an attempt has found nothing.
+    pub(crate) fn note_empty(&self) {
+        self.client.has_found_nothing.store(true, Ordering::Relaxed);
     }
 }
 
 impl Drop for Waiter {
     fn drop(&mut self) {
         let (kind, _) = self.ticket;
+        let group = self.client.group.as_ref();
         for queue in &self.queues {
             let mut queue = queue.lock();
             queue.waiting.remove(&self.ticket);
             if queue.waiting.is_empty() {
                 self.waiters.emptied.notify_one();
-            } else if kind != Kind::Stream && queue.kind.is_none_or(|current| current == kind) {
-                queue.wake(kind);
+            } else if group.is_some()
+                || kind != Kind::Stream && queue.kind.is_none_or(|current| current == kind)
+            {
+                queue.wake_first(kind, group);
             }
         }
         self.waiters.count.fetch_sub(1, Ordering::Relaxed);

@@ -75,7 +75,7 @@ fn assert_same(one: &mut RespClient, other: &mut RespClient) {
 
 /// Runs the command line in a folder. Returns its output, or its errors.
 fn tool(folder: &Path, words: &str) -> Result<String, String> {
-    let mut command = Command::new(server_binary().expect("the program"));
+    let mut command = Command::new(server_binary());
     let output = command.current_dir(folder).args(words.split(' ')).output().expect("it starts");
     let text = |bytes| String::from_utf8_lossy(bytes).into_owned();
     if output.status.success() { Ok(text(&output.stdout)) } else { Err(text(&output.stderr)) }

@@ -27,6 +27,8 @@ pub(crate) struct Wait<'a> {
     pub(crate) keys: &'a [Bytes],
     /// The type that one of them must get.
     pub(crate) kind: Kind,
+    /// The group for which it reads streams.
+    pub(crate) group: Option<&'a Bytes>,
     /// Zero means no limit.
     pub(crate) timeout: Duration,
 }
@@ -62,7 +64,11 @@ impl<'a> Pop<'a> {
     fn read(arguments: &'a [Bytes]) -> Result<Self, Reply> {
         let last = arguments.len() - 1;
         let simple = |keys, kind, end, amount| {
-            Ok(Self { wait: Wait { keys, kind, timeout: timeout_seconds(&arguments[last])? }, end, amount })
+            Ok(Self {
+                wait: Wait { keys, kind, group: None, timeout: timeout_seconds(&arguments[last])? },
+                end,
+                amount,
+            })
         };
         let keys = &arguments[1..last];
         match &arguments[0].to_ascii_lowercase()[..] {
@@ -99,7 +105,7 @@ impl<'a> Pop<'a> {
             }
             count = Some(positive(value_of(&mut rest)?, "ERR count should be greater than 0")?);
         }
-        let wait = Wait { keys, kind, timeout: timeout_seconds(timeout)? };
+        let wait = Wait { keys, kind, group: None, timeout: timeout_seconds(timeout)? };
         Ok(Self { wait, end, amount: Amount::UpTo(count.unwrap_or(1)) })
     }
 }

@@ -16,6 +16,8 @@ use crate::reply::Reply;
 
 /// Maximum number of keys that a command waits for. Each takes a changefeed.
 const KEYS_MAX: usize = 10_000;
+/// Time for which a first attempt lets earlier clients go first. It must run eventually, because it may have an error.
+const FIRST_DELAY_MAX: Duration = Duration::from_secs(2);
 /// Time between two attempts while the cluster has no leader.
 const NO_LEADER_PAUSE: Duration = Duration::from_millis(200);
 
@@ -42,6 +44,17 @@ impl Connection {
         write_command(self.version, arguments, &mut encoded);
         let mut encoded = Bytes::from(encoded);
         let mut waiter = None;
+        if wait.keys.len() <= KEYS_MAX && self.port.waiters.would_overtake(&self.bucket, &wait) {
+            let waiter = waiter.insert(self.port.waiters.join(&self.bucket, &wait));
+            let delay =
+                if wait.timeout.is_zero() { FIRST_DELAY_MAX } else { FIRST_DELAY_MAX.min(wait.timeout) };
+            tokio::select! {
+                biased;
+                ended = self.wait(Goal::EndOfInput) => return ended.and(Err(End::AfterReplies)),
+                () = waiter.woken() => {}
+                () = sleep(delay) => {}
+            }
+        }
         loop {
             let has_leader = match self.attempt(command, &mut encoded).await {
                 Ok(Attempt::Answered) => return Ok(()),
@@ -60,8 +73,8 @@ impl Connection {
             if has_leader {
                 self.create_bucket().await;
             }
-            let waiter =
-                waiter.get_or_insert_with(|| self.port.waiters.join(&self.bucket, wait.keys, wait.kind));
+            let waiter = waiter.get_or_insert_with(|| self.port.waiters.join(&self.bucket, &wait));
+            waiter.note_empty();
             // A client that has gone must take nothing, and a running attempt is never abandoned.
             tokio::select! {
                 biased;

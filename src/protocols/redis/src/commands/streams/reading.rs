@@ -177,7 +177,12 @@ pub(super) fn read(keyspace: &mut Keyspace<'_>, arguments: &[Bytes]) -> Outcome 
 
 pub(in crate::commands) fn wait_of(arguments: &[Bytes]) -> Option<Wait<'_>> {
     let request = Request::read(arguments).ok()?;
-    Some(Wait { keys: request.keys, kind: Kind::Stream, timeout: request.timeout? })
+    Some(Wait {
+        keys: request.keys,
+        kind: Kind::Stream,
+        group: request.member.map(|(group, _)| group),
+        timeout: request.timeout?,
+    })
 }
 
 /// If the command is `XREAD`, replaces each `$` by the id that it means now. Later attempts then miss no entry.

@@ -38,6 +38,16 @@ fn waiters_are_served_in_their_order_and_by_their_type() {
 }
 
 #[test]
+fn a_new_pop_does_not_overtake_a_waiter() {
+    let fixture = Fixture::start();
+    let [mut first, mut reader] = blocked(&fixture, ["BLPOP k 0", "XREAD BLOCK 0 STREAMS k $"]);
+    let mut second = fixture.connect();
+    second.send(b"RPUSH k a b\r\nBLPOP k 0\r\nXADD k 1 a b\r\n").expect("sent");
+    assert_eq!([first.line(), second.line(), second.line()], ["*2 $1 k $1 a", ":2", "*2 $1 k $1 b"]);
+    assert_begins(reader.line(), "*1 *2 $1 k");
+}
+
+#[test]
 fn scripts_renames_and_queries_wake_waiters() {
     let fixture = Fixture::start();
     let mut waiters = blocked(&fixture, ["BLPOP a 0", r#"BLPOP "b\x00" 0"#, "BLPOP c 0"]);
@@ -109,8 +119,7 @@ fn all_readers_and_one_consumer_of_each_group_get_a_new_entry() {
     writer.check(&[("XADD s 2 c d", "$3 2-0")]);
     wait_for_blocked(&fixture, 1);
     writer.check(&[("DEL s", ":1")]);
-    let mut replies = waiters.each_mut().map(RespClient::line);
-    replies[2..].sort();
+    let replies = waiters.each_mut().map(RespClient::line);
     assert_eq!(replies[..3], ["*1 *2 $1 s *1 *2 $3 2-0 *2 $1 c $1 d"; 3]);
     assert_begins(replies[3].clone(), "-NOGROUP ");
 }
