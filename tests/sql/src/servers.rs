@@ -56,7 +56,12 @@ impl PhotonDb {
 
     /// Connects as `admin` to `test`.
     pub fn connect(&self) -> Client {
-        connect(self.port, "test").unwrap_or_else(|error| panic!("{error:?}\n{}", self.server.output()))
+        self.connect_to("test")
+    }
+
+    /// Connects as `admin` to a database.
+    pub fn connect_to(&self, database: &str) -> Client {
+        connect(self.port, database).unwrap_or_else(|error| panic!("{error:?}\n{}", self.server.output()))
     }
 
     /// Connects with the fast path on or off.

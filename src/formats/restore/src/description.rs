@@ -8,7 +8,7 @@ use photondb_files::DeclaredColumns;
 use photondb_reql::TermType;
 
 use crate::denials::{DENIALS, Denials};
-use crate::server::{Cause, Server, find, method, text};
+use crate::server::{Cause, Server, find, items, method, text};
 use crate::target::TableName;
 
 /// The field with the row of `table_config`. Dumps of RethinkDB and of earlier versions lack it.
@@ -63,6 +63,16 @@ pub fn describe<S: Server>(
 
 fn database_kind<S: Server>(server: &mut S, database: &str) -> Result<Option<Datum>, S::Error> {
     Ok(find(server, &method(TermType::Config, &Term::db(database)))?.and_then(|config| config.get("sql")))
+}
+
+/// The database that has this one as a schema of SQL.
+pub fn parent_database<S: Server>(server: &mut S, database: &str) -> Result<Option<String>, S::Error> {
+    Ok(database_kind(server, database)?.and_then(|kind| text(&kind, "db")))
+}
+
+/// The same for the database of a table when it was saved.
+pub fn saved_parent_database(table: &TableDescription) -> Option<String> {
+    text(items(table.field(DATABASE_KINDS)).first()?, "db")
 }
 
 /// The table with the rows that SQL has deleted from another one, if the server has it. `tableList` leaves it out.

@@ -23,7 +23,9 @@ mod server;
 mod target;
 
 pub use denials::Denials;
-pub use description::{Described, declared_columns, deleted_rows_of, describe};
+pub use description::{
+    Described, declared_columns, deleted_rows_of, describe, parent_database, saved_parent_database,
+};
 pub use expiry::pause_expiry;
 pub use report::{Remark, Report, Severity};
 pub use restorer::{Destination, Load, RestoreOptions, restore};

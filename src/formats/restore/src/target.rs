@@ -10,7 +10,7 @@ use photondb_datum::Datum;
 use photondb_files::DeclaredColumns;
 use photondb_reql::TermType;
 
-use crate::description::CONFIG;
+use crate::description::{CONFIG, parent_database, saved_parent_database};
 use crate::server::{Cause, Server, find, items, method, text};
 
 /// The default primary key.
@@ -157,6 +157,7 @@ pub fn look<S: Server>(server: &mut S, targets: &mut [Target]) -> Result<(), S::
 
 /// Refuses a restore that would damage existing tables, or any that exist unless they `may_exist`.
 pub fn check<S: Server>(server: &mut S, targets: &[Target], may_exist: bool) -> Result<(), S::Error> {
+    check_schemas(server, targets)?;
     let existing: Vec<&Target> = targets.iter().filter(|target| target.existed).collect();
     let has_credentials = |target: &Target| target.name.database == AUTH_DATABASE;
     if existing.iter().any(|target| has_credentials(target) && !target.is_unfinished)
@@ -197,6 +198,26 @@ pub fn check<S: Server>(server: &mut S, targets: &[Target], may_exist: bool) -> 
             return Err(S::refusal(format!(
                 "table {name} has streams or large collections of Redis, whose members cannot be mixed with saved ones; \
                  drop it first, or choose other tables with --import"
+            )));
+        }
+    }
+    Ok(())
+}
+
+/// Schemas of two databases can have one name. Those of one must not end up in the other.
+fn check_schemas<S: Server>(server: &mut S, targets: &[Target]) -> Result<(), S::Error> {
+    let saved: BTreeSet<_> = targets
+        .iter()
+        .filter_map(|target| {
+            target.description.as_ref().filter(|saved| saved.database == target.name.database)
+        })
+        .filter_map(|saved| Some((&saved.database, saved_parent_database(saved)?)))
+        .collect();
+    for (database, saved) in saved {
+        if let Some(other) = parent_database(server, database)?.filter(|parent| *parent != saved) {
+            return Err(S::refusal(format!(
+                "`{database}` was saved as a schema of database `{saved}`, but on this server it is one of `{other}`; \
+                 use another server, or move `{saved}` with pg_dump"
             )));
         }
     }

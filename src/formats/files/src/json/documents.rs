@@ -7,7 +7,7 @@ use photondb_archive::{Splitter, Step};
 use photondb_datum::json::{self, ParseLimits};
 use photondb_datum::{Datum, DatumError, Text};
 
-use super::exact::{has_field, with_exact_values, with_exact_values_of_file};
+use super::exact::{check_json_columns, has_field, with_exact_values, with_exact_values_of_file};
 use super::extended::{ExtendedJson, unconverted_note};
 use super::features::{FeatureFilter, are_features};
 use super::geometry::Geometries;
@@ -276,7 +276,13 @@ impl JsonDocuments {
         let exact = match self.destination.as_ref().map(Destination::columns) {
             Some(columns) if columns.is_empty() => Cow::Borrowed(text),
             Some(columns) if self.is_as_written => with_exact_values(text, columns),
-            Some(columns) => with_exact_values_of_file(text, columns),
+            Some(columns) => {
+                if !self.is_from_mongodb {
+                    check_json_columns(text, columns)
+                        .map_err(|text| FileError::line(&self.name, line, text))?;
+                }
+                with_exact_values_of_file(text, columns)
+            }
             None => Cow::Borrowed(text),
         };
         let replacement = match (self.extended.as_mut().filter(|_| self.is_from_mongodb), exact) {

@@ -98,6 +98,26 @@ pub(super) fn with_exact_values_of_file<'a>(text: &'a [u8], columns: &DeclaredCo
     })
 }
 
+/// Refuses a document of a file if SQL would refuse one of its JSON columns for the digits of a number.
+pub(super) fn check_json_columns(text: &[u8], columns: &DeclaredColumns) -> Result<(), String> {
+    for (name, range) in fields(text).filter(|(_, range)| may_lose_digits(&text[range.clone()])) {
+        let name = json::parse(name, ParseLimits::default()).ok();
+        let column = name.and_then(|name| columns.for_field(name.as_str()?, |other| has_field(text, other)));
+        let Some(column) = column.filter(|column| column.has_json()) else { continue };
+        let mut rounded = None;
+        quote_numbers(&text[range], |number| {
+            if rounded.is_none() && may_lose_digits(number.as_bytes()) && !column.column_type.is_array {
+                rounded = column.parse(number).err();
+            }
+            false
+        });
+        if let Some(message) = rounded {
+            return Err(format!("`{}`: {message}", column.name));
+        }
+    }
+    Ok(())
+}
+
 fn rewrite(text: &[u8], replace: impl Fn(&str, &[u8]) -> Option<Vec<u8>>) -> Cow<'_, [u8]> {
     let mut out = Vec::new();
     let mut copied = 0;

@@ -19,7 +19,9 @@ pub fn moment_name(word: &str, time_ms: u64) -> String {
 /// Parses a time and returns it in milliseconds since 1970.
 pub fn parse_time_ms(text: &str) -> Result<u64, String> {
     let example = "such as 2026-01-31T12:00:00Z";
-    let time = parse_iso8601(text, None).map_err(|error| format!("{error} Write it {example}"))?;
+    // SQL prints a space before the time of day.
+    let time = parse_iso8601(&text.replacen(' ', "T", 1), None)
+        .map_err(|error| format!("{error} Write it {example}"))?;
     let Datum::Object(time) = time else { return Err(format!("this is not a time {example}")) };
     Ok((epoch_time(&time) * 1000.0).max(0.0) as u64)
 }
@@ -32,6 +34,7 @@ mod tests {
     fn times_are_read_with_their_zone() {
         assert_eq!(parse_time_ms("1970-01-01T00:00:01.5Z"), Ok(1500));
         assert_eq!(parse_time_ms("1970-01-01T01:00:01+01:00"), Ok(1000));
+        assert_eq!(parse_time_ms("1970-01-01 01:00:01.5+01"), Ok(1500));
         assert!(parse_time_ms("1970-01-01T00:00:01").is_err());
         assert!(parse_time_ms("yesterday").is_err());
     }

@@ -21,13 +21,16 @@ pub fn in_order(table: &TableDescription, read_outdated: bool) -> Term {
     }
 }
 
-/// Whether keys may be numbers in strings, which `orderBy` would have to sort in memory.
+/// Whether keys may have numbers in strings, which `orderBy` would have to sort in memory.
 fn has_long_key(table: &TableDescription) -> bool {
-    let columns = table.field("columns");
+    let (columns, key_columns) = (table.field("columns"), table.field("key_columns"));
+    let is_key = |name: &str| {
+        let mut parts = key_columns.as_ref().and_then(Datum::as_array).into_iter().flatten();
+        name == table.primary_key || parts.any(|part| part.as_str() == Some(name))
+    };
     columns.as_ref().and_then(Datum::as_array).into_iter().flatten().any(|column| {
         let text =
             |field| column.get(field).and_then(|value| value.as_str().map(str::to_owned)).unwrap_or_default();
-        text("name") == table.primary_key
-            && ["numeric", "bigint"].iter().any(|long| text("type").starts_with(long))
+        is_key(&text("name")) && ["numeric", "bigint"].iter().any(|long| text("type").starts_with(long))
     })
 }

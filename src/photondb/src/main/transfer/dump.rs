@@ -19,7 +19,9 @@ use crate::session::Session;
 use crate::transfer::access;
 use crate::transfer::nameless_file::{NamelessFile, exists_already, folder_of};
 use crate::transfer::snapshot::Reading;
-use crate::transfer::table_choice::{DatabaseOption, TableChoice, TableName, is_chosen, unmatched};
+use crate::transfer::table_choice::{
+    DatabaseOption, TableChoice, TableName, add_schema, is_chosen, unmatched,
+};
 use crate::transfer::tool_arguments::ToolArguments;
 
 pub const EXAMPLES: &str = "\
@@ -219,9 +221,14 @@ pub fn chosen_tables(
     choices: &[TableChoice],
     flag: &str,
 ) -> Result<Vec<TableName>, CommandError> {
-    let mut names = Vec::new();
+    let (mut names, choices) = (Vec::new(), &mut choices.to_vec());
     for database in session.databases()? {
         if database != SYSTEM_DATABASE {
+            if !choices.iter().all(TableChoice::is_table)
+                && let Some(parent) = photondb_restore::parent_database(session, &database)?
+            {
+                add_schema(choices, &parent, &database);
+            }
             let tables = session.names(&Term::db(&database).table_list())?;
             names.extend(tables.into_iter().map(|table| TableName { database: database.clone(), table }));
         }

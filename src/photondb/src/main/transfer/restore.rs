@@ -21,7 +21,9 @@ use crate::session::Session;
 use crate::transfer::access::Access;
 use crate::transfer::destination::{self, Incomplete, Placement};
 use crate::transfer::loader::{Conflict, LoadOptions, Loader, Refused};
-use crate::transfer::table_choice::{DatabaseOption, TableChoice, TableName, is_chosen, unmatched};
+use crate::transfer::table_choice::{
+    DatabaseOption, TableChoice, TableName, is_chosen, unmatched, with_saved_schemas,
+};
 use crate::transfer::tool_arguments::ToolArguments;
 
 pub const EXAMPLES: &str = "\
@@ -124,7 +126,8 @@ fn restore_directory(arguments: &RestoreArguments) -> Result<(), CommandError> {
 
 fn restore(arguments: &RestoreArguments) -> Result<(), CommandError> {
     let archive = Archive::open(&arguments.file)?;
-    let choices = arguments.db.choices(&arguments.import)?;
+    let saved = archive.tables().iter().filter_map(|table| table.description.as_ref());
+    let choices = with_saved_schemas(&arguments.db.choices(&arguments.import)?, saved);
     let mut targets = choose(&archive, &choices)?;
     let mut session = arguments.tool.session.open()?;
     photondb_restore::look(&mut session, &mut targets)?;

@@ -1,9 +1,11 @@
 //! Selects the tables of a command.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::str::FromStr;
 
 use clap::Args;
+use photondb_archive::TableDescription;
 use photondb_catalog::DELETED_ROWS_SUFFIX;
 use photondb_client::Term;
 pub use photondb_restore::TableName;
@@ -33,7 +35,7 @@ impl DatabaseOption {
 
     /// The full name of a table. Its database is `test` by default.
     pub fn table(&self, TableArgument(written): &TableArgument) -> Result<TableName, CommandError> {
-        let TableChoice { database, table } = self.choice(written)?;
+        let TableChoice { database, table, .. } = self.choice(written)?;
         Ok(match table {
             Some(table) => TableName { database, table },
             None => TableName { database: DATABASE_DEFAULT.to_owned(), table: database },
@@ -54,9 +56,7 @@ impl DatabaseOption {
     /// name selects all of them.
     pub fn choices(&self, written: &[TableChoice]) -> Result<Vec<TableChoice>, CommandError> {
         match &self.db {
-            Some(database) if written.is_empty() => {
-                Ok(vec![TableChoice { database: database.clone(), table: None }])
-            }
+            Some(database) if written.is_empty() => Ok(vec![TableChoice::new(database, None)]),
             _ => written.iter().map(|choice| self.choice(choice)).collect(),
         }
     }
@@ -64,7 +64,7 @@ impl DatabaseOption {
     fn choice(&self, written: &TableChoice) -> Result<TableChoice, CommandError> {
         let Some(database) = &self.db else { return Ok(written.clone()) };
         match &written.table {
-            None => Ok(TableChoice { database: database.clone(), table: Some(written.database.clone()) }),
+            None => Ok(TableChoice::new(database, Some(&written.database))),
             Some(_) if written.database == *database => Ok(written.clone()),
             Some(_) => Err(CommandError::Usage(format!(
                 "the command names two databases: `{}` in `{written}`, and `{database}` with --db",
@@ -76,7 +76,7 @@ impl DatabaseOption {
 
 fn database_name(text: &str) -> Result<String, String> {
     match text.parse() {
-        Ok(TableChoice { database, table: None }) => Ok(database),
+        Ok(TableChoice { database, table: None, .. }) => Ok(database),
         _ => Err(format!("`{text}` is not the name of a database")),
     }
 }
@@ -86,9 +86,15 @@ fn database_name(text: &str) -> Result<String, String> {
 pub struct TableChoice {
     database: String,
     table: Option<String>,
+    /// The databases that are schemas of a whole database, as far as they are known.
+    schemas: BTreeSet<String>,
 }
 
 impl TableChoice {
+    fn new(database: &str, table: Option<&str>) -> Self {
+        Self { database: database.to_owned(), table: table.map(str::to_owned), schemas: BTreeSet::new() }
+    }
+
     /// Returns the term for the database or the table.
     pub fn term(&self) -> Term {
         let database = Term::db(&self.database);
@@ -104,12 +110,33 @@ impl TableChoice {
     }
 
     fn covers(&self, database: &str, table: &str) -> bool {
-        self.database == database
+        (self.database == database || self.schemas.contains(database))
             && self
                 .table
                 .as_deref()
                 .is_none_or(|chosen| matches!(table.strip_prefix(chosen), Some("" | DELETED_ROWS_SUFFIX)))
     }
+}
+
+/// Makes the choices of a whole database include one of its schemas.
+pub fn add_schema(choices: &mut [TableChoice], database: &str, schema: &str) {
+    for choice in choices.iter_mut().filter(|choice| !choice.is_table() && choice.database == database) {
+        choice.schemas.insert(schema.to_owned());
+    }
+}
+
+/// The choices with the schemas that saved tables belong to.
+pub fn with_saved_schemas<'a>(
+    choices: &[TableChoice],
+    tables: impl Iterator<Item = &'a TableDescription>,
+) -> Vec<TableChoice> {
+    let mut choices = choices.to_vec();
+    for table in tables {
+        if let Some(parent) = photondb_restore::saved_parent_database(table) {
+            add_schema(&mut choices, &parent, &table.database);
+        }
+    }
+    choices
 }
 
 /// Whether a table is selected. Without any choice, all tables are.
@@ -136,7 +163,7 @@ impl FromStr for TableChoice {
         if !is_name(database) || !table.is_none_or(is_name) {
             return Err(format!("`{text}` is neither a DATABASE nor a DATABASE.TABLE"));
         }
-        Ok(Self { database: database.to_owned(), table: table.map(str::to_owned) })
+        Ok(Self::new(database, table))
     }
 }
 

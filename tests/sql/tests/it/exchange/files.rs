@@ -123,3 +123,54 @@ fn types_follow_the_declarations_and_views_are_left_out() {
     let error = exchange.command("export -d one -e test.v").expect_err("a view");
     assert!(error.contains("only SQL can read"), "{error}");
 }
+
+#[test]
+fn all_rows_are_saved_if_a_part_of_the_key_has_long_numbers() {
+    let mut exchange = Exchange::start();
+    exchange.sql("CREATE TABLE t (n numeric, k int, PRIMARY KEY (n, k)); CREATE TABLE u (n bigint, k int, PRIMARY KEY (n, k))");
+    exchange
+        .sql("INSERT INTO t VALUES (-9007199254740993, 1), (2, 2), (3, 3); INSERT INTO u SELECT * FROM t");
+    let all = "SELECT * FROM t UNION ALL SELECT * FROM u ORDER BY k";
+    let expected = exchange.sql(all);
+    for (save, load) in
+        [("export -d out --format csv", "import -d out"), ("dump -f a.tar.gz", "restore a.tar.gz")]
+    {
+        exchange.run(save);
+        exchange.sql("DROP TABLE t, u");
+        exchange.run(load);
+        assert_eq!(exchange.sql(all), expected, "{save}");
+    }
+}
+
+#[test]
+fn json_columns_refuse_numbers_that_they_would_round() {
+    let mut exchange = Exchange::start();
+    exchange.sql("CREATE TABLE t (id bigint PRIMARY KEY, j jsonb)");
+    exchange.write("long.json", r#"{"id": 1, "j": {"a": [9007199254740993]}}"#);
+    let error = exchange.command("import -f long.json --table t --force").expect_err("a refusal");
+    assert!(error.contains("line 1: `j`"), "{error}");
+    exchange.write("fit.json", r#"{"id": 9007199254740993, "j": ["9007199254740993", 0.30000000000000004]}"#);
+    exchange.run("import -f fit.json --table t --force");
+    assert_eq!(exchange.sql("SELECT id FROM t"), exchange.sql("SELECT 9007199254740993"));
+}
+
+#[test]
+fn schemas_stay_with_their_database() {
+    let mut exchange = Exchange::start();
+    let create =
+        "CREATE SCHEMA audit; CREATE TABLE audit.log (id int PRIMARY KEY); INSERT INTO audit.log VALUES (1)";
+    exchange.sql("CREATE DATABASE shop");
+    let mut shop = exchange.database.connect_to("shop");
+    shop.batch_execute(create).expect("a schema");
+    exchange.run("dump -e shop -f shop.tar.gz");
+    exchange.run("export -e shop -d out");
+    for load in ["restore shop.tar.gz -i shop", "import -d out -i shop"] {
+        shop.batch_execute("DROP SCHEMA audit CASCADE").expect("no schema");
+        exchange.run(load);
+        assert_eq!(shop.query("SELECT * FROM audit.log", &[]).expect(load).len(), 1);
+    }
+    shop.batch_execute("DROP SCHEMA audit CASCADE").expect("no schema");
+    exchange.sql(create);
+    let error = exchange.command("restore shop.tar.gz --force").expect_err("a refusal");
+    assert!(error.contains("a schema of database `shop`"), "{error}");
+}

@@ -9,7 +9,7 @@ use photondb_restore::{Target, declared_columns};
 use super::{Input, Origin};
 use crate::command_error::CommandError;
 use crate::transfer::exported_cells;
-use crate::transfer::table_choice::{TableChoice, TableName, is_chosen, unmatched};
+use crate::transfer::table_choice::{TableChoice, TableName, is_chosen, unmatched, with_saved_schemas};
 
 /// Returns the selected files of a folder, sorted by name. Hidden files are those of operating
 /// systems, such as the `._people.csv` in archives of macOS.
@@ -29,6 +29,8 @@ pub fn sources(directory: &Path, choices: &[TableChoice]) -> Result<Vec<Input>, 
             sources.push(Input { path, format, target, origin, source: None });
         }
     }
+    let saved = sources.iter().filter_map(|source| source.target.description.as_ref());
+    let choices = &with_saved_schemas(choices, saved);
     let names: Vec<(&str, &str)> =
         sources.iter().map(|source| (&*source.target.name.database, &*source.target.name.table)).collect();
     if let Some(choice) = unmatched(choices, &names) {
