@@ -16,6 +16,10 @@ use crate::objects::{Constraint, Part, Relation, Rule, column_position};
 /// The OIDs and names of the methods of ordered, text and vector indexes.
 pub(crate) const INDEX_METHODS: [(u32, &str); 3] = [(403, "btree"), (2742, "gin"), (16_002, "hnsw")];
 
+/// The OIDs and names of the operator classes of ordered indexes that are not the default.
+pub(crate) const PATTERN_CLASSES: [(u32, &str); 3] =
+    [(4217, "text_pattern_ops"), (4218, "varchar_pattern_ops"), (4219, "bpchar_pattern_ops")];
+
 pub(crate) fn index_method(index: &Index) -> (u32, &'static str) {
     let [ordered, text, vector] = INDEX_METHODS;
     match index.kind {
@@ -57,6 +61,12 @@ impl IndexPart {
             is_descending,
             has_nulls_first: names_first || is_descending && !names_last,
         }
+    }
+
+    pub(crate) fn class_oid(&self, index: &Index) -> u32 {
+        let name = self.class.rsplit([' ', '.']).next().unwrap_or_default().trim_matches('"');
+        let class = PATTERN_CLASSES.into_iter().find(|(_, known)| known.eq_ignore_ascii_case(name));
+        class.unwrap_or(index_method(index)).0
     }
 
     fn text_with_order(&self) -> String {

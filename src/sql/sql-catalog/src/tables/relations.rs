@@ -244,7 +244,7 @@ fn indexes(context: Context<'_>, rows: &mut Rows<'_>) -> Result<()> {
             indnkeyatts: parts.len(), indisunique: index.is_unique, indisprimary: index.is_primary,
             indkey: each(&|part| part.column.map_or(0, |position| position as u32 + 1)),
             indcollation: each(&|part| collation(index_column(&relation.table, part).ty)),
-            indclass: each(&|_| index_method(index).0),
+            indclass: each(&|part| part.class_oid(index)),
             indoption: each(&|part| u32::from(part.is_descending) | u32::from(part.has_nulls_first) << 1),
             indexprs: (!expressions.is_empty()).then(|| expressions.join(", ")),
             indpred: index.predicate.as_ref().map(|text| condition(context, &relation.table, text, false)),

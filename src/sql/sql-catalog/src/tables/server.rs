@@ -4,7 +4,7 @@ use photondb_sql_value::Result;
 
 use super::{Definition, Rows};
 use crate::catalog::{Context, OWNER};
-use crate::definitions::INDEX_METHODS;
+use crate::definitions::{INDEX_METHODS, PATTERN_CLASSES};
 use crate::oids;
 use crate::source::{Permission, Role, Scope};
 
@@ -204,10 +204,14 @@ fn methods(_: Context<'_>, rows: &mut Rows<'_>) -> Result<()> {
     Ok(())
 }
 
-/// Each method has one class for all types, with the same OID.
+/// Each method has one default class for all types, with the same OID.
 fn operator_classes(_: Context<'_>, rows: &mut Rows<'_>) -> Result<()> {
     for (oid, _) in INDEX_METHODS {
         add_row! { rows, oid: oid, opcmethod: oid }
+    }
+    let [(ordered, _), ..] = INDEX_METHODS;
+    for (oid, name) in PATTERN_CLASSES {
+        add_row! { rows, oid: oid, opcmethod: ordered, opcname: name, opcdefault: false }
     }
     Ok(())
 }
