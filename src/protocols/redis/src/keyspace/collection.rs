@@ -52,7 +52,7 @@ fn score_name(score: f64, member: &[u8]) -> Vec<u8> {
     name_with(&[BY_SCORE, &sortable.to_be_bytes()].concat(), member, ORDERED_BYTES_MAX)
 }
 
-/// For a long member, the rows that only their hashes tell apart from its own.
+/// For a long member, the rows whose keys differ from its own only in the hash.
 fn tied_names(score: f64, member: &[u8]) -> Option<Names> {
     (member.len() > ORDERED_BYTES_MAX).then(|| {
         let start = score_name(score, &member[..ORDERED_BYTES_MAX]);

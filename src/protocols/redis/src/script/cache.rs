@@ -43,7 +43,7 @@ struct Entry {
 }
 
 impl Cache {
-    /// Tells it from the caches of other processes.
+    /// Distinguishes it from the caches of other processes.
     pub(crate) fn id(&self, random: &dyn Random) -> [u8; 8] {
         self.id.get_or_init(|| random.next_u64()).to_le_bytes()
     }

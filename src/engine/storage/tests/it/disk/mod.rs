@@ -517,7 +517,7 @@ fn inline_work_reads_a_few_pages_that_the_system_has_in_memory() {
     }
     engine.checkpoint().unwrap();
     drop(engine);
-    // Only some systems and file systems can tell what they have.
+    // Only some systems and file systems support non-blocking reads.
     let can_tell = RealDisk::open(folder.path()).unwrap().open("data").unwrap().read_from_memory(&mut [0], 0);
     let engine = open();
     let snapshot = engine.snapshot();

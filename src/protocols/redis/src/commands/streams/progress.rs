@@ -41,7 +41,7 @@ impl<'a> Progress<'a> {
         self.stream.last_deleted_id >= id
     }
 
-    /// The number of entries that were ever added up to an id. Only the two ends of the stream tell that.
+    /// The number of entries that were ever added up to an id. It is only known at the two ends of the stream.
     fn added_up_to(&self, id: StreamId) -> Option<i64> {
         let Stream { added, last_id, .. } = *self.stream;
         match self.first_id {
