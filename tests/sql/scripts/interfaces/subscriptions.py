@@ -318,6 +318,19 @@ class Endings(Case):
                 self.assertEqual(inserted["data"], {"id": 2, **row})
                 self.assertEqual(named.receive().get("code"), "TABLE_CHANGED", change)
 
+    def test_changes_that_wait_while_their_column_goes(self):
+        for change in ["rename n to m", "drop n"]:
+            table = new_name()
+            sql(f"create table {table} (id int primary key, n int); insert into {table} values (1), (2)")
+            opened = self.connect()
+            opened.begin(f"select id, n from {table}", options={"batch_size": 1})
+            opened.receive()
+            sql(f"insert into {table} values (3)")
+            sql(f"alter table {table} {change}")
+            opened.send(type="next_batch", subscription_id="s")
+            ended = next(message for message in iter(opened.receive, None) if "code" in message)
+            self.assertEqual(ended["code"], "TABLE_CHANGED", change)
+
     def test_changed_tables(self):
         opened = self.connect()
         for statement in [

@@ -17,7 +17,7 @@ use photondb_sql_plan::{Action, BoundStatement, OutputColumn, Plan, Syntax, Tabl
 use photondb_sql_schema::check_complete;
 use photondb_sql_tables::{Coverage, TableChanges};
 use photondb_sql_value::budget::{Reservation, measure};
-use photondb_sql_value::{Environment, Error, Result, Type, Value};
+use photondb_sql_value::{Entity, Environment, Error, Reason, Result, SqlState, Type, Value};
 
 use self::binding::{Binding, Bindings};
 use self::pipeline::{Pipeline, equalities, last_rows};
@@ -177,9 +177,15 @@ impl Subscription {
             let BoundQuery { plan, parameter_types, columns, .. } = bind_query(&self.query, names)?;
             Ok::<_, Error>((Pipeline::new(&plan, tables)?, parameter_types, columns))
         };
-        let ((pipeline, types, columns), bytes) = allowance.spend(|| measure(bind)).map_err(from_reql)??;
+        let is_outdated =
+            |error: &Error| may_depend_on_columns(error) || error.state() == SqlState::UNDEFINED_TABLE;
+        // The feed also ends then, but changes from before its end can arrive here first.
+        let ((pipeline, types, columns), bytes) = allowance
+            .spend(|| measure(bind))
+            .map_err(from_reql)?
+            .map_err(|error| if is_outdated(&error) { table_changed() } else { error })?;
         if pipeline.table.id != self.table.id || types != self.parameter_types {
-            return Err(Error::unsupported("continuing a subscription after this change of its table"));
+            return Err(table_changed());
         }
         let mut memory = Reservation::new(&allowance.memory);
         memory.grow(bytes + row_bytes(&self.parameters))?;
@@ -255,6 +261,14 @@ impl Subscription {
         };
         resources.allowance.spend(convert).map_err(from_reql)?
     }
+}
+
+/// The error that ends a subscription whose query no longer fits its table.
+pub(crate) fn table_changed() -> Error {
+    let message = "the table was altered or dropped, or the rules for reading it have changed";
+    Error::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message)
+        .with_hint("Subscribe again.")
+        .because(Reason::Dropped(Entity::Table))
 }
 
 fn declared_columns(names: &Names, table: &Table) -> Vec<photondb_table::Column> {

@@ -18,7 +18,7 @@ use photondb_server::metrics::QueryKind;
 use photondb_server::protocol::{ClientSession, FeedReader, FeedRow};
 use photondb_server::routing::until_feed_can_open;
 use photondb_server::sql_text::{SqlForm, SqlMessages, SqlSubscriber};
-use photondb_sql_value::{Error, Reason, SqlState};
+use photondb_sql_value::{Entity, Error, Reason, SqlState};
 use photondb_table::FlushedFile;
 use serde_json::json;
 use tokio::time::timeout;
@@ -29,7 +29,7 @@ use super::json::{Failure, parameters};
 use crate::Settings;
 use crate::errors::{cancelled, from_reql};
 use crate::host::Host;
-use crate::host::subscription::{InitialRows, Subscription, SubscriptionRequest};
+use crate::host::subscription::{InitialRows, Subscription, SubscriptionRequest, table_changed};
 use crate::limits::ConversionLimits;
 use crate::request::SessionFacts;
 use crate::statement::outline;
@@ -207,14 +207,15 @@ impl Delivery {
                 continue;
             }
             let end = (start..end).find(|position| flushed_file(&rows[*position]).is_some()).unwrap_or(end);
-            let (count, changes) =
+            let converted =
                 match run_inline(INLINE_BUDGET, || self.subscription.convert(&rows[start..end])) {
-                    Ok(converted) => converted?,
+                    Ok(converted) => converted,
                     Err(_) => {
                         let rows = Arc::clone(&rows);
-                        self.on_worker(move |subscription| subscription.convert(&rows[start..end])).await?
+                        self.on_worker(move |subscription| subscription.convert(&rows[start..end])).await
                     }
                 };
+            let (count, changes) = converted.map_err(change_failure)?;
             start += count;
             if !changes.is_empty() {
                 self.listing.count_changes(changes.len());
@@ -274,11 +275,14 @@ fn unavailable(reason: &str) -> Error {
 fn feed_failure(error: ReqlError) -> Failure {
     match error.kind {
         ErrorKind::OpFailed if error.reason == Reason::Stopping => unavailable("it is stopping").into(),
-        ErrorKind::OpFailed => {
-            let message = "the table was altered or dropped, or the rules for reading it have changed";
-            let error = Error::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message);
-            Failure::new("TABLE_CHANGED", error.with_hint("Subscribe again."))
-        }
+        ErrorKind::OpFailed => change_failure(table_changed()),
         _ => from_reql(error).into(),
+    }
+}
+
+fn change_failure(error: Error) -> Failure {
+    match error.reason() {
+        Reason::Dropped(Entity::Table) => Failure::new("TABLE_CHANGED", table_changed()),
+        _ => error.into(),
     }
 }
