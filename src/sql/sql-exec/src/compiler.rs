@@ -19,7 +19,7 @@ pub(crate) struct Demand {
     pub columns: ColumnSet,
     /// Whether only the first rows are read.
     pub is_limited: bool,
-    /// How the scan below filters and projections must read its table.
+    /// How the scan below filters, projections and the left sides of joins must read its table.
     pub path: Option<Path>,
 }
 
@@ -48,6 +48,8 @@ pub(crate) struct Compiler<'a> {
     pub subqueries: Vec<Arc<Node>>,
     /// All subqueries so far, with the plans that they were made from.
     pub known_subqueries: Vec<(Plan, Arc<Subquery>)>,
+    /// Whether the current node is part of the ordered form of a plan.
+    pub is_in_trial: bool,
 }
 
 impl<'a> Compiler<'a> {
@@ -58,6 +60,7 @@ impl<'a> Compiler<'a> {
             constant_count: 0,
             subqueries: Vec::new(),
             known_subqueries: Vec::new(),
+            is_in_trial: false,
         }
     }
 

@@ -1,4 +1,4 @@
-//! Optimizes the plans of SQL queries, and runs them on the calling thread.
+//! Optimizes the plans of SQL queries, and runs them on the calling thread. Others only help to read large tables.
 //!
 //! Operators pull chunks from their inputs. A chunk holds rows of values or Arrow arrays. On the fast path, rows that
 //! come from an index stay values. Joins, groups and large sorts run on DataFusion's physical operators, which only
@@ -29,7 +29,7 @@ mod stream;
 pub use context::{Context, MemoryBudget};
 pub use optimizer::{SingleRow, single_row};
 pub use prepared::{Evaluator, PreparedExpressions, PreparedQuery, Rows, evaluate_constant};
-pub use reader::{Access, Cursor, Sink, Statistics, TableReader};
+pub use reader::{Access, Cursor, Nulls, Sink, Statistics, TableReader};
 
 /// The values of one row.
 pub type Row = Vec<photondb_sql_value::Value>;

@@ -9,6 +9,7 @@ use rustc_hash::FxHashSet;
 
 use crate::columnar::{Layout, Vector};
 use crate::expression::sorted_set;
+use crate::operators::Trial;
 use crate::scope::Scope;
 use crate::stream::{Source, Stream};
 
@@ -72,7 +73,7 @@ impl Node {
     }
 }
 
-/// What a consumer knows when it starts its input. An operator may ignore all of it.
+/// What a consumer knows when it starts its input. An operator may ignore it, except where noted.
 #[derive(Clone, Default)]
 pub(crate) struct Hints {
     pub prefers_batches: bool,
@@ -81,9 +82,18 @@ pub(crate) struct Hints {
     /// A scan with a vector index may return only this many rows near its vector.
     pub nearest: Option<usize>,
     pub keys: Vec<KeyHint>,
+    /// For the scan that gives a plan its order. The operators above that must pass it on.
+    pub trial: Option<Arc<Trial>>,
+    /// A scan that is the input itself must return all rows, because they are kept for other outer values.
+    pub ignores_conditions: bool,
 }
 
 impl Hints {
+    /// Whether all rows are likely to be read.
+    pub fn reads_all(&self) -> bool {
+        self.prefers_batches && self.row_limit.is_none()
+    }
+
     /// For a consumer that reads all rows as arrays.
     pub fn batches(keys: Vec<KeyHint>) -> Self {
         Self { prefers_batches: true, keys, ..Self::default() }

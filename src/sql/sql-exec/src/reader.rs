@@ -11,7 +11,7 @@ pub trait Statistics {
     /// About how many rows a table has.
     fn estimated_rows(&self, table: &Table) -> u64;
 
-    /// Whether indexes sort the values of this column as SQL does. Otherwise they serve only equality.
+    /// Whether indexes sort the values of this column or other part as SQL does. Otherwise they serve only equality.
     fn is_stored_in_order(&self, table: &Table, column: usize) -> bool;
 }
 
@@ -23,6 +23,32 @@ pub trait TableReader: Send + Sync {
     /// Starts to read some fields of some rows. Subqueries may call it once for each outer row.
     fn open(&self, table: &Arc<Table>, fields: &[Field], access: Access<'_>) -> Result<Box<dyn Cursor>>;
 
+    /// About how many rows a read would visit, if that is cheap to find out. They may include hidden ones.
+    fn estimate(&self, _table: &Arc<Table>, _access: Access<'_>) -> Option<u64> {
+        None
+    }
+
+    /// Starts to read all rows in consecutive parts of about `part_rows`, which other threads may read. `None` if one thread
+    /// should read them.
+    fn open_parts(
+        &self,
+        _table: &Arc<Table>,
+        _fields: &[Field],
+        _part_rows: u64,
+    ) -> Result<Option<Vec<Box<dyn Cursor>>>> {
+        Ok(None)
+    }
+
+    /// Starts to read the rows that any of several keys or ranges select, each of them once and in any order.
+    fn open_union(
+        &self,
+        table: &Arc<Table>,
+        fields: &[Field],
+        _accesses: &[Access<'_>],
+    ) -> Result<Box<dyn Cursor>> {
+        self.open(table, fields, Access::All)
+    }
+
     /// Locks the row with a [`Field::Key`]. Returns false if it has to be skipped.
     fn lock_row(&self, _table: u128, _key: &Value, _strength: LockStrength, _wait: LockWait) -> Result<bool> {
         Err(photondb_sql_value::Error::unsupported("FOR UPDATE or FOR SHARE in this place"))
@@ -31,7 +57,9 @@ pub trait TableReader: Send + Sync {
 
 /// Which rows are read. Each `index` is a position in [`Table::indexes`].
 ///
-/// The values of keys and ranges are not null. They are the same variant of [`Value`] as those of their column, but
+/// A null in a key or a prefix stands for `IS NULL`. Its column is wrapped, or the only one of the index. Bounds are not null.
+///
+/// Other values are the same variant of [`Value`] as those of their column, but
 /// may be too large, too long or too precise to be stored there. The reader may return more rows than they select,
 /// because the plan checks its conditions again, but it returns no row twice.
 #[derive(Clone, Copy, Debug)]
@@ -45,7 +73,7 @@ pub enum Access<'a> {
         /// Distinct keys of one length, which is at most the number of the index's columns.
         keys: &'a [Vec<Value>],
     },
-    /// A range of an ordered index, in its order. The nulls of a wrapped column are its largest values.
+    /// A range of an ordered index, in its order. The nulls of later columns are their largest values.
     Range {
         /// The primary key or a secondary index.
         index: usize,
@@ -57,6 +85,10 @@ pub enum Access<'a> {
         upper: Bound<&'a Value>,
         /// Whether the last row comes first.
         is_reverse: bool,
+        /// Where the rows come whose next column is null.
+        nulls: Nulls,
+        /// For the primary key: a secondary index, and values for all of its columns. Only rows with those are needed.
+        within: Option<(usize, &'a [Value])>,
     },
     /// Exactly the rows that a text index finds.
     Search {
@@ -76,6 +108,17 @@ pub enum Access<'a> {
         /// How many rows are wanted.
         count: usize,
     },
+}
+
+/// The place of the rows with null in a range, in the order in which it is read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Nulls {
+    /// They are not needed.
+    Omitted,
+    /// Before the others.
+    First,
+    /// After the others.
+    Last,
 }
 
 /// A read in progress.

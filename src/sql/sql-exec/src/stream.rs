@@ -157,6 +157,11 @@ impl Stream {
         Ok(found)
     }
 
+    /// Puts the batches back that were read last.
+    pub fn unread(&mut self, batches: Vec<Batch>) {
+        self.pending.extend(batches.into_iter().rev().map(Chunk::Batch));
+    }
+
     /// About how many rows have this size together, to judge by the next ones.
     pub fn rows_within(&mut self, bytes: usize) -> Result<usize> {
         let Some(batch) = self.next_batch(BATCH_ROWS)? else { return Ok(BATCH_ROWS) };

@@ -16,6 +16,7 @@ mod binder;
 mod command;
 mod equivalence;
 mod expr;
+mod index_formula;
 mod names;
 mod objects;
 mod parser;
@@ -35,6 +36,7 @@ pub use binder::{
 };
 pub use command::{Command, CopyOption, TableLockMode, TransactionModes};
 pub use expr::{Column, ColumnId, Comparison, Expr, ExprKind, SubqueryKind};
+pub use index_formula::{ComputedPart, FIRST_COMPUTED_PART, IndexFormula, LetterCase};
 pub use names::{TableName, custom_type_name, identifier, resolve_type, resolve_type_in, table_name};
 pub use objects::{EnumChange, ObjectAction, ObjectKind, ObjectStatement, SequenceOptions};
 pub use parser::{Statement, Syntax, expected_table_type, parse, parse_expression, with_double_quotes};

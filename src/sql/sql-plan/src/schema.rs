@@ -4,6 +4,8 @@ use std::sync::Arc;
 
 use photondb_sql_value::{Kind, Result, Type};
 
+use crate::index_formula::{ComputedPart, IndexFormula};
+
 /// Finds the tables of one user, with one search path.
 pub trait Schema {
     /// Finds a table or a view in a schema, or else in the search path.
@@ -41,6 +43,8 @@ pub struct Table {
     pub is_sampled: bool,
     /// Its indexes, including the primary key unless that is hidden.
     pub indexes: Vec<Index>,
+    /// The expressions that its indexes are ordered by.
+    pub computed_parts: Vec<ComputedPart>,
     /// Its checks.
     pub checks: Vec<Check>,
     /// Its foreign keys.
@@ -242,8 +246,10 @@ pub struct Index {
     pub is_hidden: bool,
     /// Its parts as `CREATE INDEX` has named them, such as `lower(mail)` or `age DESC`. Empty if they are just its columns.
     pub expressions: Vec<String>,
-    /// The condition of a partial index, which is opaque.
+    /// The condition of a partial index.
     pub predicate: Option<String>,
+    /// How queries can use it if it is partial or has expressions. Its kind is then [`IndexKind::Opaque`].
+    pub formula: Option<IndexFormula>,
 }
 
 /// How an index finds rows.
@@ -256,7 +262,7 @@ pub enum IndexKind {
     Text,
     /// By the distance that this operator computes: `<=>`, `<->` or `<#>`.
     Vector(&'static str),
-    /// In a way that queries cannot use, or not yet.
+    /// By its formula, or in a way that queries cannot use, or not yet.
     Opaque,
 }
 

@@ -15,6 +15,7 @@ use photondb_table::{self as declared, Column, ColumnDefault};
 
 use crate::described_indexes::describe_indexes;
 use crate::hidden_columns::{self, visible_declarations};
+use crate::index_formulas::add_formulas;
 use crate::notes::{Notes, default_as_reql};
 use crate::sequence::Sequence;
 use crate::types::column_type;
@@ -100,6 +101,7 @@ pub(crate) fn describe_with_columns(
         described.definition = notes.view.as_ref().map(|view| view.query.clone());
     }
     described.indexes = describe_indexes(table, notes, &described.columns);
+    add_formulas(&mut described, table, notes);
     let (_, declarations) = visible_declarations(table);
     let check = |check: &declared::Check| Check {
         name: check.name.to_string(),

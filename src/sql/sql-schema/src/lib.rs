@@ -26,6 +26,7 @@ mod enums;
 mod errors;
 mod hidden_columns;
 mod host;
+mod index_formulas;
 mod lookup;
 mod namespaces;
 mod notes;

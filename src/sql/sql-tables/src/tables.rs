@@ -90,6 +90,14 @@ impl Tables {
         Ok(projection)
     }
 
+    fn checked(&self, cursor: Box<dyn Cursor>, projection: &Arc<Projection>) -> Box<dyn Cursor> {
+        if self.refuses_misfits.load(Ordering::Relaxed) {
+            Box::new(ExactCursor(cursor, Arc::clone(projection)))
+        } else {
+            cursor
+        }
+    }
+
     /// Reads deleted rows, and perhaps all others.
     fn open_with_deleted(
         &self,
@@ -135,7 +143,8 @@ impl Statistics for Tables {
     }
 
     fn is_stored_in_order(&self, table: &Table, column: usize) -> bool {
-        read::is_stored_in_order(&table.columns[column])
+        read::is_stored_in_order(table.part(column))
+            && table.computed_part(column).is_none_or(|part| part.case.is_none())
     }
 }
 
@@ -147,7 +156,7 @@ impl TableReader for Tables {
     }
 
     fn count(&self, table: &Arc<Table>) -> Result<Option<u64>> {
-        if table.kind == TableKind::System || table.rows != RowSet::Live {
+        if !is_plain(table) {
             return Ok(None);
         }
         let stored = self.stored(table)?;
@@ -161,14 +170,46 @@ impl TableReader for Tables {
         match table.kind {
             TableKind::System => self.open_system(table, fields),
             _ if table.rows != RowSet::Live => self.open_with_deleted(table, fields, access),
-            _ if self.refuses_misfits.load(Ordering::Relaxed) => {
+            _ => {
                 let projection = self.projection(table, fields)?;
-                Ok(Box::new(ExactCursor(
-                    read::open(&self.handle, Arc::clone(&projection), access)?,
-                    projection,
-                )))
+                Ok(self.checked(read::open(&self.handle, Arc::clone(&projection), access)?, &projection))
             }
-            _ => read::open(&self.handle, self.projection(table, fields)?, access),
         }
     }
+
+    fn estimate(&self, table: &Arc<Table>, access: Access<'_>) -> Option<u64> {
+        is_plain(table).then(|| read::estimate(table, &self.stored(table).ok()?, access))?
+    }
+
+    fn open_parts(
+        &self,
+        table: &Arc<Table>,
+        fields: &[Field],
+        part_rows: u64,
+    ) -> Result<Option<Vec<Box<dyn Cursor>>>> {
+        if !is_plain(table) {
+            return Ok(None);
+        }
+        let projection = self.projection(table, fields)?;
+        let parts = read::open_parts(&self.handle, &projection, part_rows)?;
+        Ok(parts.map(|parts| parts.into_iter().map(|part| self.checked(part, &projection)).collect()))
+    }
+
+    fn open_union(
+        &self,
+        table: &Arc<Table>,
+        fields: &[Field],
+        accesses: &[Access<'_>],
+    ) -> Result<Box<dyn Cursor>> {
+        if !is_plain(table) {
+            return self.open(table, fields, Access::All);
+        }
+        let projection = self.projection(table, fields)?;
+        Ok(self.checked(read::open_union(&self.handle, Arc::clone(&projection), accesses)?, &projection))
+    }
+}
+
+/// Whether the rows of a table are the documents of one stored table.
+fn is_plain(table: &Table) -> bool {
+    table.kind != TableKind::System && table.rows == RowSet::Live
 }

@@ -10,6 +10,7 @@ use std::task::{Context, Poll, Wake, Waker};
 use std::thread::Thread;
 use std::time::Duration;
 
+use arrow::array::RecordBatch;
 use datafusion_common::DataFusionError;
 use datafusion_physical_plan::ExecutionPlan;
 use futures_util::StreamExt;
@@ -36,16 +37,25 @@ pub(crate) fn run(
     batch_rows: usize,
     scope: &Scope,
 ) -> Result<Source> {
-    let _runtime = enter_runtime()?;
-    let mut stream = plan.execute(0, resources::task(scope, batch_rows)?).map_err(from_engine)?;
-    let scope = scope.clone();
+    let mut next = arrays(plan, batch_rows, None, scope)?;
     Ok(Box::new(move |_| {
-        let Some(output) = block_on(stream.next(), &scope)?.transpose().map_err(from_engine)? else {
-            return Ok(None);
-        };
+        let Some(output) = next()? else { return Ok(None) };
         let arrays: Vec<_> = positions.iter().map(|position| Arc::clone(output.column(*position))).collect();
         Ok(Some(Chunk::Batch(Batch::from_arrays(&layouts, &arrays, output.num_rows()))))
     }))
+}
+
+/// Runs a plan, perhaps within a part of the statement's memory.
+pub(crate) fn arrays(
+    plan: &dyn ExecutionPlan,
+    batch_rows: usize,
+    bytes_max: Option<usize>,
+    scope: &Scope,
+) -> Result<impl FnMut() -> Result<Option<RecordBatch>> + Send + use<>> {
+    let _runtime = enter_runtime()?;
+    let mut stream = plan.execute(0, resources::task(scope, batch_rows, bytes_max)?).map_err(from_engine)?;
+    let scope = scope.clone();
+    Ok(move || block_on(stream.next(), &scope)?.transpose().map_err(from_engine))
 }
 
 /// In a runtime with one thread, DataFusion spawns no tasks. It uses only the blocking pool, to read spilled rows.

@@ -25,8 +25,8 @@ const OPEN_FILES_MAX: usize = 32;
 /// What a sort sets aside for merging before it spills.
 const MERGE_BYTES: usize = 256 << 10;
 
-/// The context for one operator.
-pub(super) fn task(scope: &Scope, batch_rows: usize) -> Result<Arc<TaskContext>> {
+/// The context for one operator, which may be confined to a part of the memory.
+pub(super) fn task(scope: &Scope, batch_rows: usize, bytes_max: Option<usize>) -> Result<Arc<TaskContext>> {
     static SETTINGS: LazyLock<SessionConfig> = LazyLock::new(|| {
         SessionConfig::new()
             .with_target_partitions(1)
@@ -40,16 +40,12 @@ pub(super) fn task(scope: &Scope, batch_rows: usize) -> Result<Arc<TaskContext>>
     if batch_rows != BATCH_ROWS {
         settings = settings.with_batch_size(batch_rows);
     }
-    let task = TaskContext::new(
-        None,
-        String::new(),
-        settings,
-        [].into(),
-        [].into(),
-        [].into(),
-        [].into(),
-        runtime(scope)?,
-    );
+    let mut runtime = runtime(scope)?;
+    if let Some(bytes_max) = bytes_max {
+        runtime = Arc::new(RuntimeEnv { memory_pool: pool(scope, bytes_max), ..RuntimeEnv::clone(&runtime) });
+    }
+    let task =
+        TaskContext::new(None, String::new(), settings, [].into(), [].into(), [].into(), [].into(), runtime);
     Ok(Arc::new(task))
 }
 
@@ -70,10 +66,16 @@ fn runtime(scope: &Scope) -> Result<Arc<RuntimeEnv>> {
         .with_max_spill_merge_fan_in(OPEN_FILES_MAX)
         .build()
         .map_err(from_engine)?;
-    let pool = BudgetPool { budget: Arc::clone(&context.budget), usage: Mutex::default() };
-    let runtime =
-        RuntimeEnv { memory_pool: Arc::new(pool), disk_manager: Arc::new(files), ..DEFAULTS.clone() };
+    let runtime = RuntimeEnv {
+        memory_pool: pool(scope, usize::MAX),
+        disk_manager: Arc::new(files),
+        ..DEFAULTS.clone()
+    };
     Ok(Arc::clone(scope.execution.runtime.get_or_init(|| Arc::new(runtime))))
+}
+
+fn pool(scope: &Scope, bytes_max: usize) -> Arc<dyn MemoryPool> {
+    Arc::new(BudgetPool { budget: Arc::clone(&scope.context().budget), bytes_max, usage: Mutex::default() })
 }
 
 /// Touches the disk only when the first file is needed. Files are removed when they are dropped.
@@ -98,6 +100,7 @@ impl TempFileFactory for SpillDirectory {
 
 struct BudgetPool {
     budget: Arc<dyn MemoryBudget>,
+    bytes_max: usize,
     usage: Mutex<Usage>,
 }
 
@@ -133,7 +136,7 @@ impl MemoryPool for BudgetPool {
         let headroom = if reservation.consumer().can_spill() { reservation.size() / 2 } else { 0 };
         let mut usage = self.usage.lock();
         let total = usage.used_bytes + additional;
-        if !self.budget.try_reserve(total - usage.granted_bytes + headroom) {
+        if total > self.bytes_max || !self.budget.try_reserve(total - usage.granted_bytes + headroom) {
             return Err(DataFusionError::ResourcesExhausted("the memory limit is reached".into()));
         }
         self.budget.release(headroom);

@@ -14,7 +14,7 @@ use crate::scope::Scope;
 use crate::stream::{Source, from_rows};
 
 struct NestedLoop {
-    keeps_unmatched: bool,
+    kind: JoinKind,
     right: Subplan,
     outer_values: Vec<Scalar>,
     condition: Scalar,
@@ -24,30 +24,27 @@ struct NestedLoop {
 
 impl Compiler<'_> {
     pub fn lateral_join(&mut self, join: &Join, demand: &Demand) -> Result<Arc<Node>> {
-        if !matches!(join.kind, JoinKind::Inner | JoinKind::Left) {
+        if join.kind == JoinKind::Full {
             return Err(Error::unsupported("LATERAL in this kind of join"));
         }
         let mut needed = Demand::new(demand.columns.clone()).with([&join.condition]);
         needed.columns.extend(outer_columns(&join.right).iter().map(|column| column.id));
-        let left = self.node(&join.left, needed.clone())?;
+        let left = self.node(&join.left, Demand { path: demand.path.clone(), ..needed.clone() })?;
         let right = self.subplan(&join.right, needed.columns)?;
         let outer_values = self.outer_values(&right, &left.columns)?;
         let both = [&left.columns[..], &right.node.columns].concat();
         let condition = self.scalar(&join.condition, &both)?;
         let (kept, columns) = both.into_iter().enumerate().filter(|(_, column)| demand.needs(column)).unzip();
         let inputs = vec![left, Arc::clone(&right.node)];
-        Ok(self.finish(
-            NestedLoop { keeps_unmatched: join.kind == JoinKind::Left, right, outer_values, condition, kept },
-            columns,
-            inputs,
-        ))
+        Ok(self.finish(NestedLoop { kind: join.kind, right, outer_values, condition, kept }, columns, inputs))
     }
 }
 
 impl Operator for NestedLoop {
     fn open(self: Arc<Self>, node: &Node, scope: &Scope, hints: Hints) -> Result<Source> {
-        let mut next_left =
-            node.inputs[0].open(scope, Hints { keys: hints.keys, ..Hints::default() })?.into_rows();
+        let mut next_left = node.inputs[0]
+            .open(scope, Hints { keys: hints.keys, trial: hints.trial, ..Hints::default() })?
+            .into_rows();
         let left_width = node.inputs[0].columns.len();
         let scope = scope.clone();
         let mut partners = None;
@@ -70,10 +67,14 @@ impl Operator for NestedLoop {
                 row.truncate(left_width);
                 let is_returned = if let Some(right) = next_right()? {
                     row.extend(right);
-                    scope.frame(&row).is_true(&self.condition)?
+                    let is_partner = scope.frame(&row).is_true(&self.condition)?;
+                    if is_partner && matches!(self.kind, JoinKind::Semi | JoinKind::Anti) {
+                        partners = None;
+                    }
+                    is_partner && self.kind != JoinKind::Anti
                 } else {
                     partners = None;
-                    self.keeps_unmatched && !is_matched
+                    matches!(self.kind, JoinKind::Left | JoinKind::Anti) && !is_matched
                 };
                 if is_returned {
                     is_matched = true;
@@ -89,6 +90,9 @@ impl Operator for NestedLoop {
     }
 
     fn describe(&self) -> String {
-        if self.keeps_unmatched { "Nested Loop Left Join" } else { "Nested Loop" }.into()
+        match self.kind {
+            JoinKind::Inner => "Nested Loop".into(),
+            kind => format!("Nested Loop {kind:?} Join"),
+        }
     }
 }

@@ -5,6 +5,7 @@ mod aggregator;
 mod common_table;
 mod expand;
 mod filter;
+mod first_rows;
 mod group_state;
 mod join;
 mod lateral;
@@ -20,6 +21,7 @@ mod window;
 
 pub(crate) use aggregator::{Aggregator, GroupStates};
 pub(crate) use common_table::CommonTable;
+pub(crate) use first_rows::Trial;
 use photondb_sql_value::Value;
 pub(crate) use temporary_index::TemporaryIndex;
 

@@ -22,7 +22,7 @@ use crate::scope::Scope;
 use crate::stream::{Chunk, Source, Stream, from_rows, replay};
 
 /// Up to this limit, only the best rows are kept. That cannot spill.
-const TOP_ROWS_MAX: usize = 10_000;
+pub(super) const TOP_ROWS_MAX: usize = 10_000;
 /// On the fast path, so few rows are sorted as values, which takes less time than starting DataFusion.
 const SMALL_ROWS_MAX: usize = 128;
 /// If a filter leaves too few of the nearest rows, the vector index is asked for these multiples of the limit.
@@ -64,6 +64,11 @@ struct Unique(Vec<usize>);
 
 impl Compiler<'_> {
     pub fn sort(&mut self, input: &Plan, keys: &[SortKey], demand: Demand) -> Result<Arc<Node>> {
+        if demand.is_limited
+            && let Some(node) = self.first_rows(input, keys, &demand)?
+        {
+            return Ok(node);
+        }
         let presorted = |length| {
             let path = self.optimizer.ordered_path(input, &keys[..length], true)?;
             Some((Some(path), SortInput::Presorted(length)))
@@ -79,10 +84,21 @@ impl Compiler<'_> {
             }
             None => (None, SortInput::new(input)),
         };
+        self.sort_from(input, keys, &demand, path, arrival)
+    }
+
+    pub(super) fn sort_from(
+        &mut self,
+        input: &Plan,
+        keys: &[SortKey],
+        demand: &Demand,
+        path: Option<Path>,
+        arrival: SortInput,
+    ) -> Result<Arc<Node>> {
         let needed =
             Demand { path, ..Demand::new(demand.columns.clone()) }.with(keys.iter().map(|key| &key.expr));
         let input = self.node(input, needed)?;
-        self.sorted(input, keys, &demand, arrival).map(|(node, _)| node)
+        self.sorted(input, keys, demand, arrival).map(|(node, _)| node)
     }
 
     /// Sorts the needed columns of a node, and returns the positions of the keys in the result.
@@ -184,7 +200,7 @@ impl Operator for Sort {
         }
         if let (SortInput::Presorted(length), Some(count)) = (self.input, limit) {
             let rows = first_with_ties(
-                node.inputs[0].open(scope, Hints::default())?,
+                node.inputs[0].open(scope, Hints { trial: hints.trial, ..Hints::default() })?,
                 self.order[..length].to_vec(),
                 count,
             );

@@ -121,7 +121,7 @@ impl Lookup {
     }
 
     fn build(&self, scan: &Arc<Node>, scope: &Scope) -> Result<Option<IndexedRows>> {
-        let mut input = scan.open(scope, Hints::default())?;
+        let mut input = scan.open(scope, Hints { ignores_conditions: true, ..Hints::default() })?;
         let mut index = IndexedRows { by_key: HashMap::new(), memory: scope.reservation() };
         while let Some(rows) = input.next_rows(CHUNK_ROWS)? {
             for row in rows {

@@ -17,7 +17,7 @@ pub(crate) fn conjuncts(condition: &Expr) -> Vec<&Expr> {
     }
 }
 
-fn disjuncts(condition: &Expr) -> Vec<&Expr> {
+pub(super) fn disjuncts(condition: &Expr) -> Vec<&Expr> {
     match &condition.kind {
         ExprKind::Or(terms) => terms.iter().flat_map(disjuncts).collect(),
         _ => vec![condition],

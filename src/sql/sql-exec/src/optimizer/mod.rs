@@ -1,14 +1,18 @@
 //! Rewrites logical plans, and chooses how tables are read.
 //!
 //! One pass from the top moves conditions down, turns subqueries into joins, and orders the joins. The subqueries that
-//! remain are optimized when they are compiled. The only statistics are row counts and unique keys.
+//! remain are optimized when they are compiled. The only statistics are row counts and unique keys. Where a choice
+//! depends on values, the plan keeps its candidates, and the scan counts their rows when it runs.
 
 mod analysis;
+mod candidates;
 mod conditions;
 mod constraints;
 mod decorrelation;
 mod estimate;
+mod formulas;
 mod join_order;
+mod ordered_plan;
 mod paths;
 mod postponement;
 mod pushdown;
@@ -25,9 +29,11 @@ pub(crate) use analysis::{
     ColumnSet, as_column, has_subquery, is_lateral, is_ordered, is_volatile, is_volatile_plan, keeps_values,
     outer_columns, outer_tables, references,
 };
+pub(crate) use candidates::Candidates;
 pub(crate) use conditions::{EquiJoin, conjunction, conjuncts, join_key};
-pub(crate) use constraints::{Constraints, Test};
+pub(crate) use constraints::{Constraints, LOWER_BOUNDS, Test, UPPER_BOUNDS};
 pub use constraints::{SingleRow, single_row};
+pub(crate) use ordered_plan::{Lookups, OrderedPlan};
 pub(crate) use paths::{Path, is_usable};
 
 pub(crate) struct Optimizer<'a> {

@@ -12,14 +12,18 @@ const ENDLESS: &str = "(SELECT repeat('x', 500) || n AS t FROM generate_series(1
 
 /// The query needs temporary files, gives the same result with them, and removes them.
 fn check_spilling(text: &str) {
+    check_spilling_within(BUDGET_BYTES, text);
+}
+
+fn check_spilling_within(budget_bytes: usize, text: &str) {
     let database = Database::new();
     let expected = database.query(text, &database.context()).unwrap();
-    database.free_bytes.store(BUDGET_BYTES, Relaxed);
+    database.free_bytes.store(budget_bytes, Relaxed);
     assert_eq!(database.query(text, &database.context()), Err(SqlState::OUT_OF_MEMORY));
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("spill");
     let context = Context { spill_directory: Some(path.as_path().into()), ..database.context() };
-    assert_eq!(database.query(text, &context), Ok(expected));
+    assert_eq!(database.query(text, &context), Ok(expected), "{text}");
     assert_eq!(std::fs::read_dir(path).unwrap().count(), 0);
 }
 
@@ -120,5 +124,45 @@ fn long_queries_notice_cancellation() {
             Err(SqlState::QUERY_CANCELED),
             "{text}"
         );
+    }
+}
+
+#[test]
+fn joins_spill() {
+    let side = |first: u32| {
+        format!(
+            "(SELECT n, nullif(n / 2, 7) AS k, repeat('x', 1000) || n / 2 AS t FROM generate_series({first}, {first} + 15000) n)"
+        )
+    };
+    let [a, b] = [1, 2000].map(side);
+    for rows in [
+        format!("max(b.t) FROM {a} a JOIN {b} b USING (t)"),
+        format!("max(b.t) FROM {a} a LEFT JOIN {b} b ON a.k * 0.5 = b.k * 0.5 AND a.n <> b.n"),
+        format!("max(b.t) FROM {a} a FULL JOIN {b} b ON a.k = b.k AND a.n < b.n"),
+        format!("1 FROM {a} a WHERE EXISTS (SELECT FROM {b} b WHERE a.t = b.t AND a.n < b.n)"),
+        format!(
+            "1 FROM {a} a WHERE NOT EXISTS (SELECT FROM {b} b WHERE a.k = b.k AND a.t = b.t AND a.n < b.n)"
+        ),
+    ] {
+        check_spilling_within(3 * BUDGET_BYTES, &format!("SELECT count(*), sum(a.n), max(a.t), {rows}"));
+    }
+}
+
+#[test]
+fn exists_stops_at_the_first_partner() {
+    let database = Database::new();
+    // The smaller side is built.
+    for (outer, inner) in [(8000, 8000), (7000, 8000)] {
+        for (test, comparison, expected) in
+            [("EXISTS", "<>", outer), ("NOT EXISTS", "<", 2), ("EXISTS", ">=", outer)]
+        {
+            let text = format!(
+                "SELECT count(*) FROM generate_series(1, {outer}) a
+                WHERE {test} (SELECT FROM generate_series(1, {inner}) b WHERE b % 2 = a % 2 AND b {comparison} a)"
+            );
+            // Testing all pairs takes several thousand checks.
+            database.remaining_checks.store(500, Relaxed);
+            assert_eq!(database.query(&text, &database.context()), Ok(expected.to_string()), "{text}");
+        }
     }
 }

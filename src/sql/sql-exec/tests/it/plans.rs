@@ -46,8 +46,7 @@ fn orders_and_extremes_use_indexes() {
     check("SELECT id FROM orders WHERE user_id > 5 ORDER BY user_id, id DESC LIMIT 2 OFFSET 9", "6;907", 31);
     check("SELECT min(id), max(user_id) FROM orders", "0,99", 2);
     check("SELECT count(*) FROM orders", "1000", 0);
-    // The index would lack rows with null.
-    check("SELECT user_id FROM orders ORDER BY 1 DESC LIMIT 1", "99", 1000);
+    check("SELECT user_id FROM orders ORDER BY 1 DESC LIMIT 1", "99", 1);
 }
 
 #[test]

@@ -32,6 +32,8 @@ pub(crate) enum Failure {
 }
 
 impl Failure {
+    const ALL: [Self; 3] = [Self::DivisionByZero, Self::OutOfRange, Self::Inexact];
+
     fn description(self) -> (SqlState, &'static str) {
         match self {
             Self::DivisionByZero => (SqlState::DIVISION_BY_ZERO, "division by zero"),
@@ -42,9 +44,18 @@ impl Failure {
         }
     }
 
+    fn term(self) -> String {
+        format!("r.error({})", quoted(self.description().1))
+    }
+
+    /// Whether the text of a compiled function can raise one.
+    pub fn is_raised_by(function: &str) -> bool {
+        Self::ALL.iter().any(|failure| function.contains(&failure.term()))
+    }
+
     /// The error that this argument of `r.error` stands for. Stored checks contain these constants, so they cannot change.
     pub fn from_raised(constant: &str) -> Option<Error> {
-        let all = [Self::DivisionByZero, Self::OutOfRange, Self::Inexact].map(Self::description);
+        let all = Self::ALL.map(Self::description);
         all.into_iter().find(|(_, text)| *text == constant).map(|(state, text)| Error::new(state, text))
     }
 }
@@ -232,7 +243,7 @@ impl<'a> Compiler<'a> {
 
     fn raise(&mut self, failure: Failure) -> String {
         self.can_fail = true;
-        format!("r.error({})", quoted(failure.description().1))
+        failure.term()
     }
 
     /// Evaluates the operands once. The result is null if one of them is, and otherwise that of `body` for their variables.

@@ -1,8 +1,8 @@
 //! Scans through the column cache.
 //!
-//! A stream returns only values of ReQL. So the program puts cached rows into a queue, and returns a null in their place.
+//! A stream returns only values of ReQL. So the program keeps chunks of cached rows, and returns a number in place of each.
 
-use std::collections::VecDeque;
+use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -22,11 +22,12 @@ use super::decoder::Decoder;
 #[derive(Clone)]
 pub(super) struct CachedScan {
     projection: Arc<Projection>,
-    chunks: Arc<Mutex<VecDeque<Chunk>>>,
+    chunks: Arc<Mutex<BTreeMap<u64, Chunk>>>,
 }
 
 /// Consecutive rows, by column.
-struct Chunk {
+#[derive(Default)]
+pub(super) struct Chunk {
     columns: Vec<ChunkColumn>,
     unread: Range<usize>,
 }
@@ -44,22 +45,25 @@ impl CachedScan {
         Self { projection, chunks: Arc::default() }
     }
 
-    /// Delivers up to `wanted` rows of the first chunk. Returns their number, and whether the chunk has ended.
-    pub(super) fn deliver(&self, wanted: usize, sink: &mut dyn Sink) -> (usize, bool) {
-        let mut chunks = self.chunks.lock();
-        let Some(chunk) = chunks.front_mut() else { return (0, true) };
-        let count = wanted.min(chunk.unread.len());
-        let rows = chunk.unread.start..chunk.unread.start + count;
-        for (position, (column, decoder)) in chunk.columns.iter().zip(self.projection.decoders()).enumerate()
-        {
+    /// Removes the chunk for which the stream has returned a number.
+    pub(super) fn take(&self, number: f64) -> Chunk {
+        self.chunks.lock().remove(&(number as u64)).unwrap_or_default()
+    }
+}
+
+impl Chunk {
+    /// Delivers up to `wanted` rows, and returns their number.
+    pub(super) fn deliver(&mut self, wanted: usize, projection: &Projection, sink: &mut dyn Sink) -> usize {
+        let rows = self.unread.start..self.unread.start + wanted.min(self.unread.len());
+        for (position, (column, decoder)) in self.columns.iter().zip(projection.decoders()).enumerate() {
             column.deliver(rows.clone(), decoder, position, sink);
         }
-        chunk.unread.start = rows.end;
-        let has_ended = chunk.unread.is_empty();
-        if has_ended {
-            chunks.pop_front();
-        }
-        (count, has_ended)
+        self.unread.start = rows.end;
+        rows.len()
+    }
+
+    pub(super) fn has_ended(&self) -> bool {
+        self.unread.is_empty()
     }
 }
 
@@ -129,8 +133,10 @@ impl RowMachine for CachedScan {
     ) -> Result<(usize, Flow), TableError> {
         let count = batch.selection.len();
         if let Some(columns) = batch.columns.iter().map(ChunkColumn::copy).collect() {
-            self.chunks.lock().push_back(Chunk { columns, unread: 0..count });
-            out.push(Datum::Null);
+            let mut chunks = self.chunks.lock();
+            let number = chunks.last_key_value().map_or(0, |(last, _)| last + 1);
+            chunks.insert(number, Chunk { columns, unread: 0..count });
+            out.push(Datum::Number(number as f64));
             return Ok((count, Flow::Continue));
         }
         for row in 0..count {

@@ -11,7 +11,8 @@ use photondb_table::{
     DatumRange, Flow, NearestOp, Program, ProgramError, ReadOp, Row, RowMachine, ShardStream, Source,
 };
 
-use super::cursor::{DocumentCursor, Segment, next_batch};
+use super::cursor::{DocumentCursor, next_batch};
+use super::segment::Segment;
 use super::{Projection, has_expired, index_id};
 use crate::error::access_error;
 

@@ -44,13 +44,20 @@ fn layouts(name: &str) -> Vec<&'static str> {
 }
 
 fn queries(values: &[&str]) -> Vec<String> {
-    let mut conditions =
-        vec!["true".to_owned(), "v IS NOT NULL".to_owned(), format!("v IN ({})", values.join(", "))];
+    let mut conditions = vec![
+        "true".to_owned(),
+        "v IS NOT NULL".to_owned(),
+        "v IS NULL".to_owned(),
+        "g IS NULL".to_owned(),
+        format!("v IN ({})", values.join(", ")),
+    ];
     for (value, other) in values.iter().zip(values.iter().rev()) {
         conditions.extend(["=", "<", "<=", ">", ">="].map(|operator| format!("v {operator} {value}")));
         conditions.push(format!("v > {value} AND v < {other}"));
     }
     let shapes = [
+        "SELECT v FROM $ WHERE ? ORDER BY v DESC NULLS LAST LIMIT 99",
+        "SELECT g FROM $ WHERE ? ORDER BY g NULLS FIRST LIMIT 99",
         "SELECT v FROM $ WHERE ? ORDER BY v LIMIT 99",
         "SELECT v FROM $ WHERE ? AND g = 1 ORDER BY v DESC LIMIT 99",
         "SELECT v, g FROM $ WHERE ? ORDER BY v DESC, g DESC LIMIT 99",

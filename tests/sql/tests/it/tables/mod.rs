@@ -1,6 +1,7 @@
 //! Reading and writing the documents of tables.
 
 mod documents;
+mod index_choice;
 mod indexes;
 mod inference;
 mod permissions;

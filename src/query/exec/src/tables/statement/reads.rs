@@ -36,6 +36,15 @@ impl StatementTable {
         Ok(self.handle::<Read>()?.read(self.pinned(op)?)?)
     }
 
+    /// The same in up to `parts` consecutive streams. There are none for a restricted principal, whose limits only hold on
+    /// the thread of its statement.
+    pub fn read_split(&self, op: ReadOp, parts: usize) -> Result<Vec<Box<dyn ShardStream>>> {
+        if self.has_row_rules() || self.statement.env.query()?.restricted_limits().is_some() {
+            return Ok(Vec::new());
+        }
+        Ok(self.handle::<Read>()?.read_split(self.pinned(op)?, parts)?)
+    }
+
     /// The number of visible documents in a source.
     pub fn count(&self, source: Source) -> Result<u64> {
         Ok(self.handle::<Read>()?.count(&self.pinned(ReadOp::new(self.config.id, source))?)?)

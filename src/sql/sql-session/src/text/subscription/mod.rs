@@ -207,14 +207,13 @@ impl Delivery {
                 continue;
             }
             let end = (start..end).find(|position| flushed_file(&rows[*position]).is_some()).unwrap_or(end);
-            let converted =
-                match run_inline(INLINE_BUDGET, || self.subscription.convert(&rows[start..end])) {
-                    Ok(converted) => converted,
-                    Err(_) => {
-                        let rows = Arc::clone(&rows);
-                        self.on_worker(move |subscription| subscription.convert(&rows[start..end])).await
-                    }
-                };
+            let converted = match run_inline(INLINE_BUDGET, || self.subscription.convert(&rows[start..end])) {
+                Ok(converted) => converted,
+                Err(_) => {
+                    let rows = Arc::clone(&rows);
+                    self.on_worker(move |subscription| subscription.convert(&rows[start..end])).await
+                }
+            };
             let (count, changes) = converted.map_err(change_failure)?;
             start += count;
             if !changes.is_empty() {

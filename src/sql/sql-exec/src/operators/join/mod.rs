@@ -2,7 +2,10 @@
 //!
 //! The build side is read first, and its keys are passed to the probe side as hints. A scan there looks up a few keys
 //! in an index instead of reading its table, so that choice rests on the actual number of rows. A join without keys
-//! uses a constant one.
+//! uses a constant one. What the build side turns out to be also decides whether [`merge`] or [`first_partner`] takes over.
+
+mod first_partner;
+mod merge;
 
 use std::sync::Arc;
 
@@ -10,7 +13,7 @@ use arrow::array::ArrayRef;
 use datafusion_common::{JoinSide, JoinType, NullEquality};
 use datafusion_physical_plan::ExecutionPlan;
 use datafusion_physical_plan::joins::utils::{ColumnIndex, JoinFilter};
-use datafusion_physical_plan::joins::{HashJoinExec, PartitionMode};
+use datafusion_physical_plan::joins::{HashJoinExec, JoinOn, PartitionMode};
 use photondb_sql_plan::{Column, Expr, Join, JoinKind, Plan};
 use photondb_sql_value::Result;
 use photondb_sql_value::budget::Tally;
@@ -26,6 +29,8 @@ use crate::stream::{BATCH_ROWS, Source, replay};
 
 /// The keys of a larger build side are not passed on.
 const HINT_ROWS_MAX: usize = 100_000;
+/// The memory of a row in DataFusion's hash table. It also copies the rows once.
+const HASH_ENTRY_BYTES: usize = 48;
 const BUILD: usize = 0;
 const PROBE: usize = 1;
 
@@ -65,7 +70,7 @@ struct Residual {
 
 impl Compiler<'_> {
     pub fn join(&mut self, join: &Join, demand: &Demand) -> Result<Arc<Node>> {
-        if is_lateral(join) {
+        if is_lateral(join) || demand.path.is_some() {
             return self.lateral_join(join, demand);
         }
         let mut parts = EquiJoin::new(join);
@@ -185,10 +190,20 @@ impl Operator for HashJoin {
         let mut build = node.inputs[BUILD].open(scope, Hints::batches(hints.clone()))?;
         let mut memory = scope.reservation();
         let mut batches = Vec::new();
+        let may_spill = !self.is_keyless && scope.context().spill_directory.is_some();
         while let Some(batch) = build.next_batch(BATCH_ROWS)? {
-            memory.grow(batch.expanded_bytes())?;
             batches.push(batch.compacted());
+            if !may_spill {
+                memory.grow(batch.expanded_bytes())?;
+            } else if memory.grow(2 * batch.expanded_bytes() + batch.len * HASH_ENTRY_BYTES).is_err() {
+                let free_bytes = memory.used_bytes();
+                drop(memory);
+                let probe = node.inputs[PROBE].open(scope, Hints::batches(hints))?;
+                build.unread(batches);
+                return self.sort_and_merge(node, [build, probe], free_bytes);
+            }
         }
+        memory.resize(batches.iter().map(Batch::expanded_bytes).sum())?;
         if !matches!(self.join_type, JoinType::Right | JoinType::Full | JoinType::RightAnti) {
             if batches.is_empty() {
                 return Ok(replay(Vec::new()));
@@ -196,25 +211,24 @@ impl Operator for HashJoin {
             hints.extend(self.hints(&batches, &node.inputs[PROBE]));
         }
         let mut probe = node.inputs[PROBE].open(scope, Hints::batches(hints))?;
+        if self.has_many_partners(&batches)? {
+            if matches!(self.join_type, JoinType::LeftSemi | JoinType::LeftAnti) {
+                return self.test_build_side(batches, memory, probe);
+            }
+            if let Some(partners) = self.index_build_side(&batches, scope)? {
+                return Ok(self.test_probe_side(partners, probe));
+            }
+        }
         let mut batches = batches.into_iter();
         // DataFusion accounts for the batches that it takes.
         let build = self.input(BUILD, move || memory.resize(0).map(|()| batches.next()))?;
         let probe = self.input(PROBE, move || probe.next_batch(BATCH_ROWS))?;
-        let on = self.sides[BUILD]
-            .keys
-            .iter()
-            .zip(&self.sides[PROBE].keys)
-            .map(|(build, probe)| (fusion::column(*build), fusion::column(*probe)));
-        let filter = self.residual.as_ref().map(|residual| {
-            let condition = fusion::condition(&residual.condition, residual.layouts.clone(), scope);
-            JoinFilter::new(condition, residual.sources.clone(), fusion::schema(&residual.layouts))
-        });
         let projection = if self.projection.is_empty() { vec![0] } else { self.projection.clone() };
         let plan = HashJoinExec::try_new(
             build,
             probe,
-            on.collect(),
-            filter,
+            self.on(),
+            self.filter(scope),
             &self.join_type,
             Some(projection),
             PartitionMode::CollectLeft,
@@ -244,6 +258,17 @@ impl Operator for HashJoin {
 }
 
 impl HashJoin {
+    fn on(&self) -> JoinOn {
+        let pairs = self.sides[BUILD].keys.iter().zip(&self.sides[PROBE].keys);
+        pairs.map(|(build, probe)| (fusion::column(*build), fusion::column(*probe))).collect()
+    }
+
+    fn filter(&self, scope: &Scope) -> Option<JoinFilter> {
+        let residual = self.residual.as_ref()?;
+        let condition = fusion::condition(&residual.condition, residual.layouts.clone(), scope);
+        Some(JoinFilter::new(condition, residual.sources.clone(), fusion::schema(&residual.layouts)))
+    }
+
     fn hints(&self, build: &[Batch], probe: &Node) -> Vec<KeyHint> {
         if build.iter().map(|batch| batch.len).sum::<usize>() > HINT_ROWS_MAX {
             return Vec::new();
