@@ -17,10 +17,11 @@ def positive(text: str) -> int:
     return number
 
 
-def new_parser(description: str | None, runs: int) -> argparse.ArgumentParser:
+def new_parser(description: str | None, runs: int | None = None) -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(description=description, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--photondb", type=Path, default=TARGET / "release/photondb", help="the program")
-    parser.add_argument("--runs", type=positive, default=runs, help="turns, whose median counts")
+    if runs:
+        parser.add_argument("--runs", type=positive, default=runs, help="turns, whose median counts")
     return parser
 
 

@@ -75,6 +75,14 @@ class DocumentConnection(ScanConnection):
     def delete_from(self, start: int) -> int:
         """Deletes the documents from this `number` on, and counts them."""
 
+    @abstractmethod
+    def add_index(self, field: str) -> None:
+        """Builds an index on a field with numbers, while others write."""
+
+    @abstractmethod
+    def back_up(self) -> bool:
+        """Takes a full backup into the folder of the instance, unless the program for that is missing."""
+
 
 class Product(ABC):
     name: ClassVar[str]

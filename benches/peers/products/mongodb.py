@@ -1,5 +1,6 @@
 """A single server of MongoDB, with journaled writes."""
 
+import shutil
 from collections.abc import Iterable
 from contextlib import AbstractContextManager
 
@@ -37,6 +38,7 @@ def renamed(documents: Iterable[Document], old: str, new: str) -> list[Document]
 class Connection(DocumentConnection):
     def __init__(self, instance: Instance) -> None:
         self.client = MongoClient[Document](server.HOST, instance.port, directConnection=True, journal=True)
+        self.instance = instance
         self.table = self.client.test.documents
         # The driver connects at its first command.
         self.client.test.command("ping")
@@ -95,6 +97,15 @@ class Connection(DocumentConnection):
 
     def delete_from(self, start: int) -> int:
         return self.table.delete_many({"number": {"$gte": start}}).deleted_count
+
+    def add_index(self, field: str) -> None:
+        self.table.create_index(field)
+
+    def back_up(self) -> bool:
+        program = shutil.which("mongodump")
+        if program:
+            server.run([program, f"--host={server.HOST}:{self.instance.port}", "--out=backup"], self.instance.folder)
+        return program is not None
 
     def close(self) -> None:
         self.client.close()

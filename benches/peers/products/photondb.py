@@ -33,6 +33,7 @@ class PhotonDB(ServerProduct):
 class Connection(DocumentConnection):
     def __init__(self, instance: Instance, program: Path) -> None:
         self.connection = r.connect(server.HOST, instance.port)
+        self.instance = instance
         self.program = program
 
     def write(self, query: Any) -> Any:
@@ -93,6 +94,15 @@ class Connection(DocumentConnection):
 
     def delete_from(self, start: int) -> int:
         return int(self.write(TABLE.between(start, r.maxval, index="number").delete())["deleted"])
+
+    def add_index(self, field: str) -> None:
+        TABLE.index_create(field).run(self.connection)
+        TABLE.index_wait(field).run(self.connection)
+
+    def back_up(self) -> bool:
+        address = f"{server.HOST}:{self.instance.port}"
+        server.run([str(self.program), "backup", "--connect", address, "--into", "backup"], self.instance.folder)
+        return True
 
     def close(self) -> None:
         self.connection.close(noreply_wait=False)

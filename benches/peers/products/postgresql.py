@@ -5,6 +5,7 @@ import os
 import pwd
 import secrets
 from contextlib import AbstractContextManager
+from pathlib import Path
 from typing import Any
 
 import psycopg
@@ -35,20 +36,25 @@ class PostgreSQL(ServerProduct):
         # Whoever logs in can run programs, so other users of the machine are kept out.
         password = instance.folder / "password"
         password.write_text(secrets.token_hex())
+        logins = instance.folder / "logins"
+        logins.touch(0o600)
+        logins.write_text(f"*:*:*:*:{password.read_text()}")
         # PostgreSQL refuses to run as root.
         if os.geteuid() == 0:
             nobody = pwd.getpwnam("nobody")
-            for path in (password, instance.folder):
+            for path in (password, logins, instance.folder):
                 os.chown(path, nobody.pw_uid, nobody.pw_gid)
         command = [str(self.program.with_name("initdb")), "-D", "data", "--locale=C", "--encoding=UTF8", "--no-sync"]
         server.run([*command, "--username=peers", "--auth=scram-sha-256", "--pwfile=password"], instance.folder)
 
     def connect(self, instance: Instance) -> DocumentConnection:
-        return Connection(instance)
+        return Connection(instance, self.program)
 
 
 class Connection(DocumentConnection):
-    def __init__(self, instance: Instance) -> None:
+    def __init__(self, instance: Instance, program: Path) -> None:
+        self.instance = instance
+        self.program = program
         self.connection = psycopg.connect(
             "dbname=postgres user=peers sslmode=disable gssencmode=disable",
             hostaddr=server.HOST,
@@ -122,6 +128,15 @@ class Connection(DocumentConnection):
 
     def delete_from(self, start: int) -> int:
         return self.run(f"DELETE FROM documents WHERE {NUMBER} >= %s", start).rowcount
+
+    def add_index(self, field: str) -> None:
+        self.run(f"CREATE INDEX CONCURRENTLY ON documents (((body->'{field}')::bigint))")
+
+    def back_up(self) -> bool:
+        login = f"host={server.HOST} port={self.instance.port} user=peers passfile=logins"
+        program = str(self.program.with_name("pg_basebackup"))
+        server.run([program, "--dbname", login, "--pgdata=backup", "--checkpoint=fast"], self.instance.folder)
+        return True
 
     def close(self) -> None:
         self.connection.close()

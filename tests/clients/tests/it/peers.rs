@@ -23,3 +23,16 @@ fn the_benchmark_gets_the_answers_of_its_model() {
     assert_eq!(rows, 2 * (14 + 5), "{}", output.stdout);
     assert!(std::fs::read_to_string(chart).expect("a chart").contains("sum in 50 groups"));
 }
+
+#[test]
+fn the_steady_load_runs_through_an_index_build_and_a_backup() {
+    let mut python = PythonClient::fetch().expect("the Python driver can be fetched").command();
+    python.arg(workspace_root().join("benches/peers/steady")).arg("--photondb").arg(server_binary());
+    python.args(["--peers", "--size", "2000", "--clients", "2", "--seconds", "2", "--rate", "50"]);
+
+    let output = Script::new(python, TIMEOUT).run().expect("the benchmark starts");
+    assert!(output.success, "{}\n{}", output.stdout, output.stderr);
+    for part in ["| index in ", "| backup in ", "| all | "] {
+        assert!(output.stdout.contains(part), "{}", output.stdout);
+    }
+}
