@@ -21,7 +21,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use parking_lot::{Mutex, RwLock};
 use photondb_base::limits::THREAD_STACK_BYTES;
-use photondb_base::{IndexId, TableId, TreeId, inline_budget};
+use photondb_base::{IndexId, IndexKind, TableId, TreeId, inline_budget};
 use photondb_storage::{Batch, Direction, Engine, KeyRange, Purpose, StorageError};
 
 pub(crate) use self::sorted::ChangedKeys;
@@ -30,6 +30,7 @@ pub use self::upkeep::{IndexChange, IndexUpkeep};
 use super::entry::Entry;
 use super::outdated::Versions;
 use super::table::{BuildFailure, OpenIndex, OpenTable};
+use super::unique::Duplicate;
 use crate::cold::Ledger;
 use crate::error::{RowError, TableError};
 use crate::index_method::{IndexMethod, IndexReader};
@@ -41,6 +42,8 @@ const INDEX_BUILD_RETRY: Duration = Duration::from_secs(1);
 /// Batches that are built before the call that adds an index returns: the documents of a small
 /// table, documents added meanwhile, and an empty batch that ends the build.
 const AT_ONCE_BATCHES_MAX: usize = 3;
+/// From this number of documents, the entries of an ordered index are [sorted] before they are stored.
+const SORTED_ROWS_MIN: u64 = 1000;
 /// Number of entries that are removed in one batch.
 const CLEARED_KEYS_MAX: usize = 8192;
 
@@ -302,10 +305,10 @@ impl Build<'_> {
     fn fill(&self, method: &dyn IndexMethod, batches_max: usize) -> Result<Built, TableError> {
         let is_in_background = batches_max == usize::MAX;
         if is_in_background
-            && method.is_built_in_order()
-            && let Built::Whole = self.fill_in_order(method)?
+            && (method.is_built_in_order() || self.is_large_and_ordered()?)
+            && let built @ (Built::Whole | Built::Failed) = self.fill_in_order(method)?
         {
-            return Ok(Built::Whole);
+            return Ok(built);
         }
         self.index.rows_processed.store(0, Ordering::Relaxed);
         let mut after = Bound::Unbounded;
@@ -315,20 +318,31 @@ impl Build<'_> {
             let found =
                 if is_in_background { self.patiently(|| self.cover(&keys)) } else { self.cover(&keys) };
             if let Some(duplicate) = found? {
-                let (table, index, failure) = (self.table.id, self.index.id, duplicate.failure(self.index));
-                let detail = failure
-                    .with_values
-                    .as_ref()
-                    .map(|row| row.message.as_str())
-                    .filter(|_| self.table.may_be_quoted());
-                tracing::warn!(%table, %index, detail, "an index cannot be unique");
-                self.give_up(failure)?;
-                return Ok(Built::Failed);
+                return self.fail_for(&duplicate);
             }
             self.index.rows_processed.fetch_add(keys.len() as u64, Ordering::Relaxed);
             after = Bound::Excluded(last);
         }
         Ok(Built::Part)
+    }
+
+    fn is_large_and_ordered(&self) -> Result<bool, TableError> {
+        let index = self.index;
+        let is_plain = !index.expiry && !index.has_view_notes && index.rollup.is_none();
+        let rows = self.builder.engine.snapshot().count(self.table.state().layout.tree, &KeyRange::all())?;
+        Ok(is_plain && matches!(index.kind, IndexKind::Ordered { .. }) && rows >= SORTED_ROWS_MIN)
+    }
+
+    /// Gives up a unique index.
+    fn fail_for(&self, duplicate: &Duplicate) -> Result<Built, TableError> {
+        let failure = duplicate.failure(self.index);
+        let detail = failure
+            .with_values
+            .as_ref()
+            .map(|row| row.message.as_str())
+            .filter(|_| self.table.may_be_quoted());
+        tracing::warn!(table = %self.table.id, index = %self.index.id, detail, "an index cannot be unique");
+        self.give_up(failure).map(|()| Built::Failed)
     }
 
     /// Stores the entries that belong to the index itself.

@@ -234,7 +234,7 @@ fn next_of_keys(
 }
 
 /// The next document of a walk, wherever it is stored.
-fn next_fetched(
+pub(super) fn next_fetched(
     snapshot: &Arc<dyn Snapshot>,
     walk: &mut RangeWalk,
     fetcher: &mut Fetcher,

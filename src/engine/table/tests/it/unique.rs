@@ -150,6 +150,20 @@ fn an_index_over_duplicates_cannot_be_built() {
 }
 
 #[test]
+fn equal_entries_of_a_sorted_build_need_not_be_duplicates() {
+    let by_n = unique(1, "n", true);
+    let fixture = Fixture::new();
+    let values = |id: i32| match id % 100 {
+        0 => Datum::array([format!("{}{id}", "x".repeat(3000)).into()]),
+        _ => Datum::array([id.into(), id.into()]),
+    };
+    fixture.insert((0..2000).map(|id| row(id, &[("n", values(id))])).collect());
+    fixture.add_index(by_n.clone());
+    fixture.check_index(&by_n);
+    assert_eq!(fixture.insert(vec![row(-1, &[("n", values(100))]), row(-2, &[("n", values(7))])]).errors, 2);
+}
+
+#[test]
 fn only_one_concurrent_writer_gets_a_value() {
     for seed in 0..4 {
         let (by_n, by_m) = (unique(1, "n", false), unique(2, "m", true));
@@ -197,7 +211,9 @@ fn random_writes_leave_no_duplicates() {
         let fixture = Fixture::over(Arc::new(MemoryEngine::new()));
         fixture.open(layout());
         let by_n = unique(1, "n", seed % 2 == 0);
-        fixture.insert((0..800).map(|id| row(id, &[("n", (id * 3).into())])).collect());
+        // The entries of the larger table are sorted before they are stored.
+        let first = if seed % 4 < 2 { 0 } else { -2000 };
+        fixture.insert((first..800).map(|id| row(id, &[("n", (id * 3).into())])).collect());
         thread::scope(|scope| {
             for writer in 0..4 {
                 let fixture = &fixture;

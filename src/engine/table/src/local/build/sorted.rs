@@ -14,18 +14,22 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::Bytes;
 use parking_lot::Mutex;
-use photondb_base::varint;
-use photondb_datum::packed;
+use photondb_base::{IndexKind, varint};
+use photondb_datum::{Datum, packed};
 use photondb_storage::stub::Fetcher;
-use photondb_storage::{Batch, KeyRange};
+use photondb_storage::{Batch, Direction, KeyRange};
 use rustc_hash::FxHashSet;
 
 use super::{Build, Built};
 use crate::error::TableError;
 use crate::index_method::{IndexEntry, IndexMethod};
-use crate::limits::{INDEX_BUILD_CHANGED_ROWS_MAX, INDEX_BUILD_ROWS_MAX};
+use crate::limits::{INDEX_BUILD_BYTES_MAX, INDEX_BUILD_CHANGED_ROWS_MAX, INDEX_BUILD_ROWS_MAX};
+use crate::local::effect::{Scratch, entries_for};
 use crate::local::entry::{Entry, FoundEntry, payload_of};
 use crate::local::malformed;
+use crate::local::scan::next_fetched;
+use crate::local::unique::Duplicate;
+use crate::local::walk::RangeWalk;
 
 /// The first byte of the keys of blocks.
 const BLOCK_MARK: u8 = 0;
@@ -36,7 +40,9 @@ const RUNS_PER_CACHE: u64 = 8;
 const RUN_BYTES_MIN: u64 = 1 << 20;
 const RUN_BYTES_MAX: u64 = 32 << 20;
 /// The size of the entries that are stored together. Writes wait meanwhile.
-const STEP_BYTES: usize = 256 * 1024;
+const STEP_BYTES: usize = 128 * 1024;
+/// So many entries of a unique index are checked in one snapshot.
+const CHECKED_ENTRIES_MAX: usize = 4096;
 
 /// The keys of the stored runs.
 pub(super) fn run_keys() -> KeyRange {
@@ -175,7 +181,14 @@ impl Build<'_> {
         let mut changed: Vec<Bytes> = changed.into_iter().collect();
         changed.sort_unstable();
         for keys in changed.chunks(INDEX_BUILD_ROWS_MAX) {
-            self.patiently(|| self.cover(keys))?;
+            if let Some(duplicate) = self.patiently(|| self.cover(keys))? {
+                return self.fail_for(&duplicate);
+            }
+        }
+        if self.index.unique
+            && let Some(duplicate) = self.find_duplicate()?
+        {
+            return self.fail_for(&duplicate);
         }
         Ok(Built::Whole)
     }
@@ -186,43 +199,93 @@ impl Build<'_> {
         method: &dyn IndexMethod,
         run_bytes: usize,
     ) -> Result<(Vec<RunReader>, u64), TableError> {
-        let function = &self.index.usable_definition()?.function;
-        let (mut run, mut runs, mut values) = (Run::default(), Vec::new(), Vec::new());
-        let (mut after, mut rows, mut entries) = (Bound::Unbounded, 0, 0);
+        let mut run = Run::default();
+        let mut runs = Vec::new();
+        let mut scratch = Scratch::default();
+        let mut after = Bound::Unbounded;
+        let mut rows = 0;
+        let mut entries = 0;
         loop {
-            let keys = self.next_keys(&after)?;
-            let Some(last) = keys.last() else { break };
-            let mut fetcher = Fetcher::default();
-            for (position, key) in keys.iter().enumerate() {
-                let Some(bytes) = self.patiently(|| self.read(&keys[position..], &mut fetcher))? else {
-                    continue;
-                };
-                if let Some(value) =
-                    function.value(&packed::decode(bytes)?).map_err(TableError::IndexQuery)?
-                {
-                    method.entries(value, &mut values).map_err(TableError::IndexQuery)?;
-                }
-                for entry in values.drain(..).filter_map(|value| Entry::new(value, key)) {
-                    run.push(&entry);
-                    entries += 1;
-                }
+            let documents = self.patiently(|| self.next_documents(&after))?;
+            let Some((last, _)) = documents.last() else { break };
+            after = Bound::Excluded(last.clone());
+            rows += documents.len() as u64;
+            for (key, bytes) in documents {
+                entries += self.add_entries(method, &key, &packed::decode(bytes)?, &mut scratch, &mut run)?;
                 if run.bytes() >= run_bytes {
                     runs.push(self.store_run(runs.len() as u32, run.take_blocks())?);
                 }
             }
-            rows += keys.len() as u64;
             self.index.rows_processed.store(rows / 2, Ordering::Relaxed);
-            after = Bound::Excluded(last.clone());
         }
         runs.push(RunReader { blocks: run.take_blocks(), ..RunReader::default() });
         Ok((runs, entries))
     }
 
-    /// The document with the first key. The others will be needed next.
-    fn read(&self, keys: &[Bytes], fetcher: &mut Fetcher) -> Result<Option<Bytes>, TableError> {
-        let (snapshot, tree) = (self.builder.engine.snapshot(), self.table.state().layout.tree);
-        let Some(stored) = snapshot.get(tree, &keys[0])? else { return Ok(None) };
-        Ok(Some(fetcher.resolve(snapshot.as_ref(), tree, &keys[0], stored, &|_| Ok(keys.to_vec()))?))
+    /// Adds the entries of a document to a run, and returns their number.
+    fn add_entries(
+        &self,
+        method: &dyn IndexMethod,
+        key: &Bytes,
+        document: &Datum,
+        scratch: &mut Scratch,
+        run: &mut Run,
+    ) -> Result<u64, TableError> {
+        let before = run.places.len();
+        if matches!(self.index.kind, IndexKind::Ordered { .. }) {
+            entries_for(self.index, key, document, scratch).map_err(TableError::IndexQuery)?;
+            scratch.entries().iter().for_each(|entry| run.push(entry));
+        } else if let Some(value) =
+            self.index.usable_definition()?.function.value(document).map_err(TableError::IndexQuery)?
+        {
+            // During a conversion, writes use two methods, and the build only one.
+            let mut values = Vec::new();
+            method.entries(value, &mut values).map_err(TableError::IndexQuery)?;
+            values.into_iter().filter_map(|value| Entry::new(value, key)).for_each(|entry| run.push(&entry));
+        }
+        Ok((run.places.len() - before) as u64)
+    }
+
+    /// The next few documents, with their keys.
+    fn next_documents(&self, after: &Bound<Bytes>) -> Result<Vec<(Bytes, Bytes)>, TableError> {
+        self.check_wanted()?;
+        let snapshot = self.builder.engine.snapshot();
+        let tree = self.table.state().layout.tree;
+        self.index.rows_total.store(snapshot.count(tree, &KeyRange::all())?, Ordering::Relaxed);
+        let mut walk =
+            RangeWalk::new(tree, KeyRange::new(after.clone(), Bound::Unbounded), Direction::Forward);
+        let mut fetcher = Fetcher::default();
+        let mut documents = Vec::with_capacity(INDEX_BUILD_ROWS_MAX);
+        let mut bytes = 0;
+        while documents.len() < INDEX_BUILD_ROWS_MAX
+            && bytes < INDEX_BUILD_BYTES_MAX
+            && let Some(found) = next_fetched(&snapshot, &mut walk, &mut fetcher)?
+        {
+            bytes += found.bytes.len();
+            documents.push((found.key, found.bytes));
+        }
+        Ok(documents)
+    }
+
+    /// Checks a unique index that has all its entries. From now on, writes see them.
+    fn find_duplicate(&self) -> Result<Option<Duplicate>, TableError> {
+        let mut walk = RangeWalk::new(self.index.tree, KeyRange::all(), Direction::Forward);
+        let mut previous = None;
+        loop {
+            self.check_wanted()?;
+            let snapshot = self.builder.engine.snapshot();
+            for _ in 0..CHECKED_ENTRIES_MAX {
+                let Some((key, value)) = walk.next(&snapshot)? else { return Ok(None) };
+                let entry = FoundEntry::parse(key, &value).ok_or_else(malformed)?;
+                // Equal entries may be truncated, outdated, or belong to one document.
+                if previous.replace(entry.secondary()) == previous
+                    && let Some(duplicate) = self.patiently(|| self.cover(&[entry.primary()]))?
+                {
+                    return Ok(Some(duplicate));
+                }
+            }
+            walk.release();
+        }
     }
 
     fn store_run(&self, run: u32, blocks: VecDeque<Bytes>) -> Result<RunReader, TableError> {
