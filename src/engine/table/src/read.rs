@@ -74,6 +74,8 @@ pub struct NarrowOp {
     pub table: TableId,
     /// Index ranges, each of which contains all relevant documents.
     pub candidates: Vec<IndexBounds>,
+    /// The same for each branch of a disjunction, or empty. One range of each branch together contain all relevant documents.
+    pub branches: Vec<Vec<IndexBounds>>,
     /// The search is only worthwhile if the table has at least this many documents per collected
     /// key.
     pub rows_per_key_min: u64,
@@ -84,8 +86,8 @@ pub struct NarrowOp {
 /// A range of an index that has at most one entry for each document.
 #[derive(Clone, Debug)]
 pub struct IndexBounds {
-    /// The index.
-    pub index: IndexId,
+    /// The index, or `None` for the primary key.
+    pub index: Option<IndexId>,
     /// The values.
     pub range: DatumRange,
     /// Whether the index certainly contains every document with such a value. If not, it can only
@@ -96,9 +98,9 @@ pub struct IndexBounds {
 /// The result of a [`NarrowOp`].
 #[derive(Clone, Debug)]
 pub struct Narrowed {
-    /// Index of the candidate with the fewest documents.
-    pub candidate: usize,
-    /// The encoded primary keys of its documents in ascending order, for [`Source::StoredKeys`].
+    /// The secondary index that has found them, or the first of several.
+    pub index: Option<IndexId>,
+    /// The encoded primary keys of the documents in ascending order, for [`Source::StoredKeys`].
     pub keys: Vec<Bytes>,
     /// Number of all documents in the table.
     pub rows_total: u64,

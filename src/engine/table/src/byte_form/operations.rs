@@ -15,8 +15,8 @@ use crate::write::{Conflict, ReturnChanges, Verb, WriteKind, WriteOp};
 byte_form_of_fields! {
     ReadOp { table, source, direction, mode, snapshot, program, index_values }
     KeysOp { table, index, keys, mode }
-    NarrowOp { table, candidates, rows_per_key_min, mode }
-    Narrowed { candidate, keys, rows_total }
+    NarrowOp { table, candidates, branches, rows_per_key_min, mode }
+    Narrowed { index, keys, rows_total }
     IndexBounds { index, range, is_covered }
     DatumRange { left, right }
     KeyRange { start, end }

@@ -217,9 +217,16 @@ fn operations_survive() {
     writes().iter().for_each(|op| drop(survives(op)));
     let (keys, mode) = (vec![document(), 2.into()], ReadMode::Outdated);
     survives(&KeysOp { table: TABLE, index: Some(INDEX), keys, mode });
-    let candidates = vec![IndexBounds { index: INDEX, range: DatumRange::point(5.into()), is_covered: true }];
-    survives(&NarrowOp { table: TABLE, candidates, rows_per_key_min: 300, mode });
-    survives(&Narrowed { candidate: 1, keys: vec![Bytes::from_static(b"k")], rows_total: 1 << 40 });
+    let candidates =
+        vec![IndexBounds { index: Some(INDEX), range: DatumRange::point(5.into()), is_covered: true }];
+    survives(&NarrowOp {
+        table: TABLE,
+        branches: vec![candidates.clone()],
+        candidates,
+        rows_per_key_min: 300,
+        mode,
+    });
+    survives(&Narrowed { index: None, keys: vec![Bytes::from_static(b"k")], rows_total: 1 << 40 });
     returns(Budget { rows_max: usize::MAX, bytes_max: 0 });
     returns(layout());
 }

@@ -3,10 +3,14 @@
 use std::ops::Bound;
 
 use photondb_datum::{Datum, PseudoType, Text};
+use photondb_plan::read::FieldRanges;
 use photondb_table::DatumRange;
 
 use super::{Comparison, RowExpression};
 use crate::explain::is_unknown;
+
+/// A disjunction with more branches gives no bounds.
+const BRANCHES_MAX: usize = 1000;
 
 /// Bounds that follow from a predicate.
 #[derive(Debug, Default)]
@@ -14,7 +18,7 @@ pub(crate) struct Bounds {
     /// In each row for which the predicate is true, all these fields are in their ranges. For rows
     /// with a field outside of its range, the predicate is false and raises no error except for
     /// missing fields.
-    pub(crate) fields: Vec<(Text, DatumRange)>,
+    pub(crate) fields: FieldRanges,
     /// Whether this holds for all rows, because no part of the predicate can fail.
     pub(crate) never_fails: bool,
 }
@@ -26,23 +30,40 @@ impl Bounds {
         if !self.never_fails {
             return;
         }
-        for (field, range) in second.fields {
+        for (field, range) in second.fields.all {
             self.add(field, range);
         }
+        self.fields.disjunctions.extend(second.fields.disjunctions);
         self.never_fails = second.never_fails;
     }
 
     fn add(&mut self, field: Text, range: DatumRange) {
-        match self.fields.iter_mut().find(|(known, _)| *known == field) {
+        match self.fields.all.iter_mut().find(|(known, _)| *known == field) {
             Some((_, known)) => *known = intersection(known, range),
-            None => self.fields.push((field, range)),
+            None => self.fields.all.push((field, range)),
         }
     }
 
     /// The bounds for a field that equals a value.
     pub(crate) fn equal(field: Text, value: &Datum) -> Self {
-        let fields = vec![(field, DatumRange::point(value.clone()))];
-        Self { fields: fields.into_iter().filter(|_| is_bound(value)).collect(), never_fails: true }
+        let all = is_bound(value).then(|| (field, DatumRange::point(value.clone()))).into_iter().collect();
+        Self { fields: FieldRanges { all, disjunctions: Vec::new() }, never_fails: true }
+    }
+
+    /// The bounds of a predicate that is true if one of several is.
+    fn any(alternatives: impl Iterator<Item = Self>) -> Self {
+        let mut never_fails = true;
+        let mut branches = Vec::new();
+        for mut bounds in alternatives {
+            never_fails &= bounds.never_fails;
+            match bounds.fields.disjunctions.pop() {
+                Some(nested) if bounds.fields.all.is_empty() => branches.extend(nested),
+                _ => branches.push(bounds.fields.all),
+            }
+        }
+        let is_bounded = (1..=BRANCHES_MAX).contains(&branches.len()) && !branches.iter().any(Vec::is_empty);
+        let disjunctions = is_bounded.then_some(branches).into_iter().collect();
+        Self { fields: FieldRanges { all: Vec::new(), disjunctions }, never_fails }
     }
 }
 
@@ -55,6 +76,12 @@ impl RowExpression {
                 operands.iter().for_each(|operand| all.and(operand.bounds()));
                 all
             }
+            Self::Or(operands) => Bounds::any(operands.iter().map(Self::bounds)),
+            Self::Member(members, value) => among(value, members.values()),
+            Self::Contains(list, values) => match (&**list, &values[..]) {
+                (Self::Constant(Datum::Array(list)), [value]) => among(value, list.iter()),
+                _ => Bounds::default(),
+            },
             Self::Comparison(comparison, operands) => compared(*comparison, operands),
             _ => Bounds::default(),
         }
@@ -67,6 +94,12 @@ impl RowExpression {
             _ => None,
         }
     }
+}
+
+/// The bounds for a value that is one of some constants.
+fn among(value: &RowExpression, members: impl Iterator<Item = Datum>) -> Bounds {
+    let Some(field) = value.row_field() else { return Bounds::default() };
+    Bounds::any(members.take(BRANCHES_MAX + 1).map(|member| Bounds::equal(field.clone(), &member)))
 }
 
 /// The bounds that follow from a comparison. Values of any type can be compared.

@@ -5,9 +5,10 @@
 
 use std::sync::Arc;
 
-use photondb_datum::Text;
-use photondb_plan::read::{IndexUse, Method, ReadFacts, Use, index_range, plan_read};
-use photondb_table::{DatumRange, IndexBounds, NarrowOp, ReadOp};
+use photondb_plan::read::{
+    FieldRanges, IndexUse, Method, ReadFacts, Use, index_ranges, indexed_field, plan_read,
+};
+use photondb_table::{NarrowOp, ReadOp};
 
 use crate::environment::{Environment, Observer};
 use crate::error::{EvalError, Result};
@@ -63,9 +64,9 @@ impl ReadFacts for TableFacts<'_> {
         !self.stages.is_empty()
     }
 
-    fn field_ranges(&self) -> Vec<(Text, DatumRange)> {
+    fn field_ranges(&self) -> FieldRanges {
         if self.read.index.is_some() || !matches!(self.read.source, TableSource::All) {
-            return Vec::new();
+            return FieldRanges::default();
         }
         let mut bounds = Bounds { never_fails: true, ..Bounds::default() };
         // Rows outside of the bounds reach no later stage, and cause no error in these filters.
@@ -90,29 +91,36 @@ impl ReadFacts for TableFacts<'_> {
         self.rows_needed.filter(|_| are_documents && !matches!(self.env.observer, Observer::Profiler(_)))
     }
 
-    fn use_index(&mut self, ranges: &[(Text, DatumRange)], rows_per_key_min: u64) -> Result<IndexUse> {
+    fn use_index(&mut self, ranges: &FieldRanges, rows_per_key_min: u64) -> Result<IndexUse> {
         let state = self.env.query()?.catalog();
         let Some(table) = state.table_by_id(self.read.table.id) else { return Ok(IndexUse::None) };
-        let candidates = table.indexes.values().filter_map(|index| {
-            let found = index_range(&index.kind, &index.function, ranges)?;
-            let bounds = IndexBounds { index: index.id, range: found.range, is_covered: found.is_covered };
-            Some((index.name.clone(), bounds))
+        let secondary = table
+            .indexes
+            .values()
+            .filter_map(|index| Some((Some(index.id), indexed_field(&index.kind, &index.function)?)));
+        let indexes: Vec<_> = secondary.chain([(None, table.primary_key.clone())]).collect();
+        let candidates = index_ranges(&indexes, &ranges.all);
+        let served = ranges.disjunctions.iter().find_map(|branches| {
+            branches
+                .iter()
+                .map(|branch| Some(index_ranges(&indexes, branch)).filter(|found| !found.is_empty()))
+                .collect()
         });
-        let (names, candidates): (Vec<_>, Vec<_>) = candidates.unzip();
-        if candidates.is_empty() {
+        let branches: Vec<_> = served.unwrap_or_default();
+        if candidates.is_empty() && branches.is_empty() {
             return Ok(IndexUse::None);
         }
-        let postponed = candidates.iter().position(|candidate| is_unknown_range(&candidate.range));
-        let op = NarrowOp { table: self.read.table.id, candidates, rows_per_key_min, mode: self.read.mode };
-        let (position, found) = match postponed {
-            Some(position) => (position, FoundRows::postponed(self.table_rows()?)),
+        let op = NarrowOp { table: table.id, candidates, branches, rows_per_key_min, mode: self.read.mode };
+        let mut all = op.candidates.iter().chain(op.branches.iter().flatten());
+        let (id, found) = match all.find(|candidate| is_unknown_range(&candidate.range)) {
+            Some(postponed) => (postponed.index, FoundRows::postponed(self.table_rows()?)),
             None => match self.open_table()?.narrow(&op)? {
-                Some(found) => (found.candidate, FoundRows::new(found)),
+                Some(found) => (found.index, FoundRows::new(found)),
                 None => return Ok(IndexUse::TooManyRows),
             },
         };
-        let id = op.candidates[position].index;
-        self.read.index = Some(IndexRef { name: names[position].clone(), found: Ok(id) });
+        let used = table.indexes.values().find(|index| Some(index.id) == id);
+        self.read.index = used.map(|index| IndexRef { name: index.name.clone(), found: Ok(index.id) });
         self.read.source = TableSource::Found(found);
         Ok(IndexUse::Used)
     }

@@ -85,6 +85,7 @@ fn check(always: &Executor, never: &Executor, query: &str, index: Option<&str>) 
     assert_eq!(answer_of(always, &count), answer_of(never, &count), "{query}");
     let read = read_of(always, query);
     match index {
+        Some("id") => assert!(read.contains("that the primary key finds"), "{query}: {read}"),
         Some(index) => assert!(read.contains(&format!("that the index `{index}` finds")), "{query}: {read}"),
         None => assert!(read.contains("reads every row"), "{query}: {read}"),
     }
@@ -113,8 +114,16 @@ fn narrowed_filters_return_the_same_rows() {
         ("row('a').eq([1, 2])", None),
         ("row('a').ne(2)", None),
         ("row('a').ge(row('b'))", None),
-        ("row('a').eq(2).or(row('a').eq(3))", None),
+        ("row('a').eq(2).or(row('b').eq(1))", None),
+        ("row('a').eq(2).or(row('a').eq(null))", None),
+        ("r.expr([2, null]).contains(row('a'))", None),
         ("row('a').default(2).eq(2)", None),
+        // Each branch has an index, and they overlap.
+        ("row('a').eq(2).or(row('a').eq(3))", Some("a")),
+        ("row('id').lt(9).or(row('n').eq(1)).or(row('a').eq(2).and(row('b').eq(1)))", Some("n")),
+        ("r.expr([2, 'x', 2]).contains(row('a'))", Some("a")),
+        ("row('id').gt(0).and(row('id').gt(200), row('a').eq(2))", Some("id")),
+        ("row('id').eq(5).or(row('id').gt('a'), row('id').lt(true))", Some("id")),
         // The index on `n` contains all rows.
         ("row('n').gt(25)", Some("n")),
         ("row('a').eq(2).and(row('n').lt(5))", Some("a")),
@@ -127,6 +136,7 @@ fn narrowed_filters_return_the_same_rows() {
         ("{a: 2}", Some("a")),
         ("{a: 2, b: 1}", Some("a")),
         ("{n: 29, a: 2}", Some("n")),
+        ("{id: 7}", Some("id")),
         ("{a: null}", None),
         ("{a: {k: 1}}", None),
         ("{tags: 7}", None),
@@ -143,6 +153,7 @@ fn errors_of_rows_outside_the_range_are_raised() {
     let cases = [
         // The addition fails for a row that the index does not find.
         ("row('b').add(1).gt(0).and(row('n').eq(3))", None),
+        ("row('n').eq(3).or(row('b').add(1).gt(0).and(row('n').eq(4)))", None),
         // The addition is evaluated only for rows that the index finds.
         ("row('n').eq(3).and(row('b').add(1).gt(0))", Some("n")),
         ("row('n').eq(7).and(row('b').add(1).gt(0))", Some("n")),

@@ -2,33 +2,43 @@
 
 use std::ops::Bound;
 
-use photondb_base::IndexKind;
+use photondb_base::{IndexId, IndexKind};
 use photondb_datum::{Datum, Text};
 use photondb_reql::index_function::IndexFunction;
-use photondb_table::DatumRange;
+use photondb_table::{DatumRange, IndexBounds};
 
-/// The part of an index that filters need.
-#[derive(Clone, Debug)]
-pub struct IndexRange {
-    /// The values.
-    pub range: DatumRange,
-    /// Whether the index certainly contains every document with such a value.
-    pub is_covered: bool,
+/// What is known about the fields of all rows that filters keep.
+#[derive(Clone, Debug, Default)]
+pub struct FieldRanges {
+    /// These fields are in their ranges.
+    pub all: Vec<(Text, DatumRange)>,
+    /// Of each of these lists, at least one branch holds in the same way.
+    pub disjunctions: Vec<Vec<Vec<(Text, DatumRange)>>>,
 }
 
-/// The range of an index that contains all documents whose fields are in some ranges. `None` if the index
-/// does not help, because it is not an index on one of these fields.
-pub fn index_range(
-    kind: &IndexKind,
-    function: &[u8],
-    field_ranges: &[(Text, DatumRange)],
-) -> Option<IndexRange> {
+impl FieldRanges {
+    /// Whether nothing is known.
+    pub fn is_empty(&self) -> bool {
+        self.all.is_empty() && self.disjunctions.is_empty()
+    }
+}
+
+/// The field that an index contains, if it has one entry with its value for a document.
+pub fn indexed_field(kind: &IndexKind, function: &[u8]) -> Option<Text> {
     if !matches!(kind, IndexKind::Ordered { multi: false, .. }) {
         return None;
     }
-    let field = IndexFunction::decode(function).ok()?.field()?;
-    let (_, range) = field_ranges.iter().find(|(bounded, _)| *bounded == field)?;
-    Some(IndexRange { range: range.clone(), is_covered: is_covered(range) })
+    IndexFunction::decode(function).ok()?.field()
+}
+
+/// The parts of indexes that contain all documents whose fields are in some ranges. An index is given by its id, which the
+/// primary key lacks, and by its field.
+pub fn index_ranges(indexes: &[(Option<IndexId>, Text)], ranges: &[(Text, DatumRange)]) -> Vec<IndexBounds> {
+    let part = |(index, field): &(Option<IndexId>, Text)| {
+        let (_, range) = ranges.iter().find(|(bounded, _)| bounded == field)?;
+        Some(IndexBounds { index: *index, range: range.clone(), is_covered: is_covered(range) })
+    };
+    indexes.iter().filter_map(part).collect()
 }
 
 /// Whether an index certainly contains each document with a value in the range. This is the case if

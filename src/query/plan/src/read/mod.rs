@@ -9,11 +9,8 @@ mod description;
 mod index_range;
 mod settings;
 
-use photondb_datum::Text;
-use photondb_table::DatumRange;
-
 pub use description::{Access, Outcome, ReadDescription, TermRole};
-pub use index_range::{IndexRange, index_range};
+pub use index_range::{FieldRanges, index_ranges, indexed_field};
 pub use settings::{Narrowing, Parallelism};
 
 /// What happens to the rows of a read.
@@ -41,7 +38,7 @@ pub trait ReadFacts {
 
     /// Fields with the ranges in which they are in all rows that the filters keep. Empty if the read is
     /// already restricted or ordered by an index.
-    fn field_ranges(&self) -> Vec<(Text, DatumRange)>;
+    fn field_ranges(&self) -> FieldRanges;
 
     /// Number of rows in the table.
     fn table_rows(&self) -> Result<u64, Self::Error>;
@@ -51,11 +48,7 @@ pub trait ReadFacts {
 
     /// Restricts the read to the rows that an index finds, if one of them finds at most one of
     /// `rows_per_key_min` rows.
-    fn use_index(
-        &mut self,
-        ranges: &[(Text, DatumRange)],
-        rows_per_key_min: u64,
-    ) -> Result<IndexUse, Self::Error>;
+    fn use_index(&mut self, ranges: &FieldRanges, rows_per_key_min: u64) -> Result<IndexUse, Self::Error>;
 
     /// Number of rows that are read.
     fn rows(&self) -> Result<u64, Self::Error>;
@@ -129,6 +122,9 @@ mod tests {
     use std::cell::RefCell;
     use std::convert::Infallible;
 
+    use photondb_datum::Text;
+    use photondb_table::DatumRange;
+
     use super::*;
 
     /// A read of a table with 50,000 rows.
@@ -182,9 +178,12 @@ mod tests {
             self.has_stages
         }
 
-        fn field_ranges(&self) -> Vec<(Text, DatumRange)> {
+        fn field_ranges(&self) -> FieldRanges {
             let range = (Text::from("a"), DatumRange::all());
-            Some(range).filter(|_| self.has_ranges).into_iter().collect()
+            FieldRanges {
+                all: self.has_ranges.then_some(range).into_iter().collect(),
+                ..FieldRanges::default()
+            }
         }
 
         fn table_rows(&self) -> Result<u64, Infallible> {
@@ -196,11 +195,7 @@ mod tests {
             self.rows_needed
         }
 
-        fn use_index(
-            &mut self,
-            _: &[(Text, DatumRange)],
-            rows_per_key_min: u64,
-        ) -> Result<IndexUse, Infallible> {
+        fn use_index(&mut self, _: &FieldRanges, rows_per_key_min: u64) -> Result<IndexUse, Infallible> {
             self.asked.borrow_mut().push("use_index");
             if self.found * rows_per_key_min > TABLE_ROWS {
                 return Ok(IndexUse::TooManyRows);
