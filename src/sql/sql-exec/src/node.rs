@@ -35,6 +35,11 @@ pub(crate) trait Operator: Send + Sync {
         false
     }
 
+    /// Whether it is often quick, because an index finds few rows.
+    fn may_be_cheap(&self, inputs: &[Arc<Node>]) -> bool {
+        self.is_cheap() && Node::may_all_be_cheap(inputs)
+    }
+
     /// Whether it only rearranges the columns of its input, which `EXPLAIN` does not show.
     fn only_copies(&self) -> bool {
         false
@@ -60,6 +65,14 @@ impl Node {
 
     pub fn is_cheap(&self) -> bool {
         self.operator.is_cheap() && self.inputs.iter().chain(&self.subqueries).all(|input| input.is_cheap())
+    }
+
+    pub fn may_be_cheap(&self) -> bool {
+        self.operator.may_be_cheap(&self.inputs) && Self::may_all_be_cheap(&self.subqueries)
+    }
+
+    pub fn may_all_be_cheap(nodes: &[Arc<Self>]) -> bool {
+        nodes.iter().all(|node| node.may_be_cheap())
     }
 
     pub fn explain(&self, depth: usize, label: &str, lines: &mut Vec<String>) {

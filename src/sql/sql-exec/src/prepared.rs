@@ -27,6 +27,7 @@ pub struct PreparedQuery {
     columns: Vec<Column>,
     constant_count: usize,
     is_point_read: bool,
+    is_indexed: bool,
     /// The sizes of tables that the optimizer relied on.
     row_counts: Vec<(Arc<Table>, u64)>,
 }
@@ -38,12 +39,14 @@ impl PreparedQuery {
         let mut compiler = Compiler::new(statistics);
         let plan = compiler.optimizer.optimize(plan);
         let root = compiler.exact_node(&plan, &columns)?;
-        let is_point_read = root.is_cheap() && !optimizer::is_volatile_plan(&plan);
+        let is_indexed = root.may_be_cheap() && !optimizer::is_volatile_plan(&plan);
+        let is_point_read = is_indexed && root.is_cheap();
         Ok(Self {
             root,
             columns,
             constant_count: compiler.constant_count,
             is_point_read,
+            is_indexed,
             row_counts: compiler.optimizer.row_counts,
         })
     }
@@ -56,6 +59,11 @@ impl PreparedQuery {
     /// Whether it reads at most a few rows by a unique key, and calls nothing volatile such as `pg_sleep`.
     pub fn is_point_read(&self) -> bool {
         self.is_point_read
+    }
+
+    /// The same for any index, which may also find many rows.
+    pub fn is_indexed(&self) -> bool {
+        self.is_indexed
     }
 
     /// Whether the sizes of tables have changed so much that another plan may be better. It still gives correct rows.

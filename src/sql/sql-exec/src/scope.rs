@@ -5,6 +5,7 @@ use std::sync::{Arc, OnceLock};
 
 use datafusion_execution::runtime_env::RuntimeEnv;
 use parking_lot::Mutex;
+use photondb_base::inline_budget;
 use photondb_sql_plan::CommonTableId;
 use photondb_sql_value::{Environment, Error, Result, Value};
 use rustc_hash::FxHashMap;
@@ -94,4 +95,9 @@ impl Scope {
             .find(|binding| binding.id == id)
             .ok_or_else(|| Error::internal("a common table is not defined"))
     }
+}
+
+/// Must precede long work. Fails on the thread of a connection, and the statement then begins again on a worker.
+pub(crate) fn require_worker() -> Result<()> {
+    inline_budget::before_waiting().map_err(|error| Error::internal(error.to_string()))
 }

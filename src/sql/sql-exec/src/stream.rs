@@ -157,6 +157,18 @@ impl Stream {
         Ok(found)
     }
 
+    /// All remaining rows, if they are one batch of at most `rows_max`. Otherwise they stay unread.
+    pub fn only_batch(&mut self, rows_max: usize) -> Result<Option<Batch>> {
+        let Some(batch) = self.next_batch(BATCH_ROWS)? else {
+            return self.batch(Chunk::Rows(Vec::new())).map(Some);
+        };
+        if batch.len <= rows_max && self.peek(1)? == 0 {
+            return Ok(Some(batch));
+        }
+        self.pending.push(Chunk::Batch(batch));
+        Ok(None)
+    }
+
     /// Puts the batches back that were read last.
     pub fn unread(&mut self, batches: Vec<Batch>) {
         self.pending.extend(batches.into_iter().rev().map(Chunk::Batch));

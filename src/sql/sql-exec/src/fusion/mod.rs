@@ -19,7 +19,7 @@ use tokio::runtime::{EnterGuard, Runtime};
 
 use crate::columnar::{Batch, Layout};
 use crate::memory::out_of_memory;
-use crate::scope::Scope;
+use crate::scope::{Scope, require_worker};
 use crate::stream::{Chunk, Source};
 pub(crate) use adapters::{aggregate, column, condition, input, schema};
 
@@ -52,6 +52,7 @@ pub(crate) fn arrays(
     bytes_max: Option<usize>,
     scope: &Scope,
 ) -> Result<impl FnMut() -> Result<Option<RecordBatch>> + Send + use<>> {
+    require_worker()?;
     let _runtime = enter_runtime()?;
     let mut stream = plan.execute(0, resources::task(scope, batch_rows, bytes_max)?).map_err(from_engine)?;
     let scope = scope.clone();

@@ -1,13 +1,16 @@
 //! Groups rows with DataFusion's hash aggregation, which spills.
 
+use std::collections::HashMap;
 use std::sync::Arc;
 
 use datafusion_expr::EmitTo;
 use datafusion_physical_plan::aggregates::{AggregateExec, AggregateMode, PhysicalGroupBy};
 use photondb_sql_plan::{AggregateCall, Column, ColumnId, Expr, ExprKind, Plan, Table};
+use photondb_sql_value::budget::check_room;
 use photondb_sql_value::{Result, Value};
 
-use super::Aggregator;
+use super::sort::SMALL_ROWS_MAX;
+use super::{Aggregator, row_key};
 use crate::columnar::{Batch, Vector};
 use crate::compiler::{Compiler, Demand};
 use crate::fusion::{self, from_engine};
@@ -161,9 +164,21 @@ impl Operator for Aggregation {
         {
             return Ok(replay(vec![Chunk::Rows(vec![vec![Value::Int(count as i64); node.columns.len()]])]));
         }
-        let input = node.inputs[0]
+        let mut input = node.inputs[0]
             .open(scope, Hints::batches(KeyHint::distant(KeyHint::renamed(&hints.keys, &self.sources))))?;
-        if self.keys.is_empty() { self.single_group(input, scope) } else { self.groups(input, node, scope) }
+        if self.keys.is_empty() {
+            self.single_group(input, scope)
+        } else if scope.context().uses_fast_path
+            && let Some(batch) = input.only_batch(SMALL_ROWS_MAX)?
+        {
+            self.few_groups(&batch, scope)
+        } else {
+            self.groups(input, node, scope)
+        }
+    }
+
+    fn may_be_cheap(&self, inputs: &[Arc<Node>]) -> bool {
+        Node::may_all_be_cheap(inputs)
     }
 
     fn describe(&self) -> String {
@@ -198,6 +213,36 @@ impl Aggregation {
         }
         let vectors = all.iter_mut().map(|states| states.take_results(EmitTo::All)).collect::<Result<_>>()?;
         Ok(replay(vec![Chunk::Batch(Batch { vectors, len: 1 })]))
+    }
+
+    /// Groups rows without DataFusion, also in the order of their first appearance.
+    fn few_groups(&self, batch: &Batch, scope: &Scope) -> Result<Source> {
+        let select = |positions: &[usize]| -> Vec<Vector> {
+            positions.iter().map(|position| batch.vectors[*position].clone()).collect()
+        };
+        let keys = Batch { vectors: select(&self.keys), len: batch.len };
+        check_room(keys.expanded_bytes())?;
+        let mut numbers = HashMap::with_capacity(batch.len);
+        let mut groups = Vec::with_capacity(batch.len);
+        let mut are_first = Vec::with_capacity(batch.len);
+        for row in 0..batch.len {
+            let key = row_key(&keys.row(row)?);
+            check_room(key.len())?;
+            let next = numbers.len();
+            groups.push(*numbers.entry(key).or_insert(next));
+            are_first.push(groups[row] == next);
+        }
+        let Batch { mut vectors, len } = keys.filter(&are_first.into())?;
+        let mut memory = scope.reservation();
+        for (aggregator, positions) in &self.aggregators {
+            let mut states = aggregator.start(scope);
+            states.resize(len)?;
+            states.update(&select(positions), &groups)?;
+            memory.grow(states.size_bytes())?;
+            vectors.push(states.take_results(EmitTo::All)?);
+        }
+        let vectors = self.projection.iter().map(|position| vectors[*position].clone()).collect();
+        Ok(replay(vec![Chunk::Batch(Batch { vectors, len })]))
     }
 
     fn groups(self: Arc<Self>, mut input: Stream, node: &Node, scope: &Scope) -> Result<Source> {

@@ -100,6 +100,10 @@ impl Operator for FirstRows {
         Ok(node.inputs[1].open(scope, hints)?.into_source())
     }
 
+    fn may_be_cheap(&self, inputs: &[Arc<Node>]) -> bool {
+        inputs[0].may_be_cheap()
+    }
+
     fn describe(&self) -> String {
         "First Rows".into()
     }

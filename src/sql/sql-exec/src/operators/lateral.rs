@@ -89,6 +89,10 @@ impl Operator for NestedLoop {
         }))
     }
 
+    fn may_be_cheap(&self, inputs: &[Arc<Node>]) -> bool {
+        Node::may_all_be_cheap(inputs)
+    }
+
     fn describe(&self) -> String {
         match self.kind {
             JoinKind::Inner => "Nested Loop".into(),

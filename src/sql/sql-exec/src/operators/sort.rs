@@ -23,8 +23,8 @@ use crate::stream::{Chunk, Source, Stream, from_rows, replay};
 
 /// Up to this limit, only the best rows are kept. That cannot spill.
 pub(super) const TOP_ROWS_MAX: usize = 10_000;
-/// On the fast path, so few rows are sorted as values, which takes less time than starting DataFusion.
-const SMALL_ROWS_MAX: usize = 128;
+/// On the fast path, so few rows are sorted or grouped as values, which takes less time than starting DataFusion.
+pub(super) const SMALL_ROWS_MAX: usize = 128;
 /// If a filter leaves too few of the nearest rows, the vector index is asked for these multiples of the limit.
 const NEAREST_FACTORS: [usize; 3] = [1, 8, 64];
 
@@ -207,6 +207,10 @@ impl Operator for Sort {
             return self.sort(Stream::new(&node.inputs[0], scope, rows), node, limit);
         }
         self.sort(node.inputs[0].open(scope, Hints::batches(hints.keys))?, node, limit)
+    }
+
+    fn may_be_cheap(&self, inputs: &[Arc<Node>]) -> bool {
+        Node::may_all_be_cheap(inputs)
     }
 
     fn describe(&self) -> String {

@@ -197,7 +197,7 @@ impl Runner<'_> {
                 .try_for_each(|used| resources.environment.names.check_readable(&used.stored))?;
         }
         ready.plan.used.iter().try_for_each(|used| self.check_complete(&used.stored))?;
-        if !ready.plan.is_short() || !self.facts.settings.uses_fast_path() {
+        if ready.plan.needs_worker() || !self.facts.settings.uses_fast_path() {
             require_worker()?;
         }
         Ok(ready)
@@ -390,7 +390,7 @@ impl Runner<'_> {
             let handle = resources.handle.clone();
             let started = self.start(resources, &ready, execution);
             *acknowledgement = handle.acknowledgement();
-            return started?.first_batch();
+            return started.and_then(RowStream::first_batch).inspect_err(|_| ready.plan.note_failure());
         }
         let mut transaction = self.caller.begin().map_err(from_reql)?;
         let log = SequenceLog::new(self.caller, execution.statement.effects());

@@ -2,7 +2,10 @@
 
 use std::hash::{BuildHasher, Hash, Hasher, RandomState};
 use std::sync::Arc;
+use std::sync::atomic::AtomicU8;
+use std::sync::atomic::Ordering::Relaxed;
 
+use photondb_base::inline_budget::is_inline;
 use photondb_datum::Text;
 use photondb_exec::StatementTables;
 use photondb_sql_exec::PreparedQuery;
@@ -24,6 +27,8 @@ use crate::statement::{CACHE_BYTES_MAX, CACHE_ENTRIES, CACHED_BYTES_MAX, INLINE_
 
 /// Estimated memory that a plan needs for each column of its tables, in bytes.
 const COLUMN_BYTES: usize = 256;
+/// After a run that needed a worker, so many do not try without one.
+const WORKER_RUNS: u8 = 8;
 
 pub(super) struct Plans {
     cache: Cache<Key, Arc<Plan>, PlanSize>,
@@ -41,6 +46,8 @@ pub(super) struct Plan {
     /// Counts a plan that is too large for the cache.
     pub(super) memory: Option<Arc<Reservation>>,
     coverage: Coverage,
+    /// So many further runs begin on a worker, because one was too long for the thread of its connection.
+    worker_runs: AtomicU8,
 }
 
 pub(super) enum Operation {
@@ -118,9 +125,25 @@ impl Plan {
         matches!(&self.operation, Operation::Write(write) if !write.needs_transaction())
     }
 
-    /// Whether it reads or writes a few rows by their keys.
+    /// Whether it reads or writes a few rows by their keys, or reads only through indexes.
     pub(super) fn is_short(&self) -> bool {
-        self.is_point_write() || matches!(&self.operation, Operation::Query(query) if query.is_point_read())
+        self.is_point_write() || matches!(&self.operation, Operation::Query(query) if query.is_indexed())
+    }
+
+    /// Whether a run should go to a worker at once.
+    pub(super) fn needs_worker(&self) -> bool {
+        !self.is_short()
+            || is_inline()
+                && self.worker_runs.fetch_update(Relaxed, Relaxed, |runs| runs.checked_sub(1)).is_ok()
+    }
+
+    /// Remembers if a run has failed because it was too long for its thread.
+    pub(super) fn note_failure(&self) {
+        if matches!(&self.operation, Operation::Query(query) if !query.is_point_read())
+            && check_inline_budget().is_err()
+        {
+            self.worker_runs.store(WORKER_RUNS, Relaxed);
+        }
     }
 
     /// The tables that it writes.
@@ -270,6 +293,7 @@ impl<'a> Planner<'a> {
             operation,
             used: lookup.used.take(),
             catalog_version: self.names.state.version(),
+            worker_runs: AtomicU8::new(0),
             measured_bytes,
             memory,
             coverage,

@@ -8,6 +8,7 @@ mod selection;
 use std::sync::Arc;
 
 use photondb_sql_plan::{Expr, Field, Scan, Table};
+use photondb_sql_value::budget::check_time;
 use photondb_sql_value::{Result, SqlState, Value};
 
 use self::choice::Selections;
@@ -20,7 +21,7 @@ use crate::expression::Scalar;
 use crate::node::{Hints, JoinKeys, Node, Operator};
 use crate::optimizer::{Candidates, Constraints, Path, Test, is_usable};
 use crate::reader::{Access, Cursor};
-use crate::scope::Scope;
+use crate::scope::{Scope, require_worker};
 use crate::stream::{Source, replay};
 
 /// Looking up a key takes about as long as scanning this many rows.
@@ -112,6 +113,7 @@ impl Operator for TableScan {
             },
             _ => Some(match &self.selections(&keys, &hints, scope)?[..] {
                 [Selection::All] => {
+                    require_worker()?;
                     is_filtered = self.has_conditions;
                     let is_long = is_filtered && scope.outer.is_none() || hints.reads_all();
                     if is_long && let Some(parts) = reader.open_parts(&self.table, &self.fields, PART_ROWS)? {
@@ -127,6 +129,8 @@ impl Operator for TableScan {
                 }
             }),
         };
+        // Estimates ignore errors, also that of work which is too long for its thread.
+        check_time(1)?;
         let is_long = is_filtered || (hints.reads_all() && !self.is_path_required);
         Ok(match cursor {
             None => replay(Vec::new()),
@@ -140,6 +144,10 @@ impl Operator for TableScan {
             }
             Some(cursor) => read_rows(cursor, self.fields.len()),
         })
+    }
+
+    fn may_be_cheap(&self, _: &[Arc<Node>]) -> bool {
+        matches!(self.path, Path::Keys { .. } | Path::Range { .. }) || !self.candidates.is_empty()
     }
 
     fn describe(&self) -> String {

@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 use std::sync::LazyLock;
 use std::thread;
 
+use photondb_base::limits::THREAD_STACK_BYTES;
 use photondb_sql_value::{Error, Result};
 use tokio::sync::Semaphore;
 
@@ -20,8 +21,6 @@ const PART_BYTES_MAX: usize = 2 << 20;
 const HEADROOM_FACTOR: usize = 4;
 /// More threads would only wait for the operators above the scan.
 const THREADS_MAX: usize = 16;
-/// Enough to decode the deepest documents.
-const STACK_BYTES: usize = 16 << 20;
 
 /// A permit for each core but one. All statements share them.
 static HELPERS: LazyLock<Semaphore> =
@@ -89,7 +88,7 @@ fn fill_together(parts: &mut [Part]) -> Result<()> {
         // A part whose thread cannot start is read later.
         let helpers: Vec<_> = unread
             .flat_map(|part| {
-                let builder = thread::Builder::new().name("part".to_owned()).stack_size(STACK_BYTES);
+                let builder = thread::Builder::new().name("part".to_owned()).stack_size(THREAD_STACK_BYTES);
                 builder.spawn_scoped(scope, || part.fill(PART_BYTES_MAX))
             })
             .collect();

@@ -225,6 +225,7 @@ impl StatementRun<'_> {
             }
             stream.first_batch()
         });
+        let result = result.inspect_err(|_| plan.note_failure());
         findings.notifications = environment.take_notifications();
         if let Some(locks) = runner.locks {
             if result.is_err() && locks.is_stopped() {
