@@ -168,9 +168,7 @@ impl PendingFile {
     /// Checks a piece and writes it.
     pub(crate) fn write(&mut self, piece: &[u8]) -> Result<(), BackupError> {
         self.check(piece)?;
-        self.file.write_all(piece).map_err(BackupError::io("write", &self.partial))?;
-        self.bytes += piece.len() as u64;
-        Ok(())
+        append(&mut self.file, &mut self.bytes, piece).map_err(BackupError::io("write", &self.partial))
     }
 
     fn check(&mut self, piece: &[u8]) -> Result<(), BackupError> {
@@ -216,6 +214,15 @@ impl PendingFile {
             timestamp_ms: Some(timestamp_ms),
         })
     }
+}
+
+/// Appends to a file of this length. It is synced in small steps, because a server may have its log on the same disk.
+pub(crate) fn append(file: &mut File, length: &mut u64, bytes: &[u8]) -> std::io::Result<()> {
+    const STEP_BYTES: u64 = 2 << 20;
+    file.write_all(bytes)?;
+    let steps = *length / STEP_BYTES;
+    *length += bytes.len() as u64;
+    if *length / STEP_BYTES > steps { file.sync_data() } else { Ok(()) }
 }
 
 impl Drop for PendingFile {

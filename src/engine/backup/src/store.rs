@@ -1,7 +1,7 @@
 //! The destinations of continuous backups, and the one that is a directory.
 
 use std::fs::{self, File};
-use std::io::{self, ErrorKind, Read, Seek, SeekFrom, Write};
+use std::io::{self, ErrorKind, Read, Seek, SeekFrom};
 use std::ops::Range;
 use std::path::PathBuf;
 
@@ -41,6 +41,7 @@ pub struct DirectoryStore {
 struct FileUpload<'a> {
     store: &'a DirectoryStore,
     file: File,
+    length: u64,
     partial: PathBuf,
     path: PathBuf,
 }
@@ -92,7 +93,7 @@ impl BackupStore for DirectoryStore {
     fn create(&self, name: &str) -> io::Result<Box<dyn Upload + '_>> {
         let partial = self.directory.join(format!("{name}{PARTIAL}"));
         let file = File::create(&partial)?;
-        Ok(Box::new(FileUpload { store: self, file, partial, path: self.directory.join(name) }))
+        Ok(Box::new(FileUpload { store: self, file, length: 0, partial, path: self.directory.join(name) }))
     }
 
     fn remove(&self, name: &str) -> io::Result<()> {
@@ -105,7 +106,7 @@ impl BackupStore for DirectoryStore {
 
 impl Upload for FileUpload<'_> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<()> {
-        self.file.write_all(bytes)
+        crate::file::append(&mut self.file, &mut self.length, bytes)
     }
 
     fn finish(self: Box<Self>) -> io::Result<()> {

@@ -140,7 +140,7 @@ fn checkpoints(shared: &Shared) {
             std::mem::take(&mut requests.checkpoint)
         };
         let result = if shared.is_checkpoint_due() {
-            shared.checkpoint()
+            shared.paced_checkpoint()
         } else if is_requested {
             continue;
         } else if shared.reserve.is_full() {

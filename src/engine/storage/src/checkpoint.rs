@@ -7,6 +7,7 @@ use std::sync::Weak;
 use crate::dropped;
 use crate::error::StorageError;
 use crate::node::Freed;
+use crate::pacing::Pacer;
 use crate::page_writer::PageWriter;
 use crate::pointer::Pointer;
 use crate::shared::Shared;
@@ -14,7 +15,7 @@ use crate::slab::{locate, slab_offset};
 use crate::slab_map::{Planned, SlabMap};
 use crate::space::Space;
 use crate::state::Frozen;
-use crate::store::{DATA, Store};
+use crate::store::Store;
 use crate::superblock::Superblock;
 use crate::view::EpochGuard;
 
@@ -124,7 +125,7 @@ impl Checkpointer {
         self.freed.append(&mut frozen.freed);
         self.reclaim(store);
 
-        let catalog = self.write_trees(store, &frozen)?;
+        let catalog = self.write_trees(shared, &frozen)?;
         self.retire_freed(frozen.epoch);
         let planned = self.map.plan(&mut self.space);
         if let Err(error) = self.write_map(store, &planned) {
@@ -164,8 +165,9 @@ impl Checkpointer {
         Ok(())
     }
 
-    fn write_trees(&mut self, store: &Store, frozen: &Frozen) -> Result<Option<Pointer>, StorageError> {
-        let mut writer = PageWriter::new(store, &mut self.space);
+    fn write_trees(&mut self, shared: &Shared, frozen: &Frozen) -> Result<Option<Pointer>, StorageError> {
+        let mut writer = PageWriter::new(&shared.store, &mut self.space);
+        writer.pacer = shared.options.background.then(|| Pacer::new(shared, frozen.dirty_bytes));
         let result = match &frozen.view.catalog.node {
             Some(node) => writer.node(node).map(Some),
             None => Ok(None),
@@ -206,15 +208,14 @@ impl Checkpointer {
     /// Makes all written pages durable, and then the superblock that refers to them.
     fn flip(&self, shared: &Shared, superblock: &Superblock) -> Result<(), StorageError> {
         let file = shared.store.file();
-        let sync = || file.sync().map_err(|error| shared.poison.set(StorageError::io(DATA, "sync", error)));
-        sync()?;
+        shared.sync_data()?;
         // The log must reach at least as far as the superblock.
         shared.log.sync_to(superblock.position.0)?;
         for copy in 0..2 {
             // After a failed write, either superblock may be the valid one, so both versions must
             // stay intact: stop the engine.
             superblock.write(file, copy).map_err(|error| shared.poison.set(error))?;
-            sync()?;
+            shared.sync_data()?;
         }
         Ok(())
     }

@@ -13,7 +13,8 @@
 //! replaces the superblock and frees the log before it. Recovery loads the last checkpoint and applies the log after
 //! it. Once a backup has been taken, segments of the log are kept for a while, so that the next one can copy only what
 //! is new; a mark in the backup proves that it continues the same log. While nothing is written, the emptiest slabs are
-//! moved into the gaps of others, and their space is returned to the file system.
+//! moved into the gaps of others, and their space is returned to the file system. Under load, a checkpoint takes its time
+//! (`storage::pacing`).
 //!
 //! The last space on the disk is a reserve for batches that delete (`storage::reserve`), because a deletion needs space
 //! for its log record and its checkpoint before it frees any. Tables write smaller batches when little space is left.
@@ -61,6 +62,7 @@ mod memory_loan;
 mod node;
 mod open;
 mod open_options;
+mod pacing;
 mod page;
 mod page_writer;
 mod path;

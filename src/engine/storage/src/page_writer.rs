@@ -7,6 +7,7 @@ use bytes::Bytes;
 use crate::error::StorageError;
 use crate::leaf::{PackedForm, UnpackedValue};
 use crate::node::{Body, LargeValue, NodeRef, Root, Written};
+use crate::pacing::Pacer;
 use crate::page::{CHILD_BYTES, encode_internal};
 use crate::pointer::Pointer;
 use crate::slab_map::pointer_to;
@@ -27,11 +28,20 @@ pub(crate) struct PageWriter<'a> {
     /// The slots of the current run. They are on disk after the run is written.
     unwritten: Vec<(Pointer, Option<Written>, Option<Bytes>)>,
     pub bytes_written: u64,
+    pub pacer: Option<Pacer<'a>>,
 }
 
 impl<'a> PageWriter<'a> {
     pub(crate) fn new(store: &'a Store, space: &'a mut Space) -> Self {
-        Self { store, space, run_start: 0, run: Vec::new(), unwritten: Vec::new(), bytes_written: 0 }
+        Self {
+            store,
+            space,
+            run_start: 0,
+            run: Vec::new(),
+            unwritten: Vec::new(),
+            bytes_written: 0,
+            pacer: None,
+        }
     }
 
     /// Writes all dirty nodes below a node. Returns the node's pointer.
@@ -146,7 +156,7 @@ impl<'a> PageWriter<'a> {
                 written.get_or_init(|| pointer);
             }
         }
-        Ok(())
+        self.pacer.as_mut().map_or(Ok(()), |pacer| pacer.after_write(bytes))
     }
 
     /// Frees the slots that were not written.

@@ -25,7 +25,7 @@ use crate::read_set::ReadSet;
 use crate::reserve::{Demand, Reserve, ReservePolicy};
 use crate::state::State;
 use crate::state_cell::StateCell;
-use crate::store::Store;
+use crate::store::{DATA, Store};
 use crate::view::{TreeSnapshot, View, tree_key};
 use crate::warm_trees::WarmTrees;
 
@@ -86,6 +86,8 @@ pub(crate) struct Counters {
     pub log_bytes_since_checkpoint: AtomicU64,
     pub commits: AtomicU64,
     pub checkpoints: AtomicU64,
+    /// Number of threads that wait for a checkpoint of their own.
+    pub checkpoint_waiters: AtomicU64,
     pub checkpoints_failed: AtomicU64,
     pub scrubs: AtomicU64,
     pub data_bytes: AtomicU64,
@@ -433,7 +435,21 @@ impl Shared {
         Ok(())
     }
 
+    /// Syncs the data file. A failure stops the engine.
+    pub(crate) fn sync_data(&self) -> Result<(), StorageError> {
+        self.store.file().sync().map_err(|error| self.poison.set(StorageError::io(DATA, "sync", error)))
+    }
+
+    /// Writes a checkpoint as quickly as possible. One that is running hurries, too.
     pub(crate) fn checkpoint(&self) -> Result<(), StorageError> {
+        self.counters.checkpoint_waiters.fetch_add(1, Ordering::Relaxed);
+        let result = self.paced_checkpoint();
+        self.counters.checkpoint_waiters.fetch_sub(1, Ordering::Relaxed);
+        result
+    }
+
+    /// Writes a checkpoint for which nobody waits.
+    pub(crate) fn paced_checkpoint(&self) -> Result<(), StorageError> {
         let mut checkpointer = self.checkpointer.lock();
         let result = checkpointer.run(self);
         self.note_space(&checkpointer);
