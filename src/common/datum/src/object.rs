@@ -11,9 +11,12 @@ use crate::field_lookup::FieldLookup;
 use crate::footprint::Footprint;
 use crate::packed::{self, PackedObject};
 use crate::pseudo::{self, PseudoType, REQL_TYPE};
-use crate::sorted_fields::SortedFields;
+use crate::sorted_fields::{SortedFields, compare_names};
 use crate::text::Text;
 use crate::view::{ObjectRef, ObjectView};
+
+/// Copying a larger object for each changed field costs more than unpacking it once.
+const REPACKED_BYTES_MAX: usize = 2048;
 
 /// Immutable fields in the byte order of their names. An object is either a slice of a packed
 /// document or a shared tree, without a difference for users. Cheap to clone.
@@ -94,7 +97,7 @@ impl Drop for ObjectTree {
 
 /// The index of a field, or where it would be inserted.
 fn position(fields: &[(Text, Datum)], key: &str) -> Result<usize, usize> {
-    fields.binary_search_by(|(name, _)| name.as_bytes().cmp(key.as_bytes()))
+    fields.binary_search_by(|(name, _)| compare_names(name.as_bytes(), key.as_bytes()))
 }
 
 impl Object {
@@ -273,6 +276,34 @@ impl Object {
         builder.build()
     }
 
+    /// Like [`Object::with`], or like [`Object::without`] if there is no value, for an object that will be stored. A small
+    /// packed one stays packed.
+    #[must_use]
+    pub fn repacked(self, key: &Text, value: Option<Datum>) -> Self {
+        let is_small = |value: &Datum| value.depth() <= 1 && value.memory_bytes() <= REPACKED_BYTES_MAX;
+        if let ObjectView::Packed(object) = self.view().0
+            && object.bytes().len() <= REPACKED_BYTES_MAX
+            && value.as_ref().is_none_or(is_small)
+        {
+            let replaced = object.search(key.as_bytes()).map_or_else(|at| at..at, |at| at..at + 1);
+            return Self::from_packed(packed::Writer::lent(|writer| {
+                writer.begin_object();
+                writer.fields(self.view(), 0..replaced.start);
+                if let Some(value) = &value {
+                    writer.key(key);
+                    writer.value(value.view());
+                }
+                writer.fields(self.view(), replaced.end..object.len());
+                writer.end_object_as_is();
+                writer.copy_bytes()
+            }));
+        }
+        match value {
+            Some(value) => self.with(key.clone(), value),
+            None => self.without(key),
+        }
+    }
+
     /// Like [`Object::with`] for a string. A packed object stays packed if the field is new and the string short.
     #[must_use]
     pub fn with_string(&self, key: &Text, text: &str) -> Self {
@@ -337,7 +368,8 @@ impl Default for Object {
 
 impl FromIterator<(Text, Datum)> for Object {
     fn from_iter<I: IntoIterator<Item = (Text, Datum)>>(fields: I) -> Self {
-        let mut builder = ObjectBuilder::new();
+        let fields = fields.into_iter();
+        let mut builder = ObjectBuilder::with_capacity(fields.size_hint().0);
         builder.extend(fields);
         builder.build()
     }

@@ -1,5 +1,7 @@
 //! The fields of an object that is a tree.
 
+use std::cmp::Ordering;
+
 use crate::datum::Datum;
 use crate::text::Text;
 
@@ -7,6 +9,12 @@ type Field = (Text, Datum);
 
 /// An insertion shifts at most this many fields. Above that, only their positions are kept in order, which are much smaller.
 const SHIFTED_MAX: usize = 256;
+
+/// The byte order. Most names differ in their first byte, which saves a call.
+#[inline]
+pub(crate) fn compare_names(left: &[u8], right: &[u8]) -> Ordering {
+    left.first().cmp(&right.first()).then_with(|| left.cmp(right))
+}
 
 /// Fields that are accessed in the byte order of their names.
 #[derive(Clone, Default)]
@@ -45,7 +53,7 @@ impl SortedFields {
     /// The index of a field, or where it would be inserted.
     pub(crate) fn position(&self, name: &[u8]) -> Result<usize, usize> {
         match self.order.is_empty() {
-            true => self.stored.binary_search_by(|(other, _)| other.as_bytes().cmp(name)),
+            true => self.stored.binary_search_by(|(other, _)| compare_names(other.as_bytes(), name)),
             false => self.order.binary_search_by(|at| self.stored[*at as usize].0.as_bytes().cmp(name)),
         }
     }

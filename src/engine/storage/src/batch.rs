@@ -142,6 +142,9 @@ impl Batch {
     /// batch is the same. Large batches with scattered keys are applied faster then, because neighbouring
     /// keys are in the same page. A batch that removes trees stays as it is.
     pub fn sort(&mut self) {
+        if self.keys().is_sorted() {
+            return;
+        }
         let mut places = Vec::with_capacity(self.operations);
         let mut operations = OperationRefs::new(&self.encoded);
         loop {

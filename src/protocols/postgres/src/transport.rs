@@ -123,11 +123,14 @@ impl Transport {
     }
 
     /// Waits for work of the session, and cancels it if the connection ends. Work that still succeeds is reported.
-    pub(crate) async fn watch<T>(&mut self, work: impl Future<Output = Result<T>>) -> Outcome<T> {
+    /// The caller pins it, because a future that is passed by value would be stored twice.
+    pub(crate) async fn watch<T>(
+        &mut self,
+        mut work: Pin<&mut impl Future<Output = Result<T>>>,
+    ) -> Outcome<T> {
         if let Some(end) = &self.end {
             return Err(end.clone());
         }
-        let mut work = pin!(work);
         let result = poll_fn(|context| {
             let result = work.as_mut().poll(context);
             if result.is_pending() && self.end.is_none() {

@@ -62,10 +62,19 @@ pub(crate) use time::Zone;
 pub(crate) use walk::{Visitor, find_in_array, find_in_object, walk_array, walk_object, walk_values};
 pub use writer::{Checkpoint, Duplicates, Writer};
 
+/// Packing a smaller tree costs less than allocating the buffers of a new writer.
+const SMALL_TREE_BYTES_MAX: usize = 32 << 10;
+
 /// Packs a value. If it is packed already, its bytes are shared instead of copied.
 pub fn encode(datum: &Datum) -> Bytes {
     if let Some(bytes) = datum.packed_storage() {
         return bytes.clone();
+    }
+    if datum.view().is_tree() && datum.memory_bytes() <= SMALL_TREE_BYTES_MAX {
+        return Writer::lent(|writer| {
+            writer.value(datum.view());
+            writer.copy_bytes()
+        });
     }
     let mut out = Vec::with_capacity(datum.packed_bytes());
     encode_into(datum, &mut out);

@@ -3,7 +3,7 @@
 use std::cell::Cell;
 use std::ops::Range;
 
-use bytes::BytesMut;
+use bytes::{Bytes, BytesMut};
 use photondb_base::stack::descend;
 
 use crate::datum::Datum;
@@ -125,13 +125,18 @@ impl Writer {
         self.buffer
     }
 
+    /// A copy of the written bytes.
+    pub(crate) fn copy_bytes(&self) -> Bytes {
+        Bytes::copy_from_slice(&self.buffer)
+    }
+
     /// The written value, as a datum with its own memory. The writer can then be reused.
     pub fn take_datum(&mut self) -> Result<Datum, DatumError> {
         debug_assert!(self.frames.is_empty());
         if self.buffer.len() > COPIED_BYTES_MAX {
             return super::decode(std::mem::take(&mut self.buffer).into_boxed_slice().into());
         }
-        let datum = super::decode(bytes::Bytes::copy_from_slice(&self.buffer));
+        let datum = super::decode(self.copy_bytes());
         self.buffer.clear();
         datum
     }

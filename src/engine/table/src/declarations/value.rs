@@ -1,7 +1,7 @@
 //! The values of each type, and the one form in which each of them is stored. Equal values thus are equal keys.
 
 use photondb_datum::pseudo::{self, TIME_ZONE_UTC};
-use photondb_datum::{Datum, Object, Text};
+use photondb_datum::{Datum, DatumRef, Object, Text};
 use uuid::Uuid;
 
 use super::column_type::{ColumnType, ScalarType};
@@ -21,6 +21,25 @@ impl ColumnType {
         match self.scalar {
             ScalarType::Numeric { precision, .. } => precision > NUMBER_DIGITS_MAX,
             other => matches!(other, ScalarType::BigInt | ScalarType::UnconstrainedNumeric),
+        }
+    }
+
+    /// A quick test that most values pass if they have their stored form, and no others. Null does not.
+    #[inline]
+    pub(crate) fn is_plainly_stored(self, value: DatumRef<'_>) -> bool {
+        match (self.scalar, value) {
+            _ if self.is_array => false,
+            (ScalarType::Boolean, DatumRef::Bool(_))
+            | (ScalarType::Double, DatumRef::Number(_))
+            | (ScalarType::Text | ScalarType::VarChar(None), DatumRef::String(_)) => true,
+            (ScalarType::Integer | ScalarType::BigInt, DatumRef::Number(number)) => {
+                f64::from(number as i32) == number
+            }
+            (ScalarType::VarChar(Some(length)), DatumRef::String(text)) => text.len() <= length as usize,
+            (ScalarType::Char(length), DatumRef::String(text)) => {
+                text.len() <= length as usize && !text.ends_with(b" ")
+            }
+            _ => false,
         }
     }
 

@@ -28,7 +28,9 @@ fn is_free_of_values(metadata: &Metadata<'_>) -> bool {
 
 /// Starts logging. From now on, panics are logged as errors.
 pub fn start(level: &str, format: LogFormat, book: Arc<LogBook>) -> Result<(), ParseError> {
-    let filter = EnvFilter::builder().parse(level)?.and(filter_fn(is_free_of_values));
+    // Without a hint for each part, libraries would pass all their messages on to be filtered.
+    let without_values = filter_fn(is_free_of_values).with_max_level_hint(LevelFilter::TRACE);
+    let filter = EnvFilter::builder().parse(level)?.and(without_values);
     let is_terminal = io::stderr().is_terminal();
     let output = fmt::layer().with_writer(move || EventWriter { is_terminal }).with_ansi(is_terminal);
     let output = match format {

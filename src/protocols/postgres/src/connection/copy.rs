@@ -1,5 +1,7 @@
 //! `COPY` from and to the client.
 
+use std::pin::pin;
+
 use photondb_postgres_wire::messages::copy::{CopyDone, CopyInResponse, CopyOutResponse};
 use photondb_postgres_wire::{CopyFormat, CopyReader, CopyWriter, Request};
 use photondb_sql_plan::{CopyOption, OutputColumn};
@@ -94,7 +96,8 @@ impl Connection<'_> {
 
     async fn insert(&mut self, copy: &mut CopyIn, batch: Batch) -> Outcome {
         let Batch { rows, first_line, last_line, .. } = batch;
-        self.transport.watch(self.session.copy_rows(copy, rows)).await.map_err(|failure| {
+        let inserted = self.transport.watch(pin!(self.session.copy_rows(copy, rows))).await;
+        inserted.map_err(|failure| {
             let lines = match first_line == last_line {
                 true => format!("line {first_line}"),
                 false => format!("lines {first_line} to {last_line}"),

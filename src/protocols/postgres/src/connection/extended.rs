@@ -1,5 +1,7 @@
 //! The messages of extended queries.
 
+use std::pin::pin;
+
 use photondb_postgres_wire::messages::data::ParameterDescription;
 use photondb_postgres_wire::messages::extendedquery::{
     Bind, BindComplete, CloseComplete, Execute, Parse, ParseComplete, PortalSuspended,
@@ -23,7 +25,7 @@ impl Connection<'_> {
             self.forget_statement("");
         }
         let types = parse.type_oids.into_iter().map(parameter_type).collect::<Result<Vec<_>>>()?;
-        let mut statements = self.transport.watch(self.session.parse(&parse.query)).await?;
+        let mut statements = self.transport.watch(pin!(self.session.parse(&parse.query))).await?;
         if statements.len() > 1 {
             return Err(Error::new(
                 SqlState::SYNTAX_ERROR,
@@ -33,7 +35,7 @@ impl Connection<'_> {
         }
         match statements.pop() {
             Some(statement) => {
-                let prepared = self.transport.watch(self.session.prepare(statement, &types)).await?;
+                let prepared = self.transport.watch(pin!(self.session.prepare(statement, &types))).await?;
                 self.session.keep_statement(&name, prepared)?;
             }
             None => self.keep_empty_statement(name)?,
@@ -148,7 +150,7 @@ impl Connection<'_> {
                     let reply = self.session.execute(prepared, std::mem::take(values), is_last).await;
                     reply.inspect_err(|error| is_outdated = error.reason() == Reason::OutdatedStatement)
                 };
-                let reply = self.transport.watch(work).await;
+                let reply = self.transport.watch(pin!(work)).await;
                 // PostgreSQL notices this at the Bind, and some drivers only prepare again if that has failed.
                 if let Some(replies) = self.transport.bind_replies.take()
                     && is_outdated

@@ -7,6 +7,7 @@ mod results;
 
 use std::collections::HashSet;
 use std::convert::Infallible;
+use std::pin::pin;
 use std::time::Instant;
 
 use photondb_postgres_wire::messages::response::{
@@ -87,7 +88,7 @@ impl<'a> Connection<'a> {
             self.report(outcome)?;
             if ends_round_trip {
                 self.portals.end_round_trip(self.session.status());
-                let outcome = self.transport.watch(self.session.sync()).await;
+                let outcome = self.transport.watch(pin!(self.session.sync())).await;
                 self.report(outcome)?;
                 self.announce_ready()?;
             }
@@ -153,13 +154,13 @@ impl<'a> Connection<'a> {
     async fn query(&mut self, text: &str) -> Outcome {
         self.forget_statement("");
         self.portals.take("");
-        let statements = self.transport.watch(self.session.parse(text)).await?;
+        let statements = self.transport.watch(pin!(self.session.parse(text))).await?;
         if statements.is_empty() {
             self.transport.output.send(&EmptyQueryResponse::new())?;
         }
         for (index, statement) in statements.iter().enumerate() {
             let is_last = index + 1 == statements.len();
-            let reply = self.transport.watch(self.session.run(statement, is_last)).await?;
+            let reply = self.transport.watch(pin!(self.session.run(statement, is_last))).await?;
             let tag = match self.begin_reply(statement, reply).await? {
                 Progress::Done(tag) => tag,
                 Progress::Rows(mut rows) => {
@@ -171,7 +172,7 @@ impl<'a> Connection<'a> {
             };
             if is_last {
                 // The client must not get the tag if the commit fails.
-                self.transport.watch(self.session.sync()).await?;
+                self.transport.watch(pin!(self.session.sync())).await?;
             } else {
                 consume_budget().await;
                 self.began = Instant::now();

@@ -1,5 +1,7 @@
 //! Sending the result of a statement.
 
+use std::pin::pin;
+
 use photondb_postgres_wire::messages::data::NoData;
 use photondb_postgres_wire::{Formats, Output, ResultColumn};
 use photondb_server::metrics::QueryKind;
@@ -68,7 +70,8 @@ impl Connection<'_> {
         rows: &mut Rows,
         rows_max: usize,
     ) -> Outcome<Option<Vec<Vec<Value>>>> {
-        let batch = self.transport.watch(self.session.fetch(rows, rows_max.min(BATCH_ROWS_MAX))).await?;
+        let batch =
+            self.transport.watch(pin!(self.session.fetch(rows, rows_max.min(BATCH_ROWS_MAX)))).await?;
         if batch.is_empty() {
             return Ok(None);
         }

@@ -112,6 +112,7 @@ fn copy(draft: &Draft<'_>, old: &Table, writer: &mut Writer<'_>) -> Result<()> {
         .map(|column| &column.name)
         .filter(|name| !draft.ruled_columns.contains(name))
         .collect();
+    let only_changes_key = draft.steps().is_empty() && old.leftovers().is_empty() && !draft.is_per_user;
     let fork = draft.host.open_work().map(|work| work.fork()).filter(|fork| fork.has_written(old.id));
     let shards: &dyn Shards = match &fork {
         Some(fork) => fork.as_ref(),
@@ -122,6 +123,15 @@ fn copy(draft: &Draft<'_>, old: &Table, writer: &mut Writer<'_>) -> Result<()> {
     loop {
         let has_more = stream.next_batch(Budget::default(), &mut documents).map_err(table_error)?;
         for original in documents.iter().filter_map(Datum::as_object) {
+            if only_changes_key && with_defaults.iter().all(|name| original.contains_key(name)) {
+                let document = original.clone();
+                writer.push_object(if is_key_obsolete {
+                    document.repacked(&old.primary_key, None)
+                } else {
+                    document
+                })?;
+                continue;
+            }
             let mut document = original.clone().into_builder();
             for name in old.leftovers().iter().filter(|_| draft.host.open_work().is_some()) {
                 document.remove(name);
@@ -262,15 +272,19 @@ struct Writer<'a> {
 }
 
 impl Writer<'_> {
-    fn push(&mut self, mut document: ObjectBuilder) -> Result<()> {
+    fn push(&mut self, document: ObjectBuilder) -> Result<()> {
+        self.push_object(document.build())
+    }
+
+    fn push_object(&mut self, mut document: Object) -> Result<()> {
         self.count += 1;
         let key = &self.draft.primary_key;
         let is_key_hidden = self.draft.key_columns().is_empty() || self.draft.notes.view.is_some();
-        if !self.draft.is_per_user && is_key_hidden && document.get(key).is_none() {
+        if !self.draft.is_per_user && is_key_hidden && !document.contains_key(key) {
             // These UUIDs keep the order of the rows, and precede those that inserts generate.
-            document.insert(key.clone(), TableId(self.count.into()).to_string().into());
+            document = document.repacked(key, Some(TableId(self.count.into()).to_string().into()));
         }
-        let document = Datum::Object(document.build());
+        let document = Datum::Object(document);
         self.batch_bytes += document.packed_bytes();
         self.batch.push(document);
         if self.batch.len() < BATCH_ROWS_MAX && self.batch_bytes < BATCH_BYTES_MAX {

@@ -1,6 +1,6 @@
 //! Stops the current statement at the request of its client, or after `statement_timeout`.
 
-use std::pin::pin;
+use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -57,12 +57,14 @@ impl Cancellation {
     }
 
     /// Waits for work that obeys the flag, and sets that at the deadline.
-    pub(super) async fn supervise<T>(&self, work: impl Future<Output = Result<T>>) -> Result<T> {
+    pub(super) async fn supervise<T>(
+        &self,
+        mut work: Pin<&mut impl Future<Output = Result<T>>>,
+    ) -> Result<T> {
         let flag = self.flag();
         if flag.is_cancelled() || self.is_late() {
             return Err(self.explain(cancelled()));
         }
-        let mut work = pin!(work);
         if let Some(deadline) = self.deadline {
             match timeout_at(deadline, &mut work).await {
                 Ok(result) => return result.map_err(|error| self.explain(error)),

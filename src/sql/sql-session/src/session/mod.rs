@@ -16,6 +16,7 @@ mod temporary;
 mod user_updates;
 
 use std::collections::HashMap;
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI32, Ordering};
 use std::time::{Duration, Instant, SystemTime};
@@ -138,7 +139,7 @@ impl SqlSession {
         let client = &self.client;
         let work =
             client.context().on_worker(client.principal(), limits.restricted, move || limits.run(work));
-        self.cancellation.supervise(async { work.await.map_err(from_reql)? }).await
+        self.cancellation.supervise(pin!(async { work.await.map_err(from_reql)? })).await
     }
 
     /// The limits for reading the values of one request, or for writing those of one result.

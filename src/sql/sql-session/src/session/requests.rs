@@ -1,5 +1,6 @@
 //! Passes the requests of a session to the router.
 
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -60,7 +61,7 @@ impl SqlSession {
         match rest {
             Rest::Local(stream) => {
                 cancellation.set_flag(stream.cancel().clone());
-                let (response, stream) = cancellation.supervise(stream.fetch(client.context())).await?;
+                let (response, stream) = cancellation.supervise(pin!(stream.fetch(client.context()))).await?;
                 Ok((response, stream.map(Rest::Local)))
             }
             Rest::Remote(handle) => {
@@ -89,7 +90,8 @@ impl routing::Request for Routed<'_> {
     async fn run(&mut self, database: Arc<OpenDatabase>) -> Result<Batch, Failure<Error>> {
         let Self { client, cancellation, request, .. } = self;
         client.lease().check().map_err(from_reql)?;
-        let work = Host::serve(client.context(), &database, client.principal(), cancellation.flag(), request);
+        let work =
+            pin!(Host::serve(client.context(), &database, client.principal(), cancellation.flag(), request));
         match cancellation.supervise(work).await {
             Ok((response, stream)) => Ok((response, stream.map(Rest::Local))),
             Err(error) if error == leader_required() => Err(Failure::Declined(error)),
@@ -169,5 +171,5 @@ async fn call(
         handle.forget();
         result
     };
-    cancellation.supervise(work).await
+    cancellation.supervise(pin!(work)).await
 }

@@ -6,6 +6,9 @@ use photondb_sql_plan::{Assignment, Column, Expr, Field, Table};
 use photondb_sql_value::budget::check_room;
 use photondb_sql_value::{Error, Kind, Result, SqlState, Type, Value, stored};
 
+/// With more changed fields, unpacking a document costs less than copying it for each.
+const REPACKED_FIELDS_MAX: usize = 3;
+
 /// Where a value is written.
 pub(super) enum Slot {
     Column(Text, Type),
@@ -83,6 +86,9 @@ impl Patch {
         let document =
             self.document.map(|new| new.iter().map(|field| field_with_old_types(field, old)).collect());
         match document.or_else(|| old.cloned()) {
+            Some(base) if fields.len() <= REPACKED_FIELDS_MAX => {
+                fields.fold(base, |base, (name, value)| base.repacked(&name, Some(value)))
+            }
             Some(base) => base.merged_shallow(&fields.collect()),
             None => fields.collect(),
         }

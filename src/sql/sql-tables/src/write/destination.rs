@@ -83,8 +83,8 @@ impl<'a> Destination<'a> {
             collect(rows.map(|patch| patch.map(document).map(Datum::Object)), Datum::memory_bytes)?;
         self.checked(self.stored.complete(&mut documents))?;
         for document in &mut documents {
-            if let Datum::Object(fields) = document {
-                *fields = with_nulls(std::mem::take(fields), without_default().map(|column| &column.name));
+            if let Datum::Object(fields) = std::mem::replace(document, Datum::Null) {
+                *document = Datum::Object(with_nulls(fields, without_default().map(|column| &column.name)));
             }
         }
         Ok(documents)

@@ -9,10 +9,14 @@ use photondb_table::{ReturnChanges, Verb, WriteSummary};
 use super::assignments::{Patch, Slot};
 use super::conflict::ConflictClause;
 use super::destination::{Destination, insertion};
+use super::packing::RowPacker;
 use super::parts::PART_ROWS_MAX;
 use super::returning::{Reporter, Returning};
 use super::{Execution, Written};
 use crate::Tables;
+
+/// From this number of rows, preparing to pack them pays.
+const PACKED_ROWS_MIN: usize = 8;
 
 pub(super) struct PreparedInsert {
     slots: Vec<Slot>,
@@ -152,6 +156,13 @@ fn slots(table: &Table, fields: &[Field]) -> Result<Vec<Slot>> {
 }
 
 fn documents(destination: &Destination<'_>, slots: &[Slot], rows: &[Row]) -> Result<Vec<Datum>> {
+    if rows.len() >= PACKED_ROWS_MIN
+        && let Some(packer) = RowPacker::new(&destination.stored, slots)
+    {
+        let mut documents = packer.pack(rows)?;
+        destination.checked(destination.stored.complete(&mut documents))?;
+        return Ok(documents);
+    }
     destination.new_documents(rows.iter().map(|row| {
         let mut patch = Patch::default();
         slots.iter().zip(row).try_for_each(|(slot, value)| patch.set(slot, value))?;

@@ -5,6 +5,7 @@ mod conflict;
 mod destination;
 mod insert;
 mod modify;
+mod packing;
 mod parts;
 mod returning;
 mod single_row;

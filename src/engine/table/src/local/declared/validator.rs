@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use photondb_datum::{Datum, FieldLookup, Object, Text, pseudo};
+use photondb_datum::{Datum, FieldLookup, Object, ObjectRef, Text, pseudo};
 
 use crate::declarations::{Column, ColumnDefault, ColumnType, Declarations, UniqueKey, key_value, listed};
 use crate::error::RowError;
@@ -70,7 +70,9 @@ impl Validator {
 
     /// The row with its columns in their stored form, if it meets the declarations.
     pub(crate) fn validate(&self, row: Object, now_seconds: f64) -> Result<Object, RefusedRow> {
-        let row = self.columns.iter().try_fold(row, |row, column| column.store_in(row))?;
+        let view = row.view();
+        let stored = self.columns.iter().take_while(|column| column.is_plainly_stored_in(view)).count();
+        let row = self.columns[stored..].iter().try_fold(row, |row, column| column.store_in(row))?;
         self.check_row(&row, now_seconds)?;
         Ok(row)
     }
@@ -168,8 +170,17 @@ impl Validator {
 }
 
 impl LoadedColumn {
+    #[inline]
+    fn is_plainly_stored_in(&self, row: ObjectRef<'_>) -> bool {
+        let value = self.field.of(row).filter(|value| !value.is_null());
+        value.map_or(self.is_nullable, |value| self.column_type.is_plainly_stored(value))
+    }
+
     /// The row with this column in its stored form.
     pub(crate) fn store_in(&self, row: Object) -> Result<Object, RefusedRow> {
+        if self.is_plainly_stored_in(row.view()) {
+            return Ok(row);
+        }
         Ok(match self.conversion(&row)? {
             Some((_, stored)) => row.with(self.field.name().clone(), stored),
             None => row,

@@ -131,6 +131,20 @@ pub(super) fn combined(writes: Vec<Write>) -> Option<impl Iterator<Item = TableC
         if !Arc::ptr_eq(&changes.state, &state) {
             return None;
         }
+        if positions.is_empty() {
+            // Ascending keys, as in most loads, are all different.
+            if changes
+                .effects
+                .last()
+                .into_iter()
+                .chain(&effects)
+                .is_sorted_by(|left, right| left.key < right.key)
+            {
+                changes.effects.extend(effects);
+                continue;
+            }
+            positions.extend(changes.effects.iter().map(|effect| effect.key.clone()).zip(0..));
+        }
         for effect in effects {
             match positions.entry(effect.key.clone()) {
                 Entry::Occupied(known) => changes.effects[*known.get()].new = effect.new,

@@ -62,7 +62,7 @@ impl Writer<'_> {
         for validator in &declared.validators {
             for column in validator.columns.iter().filter(|column| column.is_key) {
                 if let Some(value) = self.defaults().value(state, column, &row)? {
-                    row = row.with(column.field.name().clone(), value);
+                    row = row.repacked(column.field.name(), Some(value));
                     is_generated |= !matches!(column.default, Some(LoadedDefault::Caller));
                     is_numbered |= matches!(column.default, Some(LoadedDefault::Identity { .. }));
                 }
@@ -70,7 +70,7 @@ impl Writer<'_> {
             }
             if !validator.key_columns.is_empty() && !row.contains_key(primary_key) {
                 let key = validator.composite_key(&row)?;
-                row = row.with(primary_key.clone(), key);
+                row = row.repacked(primary_key, Some(key));
             }
         }
         if is_generated {
@@ -87,11 +87,14 @@ impl Writer<'_> {
         declared: &OpenDeclarations,
         row: Datum,
     ) -> Result<Datum, Refusal> {
-        let Some(mut row) = plain_object(&row) else { return Ok(row) };
+        let mut row = match row {
+            Datum::Object(fields) if !fields.is_pseudo() => fields,
+            other => return Ok(other),
+        };
         let columns = declared.validators.iter().flat_map(|validator| &validator.columns);
-        for column in columns.filter(|column| !column.is_key) {
+        for column in columns.filter(|column| !column.is_key && column.default.is_some()) {
             if let Some(value) = self.defaults().value(state, column, &row)? {
-                row = row.with(column.field.name().clone(), value);
+                row = row.repacked(column.field.name(), Some(value));
             }
         }
         Ok(Datum::Object(row))
@@ -105,7 +108,10 @@ impl Writer<'_> {
         old: &Datum,
         row: Datum,
     ) -> Result<Datum, RefusedRow> {
-        let Some(mut row) = plain_object(&row) else { return Ok(row) };
+        let mut row = match row {
+            Datum::Object(fields) if !fields.is_pseudo() => fields,
+            other => return Ok(other),
+        };
         let is_written = |name: &&Text| row.get(name).is_some_and(|value| Some(value) != old.get(name));
         if let Some(name) = declared.layout.leftovers.iter().find(is_written) {
             let message =

@@ -173,7 +173,9 @@ impl StatementTable {
                 Some((FieldKind::KeyPrefix, uid)) => Datum::array([Datum::String(uid.clone()), generate()]),
                 _ => generate(),
             };
-            *fields = std::mem::take(fields).with(name.clone(), key);
+            if let Datum::Object(fields) = std::mem::replace(document, Datum::Null) {
+                *document = Datum::Object(fields.repacked(name, Some(key)));
+            }
         }
         Ok(())
     }

@@ -2,12 +2,14 @@
 //!
 //! The locks of one session never exclude each other. A wait that would close a cycle is refused at once.
 
-use std::collections::{HashMap, HashSet, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use hashbrown::{HashMap, HashSet};
 use parking_lot::Mutex;
 use photondb_exec::MemoryUse;
+use smallvec::SmallVec;
 use tokio::sync::oneshot;
 use uuid::Uuid;
 
@@ -33,7 +35,7 @@ struct State {
 
 #[derive(Default)]
 struct Queue {
-    holders: Vec<(Arc<Holder>, u16)>,
+    holders: SmallVec<[(Arc<Holder>, u16); 1]>,
     waiters: VecDeque<Waiter>,
 }
 

@@ -6,6 +6,7 @@ mod variables;
 
 use std::collections::HashSet;
 use std::pin::Pin;
+use std::pin::pin;
 
 use photondb_sql_plan::procedural::{Block, Function, Instruction, Query, Raise, Source, Target};
 use photondb_sql_value::{Error, Kind, Result, SqlState, Type, Value};
@@ -159,7 +160,7 @@ impl<'a> Interpreter<'a> {
         Box::pin(async move {
             // An empty loop can be cancelled, too.
             tokio::task::yield_now().await;
-            self.session.cancellation.supervise(async { Ok(()) }).await?;
+            self.session.cancellation.supervise(pin!(async { Ok(()) })).await?;
             for instruction in instructions {
                 match self.instruction(instruction).await? {
                     Flow::Next => {}
