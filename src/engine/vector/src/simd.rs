@@ -11,20 +11,44 @@ pub(crate) const BYTE_LANES: usize = 16;
 #[inline]
 pub(crate) fn dot_bytes(a: &[u8], b: &[u8]) -> i32 {
     #[cfg(target_arch = "x86_64")]
-    {
-        #[target_feature(enable = "avx2")]
-        fn with_avx2(a: &[u8], b: &[u8]) -> i32 {
-            plain_dot_bytes(a, b)
-        }
-        if std::arch::is_x86_feature_detected!("avx2") {
-            // SAFETY: the processor has AVX2.
-            return unsafe { with_avx2(a, b) };
-        }
+    if std::arch::is_x86_feature_detected!("avx2") {
+        // SAFETY: the processor has AVX2.
+        return unsafe { dot_bytes_avx2(a, b) };
     }
     plain_dot_bytes(a, b)
 }
 
-#[inline(always)]
+/// The same with 32 products in a step, which the compiler does not find by itself.
+#[cfg(target_arch = "x86_64")]
+#[target_feature(enable = "avx2")]
+fn dot_bytes_avx2(a: &[u8], b: &[u8]) -> i32 {
+    use std::arch::x86_64::*;
+
+    let load = |bytes: &[u8; BYTE_LANES]| {
+        let bits = i128::from_le_bytes(*bytes);
+        _mm_set_epi64x((bits >> 64) as i64, bits as i64)
+    };
+    let load_pair = |[low, high]: &[[u8; BYTE_LANES]; 2]| _mm256_set_m128i(load(high), load(low));
+    // One factor must be unsigned, so the other one gets its sign. Two products fit into 16 bits.
+    let products = |a, b| {
+        let pairs = _mm256_maddubs_epi16(_mm256_abs_epi8(a), _mm256_sign_epi8(b, a));
+        _mm256_madd_epi16(pairs, _mm256_set1_epi16(1))
+    };
+    let (a_pairs, a_rest) = a.as_chunks().0.as_chunks();
+    let (b_pairs, b_rest) = b.as_chunks().0.as_chunks();
+    let mut sums = match (a_rest, b_rest) {
+        ([a], [b]) => products(_mm256_zextsi128_si256(load(a)), _mm256_zextsi128_si256(load(b))),
+        _ => _mm256_setzero_si256(),
+    };
+    for (a, b) in a_pairs.iter().zip(b_pairs) {
+        sums = _mm256_add_epi32(sums, products(load_pair(a), load_pair(b)));
+    }
+    let four = _mm_add_epi32(_mm256_castsi256_si128(sums), _mm256_extracti128_si256::<1>(sums));
+    let two = _mm_add_epi32(four, _mm_unpackhi_epi64(four, four));
+    _mm_cvtsi128_si32(two).wrapping_add(_mm_extract_epi32::<1>(two))
+}
+
+#[inline]
 fn plain_dot_bytes(a: &[u8], b: &[u8]) -> i32 {
     let product = |a: u8, b: u8| i32::from(i16::from(a as i8) * i16::from(b as i8));
     let mut sums = [0; BYTE_LANES];
@@ -80,6 +104,7 @@ mod tests {
             let bytes = |values: &[i8]| values.iter().map(|value| *value as u8).collect::<Vec<_>>();
             if length.is_multiple_of(BYTE_LANES) {
                 assert_eq!(dot_bytes(&bytes(&a), &bytes(&b)), expected);
+                assert_eq!(plain_dot_bytes(&bytes(&a), &bytes(&b)), expected);
             }
             let floats = |values: &[i8]| {
                 values.iter().flat_map(|value| f32::from(*value).to_le_bytes()).collect::<Vec<_>>()
