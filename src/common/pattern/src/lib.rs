@@ -7,6 +7,7 @@
 //!
 //! Does not know about: the syntax of RE2 or PostgreSQL, caches of patterns, queries.
 
+pub mod case;
 mod parsing;
 mod search;
 mod simulation;

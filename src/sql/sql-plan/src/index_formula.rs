@@ -29,7 +29,7 @@ pub struct ComputedPart {
     pub expr: Expr,
     /// Its type, and whether it can be null.
     pub column: TableColumn,
-    /// The case to which it converts a text. The index has converted only the letters of ASCII.
+    /// The case to which it converts a text, if the index has converted only the letters of ASCII.
     pub case: Option<LetterCase>,
 }
 

@@ -7,12 +7,14 @@ use photondb_sql_plan::{
 };
 use photondb_sql_value::{Kind, Type};
 
-use crate::compile::Failure;
+use crate::compile::{ASCII_CASE_METHODS, Failure};
 use crate::notes::{IndexMethod, IndexNote, Notes};
 
 const TRIMS: [&str; 3] = ["btrim", "ltrim", "rtrim"];
 /// With the trims, the functions whose compiled forms give SQL's result or fail.
-const EXACT_FUNCTIONS: [&str; 13] = [
+const EXACT_FUNCTIONS: [&str; 15] = [
+    "lower",
+    "upper",
     "||",
     "length",
     "char_length",
@@ -48,8 +50,12 @@ pub(crate) fn add_formulas(described: &mut Table, table: &catalog::Table, notes:
 
 fn formula(table: &mut Table, note: &IndexNote) -> Option<IndexFormula> {
     let bind = |text: &str, ty| bind_row_expression(&parse_expression(text).ok()?, table, ty).ok();
+    let is_ascii = ASCII_CASE_METHODS.iter().any(|method| note.reql.contains(method));
     let condition = match &note.predicate {
-        Some(text) => Some(bind(text, Some(Type::new(Kind::Bool))).filter(|expr| is_exact(expr, table))?),
+        Some(text) => Some(
+            bind(text, Some(Type::new(Kind::Bool)))
+                .filter(|expr| is_exact(expr, table) && !(is_ascii && converts_case(expr)))?,
+        ),
         None => None,
     };
     let mut tested_columns = Vec::new();
@@ -58,21 +64,22 @@ fn formula(table: &mut Table, note: &IndexNote) -> Option<IndexFormula> {
     }
     let parts: Vec<Expr> = note.parts.iter().map(|(text, _)| bind(text, None)).collect::<Option<_>>()?;
     Some(IndexFormula {
-        parts: parts.into_iter().map(|expr| add_part(table, expr)).collect::<Option<_>>()?,
+        parts: parts.into_iter().map(|expr| add_part(table, expr, is_ascii)).collect::<Option<_>>()?,
         condition,
         tested_columns,
         may_omit_rows: Failure::is_raised_by(&note.reql),
     })
 }
 
-fn add_part(table: &mut Table, expr: Expr) -> Option<usize> {
+/// `is_ascii` is whether the index converts the case of ASCII alone.
+fn add_part(table: &mut Table, expr: Expr, is_ascii: bool) -> Option<usize> {
     if let Some(position) = column_position(&expr) {
         return is_exact(&expr, table).then_some(position);
     }
-    let (case, inner) = without_case(&expr);
+    let (case, inner) = if is_ascii { without_case(&expr) } else { (None, &expr) };
     let has_one_form =
         expr.ty.kind.is_integer() || matches!(expr.ty.kind, Kind::Bool | Kind::Text | Kind::Varchar);
-    if expr.ty.is_array || !has_one_form || !is_exact(inner, table) {
+    if expr.ty.is_array || !has_one_form || !is_exact(inner, table) || is_ascii && converts_case(inner) {
         return None;
     }
     let position = table.computed_parts.iter().position(|part| part.expr == expr).unwrap_or_else(|| {
@@ -81,6 +88,9 @@ fn add_part(table: &mut Table, expr: Expr) -> Option<usize> {
         table.computed_parts.push(ComputedPart { expr, column, case });
         table.computed_parts.len() - 1
     });
+    // The spellings for one such index also cover the entries of an exact one.
+    let known = &mut table.computed_parts[position].case;
+    *known = known.or(case);
     Some(FIRST_COMPUTED_PART + position)
 }
 
@@ -97,6 +107,10 @@ fn without_case(expr: &Expr) -> (Option<LetterCase>, &Expr) {
         (name, [text]) if TRIMS.contains(&name) => without_case(text),
         _ => (None, expr),
     }
+}
+
+fn converts_case(expr: &Expr) -> bool {
+    without_case(expr).0.is_some() || expr.operands().into_iter().any(converts_case)
 }
 
 fn is_exact(expr: &Expr, table: &Table) -> bool {

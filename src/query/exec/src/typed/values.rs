@@ -1,6 +1,7 @@
 //! The conversions that adapted queries contain. Each is `coerceTo` with an internal name, so it runs wherever functions do.
 
 use photondb_datum::{Datum, pseudo};
+use photondb_pattern::case::{lowercase, uppercase};
 use photondb_table::{ColumnType, Decimal, ScalarType};
 
 use super::arithmetic::exact;
@@ -10,7 +11,7 @@ use crate::error::{EvalError, Result};
 const EXACT_INTEGER_MAX: f64 = (1u64 << 53) as f64;
 const BIGINT: ColumnType = ColumnType { scalar: ScalarType::BigInt, is_array: false };
 
-/// A conversion. All but the first three take an array of the value and its [places](super::shape::Shape::places).
+/// A conversion. All but the first three and the last two take an array of the value and its [places](super::shape::Shape::places).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Conversion {
     /// To a value that sorts like the number. It keeps the order of values that are no strings.
@@ -35,9 +36,13 @@ pub(crate) enum Conversion {
     Microseconds,
     /// From the result of arithmetic, its operands, its operator and their places, to the [exact result](exact).
     Exact,
+    /// SQL's `lower`, for the functions that SQL stores.
+    Lower,
+    /// SQL's `upper`.
+    Upper,
 }
 
-const NAMES: [(Conversion, &str); 11] = [
+const NAMES: [(Conversion, &str); 13] = [
     (Conversion::Order, "_ORDER_"),
     (Conversion::Number, "_NUMBER_"),
     (Conversion::NoNumber, "_NO_NUMBER_"),
@@ -49,6 +54,8 @@ const NAMES: [(Conversion, &str); 11] = [
     (Conversion::Checked, "_CHECKED_"),
     (Conversion::Microseconds, "_MICROSECONDS_"),
     (Conversion::Exact, "_EXACT_"),
+    (Conversion::Lower, "_LOWER_"),
+    (Conversion::Upper, "_UPPER_"),
 ];
 
 impl Conversion {
@@ -72,6 +79,8 @@ impl Conversion {
                 "The index has long numbers as strings. Create one on their `coerceTo(\"number\")`.",
             )),
             Self::NoNumber => Ok(argument),
+            Self::Lower => Ok(argument.as_str().map(lowercase).map_or(argument, Datum::from)),
+            Self::Upper => Ok(argument.as_str().map(uppercase).map_or(argument, Datum::from)),
             Self::Exact => exact(part(0), &part(1), &part(2), &part(3)),
             Self::Checked if part(2).as_str().is_some() => Ok(part(0)),
             _ => self.apply_at(part(0), &part(1)),
@@ -89,7 +98,7 @@ impl Conversion {
             Self::Bound => convert(value, places, &|value, _| Ok(bound(value))),
             Self::Operands if joins_strings(&value, places) => Ok(value),
             Self::Operands => convert(value, places, &|value, _| operand(value)),
-            Self::Exact | Self::NoNumber => Ok(value),
+            Self::Exact | Self::NoNumber | Self::Lower | Self::Upper => Ok(value),
             Self::Checked => checked(value, places),
             Self::Microseconds => Ok(with_microseconds(&value, places).unwrap_or(value)),
         }

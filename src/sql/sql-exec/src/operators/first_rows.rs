@@ -7,7 +7,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use photondb_sql_plan::{Plan, SortKey};
 use photondb_sql_value::Result;
 
-use super::sort::{SortInput, TOP_ROWS_MAX};
+use super::sort::SortInput;
 use crate::compiler::{Compiler, Demand};
 use crate::node::{Hints, Node, Operator};
 use crate::optimizer::{Lookups, OrderedPlan};
@@ -29,8 +29,6 @@ const LOOKUPS_PER_ROW: u64 = 16;
 /// Its inputs return the same rows in the same order: the first from an index, the second from a sort.
 struct FirstRows {
     lookups: Lookups,
-    /// Whether the first input sorts ties, for which it must know the limit.
-    sorts_ties: bool,
 }
 
 /// One run of the first input.
@@ -64,9 +62,8 @@ impl Compiler<'_> {
         if self.is_in_trial && lookups != Lookups::None {
             return Ok(None);
         }
-        let sorts_ties = key_count < keys.len();
         let was_in_trial = std::mem::replace(&mut self.is_in_trial, true);
-        let ordered = if sorts_ties {
+        let ordered = if key_count < keys.len() {
             self.sort_from(&plan, keys, demand, Some(path), SortInput::Presorted(key_count))?
         } else {
             self.node(&plan, Demand { path: Some(path), ..demand.clone() })?
@@ -75,27 +72,25 @@ impl Compiler<'_> {
         let sorted = self.sort_from(input, keys, demand, None, SortInput::Unordered)?;
         let columns: Vec<_> = sorted.columns.iter().copied().filter(|column| demand.needs(column)).collect();
         let inputs = vec![self.select(ordered, &columns)?, self.select(sorted, &columns)?];
-        Ok(Some(self.finish(FirstRows { lookups, sorts_ties }, columns, inputs)))
+        Ok(Some(self.finish(FirstRows { lookups }, columns, inputs)))
     }
 }
 
 impl Operator for FirstRows {
     fn open(self: Arc<Self>, node: &Node, scope: &Scope, hints: Hints) -> Result<Source> {
         let row_limit = hints.row_limit;
-        if !self.sorts_ties || row_limit.is_some_and(|limit| limit <= TOP_ROWS_MAX) {
-            let trial = Arc::new(Trial {
-                wanted_rows: row_limit.unwrap_or(ASSUMED_ROWS),
-                lookups: self.lookups,
-                has_failed: AtomicBool::new(false),
-                has_succeeded: AtomicBool::new(false),
-            });
-            let mut ordered = node.inputs[0]
-                .open(scope, Hints { row_limit, trial: Some(Arc::clone(&trial)), ..Hints::default() })?;
-            ordered.peek(trial.wanted_rows.min(PROVING_ROWS_MAX))?;
-            if !trial.has_failed.load(Relaxed) {
-                trial.has_succeeded.store(true, Relaxed);
-                return Ok(ordered.into_source());
-            }
+        let trial = Arc::new(Trial {
+            wanted_rows: row_limit.unwrap_or(ASSUMED_ROWS),
+            lookups: self.lookups,
+            has_failed: AtomicBool::new(false),
+            has_succeeded: AtomicBool::new(false),
+        });
+        let mut ordered = node.inputs[0]
+            .open(scope, Hints { row_limit, trial: Some(Arc::clone(&trial)), ..Hints::default() })?;
+        ordered.peek(trial.wanted_rows.min(PROVING_ROWS_MAX))?;
+        if !trial.has_failed.load(Relaxed) {
+            trial.has_succeeded.store(true, Relaxed);
+            return Ok(ordered.into_source());
         }
         Ok(node.inputs[1].open(scope, hints)?.into_source())
     }

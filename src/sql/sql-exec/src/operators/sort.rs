@@ -7,6 +7,7 @@ use arrow::array::Int64Array;
 use arrow::compute::SortOptions;
 use datafusion_physical_expr::{LexOrdering, PhysicalSortExpr};
 use datafusion_physical_plan::sorts::sort::SortExec;
+use parking_lot::Mutex;
 use photondb_sql_plan::{Column, Expr, Plan, SortKey};
 use photondb_sql_value::budget::Tally;
 use photondb_sql_value::{Result, Value};
@@ -22,7 +23,7 @@ use crate::scope::Scope;
 use crate::stream::{Chunk, Source, Stream, from_rows, replay};
 
 /// Up to this limit, only the best rows are kept. That cannot spill.
-pub(super) const TOP_ROWS_MAX: usize = 10_000;
+const TOP_ROWS_MAX: usize = 10_000;
 /// On the fast path, so few rows are sorted or grouped as values, which takes less time than starting DataFusion.
 pub(super) const SMALL_ROWS_MAX: usize = 128;
 /// If a filter leaves too few of the nearest rows, the vector index is asked for these multiples of the limit.
@@ -165,17 +166,26 @@ pub(super) fn compare_rows(left: &[Value], right: &[Value], order: &[Order]) -> 
     results.find(|result| result.is_ne()).unwrap_or(Ordering::Equal)
 }
 
-/// The first rows of a sorted input, and those that tie with the last of them.
-fn first_with_ties(input: Stream, order: Vec<Order>, mut remaining: usize) -> Source {
-    let mut next = input.into_rows();
+/// Cuts rows that have a partial order into blocks, between rows that do not tie.
+struct Blocks {
+    next: Box<dyn FnMut() -> Result<Option<Row>> + Send>,
+    order: Vec<Order>,
+    /// The first row of the next block.
+    pending: Option<Row>,
+}
+
+/// The next rows, and those that tie with the last of them.
+fn block_with_ties(blocks: Arc<Mutex<Blocks>>, mut remaining: usize) -> Source {
     let mut last: Option<Row> = None;
     from_rows(move || {
-        let row = next()?;
-        if let Some(last) = &last {
-            return Ok(row.filter(|row| compare_rows(last, row, &order).is_eq()));
+        let Blocks { next, order, pending } = &mut *blocks.lock();
+        if pending.is_none() {
+            *pending = next()?;
         }
+        let row =
+            pending.take_if(|row| last.as_ref().is_none_or(|last| compare_rows(last, row, order).is_eq()));
         remaining = remaining.saturating_sub(1);
-        if remaining == 0 {
+        if remaining == 0 && last.is_none() {
             last.clone_from(&row);
         }
         Ok(row)
@@ -198,13 +208,14 @@ impl Operator for Sort {
                 }
             }
         }
-        if let (SortInput::Presorted(length), Some(count)) = (self.input, limit) {
-            let rows = first_with_ties(
-                node.inputs[0].open(scope, Hints { trial: hints.trial, ..Hints::default() })?,
-                self.order[..length].to_vec(),
-                count,
-            );
-            return self.sort(Stream::new(&node.inputs[0], scope, rows), node, limit);
+        if let SortInput::Presorted(length) = self.input {
+            let input = node.inputs[0].open(scope, Hints { trial: hints.trial, ..Hints::default() })?;
+            let blocks = Blocks {
+                next: Box::new(input.into_rows()),
+                order: self.order[..length].to_vec(),
+                pending: None,
+            };
+            return Ok(self.sort_blocks(blocks, Arc::clone(&node.inputs[0]), limit, scope.clone()));
         }
         self.sort(node.inputs[0].open(scope, Hints::batches(hints.keys))?, node, limit)
     }
@@ -219,6 +230,31 @@ impl Operator for Sort {
 }
 
 impl Sort {
+    /// Sorts one block after the other, as far as rows are read. With a limit, the first one is enough.
+    fn sort_blocks(
+        self: Arc<Self>,
+        blocks: Blocks,
+        input: Arc<Node>,
+        limit: Option<usize>,
+        scope: Scope,
+    ) -> Source {
+        let blocks = Arc::new(Mutex::new(blocks));
+        let mut sorted = replay(Vec::new());
+        let mut has_begun = false;
+        Box::new(move |wanted| {
+            if let Some(chunk) = sorted(wanted)? {
+                return Ok(Some(chunk));
+            }
+            if std::mem::replace(&mut has_begun, true) && (limit.is_some() || blocks.lock().pending.is_none())
+            {
+                return Ok(None);
+            }
+            let block = block_with_ties(Arc::clone(&blocks), limit.unwrap_or(wanted));
+            sorted = self.sort(Stream::new(&input, &scope, block), &input, limit)?;
+            sorted(wanted)
+        })
+    }
+
     fn sort(&self, mut input: Stream, node: &Node, limit: Option<usize>) -> Result<Source> {
         let scope = input.scope.clone();
         if scope.context().uses_fast_path && input.peek(SMALL_ROWS_MAX)? < SMALL_ROWS_MAX {

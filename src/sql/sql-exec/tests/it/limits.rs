@@ -12,13 +12,9 @@ const ENDLESS: &str = "(SELECT repeat('x', 500) || n AS t FROM generate_series(1
 
 /// The query needs temporary files, gives the same result with them, and removes them.
 fn check_spilling(text: &str) {
-    check_spilling_within(BUDGET_BYTES, text);
-}
-
-fn check_spilling_within(budget_bytes: usize, text: &str) {
     let database = Database::new();
     let expected = database.query(text, &database.context()).unwrap();
-    database.free_bytes.store(budget_bytes, Relaxed);
+    database.free_bytes.store(BUDGET_BYTES, Relaxed);
     assert_eq!(database.query(text, &database.context()), Err(SqlState::OUT_OF_MEMORY));
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("spill");
@@ -131,7 +127,7 @@ fn long_queries_notice_cancellation() {
 fn joins_spill() {
     let side = |first: u32| {
         format!(
-            "(SELECT n, nullif(n / 2, 7) AS k, repeat('x', 1000) || n / 2 AS t FROM generate_series({first}, {first} + 15000) n)"
+            "(SELECT n, nullif(n / 2, 7) AS k, repeat('x', 1000) || n / 2 AS t FROM generate_series({first}, {first} + 6000) n)"
         )
     };
     let [a, b] = [1, 2000].map(side);
@@ -144,7 +140,7 @@ fn joins_spill() {
             "1 FROM {a} a WHERE NOT EXISTS (SELECT FROM {b} b WHERE a.k = b.k AND a.t = b.t AND a.n < b.n)"
         ),
     ] {
-        check_spilling_within(3 * BUDGET_BYTES, &format!("SELECT count(*), sum(a.n), max(a.t), {rows}"));
+        check_spilling(&format!("SELECT count(*), sum(a.n), max(a.t), {rows}"));
     }
 }
 

@@ -1,12 +1,12 @@
 //! `LIKE` and `ILIKE`. Patterns are interpreted directly, because that is faster than finding them in a cache.
 
+use photondb_pattern::case::lowercase;
 use photondb_sql_value::{Environment, Error, Result, SqlState, Value};
 
 use super::escape_character;
 use crate::call::Call;
 use crate::function::{Function, scalar};
 use crate::limits::limited;
-use crate::strings::text::lowercase;
 use crate::types::{BOOL, BPCHAR, TEXT};
 
 const STEPS_BETWEEN_CANCELLATION_CHECKS: u64 = 1 << 20;

@@ -2,6 +2,7 @@
 
 use std::collections::HashMap;
 
+use photondb_pattern::case::{lowercase, to_lower, to_upper, uppercase};
 use photondb_sql_value::budget::check_time;
 use photondb_sql_value::{Error, Result, SqlState, Value};
 
@@ -63,24 +64,6 @@ fn length(call: &Call<'_>) -> Result<Value> {
 
 fn starts_with(call: &Call<'_>) -> Result<Value> {
     Ok(call.text(0)?.starts_with(call.text(1)?).into())
-}
-
-fn to_lower(letter: char) -> char {
-    letter.to_lowercase().next().unwrap_or(letter)
-}
-
-/// One letter never becomes several, so `ß` stays.
-fn to_upper(letter: char) -> char {
-    let mut upper = letter.to_uppercase();
-    upper.next().filter(|_| upper.len() == 0).unwrap_or(letter)
-}
-
-pub(crate) fn lowercase(text: &str) -> String {
-    if text.is_ascii() { text.to_ascii_lowercase() } else { text.chars().map(to_lower).collect() }
-}
-
-fn uppercase(text: &str) -> String {
-    if text.is_ascii() { text.to_ascii_uppercase() } else { text.chars().map(to_upper).collect() }
 }
 
 fn capitalize(call: &Call<'_>) -> Result<Value> {

@@ -1,6 +1,6 @@
 //! The functions and operators that can be compiled.
 
-use photondb_sql_plan::Expr;
+use photondb_sql_plan::{Expr, LetterCase};
 use photondb_sql_value::{Kind, Result, Type, Value};
 
 use super::numbers::Digits;
@@ -8,6 +8,10 @@ use super::{Compiler, Failure, Term};
 
 /// The range of the lengths of stored values.
 const LENGTH: Digits = Digits::integer(8);
+/// What `lower` and `upper` become.
+const CASE_METHODS: [&str; 2] = [".coerceTo(\"_LOWER_\")", ".coerceTo(\"_UPPER_\")"];
+/// The same in the release `7b9be18f`.
+pub(crate) const ASCII_CASE_METHODS: [&str; 2] = [".downcase()", ".upcase()"];
 
 fn is_text(expr: &Expr) -> bool {
     expr.ty.is(Kind::Text) || expr.ty.is(Kind::Varchar)
@@ -60,10 +64,22 @@ impl Compiler<'_> {
         }
     }
 
+    /// The call that converts a text to a case.
+    pub(super) fn case_method(&self, case: LetterCase) -> &'static str {
+        if self.host.state().allows_sql_objects() {
+            return CASE_METHODS[case as usize];
+        }
+        self.host.notice("only the letters of ASCII are converted here; create this again when all servers of the cluster are upgraded".to_owned());
+        ASCII_CASE_METHODS[case as usize]
+    }
+
     fn text_call(&mut self, name: &str, arguments: &[Expr]) -> Result<Option<Term>> {
         Ok(Some(match (name, arguments) {
-            ("lower", [text]) => self.unary(text, |text| format!("{text}.downcase()"))?,
-            ("upper", [text]) => self.unary(text, |text| format!("{text}.upcase()"))?,
+            ("lower" | "upper", [text]) => {
+                let method =
+                    self.case_method(if name == "lower" { LetterCase::Lower } else { LetterCase::Upper });
+                self.unary(text, |text| format!("{text}{method}"))?
+            }
             ("||", [left, right]) => {
                 self.binary(left, right, |left, right| format!("{left}.add({right})"))?
             }

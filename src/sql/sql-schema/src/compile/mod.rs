@@ -16,6 +16,7 @@ use photondb_sql_functions::Volatility;
 use photondb_sql_plan::{ColumnId, Comparison, Expr, ExprKind, TableColumn};
 use photondb_sql_value::{CastContext, Error, Kind, Result, SqlState, Type, Value, stored};
 
+pub(crate) use self::functions::ASCII_CASE_METHODS;
 use self::numbers::Digits;
 pub(crate) use self::view::LiveView;
 use crate::host::Host;

@@ -1,6 +1,7 @@
 //! `LIKE` and regular expressions with constant patterns.
 
-use photondb_sql_plan::Expr;
+use photondb_pattern::case::lowercase;
+use photondb_sql_plan::{Expr, LetterCase};
 use photondb_sql_value::{Error, Result, SqlState};
 
 use super::{Compiler, Term, quoted};
@@ -16,9 +17,11 @@ impl Compiler<'_> {
             false if is_portable(&pattern, ignores_case) => pattern,
             false => return Err(self.refusal("this regular expression")),
         };
-        // Like the collation C, `downcase` only knows the letters of ASCII.
-        let (expression, folding) =
-            if ignores_case { (expression.to_ascii_lowercase(), ".downcase()") } else { (expression, "") };
+        let (expression, folding) = if ignores_case {
+            (lowercase(&expression), self.case_method(LetterCase::Lower))
+        } else {
+            (expression, "")
+        };
         let search = format!("{folding}.match({})", quoted(&format!("(?s){expression}")));
         run_reql(self.host, &format!("r.expr(\"\"){search}"))
             .map_err(|error| Error::new(SqlState::INVALID_REGULAR_EXPRESSION, error.message()))?;

@@ -1,8 +1,9 @@
-//! What an index on `lower` or `upper` has for a text. It converts only the letters of ASCII, whereas SQL converts all.
+//! What an index of the release `7b9be18f` on `lower` or `upper` has for a text. It converts only the letters of ASCII.
 
 use std::collections::HashMap;
 use std::sync::LazyLock;
 
+use photondb_pattern::case::{to_lower, to_upper};
 use photondb_sql_plan::LetterCase;
 
 /// With more spellings, only the beginning of a text is looked up.
@@ -12,17 +13,17 @@ const LETTERS_MAX: usize = 256;
 /// No later character has another case.
 const LAST_CASED: char = '\u{1ffff}';
 
-/// For each letter, at least those beyond ASCII that are converted to it.
+/// For each letter, those beyond ASCII that are converted to it.
 type Origins = HashMap<char, Vec<char>>;
 
-static LOWER: LazyLock<Origins> = LazyLock::new(|| origins(|letter| letter.to_lowercase().next()));
-static UPPER: LazyLock<Origins> =
-    LazyLock::new(|| origins(|letter| Some(letter.to_uppercase()).filter(|upper| upper.len() == 1)?.next()));
+static LOWER: LazyLock<Origins> = LazyLock::new(|| origins(to_lower));
+static UPPER: LazyLock<Origins> = LazyLock::new(|| origins(to_upper));
 
-fn origins(convert: fn(char) -> Option<char>) -> Origins {
+fn origins(convert: fn(char) -> char) -> Origins {
     let mut origins = Origins::new();
     for letter in '\u{80}'..=LAST_CASED {
-        if let Some(converted) = convert(letter).filter(|converted| *converted != letter) {
+        let converted = convert(letter);
+        if converted != letter {
             origins.entry(converted).or_default().push(letter);
         }
     }
@@ -71,4 +72,31 @@ pub(super) fn after_prefix(prefix: &str) -> Option<String> {
     let last = text.pop()?;
     text.push((last..=char::MAX).nth(1)?);
     Some(text)
+}
+
+#[cfg(test)]
+mod tests {
+    use photondb_pattern::case::{lowercase, uppercase};
+
+    use super::*;
+
+    #[test]
+    fn spellings_cover_the_entry_of_a_text() {
+        for text in ["", "Ann", "ÄRGER ß", "\u{212a}\u{130}m \u{131}", "ЗдравствуйТЕ", &"Ik".repeat(300)]
+        {
+            for (case, converted, entry) in [
+                (LetterCase::Lower, lowercase(text), text.to_ascii_lowercase()),
+                (LetterCase::Upper, uppercase(text), text.to_ascii_uppercase()),
+            ] {
+                let covers = |Spelling { text, is_whole }: &Spelling| {
+                    if *is_whole {
+                        *text == entry
+                    } else {
+                        *text <= entry && Some(&entry) < after_prefix(text).as_ref()
+                    }
+                };
+                assert!(spellings(&converted, case).iter().any(covers), "{text}");
+            }
+        }
+    }
 }

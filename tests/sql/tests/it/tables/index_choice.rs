@@ -125,7 +125,7 @@ fn random_query(random: &mut Rng) -> String {
         0 | 1 => format!("SELECT count(*), sum(t.id) FROM {rows}"),
         2 => format!("SELECT min(t.id), max(at) FROM {rows}"),
         _ => {
-            let limit = random.choice(["1", "20", "5 OFFSET 90", "2000"]).expect("a limit");
+            let limit = random.choice(["1", "20", "5 OFFSET 90", "2000", "20000"]).expect("a limit");
             format!("SELECT {} FROM {rows} ORDER BY {order} LIMIT {limit}", keys.join(", "))
         }
     };
@@ -192,6 +192,9 @@ fn few_rows_cost_no_scan() {
         "WHERE at > 397 ORDER BY rank LIMIT 20",
         "ORDER BY rank DESC LIMIT 20",
         "ORDER BY at LIMIT 20",
+        "ORDER BY at, id LIMIT 1 FOR UPDATE SKIP LOCKED",
+        "WHERE kind = 'done' ORDER BY at, id LIMIT 1 FOR UPDATE SKIP LOCKED",
+        "WHERE lower(mail) LIKE 'u77%'",
         "WHERE rank IS NULL",
         "WHERE is_open IS NULL",
         "WHERE is_open",
@@ -236,5 +239,21 @@ fn a_large_table_is_read_in_parts_and_searched_for_nulls() {
         client,
         "UPDATE large SET n = nullif(id, 69000) WHERE id IN (30000, 69000)
         SELECT id FROM large ORDER BY n DESC LIMIT 3 => 60000; 69000; 30000",
+    );
+}
+
+#[test]
+fn definitions_convert_the_case_of_all_letters() {
+    let database = PhotonDb::start();
+    check(
+        &mut database.connect(),
+        "CREATE TABLE names (name text CHECK (name NOT ILIKE 'ö%'), code text CHECK (code = upper(code)))
+        CREATE UNIQUE INDEX ON names (lower(name))
+        INSERT INTO names VALUES ('Émile', 'Äß')
+        INSERT INTO names VALUES ('éMILE') => error 23505
+        INSERT INTO names VALUES ('Öz') => error 23514
+        INSERT INTO names VALUES ('a', 'ä') => error 23514
+        INSERT INTO names VALUES ('émile') ON CONFLICT (lower(name)) DO UPDATE SET code = 'B'
+        SELECT * FROM names WHERE lower(name) = 'émile' => Émile,B",
     );
 }

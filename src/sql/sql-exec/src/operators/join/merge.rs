@@ -15,8 +15,9 @@ use crate::node::Node;
 use crate::operators::sort::ASCENDING;
 use crate::stream::{Source, Stream};
 
-/// The memory with which a sort can merge two files.
-const SORT_BYTES_MIN: usize = 24 * SPILLED_BATCH_BYTES;
+/// The least memory of a sort, and how many of its batches must fit into it.
+const SORT_BYTES_MIN: usize = 640 << 10;
+const SORT_BATCHES_MIN: usize = 32;
 
 impl HashJoin {
     pub(super) fn sort_and_merge(
@@ -26,9 +27,10 @@ impl HashJoin {
         free_bytes: usize,
     ) -> Result<Source> {
         let scope = build.scope.clone();
-        let batch_rows = build.rows_within(SPILLED_BATCH_BYTES)?.min(probe.rows_within(SPILLED_BATCH_BYTES)?);
         // Otherwise the first sort would leave nothing for the second one and for the merge.
         let sort_bytes = (free_bytes / 3).max(SORT_BYTES_MIN);
+        let batch_bytes = SPILLED_BATCH_BYTES.min(sort_bytes / SORT_BATCHES_MIN);
+        let batch_rows = build.rows_within(batch_bytes)?.min(probe.rows_within(batch_bytes)?);
         let plan = SortMergeJoinExec::try_new(
             self.sorted(BUILD, build, batch_rows, sort_bytes)?,
             self.sorted(PROBE, probe, batch_rows, sort_bytes)?,
