@@ -167,6 +167,22 @@ proptest! {
     }
 
     #[test]
+    fn fields_of_packed_objects_are_set_and_removed(
+        mut fields in proptest::collection::btree_map("[a-e]", datum(), 0..5),
+        name in "[a-e]",
+        value in proptest::option::of(datum()),
+    ) {
+        let pack = |fields: &std::collections::BTreeMap<String, Datum>| {
+            packed::encode(&Datum::object(fields.iter().map(|(name, value)| (name.as_str(), value.clone()))))
+        };
+        let stored = packed::decode(pack(&fields)).unwrap();
+        let changed = stored.as_object().unwrap().clone().repacked(&name.as_str().into(), value.clone());
+        fields.remove(&name);
+        fields.extend(value.map(|value| (name, value)));
+        prop_assert_eq!(packed::decode(packed::encode(&Datum::Object(changed))).unwrap(), packed::decode(pack(&fields)).unwrap());
+    }
+
+    #[test]
     fn fields_are_copied_in_pieces(
         fields in proptest::collection::vec((strategy::text(), datum()), 0..8),
         at in any::<prop::sample::Index>(),

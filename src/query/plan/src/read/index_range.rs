@@ -1,11 +1,22 @@
 //! Finding the indexes that contain all rows that filters keep.
 
+use std::cell::RefCell;
+use std::collections::BTreeMap;
 use std::ops::Bound;
 
 use photondb_base::{IndexId, IndexKind};
 use photondb_datum::{Datum, Text};
 use photondb_reql::index_function::IndexFunction;
 use photondb_table::{DatumRange, IndexBounds};
+
+/// A thread remembers so many index functions, of at most this size.
+const KNOWN_FUNCTIONS_MAX: usize = 128;
+const KNOWN_FUNCTION_BYTES_MAX: usize = 512;
+
+thread_local! {
+    /// Decoding a function costs as much as reading a document, and each filter asks for all indexes of its table.
+    static KNOWN_FIELDS: RefCell<BTreeMap<Box<[u8]>, Option<Text>>> = const { RefCell::new(BTreeMap::new()) };
+}
 
 /// What is known about the fields of all rows that filters keep.
 #[derive(Clone, Debug, Default)]
@@ -28,7 +39,19 @@ pub fn indexed_field(kind: &IndexKind, function: &[u8]) -> Option<Text> {
     if !matches!(kind, IndexKind::Ordered { multi: false, .. }) {
         return None;
     }
-    IndexFunction::decode(function).ok()?.field()
+    if let Some(field) = KNOWN_FIELDS.with_borrow(|known| known.get(function).cloned()) {
+        return field;
+    }
+    let field = IndexFunction::decode(function).ok()?.field();
+    if function.len() <= KNOWN_FUNCTION_BYTES_MAX {
+        KNOWN_FIELDS.with_borrow_mut(|known| {
+            if known.len() == KNOWN_FUNCTIONS_MAX {
+                known.clear();
+            }
+            known.insert(function.into(), field.clone());
+        });
+    }
+    field
 }
 
 /// The parts of indexes that contain all documents whose fields are in some ranges. An index is given by its id, which the
