@@ -9,7 +9,8 @@ from peers.processor import children
 
 def memory_bytes(process: int) -> int:
     with suppress(OSError):
-        sizes = re.findall(r"^Pss_(?:Anon|Shmem): +(\d+)", Path(f"/proc/{process}/smaps_rollup").read_text(), re.M)
+        text = Path(f"/proc/{process}/smaps_rollup").read_text()
+        sizes = re.findall(r"^Pss_(?:Anon|Shmem): +(\d+)", text, re.MULTILINE)
         return 1024 * sum(map(int, sizes)) + sum(map(memory_bytes, children(process)))
     return 0
 

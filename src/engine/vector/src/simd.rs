@@ -22,7 +22,12 @@ pub(crate) fn dot_bytes(a: &[u8], b: &[u8]) -> i32 {
 #[cfg(target_arch = "x86_64")]
 #[target_feature(enable = "avx2")]
 fn dot_bytes_avx2(a: &[u8], b: &[u8]) -> i32 {
-    use std::arch::x86_64::*;
+    use std::arch::x86_64::{
+        _mm_add_epi32, _mm_cvtsi128_si32, _mm_extract_epi32, _mm_set_epi64x, _mm_unpackhi_epi64,
+        _mm256_abs_epi8, _mm256_add_epi32, _mm256_castsi256_si128, _mm256_extracti128_si256,
+        _mm256_madd_epi16, _mm256_maddubs_epi16, _mm256_set_m128i, _mm256_set1_epi16, _mm256_setzero_si256,
+        _mm256_sign_epi8, _mm256_zextsi128_si256,
+    };
 
     let load = |bytes: &[u8; BYTE_LANES]| {
         let bits = i128::from_le_bytes(*bytes);

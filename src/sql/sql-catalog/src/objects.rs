@@ -104,7 +104,7 @@ impl Constraint {
 /// What a constraint demands.
 pub(crate) enum Rule {
     /// Distinct values in the index with this OID.
-    Key(Index, u32),
+    Key(Box<Index>, u32),
     Check(Check),
     Reference(ForeignKey),
 }
@@ -192,7 +192,7 @@ impl Objects {
         for (position, index) in table.indexes.iter().enumerate().filter(|(_, index)| !index.is_hidden) {
             let oid = self.add_part(owner, &index.name, Part::Index(position));
             if index.is_constraint || index.is_primary {
-                self.add_constraint(owner, &index.name, Rule::Key(index.clone(), oid));
+                self.add_constraint(owner, &index.name, Rule::Key(Box::new(index.clone()), oid));
             }
         }
         for (position, column) in table.columns.iter().enumerate() {
