@@ -13,7 +13,7 @@ use crate::shared::Shared;
 const PIECE_WRITES_MAX: usize = 16;
 const PIECE_BYTES_MAX: u64 = 512 * 1024;
 const PAUSE: Duration = Duration::from_millis(2);
-/// If the log was not synced during so many pieces, nobody waits for it.
+/// Pacing stops after this many pieces without a sync of the log.
 const QUIET_PIECES_MAX: usize = 8;
 /// The share of the changes for the next checkpoint that may have gathered at the start of this one, and at its end.
 const SCHEDULE: [f64; 2] = [0.1, 0.7];

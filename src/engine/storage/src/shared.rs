@@ -448,7 +448,7 @@ impl Shared {
         result
     }
 
-    /// Writes a checkpoint for which nobody waits.
+    /// Writes a background checkpoint, which is throttled under load.
     pub(crate) fn paced_checkpoint(&self) -> Result<(), StorageError> {
         let mut checkpointer = self.checkpointer.lock();
         let result = checkpointer.run(self);
