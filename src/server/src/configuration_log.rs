@@ -151,6 +151,7 @@ fn settings(table: &Table) -> impl PartialEq + '_ {
         &table.shards,
         &table.expiry,
         &table.cold,
+        &table.sync,
         rollups,
         views,
         &table.data,

@@ -56,6 +56,7 @@ mod slow_queries;
 mod sockets;
 pub mod sql_text;
 mod subscribers;
+pub mod sync;
 mod system;
 pub mod tls;
 mod workers;

@@ -32,6 +32,7 @@ use crate::procedures::{ALL_REPORTS, AllReports, LeaderCall, Procedure, Registry
 use crate::protocol::proxy_limits::{CALLER_LIMITS, CallerLimits};
 use crate::protocol_limits::ProtocolLimits;
 use crate::sql_text::SqlService;
+use crate::sync::SyncClients;
 
 /// Starts work of a protocol that every server does, whichever ports it opens. The future is dropped when the server stops.
 pub type ServerTask = dyn Fn(Arc<Context>) -> BoxFuture<'static, ()> + Send + Sync;
@@ -70,6 +71,8 @@ pub struct ProcessState {
     pub access: RwLock<AccessOptions>,
     /// The networks whose header `X-Forwarded-For` is believed, for connections from now on.
     pub trusted_proxies: RwLock<Arc<[Network]>>,
+    /// The connected replicas of applications.
+    pub(crate) sync_clients: Arc<SyncClients>,
     /// The open connections of clients.
     pub connections: Arc<Connections>,
     /// The open subscriptions of SQL.
@@ -172,6 +175,7 @@ impl ProcessState {
             access: RwLock::default(),
             trusted_proxies: RwLock::default(),
             connections: Arc::default(),
+            sync_clients: Arc::default(),
             live_queries: Arc::default(),
             procedures: Registry::default(),
             reports: Registry::default(),
@@ -189,6 +193,7 @@ impl ProcessState {
         process.reports.register(LIVE_QUERIES_REPORT, Arc::new(move |request| live_queries.report(request)));
         process.procedures.register(ALL_REPORTS, Arc::new(AllReports(Arc::downgrade(&process))));
         process.register_disconnections();
+        process.register_sync();
         process.leader_calls.register(CALLER_LIMITS, Arc::new(CallerLimits));
         process
     }

@@ -3,7 +3,7 @@
 //! nothing is written.
 //!
 //! The servers run the code of `photondb-replica` that real ones run. Only its threads are replaced. [`run_shards`] does
-//! the same for `photondb-sharding`.
+//! the same for `photondb-sharding`, and [`run_replicas`] for `photondb-sync`.
 //!
 //! Invariants: a seed determines a whole run. A run uses no threads and no real time.
 //!
@@ -17,6 +17,7 @@ mod history;
 mod idle;
 mod membership;
 mod network;
+mod replicas;
 mod restore;
 mod rows;
 mod serializability;
@@ -30,6 +31,7 @@ use std::fmt;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 pub use history::{History, Operation, Outcome};
+pub use replicas::{ReplicaSummary, SyncMistake, run_replicas};
 pub use serializability::{Anomaly, AnomalyKind, Dependency, End, Step, Transaction, TransactionHistory};
 pub use shards::{ShardSummary, run_shards};
 pub use world::Mistake;

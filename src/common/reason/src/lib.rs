@@ -53,6 +53,8 @@ pub enum Reason {
     Io,
     /// A prepared statement now has other columns.
     OutdatedStatement,
+    /// A change log does not reach back to a position, or the table has no log.
+    PositionLost,
     /// A text ends within a string, a name or a comment.
     Unterminated,
 }
@@ -136,6 +138,7 @@ names! {
     "disk_full" => DiskFull,
     "io" => Io,
     "outdated_statement" => OutdatedStatement,
+    "position_lost" => PositionLost,
     "unterminated" => Unterminated,
 }
 

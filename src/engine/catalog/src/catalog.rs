@@ -296,6 +296,7 @@ impl Catalog {
         declarations::link(old, &mut edit);
         declarations::check(old, &edit.state)?;
         views::check(old, &edit.state)?;
+        crate::sync::check(old, &edit.state)?;
         Ok(edit)
     }
 

@@ -31,6 +31,7 @@ use crate::rollup::Rollup;
 use crate::rules::TableRules;
 use crate::server_record::read_tags;
 use crate::state::State;
+use crate::sync::SyncSettings;
 use crate::view::{DependentView, ViewRule};
 
 /// The tree with the metadata.
@@ -65,6 +66,8 @@ pub(crate) const FORMAT_VERSION_RESHAPINGS: u64 = 5;
 pub(crate) const FORMAT_VERSION_RESUMED_ROLLUPS: u64 = 5;
 /// The format since which foreign keys can be deferrable.
 pub(crate) const FORMAT_VERSION_DEFERRALS: u64 = 5;
+/// The format since which tables can have change logs and merge rules, or be replicas.
+pub(crate) const FORMAT_VERSION_SYNC: u64 = 5;
 pub(crate) const HEADER: u8 = 0;
 pub(crate) const DATABASE: u8 = 1;
 pub(crate) const TABLE: u8 = 2;
@@ -148,7 +151,8 @@ pub(crate) fn put_table(batch: &mut Batch, table: &Table) {
     let proposal = table.proposal.as_ref().map(|proposal| ("proposal", proposal.record()));
     let cold = table.cold.as_ref().map(|policy| ("cold", policy.describe()));
     let tiered = table.is_tiered.then_some(("tiered", Datum::Bool(true)));
-    let optional = [cold, tiered, declared, long_keys, proposal, rollups, rules, view, dependents];
+    let sync = table.sync.record().map(|record| ("sync", record));
+    let optional = [sync, cold, tiered, declared, long_keys, proposal, rollups, rules, view, dependents];
     let record = Datum::object(fields.into_iter().chain(optional.into_iter().flatten()));
     put(batch, id_key(TABLE, table.id.0), &record);
 }
@@ -352,6 +356,7 @@ fn read_table(fields: &Fields<'_>) -> Result<Table> {
         write_acks: if fields.bool("single_ack")? { WriteAcks::Single } else { WriteAcks::Majority },
         durability: if fields.bool("soft")? { Durability::Soft } else { Durability::Hard },
         tree: TreeId(fields.whole("tree")?),
+        sync: fields.find("sync").map(SyncSettings::read).transpose()?.unwrap_or_default(),
         is_tiered: fields.find("tiered").is_some(),
         view: fields
             .find("view")

@@ -109,6 +109,12 @@ pub(crate) fn rename(edit: &mut Edit, id: DatabaseId, name: Text) -> Result<(), 
     if old.name != name && (name == *SYSTEM_DATABASE || edit.state.databases.contains_key(&name)) {
         return Err(CatalogError::DatabaseRename { old: old.name.to_string(), new: name.to_string() });
     }
+    if old.name != name && edit.state.tables_of(id).any(|table| table.sync.is_replica) {
+        return Err(CatalogError::Declarations(format!(
+            "Database `{}` has replicas, and cannot be renamed.",
+            old.name
+        )));
+    }
     put(edit, Database { id, name, kind: old.kind.clone() })
 }
 

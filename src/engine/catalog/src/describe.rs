@@ -43,6 +43,7 @@ impl State {
             proposal: _,
             cold: _,
             is_tiered: _,
+            sync,
             data: _,
         } = table;
         let durability = if *durability == Durability::Hard { "hard" } else { "soft" };
@@ -71,6 +72,7 @@ impl State {
             fields.push(("ttl", expiry.ttl.describe()));
         }
         fields.extend(table.flush_policy().map(|policy| ("cold", policy.describe())));
+        fields.extend(sync.describe());
         if !table.rollups.is_empty() {
             fields.push(("rollups", rollup::describe(&table.rollups)));
         }

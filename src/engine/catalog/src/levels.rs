@@ -11,7 +11,8 @@ use photondb_storage::{Batch, Engine, Snapshot};
 use crate::catalog::{Applied, Catalog};
 use crate::codec::{
     FORMAT_VERSION_ACCESS, FORMAT_VERSION_COLD_TIER, FORMAT_VERSION_DECLARATIONS, FORMAT_VERSION_DEFERRALS,
-    FORMAT_VERSION_LONG_KEYS, FORMAT_VERSION_PLUGINS, FORMAT_VERSION_RESHAPINGS, put_header,
+    FORMAT_VERSION_LONG_KEYS, FORMAT_VERSION_PLUGINS, FORMAT_VERSION_RESHAPINGS, FORMAT_VERSION_SYNC,
+    put_header,
 };
 use crate::command::{Command, Edit};
 use crate::error::CatalogError;
@@ -56,8 +57,17 @@ const LEVEL_RESUMED_ROLLUPS: u64 = 3;
 const LEVEL_SQL_OBJECTS: u64 = 3;
 /// The level since which servers know the streams and spread collections of Redis.
 const LEVEL_SPREAD_COLLECTIONS: u64 = 3;
+/// The level since which servers know pushes, change logs, merge rules and the mutations of replicas.
+const LEVEL_SYNC: u64 = 3;
 
 impl Edit {
+    /// Prepares the metadata for a change log or merge rules, which an earlier version would ignore.
+    pub(crate) fn require_sync_level(&mut self) -> Result<(), CatalogError> {
+        self.state.check_sync_level()?;
+        self.state.require_format(FORMAT_VERSION_SYNC);
+        Ok(())
+    }
+
     /// Prepares the metadata for a deferrable foreign key, which an earlier version could not read.
     pub(crate) fn require_deferrals_level(&mut self) -> Result<(), CatalogError> {
         self.state.require_level(LEVEL_SQL_OBJECTS, "Deferrable foreign keys")?;
@@ -125,6 +135,11 @@ impl State {
     /// Fails until every server that may become the leader can run procedures.
     pub fn check_procedures_level(&self) -> Result<(), CatalogError> {
         self.require_level(LEVEL_PROCEDURES, "The clients of this protocol")
+    }
+
+    /// Fails until all servers know change logs and the replicas of applications.
+    pub fn check_sync_level(&self) -> Result<(), CatalogError> {
+        self.require_level(LEVEL_SYNC, "Change logs and replicas in applications")
     }
 
     /// Whether providers and storages may have the options that servers of level 2 cannot read.

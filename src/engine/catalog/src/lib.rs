@@ -58,6 +58,7 @@ mod shard_maps;
 mod staging;
 mod state;
 mod stored_tables;
+mod sync;
 mod table_directory;
 mod table_entry;
 mod table_set;
@@ -101,6 +102,7 @@ pub use rules::{
 pub use server::ServerEdit;
 pub use server_record::{stored_server, stored_servers};
 pub use state::{ClusterMember, SYSTEM_DATABASE, SYSTEM_DATABASE_ID, State};
+pub use sync::{SyncEdit, SyncSettings};
 pub use tables::{TableChange, TableEdit, TableOptions};
 pub use temporary::{is_temporary_database, temporary_database_name};
 pub use users::{ADMIN, ITERATIONS_MAX, Password, UserChange, UserSettings, changes_users};

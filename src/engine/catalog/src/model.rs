@@ -18,6 +18,7 @@ use crate::profiles::UserProfile;
 use crate::role::Role;
 use crate::rollup::Rollup;
 use crate::rules::{RuleIndex, TableRules};
+use crate::sync::SyncSettings;
 use crate::view::DependentView;
 
 /// Identifies a server for as long as its data directory exists.
@@ -108,6 +109,8 @@ pub struct Table {
     /// Whether it can have cold documents. With a policy that only flushes on request, that begins at the first flush. After the
     /// removal of the policy, it lasts until all documents are back.
     pub is_tiered: bool,
+    /// How others follow it.
+    pub sync: SyncSettings,
     /// Arbitrary data that the user stores with the table's settings. Null unless set.
     pub data: Datum,
 }
@@ -130,7 +133,14 @@ impl Table {
         let views =
             self.view.iter().map(|view| view.tree).chain(self.dependents.iter().map(|view| view.notes));
         let rules = self.rule_indexes().iter().map(|index| index.tree);
-        std::iter::once(self.tree).chain(indexes).chain(expiry).chain(rollups).chain(views).chain(rules)
+        let log = self.sync.change_log.map(|log| log.tree);
+        std::iter::once(self.tree)
+            .chain(indexes)
+            .chain(expiry)
+            .chain(rollups)
+            .chain(views)
+            .chain(rules)
+            .chain(log)
     }
 
     /// The description of the table that is needed to open it.
@@ -150,6 +160,8 @@ impl Table {
             expiry: self.expiry.as_ref().map(Expiry::layout),
             declarations: self.declared.clone(),
             is_tiered: self.is_tiered,
+            change_log: self.sync.change_log,
+            is_replica: self.sync.is_replica,
         }
     }
 }

@@ -160,6 +160,9 @@ pub(crate) fn erase(
     if let Some(expiry) = &mut table.expiry {
         renew(&mut expiry.id, &mut expiry.tree, &mut expiry.ready)?;
     }
+    // The log cannot report these deletions.
+    let retention = table.sync.retention();
+    crate::sync::replace_log(edit, &mut table, retention);
     store(edit, table);
     crate::views::restart(edit, id)
 }

@@ -59,8 +59,8 @@ impl Catalog {
     }
 }
 
-/// Gives a staged table its name. It inherits the grants, the rules, the write hook, the expiry, the flush policy
-/// and the views of the table that it replaces.
+/// Gives a staged table its name. It inherits the grants, the rules, the write hook, the expiry, the flush policy,
+/// the merge rules and the views of the table that it replaces. A change log begins anew.
 pub(crate) fn publish(edit: &mut Edit, id: TableId, name: Text, replaced: Option<TableId>) -> Result<()> {
     check_name(NameKind::Table, &name)?;
     let find = |edit: &Edit, id| edit.state.table_by_id(id).cloned().ok_or(CatalogError::TableGone);
@@ -76,6 +76,8 @@ pub(crate) fn publish(edit: &mut Edit, id: TableId, name: Text, replaced: Option
         table.write_acks = old.write_acks;
         table.data = old.data.clone();
         settings.cold = Some(table.cold.clone().or_else(|| old.cold.clone()));
+        settings.sync.change_log = Some(old.sync.retention());
+        settings.sync.merge = Some(old.sync.merge.clone());
         settings.ttl = Some(old.expiry.as_ref().map(|expiry| expiry.ttl.clone()));
         let rules =
             old.rules.as_ref().map(|stored| Rules::parse(&stored.rules.describe(), &table.primary_key));

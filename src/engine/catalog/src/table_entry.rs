@@ -49,6 +49,7 @@ impl TableEntry {
             is_settled: table.expiry.is_none()
                 && table.rollups.is_empty()
                 && table.view.is_none()
+                && table.sync.change_log.is_none()
                 && !table.is_tiered
                 && !table.declarations().is_volatile()
                 && table.proposal.is_none()

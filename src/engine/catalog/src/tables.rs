@@ -22,6 +22,7 @@ use crate::rules::{self, Rules};
 use crate::shard_maps::{self, Starts};
 use crate::staging::is_staged;
 use crate::state::{SYSTEM_DATABASE, State};
+use crate::sync::{self, SyncEdit, SyncSettings};
 use crate::view::ViewDefinition;
 use crate::{rollup, rollup_targets, users, views};
 
@@ -58,6 +59,8 @@ pub struct TableOptions {
     pub rules: Option<Rules>,
     /// What it declares about its documents.
     pub declarations: Definition,
+    /// How others follow it.
+    pub sync: SyncEdit,
 }
 
 impl Default for TableOptions {
@@ -78,6 +81,7 @@ impl Default for TableOptions {
             views: Vec::new(),
             rules: None,
             declarations: Definition::default(),
+            sync: SyncEdit::default(),
         }
     }
 }
@@ -111,6 +115,8 @@ pub struct TableEdit {
     pub rules: Option<Option<Rules>>,
     /// What it declares about its documents.
     pub declarations: Option<Definition>,
+    /// How others follow it.
+    pub sync: SyncEdit,
 }
 
 /// A table before and after a command.
@@ -277,11 +283,13 @@ pub(crate) fn create(
         proposal: None,
         cold: None,
         is_tiered: false,
+        sync: SyncSettings::default(),
         data: options.data,
     };
     declarations::set_initial(edit, &mut table, options.declarations)?;
     rules::set(edit, &mut table, options.rules, true)?;
     cold::set_policy(edit, &mut table, options.cold)?;
+    sync::set(edit, &mut table, options.sync)?;
     rollup::set(edit, &mut table, options.rollups, rollups)?;
     rollup_targets::bind(&edit.state, None, &mut table)?;
     shard_maps::update(edit, &table, Starts::Kept)?;
@@ -333,6 +341,7 @@ pub(crate) fn configure(
         table.expiry = ttl.map(|ttl| Expiry { ttl, id: expiry, tree: edit.new_tree(), ready: false });
     }
     changes.cold.map_or(Ok(()), |policy| cold::set_policy(edit, &mut table, policy))?;
+    sync::set(edit, &mut table, changes.sync)?;
     if let Some(rules) = changes.rollups {
         rollup::set(edit, &mut table, rules, rollups)?;
     }

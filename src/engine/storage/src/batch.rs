@@ -5,6 +5,7 @@ use bytes::Bytes;
 use photondb_base::{TreeId, varint};
 
 use crate::error::StorageError;
+use crate::pushes::{self, PUSH};
 use crate::reserve::Purpose;
 
 /// Longest key, in bytes.
@@ -25,6 +26,8 @@ const DROP: u8 = 3;
 #[derive(Clone, Debug, Default)]
 pub struct Batch {
     encoded: Vec<u8>,
+    /// The encoded pushes, which are not in `encoded`.
+    pushes: Vec<u8>,
     operations: usize,
     key_bytes_max: usize,
     value_bytes_max: usize,
@@ -67,6 +70,26 @@ impl Batch {
     /// An empty batch with room for `bytes` encoded bytes.
     pub fn with_capacity(bytes: usize) -> Self {
         Self { encoded: Vec::with_capacity(bytes), ..Self::default() }
+    }
+
+    /// A batch that begins with operations whose limits have been checked.
+    pub(crate) fn continuing(encoded: &[u8], capacity: usize) -> Self {
+        let mut batch = Self::with_capacity(capacity);
+        batch.encoded.extend_from_slice(encoded);
+        batch
+    }
+
+    /// Adds a value after the last key of a tree: see [`last_pushed`](crate::last_pushed). The engine chooses the key when
+    /// it appends the batch. Until then, the value is not among the operations and keys, and forks ignore it.
+    pub fn push(&mut self, tree: TreeId, value: &[u8]) {
+        pushes::encode(tree, value, &mut self.pushes);
+        self.operations += 1;
+        self.value_bytes_max = self.value_bytes_max.max(value.len());
+    }
+
+    /// Where the pushes will begin in the sealed batch, if there are any.
+    pub(crate) fn pushes_start(&self) -> Option<usize> {
+        (!self.pushes.is_empty()).then_some(self.encoded.len())
     }
 
     /// Sets `key` to `value`.
@@ -133,6 +156,7 @@ impl Batch {
     /// Appends the operations of another batch.
     pub fn extend(&mut self, other: &Self) {
         self.encoded.extend_from_slice(&other.encoded);
+        self.pushes.extend_from_slice(&other.pushes);
         self.operations += other.operations;
         self.key_bytes_max = self.key_bytes_max.max(other.key_bytes_max);
         self.value_bytes_max = self.value_bytes_max.max(other.value_bytes_max);
@@ -197,9 +221,13 @@ impl Batch {
         self.operations
     }
 
-    /// Encoded length in bytes.
+    /// Encoded length in bytes. With pushes, it is an upper bound that includes their keys.
     pub fn bytes(&self) -> usize {
-        self.encoded.len()
+        if self.pushes.is_empty() {
+            self.encoded.len()
+        } else {
+            self.encoded.len() + self.pushes.len() + self.operations * pushes::KEY_BYTES
+        }
     }
 
     /// The operations in order. Copies the batch once; [`Batch::into_operations`] does not.
@@ -213,13 +241,16 @@ impl Batch {
     }
 
     /// Checks the limits and returns the encoded form.
-    pub fn seal(self) -> Result<Bytes, StorageError> {
+    pub fn seal(mut self) -> Result<Bytes, StorageError> {
         if self.key_bytes_max > KEY_BYTES_MAX {
             return Err(StorageError::KeyTooLarge { bytes: self.key_bytes_max, bytes_max: KEY_BYTES_MAX });
         }
         if self.value_bytes_max > VALUE_BYTES_MAX {
             let (bytes, bytes_max) = (self.value_bytes_max, VALUE_BYTES_MAX);
             return Err(StorageError::ValueTooLarge { bytes, bytes_max });
+        }
+        if !self.pushes.is_empty() {
+            self.encoded.append(&mut self.pushes);
         }
         if self.encoded.len() > BATCH_BYTES_MAX {
             let (bytes, bytes_max) = (self.encoded.len(), BATCH_BYTES_MAX);
@@ -241,7 +272,11 @@ impl Batch {
                 batch.value_bytes_max = batch.value_bytes_max.max(value.len());
             }
         }
-        if operations.broken {
+        let (encoded, mut rest) = encoded.split_at(operations.at);
+        while let Some((tree, value)) = pushes::take(&mut rest) {
+            batch.push(tree, value);
+        }
+        if operations.broken || !rest.is_empty() {
             return None;
         }
         // Some callers add an operation.
@@ -343,7 +378,7 @@ impl<'a> Iterator for OperationRefs<'a> {
     type Item = OperationRef<'a>;
 
     fn next(&mut self) -> Option<OperationRef<'a>> {
-        if self.broken || self.at >= self.encoded.len() {
+        if self.broken || self.encoded.get(self.at).is_none_or(|kind| *kind == PUSH) {
             return None;
         }
         let operation = self.read();

@@ -187,7 +187,8 @@ impl StorageError {
         }
     }
 
-    pub(crate) fn corrupt(file: &str, offset: u64, detail: &'static str) -> Self {
+    /// The error for stored bytes that cannot be read.
+    pub fn corrupt(file: &str, offset: u64, detail: &'static str) -> Self {
         Self::Corrupt { file: file.into(), offset, detail }
     }
 }

@@ -12,6 +12,7 @@ use crate::engine::{Engine, LogRecords, ScrubReport, Snapshot, Statistics, WhenR
 use crate::error::StorageError;
 use crate::health::Health;
 use crate::node::Root;
+use crate::pushes;
 use crate::read_set::ReadSet;
 use crate::state::State;
 use crate::view::TreeSnapshot;
@@ -56,9 +57,16 @@ impl MemoryEngine {
 }
 
 impl Inner {
-    fn append(&mut self, record: Bytes) -> Result<LogPosition, StorageError> {
+    fn append(
+        &mut self,
+        mut record: Bytes,
+        pushes_start: Option<usize>,
+    ) -> Result<LogPosition, StorageError> {
         if record.is_empty() {
             return Ok(self.state.position);
+        }
+        if let Some(start) = pushes_start {
+            record = pushes::numbered(&record, start, &TreeSnapshot(Arc::new(self.state.view())))?;
         }
         let position = LogPosition(self.state.position.0 + 1);
         self.state.apply(position, &record)?;
@@ -75,12 +83,14 @@ impl Inner {
 
 impl Engine for MemoryEngine {
     fn append(&self, batch: Batch) -> Result<LogPosition, StorageError> {
+        let pushes_start = batch.pushes_start();
         let record = batch.seal()?;
         inline_budget::before_change()?;
-        self.inner.lock().append(record)
+        self.inner.lock().append(record, pushes_start)
     }
 
     fn append_if(&self, batch: Batch, mut reads: ReadSet) -> Result<Option<LogPosition>, StorageError> {
+        let pushes_start = batch.pushes_start();
         let record = batch.seal()?;
         let mut inner = self.inner.lock();
         if !reads.validate(&TreeSnapshot(Arc::new(inner.state.view())))? {
@@ -88,7 +98,7 @@ impl Engine for MemoryEngine {
         }
         drop(reads);
         inline_budget::before_change()?;
-        inner.append(record).map(Some)
+        inner.append(record, pushes_start).map(Some)
     }
 
     fn commit(&self, batch: Batch) -> Result<LogPosition, StorageError> {

@@ -21,6 +21,7 @@ use crate::held::HeldNodes;
 use crate::log::{Log, Poison};
 use crate::memory_loan::MemoryLoan;
 use crate::open_options::OpenOptions;
+use crate::pushes;
 use crate::read_set::ReadSet;
 use crate::reserve::{Demand, Reserve, ReservePolicy};
 use crate::state::State;
@@ -163,6 +164,7 @@ impl Shared {
         let is_synced_early =
             self.options.background && batch.is_awaited() && batch.len() >= EARLY_SYNC_OPERATIONS_MIN;
         let demand = Demand::new(&batch);
+        let pushes_start = batch.pushes_start();
         let record = batch.seal()?;
         self.poison.check()?;
         if is_empty {
@@ -173,7 +175,7 @@ impl Shared {
             self.make_room()?;
             self.warm(&record)?;
             let admit = || self.reserve.admit(self, demand, is_relieved);
-            match self.log_and_apply(&record, is_synced_early, &mut reads, admit)? {
+            match self.log_and_apply(&record, pushes_start, is_synced_early, &mut reads, admit)? {
                 Attempt::Applied(position) => break position,
                 Attempt::Conflict => return Ok(None),
                 Attempt::NoMemory => {}
@@ -215,6 +217,7 @@ impl Shared {
     fn log_and_apply(
         &self,
         record: &Bytes,
+        pushes_start: Option<usize>,
         is_synced_early: bool,
         reads: &mut Option<ReadSet>,
         admit: impl FnOnce() -> Result<bool, StorageError>,
@@ -232,6 +235,14 @@ impl Shared {
         {
             return Ok(Attempt::Conflict);
         }
+        let numbered;
+        let record = match pushes_start {
+            None => record,
+            Some(start) => {
+                numbered = pushes::numbered(record, start, self.state.snapshot().as_ref())?;
+                &numbered
+            }
+        };
         inline_budget::before_change()?;
         let appended = self.log.append(record);
         self.failures.append.note(&appended);

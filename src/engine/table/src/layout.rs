@@ -7,6 +7,7 @@ use photondb_base::{IndexId, IndexKind, TableId, TreeId};
 use photondb_datum::Text;
 use photondb_storage::Durability;
 
+use crate::change_log::ChangeLogLayout;
 use crate::declarations::DeclarationLayout;
 
 /// A table: where its documents and indexes are stored.
@@ -32,6 +33,10 @@ pub struct TableLayout {
     pub declarations: Option<Arc<DeclarationLayout>>,
     /// Whether it can have [cold](crate::cold) documents, so that writes must note which ones are hot.
     pub is_tiered: bool,
+    /// Its change log, if it has one.
+    pub change_log: Option<ChangeLogLayout>,
+    /// Whether it is an application's copy of a table on a server, so that its writes need an [`Outbox`](crate::Outbox).
+    pub is_replica: bool,
 }
 
 /// Provides the layouts of tables.

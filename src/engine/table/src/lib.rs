@@ -16,7 +16,8 @@
 //!   is built.
 //! * Subscribers of a table receive each change once, in log order.
 //! * A [`Transaction`] is committed as one batch, and only if nothing that it has read has changed.
-//! * A batch that changes a table contains notes for all its views and rollups.
+//! * A batch that changes a table contains notes for all its views and rollups, and the entries for its [`ChangeLog`]
+//!   and its [`Outbox`].
 //! * A [`ColumnBatch`] has exactly the values of the documents in the snapshot of its read.
 //! * A row of a [cold] file is alive exactly while a stub refers to it. The batch that removes a stub notes that.
 //! * A function runs once per document and write. The log contains its effects.
@@ -79,6 +80,7 @@
 
 pub mod byte_form;
 mod change;
+mod change_log;
 pub mod cold;
 mod columns;
 mod declarations;
@@ -90,6 +92,8 @@ mod index_method;
 mod layout;
 pub mod limits;
 mod local;
+mod merge;
+mod outbox;
 mod raised_limits;
 mod read;
 mod rollup;
@@ -105,6 +109,7 @@ pub use byte_form::{ByteForm, ByteFormError, ByteReader, ByteWriter};
 pub use change::{
     Change, ChangeSource, CloseReason, FlushedFile, IndexValues, RemoteSubscribers, Subscriber, Subscription,
 };
+pub use change_log::{ChangeLogLayout, ChangePosition, LoggedChange, LoggedVersion, Retention};
 pub use columns::{ColumnBatch, ColumnOptions, ColumnStatistics, FieldPath};
 pub use declarations::{
     AccessLevel, Check, Column, ColumnDefault, ColumnType, Decimal, DeclarationError, DeclarationLayout,
@@ -122,6 +127,7 @@ pub use index_method::{
     IndexReader, IndexValue, PreviousVersion, StoredEntry,
 };
 pub use layout::{ExpiryLayout, IndexLayout, TableLayout, TableLayouts};
+pub use local::{ChangeLog, ChangeLogExtent, ChangeLogSnapshot, LoggedChanges};
 pub use local::{Classifier, FieldCensus, FieldKinds, VALUE_KINDS};
 pub use local::{Deferrals, RebaseError, RowLock, RowModes};
 pub use local::{
@@ -129,6 +135,8 @@ pub use local::{
     TableProblem, TableReport, Transaction, answer_scan, check_replacement, check_table, delete_sequences,
     duplicate_key, observe_identities, primary_key_of,
 };
+pub use merge::{MergeRules, Versions};
+pub use outbox::{LocalWrite, Outbox, Overwrite, PrepareOverwrite};
 pub use photondb_storage::{Acknowledgement, Direction, Durability, KeyRange, MemoryLoan};
 pub use raised_limits::index_limit_factor;
 pub use read::{

@@ -107,3 +107,7 @@ pub const CHECK_PROBLEMS_MAX: usize = 100;
 pub const CHECK_PROGRESS_ROWS: u64 = 4096;
 /// Number of latches that the keys of a table share.
 pub(crate) const LATCHES: usize = 256;
+/// Maximum number of entries of a change log that one batch trims or erases.
+pub const CHANGE_LOG_BATCH_ENTRIES_MAX: usize = 4096;
+/// Size of old and new rows after which a write to a replica is committed, so that it fits into a request to the server.
+pub const REPLICA_CHUNK_BYTES_MAX: usize = 128 * 1024;

@@ -14,7 +14,8 @@ use crate::error::{RowError, TableError};
 use crate::function::Flow;
 use crate::index_method::IndexMethod;
 use crate::layout::{TableLayout, TableLayouts};
-use crate::local::Transaction;
+use crate::local::{ChangeLog, Transaction};
+use crate::outbox::{Outbox, PrepareOverwrite};
 use crate::read::{KeysOp, NarrowOp, Narrowed, ReadMode, ReadOp, ReadSnapshot, ShardStream};
 use crate::violation::RefusedRow;
 use crate::write::{WriteOp, WriteSummary};
@@ -84,6 +85,11 @@ pub trait Shards: Send + Sync {
 
     /// Subscribes to the changes of a table.
     fn subscribe(&self, table: TableId, subscriber: Arc<dyn Subscriber>) -> Result<Subscription, TableError>;
+
+    /// The change log of a table, if it has one.
+    fn change_log(&self, _table: TableId) -> Result<Option<ChangeLog>, TableError> {
+        Ok(None)
+    }
 
     /// The newest state of all tables.
     fn snapshot(&self, table: TableId) -> Result<ReadSnapshot, TableError>;
@@ -192,6 +198,12 @@ pub trait Tables: Send + Sync {
         reshaping: Reshaping,
         computed: Option<ComputedFields<'_>>,
     ) -> Result<Option<RefusedRow>, TableError>;
+
+    /// Makes the replica tables writable. Only the first call has an effect.
+    fn set_outbox(&self, outbox: Arc<dyn Outbox>);
+
+    /// Holds back the writers of some replica tables, and stores the result of `prepare` with soft durability.
+    fn overwrite(&self, tables: &[TableId], prepare: PrepareOverwrite<'_>) -> Result<(), TableError>;
 
     /// Deletes all documents of a table as if they had expired.
     fn expire_all(&self, table: TableId) -> Result<(), TableError>;

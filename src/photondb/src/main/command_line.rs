@@ -23,6 +23,7 @@ use crate::admin::stats::{self, StatsArguments};
 use crate::admin::status::{self, StatusArguments};
 use crate::admin::user::{self, UserArguments};
 use crate::admin::{self, AdminArguments};
+use crate::changes::{self, ChangesArguments};
 use crate::command_error::EXIT_CODES;
 use crate::config::{self, ConfigArguments};
 use crate::plugin::{self, PluginArguments};
@@ -165,6 +166,9 @@ pub enum Command {
     /// Print how much the server does, once or repeatedly
     #[command(after_help = with_exit_codes(stats::EXAMPLES))]
     Stats(Box<StatsArguments>),
+    /// Print the change log of a table as lines of JSON, and follow it
+    #[command(after_help = with_exit_codes(changes::EXAMPLES))]
+    Changes(Box<ChangesArguments>),
     /// Print the running queries and index builds, or stop a query
     #[command(after_help = with_exit_codes(jobs::EXAMPLES))]
     Jobs(Box<JobsArguments>),

@@ -3,6 +3,7 @@
 mod access;
 mod admin;
 mod allocator;
+mod changes;
 mod command_error;
 mod command_line;
 mod config;
@@ -113,6 +114,7 @@ fn run(command_line: CommandLine, words: &[OsString]) -> ExitCode {
         Some(Command::Types(arguments)) => types::run(&arguments),
         Some(Command::Status(arguments)) => status::run(&arguments),
         Some(Command::Stats(arguments)) => stats::run(&arguments),
+        Some(Command::Changes(arguments)) => changes::run(&arguments),
         Some(Command::Jobs(arguments)) => jobs::run(&arguments),
         Some(Command::Cluster(arguments)) => cluster::run(&arguments),
         Some(Command::Admin(arguments)) => admin::run(&arguments),

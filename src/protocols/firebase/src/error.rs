@@ -117,6 +117,7 @@ impl From<ReqlError> for TreeError {
             | Reason::DiskFull
             | Reason::Io
             | Reason::OutdatedStatement
+            | Reason::PositionLost
             | Reason::Unterminated => match error.kind {
                 ErrorKind::ResourceLimit => Self::TooBig(error.message),
                 // Calls run as the server, so a lack of permission means that the leader does not know this protocol yet.

@@ -169,6 +169,7 @@ fn status_of(error: &ReqlError) -> StatusCode {
     match error.reason {
         Reason::RateLimited => StatusCode::TOO_MANY_REQUESTS,
         Reason::Conflict => StatusCode::CONFLICT,
+        Reason::PositionLost => StatusCode::GONE,
         Reason::NoTransaction => StatusCode::NOT_FOUND,
         Reason::LeaderLost if error.kind == ErrorKind::OpIndeterminate => StatusCode::BAD_GATEWAY,
         Reason::LeaderLost => StatusCode::SERVICE_UNAVAILABLE,

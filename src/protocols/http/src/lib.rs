@@ -53,6 +53,7 @@ mod sessions;
 mod socket;
 mod sql;
 mod stack;
+mod sync;
 mod terms;
 mod transaction_header;
 

@@ -17,6 +17,7 @@ const RESTRICTED: &[(Method, &str)] = &[
     (Method::GET, "/api/cursors/{id}"),
     (Method::DELETE, "/api/cursors/{id}"),
     (Method::GET, "/api/ws"),
+    (Method::GET, "/api/sync"),
     (Method::GET, "/api/changes"),
     (Method::GET, "/api/tables/{table}/documents"),
     (Method::POST, "/api/tables/{table}/documents"),

@@ -32,7 +32,7 @@ use crate::origin::check_host;
 use crate::transaction_header::TRANSACTION_HEADER;
 use crate::{
     accounts, backups, bundle, forward, health, keys, live, login, metrics, openapi, parse, query, resources,
-    route_access, sql, terms,
+    route_access, sql, sync, terms,
 };
 
 /// How long browsers cache the CORS settings.
@@ -60,6 +60,7 @@ pub(crate) fn router(shared: Arc<Shared>, mounts: &[Mount]) -> Router {
         .layer(from_fn_with_state(Arc::clone(&shared), limit_number));
     let open = Router::new()
         .route("/api/ws", get(live::open))
+        .route("/api/sync", get(sync::open))
         .route("/api/changes", get(live::changes))
         .route("/", get(bundle::welcome))
         .route("/_admin", get(bundle::redirect))

@@ -100,8 +100,8 @@ pub use rules::{LookedUpTable, RuleInputs, UsedNames, check_rules};
 pub use sort::{NoSpill, SpillFile, SpillSpace};
 pub use stored_function::StoredFunctions;
 pub use tables::{
-    AccessError, DocumentTable, Documents, GroupCall, GroupOutcome, JournalState, RowMemory, StatementTable,
-    StatementTables, StatementWriter, TableSetup, WriteMark,
+    AccessError, DocumentTable, Documents, GroupCall, GroupOutcome, JournalState, PlannedShape, RowMemory,
+    StatementTable, StatementTables, StatementWriter, TableSetup, WriteMark,
 };
 pub use transaction::{
     Digest, HeldMemory, History, Marker, ReplayError, SharedDigest, StatementAllowance, StatementCaller,

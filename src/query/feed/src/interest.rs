@@ -46,18 +46,19 @@ impl Interest {
     /// Whether a change is relevant. One without the values of the index is, so that the feed reports why it cannot use
     /// the index.
     pub(crate) fn includes(&self, change: &Change) -> bool {
+        let Self::Index { index, ranges } = self else { return self.may_include(&change.key) };
+        change.index_values(*index).is_none_or(|values| {
+            values.old.iter().chain(&values.new).any(|value| ranges.iter().any(|range| range.contains(value)))
+        })
+    }
+
+    /// Whether changes of a primary key can be relevant.
+    pub(crate) fn may_include(&self, key: &Bytes) -> bool {
         match self {
-            Self::All => true,
-            Self::Point(key) => *key == change.key,
-            Self::Range(range) => range.contains(&change.key),
-            Self::Keys(keys) => keys.contains_key(&change.key),
-            Self::Index { index, ranges } => change.index_values(*index).is_none_or(|values| {
-                values
-                    .old
-                    .iter()
-                    .chain(&values.new)
-                    .any(|value| ranges.iter().any(|range| range.contains(value)))
-            }),
+            Self::All | Self::Index { .. } => true,
+            Self::Point(wanted) => wanted == key,
+            Self::Range(range) => range.contains(key),
+            Self::Keys(keys) => keys.contains_key(key),
         }
     }
 

@@ -39,7 +39,9 @@
 //! the affected documents: the changed ones, and those that an index finds for changed partners. It evaluates the
 //! query's own functions for them twice, over the snapshot and over the snapshot with the changes undone
 //! (`exec::tables::moment`). A join sends the differences, and an aggregate subtracts and adds them. Neither keeps a
-//! snapshot or the joined rows between steps.
+//! snapshot or the joined rows between steps. The shapes of a replica move in the same steps (`feed::shapes`).
+//!
+//! A feed with `since` has no queue. It reads the table's change log, and the listener only wakes it (`feed::logged`).
 
 mod bucket;
 mod channel;
@@ -55,6 +57,7 @@ mod interest;
 pub mod limits;
 mod live;
 mod live_inputs;
+mod logged;
 mod member;
 mod opener;
 mod order_limit;
@@ -66,7 +69,9 @@ mod reading;
 mod routes;
 mod row;
 mod rows;
+mod selection;
 mod sending;
+mod shapes;
 mod shared_change;
 mod shared_values;
 mod stream;

@@ -7,8 +7,9 @@ use photondb_datum::Datum;
 use photondb_plan::feed::{FeedKind, FeedOpener, FeedPlan, FeedScope, FeedStream, Squash};
 use photondb_plan::feed_access::{FeedWatcher, Watch};
 use photondb_plan::live::LivePlan;
+use photondb_plan::shapes::Shapes;
 use photondb_reql::ReqlError;
-use photondb_table::{ReadSnapshot, Shards, Source};
+use photondb_table::{DatumRange, ReadSnapshot, Shards, Source};
 
 use crate::context::FeedContext;
 use crate::documents::DocumentsFeed;
@@ -19,10 +20,13 @@ use crate::initial::Initial;
 use crate::interest::Interest;
 use crate::limits::{TOTAL_BYTES_DEFAULT, UNION_MEMBERS_MAX};
 use crate::live::LiveResults;
+use crate::logged::{LogWatcher, LoggedFeed};
 use crate::member::Member;
 use crate::order_limit::Rankings;
 use crate::row::{RowFormat, RowFormats};
 use crate::rows::{RowTables, RowsFeed};
+use crate::selection::Selection;
+use crate::shapes::FollowedShapes;
 use crate::stream::Feed;
 use crate::top::Order;
 
@@ -124,6 +128,21 @@ enum Start {
 
 impl FeedOpener for Feeds {
     fn open(&self, plans: Vec<FeedPlan>) -> Result<Box<dyn FeedStream>, ReqlError> {
+        if let [plan] = plans.as_slice()
+            && let Some(since) = plan.options.since
+        {
+            let watcher = Arc::<LogWatcher>::default();
+            let watch =
+                self.watch(plan.table, &FeedScope::Primary { range: DatumRange::all() }, watcher.clone())?;
+            let selection =
+                Selection::new(&self.context, plan, self.formats.get(plan.options.include_types, false))?;
+            return Ok(Box::new(LoggedFeed::open(
+                selection,
+                since,
+                plan.options.include_states,
+                (watcher, watch),
+            )?));
+        }
         let kinds = plans.iter().map(|plan| Some(plan.scope.kind()));
         let Some(kind) = kinds.reduce(FeedKind::joined).flatten() else {
             return Err(ReqlError::internal("a changefeed without a table"));
@@ -158,6 +177,10 @@ impl FeedOpener for Feeds {
         let member: Box<dyn Member> = Box::new(self.results.open(&self.hubs, &self.context, format, plan)?);
         let members = std::iter::once(member).collect();
         Ok(Box::new(Feed::new(members, kind, Arc::clone(format), delivery, initial, states)))
+    }
+
+    fn open_shapes(&self, plans: Vec<FeedPlan>) -> Result<Box<dyn Shapes>, ReqlError> {
+        Ok(Box::new(FollowedShapes::open(&self.hubs, &self.context, self.formats.get(false, false), plans)?))
     }
 
     fn watch(

@@ -7,10 +7,11 @@ use std::time::Duration;
 use photondb_base::{IdentifierFormat, IndexId, TableId};
 use photondb_datum::{Datum, Text, json};
 use photondb_reql::ReqlError;
-use photondb_table::{Budget, DatumRange, Direction, ReadSnapshot};
+use photondb_table::{Budget, ChangePosition, DatumRange, Direction, ReadSnapshot};
 
 use crate::feed_access::{FeedLimits, FeedView, FeedWatcher, Watch};
 use crate::live::LivePlan;
+use crate::shapes::Shapes;
 
 /// The plan of a changefeed on a single table. A union consists of several.
 pub struct FeedPlan {
@@ -118,6 +119,8 @@ impl FeedScope {
 pub struct FeedOptions {
     /// Whether the feed starts with the current documents.
     pub include_initial: bool,
+    /// Where the feed starts, if it reads the change log.
+    pub since: Option<Since>,
     /// Whether the feed reports when the initial documents are complete.
     pub include_states: bool,
     /// Whether rows contain positions in the order.
@@ -135,6 +138,19 @@ pub struct FeedOptions {
     pub limits: Option<Arc<FeedLimits>>,
 }
 
+/// Where a feed starts in a change log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Since {
+    /// After this change.
+    Position(ChangePosition),
+    /// With the oldest change that is kept.
+    Earliest,
+    /// With the next change.
+    Now,
+    /// With the current documents.
+    Snapshot,
+}
+
 /// The user of a cold file. `None` unless it belongs to a user table.
 pub type FileOwner = Option<Text>;
 
@@ -145,6 +161,7 @@ impl Default for FeedOptions {
     fn default() -> Self {
         Self {
             include_initial: false,
+            since: None,
             include_states: false,
             include_offsets: false,
             include_types: false,
@@ -333,6 +350,11 @@ pub trait FeedOpener: Send + Sync {
     /// Opens the feed of an aggregate or a join.
     fn open_live(&self, _plan: LivePlan) -> Result<Box<dyn FeedStream>, ReqlError> {
         Err(ReqlError::op_failed("This server has no changefeeds on aggregates and joins."))
+    }
+
+    /// Follows the documents of several plans together. Their transformations only filter.
+    fn open_shapes(&self, _plans: Vec<FeedPlan>) -> Result<Box<dyn Shapes>, ReqlError> {
+        Err(ReqlError::op_failed("This server has no replicas."))
     }
 
     /// Passes all changes of some documents to a watcher that a read after this call does not include.

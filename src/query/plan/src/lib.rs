@@ -20,6 +20,7 @@ mod last_uses;
 pub mod live;
 mod lower;
 pub mod read;
+pub mod shapes;
 
 pub use explain::{TermNotes, explain};
 pub use expression::{

@@ -6,7 +6,9 @@
 
 use crate::{Constraint, Entity, ErrorKind, Reason, public};
 
-const FAILURES: [(&str, Reason); 6] = [
+const FAILURES: [(&str, Reason); 8] = [
+    ("The position is lost", Reason::PositionLost),
+    ("The table has no change log", Reason::PositionLost),
     ("Transaction conflict", Reason::Conflict),
     ("Transaction `", Reason::NoTransaction),
     ("Query terminated by ", Reason::Cancelled),

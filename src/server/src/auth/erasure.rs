@@ -15,7 +15,7 @@ use tokio::time::{MissedTickBehavior, interval};
 
 use super::erased_copies::erase_copies;
 use super::now_ms;
-use super::owned_rows::erase_owned;
+use super::owned_rows::{erase_logged, erase_owned};
 use super::store::{ACCOUNTS, KEYS, run_here};
 use crate::context::Context;
 use crate::database::OpenDatabase;
@@ -64,7 +64,8 @@ pub fn erase_users(database: &Arc<OpenDatabase>, names: &[Text], cancel: &Cancel
 /// Deletes a user's rows in all USER tables, so that a later user of that name does not get them. Blocks.
 pub(crate) fn erase_user_table_rows(sources: &Arc<Sources>, name: &Text) -> Result<(), ReqlError> {
     let is_per_user = |table: &Table| table.declarations().is_per_user();
-    erase_owned(sources, &sources.catalog.state(), name, is_per_user)
+    erase_owned(sources, &sources.catalog.state(), name, is_per_user)?;
+    erase_logged(sources, &[Datum::String(name.clone())], is_per_user)
 }
 
 /// One round of erasing. It blocks.
@@ -174,6 +175,7 @@ impl Eraser {
         if erased.is_empty() {
             return Ok(erased);
         }
+        self.cancel.scope(|| erase_logged(&self.database.sources, &erased, |_| true))?;
         erase_copies(&self.database, &self.cancel)?;
         if state.table(AUTH_DATABASE, KEYS).is_ok() {
             let delete = "uids => r.table('keys').filter(key => uids.contains(key('auth')('uid'))).delete()";

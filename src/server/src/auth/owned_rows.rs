@@ -52,6 +52,26 @@ pub(super) fn erase_owned(
     outcome
 }
 
+/// Reduces the rows of some uids to their primary keys in the change logs of some tables. Blocks.
+pub(super) fn erase_logged(sources: &Sources, uids: &[Datum], includes: fn(&Table) -> bool) -> Result<()> {
+    let state = sources.catalog.state();
+    let uids: HashSet<_> = uids.iter().filter_map(Datum::as_str).collect();
+    for table in state.unsettled_tables().filter(|table| includes(table)) {
+        if let Some(field) = owner_field(&state, table)
+            && let Some(log) = sources.shards.change_log(table.id).map_err(failed)?
+        {
+            log.erase(&|row| is_owned_only_by(field, row, |owner| uids.contains(owner))).map_err(failed)?;
+        }
+    }
+    Ok(())
+}
+
+/// A row with further owners stays for those.
+fn is_owned_only_by(field: &RuleField, row: &Datum, is_erased: impl Fn(&str) -> bool) -> bool {
+    let mut owners = field.values(row.view()).peekable();
+    owners.peek().is_some() && owners.all(|owner| owner.as_str().is_some_and(&is_erased))
+}
+
 /// The field that names the owners of a table's rows. Deleted rows have that of their table.
 pub(super) fn owner_field<'a>(state: &'a State, table: &'a Table) -> Option<&'a RuleField> {
     let owner = |table: &'a Table| table.rules.as_ref()?.rules.owner.as_ref();
@@ -179,10 +199,8 @@ impl OwnedRows {
         Ok(())
     }
 
-    /// A row with several owners stays for the others.
     fn is_only_owner(&self, row: &Datum) -> bool {
-        let mut owners = self.owner.values(row.view()).peekable();
-        owners.peek().is_some() && owners.all(|owner| owner.as_str() == Some(&self.uid))
+        is_owned_only_by(&self.owner, row, |owner| owner == self.uid.as_str())
     }
 }
 

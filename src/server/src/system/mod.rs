@@ -23,6 +23,7 @@ mod slow_queries;
 pub(crate) mod sql_views;
 mod stats;
 mod stats_history;
+mod sync_clients;
 mod table_config;
 mod table_identities;
 mod table_permissions;
@@ -163,7 +164,7 @@ const LISTED: [&str; 12] = [
 
 /// Tables that `tableList` does not return: one for debugging, and those that RethinkDB does not
 /// have.
-const UNLISTED: [&str; 11] = [
+const UNLISTED: [&str; 12] = [
     "_debug_scratch",
     "audit_log",
     "cold_status",
@@ -174,6 +175,7 @@ const UNLISTED: [&str; 11] = [
     "secrets",
     "slow_queries",
     "stats_history",
+    "sync_clients",
     "storages",
 ];
 
@@ -191,6 +193,7 @@ impl SystemCatalog {
             Box::new(cluster_config::ClusterConfigTable(Arc::clone(&sources))),
             Box::new(cold::ColdStatus(Arc::clone(&sources))),
             Box::new(cold::StoragesTable(Arc::clone(&sources))),
+            Box::new(sync_clients::SyncClientsTable(Arc::clone(&sources))),
             Box::new(connections::ConnectionsTable(Arc::clone(&sources))),
             Box::new(current_issues::CurrentIssues(Arc::clone(&sources))),
             Box::new(db_config::DbConfig(Arc::clone(&sources))),

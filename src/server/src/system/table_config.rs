@@ -4,14 +4,14 @@ use std::sync::Arc;
 
 use photondb_base::{Clock, DatabaseId, IdentifierFormat, SystemClock, TableId};
 use photondb_catalog::{
-    Database, Definition, NEXT_IDENTITIES, Permission, Scope, ShardConfig, State, Table, TableEdit,
+    Database, Definition, NEXT_IDENTITIES, Permission, Scope, ShardConfig, State, SyncEdit, Table, TableEdit,
     TableOptions, TimeToLive, ViewRule, WriteAcks,
 };
 use photondb_datum::{Datum, Text};
 use photondb_exec::{DeclarationTarget, SystemWrite};
 use photondb_reql::ReqlError;
 use photondb_table::cold::FlushPolicy;
-use photondb_table::{Declarations, Durability, RollupRule};
+use photondb_table::{Declarations, Durability, MergeRules, Retention, RollupRule};
 
 use super::fields::{self, Fields, within, wrong_format};
 use super::shards::ServerNames;
@@ -40,6 +40,8 @@ struct Row {
     rollups: Vec<RollupRule>,
     views: Vec<ViewRule>,
     rules: Datum,
+    /// Only the changed settings.
+    sync: SyncEdit,
 }
 
 impl SystemTable for TableConfig {
@@ -125,6 +127,7 @@ impl TableConfig {
             views,
             rules,
             declarations: declarations.unwrap_or_default(),
+            sync: row.sync,
         };
         self.0
             .wait_until_durable(self.0.catalog.edit_as(write.principal).create_table(
@@ -181,6 +184,7 @@ impl TableConfig {
             views,
             rules: (rules.as_ref() != stored_rules(table)).then_some(rules),
             declarations,
+            sync: row.sync,
         };
         self.0
             .wait_until_durable(self.0.catalog.edit_as(write.principal).configure_table(table.id, edit))
@@ -243,6 +247,7 @@ impl Row {
         let views = ViewRule::parse_all(&fields.take("views").unwrap_or(Datum::Null))
             .map_err(|error| ReqlError::op_failed(error.to_string()))?;
         let rules = fields.take("rules").unwrap_or(Datum::Null);
+        let sync = sync_changes(&mut fields, table)?;
         Declarations::SETTINGS.into_iter().for_each(|setting| drop(fields.take(setting)));
         if !is_new {
             fields.take(NEXT_IDENTITIES);
@@ -262,8 +267,22 @@ impl Row {
             rollups,
             views,
             rules,
+            sync,
         })
     }
+}
+
+fn sync_changes(fields: &mut Fields<'_>, table: Option<&Table>) -> Result<SyncEdit, ReqlError> {
+    let current = table.map(|table| table.sync.clone()).unwrap_or_default();
+    let retention = Retention::parse(&fields.take("change_log").unwrap_or(Datum::Null))
+        .map_err(|error| ReqlError::op_failed(error.message))?;
+    let merge = MergeRules::parse(&fields.take("merge").unwrap_or(Datum::Null))
+        .map_err(|error| ReqlError::op_failed(error.message))?;
+    Ok(SyncEdit {
+        change_log: (retention != current.retention()).then_some(retention),
+        merge: (merge != current.merge).then_some(merge),
+        replica_key: None,
+    })
 }
 
 fn long_keys(specified: Option<Datum>) -> Result<bool, ReqlError> {

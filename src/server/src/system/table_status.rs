@@ -29,7 +29,9 @@ impl SystemTable for TableStatus {
     }
 
     fn changes_without_writes(&self) -> bool {
-        let has_worker = |table: &Arc<Table>| !table.rollups.is_empty() || table.view.is_some();
+        let has_worker = |table: &Arc<Table>| {
+            !table.rollups.is_empty() || table.view.is_some() || table.sync.change_log.is_some()
+        };
         self.0.process.peers().is_some() || self.0.catalog.state().unsettled_tables().any(has_worker)
     }
 
@@ -59,7 +61,25 @@ fn describe(sources: &Sources, state: &State, table: &Table, format: IdentifierF
     if let Some(view) = ViewStatus::read(sources, state, table) {
         fields.push(("view", view.describe(format)));
     }
+    fields.extend(describe_change_log(sources, table).map(|log| ("change_log", log)));
     Datum::object(fields)
+}
+
+fn describe_change_log(sources: &Sources, table: &Table) -> Option<Datum> {
+    table.sync.change_log?;
+    let extent = sources.shards.change_log(table.id).ok()??.snapshot().extent().ok()??;
+    Some(Datum::object([
+        ("bytes", Datum::Number(extent.bytes as f64)),
+        ("changes", Datum::Number(extent.changes as f64)),
+        ("earliest", extent.earliest.to_string().into()),
+        ("latest", extent.latest.to_string().into()),
+        (
+            "oldest_time",
+            extent
+                .oldest_seconds
+                .map_or(Datum::Null, |seconds| photondb_datum::pseudo::time(seconds.floor(), "+00:00")),
+        ),
+    ]))
 }
 
 fn describe_rollup(sources: &Sources, state: &State, table: &Table, rollup: &Rollup) -> Datum {

@@ -40,6 +40,7 @@ fn state_of(error: &ReqlError) -> SqlState {
         Reason::OutOfMemory => SqlState::OUT_OF_MEMORY,
         Reason::DiskFull => SqlState::DISK_FULL,
         Reason::Io => SqlState::IO_ERROR,
+        Reason::PositionLost => SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE,
         Reason::Unterminated => SqlState::SYNTAX_ERROR,
         Reason::Other
         | Reason::Missing(_)

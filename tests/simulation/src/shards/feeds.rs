@@ -26,6 +26,8 @@ impl TableLayouts for Layout {
             id,
             primary_key: "id".into(),
             is_tiered: false,
+            change_log: None,
+            is_replica: false,
             long_keys: false,
             declarations: None,
             tree: DOCUMENTS,

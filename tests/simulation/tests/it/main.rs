@@ -1,4 +1,5 @@
 //! The integration tests of `photondb-simulation`.
 
 mod clusters;
+mod replicas;
 mod shards;

@@ -7,7 +7,7 @@ use photondb_simulation::{ShardSummary, run_shards};
 const SEEDS: u64 = 200;
 const SAMPLE_SEEDS: u64 = 60;
 
-fn number(name: &str) -> Option<u64> {
+pub(crate) fn number(name: &str) -> Option<u64> {
     env::var(name).ok().map(|text| text.parse().unwrap_or_else(|_| panic!("{name} is not a number")))
 }
 

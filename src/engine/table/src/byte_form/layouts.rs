@@ -6,11 +6,14 @@ use photondb_base::IndexKind;
 use photondb_datum::Datum;
 
 use super::{ByteForm, ByteFormError, ByteReader, ByteWriter, byte_form_of_fields};
+use crate::change_log::{ChangeLogLayout, Retention};
 use crate::declarations::DeclarationLayout;
 use crate::layout::{ExpiryLayout, IndexLayout, TableLayout};
 
 byte_form_of_fields! {
-    TableLayout { id, primary_key, long_keys, tree, durability, indexes, write_hook, expiry, declarations, is_tiered }
+    TableLayout { id, primary_key, long_keys, tree, durability, indexes, write_hook, expiry, declarations, is_tiered, change_log, is_replica }
+    ChangeLogLayout { tree, retention }
+    Retention { keep_seconds, keep_bytes }
     IndexLayout { id, name, tree, kind, function, ready }
     ExpiryLayout { id, tree, field, after_seconds, ready }
 }

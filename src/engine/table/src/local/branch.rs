@@ -138,11 +138,12 @@ impl Branch {
             None => Arc::new(OpenTable::new(
                 TableLayout { indexes: Vec::new(), ..layout.clone() },
                 &own.evaluator,
+                &own.tables.recorder,
             )),
         };
         self.tables.write().insert(id, Some(Arc::clone(&table)));
         let former = table.state();
-        if former.corresponds_to(&layout) && former.layout.primary_key == layout.primary_key {
+        if former.corresponds_to(&layout) {
             return Ok(());
         }
         let mut unbuilt = Vec::new();

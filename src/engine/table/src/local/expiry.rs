@@ -12,6 +12,7 @@ use photondb_datum::{Datum, Text, packed, pseudo};
 use photondb_storage::{Direction, Durability, Engine, KeyRange, stub};
 
 use super::build::Builder;
+use super::change_log::ChangeLog;
 use super::entry::FoundEntry;
 use super::keys;
 use super::table::{OpenIndex, OpenTable};
@@ -122,7 +123,7 @@ impl WriteFunction for DeleteDue {
     }
 }
 
-/// Deletes expired documents of all tables that have an expiry rule.
+/// Deletes expired documents of all tables that have an expiry rule, and trims change logs.
 pub(crate) struct Expirer {
     engine: Arc<dyn Engine>,
     clock: Arc<dyn Clock>,
@@ -136,11 +137,13 @@ impl Watcher for Expirer {
     }
 
     fn concerns(&self, table: &OpenTable) -> bool {
-        table.state().expiry.is_some()
+        let state = table.state();
+        state.expiry.is_some() || state.layout.change_log.is_some()
     }
 
     /// Deletes all expired documents: one batch of each table in turn, until nothing is left.
     fn work(&self, mut tables: Vec<Arc<OpenTable>>) -> Duration {
+        self.trim_logs(&tables);
         let now = ordered(self.clock.now_seconds());
         while !tables.is_empty() && !self.watch.is_stopped() {
             tables.retain(|table| match self.sweep_table(table, now) {
@@ -160,6 +163,19 @@ impl Watcher for Expirer {
 impl Expirer {
     pub(crate) fn new(engine: Arc<dyn Engine>, clock: Arc<dyn Clock>, builder: Arc<Builder>) -> Arc<Self> {
         Arc::new(Self { engine, clock, builder, watch: Watch::new("expiry") })
+    }
+
+    fn trim_logs(&self, tables: &[Arc<OpenTable>]) {
+        let now_seconds = self.clock.now_seconds();
+        let mut logs: Vec<_> = tables.iter().filter_map(|table| ChangeLog::of(&self.engine, table)).collect();
+        while !logs.is_empty() && !self.watch.is_stopped() {
+            logs.retain(|log| {
+                let trimmed = log.trim(now_seconds);
+                trimmed
+                    .inspect_err(|error| tracing::warn!(%error, "a change log could not be trimmed"))
+                    .unwrap_or(false)
+            });
+        }
     }
 
     /// Deletes a batch of a table's expired documents. Returns whether there may be more.

@@ -19,6 +19,7 @@ use crate::change::CloseReason;
 use crate::declarations::Declarations;
 use crate::error::TableError;
 use crate::layout::{IndexLayout, TableLayout, TableLayouts};
+use crate::outbox::{Outbox, PrepareOverwrite};
 use crate::shards::{ComputedFields, IndexObserver, RollupTargets, Tables, WritePause};
 use crate::violation::RefusedRow;
 
@@ -73,6 +74,14 @@ impl Tables for LocalShards {
 
     fn branch(&self) -> Arc<Self> {
         Arc::new(self.new_branch())
+    }
+
+    fn set_outbox(&self, outbox: Arc<dyn Outbox>) {
+        self.tables.recorder.outbox.get_or_init(|| outbox);
+    }
+
+    fn overwrite(&self, tables: &[TableId], prepare: PrepareOverwrite<'_>) -> Result<(), TableError> {
+        self.overwrite_rows(tables, prepare)
     }
 
     fn expire_all(&self, table: TableId) -> Result<(), TableError> {
@@ -156,7 +165,7 @@ impl LocalShards {
             }
             Err(error) => return Err(error),
         }
-        let table = Arc::new(OpenTable::new(layout, &self.evaluator));
+        let table = Arc::new(OpenTable::new(layout, &self.evaluator, &self.tables.recorder));
         prepare_indexes(&self.builder, &table)?;
         self.tables.insert(table.clone());
         let indexes = table.state().indexes.clone();
@@ -219,6 +228,8 @@ impl LocalShards {
             }
             state.layout.durability = layout.durability;
             state.layout.long_keys = layout.long_keys;
+            state.layout.change_log = layout.change_log;
+            state.layout.is_replica = layout.is_replica;
             Ok(added)
         })?;
         if is_key_renamed {
@@ -228,9 +239,9 @@ impl LocalShards {
         Ok((table, added))
     }
 
-    /// Starts building the indexes that are not ready, deleting expired documents, and updating views and rollups.
+    /// Starts building the indexes that are not ready, deleting expired documents and changes, and updating views and rollups.
     fn build(&self, table: &Arc<OpenTable>, indexes: Vec<Arc<OpenIndex>>) {
-        if indexes.iter().any(|index| index.expiry) {
+        if indexes.iter().any(|index| index.expiry) || table.state().layout.change_log.is_some() {
             Watch::add(&self.expirer, table);
         }
         if indexes.iter().any(|index| index.is_materialized()) {
@@ -294,6 +305,9 @@ impl TableState {
             && self.layout.declarations == layout.declarations
             && self.layout.durability == layout.durability
             && self.layout.long_keys == layout.long_keys
+            && self.layout.primary_key == layout.primary_key
+            && self.layout.change_log == layout.change_log
+            && self.layout.is_replica == layout.is_replica
     }
 }
 

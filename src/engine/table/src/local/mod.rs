@@ -4,6 +4,7 @@ mod branch;
 mod build;
 mod cached_scan;
 mod census;
+mod change_log;
 mod check;
 mod cold;
 mod declared;
@@ -28,6 +29,7 @@ mod ordered;
 mod outdated;
 mod periodic;
 mod position;
+mod recorder;
 mod remote_scan;
 mod replicated;
 mod rollup;
@@ -60,6 +62,7 @@ use photondb_storage::{Acknowledgement, Engine, KeyRange, Snapshot, StorageError
 use self::build::Builder;
 pub use self::build::{IndexChange, IndexUpkeep};
 pub use self::census::{Classifier, FieldCensus, FieldKinds, VALUE_KINDS};
+pub use self::change_log::{ChangeLog, ChangeLogExtent, ChangeLogSnapshot, LoggedChanges};
 pub use self::check::{TableProblem, TableReport, check_table};
 pub use self::cold::{MovableTable, Moved, Mover, Target};
 pub use self::declared::{DrawnIdentity, delete_sequences, observe_identities};
@@ -137,7 +140,7 @@ impl LocalShards {
         let builder = Builder::new(engine.clone());
         let sweeper = Arc::new(Sweeper::new(clock.clone(), snapshot_us_max));
         let expirer = Expirer::new(engine.clone(), clock.clone(), builder.clone());
-        let tables = Arc::new(Served::default());
+        let tables = Arc::new(Served::new(clock.clone()));
         let materializer =
             Materializer::new(engine.clone(), evaluator.clone(), tables.clone(), builder.clone());
         let metadata = OnceLock::new();
@@ -368,6 +371,10 @@ impl Shards for LocalShards {
         // If the table was closed meanwhile, this subscriber may have missed the message.
         table.check_open()?;
         Ok(subscription)
+    }
+
+    fn change_log(&self, table: TableId) -> Result<Option<ChangeLog>, TableError> {
+        Ok(ChangeLog::of(&self.context.engine, &self.table(table)?))
     }
 
     fn snapshot(&self, table: TableId) -> Result<ReadSnapshot, TableError> {

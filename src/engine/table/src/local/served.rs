@@ -3,19 +3,20 @@
 use std::sync::{Arc, OnceLock};
 
 use parking_lot::RwLock;
-use photondb_base::TableId;
+use photondb_base::{Clock, TableId};
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::build::Builder;
 use super::outdated::prepare_indexes;
+use super::recorder::Recorder;
 use super::table::{OpenIndex, OpenTable};
 use crate::error::TableError;
 use crate::function::Evaluator;
 use crate::layout::TableLayouts;
 
 /// The tables of a server by id.
-#[derive(Default)]
 pub(crate) struct Served {
+    pub(crate) recorder: Arc<Recorder>,
     tables: RwLock<Tables>,
     /// Provides the layouts of tables that are not open yet.
     layouts: OnceLock<Arc<dyn TableLayouts>>,
@@ -30,6 +31,10 @@ struct Tables {
 }
 
 impl Served {
+    pub(crate) fn new(clock: Arc<dyn Clock>) -> Self {
+        Self { recorder: Arc::new(Recorder::new(clock)), tables: RwLock::default(), layouts: OnceLock::new() }
+    }
+
     /// Serves all tables that have a layout. They are opened when they are first used.
     pub(crate) fn open_when_used(&self, layouts: Arc<dyn TableLayouts>) {
         let first = self.layouts.set(layouts).is_ok();
@@ -62,7 +67,8 @@ impl Served {
             return Ok((table.clone(), Vec::new()));
         }
         let layout = layouts.layout(id).filter(|_| !tables.closed.contains(&id));
-        let table = Arc::new(OpenTable::new(layout.ok_or(TableError::NoTable(id))?, evaluator));
+        let table =
+            Arc::new(OpenTable::new(layout.ok_or(TableError::NoTable(id))?, evaluator, &self.recorder));
         let outdated = writer.map_or(Ok(Vec::new()), |builder| prepare_indexes(builder, &table))?;
         tables.open.insert(id, table.clone());
         Ok((table, outdated))

@@ -17,6 +17,7 @@ use super::latch::Latches;
 use super::listeners::Listeners;
 use super::ordered::Ordered;
 use super::outdated::Conversion;
+use super::recorder::Recorder;
 use super::rollup::RollupIndex;
 use super::size_estimate::SizeEstimate;
 use super::view::{NoEntries, OpenView};
@@ -55,6 +56,9 @@ pub(crate) struct OpenTable {
     /// Number of batches with notes for views or rollups.
     pub(crate) window_changes: AtomicU64,
     pub(crate) listeners: Arc<Listeners>,
+    pub(crate) recorder: Arc<Recorder>,
+    /// Held while existing entries of the change log are changed.
+    pub(super) log_rewrite: Mutex<()>,
     closed: AtomicBool,
     pub(crate) rows_read: AtomicU64,
     pub(crate) rows_written: AtomicU64,
@@ -155,7 +159,7 @@ impl IndexDefinition {
 }
 
 impl OpenTable {
-    pub(crate) fn new(layout: TableLayout, evaluator: &Arc<dyn Evaluator>) -> Self {
+    pub(crate) fn new(layout: TableLayout, evaluator: &Arc<dyn Evaluator>, recorder: &Arc<Recorder>) -> Self {
         Self {
             id: layout.id,
             gate: Gate::default(),
@@ -171,6 +175,8 @@ impl OpenTable {
             has_changed_windows: AtomicBool::new(true),
             window_changes: AtomicU64::new(0),
             listeners: Arc::new(Listeners::new()),
+            recorder: Arc::clone(recorder),
+            log_rewrite: Mutex::default(),
             closed: AtomicBool::new(false),
             rows_read: AtomicU64::new(0),
             rows_written: AtomicU64::new(0),
@@ -185,6 +191,7 @@ impl OpenTable {
         let empty = Self::new(
             TableLayout { declarations: None, write_hook: None, ..state.layout.clone() },
             evaluator,
+            &origin.recorder,
         );
         Self {
             is_tiered: AtomicBool::new(origin.is_tiered.load(Ordering::Relaxed)),

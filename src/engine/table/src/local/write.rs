@@ -32,7 +32,7 @@ use super::transaction::{RowLock, RowModes, Transaction};
 use super::unique::{Latched, ValueLatches};
 use crate::error::TableError;
 use crate::function::WriteFunction;
-use crate::limits::{RETURN_CHANGES_ROWS_MAX, WRITE_CHUNK_BYTES_MAX, WRITE_CHUNK_ROWS_MAX};
+use crate::limits::{RETURN_CHANGES_ROWS_MAX, WRITE_CHUNK_ROWS_MAX};
 use crate::violation::RefusedRow;
 use crate::write::{ChangePair, Conflict, ReturnChanges, Verb, WriteKind, WriteOp, WriteSummary};
 
@@ -306,7 +306,7 @@ impl<'a> Writer<'a> {
                     Err(refusal) => self.refused(&old, refusal.of_row()?)?,
                 },
             }
-            if pending.batch.bytes() >= WRITE_CHUNK_BYTES_MAX || pending.batch.len() >= operations_max {
+            if pending.is_full() || pending.batch.len() >= operations_max {
                 self.commit(&mut pending)?;
             }
         }
@@ -453,6 +453,10 @@ impl<'a> Writer<'a> {
             pending.touched.put(&mut pending.batch, &snapshot, (self.engine.applied(), number))?;
         }
         let mut batch = std::mem::take(&mut pending.batch);
+        if pending.state.is_recorded() {
+            pending.recorded_bytes = 0;
+            self.table.recorder.record(&[(pending.state, &effects)], &mut batch)?;
+        }
         if self.table.is_tiered.load(Ordering::Relaxed) {
             note_writes(self.engine, pending.state, &effects, &mut batch)?;
         }

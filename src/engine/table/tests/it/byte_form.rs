@@ -187,6 +187,8 @@ fn layout() -> TableLayout {
         id: TABLE,
         primary_key: Text::from("id"),
         is_tiered: false,
+        change_log: None,
+        is_replica: false,
         long_keys: false,
         declarations: None,
         tree: TreeId(16),

@@ -143,6 +143,8 @@ impl Table {
             id: TABLE,
             primary_key: "id".into(),
             is_tiered: false,
+            change_log: None,
+            is_replica: false,
             long_keys: false,
             declarations: None,
             tree: TreeId(16),

@@ -13,8 +13,8 @@ use super::login::{audience, refused};
 use super::remote::check_server;
 use crate::error::{Result, TreeError};
 use crate::store::{
-    self, CheckStep, Checked, Children, GetRules, Leaves, ListChildren, ListLeaves, Operation, SetRules,
-    Stage, Trial, Verdict, Wire, parse_rules, wire_struct,
+    self, Action, Change, CheckStep, Checked, Children, GetRules, Leaves, ListChildren, ListLeaves,
+    Operation, SetRules, Stage, Trial, Verdict, Wire, parse_rules, wire_struct,
 };
 
 /// The name of the call that signs a token at the leader.
@@ -39,6 +39,20 @@ impl Caller {
             self.note_new_rules().await;
         }
         Ok(warnings)
+    }
+
+    /// Fails unless another caller may make a change. Nothing is written.
+    pub async fn check_write_of(&self, writer: &Self, path: &Path, change: &Change) -> Result<()> {
+        let actor = writer.admit().await?;
+        let trial = Trial {
+            path: path.clone(),
+            action: Action::Write(change.clone()),
+            auth: actor.auth,
+            rules: None,
+        };
+        let is_allowed = actor.may_write
+            && (actor.skips_rules && actor.may_delete || self.simulate(trial).await?.is_allowed);
+        if is_allowed { Ok(()) } else { Err(TreeError::Denied) }
     }
 
     /// Runs the rules for a request of any user.

@@ -19,9 +19,9 @@ use tokio::sync::mpsc::Sender;
 use tokio::time::interval;
 use uuid::Uuid;
 
-use super::ChannelBody;
 use super::feed::{LiveFeed, LiveRows};
 use super::resume::{Claimed, LiveFeeds};
+use super::{ChannelBody, logged_events};
 use crate::caller::Caller;
 use crate::endpoint::Shared;
 use crate::error::HttpError;
@@ -30,7 +30,7 @@ use crate::limits::{HEARTBEAT_INTERVAL, STREAM_PARTS_MAX};
 use crate::query_request::{Prepared, QueryRequest, QuerySource};
 
 /// Time in milliseconds after which browsers reconnect.
-const RETRY_MS: u64 = 2000;
+pub(super) const RETRY_MS: u64 = 2000;
 
 /// The parameters in the query string.
 #[derive(Deserialize)]
@@ -65,12 +65,17 @@ pub(crate) async fn changes(
     let Prepared { query, source, .. } =
         parameters.into_request()?.prepare(&shared.context.parse_budget())?;
     check_reads_only(&query.query().ast)?;
+    let resume = resume.filter(|token| !token.is_empty());
+    if logged_events::reads_log(&query.query().ast)? {
+        return Box::pin(logged_events::stream(shared, caller, (query, source), resume.as_deref(), restart))
+            .await;
+    }
     let wire = query.wire().clone();
     let live = &shared.endpoint.live;
     let session = caller.session(&shared);
     let mut resumed = None;
     let mut restarted = false;
-    if let Some(token) = resume.filter(|token| !token.is_empty()) {
+    if let Some(token) = resume {
         match live.resume(&token, &session, &wire).await {
             Ok(feed) => resumed = Some(feed),
             Err(error) if restart && error.status == StatusCode::GONE => restarted = true,

@@ -14,7 +14,7 @@ use crate::error::HttpError;
 use crate::query_request::{QueryRequest, json_string};
 
 /// A message from the client.
-pub(super) enum ClientMessage {
+pub(crate) enum ClientMessage {
     /// Log in with a key or token, or renew the token.
     Auth(String),
     /// Run a query, or continue a feed.
@@ -29,7 +29,7 @@ pub(super) enum ClientMessage {
 
 /// A query from the client.
 #[derive(Debug)]
-pub(super) struct QueryMessage {
+pub(crate) struct QueryMessage {
     /// The client's id of the query.
     pub id: u64,
     pub request: QueryRequest,
@@ -60,7 +60,7 @@ struct Fields {
 
 impl ClientMessage {
     /// Parses a message.
-    pub(super) fn parse(text: &str) -> Result<Self, HttpError> {
+    pub(crate) fn parse(text: &str) -> Result<Self, HttpError> {
         let fields: Fields = serde_json::from_str(text)
             .map_err(|error| HttpError::bad_request(format!("The message is invalid: {error}.")))?;
         let missing = |name: &str| {

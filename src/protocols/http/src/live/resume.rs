@@ -1,7 +1,7 @@
 //! Continuing a changefeed after its connection was lost.
 //!
-//! A feed's changes cannot be read from the log again, because the log does not contain the old
-//! versions of documents. Instead, the feed stays open for a while after its connection is lost. It
+//! Without a change log, a feed's changes cannot be read again.
+//! Instead, the feed stays open for a while after its connection is lost. It
 //! collects changes in its queue and keeps the last rows that it sent, because the client may not
 //! have received them. A token identifies the run of the server, the feed and the row. Tokens
 //! become invalid when the server restarts: it may lose soft writes then and use their log

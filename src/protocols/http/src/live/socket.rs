@@ -3,50 +3,29 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use axum::extract::State;
 use axum::extract::ws::rejection::WebSocketUpgradeRejection;
 use axum::extract::ws::{WebSocketUpgrade, close_code};
-use axum::extract::{FromRequestParts, State};
 use axum::http::request::Parts;
 use axum::response::Response;
-use photondb_server::access::{message_bytes_max, request_too_large};
-use photondb_server::auth::TOKEN_BYTES_MAX;
-use serde_json::json;
+use photondb_server::access::request_too_large;
 use tokio::sync::mpsc::{self, Sender};
 
 use super::message::{self, ClientMessage, QueryMessage};
 use super::socket_query::{Request, SocketQuery};
-use crate::caller::Caller;
-use crate::connection::Peer;
 use crate::endpoint::Shared;
 use crate::error::HttpError;
-use crate::limits::{BODY_BYTES_MAX, QUERIES_PER_SOCKET_MAX, SOCKET_REQUESTS_MAX};
-use crate::socket::{Client, End, FirstMessage, Login, NEW_PASSWORD, Protocol, SocketRequest};
-
-/// The parameter with which a client announces the message `auth`.
-const LOGIN_BY_MESSAGE: &str = "auth=message";
+use crate::limits::{QUERIES_PER_SOCKET_MAX, SOCKET_REQUESTS_MAX};
+use crate::socket::{Client, End, FirstMessage, NEW_PASSWORD, Protocol, own_login};
 
 /// `/api/ws`
 pub(crate) async fn open(
     State(shared): State<Arc<Shared>>,
     upgrade: Result<WebSocketUpgrade, WebSocketUpgradeRejection>,
-    mut parts: Parts,
+    parts: Parts,
 ) -> Result<Response, HttpError> {
-    let peer = Peer::of_request(&parts.extensions)?;
-    let is_by_message =
-        parts.uri.query().is_some_and(|query| query.split('&').any(|part| part == LOGIN_BY_MESSAGE));
-    let login = if is_by_message {
-        Login::ByMessage(None)
-    } else {
-        Login::of(&shared, Caller::from_request_parts(&mut parts, &shared).await?)?
-    };
-    // Until a client has logged in, it counts as restricted, and the limit of a socket cannot be changed later.
-    let limits = match &login {
-        Login::ByRequest(identity, _) => shared.context.restricted_limits(&identity.principal(peer.client)),
-        Login::ByMessage(_) => Some(*shared.context.process.restricted_limits.read()),
-    };
-    let bytes_max = limits.as_ref().map_or(BODY_BYTES_MAX, message_bytes_max);
-    let request = SocketRequest { shared, peer, login, bytes_max };
-    Ok(request.accept(upgrade, |out| Connection { queries: HashMap::new(), out }))
+    let request = own_login::request(shared, parts).await?;
+    Ok(request.accept(upgrade, |_, out| Connection { queries: HashMap::new(), out }))
 }
 
 /// The state of one WebSocket. Dropping it shows the queries that the connection is lost; feeds are kept for a while.
@@ -68,22 +47,15 @@ pub(super) struct Outgoing {
 impl Protocol for Connection {
     type Outgoing = Outgoing;
 
-    const LOGIN_MESSAGE: &'static str = "a message of the type `auth`";
+    const LOGIN_MESSAGE: &'static str = own_login::MESSAGE;
     const PASSWORD_CLOSE_CODE: u16 = close_code::POLICY;
 
     fn read_first(text: &str) -> FirstMessage {
-        if text.len() <= 2 * TOKEN_BYTES_MAX
-            && let Ok(ClientMessage::Auth(token)) = ClientMessage::parse(text)
-        {
-            return FirstMessage::Token(token);
-        }
-        FirstMessage::Invalid
+        own_login::read_first(text)
     }
 
     fn accepted(client: &Client) -> String {
-        let uid = client.session.principal().uid();
-        let expires_at = client.session.identity().expires_at_ms();
-        json!({ "type": "authenticated", "uid": uid.as_deref(), "expires_at": expires_at }).to_string()
+        own_login::accepted(client)
     }
 
     async fn receive(&mut self, client: &mut Client, text: &str) -> Result<Vec<String>, End> {

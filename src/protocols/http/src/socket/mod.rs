@@ -5,6 +5,7 @@
 
 mod end;
 mod login;
+pub(crate) mod own_login;
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -79,7 +80,7 @@ impl SocketRequest {
     pub(crate) fn accept<P: Protocol>(
         self,
         upgrade: Result<WebSocketUpgrade, WebSocketUpgradeRejection>,
-        start: impl FnOnce(Sender<P::Outgoing>) -> P + Send + 'static,
+        start: impl FnOnce(&Client, Sender<P::Outgoing>) -> P + Send + 'static,
     ) -> Response {
         match upgrade {
             Ok(upgrade) => upgrade
@@ -93,13 +94,17 @@ impl SocketRequest {
     }
 
     /// The socket counts as a connection of its user until it ends, and of its address until it is closed.
-    async fn serve<P: Protocol>(self, mut socket: WebSocket, start: impl FnOnce(Sender<P::Outgoing>) -> P) {
+    async fn serve<P: Protocol>(
+        self,
+        mut socket: WebSocket,
+        start: impl FnOnce(&Client, Sender<P::Outgoing>) -> P,
+    ) {
         let logging_in =
             Box::pin(Client::log_in::<P>(self.shared, self.peer.client, self.login, &mut socket));
         let end = match logging_in.await {
             Ok(mut client) => {
                 let (out, mut outgoing) = mpsc::channel(SOCKET_MESSAGES_MAX);
-                let mut protocol = start(out);
+                let mut protocol = start(&client, out);
                 let Err(end) = run(&mut protocol, &mut client, &mut socket, &mut outgoing).await;
                 if !matches!(end, End::Lost) {
                     protocol.cancel().await;

@@ -46,7 +46,7 @@ pub(super) async fn open(
     };
     let peer = Peer::of_request(&parts.extensions)?;
     let request = SocketRequest { shared, peer, login, bytes_max: SQL_MESSAGE_BYTES_MAX };
-    Ok(request.accept(upgrade, move |out| Connection::new(form, out)))
+    Ok(request.accept(upgrade, move |_, out| Connection::new(form, out)))
 }
 
 /// The state of one WebSocket.

@@ -49,13 +49,16 @@ struct Dependent {
     held: Option<(Vec<FeedRow>, Batch)>,
 }
 
-impl GuardedFeed {
-    /// Opens a feed with `open`, and guards it unless the rights of its user cannot be changed.
-    pub(crate) fn open(
-        env: &Environment,
-        tables: &[FeedTable],
-        open: impl FnOnce() -> std::result::Result<Box<dyn FeedStream>, ReqlError>,
-    ) -> Result<Box<dyn FeedStream>> {
+/// The rights with which a user follows some tables.
+pub(crate) struct FeedRights {
+    guard: Arc<Guard>,
+    dependencies: Option<Dependencies>,
+    counted: Option<CountedFeeds>,
+}
+
+impl FeedRights {
+    /// Begins to watch for changes of the rights. `None` if they cannot be changed.
+    pub(crate) fn watch(env: &Environment, tables: &[FeedTable]) -> Result<Option<Self>> {
         let (query, guards) = (env.query()?, &env.options.feed_guards);
         // Even `admin` loses the credentials when its password is replaced.
         let has_credentials = |table: &FeedTable| {
@@ -67,7 +70,7 @@ impl GuardedFeed {
         if query.principal.is_admin()
             && tables.iter().all(|table| table.definition.is_none() && !has_credentials(table))
         {
-            return Ok(open()?);
+            return Ok(None);
         }
         if query.is_restricted() && tables.iter().any(|table| table.view.is_none()) {
             return Err(EvalError::from(ReqlError::internal("a restricted changefeed without rules")));
@@ -86,6 +89,31 @@ impl GuardedFeed {
         let dependencies = Dependencies::watch(env, &guard, tables)?;
         // The rights may have changed since the query was checked.
         drop(guard.check(query.catalog().as_ref()));
+        Ok(Some(Self { guard, dependencies, counted }))
+    }
+
+    /// Sets the callback for a change of the rights.
+    pub(crate) fn on_change(&self, wake: Wake) {
+        self.guard.on_ready(wake);
+    }
+
+    /// Fails if the rights have changed. May wait for a commit.
+    pub(crate) fn check(&self) -> std::result::Result<(), ReqlError> {
+        self.dependencies.as_ref().map_or(Ok(()), Dependencies::wait_for_commits)?;
+        self.guard.verdict()
+    }
+}
+
+impl GuardedFeed {
+    /// Opens a feed with `open`, and guards it unless the rights of its user cannot be changed.
+    pub(crate) fn open(
+        env: &Environment,
+        tables: &[FeedTable],
+        open: impl FnOnce() -> std::result::Result<Box<dyn FeedStream>, ReqlError>,
+    ) -> Result<Box<dyn FeedStream>> {
+        let Some(FeedRights { guard, dependencies, counted }) = FeedRights::watch(env, tables)? else {
+            return Ok(open()?);
+        };
         let dependent = dependencies.map(|dependencies| {
             Box::new(Dependent {
                 dependencies,

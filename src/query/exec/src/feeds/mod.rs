@@ -8,6 +8,7 @@ mod identity;
 mod mixed;
 mod quota;
 mod rows;
+pub(crate) mod since;
 mod threaded;
 mod window;
 
@@ -23,7 +24,7 @@ use crate::tables::TableFeed;
 
 pub use guard::NeededColumns;
 pub(crate) use guard::{FeedGuards, KnownDefinition};
-pub(crate) use guarded::{FeedTable, GuardedFeed};
+pub(crate) use guarded::{FeedRights, FeedTable, GuardedFeed};
 pub(crate) use identity::{SharedQuery, is_feed};
 pub(crate) use rows::FeedRows;
 

@@ -21,7 +21,7 @@ use photondb_plan::live::{LivePlan, LiveQuery};
 use crate::environment::Environment;
 use crate::error::{EvalError, Result};
 use crate::evaluate::Invocation;
-use crate::feeds::SharedQuery;
+use crate::feeds::{SharedQuery, since};
 use crate::sequence::{Sequence, Source};
 use crate::tables::TableFeed;
 use crate::terms::feed::options;
@@ -41,6 +41,9 @@ pub(crate) fn changes(call: &Invocation<'_>) -> Result<Option<Value>> {
     let Planned { mut relation, terminal, is_single, followed } = planner::plan(call, &parts)?;
     refusals::check_all_followed(&call.env.ast, call.expression(0)?.site, &followed)?;
     let options = options(call)?;
+    if options.since.is_some() {
+        return Err(since::unsupported());
+    }
     if options.include_offsets {
         return Err(EvalError::logic("Cannot include offsets for changefeeds on aggregates and joins."));
     }

@@ -11,6 +11,7 @@ mod feed;
 mod moment;
 mod observed;
 mod reader;
+mod shapes;
 mod statement;
 mod without_effects;
 mod write_rules;
@@ -37,6 +38,7 @@ pub use documents::{DocumentTable, Documents, GroupCall, GroupOutcome, JournalSt
 pub(crate) use feed::{DocumentsFeed, FollowedInput, TableFeed};
 pub(crate) use moment::{Moment, Undone};
 pub(crate) use observed::{ObservedRead, ReadObserver};
+pub use shapes::PlannedShape;
 pub use statement::{AccessError, RowMemory, StatementTable, StatementTables, StatementWriter};
 
 /// The documents of all tables. Its own methods only return metadata, which needs no permission.

@@ -84,11 +84,15 @@ pub(crate) fn options(call: &Invocation<'_>) -> Result<FeedOptions> {
         }
     };
     let flag = |name| -> Result<bool> { Ok(call.option_datum(name)?.is_some_and(|value| is_true(&value))) };
+    let include_states = flag("include_states")?;
+    let include_types = flag("include_types")?;
+    let initial = call.option_datum("include_initial")?.unwrap_or(Datum::Bool(false));
     let mut options = FeedOptions {
         squash,
-        include_states: flag("include_states")?,
-        include_types: flag("include_types")?,
-        include_initial: flag("include_initial")?,
+        include_states,
+        include_types,
+        include_initial: is_true(&initial),
+        since: feeds::since::parse(call.env, &initial, squash)?,
         include_offsets: flag("include_offsets")?,
         limits: feeds::limits(call.env),
         ..FeedOptions::default()
@@ -276,6 +280,11 @@ impl Planner {
     fn add(&mut self, table: &TableRef, scope: FeedScope, transforms: Transforms) -> Result<()> {
         if table.system && matches!(scope, FeedScope::OrderLimit { .. }) {
             return Err(EvalError::failed("System tables don't support changefeeds on `.limit()`."));
+        }
+        if self.options.since.is_some()
+            && (table.system || !self.plans.is_empty() || matches!(scope, FeedScope::OrderLimit { .. }))
+        {
+            return Err(feeds::since::unsupported());
         }
         let Transforms { shape, filter_after_limit, searched } = transforms;
         let table = self.env.query()?.open_table::<Read>(table)?;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use photondb_base::{Cancel, inline_budget};
 use photondb_catalog::{Catalog, CatalogBranch, Principal};
-use photondb_reql::{ErrorKind, ReqlError};
+use photondb_reql::{Ast, ErrorKind, ReqlError};
 use photondb_table::{Acknowledgement, RebaseError, Shards, Transaction};
 
 use super::Caller;
@@ -15,7 +15,7 @@ use super::chance::Chance;
 use super::history::History;
 use super::open::OpenTransaction;
 use super::registry::Transactions;
-use crate::environment::{EvaluationOptions, QueryServices};
+use crate::environment::{Environment, EvaluationOptions, QueryServices};
 use crate::error::EvalError;
 use crate::executor::Executor;
 use crate::memory::{MemoryBudget, MemoryUse, Purpose, QUERY_MEMORY_BYTES_MIN, Reservation, StatementMemory};
@@ -156,6 +156,12 @@ impl StatementCaller {
     /// The tables outside a transaction.
     pub fn tables(&self) -> StatementTables {
         self.tables_of(Arc::clone(&self.services))
+    }
+
+    /// The environment for a query of ReQL.
+    pub(crate) fn environment(&self, ast: Ast) -> Arc<Environment> {
+        let Self { services, options, principal, cancel, memory, .. } = self.clone();
+        Arc::new(Environment::new(services, Arc::new(ast), options, principal, cancel, memory))
     }
 
     fn tables_of(&self, services: Arc<QueryServices>) -> StatementTables {

@@ -49,6 +49,8 @@ impl Fixture {
             id: TABLE,
             primary_key: "id".into(),
             is_tiered: false,
+            change_log: None,
+            is_replica: false,
             long_keys: false,
             declarations: None,
             tree: TreeId(16),

@@ -358,6 +358,7 @@ impl Draft<'_> {
             self.opaque_indexes().map(|index| (format!("index {}", index.name), index.query.to_string())),
         );
         users.extend(old.write_hook.iter().map(|hook| ("write hook".to_owned(), hook.query.to_string())));
+        users.extend(old.sync.merge.fields().map(|field| ("merge".to_owned(), field.to_string())));
         users.extend(old.expiry.iter().map(|expiry| ("ttl".to_owned(), expiry.ttl.field.to_string())));
         let is_from_reql =
             |id| self.state.table_by_id(id).is_some_and(|view| crate::dependents::view_note(view).is_none());

@@ -47,8 +47,9 @@ impl Transaction {
     }
 
     fn commit_documents(&self, metadata: Option<Batch>) -> Result<Acknowledgement, TableError> {
-        let Progress { fork, writes, quotas, .. } = std::mem::take(&mut *self.progress.lock());
+        let Progress { fork, writes, quotas, attached, .. } = std::mem::take(&mut *self.progress.lock());
         let may_wait = metadata.is_none();
+        let mut metadata = metadata.or(attached.map(|batch| *batch));
         let is_hard = metadata.is_some() || writes.iter().any(|write| write.durability == Durability::Hard);
         let mut changes =
             net_changes(writes).filter(|_| !self.has_conflict()).ok_or_else(|| self.conflict())?;
@@ -86,6 +87,11 @@ impl Transaction {
             }
             state.indexes.iter().try_for_each(|index| index.check_writable())?;
         }
+        if changes.iter().any(|changes| changes.state.is_recorded()) {
+            let recorded: Vec<_> =
+                changes.iter().map(|it| (it.state.as_ref(), it.effects.as_slice())).collect();
+            self.shards.tables.recorder.record(&recorded, metadata.get_or_insert_with(empty_addition))?;
+        }
         let durability = if is_hard { Durability::Hard } else { Durability::Soft };
         let stored =
             store(self.shards.engine(), &tables, &mut changes, (reads, &quotas), durability, metadata)?;
@@ -109,6 +115,13 @@ impl Transaction {
         inline_budget::before_waiting()?;
         Ok(pass_gates(tables.iter(), |table| table.gate.enter_unless_paused()))
     }
+}
+
+/// An addition to a commit that does not keep deletions from using the reserve of a full disk.
+fn empty_addition() -> Batch {
+    let mut batch = Batch::new();
+    batch.set_purpose(Purpose::Freeing);
+    batch
 }
 
 /// Combines the changes of each document, and leaves out those that cancel each other. `None` if the indexes or the hook
@@ -173,7 +186,7 @@ pub(super) fn pass_gates<'a, G>(
 }
 
 /// Appends the changes of tables whose gates have been passed, and sends them to the subscribers. `None` after a conflict.
-fn store(
+pub(super) fn store(
     engine: &dyn Engine,
     tables: &[Arc<OpenTable>],
     changes: &mut [TableChanges],

@@ -9,6 +9,7 @@ mod deferrals;
 mod definitions;
 mod identities;
 mod locks;
+mod overwrite;
 mod reads;
 mod rebase;
 mod statement;
@@ -69,6 +70,8 @@ struct Progress {
     quotas: Quotas,
     /// Whether a check of a foreign key was skipped.
     has_deferred: bool,
+    /// Changes of trees that belong to no table.
+    attached: Option<Box<Batch>>,
 }
 
 /// Owners of quotas, by table.
@@ -247,8 +250,13 @@ impl Transaction {
         Arc::clone(self.progress.lock().fork.base())
     }
 
-    /// The trees with the writes so far.
-    pub(crate) fn trees(&self) -> Arc<dyn Snapshot> {
+    /// Sets changes of trees that belong to no table. The commit stores them durably, and reads do not see them before.
+    pub fn attach(&self, batch: Batch) {
+        self.progress.lock().attached = Some(Box::new(batch));
+    }
+
+    /// The trees with the writes so far. What is read from them must be unchanged at the commit.
+    pub fn trees(&self) -> Arc<dyn Snapshot> {
         self.progress.lock().fork.snapshot()
     }
 

@@ -10,6 +10,7 @@ use rustc_hash::{FxBuildHasher, FxHashMap};
 
 use super::{Task, Writer};
 use crate::error::TableError;
+use crate::limits::{REPLICA_CHUNK_BYTES_MAX, WRITE_CHUNK_BYTES_MAX};
 use crate::local::effect::{Effect, Scratch};
 use crate::local::expiry::NEVER_DUE;
 use crate::local::rollup::Touched;
@@ -29,6 +30,8 @@ pub(super) struct Pending<'a> {
     pub(super) state: &'a Arc<TableState>,
     pub(super) batch: Batch,
     pub(super) effects: Vec<Effect>,
+    /// The size of the effects, if the commit will record them.
+    pub(super) recorded_bytes: usize,
     pub(super) scratch: Scratch,
     /// The latches of unique values. `None` without unique indexes.
     pub(super) values: Option<ValueLatches<'a>>,
@@ -60,6 +63,7 @@ impl<'a> Pending<'a> {
             state,
             batch: Batch::new(),
             effects: Vec::with_capacity(tasks.len()),
+            recorded_bytes: 0,
             scratch: Scratch::default(),
             values: state.has_unique().then(|| ValueLatches::new(value_latches())),
             due: NEVER_DUE,
@@ -124,6 +128,13 @@ impl<'a> Pending<'a> {
         }
     }
 
+    /// Whether the rows so far should be committed before the next one.
+    #[inline]
+    pub(super) fn is_full(&self) -> bool {
+        self.batch.bytes() + self.recorded_bytes >= WRITE_CHUNK_BYTES_MAX
+            || self.recorded_bytes >= REPLICA_CHUNK_BYTES_MAX && self.state.layout.is_replica
+    }
+
     /// Adds a prepared effect to the batch.
     pub(super) fn add(&mut self, effect: Effect, is_expired: bool) {
         let due = effect.apply(self.state, &mut self.batch, &self.scratch, &mut self.touched, is_expired);
@@ -133,6 +144,10 @@ impl<'a> Pending<'a> {
         }
         if let Some(written) = &mut self.written {
             written.insert(effect.key.clone(), effect.new.clone().unwrap_or(Datum::Null));
+        }
+        if self.state.is_recorded() && self.transaction.is_none() {
+            self.recorded_bytes +=
+                effect.old.iter().chain(&effect.new).map(Datum::packed_bytes).sum::<usize>();
         }
         self.effects.push(effect);
     }

@@ -204,7 +204,7 @@ impl Pass<'_> {
             }
         }
         let mut effects = FxHashMap::default();
-        if self.may_change_entries(&state) {
+        if state.is_recorded() || self.may_change_entries(&state) {
             effects = self.effects(snapshot.as_ref(), &state, &stubs)?;
             let changes_entries = |(key, _): &mut (Bytes, Bytes)| {
                 effects.get(key).is_some_and(|effect| changes_entries(&state, effect))
@@ -244,7 +244,7 @@ impl Pass<'_> {
         Ok(effects)
     }
 
-    /// Commits changed stubs. Their documents are only read for subscribers.
+    /// Commits changed stubs. Their documents are only read for subscribers, unless `effects` has them.
     fn store_stubs(
         &mut self,
         snapshot: &Arc<dyn Snapshot>,
@@ -276,8 +276,10 @@ impl Pass<'_> {
                 read => effects = read?,
             }
         }
+        let effects: Vec<_> = stubs.iter().filter_map(|(key, _)| effects.remove(key)).collect();
+        table.recorder.log(state, &effects, &mut batch);
         let position = engine.append(batch)?;
-        listeners.deliver(state, position, stubs.iter().filter_map(|(key, _)| effects.remove(key)).collect());
+        listeners.deliver(state, position, effects);
         drop(listeners);
         if is_incomplete {
             // Feeds report that the table is unavailable.

@@ -2,6 +2,7 @@
 
 mod changes;
 mod horizon;
+mod mutation;
 mod reads;
 mod retention;
 mod truncation;
@@ -119,13 +120,18 @@ impl StatementTables {
 
     /// Finds a table. Fails for a restricted principal unless its rules open it.
     pub fn open(&self, id: TableId) -> Result<StatementTable> {
+        // In SQL, even an administrator only has their own rows of a user table.
+        self.open_with(id, Some(&self.0.own_views))
+    }
+
+    #[inline]
+    fn open_with(&self, id: TableId, own_views: Option<&Views>) -> Result<StatementTable> {
         let env = &self.0.env;
         let query = env.query()?;
         let state = self.0.catalog.get_or_init(|| query.catalog());
         let config = Arc::clone(state.table_by_id(id).ok_or(TableError::NoTable(id))?);
         let database = DatabaseRef { id: config.database, name: state.database_name(&config) };
-        // In SQL, even an administrator only has their own rows of a user table.
-        let views = query.views().or(config.declarations().is_per_user().then_some(&self.0.own_views));
+        let views = query.views().or(own_views.filter(|_| config.declarations().is_per_user()));
         let opened = views.map(|views| views.open(env, state, &database, &config.name)).transpose()?;
         let reference = TableRef {
             id,

@@ -1,0 +1,34 @@
+//! The limits of replicas.
+
+const DAY_MS: u64 = 24 * 3600 * 1000;
+
+/// Maximum number of shapes of a replica.
+pub const SHAPES_MAX: usize = 256;
+/// Maximum size of all their queries in bytes.
+pub const SHAPES_BYTES_MAX: usize = 256 << 10;
+/// The number of rows that one digest should describe.
+pub const BUCKET_ROWS: usize = 16;
+/// Maximum number of digests of a shape.
+pub const BUCKETS_MAX: usize = 1 << 20;
+/// Maximum number of mutations in a push.
+pub const PUSH_MUTATIONS_MAX: usize = 100;
+/// A push takes no further mutation beyond this size in bytes.
+pub const PUSH_BYTES: usize = 1 << 20;
+/// Maximum size of any client's message in bytes.
+pub const MESSAGE_BYTES_MAX: usize = 32 << 20;
+/// Maximum number of rows in any client's mutation.
+pub const MUTATION_ROWS_MAX: usize = 100_000;
+/// Maximum size of the outbox in bytes.
+pub const OUTBOX_BYTES_MAX: u64 = 256 << 20;
+/// A message of the server takes no further row beyond this size in bytes.
+pub const ROWS_MESSAGE_BYTES: usize = 256 << 10;
+/// Maximum memory of the keys that one scan of a shape compares, in bytes. Larger shapes are scanned several times.
+pub const SCAN_BYTES_MAX: usize = 64 << 20;
+/// Size in bytes above which a checkpoint is applied in parts.
+pub const CHECKPOINT_BYTES_MAX: usize = 64 << 20;
+/// How long receipts are kept. The last day allows for wrong clocks.
+pub const RECEIPT_KEEP_MS: u64 = 31 * DAY_MS;
+/// Maximum time since a mutation was first sent, for which a missing receipt proves that it has not run.
+pub const REPEAT_AGE_MS_MAX: u64 = 30 * DAY_MS;
+/// Maximum length of the message of a rejection in bytes.
+pub const REJECTION_BYTES_MAX: usize = 1000;

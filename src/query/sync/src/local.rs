@@ -1,0 +1,181 @@
+//! The local tables that hold the rows of a replica.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use parking_lot::{Mutex, RwLock};
+use photondb_base::TableId;
+use photondb_catalog::{Catalog, SyncEdit, TableEdit, TableOptions};
+use photondb_datum::key::encode_long_primary;
+use photondb_datum::{Datum, DatumError, Text};
+use photondb_plan::feed::Wake;
+use photondb_storage::{Batch, Engine};
+use photondb_table::{
+    Change, CloseReason, LocalWrite, Outbox, Overwrite, Shards, Subscriber, Subscription, TableError,
+};
+
+use crate::mutation::{Mutation, MutationLimits, RowWrite};
+use crate::replica::SyncError;
+use crate::shape::TableName;
+
+/// Identifies a row of a replica.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct RowId {
+    /// Its table.
+    pub table: TableName,
+    /// Its encoded primary key.
+    pub key: Bytes,
+}
+
+impl RowId {
+    /// Fails if the value cannot be a primary key.
+    pub fn new(table: &TableName, key: &Datum) -> Result<Self, DatumError> {
+        Ok(Self { table: table.clone(), key: encode_long_primary(key)? })
+    }
+}
+
+/// What a replica changes in one commit.
+#[derive(Default)]
+pub struct RowUpdate {
+    /// The rows that the application will see. `None` deletes one.
+    pub rows: Vec<(RowId, Option<Datum>)>,
+    /// Changes of the replica's own trees.
+    pub batch: Batch,
+}
+
+/// The tables that an application reads and writes. Each of its commits must [enqueue](Mutation::enqueue) a mutation.
+pub trait LocalTables: Send {
+    /// Creates a table, or gives it another primary key.
+    fn define(&mut self, table: &TableName, primary_key: &Text) -> Result<(), SyncError>;
+
+    /// Sets the limits of further commits.
+    fn set_limits(&mut self, limits: MutationLimits);
+
+    /// Holds back all of the application's writes, and commits the result of `prepare`.
+    fn update(
+        &mut self,
+        prepare: &mut dyn FnMut() -> Result<RowUpdate, TableError>,
+    ) -> Result<(), TableError>;
+}
+
+/// Local tables in a database of this process.
+pub struct CatalogTables {
+    catalog: Arc<Catalog>,
+    shards: Arc<dyn Shards>,
+    outbox: Arc<TableOutbox>,
+    tables: BTreeMap<TableName, (TableId, Subscription)>,
+}
+
+struct TableOutbox {
+    engine: Arc<dyn Engine>,
+    names: RwLock<BTreeMap<TableId, TableName>>,
+    limits: Mutex<MutationLimits>,
+    new_id: fn() -> u128,
+    changed: Wake,
+}
+
+impl CatalogTables {
+    /// The tables of a database, which are read-only at first. `new_id` returns random numbers, and `changed` is called
+    /// after rows have changed.
+    pub fn new(
+        catalog: Arc<Catalog>,
+        shards: Arc<dyn Shards>,
+        engine: Arc<dyn Engine>,
+        new_id: fn() -> u128,
+        changed: Wake,
+    ) -> Self {
+        let outbox =
+            TableOutbox { engine, names: RwLock::default(), limits: Mutex::default(), new_id, changed };
+        Self { catalog, shards, outbox: Arc::new(outbox), tables: BTreeMap::new() }
+    }
+
+    /// The outbox with which the database lets the application write to them.
+    pub fn outbox(&self) -> Arc<dyn Outbox> {
+        self.outbox.clone()
+    }
+
+    fn create_or_adopt(&self, table: &TableName, primary_key: &Text) -> Result<(), SyncError> {
+        let state = self.catalog.state();
+        let editor = self.catalog.edit();
+        let sync = SyncEdit { replica_key: Some(primary_key.clone()), ..SyncEdit::default() };
+        let Ok(existing) = state.table(&table.database, &table.name) else {
+            if state.database(&table.database).is_err() {
+                drop(editor.create_database(&table.database)?);
+            }
+            let options = TableOptions { long_keys: true, sync, ..TableOptions::default() };
+            return Ok(editor.create_table(&table.database, &table.name, options).map(drop)?);
+        };
+        if existing.sync.is_replica && existing.primary_key == *primary_key {
+            return Ok(());
+        }
+        let _frozen = self.catalog.tables().freeze(&[existing.id])?;
+        if !existing.sync.is_replica && self.shards.statistics(existing.id)?.rows > 0 {
+            return Err(SyncError::Invalid(format!(
+                "Cannot follow `{table}`: a local table of this name has rows."
+            )));
+        }
+        let edit = TableEdit { allows_long_keys: true, sync, ..TableEdit::default() };
+        Ok(editor.configure_table(existing.id, edit).map(drop)?)
+    }
+}
+
+impl LocalTables for CatalogTables {
+    fn define(&mut self, table: &TableName, primary_key: &Text) -> Result<(), SyncError> {
+        self.create_or_adopt(table, primary_key)?;
+        let id = self.catalog.state().table(&table.database, &table.name)?.id;
+        self.tables.insert(
+            table.clone(),
+            (id, self.shards.subscribe(id, self.outbox.clone()).map(without_snapshot)?),
+        );
+        self.outbox.names.write().insert(id, table.clone());
+        Ok(())
+    }
+
+    fn set_limits(&mut self, limits: MutationLimits) {
+        *self.outbox.limits.lock() = limits;
+    }
+
+    fn update(
+        &mut self,
+        prepare: &mut dyn FnMut() -> Result<RowUpdate, TableError>,
+    ) -> Result<(), TableError> {
+        let ids: Vec<_> = self.tables.values().map(|(id, _)| *id).collect();
+        self.catalog.tables().overwrite(&ids, &mut || {
+            let RowUpdate { rows, batch } = prepare()?;
+            let place =
+                |(row, document): (RowId, _)| Some((self.tables.get(&row.table)?.0, row.key, document));
+            Ok(Overwrite { rows: rows.into_iter().filter_map(place).collect(), batch })
+        })
+    }
+}
+
+fn without_snapshot(mut subscription: Subscription) -> Subscription {
+    subscription.take_snapshot();
+    subscription
+}
+
+impl Outbox for TableOutbox {
+    fn add(&self, writes: Vec<LocalWrite>, batch: &mut Batch) -> Result<(), TableError> {
+        let names = self.names.read();
+        let named = |LocalWrite { table, key, old, new }| {
+            Ok(RowWrite {
+                table: names.get(&table).ok_or(TableError::NoTable(table))?.clone(),
+                key,
+                old,
+                new,
+            })
+        };
+        let writes = writes.into_iter().map(named).collect::<Result<_, TableError>>()?;
+        let limits = *self.limits.lock();
+        Mutation { id: (self.new_id)(), writes }.enqueue(limits, self.engine.snapshot().as_ref(), batch)
+    }
+}
+
+impl Subscriber for TableOutbox {
+    fn change(&self, _change: &Arc<Change>) {
+        (self.changed)();
+    }
+
+    fn closed(&self, _why: CloseReason) {}
+}

@@ -1,0 +1,210 @@
+//! Mutations: the local commits of a replica, and the server's answers to them.
+
+use photondb_base::TreeId;
+use photondb_datum::{Datum, json};
+use photondb_storage::{Batch, Direction, KeyRange, Snapshot, last_pushed, pushed_number};
+use photondb_table::{MergeRules, RemoteError, RemoteErrorKind, RowError, TableError, Versions};
+
+use crate::limits::{OUTBOX_BYTES_MAX, REJECTION_BYTES_MAX};
+use crate::message::{items, text};
+use crate::shape::TableName;
+
+/// The tree of a replica with its pushed mutations, as JSON.
+pub(crate) const OUTBOX: TreeId = TreeId(11);
+/// Room for the fields of a push besides its mutations, in bytes.
+pub(crate) const ENVELOPE_BYTES: usize = 256;
+
+/// A local commit, which the server runs as one transaction.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Mutation {
+    /// A random number.
+    pub id: u128,
+    /// Its changes, in their order.
+    pub writes: Vec<RowWrite>,
+}
+
+/// The change of one row.
+#[derive(Clone, Debug, PartialEq)]
+pub struct RowWrite {
+    /// The table.
+    pub table: TableName,
+    /// The primary key.
+    pub key: Datum,
+    /// The row that the replica had.
+    pub old: Option<Datum>,
+    /// The row that it has made of that.
+    pub new: Option<Datum>,
+}
+
+/// What a server accepts from one client.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct MutationLimits {
+    /// The size of a message.
+    pub bytes_max: usize,
+    /// The rows of a mutation.
+    pub rows_max: usize,
+}
+
+impl Default for MutationLimits {
+    /// The default limits of restricted users. They apply until a server has reported its own.
+    fn default() -> Self {
+        Self { bytes_max: 1 << 20, rows_max: 1000 }
+    }
+}
+
+/// The outcome of a mutation.
+pub type Answer = Result<(), Rejection>;
+
+/// Why a mutation has not been applied, or a shape is not sent.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Rejection {
+    /// For programs.
+    pub kind: RejectionKind,
+    /// For people.
+    pub message: String,
+}
+
+/// The kinds of rejections.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RejectionKind {
+    /// A permission or a rule forbids it.
+    Denied,
+    /// It contradicts another client's write.
+    Conflict,
+    /// It breaks a declaration, a hook or a limit, or its table is missing.
+    Invalid,
+    /// It may have been applied long ago.
+    OutcomeUnknown,
+}
+
+impl RejectionKind {
+    const ALL: [Self; 4] = [Self::Denied, Self::Conflict, Self::Invalid, Self::OutcomeUnknown];
+
+    /// The name that programs compare.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Denied => "Denied",
+            Self::Conflict => "Conflict",
+            Self::Invalid => "Invalid",
+            Self::OutcomeUnknown => "OutcomeUnknown",
+        }
+    }
+
+    /// A rejection of this kind. A long message is cut.
+    pub fn with(self, message: &str) -> Rejection {
+        let start = &message[..message.floor_char_boundary(REJECTION_BYTES_MAX)];
+        Rejection {
+            kind: self,
+            message: if start == message { start.to_owned() } else { format!("{start}…") },
+        }
+    }
+}
+
+impl Rejection {
+    /// `{kind, message}`
+    pub fn describe(&self) -> Datum {
+        Datum::object([
+            ("kind", Datum::from(self.kind.name())),
+            ("message", Datum::from(self.message.as_str())),
+        ])
+    }
+
+    pub(crate) fn read(record: &Datum) -> Option<Self> {
+        let name = text(record, "kind")?;
+        let kind = RejectionKind::ALL.into_iter().find(|kind| kind.name() == name.as_str())?;
+        Some(Self { kind, message: text(record, "message")?.to_string() })
+    }
+}
+
+pub(crate) fn describe_answer(answer: &Answer) -> Datum {
+    answer.as_ref().err().map_or(Datum::Null, Rejection::describe)
+}
+
+pub(crate) fn read_answer(record: &Datum) -> Option<Answer> {
+    if record.is_null() { Some(Ok(())) } else { Rejection::read(record).map(Err) }
+}
+
+impl RowWrite {
+    /// Merges it into the current version of its row. The error is a conflict.
+    pub fn apply(&self, current: Option<&Datum>, rules: &MergeRules) -> Result<Option<Datum>, RowError> {
+        rules.merge(Versions { current, old: self.old.as_ref(), new: self.new.as_ref() })
+    }
+
+    /// Whether both versions have its key in this field.
+    pub fn has_primary_key(&self, field: &str) -> bool {
+        self.old.iter().chain(&self.new).all(|row| row.get(field).as_ref() == Some(&self.key))
+    }
+
+    fn describe(&self) -> Datum {
+        Datum::object([
+            ("db", Datum::String(self.table.database.clone())),
+            ("table", Datum::String(self.table.name.clone())),
+            ("key", self.key.clone()),
+            ("old", self.old.clone().unwrap_or(Datum::Null)),
+            ("new", self.new.clone().unwrap_or(Datum::Null)),
+        ])
+    }
+
+    fn read(record: &Datum) -> Option<Self> {
+        let version = |name| record.get(name).filter(|row| !row.is_null());
+        let table = TableName { database: text(record, "db")?, name: text(record, "table")? };
+        let write = Self { table, key: record.get("key")?, old: version("old"), new: version("new") };
+        (write.old.is_some() || write.new.is_some()).then_some(write)
+    }
+}
+
+impl Mutation {
+    /// Adds it to the outbox, in the batch of its rows. Fails if the server would refuse its size, or the outbox is full.
+    pub fn enqueue(
+        &self,
+        limits: MutationLimits,
+        stored: &dyn Snapshot,
+        batch: &mut Batch,
+    ) -> Result<(), TableError> {
+        let refuse = |message| Err(RemoteError { kind: RemoteErrorKind::Limit, message }.into());
+        let json = json::to_string(&self.describe())?;
+        if let Err(message) = limits.check(self.writes.len(), json.len()) {
+            return refuse(message);
+        }
+        let first = stored.range(OUTBOX, KeyRange::all(), Direction::Forward).next_key()?;
+        if last_pushed(stored, OUTBOX)? - first.map_or(0, |key| pushed_number(&key)) > OUTBOX_BYTES_MAX {
+            return refuse(format!(
+                "The outbox is full: {} MiB of writes wait for the server.",
+                OUTBOX_BYTES_MAX >> 20
+            ));
+        }
+        batch.push(OUTBOX, json.as_bytes());
+        Ok(())
+    }
+
+    /// `{id, writes}`
+    pub fn describe(&self) -> Datum {
+        Datum::object([
+            ("id", Datum::from(format!("{:032x}", self.id))),
+            ("writes", Datum::array(self.writes.iter().map(RowWrite::describe))),
+        ])
+    }
+
+    pub(crate) fn read(record: &Datum) -> Option<Self> {
+        let id = u128::from_str_radix(&text(record, "id")?, 16).ok()?;
+        Some(Self { id, writes: items(record, "writes", RowWrite::read)? })
+    }
+}
+
+impl MutationLimits {
+    /// Explains why a mutation is too large.
+    pub fn check(self, rows: usize, bytes: usize) -> Result<(), String> {
+        let Self { bytes_max, rows_max } = self;
+        if rows > rows_max {
+            return Err(format!(
+                "The write is too large: it has {rows} rows, and the server accepts {rows_max} at once."
+            ));
+        }
+        if bytes + ENVELOPE_BYTES > bytes_max {
+            return Err(format!(
+                "The write is too large: its old and new rows have {bytes} bytes, and the server accepts {bytes_max} at once."
+            ));
+        }
+        Ok(())
+    }
+}
