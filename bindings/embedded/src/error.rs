@@ -10,6 +10,7 @@ use photondb_reql::ReqlError;
 use photondb_server::ServerError;
 use photondb_server::protocol::LoginError;
 use photondb_storage::StorageError;
+use photondb_sync::SyncError;
 use thiserror::Error;
 
 /// Why a call has failed.
@@ -29,6 +30,14 @@ pub(crate) enum Error {
     Panic(String),
     #[error("{0}")]
     Invalid(String),
+    /// The server of a replica does not answer.
+    #[error("{0}")]
+    Unreachable(String),
+    /// The server of a replica refuses its token or one of its shapes.
+    #[error("{0}")]
+    Denied(String),
+    #[error(transparent)]
+    Sync(#[from] SyncError),
     #[error("{}", .0.message)]
     Query(#[from] ReqlError),
     #[error(transparent)]
@@ -62,11 +71,18 @@ impl Error {
             Self::Locked { .. } => "Locked",
             Self::Panic(_) => "Panic",
             Self::Query(error) => error.kind.name(),
-            Self::Tree(TreeError::Denied) => "Denied",
+            Self::Unreachable(_) => "Unreachable",
+            Self::Sync(SyncError::Invalid(_) | SyncError::Catalog(_)) => "Invalid",
+            Self::Denied(_) | Self::Tree(TreeError::Denied) => "Denied",
             Self::Login(_) | Self::Tree(TreeError::InvalidToken(_) | TreeError::ExpiredToken) => "Credential",
             Self::Tree(error) if error.is_refusal() => "Invalid",
             Self::Invalid(_) | Self::Value(_) => "Invalid",
-            Self::Tree(_) | Self::Open(_) | Self::Storage(_) | Self::Listen(_) | Self::System(_) => "Failed",
+            Self::Sync(_)
+            | Self::Tree(_)
+            | Self::Open(_)
+            | Self::Storage(_)
+            | Self::Listen(_)
+            | Self::System(_) => "Failed",
         }
     }
 }

@@ -9,12 +9,15 @@ use photondb_firebase::service::Trees;
 use photondb_server::database::OpenDatabase;
 use photondb_server::{Context, Server};
 use photondb_storage::MemoryEngine;
-use tokio::sync::watch;
+use tokio::sync::{OnceCell, watch};
 
 use crate::error::{Error, Result};
+use crate::sync::{ReplicaLink, Replication, SyncOptions};
 
 /// A database with the tasks of a server. It has no port until one is added.
 pub(crate) struct Instance {
+    /// Set if it is a replica. It stops before the database is closed.
+    pub(crate) replication: OnceCell<Replication>,
     pub(crate) server: Mutex<Server>,
     pub(crate) context: Arc<Context>,
     pub(crate) trees: Trees,
@@ -40,7 +43,20 @@ impl Instance {
         database.set_restricted_limits(limits);
         let context = database.server_context();
         let server = Mutex::new(Server::start(Arc::clone(&context), Vec::new()));
-        Arc::new(Self { server, trees: Trees::new(Arc::clone(&context), false), context, memory, database })
+        Arc::new(Self {
+            replication: OnceCell::new(),
+            server,
+            trees: Trees::new(Arc::clone(&context), false),
+            context,
+            memory,
+            database,
+        })
+    }
+
+    /// Makes it a replica. Further handles of its directory must have the same options, apart from the token.
+    pub(crate) async fn replicate(&self, options: SyncOptions) -> Result<()> {
+        let running = self.replication.get_or_try_init(|| Replication::start(self, &options)).await?;
+        running.link.check_same(&options)
     }
 
     /// An independent copy, which shares unchanged data.
@@ -112,6 +128,11 @@ impl Lease {
         self.instance.lock().as_deref().map(work).ok_or(Error::Closed)
     }
 
+    /// The link to its server, if the database is a replica.
+    pub(crate) fn link(&self) -> Result<Option<Arc<ReplicaLink>>> {
+        self.with_instance(|instance| instance.replication.get().map(|running| Arc::clone(&running.link)))
+    }
+
     /// Becomes true when the lease is closed.
     pub(crate) fn closing(&self) -> watch::Receiver<bool> {
         self.is_closed.subscribe()
@@ -135,7 +156,8 @@ impl Lease {
         self.is_closed.send_replace(true);
         self.values.lock().drain(..).filter_map(|value| value.upgrade()).for_each(|value| value.release());
         let last = self.instance.lock().take().and_then(Arc::into_inner);
-        let Some(Instance { server, database, .. }) = last else { return Ok(()) };
+        let Some(Instance { replication, server, database, .. }) = last else { return Ok(()) };
+        drop(replication);
         // A query that outlasts the timeout fails when the engine is shut down.
         server.into_inner().stop().await;
         Ok(database.close()?)

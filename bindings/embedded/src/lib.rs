@@ -23,6 +23,7 @@ mod instance;
 mod process;
 mod query;
 mod session;
+mod sync;
 mod template;
 mod tree;
 

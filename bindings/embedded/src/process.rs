@@ -19,6 +19,7 @@ use crate::error::{Error, Result};
 use crate::handle::Reply;
 use crate::instance::Instance;
 use crate::session::Session;
+use crate::sync::SyncOptions;
 
 /// The host program needs memory too, so the server's default would be too large.
 const CACHE_DEFAULT: CacheSize = CacheSize::Bytes(64 << 20);
@@ -62,8 +63,18 @@ impl Process {
 
     pub(crate) async fn call(&self, operation: &str, text: &str, json: &str) -> Result<Reply> {
         match operation {
-            "memory" => Ok(Session::open(Instance::in_memory(MemoryEngine::new())?)),
-            "open" => Ok(Session::open(self.open(Path::new(text), json).await?)),
+            "memory" | "open" => {
+                let sync = SyncOptions::read(json)?;
+                let instance = if operation == "open" {
+                    self.open(Path::new(text), json).await?
+                } else {
+                    Instance::in_memory(MemoryEngine::new())?
+                };
+                if let Some(sync) = sync {
+                    instance.replicate(sync).await?;
+                }
+                Ok(Session::open(instance))
+            }
             "exit" => {
                 self.checkpoint_all().await;
                 Ok(Reply::null())

@@ -87,7 +87,14 @@ impl Session {
             "connect" => drivers::connect(self, true).await,
             "socket" => drivers::connect(self, false).await,
             "listen" => drivers::listen(self, json).await,
-            _ => Err(Error::unknown_operation(operation)),
+            _ => {
+                let operation =
+                    operation.strip_prefix("sync_").ok_or_else(|| Error::unknown_operation(operation))?;
+                let missing = || {
+                    Error::Invalid("The database is no replica. Open it with the option `sync`.".to_owned())
+                };
+                self.lease.link()?.ok_or_else(missing)?.call(operation, text, json).await
+            }
         }
     }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use photondb_datum::Datum;
 use photondb_datum::json::{self, ParseLimits};
 use photondb_firebase::live::{Event, WatchOptions, Watcher};
-use photondb_firebase::service::{Caller, Change, ReadOptions, WriteOptions};
+use photondb_firebase::service::{Caller, Change, ReadOptions, Trees, WriteOptions};
 use photondb_firebase::{TreeError, push_id};
 use photondb_tree::rules::Warning;
 use photondb_tree::{Format, Node, Patch, Path, Query, ValueError};
@@ -16,6 +16,7 @@ use crate::error::{Error, Result};
 use crate::handle::{Reply, Target};
 use crate::instance::{Lease, Leased};
 use crate::session::{CLIENT, Credential, Session};
+use crate::sync::TreeCopy;
 
 /// The rules of a new namespace. A server may open the directory later, so they allow nothing.
 const CLOSED_RULES: &str = r#"{"rules": {".read": false, ".write": false}}"#;
@@ -41,10 +42,7 @@ impl Tree {
             Credential::Visitor => trees.log_in(namespace, None, None, CLIENT).await?,
         };
         if caller.is_administrator() {
-            let _creation = CREATION.lock().await;
-            if !trees.has_namespace(namespace).await? {
-                caller.set_rules(CLOSED_RULES, false).await?;
-            }
+            create_namespace(&trees, &caller).await?;
         }
         Ok(Target::Tree(Arc::new(Self {
             lease: Arc::clone(&session.lease),
@@ -61,6 +59,11 @@ impl Tree {
         let caller = self.caller.get()?;
         let path = || Path::parse(text);
         let put = || Node::from_json(json.as_bytes()).map(Change::Put);
+        if matches!(operation, "get" | "watch" | "values")
+            && let Some(copy) = self.copy(&caller)?
+        {
+            copy.check_followed(&path()?)?;
+        }
         match operation {
             "get" => {
                 let reading = caller.read(&path()?, &read_query(json)?, ReadOptions::default()).await?;
@@ -90,8 +93,17 @@ impl Tree {
     }
 
     async fn write(&self, path: Path, change: Change) -> Result<Reply> {
-        self.caller.get()?.write(&path, change, WriteOptions::default()).await?;
+        let caller = self.caller.get()?;
+        match self.copy(&caller)? {
+            Some(copy) => Box::pin(copy.write(&caller, path, change)).await?,
+            None => drop(caller.write(&path, change, WriteOptions::default()).await?),
+        }
         Ok(Reply::null())
+    }
+
+    /// The replica, if this namespace is one.
+    fn copy(&self, caller: &Caller) -> Result<Option<Arc<TreeCopy>>> {
+        Ok(self.lease.link()?.and_then(|link| link.tree(caller.namespace())))
     }
 
     /// Waits for the first value, so that a refusal is an error of this call, and every later write is a change.
@@ -103,6 +115,15 @@ impl Tree {
         let first = watch.next().await?;
         Ok(Cursor::start(&self.lease, Some(first), Source::Tree(watch)))
     }
+}
+
+/// Creates the namespace of an administrator, unless it exists.
+pub(crate) async fn create_namespace(trees: &Trees, caller: &Caller) -> Result<()> {
+    let _creation = CREATION.lock().await;
+    if !trees.has_namespace(caller.namespace()).await? {
+        caller.set_rules(CLOSED_RULES, false).await?;
+    }
+    Ok(())
 }
 
 /// A listener at a path.

@@ -5,6 +5,7 @@ import { Cursor } from "./cursor";
 import { connect, type Driver } from "./driver";
 import { PhotonError, refuseOptions } from "./error";
 import { call, callAsync, type Handle, type Reply, root } from "./native";
+import { nativeOptions, Sync, type TableSyncOptions, type TreeSyncOptions } from "./sync";
 import { Tree } from "./tree";
 import { decode, encodeArguments, encodeJson } from "./values";
 
@@ -14,6 +15,8 @@ export interface OpenOptions {
   cacheSize?: number | string;
   /** Seconds to wait for another process to close the directory. The default is 5. */
   lockTimeout?: number;
+  /** Makes the database a replica. This is the only option of one in memory. */
+  sync?: TableSyncOptions | TreeSyncOptions;
 }
 
 /** The options of `run` in drivers. */
@@ -107,6 +110,11 @@ export class Database extends Session {
     this.#handle = handle;
   }
 
+  /** The link to its server, if it was opened with the option `sync`. */
+  get sync(): Sync {
+    return new Sync(this.#handle);
+  }
+
   /** A session under the rules for a token or an API key, which is checked when it is used. Null is a visitor of trees. */
   as(token: string | null): Session {
     return new Session(call<Handle>(this.#handle, token === null ? "visitor" : "token", token === null ? "" : token));
@@ -146,13 +154,17 @@ export class Database extends Session {
 
 /** Opens or creates the database in a directory. Without one, it is in memory. */
 export function open(directory?: string | URL, options: OpenOptions = {}): Database {
+  const { sync: replica, ...others } = options;
+  const sync = nativeOptions(replica);
   if (directory === undefined || directory === ":memory:") {
-    if (Object.keys(options).length > 0) throw new PhotonError("Invalid", "A database in memory has no options.");
-    return new Database(call<Handle>(root, "memory", ""));
+    if (Object.keys(others).length > 0) {
+      throw new PhotonError("Invalid", "A database in memory has no options besides `sync`.");
+    }
+    return new Database(call<Handle>(root, "memory", "", encodeJson({ sync })));
   }
-  const { cacheSize, lockTimeout, ...unknown } = options;
+  const { cacheSize, lockTimeout, ...unknown } = others;
   refuseOptions(unknown);
-  const json = encodeJson({ cache_size: cacheSize, lock_timeout: lockTimeout });
+  const json = encodeJson({ cache_size: cacheSize, lock_timeout: lockTimeout, sync });
   const path = typeof directory === "string" ? directory : fileURLToPath(directory);
   return new Database(call<Handle>(root, "open", path, json));
 }

@@ -5,9 +5,19 @@ import { createHmac } from "node:crypto";
 import type { Subscription } from "./cursor";
 import { type Database, open, type Session } from "./database";
 import { PhotonError, refuseOptions } from "./error";
+import type { TreeSyncOptions } from "./sync";
 import type { Tree, TreeEvent } from "./tree";
 
 type Token = string | null | undefined;
+
+/** Where a store keeps its tree. `clusterUrl`, `token`, `paths` and `ca` belong to the mode `embedded`. */
+export interface ElkynOptions extends Omit<TreeSyncOptions, "treeUrl"> {
+  dataDir?: string;
+  /** `embedded` keeps a copy of a server's tree, and sends writes there. */
+  mode?: "standalone" | "embedded";
+  /** The server's tree port, such as `tcp://host:9000`. */
+  clusterUrl?: string;
+}
 
 /** A write to a store. */
 export interface ElkynEvent {
@@ -57,16 +67,25 @@ export class ElkynStore {
   /** The database that contains the tree. */
   readonly database: Database;
   readonly #tree: Tree;
+  readonly #namespace: string | undefined;
   #secret: string | undefined;
   #hasRules = false;
 
-  /** With a `mode`, the directory is `./data` by default, as in Elkyn. Without both, the store is in memory. */
-  constructor(place: string | { dataDir?: string; mode?: "standalone" } = {}) {
-    const { dataDir, mode, ...unknown } = typeof place === "string" ? { dataDir: place } : place;
-    refuseOptions(unknown);
-    if (mode !== undefined && mode !== "standalone") throw new PhotonError("Invalid", "The only mode is `standalone`.");
-    this.database = open(dataDir ?? (mode && STANDALONE_DIRECTORY));
-    this.#tree = this.database.tree();
+  /** In the mode `standalone`, the directory is `./data` by default, as in Elkyn. Otherwise, the default is memory. */
+  constructor(place: string | ElkynOptions = {}) {
+    const { dataDir, mode, ...others }: ElkynOptions = typeof place === "string" ? { dataDir: place } : place;
+    if (mode === "embedded") {
+      const { clusterUrl, token, paths, ca, ...unknown } = others;
+      refuseOptions(unknown);
+      this.database = open(dataDir, { sync: { treeUrl: checkFilled("clusterUrl", clusterUrl), token, paths, ca } });
+    } else if (mode === undefined || mode === "standalone") {
+      refuseOptions(others);
+      this.database = open(dataDir ?? (mode && STANDALONE_DIRECTORY));
+    } else {
+      throw new PhotonError("Invalid", "The modes are `standalone` and `embedded`.");
+    }
+    this.#namespace = new URLSearchParams(others.clusterUrl?.split("?")[1]).get("ns") ?? undefined;
+    this.#tree = this.database.tree(this.#namespace);
   }
 
   /** Further calls accept only tokens that are signed with HS256 and this secret, which is not stored. */
@@ -148,7 +167,7 @@ export class ElkynStore {
   #as<T>(token: Token, work: (tree: Tree) => T): T {
     try {
       // A token must be valid even if there are no rules.
-      const restricted = token || this.#hasRules ? this.#session(token).tree() : this.#tree;
+      const restricted = token || this.#hasRules ? this.#session(token).tree(this.#namespace) : this.#tree;
       return work(this.#hasRules ? restricted : this.#tree);
     } catch (error) {
       const message = error instanceof PhotonError && MESSAGES[error.code];

@@ -3,6 +3,7 @@ export type ErrorCode =
   | "Closed"
   | "Locked"
   | "Denied"
+  | "Unreachable"
   | "Credential"
   | "Invalid"
   | "Failed"

@@ -6,7 +6,18 @@
 
 from ._cursor import Cursor
 from ._database import Address, Database, Session, open
-from ._errors import ClosedError, CredentialError, DeniedError, Error, ForkedError, LockedError, PanicError, QueryError
+from ._errors import (
+    ClosedError,
+    CredentialError,
+    DeniedError,
+    Error,
+    ForkedError,
+    LockedError,
+    PanicError,
+    QueryError,
+    UnreachableError,
+)
+from ._sync import RejectedWrite, Sync, SyncOptions, SyncStatus
 from ._tree import Tree, TreeEvent
 
 __all__ = [
@@ -21,8 +32,13 @@ __all__ = [
     "LockedError",
     "PanicError",
     "QueryError",
+    "RejectedWrite",
     "Session",
+    "Sync",
+    "SyncOptions",
+    "SyncStatus",
     "Tree",
     "TreeEvent",
+    "UnreachableError",
     "open",
 ]

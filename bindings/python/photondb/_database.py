@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, TypedDict
 from . import _process
 from ._cursor import Cursor
 from ._errors import Error
+from ._sync import Sync, SyncOptions
 from ._tree import Tree
 from ._values import decode, encode_arguments, encode_json
 
@@ -96,6 +97,11 @@ class Session:
 class Database(Session):
     """An open database, and the session of its user `admin`."""
 
+    @property
+    def sync(self) -> Sync:
+        """The link to its server, if it was opened with `sync`."""
+        return Sync(self._handle)
+
     def as_token(self, token: str | None) -> Session:
         """A session under the rules for a token or an API key, checked when it is used. None is a visitor of trees."""
         return Session(self._call("visitor") if token is None else self._call("token", token))
@@ -137,19 +143,20 @@ def open(
     *,
     cache_size: int | str | None = None,
     lock_timeout: float | None = None,
+    sync: SyncOptions | None = None,
 ) -> Database:
     """Opens or creates the database in a directory. Without one, it is in memory.
 
     `cache_size` is in megabytes, or a size such as "2GB"; the default is 64. If the process has opened the directory
     already, its cache stays as it is. `lock_timeout` is how many seconds to wait for another process to close the
-    directory; the default is 5.
+    directory; the default is 5. `sync` makes the database a replica.
     """
     process = _process.native().Handle()
     if directory is None or directory == ":memory:":
         if cache_size is not None or lock_timeout is not None:
-            raise Error("A database in memory has no options.")
-        return Database(decode(process.call("memory", "", "")))
+            raise Error("A database in memory has no options besides `sync`.")
+        return Database(decode(process.call("memory", "", encode_json({"sync": sync}))))
     path = os.fspath(directory)
     _process.note_directory(path)
-    options = encode_json({"cache_size": cache_size, "lock_timeout": lock_timeout})
+    options = encode_json({"cache_size": cache_size, "lock_timeout": lock_timeout, "sync": sync})
     return Database(decode(process.call("open", path, options)))

@@ -25,7 +25,11 @@ class ForkedError(Error):
 
 
 class DeniedError(Error):
-    """The rules of a tree do not allow the call."""
+    """The rules of a tree do not allow the call, or the server refuses the token or a shape of a replica."""
+
+
+class UnreachableError(Error):
+    """The server of a replica has not answered."""
 
 
 class CredentialError(Error):
