@@ -1,11 +1,20 @@
 import { defineConfig } from "vitest/config";
 
-export default defineConfig({
+/** The bundle for replicas is built separately, so that the main one stays a single file. They share the class of errors. */
+const sharedErrors = {
+  name: "shared-errors",
+  enforce: "pre" as const,
+  resolveId: (source: string) => (source.endsWith("/photon-error.js") ? { id: "./index.js", external: true } : null),
+};
+
+export default defineConfig(({ mode }) => ({
+  plugins: mode === "sync" ? [sharedErrors] : [],
   build: {
+    emptyOutDir: mode !== "sync",
     target: "es2023",
     // Applications minify their own bundles, and readable names help in stack traces.
     minify: false,
-    lib: { entry: { index: "src/index.ts", react: "src/react.ts" }, formats: ["es"] },
+    lib: { entry: mode === "sync" ? ["src/sync.ts"] : ["src/index.ts", "src/react.ts"], fileName: (_, name) => `${name}.js`, formats: ["es"] },
     rolldownOptions: { external: ["react"], output: { comments: false, minify: { compress: true, mangle: false, codegen: { removeWhitespace: false } } } },
   },
   test: {
@@ -16,4 +25,4 @@ export default defineConfig({
     expect: { poll: { timeout: 120_000, interval: 10 } },
     fileParallelism: false,
   },
-});
+}));

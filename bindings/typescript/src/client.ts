@@ -6,6 +6,7 @@ import { Cache } from "./cache.js";
 import { Connection, type Json } from "./connection.js";
 import { unsent } from "./error.js";
 import { planOf, type Tables } from "./plan.js";
+import { forgetRows, HOST, type ReplicaHost, replicaName } from "./replica-host.js";
 import { type Run, Runner, USER_CHANGED } from "./runner.js";
 import type { AnySchema, Client, SchemaOf } from "./schema.js";
 import { Session, storageOf, type Tokens, type TokenStorage, type User } from "./session.js";
@@ -71,22 +72,24 @@ export function createClient<Schema extends SchemaOf<Schema> = AnySchema>(option
       return client;
     },
   });
-  const client = { ...functions, auth: core.auth, sql: core.sql, close: () => core.close() } as unknown as Client<Schema>;
+  const client = { ...functions, auth: core.auth, sql: core.sql, close: () => core.close(), [HOST]: core } as unknown as Client<Schema>;
   return client;
 }
 
 /** The connection, the user and the live queries, and how they affect each other. */
-class Core {
+class Core implements ReplicaHost {
+  readonly name: string;
   readonly tables: Tables;
   readonly subscriptions: Subscriptions;
   readonly runner: Runner;
   readonly auth;
   readonly sql;
   readonly #options: ClientOptions;
-  readonly #connections: Connection[];
+  #connections: Connection[];
   readonly #session: Session;
   readonly #cache: Cache | undefined;
   readonly #closing = new AbortController();
+  readonly closing = this.#closing.signal;
   #clearing = Promise.resolve();
   /** Whether the client may connect without a credential, which is `admin` on a server without a password. */
   #mayBeAnonymous: boolean;
@@ -97,6 +100,7 @@ class Core {
     const connection = new Connection({ urls, timeoutMs, credential });
     const sqlConnection = new Connection({ urls, timeoutMs, credential, dialect: SQL_DIALECT });
     const name = `photondb ${options.name ?? connection.servers.urls.toSorted().join(" ")}`;
+    this.name = name;
     this.#options = options;
     this.#connections = [connection, sqlConnection];
     this.#cache = options.offline && globalThis.document ? new Cache(name) : undefined;
@@ -130,6 +134,21 @@ class Core {
     for (const connection of this.#connections) connection.close(error.body);
   }
 
+  hasCredential(): boolean {
+    return Boolean(this.#session.user ?? this.#options.key) || this.#mayBeAnonymous;
+  }
+
+  connect(token: () => string | undefined, signal: AbortSignal): Connection {
+    const { urls, timeoutMs } = this.#options;
+    const connection = new Connection({ urls, timeoutMs, credential: async (refused) => token() ?? this.#credential(refused) });
+    this.#connections = [...this.#connections, connection];
+    signal.addEventListener("abort", () => {
+      this.#connections = this.#connections.filter((other) => other !== connection);
+      connection.close();
+    });
+    return connection;
+  }
+
   async #credential(refused?: string): Promise<string | null> {
     this.#closing.signal.throwIfAborted();
     const credential = (await this.#session.accessToken(refused)) ?? this.#options.key;
@@ -145,7 +164,7 @@ class Core {
     this.runner.epoch++;
     this.subscriptions.stop();
     for (const connection of this.#connections) connection.close({ kind: USER_CHANGED, message: "The user has changed." });
-    if (before && this.#cache) this.#clearing = this.#cache.clear(before.uid);
+    if (before) this.#clearing = Promise.all([this.#cache?.clear(before.uid), forgetRows(replicaName(this.name, before.uid))]).then(() => {});
     this.subscriptions.restart();
   }
 }

@@ -89,6 +89,7 @@ const REFUSED = 4401;
 /** The reason for that code if the credential has not arrived in time, which says nothing about it. */
 const TOO_LATE = "Expected a message";
 const NORMAL = 1000;
+const BYTES_PER_HEARTBEAT_MIN = 65_536;
 /** The close code after which the server keeps feeds, so that they can be resumed. */
 const RESUMABLE = 4000;
 /** The errors of a server that runs, but has no contact with a leader. */
@@ -111,6 +112,7 @@ export class Connection {
   readonly #dialect: Dialect | undefined;
   readonly #entries = new Map<number, Entry>();
   #socket: Socket | null = null;
+  #claim: { path: string; receive(message: object): void } | undefined;
   #url = "";
   #state: "closed" | "opening" | "open" = "closed";
   /** Changes whenever the connection ends, so that late events are ignored. */
@@ -141,6 +143,21 @@ export class Connection {
       cancel: () => {
         if (this.#entries.delete(id)) this.#send({ id, type: "cancel" });
       },
+    };
+  }
+
+  /** Opens the socket for a protocol without queries, which has the same login and pings. Returns a function that sends. */
+  claim(path: string, receive: (message: object) => void, lost: (error: PhotonError) => void): (message: object) => void {
+    const epoch = this.#epoch;
+    this.#claim = { path, receive };
+    this.#entries.set(0, { handlers: { rows() {}, done() {}, error: lost }, text: this.#encode({ type: "ping" }), isAnswered: false });
+    void this.#connect();
+    return (message) => {
+      if (epoch !== this.#epoch) return;
+      const text = JSON.stringify(message);
+      // A ping waits behind a long message.
+      this.#silence -= Math.floor(text.length / BYTES_PER_HEARTBEAT_MIN);
+      this.#socket?.send(text);
     };
   }
 
@@ -237,7 +254,7 @@ export class Connection {
         resolve();
       };
       const isCurrent = (): boolean => this.#socket === socket;
-      const path = this.#dialect?.path ?? (token ? "ws?auth=message" : "ws");
+      const path = this.#dialect?.path ?? (this.#claim?.path ?? "ws") + (token ? "?auth=message" : "");
       const socket = openSocket(new URL(path, url).href.replace("http", "ws"), {
         open: () => {
           if (!isCurrent()) return;
@@ -283,6 +300,7 @@ export class Connection {
 
   #receive(message: ServerMessage): void {
     this.#silence = 0;
+    if (this.#claim) return this.#claim.receive(message);
     // The server could not read a message, and its query would wait forever.
     if (message.type === "error" && message.id === undefined) return this.drop(message.error.message);
     const entry = this.#entries.get(message.id ?? 0);

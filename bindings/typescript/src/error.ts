@@ -1,3 +1,7 @@
+import { PhotonError } from "./photon-error.js";
+
+export { PhotonError };
+
 /** An error as the server describes it. */
 export interface ErrorBody {
   kind: string;
@@ -19,29 +23,6 @@ export interface ErrorBody {
 
 /** The kind of errors that mean that no server could be reached, or that the connection was lost. */
 export const UNREACHABLE = "Unreachable";
-
-/** An error of the server, the network or the SDK. */
-export class PhotonError extends Error {
-  override readonly name = "PhotonError";
-  /** The server's kind, such as `ReqlPermissionsError`, or one of the SDK, such as `Unreachable`. */
-  readonly kind: string;
-  readonly body: ErrorBody;
-  /** The HTTP status, or 0 if there was none. */
-  readonly status: number;
-  /** Whether the request may have reached a server. */
-  sent = true;
-  /** The documents or changes of a write that failed, so that a form can show them again. */
-  declare values?: unknown;
-  /** The summary of a write that refused some documents. It may have written others. */
-  declare result?: unknown;
-
-  constructor(body: ErrorBody, status = 0) {
-    super(body.message);
-    this.kind = body.kind;
-    this.body = body;
-    this.status = status;
-  }
-}
 
 /** Returns an error about something that was not sent. */
 export function unsent(kind: string, message: string): PhotonError {

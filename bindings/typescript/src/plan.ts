@@ -48,7 +48,7 @@ export interface Plan {
 }
 
 /** Returns a term and those that it is called on, the outermost first. */
-function chainOf(wire: Wire | undefined): Term[] {
+export function chainOf(wire: Wire | undefined): Term[] {
   const chain: Term[] = [];
   for (let term = wire; Array.isArray(term); term = term[1][0]) chain.push(term);
   return chain;

@@ -2,6 +2,7 @@
 
 import { useCallback, useEffect, useMemo, useRef, useState, useSyncExternalStore } from "react";
 import type { Auth, LiveQuery, LiveState, PhotonError, Query, User } from "./index.js";
+import type { Sync, SyncState } from "./sync.js";
 
 /** The state on the server, before the first result, and while the query is null. */
 const LOADING = { status: "loading", data: undefined, error: undefined } as const;
@@ -146,4 +147,9 @@ export function useMutation<Arguments extends unknown[], T>(action: (...values: 
 export function useAuth({ auth }: { readonly auth: Auth }): Omit<Auth, "user"> & { user: User | null | undefined } {
   const user = useSyncExternalStore(auth.subscribe, () => auth.user, () => undefined);
   return useMemo(() => ({ ...auth, user }), [auth, user]);
+}
+
+/** Returns the state of a replica, with its pending and rejected writes. It is undefined until the replica has opened. */
+export function useSync({ sync }: { readonly sync: Sync }): SyncState | undefined {
+  return useSyncExternalStore(sync.subscribe, () => sync.current, () => undefined);
 }

@@ -6,8 +6,8 @@ import { TERMS } from "./terms.js";
 import { decode, isDocument, mapValues, toBase64 } from "./values.js";
 
 export const MAKE_ARRAY = 2;
-const VAR = 10;
-const FUNC = 69;
+export const VAR = 10;
+export const FUNC = 69;
 /** Deeper values are most likely cyclic. */
 const DEPTH_MAX = 500;
 

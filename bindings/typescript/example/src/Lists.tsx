@@ -1,20 +1,20 @@
 import type { User } from "@photondb/sdk";
-import { useLive, useMutation } from "@photondb/sdk/react";
+import { useLive, useMutation, useSync } from "@photondb/sdk/react";
 import { useSyncExternalStore } from "react";
 import { AddForm } from "./AddForm";
-import { r } from "./db";
+import { local, r } from "./db";
+import { RejectedWrites, SyncStatus } from "./SyncStatus";
 import { Tasks } from "./Tasks";
 
 const onHashChange = (listener: () => void) => (addEventListener("hashchange", listener), () => removeEventListener("hashchange", listener));
 
 export function Lists({ user }: { user: User }) {
-  // The rules decide which lists these are.
-  const lists = useLive(r.table("lists").orderBy("name"));
+  const lists = useLive(local.table("lists").orderBy("name"));
   const linked = useSyncExternalStore(onHashChange, () => location.hash.slice(1));
   const list = linked ? lists.data?.find(({ id }) => id === linked) : lists.data?.[0];
   const add = async (name: string) => {
     const id = crypto.randomUUID();
-    await r.table("lists").insert({ id, name, owner: user.uid, shared: false }).run();
+    await local.table("lists").insert({ id, name, owner: user.uid, shared: false }).run();
     return (location.hash = id);
   };
   return (
@@ -22,7 +22,7 @@ export function Lists({ user }: { user: User }) {
       <header>
         <img src="/icon.svg" alt="" width="28" height="28" />
         <strong>To-do lists</strong>
-        <span role="status" className={lists.status}>{lists.status === "live" ? "Up to date" : lists.status === "failed" ? "Stopped" : lists.error ? "Offline" : "Connecting"}</span>
+        <SyncStatus />
         <span className="email">{user.email}</span>
         <button onClick={() => r.auth.logOut().catch(() => {}).finally(() => (location.hash = ""))}>Log out</button>
       </header>
@@ -33,6 +33,7 @@ export function Lists({ user }: { user: User }) {
         <AddForm label="New list" add={add} />
       </nav>
       <main className="card">
+        <RejectedWrites />
         {lists.status === "failed" && <p role="alert">{lists.error.message}</p>}
         {list ? <Tasks key={list.id} list={list} isOwner={list.owner === user.uid} /> : linked && lists.data ? <Join key={linked} list={linked} /> : (
           <><h1>Welcome</h1><p>{lists.data ? "Add your first list to begin." : "Loading your lists…"}</p></>
@@ -43,8 +44,10 @@ export function Lists({ user }: { user: User }) {
 }
 
 function Join({ list }: { list: string }) {
-  const joined = useLive(r.table("members").filter({ list }).count());
-  const { mutate, error } = useMutation(() => r.table("members").insert({ list }));
+  const joined = useLive(local.table("members").filter({ list }).count());
+  const { mutate, error } = useMutation(() => local.table("members").insert({ list }));
+  const isWaiting = useSync(local)?.pending;
+  if (joined.data && isWaiting) return <><h1>Joining the list</h1><p>It appears when the server has answered.</p></>;
   if (joined.data) return <><h1>This list is not available</h1><p>It is private, or it was deleted.</p></>;
   return (
     <>

@@ -1,18 +1,19 @@
 import type { Query } from "@photondb/sdk";
-import { useLive, useMutation } from "@photondb/sdk/react";
+import { useLive, useMutation, useSync } from "@photondb/sdk/react";
 import { AddForm } from "./AddForm";
-import { type List, r } from "./db";
+import { type List, local, r } from "./db";
 
 export function Tasks({ list, isOwner }: { list: List; isOwner: boolean }) {
-  const inList = r.table("tasks").getAll(list.id, { index: "list" });
+  const inList = local.table("tasks").getAll(list.id, { index: "list" });
   const tasks = useLive(inList.orderBy("created"));
+  const pending = new Set(useSync(local)?.outbox.flatMap(({ writes }) => writes.map(({ key }) => key)));
   const { mutate, error } = useMutation((write: Query<unknown>) => write);
-  const add = (text: string) => r.table("tasks").insert({ id: crypto.randomUUID(), list: list.id, text, done: false, created: r.now() });
+  const add = (text: string) => local.table("tasks").insert({ list: list.id, text, done: false, created: r.now() });
   const remove = async () => {
     if (isOwner && !(confirm(`Delete “${list.name}” and its tasks?`) && (await mutate(inList.delete())))) return;
-    if (await mutate(isOwner ? r.table("lists").get(list.id).delete() : r.table("members").filter({ list: list.id }).delete())) location.hash = "";
+    if (await mutate(isOwner ? local.table("lists").get(list.id).delete() : local.table("members").filter({ list: list.id }).delete())) location.hash = "";
   };
-  const share = (shared: boolean) => mutate(r.table("lists").get(list.id).update({ shared }));
+  const share = (shared: boolean) => mutate(local.table("lists").get(list.id).update({ shared }));
   return (
     <>
       <div className="title">
@@ -29,16 +30,16 @@ export function Tasks({ list, isOwner }: { list: List; isOwner: boolean }) {
         {tasks.data?.map(({ id, text, done }) => (
           <li key={id}>
             <label>
-              <input type="checkbox" checked={done} onChange={() => mutate(r.table("tasks").get(id).update({ done: !done }))} />
+              <input type="checkbox" checked={done} onChange={() => mutate(local.table("tasks").get(id).update({ done: !done }))} />
               <span>{text}</span>
             </label>
-            <button aria-label={`Delete ${text}`} onClick={() => mutate(r.table("tasks").get(id).delete())}>×</button>
+            {pending.has(id) && <small>Pending</small>}
+            <button aria-label={`Delete ${text}`} onClick={() => mutate(local.table("tasks").get(id).delete())}>×</button>
           </li>
         ))}
       </ul>
       <p>
         {tasks.data ? `${tasks.data.filter(({ done }) => !done).length} of ${tasks.data.length} left` : (tasks.error?.message ?? "Loading…")}
-        {tasks.status === "stale" && tasks.error && " · This is a saved copy."}
       </p>
     </>
   );

@@ -1,4 +1,5 @@
 import { createClient } from "@photondb/sdk";
+import { createReplica } from "@photondb/sdk/sync";
 
 export type List = { id: string; name: string; owner: string; shared: boolean };
 export type Task = { id: string; list: string; text: string; done: boolean; created: Date };
@@ -9,4 +10,6 @@ interface Schema {
   tasks: { row: Task; key: "id"; indexes: { list: string } };
 }
 
-export const r = createClient<Schema>({ urls: import.meta.env["VITE_PHOTONDB_URLS"].split(","), offline: true });
+export const r = createClient<Schema>({ urls: import.meta.env["VITE_PHOTONDB_URLS"].split(",") });
+// The rules decide which rows of these tables each user gets.
+export const local = createReplica(r, { follow: [r.table("lists"), r.table("members"), r.table("tasks")], writable: true });

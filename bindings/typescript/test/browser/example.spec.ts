@@ -21,6 +21,8 @@ test.afterEach(() => end(example, "SIGTERM"));
 
 async function signUp(browser: Browser, url: string, email: string): Promise<Page> {
   const page = await (await browser.newContext()).newPage();
+  // A client begins with a random server. This one begins with the first.
+  await page.addInitScript(() => void (Math.random = () => 0));
   await page.goto(url);
   await page.getByRole("button", { name: "Create an account" }).click();
   await page.getByLabel("Email").fill(email);
@@ -52,13 +54,19 @@ async function inspect(page: Page, name: string): Promise<void> {
   }
 }
 
-/** Returns all results that the SDK has cached. */
-function cached(page: Page): Promise<string> {
-  return page.evaluate(async () => {
+/** Returns an object store of all replicas: `received` has the rows of the server, and `own` the outbox. */
+function stored(page: Page, store = "received"): Promise<string> {
+  return page.evaluate(async (store) => {
     const result = <T>(request: IDBRequest<T>) => new Promise<T>((resolve) => (request.onsuccess = () => resolve(request.result)));
-    const database = await result(indexedDB.open((await indexedDB.databases())[0]!.name!));
-    return JSON.stringify(await result(database.transaction("results").objectStore("results").getAll()));
-  });
+    const read = async ({ name }: IDBDatabaseInfo) => result((await result(indexedDB.open(name!))).transaction(store).objectStore(store).getAll());
+    return JSON.stringify(await Promise.all((await indexedDB.databases()).map(read)));
+  }, store);
+}
+
+async function goOffline(page: Page): Promise<void> {
+  await page.evaluate(() => navigator.serviceWorker.ready);
+  await page.context().setOffline(true);
+  await expect(page.getByRole("status")).toContainText("Offline");
 }
 
 test("two users, two tabs, and no network", async ({ browser }) => {
@@ -89,42 +97,49 @@ test("two users, two tabs, and no network", async ({ browser }) => {
     await inspect(ida, "lists");
   });
 
-  await test.step("a list that is private again disappears, also from the cache", async () => {
+  await test.step("a list that is private again disappears, and an offline write to it is rejected", async () => {
+    await goOffline(max);
+    await add(max, "New task", "Bring a map");
     await ida.getByLabel("Shared").click();
+    await expect(ida.getByLabel("Shared")).not.toBeChecked();
+    await expect(ida.getByRole("status")).toHaveText("Up to date");
+    await max.context().setOffline(false);
     await expect(lists(max)).toHaveCount(0);
-    await expect.poll(() => cached(max)).not.toContain("Weekend trip");
+    expect(await stored(max)).not.toMatch(/Weekend trip|cabin/);
+    await max.reload();
+    await expect(max.getByRole("alert")).toContainText("“Bring a map” was not saved.");
+    await inspect(max, "rejected");
+    await max.getByRole("button", { name: "Dismiss" }).click();
+    await expect(max.getByRole("alert")).toHaveCount(0);
   });
 
-  await test.step("lists can be read offline, also after a reload", async () => {
-    await ida.evaluate(() => navigator.serviceWorker.ready);
-    await expect.poll(() => cached(ida)).toContain("rain jackets");
-    await ida.context().setOffline(true);
-    await expect(ida.getByRole("status")).toHaveText("Offline");
-    await ida.reload();
-    await expect(tasks(ida)).toHaveText(["Book the cabin", "Pack the rain jackets"]);
-    await expect(ida.getByText("This is a saved copy.")).toBeVisible();
+  await test.step("both tabs write offline, also after a reload", async () => {
+    await goOffline(ida);
     await add(ida, "New task", "Charge the camera");
-    await expect(ida.getByRole("alert")).toContainText("The write was not sent.");
-    await expect(tasks(ida)).toHaveCount(2);
-    await expect(ida.getByRole("textbox", { name: "New task" })).toHaveValue("Charge the camera");
-    await inspect(ida, "offline");
-    await ida.context().setOffline(false);
-    await expect(ida.getByRole("status")).toHaveText("Up to date");
-    await ida.getByRole("button", { name: "Add new task" }).click();
-    await expect(ida.getByRole("alert")).toHaveCount(0);
+    await expect(tasks(ida)).toHaveCount(3);
+    await ida.reload();
     await lists(tab).first().click();
     await expect(tasks(tab)).toHaveCount(3);
+    await add(tab, "New task", "Water the plants");
+    await expect(tasks(ida)).toHaveText(["Book the cabin", "Pack the rain jackets", "Charge the camera", "Water the plants"]);
+    await expect(ida.getByRole("status")).toHaveText("Offline · 2 pending");
+    await expect(ida.getByText("Pending", { exact: true })).toHaveCount(2);
+    await inspect(ida, "offline");
   });
 
-  await test.step("tabs log out and in together, and the cache is cleared", async () => {
+  await test.step("a logout deletes the rows in all tabs, and the writes wait for the user's return", async () => {
     await tab.getByRole("button", { name: "Log out" }).click();
     await expect(ida.getByRole("heading")).toHaveText("Log in to your lists");
-    await expect.poll(() => cached(ida)).toBe("[]");
+    await expect.poll(() => stored(ida)).not.toMatch(/Weekend trip|cabin/);
+    expect(await stored(ida, "own")).toContain("Charge the camera");
+    await ida.context().setOffline(false);
     await inspect(ida, "login");
     await ida.getByLabel("Email").fill("ida@example.com");
     await ida.getByLabel("Password").fill(PASSWORD);
     await ida.keyboard.press("Enter");
     await expect(lists(tab)).toHaveText(["Weekend trip", "Work"]);
+    await expect(tab.getByRole("status")).toHaveText("Up to date");
+    await expect(tasks(tab)).toHaveCount(4);
     ida.once("dialog", (dialog) => dialog.accept());
     await ida.getByRole("button", { name: "Delete list" }).click();
     await expect(lists(tab)).toHaveText(["Work"]);
@@ -137,23 +152,35 @@ test("the leader of three servers is killed", async ({ browser }) => {
     const leader = await (await cluster.start()).leader();
     const url = await start({ PHOTONDB_URLS: [leader, ...cluster.servers.filter((server) => server !== leader)].map((server) => server.url).join(",") });
     const ida = await signUp(browser, url, "ida@example.com");
+    await add(ida, "New list", "Secret plans");
+    await add(ida, "New task", "Secret present");
     await add(ida, "New list", "Errands");
     await add(ida, "New task", "Before");
-    const tab = await ida.context().newPage();
-    // A client begins with a random server. This one begins with the leader.
-    await tab.addInitScript(() => void (Math.random = () => 0));
-    const socket = tab.waitForEvent("websocket");
-    await tab.goto(url);
-    expect(new URL((await socket).url()).port).toBe(new URL(leader.url).port);
-    await expect(tasks(tab)).toHaveText(["Before"]);
-    await expect(tab.getByRole("status")).toHaveText("Up to date");
+    await ida.getByLabel("Shared").click();
+    const max = await signUp(browser, ida.url(), "max@example.com");
+    let received = "";
+    max.on("websocket", (socket) => socket.on("framereceived", ({ payload }) => (received += String(payload))));
+    await max.reload();
+    await max.getByRole("button", { name: "Join the list" }).click();
+    await expect(tasks(max)).toHaveText(["Before"]);
+    await goOffline(max);
+    await max.getByLabel("Before", { exact: true }).click();
+    await add(max, "New task", "Offline");
+    await expect(max.getByRole("status")).toHaveText("Offline · 2 pending");
+    await max.reload();
     await leader.kill();
+    await add(ida, "New task", "During");
+    await max.context().setOffline(false);
+    for (const page of [ida, max]) {
+      await expect(tasks(page)).toHaveText(["Before", "Offline", "During"]);
+      await expect(page.getByLabel("Before", { exact: true })).toBeChecked();
+      await expect(page.getByRole("status")).toHaveText("Up to date");
+    }
     const survivor = cluster.servers.find((server) => server !== leader)!;
-    const insert = "r.table('tasks').insert(r.table('tasks').filter({text: 'Before'}).merge({id: 'during', text: 'During', created: r.now()}), {conflict: 'replace'})";
-    await expect(() => survivor.run(insert)).toPass();
-    for (const page of [ida, tab]) await expect(tasks(page)).toHaveText(["Before", "During"]);
-    await add(tab, "New task", "After");
-    await expect(tasks(ida)).toHaveText(["Before", "During", "After"]);
+    expect(await survivor.run("r.table('tasks').orderBy('created')('text')")).toEqual(["Secret present", "Before", "Offline", "During"]);
+    expect(received).toContain("During");
+    expect(received + (await stored(max))).not.toContain("Secret");
+    await inspect(max, "failover");
   } finally {
     await cluster.remove();
   }

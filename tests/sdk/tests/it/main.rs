@@ -22,6 +22,15 @@ fn live_queries() {
 }
 
 #[test]
+fn replicas() {
+    let run = |seed| photondb_simulation::run_replicas(seed, None).expect("a correct run").replay;
+    let runs: Vec<_> = (1..=photondb_sample::size(30, 300, "replayed runs")).map(run).collect();
+    let package = Package::open();
+    package.write("test/replays.json", &format!("[{}]", runs.join(",")));
+    package.run("vitest", &["run", "sync.test", "replay.test"]);
+}
+
+#[test]
 fn installed_package_and_guides() {
     Package::open().run("vitest", &["run", "package"]);
 }
@@ -39,7 +48,7 @@ fn example_in_a_browser() {
 }
 
 #[test]
-#[ignore = "long run; needs Chromium"]
+#[ignore = "needs Chromium"]
 fn example_through_a_failover() {
     Package::open().run_in_browser(&["example", "--grep-invert", "two users"]);
 }

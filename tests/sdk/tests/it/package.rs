@@ -33,6 +33,11 @@ impl Package {
         Self { packages, folder }
     }
 
+    /// Adds a file to the copy of the SDK.
+    pub(crate) fn write(&self, path: &str, content: &str) {
+        std::fs::write(self.folder.path().join(SOURCES).join(path), content).expect("the file can be written");
+    }
+
     /// Runs a program of the packages, which must succeed.
     pub(crate) fn run(&self, program: &str, arguments: &[&str]) {
         assert_passes(self.command(program, arguments));
@@ -41,6 +46,7 @@ impl Package {
     /// Builds the SDK, and runs Playwright.
     pub(crate) fn run_in_browser(&self, arguments: &[&str]) {
         self.run("vite", &["build"]);
+        self.run("vite", &["build", "--mode", "sync"]);
         let mut command = self.command("playwright", &["test", "--config", "test/browser"]);
         Browser::find().unwrap_or_else(|error| panic!("{error}")).prepare(command.args(arguments));
         assert_passes(command);

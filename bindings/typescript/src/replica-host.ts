@@ -1,0 +1,46 @@
+/** What a client provides for its replica, whose code is in another bundle. */
+
+import type { Connection } from "./connection.js";
+import type { Tables } from "./plan.js";
+
+/** The property of a client that contains its {@link ReplicaHost}. */
+export const HOST = Symbol.for("photondb.host");
+
+export interface ReplicaHost {
+  /** The name of the client's data in the browser. */
+  readonly name: string;
+  readonly tables: Tables;
+  /** Aborted when the client is closed. */
+  readonly closing: AbortSignal;
+  /** Whether it has a user or a key, or may connect without. */
+  hasCredential(): boolean;
+  /** Returns a connection that follows the client's login until `signal` is aborted. `token` may replace that login. */
+  connect(token: () => string | undefined, signal: AbortSignal): Connection;
+}
+
+/** The object stores of a replica: the server's rows, the user's own writes, and the last changes for other tabs. */
+export const STORES = ["received", "own", "changes"] as const;
+
+export const replicaName = (client: string, uid: string): string => `${client} replica ${uid}`;
+
+/** Deletes the server's rows from a replica, if it exists. Its outbox stays. */
+export function forgetRows(name: string): Promise<void> {
+  return new Promise<unknown>((resolve) => {
+    const opening = indexedDB.open(name);
+    opening.onupgradeneeded = () => opening.transaction!.abort();
+    opening.onerror = (event) => (event.preventDefault(), resolve(event));
+    opening.onsuccess = () => {
+      const transaction = opening.result.transaction(STORES, "readwrite");
+      transaction.objectStore("received").clear();
+      transaction.objectStore("changes").clear();
+      // Makes other tabs load everything again.
+      transaction.objectStore("changes").add(null);
+      transaction.oncomplete = transaction.onabort = resolve;
+      opening.result.close();
+    };
+  }).then(
+    () => {},
+    // Without IndexedDB, there are no rows.
+    () => {},
+  );
+}

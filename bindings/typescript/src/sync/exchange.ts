@@ -1,0 +1,186 @@
+/** What a replica sends and receives on one connection. It has the same rules as the replicas of Node.js and Python. */
+
+import type { Json } from "../connection.js";
+import { unsent } from "../error.js";
+import { bytesOf, clearRows, empty, entriesOf, ENVELOPE_BYTES, keyText, leave, LINK, OUTBOX, PROGRESS, REJECTED, rowsOf, SETTINGS, stagedOf, TABLES } from "./records.js";
+import type { Mutation, OwnShape, Rejection, Row, TableFacts } from "./records.js";
+import type { Draft, Records } from "./store.js";
+
+const BUCKET_ROWS = 16;
+const HASH_DIGITS = 16;
+const PUSH_MUTATIONS_MAX = 100;
+const PUSH_BYTES = 1 << 20;
+
+interface RowsMessage {
+  type: "rows";
+  shape: number;
+  ranges: [from: number, to: number][];
+  rows: [keyHash: number, hash: string, row: Row][];
+  removed: [keyHash: number, key: Json][];
+}
+
+export type ServerMessage =
+  | RowsMessage
+  | { type: "hello"; uid: string; limits: { bytes_max: number; rows_max: number } }
+  | { type: "shapes"; tables: (TableFacts | null)[] }
+  | { type: "refused"; shape: number; error: Rejection }
+  | { type: "answers"; answers: (Rejection | null)[] }
+  | { type: "error"; message: string }
+  | { type: "checkpoint" | "reload" | "pong" | "authenticated" };
+
+/** If a transaction of one of its methods fails, the connection must end. */
+export class Exchange {
+  /** While it is `unsubscribed` or `requested`, rows belong to an earlier `follow`. */
+  #phase: "new" | "unsubscribed" | "requested" | "loading" | "live" = "new";
+  /** The ids of the shapes in the last `follow`. */
+  #shapes: number[] = [];
+  /** The push whose checkpoint has not arrived. */
+  #push: { isAnswered: boolean; answers: (Rejection | null)[]; barrier: number } | undefined;
+  #refusal: string | null = null;
+
+  /** Whether {@link nextMessage} has one. */
+  hasMessage(records: Records): boolean {
+    return this.#phase !== "new" && (this.#needsPush(records) || this.#phase === "unsubscribed" || (this.#phase !== "requested" && !this.#isCurrent(records)));
+  }
+
+  /** An earlier push is repeated before `follow`, because the rows may already contain it. */
+  nextMessage(draft: Draft): object | undefined {
+    if (!this.hasMessage(draft)) return undefined;
+    if (this.#needsPush(draft)) return this.#nextPush(draft);
+    this.#phase = "requested";
+    this.#shapes = SETTINGS.of(draft).shapes.map(({ id }) => id);
+    this.#refusal = null;
+    LINK.update(draft, { state: "loading", error: null });
+    return { type: "follow", shapes: digestsOf(draft) };
+  }
+
+  receive(draft: Draft, message: ServerMessage): void {
+    const isSubscribed = this.#phase === "loading" || this.#phase === "live";
+    const shape = isSubscribed && "shape" in message ? this.#shapeAt(draft, message.shape) : undefined;
+    if (message.type === "hello") {
+      const { uid } = SETTINGS.of(draft);
+      if (uid !== null && uid !== message.uid) throw unsent("Denied", `The replica belongs to \`${uid}\`, but the login to \`${message.uid}\`.`);
+      SETTINGS.update(draft, { uid: message.uid, limits: message.limits });
+      this.#phase = "unsubscribed";
+    } else if (message.type === "answers" && this.#push) {
+      this.#push.answers.push(...message.answers);
+      this.#push.isAnswered = true;
+    } else if (message.type === "shapes") {
+      this.#phase = "loading";
+      message.tables.forEach((facts, at) => this.#adopt(draft, this.#shapeAt(draft, at)?.table, facts));
+    } else if (message.type === "refused" && shape) {
+      empty(draft, shape);
+      this.#refusal ??= `A shape of \`${shape.table}\` is refused: ${message.error.message}`;
+    } else if (message.type === "rows" && shape) {
+      stage(draft, shape, message);
+    } else if (message.type === "checkpoint" && isSubscribed) {
+      this.#applyCheckpoint(draft);
+    } else if (message.type === "reload" && isSubscribed) {
+      this.#phase = "unsubscribed";
+    }
+  }
+
+  #needsPush(records: Records): boolean {
+    const { first, next } = PROGRESS.of(records);
+    const { requested, passed } = LINK.of(records);
+    return !this.#push && (first < next || passed < requested);
+  }
+
+  #isCurrent(records: Records): boolean {
+    return this.#shapes.join() === SETTINGS.of(records).shapes.map(({ id }) => id).join();
+  }
+
+  #shapeAt(records: Records, position: number): OwnShape | undefined {
+    return SETTINGS.of(records).shapes.find(({ id }) => id === this.#shapes[position]);
+  }
+
+  #nextPush(draft: Draft): object {
+    const { first, next, sent, sentAt } = PROGRESS.of(draft);
+    const { bytes_max } = SETTINGS.of(draft).limits;
+    const mutations: Mutation[] = [];
+    let bytes = ENVELOPE_BYTES;
+    this.#push = { isAnswered: false, answers: [], barrier: LINK.of(draft).requested };
+    for (let number = first; number < Math.min(next, first + (sent || PUSH_MUTATIONS_MAX)); number++) {
+      const mutation = draft.get(OUTBOX, String(number))!;
+      bytes += bytesOf(mutation);
+      if (mutations.length > 0 && bytes > Math.min(bytes_max, PUSH_BYTES)) break;
+      if (bytes > bytes_max) {
+        // The limit has been lowered since the write.
+        this.#push.answers.push({ kind: sent ? "OutcomeUnknown" : "Invalid", message: `The write is too large: the server accepts ${bytes_max} bytes at once.` });
+        break;
+      }
+      mutations.push(mutation);
+    }
+    if (!sent && mutations.length > 0) PROGRESS.update(draft, { sent: mutations.length, sentAt: Date.now() });
+    return { type: "push", mutations, age_ms: sent ? Math.max(0, Date.now() - sentAt) : 0 };
+  }
+
+  #adopt(draft: Draft, table: string | undefined, facts: TableFacts | null): void {
+    if (!table || !facts) return;
+    const known = draft.get(TABLES, table);
+    if (JSON.stringify(known) !== JSON.stringify(facts)) draft.set(TABLES, table, facts);
+    if (known?.primary_key === facts.primary_key || draft.all(entriesOf(table)).size === 0) return;
+    clearRows(draft, table);
+    this.#phase = "unsubscribed";
+  }
+
+  #applyCheckpoint(draft: Draft): void {
+    for (const table of draft.all(TABLES).keys()) {
+      for (const [key, row] of draft.all(stagedOf(table))) draft.set(rowsOf(table), key, row ?? undefined);
+      draft.clear(stagedOf(table));
+    }
+    if (this.#push?.isAnswered) {
+      const { answers, barrier } = this.#push;
+      const { first, sent } = PROGRESS.of(draft);
+      for (const [at, rejection] of answers.entries()) {
+        const key = String(first + at);
+        if (rejection) draft.set(REJECTED, key, { ...draft.get(OUTBOX, key)!, ...rejection });
+        draft.set(OUTBOX, key, undefined);
+      }
+      PROGRESS.update(draft, { first: first + answers.length, sent: Math.max(0, sent - answers.length) });
+      if (this.#isCurrent(draft)) LINK.update(draft, { passed: barrier });
+      this.#push = undefined;
+    }
+    this.#phase = "live";
+    LINK.update(draft, { state: this.#refusal ? "denied" : "live", error: this.#refusal, syncedAt: Date.now() });
+  }
+}
+
+/** The shapes with their digests. Buckets grow as far as the size of a message requires. */
+function digestsOf(records: Records): { query: string; digests: string }[] {
+  const { shapes, limits } = SETTINGS.of(records);
+  const members = shapes.map(({ table, id }) => [...records.all(entriesOf(table)).values()].filter((entry) => entry.shapes.includes(id)));
+  const room = limits.bytes_max - shapes.reduce((bytes, { query }) => bytes + bytesOf(query) + ENVELOPE_BYTES, 0);
+  const bucketRows = Math.max(BUCKET_ROWS, Math.ceil((members.flat().length * HASH_DIGITS) / Math.max(room, 1)));
+  return members.map((entries, at) => {
+    const buckets = new BigUint64Array(Math.ceil(entries.length / bucketRows) || 1);
+    for (const { keyHash, hash } of entries) buckets[Math.floor((keyHash * buckets.length) / 2 ** 32)]! ^= BigInt(`0x${hash}`);
+    return { query: shapes[at]!.query, digests: Array.from(buckets, (digest) => digest.toString(16).padStart(HASH_DIGITS, "0")).join("") };
+  });
+}
+
+/** Keeps rows until the next checkpoint. */
+function stage(draft: Draft, shape: OwnShape, { ranges, rows, removed }: RowsMessage): void {
+  const { table, id } = shape;
+  const gone = new Set(removed.map(([, key]) => keyText(key)));
+  if (ranges.length > 0) for (const [key, { keyHash }] of draft.all(entriesOf(table))) if (isWithin(ranges, keyHash)) gone.add(key);
+  for (const [keyHash, hash, row] of rows) {
+    const key = keyText(row[draft.get(TABLES, table)!.primary_key]);
+    const entry = draft.get(entriesOf(table), key);
+    if (entry?.hash !== hash) draft.set(stagedOf(table), key, row);
+    draft.set(entriesOf(table), key, { keyHash, hash, shapes: [...new Set(entry?.shapes).add(id)] });
+    gone.delete(key);
+  }
+  for (const key of gone) if (leave(draft, shape, key)) draft.set(stagedOf(table), key, null);
+}
+
+/** The ranges ascend. */
+function isWithin(ranges: RowsMessage["ranges"], value: number): boolean {
+  let low = 0;
+  for (let high = ranges.length; low < high; ) {
+    const middle = (low + high) >> 1;
+    if (ranges[middle]![1] <= value) low = middle + 1;
+    else high = middle;
+  }
+  return low < ranges.length && ranges[low]![0] <= value;
+}

@@ -1,0 +1,194 @@
+/** Puts the parts of a replica together, and follows the logins of its client. */
+
+import { type Built, createBuilder } from "../builder.js";
+import { misuse, unsent } from "../error.js";
+import { chainOf, tableOf, type Tables } from "../plan.js";
+import { forgetRows, HOST, type ReplicaHost, replicaName } from "../replica-host.js";
+import type { AnySchema, Client, SchemaOf } from "../schema.js";
+import { TERMS as T } from "../terms.js";
+import { notify } from "../timers.js";
+import type { RunOptions } from "../types.js";
+import { decode } from "../values.js";
+import { isTerm, isWrite, type Term, toJson, WIRE, type Wire } from "../wire.js";
+import { liveOf, type LiveSource } from "./live.js";
+import { read } from "./reads.js";
+import { enqueue, follow, LINK, REJECTED, type Shape, unfollow } from "./records.js";
+import type { Store } from "./store.js";
+import type { Replica, ReplicaOptions, Sync, SyncState } from "./types.js";
+import { UserReplica } from "./user-replica.js";
+import { Write, WRITES } from "./writes.js";
+
+const SELECTING: number[] = [T.get.id, T.getAll.id, T.between.id, T.filter.id];
+
+function refuseOptions(options: object): void {
+  const [name] = Object.keys(options);
+  if (name !== undefined) throw misuse(`A replica has no option \`${name}\`.`);
+}
+
+/** Checks the form of a shape, and names its database. */
+function shapeOf(query: unknown, tables: Tables): Shape {
+  const wire = (query as Partial<Built> | undefined)?.[WIRE];
+  const chain = chainOf(wire);
+  const length = chain.findIndex(([id]) => !SELECTING.includes(id));
+  const { table, primaryKey } = tableOf(wire, tables);
+  if (!table || chain[length]?.[0] !== T.table.id || chain[length][2]) throw misuse("A shape is a table, perhaps with `get`, `getAll`, `between` and `filter`.");
+  const [db, name] = table.split(".") as [string, string];
+  const apply = (input: Term, [id, [, ...args], options]: Term): Term => (options ? [id, [input, ...args], options] : [id, [input, ...args]]);
+  return { table, primaryKey, query: JSON.stringify(toJson(chain.slice(0, length).reduceRight(apply, [T.table.id, [[T.db.id, [db]], name]]))) };
+}
+
+/** Returns a replica at once. In a browser it is kept in IndexedDB, and elsewhere in memory. */
+export function createReplica<Schema extends SchemaOf<Schema> = AnySchema>(client: Client<Schema>, options: ReplicaOptions = {}): Replica<Schema> {
+  const core = new Core(client as unknown as Client, options);
+  // Hooks share equal queries of one client, and those of a replica have other results.
+  const identity = { ...client };
+  const { functions } = createBuilder({
+    run(this: Built, given?: RunOptions) {
+      return core.run(this[WIRE], given);
+    },
+    async *rows(this: Built, given?: RunOptions) {
+      yield* [await core.run(this[WIRE], given)].flat();
+    },
+    live(this: Built, given: object = {}) {
+      refuseOptions(given);
+      if (isWrite(this[WIRE])) throw misuse("A write cannot be a live query.");
+      return liveOf(core, this[WIRE], core.tableOf(this[WIRE]));
+    },
+    toString(this: Built) {
+      return JSON.stringify(toJson(this[WIRE]));
+    },
+    get isWrite() {
+      return isWrite((this as unknown as Built)[WIRE]);
+    },
+    client: identity,
+  });
+  return { table: functions["table"], db: functions["db"], sync: syncOf(core), close: () => core.close() } as Replica<Schema>;
+}
+
+class Core implements LiveSource {
+  replica: UserReplica;
+  readonly listeners = new Set<() => void>();
+  readonly host: ReplicaHost;
+  readonly #listed: Shape[] | undefined;
+  readonly #isWritable: boolean;
+  readonly #isStored = "document" in globalThis || "indexedDB" in globalThis;
+  readonly #unsubscribe: () => void;
+  /** Without IndexedDB, the stores of the users who have logged out. */
+  readonly #former = new Map<string, Store>();
+  #uid: string;
+  #state: SyncState | undefined;
+
+  constructor(client: Client, { follow: listed, writable = false, ...unknown }: ReplicaOptions) {
+    refuseOptions(unknown);
+    if (this.#isStored && !globalThis.navigator?.locks) throw misuse("A replica needs a page with HTTPS, or one from localhost.");
+    this.host = (client as unknown as { [HOST]: ReplicaHost })[HOST];
+    this.host.closing.throwIfAborted();
+    this.#listed = listed?.map((shape) => shapeOf(shape, this.host.tables));
+    this.#isWritable = writable;
+    this.#uid = client.auth.user?.uid ?? "";
+    this.replica = this.#open();
+    this.#unsubscribe = client.auth.subscribe((user) => this.#changeUser(user?.uid ?? ""));
+    this.host.closing.addEventListener("abort", () => this.close());
+  }
+
+  get state(): SyncState | undefined {
+    return this.replica.isOpen || this.replica.failure ? (this.#state ??= this.replica.state()) : undefined;
+  }
+
+  tableOf(query: Wire): string {
+    const { table } = tableOf(query, this.host.tables);
+    if (!table) throw misuse("A query of a replica begins with the name of a table.");
+    return table;
+  }
+
+  async run(query: Wire, { signal, ...unknown }: RunOptions = {}): Promise<unknown> {
+    refuseOptions(unknown);
+    signal?.throwIfAborted();
+    const { replica } = this;
+    const table = this.tableOf(query);
+    if (!isTerm(query, ...WRITES)) return replica.change(() => decode(read(query, replica.view(table))));
+    if (!this.#isWritable) throw unsent("ReqlOpFailedError", "The replica is read-only. Create it with the option `writable`, or write to the server.");
+    if (!this.host.hasCredential() && !replica.token) throw unsent("Unauthorized", "No user is logged in, and the client has no key.");
+    return replica.change((draft) => {
+      const { writes, result } = new Write(query, replica.view(table));
+      if (writes.length > 0) enqueue(draft, { id: crypto.randomUUID().replaceAll("-", ""), writes });
+      return result;
+    }, "strict");
+  }
+
+  async clear(): Promise<void> {
+    await this.replica.clear();
+    if (this.#uid !== "") return;
+    if (!this.#isStored) return this.#former.clear();
+    const prefix = replicaName(this.host.name, "");
+    for (const { name } of await indexedDB.databases()) {
+      if (name === prefix || !name?.startsWith(prefix)) continue;
+      await new Promise((resolve, reject) => {
+        const deletion = indexedDB.deleteDatabase(name);
+        deletion.onsuccess = resolve;
+        deletion.onerror = () => reject(unsent("StorageFailed", `The browser cannot delete a replica. ${String(deletion.error)}`));
+      });
+    }
+  }
+
+  close(): void {
+    this.#unsubscribe();
+    void this.replica.close(unsent("Closed", "The replica is closed."));
+  }
+
+  #open(): UserReplica {
+    const replica = new UserReplica(this.host, this.#isStored ? replicaName(this.host.name, this.#uid) : undefined, this.#listed);
+    const former = this.#former.get(this.#uid);
+    if (former) replica.store.inherit(former);
+    replica.listeners.add(() => this.#changed());
+    return replica;
+  }
+
+  #changeUser(uid: string): void {
+    if (uid === this.#uid) return;
+    const former = this.replica;
+    const name = replicaName(this.host.name, this.#uid);
+    if (!this.#isStored) this.#former.set(this.#uid, former.store);
+    this.#uid = uid;
+    this.replica = this.#open();
+    // The client has deleted the rows too, but this tab may have stored further ones since.
+    void former.close(unsent("UserChanged", "The user has changed.")).then(() => forgetRows(name));
+  }
+
+  #changed(): void {
+    this.#state = undefined;
+    notify(this.listeners, undefined);
+  }
+}
+
+function syncOf(core: Core): Sync {
+  return {
+    status: () => core.replica.change(() => core.replica.status()),
+    async wait({ timeoutMs = 30_000, ...unknown } = {}) {
+      refuseOptions(unknown);
+      await core.replica.wait(timeoutMs);
+    },
+    follow: (shape) => core.replica.change((draft) => follow(draft, shapeOf(shape, core.host.tables), true)),
+    async unfollow(shape) {
+      const { query } = shapeOf(shape, core.host.tables);
+      await core.replica.change((draft) => unfollow(draft, (own) => own.query === query));
+    },
+    rejected: () => core.replica.change(() => core.replica.state().rejected),
+    dismiss: (id) =>
+      core.replica.change((draft) => {
+        for (const [key, rejected] of draft.all(REJECTED)) if (rejected.id === id) draft.set(REJECTED, key, undefined);
+      }),
+    setToken: (token) => core.replica.setToken(token),
+    pause: () => core.replica.change((draft) => LINK.update(draft, { isPaused: true, connection: null, state: "offline", error: null })),
+    resume: () => core.replica.change((draft) => LINK.update(draft, { isPaused: false })),
+    clear: () => core.clear(),
+    get current() {
+      return core.state;
+    },
+    subscribe(listener) {
+      const changed = (): void => listener(core.state);
+      core.listeners.add(changed);
+      return () => void core.listeners.delete(changed);
+    },
+  };
+}

@@ -1,0 +1,132 @@
+import { readFileSync } from "node:fs";
+import { expect, onTestFinished, test } from "vitest";
+import type { Client } from "../src/index.js";
+import { createReplica, type ReplicaOptions } from "../src/sync.js";
+import { merge } from "../src/sync/merge.js";
+import { clientOf, failureOf, relayTo, seeded, useServer, watch } from "./support.js";
+
+const server = useServer();
+const PATIENT = { timeoutMs: 120_000 };
+
+async function replicaOf(r: Client, table: string, options: ReplicaOptions = {}) {
+  const local = createReplica(r, { follow: [r.table(table)], writable: true, ...options });
+  onTestFinished(() => local.close());
+  await local.sync.wait(PATIENT);
+  return local;
+}
+
+test("reads and writes have the results of the server", async () => {
+  await server.run("r.tableCreate('mixed')", "r.table('mixed').indexCreate('a')", "r.table('mixed').indexWait()");
+  const r = clientOf(server);
+  const random = seeded(7);
+  const values = [0, 1, -2.5, "", "é", "😀", true, null, [1], [1, "x"], { x: 1, y: 2 }, new Date(5), new Uint8Array([1])];
+  await r.table("mixed").insert(Array.from({ length: 80 }, (_, id) => ({ id, b: random(3), ...(id % 9 ? { a: values[random(values.length)] } : {}) }))).run();
+  const local = await replicaOf(r, "mixed");
+  const reads: ((table: any) => any)[] = [
+    (table) => table.get(3),
+    (table) => table.get("absent"),
+    (table) => table.getAll(1, 2, 1).count(),
+    (table) => table.getAll("é", [1], new Date(5), { index: "a" }).orderBy("id"),
+    (table) => table.between(r.minval, "é", { index: "a", rightBound: "closed" }).orderBy("id"),
+    (table) => table.between([1], [1, r.maxval], { index: "a", leftBound: "open" }).orderBy("id"),
+    (table) => table.orderBy({ index: r.desc("a") }).skip(3).limit(40),
+    (table) => table.orderBy(r.desc("b"), "a", "id"),
+    (table) => table.filter({ a: { x: 1 } }).orderBy("id"),
+    (table) => table.filter({ a: null }).count(),
+  ];
+  for (const read of reads) expect(await read(local.table("mixed")).run(), String(read)).toEqual(await read(r.table("mixed")).run());
+
+  await server.run("r.tableCreate('twin')", "r.table('twin').insert(r.table('mixed'))");
+  const writes: ((table: any) => any)[] = [
+    (table) => table.insert([{ id: [new Date(7), "k"] }, { id: 1, c: { d: 1 } }], { conflict: "update" }),
+    (table) => table.get(1).update((row: any) => ({ b: row("b").add(2).sub(1), c: { e: row("no").default([1]).setInsert(2).setDifference([1]) } }), { returnChanges: true }),
+    (table) => table.get(1).update({ a: r.literal(), c: { d: r.literal({ z: 1 }) } }),
+    (table) => table.get(2).replace({ id: 2 }),
+    (table) => table.get("absent").update({ a: 1 }),
+    (table) => table.filter({ b: 0 }).delete(),
+  ];
+  for (const write of writes) expect(await write(local.table("mixed")).run(), String(write)).toEqual(await write(r.table("twin")).run());
+  await local.sync.wait(PATIENT);
+  const expected = await r.table("twin").orderBy("id").run();
+  expect(await r.table("mixed").orderBy("id").run()).toEqual(expected);
+  expect(await local.table("mixed").run()).toEqual(expected);
+
+  const table = local.table("mixed");
+  for (const query of [table.pluck("id"), table.filter((row) => row("b").gt(1)), table.filter({ a: 1 }, { default: true }), table.changes(), local.table("twin")]) {
+    expect((await failureOf(query.run())).kind).toBe("ReqlDriverError");
+  }
+  expect((await failureOf(table.insert([{ id: "new" }, { id: 2 }]).run())).kind).toBe("WriteFailed");
+  expect(await table.get("new").run()).toBeNull();
+});
+
+test("the SDK and the server merge alike", async () => {
+  const cases: { rules: any; current: any; old: any; new: any; result: any }[] = JSON.parse(readFileSync(new URL("merges.json", import.meta.url), "utf8"));
+  await server.run("r.tableCreate('merged')");
+  const r = clientOf(server);
+  const local = await replicaOf(r, "merged");
+  for (const [id, each] of cases.entries()) {
+    const [current, old, next, result] = [each.current, each.old, each.new, each.result === "conflict" ? each.current : each.result].map((row) => row && { id, ...row });
+    expect(merge(current ?? undefined, { db: "", table: "", key: id, old, new: next }, each.rules) ?? null, `case ${id}`).toEqual(result);
+    await r.table("merged").config().update({ merge: r.literal(each.rules) }).run();
+    await r.table("merged").get(id).replace(old).run();
+    await local.sync.wait(PATIENT);
+    await local.sync.pause();
+    await local.table("merged").get(id).replace(next).run();
+    await r.table("merged").get(id).replace(current).run();
+    await local.sync.resume();
+    await local.sync.wait(PATIENT);
+    expect([await r.table("merged").get(id).run(), await local.table("merged").get(id).run()], `case ${id}`).toEqual([result, result]);
+    expect((await local.sync.rejected()).filter(({ writes }) => writes[0]!.key === id).map(({ kind }) => kind)).toEqual(each.result === "conflict" ? ["Conflict"] : []);
+  }
+});
+
+test("a write whose answer is lost applies once", async () => {
+  await server.run("r.tableCreate('counted')", "r.table('counted').config().update({merge: {n: 'counter'}})", "r.table('counted').insert({id: 1, n: 0})");
+  const relay = await relayTo(server);
+  const local = await replicaOf(clientOf(relay), "counted");
+  const shown = watch(local.table("counted").get(1));
+  relay.hold();
+  await local.table("counted").get(1).update((row) => ({ n: row("n").add(1) })).run();
+  await expect.poll(() => server.run("r.table('counted').get(1)('n')")).toBe(1);
+  relay.cut();
+  await local.sync.wait(PATIENT);
+  expect(await server.run("r.table('counted').get(1)('n')")).toBe(1);
+  expect(shown.states.slice(1).map(({ data }) => data.n)).toEqual(shown.states.slice(1).map(() => 1));
+});
+
+test("a write that the server cannot read is rejected, and does not block the next", async () => {
+  await server.run("r.tableCreate('odd')");
+  const local = await replicaOf(clientOf(server), "odd");
+  for (const value of ["half \ud83d", { $reql_type$: "GEOMETRY" }, "fine"]) await local.table("odd").insert({ value }).run();
+  await local.sync.wait(PATIENT);
+  expect(await server.run("r.table('odd')('value')")).toEqual(["fine"]);
+  expect((await local.sync.rejected()).map(({ kind }) => kind)).toEqual(["Invalid", "Invalid"]);
+});
+
+test("a replica follows the logins of its client", async () => {
+  await server.run("r.tableCreate('owned')", "r.table('owned').config().update({rules: {owner: 'user'}})", "r.tableCreate('closed')");
+  await server.request("PATCH", "auth/settings", { signup: true });
+  const r = clientOf(server);
+  const { uid } = await r.auth.signUp("ida@example.com", "a long password");
+  const local = await replicaOf(r, "owned");
+  const shown = watch(local.table("owned"));
+  await local.table("owned").insert({ id: 1 }).run();
+  await shown.shows([{ id: 1, user: uid }]);
+  expect((await failureOf(local.table("owned").insert({ text: "x".repeat(2 << 20) }).run())).message).toContain("too large");
+  await local.sync.follow(r.table("closed"));
+  expect((await failureOf(local.sync.wait(PATIENT))).kind).toBe("Denied");
+  await local.sync.unfollow(r.table("closed"));
+  await local.sync.wait(PATIENT);
+  await local.sync.pause();
+  expect((await failureOf(local.sync.wait({ timeoutMs: 1 }))).kind).toBe("Unreachable");
+  await local.table("owned").insert({ id: 2 }).run();
+  await r.auth.logOut();
+  expect(shown.live.state.data).toBeUndefined();
+  expect((await failureOf(local.table("owned").insert({ id: 3 }).run())).kind).toBe("Unauthorized");
+  await r.auth.signUp("max@example.com", "a long password");
+  await shown.shows([]);
+  const reader = await replicaOf(r, "owned", { writable: false });
+  expect((await failureOf(reader.table("owned").insert({}).run())).message).toContain("The replica is read-only");
+  await r.auth.logIn("ida@example.com", "a long password");
+  await shown.shows([{ id: 1, user: uid }, { id: 2, user: uid }]);
+});
