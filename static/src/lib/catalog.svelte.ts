@@ -19,6 +19,8 @@ export interface TableInfo extends Declarations {
   ttl?: { field: string; seconds?: number };
   /** Present if documents are flushed to a storage. */
   cold?: { storage: string; rows?: number; seconds?: number };
+  /** Present if changes are logged. */
+  change_log?: { keep_seconds: number; keep_bytes: number };
   /** The views whose queries begin with this table. */
   views?: ViewRule[];
   /** Present if this table is a view. The query is only known to users who may read the configuration of the source. */

@@ -1,5 +1,6 @@
 <script lang="ts">
   import Connections from "../jobs/Connections.svelte";
+  import Replicas from "../jobs/Replicas.svelte";
   import Running from "../jobs/Running.svelte";
   import SlowQueries from "../jobs/SlowQueries.svelte";
   import { router } from "../lib/router.svelte";
@@ -9,6 +10,7 @@
     { path: "#/jobs", label: "Running", table: "jobs", View: Running, about: "Running queries, open transactions, indexes and views that are being built, and shards that are being copied." },
     { path: "#/jobs/slow", label: "Slow queries", table: "slow_queries", View: SlowQueries, about: "Queries of the last day that took 0.1 seconds or longer. Those that differ only in their values are counted together." },
     { path: "#/jobs/connections", label: "Connections", table: "connections", View: Connections, about: "The open connections of all protocols, at all servers. The clients of proxies are not listed." },
+    { path: "#/jobs/replicas", label: "Replicas", table: "sync_clients", View: Replicas, about: "The connected applications that keep local copies of tables. The counts begin again with each connection." },
   ];
   const tabs = $derived(TABS.filter(({ table }) => session.sees(table)));
   const tab = $derived(TABS.find(({ path }) => path === `#/jobs/${router.route.path[1]}`) ?? TABS[0]);
@@ -32,5 +34,9 @@
 <style>
   .about {
     flex: 1 1 240px;
+  }
+
+  .segments {
+    flex-wrap: wrap;
   }
 </style>

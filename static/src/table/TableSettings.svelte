@@ -10,6 +10,8 @@
   import { terms } from "../lib/terms.svelte";
   import { toasts } from "../lib/toasts.svelte";
   import { guardUnsaved } from "../lib/unsaved.svelte";
+  import ChangeLog from "./ChangeLog.svelte";
+  import { isPlainView } from "./declarations";
   import type { TableName } from "./edits";
   import { functionOfHook } from "./indexes";
 
@@ -132,6 +134,7 @@
       </div>
     </section>
   {/if}
+  {#if !info.view && !isPlainView(info)}<ChangeLog {place} {info} />{/if}
 </div>
 
 <style>

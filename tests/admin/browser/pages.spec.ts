@@ -21,6 +21,7 @@ const PLACES: [string, string | RegExp][] = [
   ["plugins", "No plugins yet"],
   ["jobs", "Nothing is running"],
   ["jobs/slow", "Slow queries"],
+  ["jobs/replicas", "No replica is connected"],
   ["jobs/connections", "127.0.0.1:"],
   ["backups", "No backups yet"],
   ["logs", /message|Message/],

@@ -164,6 +164,12 @@ fn connections() {
 
 #[test]
 #[ignore = "needs Chromium"]
+fn change_log_and_replicas() {
+    run("sync.spec.ts");
+}
+
+#[test]
+#[ignore = "needs Chromium"]
 fn trees() {
     let port = free_port().expect("a port").to_string();
     run_with_server("trees.spec.ts", &["--tree-port", &port], &[("PHOTONDB_TEST_TREE_PORT", port.as_ref())]);
