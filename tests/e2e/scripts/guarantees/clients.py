@@ -13,11 +13,13 @@ import psycopg
 import redis
 import websocket
 from rethinkdb import r
+from rethinkdb.ast import ReQLEncoder
 from rethinkdb.errors import ReqlError
 from rpc_session import RpcError, RpcSession
 
 HOST = "127.0.0.1"
 PATIENCE_S = 60
+FEED = "r.table('notes').changes()"
 ERRORS = (ReqlError, RpcError, psycopg.Error, redis.RedisError, websocket.WebSocketException, http.client.HTTPException)
 
 
@@ -135,6 +137,11 @@ def checked(result):
     return result
 
 
+def term_of(query):
+    """The queries are written in the part of ReQL that is also Python, apart from their functions."""
+    return eval(re.sub(r"row =>|\(row(, _)\) =>", r"lambda row\1:", query), {"r": r})
+
+
 class Driver(Client):
     listener = "driver"
     language = languages.Reql()
@@ -145,12 +152,11 @@ class Driver(Client):
         self.opened.callback(self.connection.close, noreply_wait=False)
 
     def send(self, request):
-        # The requests are written in the part of ReQL that is also Python, apart from their functions.
-        result = eval(re.sub(r"row =>|\(row(, _)\) =>", r"lambda row\1:", request), {"r": r}).run(self.connection)
+        result = term_of(request).run(self.connection)
         return list(result) if hasattr(result, "next") else checked(result)
 
-    def follow(self):
-        self.feed = r.table("notes").changes().run(self.connection)
+    def follow(self, query=FEED):
+        self.feed = term_of(query).run(self.connection)
 
     def next_change(self):
         return self.feed.next(wait=PATIENCE_S)
@@ -181,8 +187,8 @@ class Events(Client):
         with self.open(request) as stream:
             return list(iter(lambda: next_event(stream, ["change"]), '{"state":"ready"}'))
 
-    def follow(self):
-        self.feed = self.open("r.table('notes').changes()")
+    def follow(self, query=FEED):
+        self.feed = self.open(query)
 
     def next_change(self):
         return next_event(self.feed, ["change"])
@@ -204,12 +210,49 @@ class WebSocket(Client):
             raise Refused(str(messages))
         return messages
 
-    def follow(self):
-        self.socket.send(json.dumps({"id": 2, "type": "query", "query": "r.table('notes').changes()"}))
+    def follow(self, query=FEED):
+        self.socket.send(json.dumps({"id": 2, "type": "query", "query": query}))
         self.receive()
 
     def next_change(self):
         return self.receive()["rows"] or self.next_change()
+
+
+class Replica(Client):
+    listener = "http"
+    language = languages.Replication()
+
+    def connect(self):
+        self.open_socket("/api/sync", authorization(self.login))
+        self.receive_until("hello")
+
+    def receive_until(self, *kinds):
+        messages = [self.receive()]
+        while messages[-1]["type"] not in kinds:
+            messages.append(self.receive())
+        return messages
+
+    def send(self, request):
+        return self.load(request) if isinstance(request, str) else self.push(uuid.uuid4().hex, request)
+
+    def load(self, query):
+        shape = {"query": ReQLEncoder().encode(term_of(query)), "digests": "0" * 16}
+        self.socket.send(json.dumps({"type": "follow", "shapes": [shape]}))
+        self.receive_until("shapes")
+        return self.receive_until("checkpoint")
+
+    def push(self, mutation_id, *writes):
+        self.socket.send(json.dumps({"type": "push", "mutations": [{"id": mutation_id, "writes": writes}]}))
+        [rejection] = self.receive_until("answers")[-1]["answers"]
+        if rejection:
+            raise Refused(str(rejection))
+
+    def follow(self):
+        return self.read()
+
+    def next_change(self):
+        message = self.receive_until("rows", "reload")[-1]
+        return self.follow() if message["type"] == "reload" else message
 
 
 class CapnProto(Client):
@@ -224,8 +267,8 @@ class CapnProto(Client):
     def send(self, request):
         return checked(self.session.run(request))
 
-    def follow(self):
-        self.session.run("r.table('notes').changes()")
+    def follow(self, query=FEED):
+        self.session.run(query)
 
     def next_change(self):
         return self.session.next_rows() or self.next_change()

@@ -10,7 +10,8 @@ PROXY = "proxy"
 
 
 class Cluster(Installation):
-    def __init__(self, cleanup, cluster_ports, program=PROGRAM, flags=()):
+    def __init__(self, cleanup, cluster_ports, program=PROGRAM, flags=(), protocols=PROTOCOLS):
+        self.protocols = protocols
         self.flags = flags
         self.first_program = program
         self.processes = {}
@@ -54,4 +55,4 @@ class Cluster(Installation):
         self.ports = self.processes[name].ports
         self.driver.close()
         self.driver = Driver(self.ports["driver"], Tls, self.admin)
-        return [protocol for protocol in PROTOCOLS if protocol.can_write and protocol.listener in self.ports]
+        return [protocol for protocol in self.protocols if protocol.can_write and protocol.listener in self.ports]

@@ -10,7 +10,7 @@ import json
 import re
 import sys
 
-from clients import Postgres, Redis, Refused, TreeRest, TreeSocket, WebSocket, refusals
+from clients import Postgres, Redis, Refused, Replica, TreeRest, TreeSocket, WebSocket, refusals
 from cluster import PROXY, Cluster
 from installation import wait_until
 from rethinkdb import r
@@ -18,11 +18,17 @@ from rethinkdb import r
 TRANSACTIONS = "r.db('rethinkdb').table('transactions')"
 # A pattern for each protocol that knows the failure, by the name of its client or else of its language.
 EXPECTED = {
-    "duplicate": {"Reql": "Duplicate primary key", "Sql": "23505.*notes_pkey|notes_pkey.*23505", "Keys": "^0$"},
+    "duplicate": {
+        "Reql": "Duplicate primary key",
+        "Replica": "Conflict.*exists already",
+        "Sql": "23505.*notes_pkey|notes_pkey.*23505",
+        "Keys": "^0$",
+    },
     "denied": {
         "Driver": "^ReqlPermissionError",
         "Http": "^403",
         "Reql": "required `write` permission",
+        "Replica": "Denied.*required `write` permission",
         "Sql": "42501",
         "Keys": "^NoPermissionError",
         "Tree": "permission_denied|^401",
@@ -34,6 +40,8 @@ EXPECTED = {
         "Driver": "^ReqlOpFailedError",
         "Http": "^503",
         "Reql": "was not run",
+        # The connection ends. A rejection would make the replica drop its mutation.
+        "Replica": "^closed|'type': 'error'",
         "Sql": "57P03",
         "Keys": "^ClusterDownError",
         "Tree": "^closed|^503",
@@ -43,6 +51,7 @@ EXPECTED = {
         "Driver": "^ReqlOpIndeterminateError",
         "Http": "^502",
         "Reql": "may or may not",
+        "Replica": "^closed|'type': 'error'",
         "SqlOverHttp": "^502.*08007",
         "Sql": "08007",
         "Keys": "unknown outcome",
@@ -128,8 +137,8 @@ def lose_quorum(site, servers):
         (role, protocol, [site.connect(protocol, site.admin_key) for _ in range(2)])
         for role, server in servers.items()
         for protocol in site.use(server)
-        # A proxy relays it to one of the members, which may be killed.
-        if (server, protocol) != (PROXY, WebSocket)
+        # A proxy relays these to one of the members, which may be killed.
+        if server != PROXY or protocol not in (WebSocket, Replica)
     ]
     for name in site.members.keys() - servers.values():
         site.processes[name].kill()

@@ -39,6 +39,27 @@ class ReqlFeeds(Reql):
         return "r.table('notes')" + self.CHANGES
 
 
+def insertion(row, database="test", table="notes"):
+    return {"db": database, "table": table, "key": row["id"], "old": None, "new": row}
+
+
+class Replication(Reql):
+    """A text is a shape, and a dictionary is the only write of a mutation."""
+
+    touch_hidden = duplicate = insertion({"id": "b", "author": "ann", "text": "mine"})
+    # A filter that fails for a row only leaves it out.
+    deep = f"r.table('notes').get(r.json('{'[' * 21_000}'))"
+
+    def write(self, uid, text):
+        return insertion({"id": str(uuid.uuid4()), "author": uid, "text": text})
+
+    def administer(self, name):
+        return insertion({"id": name, "password": f"secret-of-{name}"}, "rethinkdb", "users")
+
+    def replace(self, old, new):
+        return insertion(old) | {"old": old, "new": new}
+
+
 class Sql:
     database = "test"
     admits_restricted_users = True

@@ -15,11 +15,14 @@ import subprocess
 import sys
 import time
 import traceback
+import uuid
 from pathlib import Path
 
-from clients import PROTOCOLS, Postgres, Refused, Subscriptions, TreeSocket, refusals
+from clients import PROTOCOLS, Driver, Postgres, Refused, Replica, Subscriptions, TreeSocket, refusals
 from installation import CLOSED, FEW_CONNECTIONS, FEW_QUERIES, OPEN, PROGRAM, USERS, Installation, wait_until
+from languages import Reql
 
+REPORTS = ["audit_log", "connections", "current_issues", "jobs", "logs", "server_status", "slow_queries", "sync_clients"]
 ROWS = []
 
 
@@ -203,13 +206,13 @@ def rate(site, protocol):
     address = site.address(FEW_QUERIES)
     client = site.connect(protocol, site.admin_key, address)
     before = refusals_counted(site)
-    # Firebase's clients do not repeat requests, so their socket delays them instead.
+    # Firebase's clients and replicas do not repeat requests, so their sockets delay them instead.
     with contextlib.suppress(Refused):
         for _ in range(50):
             client.read()
             client.read()
             if refusals_counted(site) > before:
-                assert protocol is TreeSocket, "the request was counted as refused, but answered"
+                assert protocol in (TreeSocket, Replica), "the request was counted as refused, but answered"
                 break
     assert refusals_counted(site) > before
 
@@ -286,6 +289,9 @@ def jobs_and_slow_queries(site, protocol):
     if protocol is Subscriptions:
         client.follow()
         assert "'ann'" in site.connect(Postgres, site.admin).run("SELECT * FROM system.live_queries")
+    elif protocol is Replica:
+        client.follow()
+        assert any((row["uid"], row["tables"]) == ("ann", ["test.notes"]) for row in site.system_table("sync_clients"))
     else:
         wait_until("the job", is_seen_while_it_runs)
         wait_until("the slow query", lambda: is_listed_in("slow_queries"))
@@ -311,16 +317,111 @@ def audit_log(site, protocol):
     wrong = dataclasses.replace(login_of(site, protocol, site.user()), secret="secret-of-nobody")
     refusal(lambda: site.connect(protocol, wrong, address).read())
     wait_until("the failed login", lambda: re.search(rf"{address}\b", str(site.system_table("audit_log"))))
-    if protocol.can_write and protocol.language.database == "test":
+    # Mutations cannot write to system tables.
+    if protocol.can_write and protocol.language.database == "test" and protocol is not Replica:
         name = site.name()
         site.connect(protocol, site.admin).run(protocol.language.administer(name))
         wait_until("the new user", lambda: name in str(site.system_table("audit_log")))
 
 
+@guarantee(lambda protocol: protocol is Replica)
+def mutations_change_no_hidden_row(site, protocol):
+    client = site.connect(protocol, site.ann())
+    replace = protocol.language.replace
+    before = site.run("r.table('notes').order_by('id')")
+    own = site.run("r.table('notes').get('c')")
+    claimed = {"id": "b", "author": "ann", "text": "mine"}
+    assert "of-bob" not in refusal(lambda: client.run(replace(claimed, claimed | {"text": "forged"})))
+    # Like that of a missing row, this deletion succeeds.
+    client.run(replace(claimed, None))
+    writes = [replace(own, own | {"text": "half"}), replace(own, own | {"author": "bob"})]
+    refusal(lambda: client.push(uuid.uuid4().hex, *writes), "Denied")
+    assert site.run("r.table('notes').order_by('id')") == before
+
+
+@guarantee(lambda protocol: protocol is Replica)
+def mutations_apply_once_for_each_user(site, protocol):
+    mutation_id = uuid.uuid4().hex
+    for login in [site.ann(), site.admin_key]:
+        text = site.name()
+        for _ in range(2):
+            site.connect(protocol, login).push(mutation_id, protocol.language.write(login.uid, text))
+        assert site.connect(protocol, login).read().count(text) == 1
+
+
+@guarantee(lambda protocol: protocol is Replica)
+def replicas_reach_no_system_table(site, protocol):
+    client = site.connect(protocol, site.admin)
+    name = site.name()
+    refusal(lambda: client.run(protocol.language.administer(name)), "Denied|Invalid")
+    assert site.run(f"{USERS}.get('{name}')") is None
+    refusal(lambda: client.run(USERS), "Denied|Invalid")
+
+
+def reads_log(protocol):
+    return isinstance(protocol.language, Reql) and protocol.can_follow and protocol is not Replica
+
+
+def follow_log(site, protocol, login, since="now"):
+    site.run("r.table('notes').config().update({'change_log': {}})")
+    client = site.connect(protocol, login)
+    start = {"since": since}
+    options = f"include_initial={start}" if protocol is Driver else {"includeInitial": start}
+    with refusals():
+        client.follow(f"r.table('notes').changes({options})")
+    return client
+
+
+def next_logged(client):
+    """Skips the rows that only have a state."""
+    return next(rows for rows in iter(client.wait_for_change, None) if "new_val" in rows)
+
+
+@guarantee(reads_log)
+def log_closed_to_restricted_users(site, protocol):
+    follow_log(site, protocol, site.admin_key)
+    for since in ["now", "earliest", "snapshot", site.run("r.table('notes').status()")["change_log"]["earliest"]]:
+        refusal(lambda since=since: follow_log(site, protocol, site.ann(), since), "closed to restricted users")
+
+
+@guarantee(reads_log)
+def log_needs_read_permission(site, protocol):
+    follow_log(site, protocol, site.key("admin", "readonly"))
+    for login in [site.user(role=None), site.key("admin", databases=["keys"])]:
+        refusal(lambda login=login: follow_log(site, protocol, login), "permission")
+
+
+def check_end_of_log(site, protocol, login, end):
+    feed = follow_log(site, protocol, login)
+    assert site.publish(protocol) in next_logged(feed)
+    end()
+    site.publish(protocol)
+    refusal(lambda: next_logged(feed))
+
+
+@guarantee(reads_log)
+def log_key_revoked(site, protocol):
+    key = site.key("admin")
+    path = f"/api/auth/keys/{key.user.removeprefix('pdb_')}"
+    check_end_of_log(site, protocol, key, lambda: site.http("DELETE", path))
+
+
+@guarantee(reads_log)
+def log_grant_removed(site, protocol):
+    user = site.user()
+    check_end_of_log(site, protocol, user, lambda: site.run(f"r.db('test').grant('{user.user}', {{'read': False}})"))
+
+
+@guarantee(reads_log)
+def log_user_restricted(site, protocol):
+    user = site.user()
+    check_end_of_log(site, protocol, user, lambda: site.run(f"{USERS}.get('{user.user}').update({{'role': 'user'}})"))
+
+
 def check_reports(site):
     """No cell has left a secret in a log or a system table, or caused a panic."""
     reports = {log.name: log.read_text() for log in Path().glob("*.log")}
-    for table in ["audit_log", "connections", "current_issues", "jobs", "logs", "server_status", "slow_queries"]:
+    for table in REPORTS:
         reports[table] = str(site.system_table(table))
     for name, text in reports.items():
         for word in [*site.secrets, "panicked"]:

@@ -10,7 +10,7 @@ import re
 import sys
 import threading
 
-from clients import Postgres
+from clients import PROTOCOLS, Postgres, Replica
 from cluster import PROXY, Cluster
 from failures import conflict, denied, duplicate, expected, provoke
 from installation import PROGRAM, wait_until
@@ -85,7 +85,9 @@ def check_servers(site, acknowledged):
 def main():
     acknowledged = {}
     with contextlib.ExitStack() as cleanup:
-        site = Cluster(cleanup, sys.argv[1:], EARLIER_PROGRAM)
+        # Replicas need a cluster level that the last release lacks.
+        protocols = [protocol for protocol in PROTOCOLS if protocol is not Replica]
+        site = Cluster(cleanup, sys.argv[1:], EARLIER_PROGRAM, protocols=protocols)
         last = site.leader()
         for follower in site.followers():
             replace_under_load(site, follower, PROGRAM, acknowledged)
