@@ -38,6 +38,9 @@ fn the_tarball_of_a_release_works() {
         "guide.mjs",
         &examples("docs/guide/node.md", "javascript", ""),
     );
+    let mut with_server = project.command("node");
+    with_server.arg(project.path("server.cjs"));
+    project.run_examples(with_server, "replicas.mjs", &examples("docs/guide/replicas.md", "javascript", ""));
     let tools =
         JavascriptClient::fetch_packages(&TOOLS.join("-").replace('/', "-"), &TOOLS).expect("fetched");
     let modules = tools.folder().join("node_modules");

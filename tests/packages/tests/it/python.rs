@@ -37,6 +37,9 @@ fn the_wheel_of_a_release_works() {
         guide.into_iter().partition(|block| block.contains("import pytest"));
     project.run_examples(python(&project), "guide.py", &script);
     std::fs::write(project.path("test_guide.py"), tests.concat()).expect("written");
+    let mut with_server = python(&project);
+    with_server.arg(project.path("server.py"));
+    project.run_examples(with_server, "replicas.py", &examples("docs/guide/replicas.md", "python", ""));
     let pytest =
         PythonClient::fetch_packages(&TOOLS.join("-").replace("==", "-"), &TOOLS).expect("fetched").command();
     let variables = pytest.get_envs().filter_map(|(name, value)| Some((name, value?)));

@@ -1,0 +1,224 @@
+const assert = require("node:assert/strict");
+const { spawn } = require("node:child_process");
+const { mkdtempSync } = require("node:fs");
+const { createInterface } = require("node:readline");
+const { after, before, test } = require("node:test");
+
+const { open } = require("photondb");
+
+const { Server, startRelay } = require("./server.cjs");
+
+const server = new Server();
+let ann, bob;
+let tables = 0;
+before(async () => {
+  await server.start();
+  [ann, bob] = [await server.newUser(), await server.newUser()];
+});
+after(() => server.stop());
+
+/** Creates a table whose rows belong to Ann by default, and returns the text that selects it. */
+async function createTable(rows = [], config = {}, primaryKey = "id") {
+  const name = `t${++tables}`;
+  const table = `r.table('${name}')`;
+  await server.run(`r.tableCreate('${name}', {primaryKey: '${primaryKey}'})`);
+  await server.run(`${table}.config().update(${JSON.stringify({ rules: { owner: "owner" }, ...config })})`);
+  await server.run(`${table}.insert(${JSON.stringify(rows.map((row) => ({ owner: ann.uid, ...row })))})`);
+  return table;
+}
+
+const optionsFor = (shape) => ({ urls: server.url, token: ann.token, writable: true, follow: [shape] });
+
+function replica(context, shape, { directory, ...options } = {}) {
+  const db = open(directory, { sync: { ...optionsFor(shape), ...options } });
+  context.after(() => db.close());
+  return db;
+}
+
+async function synced(db) {
+  db.sync.resume();
+  await db.sync.wait({ timeoutMs: 120_000 });
+  return db;
+}
+
+const ids = (db, table) => db.runSync(`${table}.orderBy('id')('id')`);
+/** Raises the errors of single rows, too. */
+const write = (db, query) => db.withOptions({ readMode: "serializable" }).runSync(query);
+
+test("a replica has the rows that its shapes select and the rules show", async (context) => {
+  const t = await createTable([{ id: 1, open: true }, { id: 2, open: false }, { id: 3, open: true, owner: bob.uid }]);
+  const db = await synced(replica(context, `${t}.filter({open: true})`));
+  assert.deepEqual(ids(db, t), [1]);
+  const feed = db.runSync(`${t}.changes()`);
+  await server.run(`${t}.get(2).update({open: true})`);
+  assert.equal((await feed.next()).value.new_val.id, 2);
+  await server.run(`${t}.get(1).update({owner: '${bob.uid}'})`);
+  db.sync.follow(`${t}.getAll(1, 2, 3)`);
+  assert.deepEqual(ids(await synced(db), t), [2]);
+  db.sync.unfollow(`${t}.filter({open: true})`);
+  assert.deepEqual(ids(db, t), [2]);
+  await server.run(`${t}.config().update({rules: r.literal({read: true})})`);
+  assert.deepEqual(ids(await synced(db), t), [1, 2, 3]);
+});
+
+test("a refused shape is emptied, and the others continue", async (context) => {
+  const [t, other] = [await createTable([{ id: 1 }]), await createTable([{ id: 1 }])];
+  const db = await synced(replica(context, t, { follow: [t, other] }));
+  await server.run(`[${t}.config().delete(), ${other}.get(1).delete()]`);
+  await assert.rejects(synced(db), { code: "Denied" });
+  assert.deepEqual([db.sync.status().state, ids(db, t), ids(db, other)], ["denied", [], []]);
+  db.sync.unfollow(t);
+  assert.equal((await synced(db)).sync.status().state, "live");
+});
+
+test("a read-only replica refuses writes, and has the server's key and its own indexes", async (context) => {
+  const t = await createTable([{ name: "a", n: 1 }], {}, "name");
+  const db = await synced(replica(context, t, { writable: undefined }));
+  for (const change of ["insert({})", "get('a').update({n: 2})", "delete()"]) {
+    assert.throws(() => db.runSync(`${t}.${change}`), /The replica is read-only/);
+    assert.throws(() => write(db, `${t}.${change}`), /The replica is read-only/);
+  }
+  db.runSync(`[${t}.indexCreate('n'), ${t}.indexWait()]`);
+  await server.run(`${t}.get('a').update({n: 3})`);
+  assert.deepEqual((await synced(db)).runSync(`${t}.getAll(3, {index: 'n'})('name')`), ["a"]);
+});
+
+test("a write whose answer is lost applies once", async (context) => {
+  const t = await createTable([{ id: 1, n: 0 }], { merge: { n: "counter" } });
+  const relay = await startRelay(context, server.port);
+  const directory = mkdtempSync("data-");
+  const first = await synced(replica(context, t, { urls: relay.url, directory }));
+  const applied = (await synced(replica(context, t))).runSync(`${t}.changes()`);
+  relay.losesAnswers = true;
+  first.runSync(`${t}.get(1).update({n: 1})`);
+  await applied.next();
+  first.runSync(`${t}.get(1).update({n: 11})`);
+  assert.equal(first.sync.status().pending, 2);
+  first.close();
+  const db = await synced(replica(context, t, { directory }));
+  assert.deepEqual([await server.run(`${t}('n')`), db.runSync(`${t}('n')`), db.sync.rejected()], [[11], [11], []]);
+});
+
+test("the offline writes of two replicas merge", async (context) => {
+  const merge = { n: "counter", "meta.tags": "set", high: "max", low: "min" };
+  const t = await createTable([{ id: 1, n: 10, meta: { tags: ["a", "b"] }, high: 5, low: 5 }], { merge });
+  const both = [await synced(replica(context, t)), await synced(replica(context, t))];
+  for (const db of both) db.sync.pause();
+  both[0].runSync(`${t}.update({n: 13, meta: {tags: ['b', 'c'], x: 1}, high: 9, low: 1, last: 0})`);
+  both[1].runSync(`${t}.update({n: 9, meta: {tags: ['a', 'b', 'd'], y: 2}, high: 7, low: 3, last: 1})`);
+  await assert.rejects(both[0].sync.wait({ timeoutMs: 1 }), { code: "Unreachable" });
+  for (const db of both) await synced(db);
+  const merged = [{ id: 1, owner: ann.uid, n: 12, meta: { tags: ["b", "c", "d"], x: 1, y: 2 }, high: 9, low: 1, last: 1 }];
+  assert.deepEqual(await server.run(t), merged);
+  for (const db of both) assert.deepEqual((await synced(db)).runSync(t), merged);
+});
+
+test("rejected commits are undone whole, stop nothing, and stay until they are dismissed", async (context) => {
+  const t = await createTable([{ id: 1 }, { id: 2 }]);
+  const directory = mkdtempSync("data-");
+  let db = await synced(replica(context, t, { directory }));
+  db.sync.pause();
+  write(db, `[${t}.get(1).update({n: 1}), ${t}.insert({id: 3, owner: '${bob.uid}'})]`);
+  db.runSync(`${t}.get(2).update({n: 2})`);
+  db.runSync(`${t}.get(1).update({later: true})`);
+  await server.run(`${t}.get(2).delete()`);
+  assert.deepEqual((await synced(db)).runSync(t), [{ id: 1, owner: ann.uid, later: true }]);
+  const rejected = db.sync.rejected();
+  assert.deepEqual(rejected.map(({ kind, writes }) => [kind, writes.map(({ key }) => key)]), [["Denied", [1, 3]], ["Conflict", [2]]]);
+  db.sync.dismiss(rejected[0].id);
+  db.close();
+  db = replica(context, t, { directory });
+  assert.deepEqual(db.sync.rejected(), rejected.slice(1));
+});
+
+for (const state of ["offline", "online"]) {
+  test(`a replica that is killed ${state} loses nothing acknowledged`, async (context) => {
+    const t = await createTable([{ id: 1, n: 0 }], { merge: { n: "counter" } });
+    const directory = mkdtempSync("data-");
+    const count = async (directory, sync, state) => {
+      const db = require("photondb").open(directory, { sync });
+      await db.sync.wait({ timeoutMs: 120_000 });
+      if (state === "offline") db.sync.pause();
+      for (let n = 1; ; n++) {
+        await db.run(`${sync.follow[0]}.get(1).update(row => ({n: row('n').add(1)}))`);
+        await new Promise((resolve) => process.stdout.write(`${n}\n`, resolve));
+      }
+    };
+    const script = `(${count})(...${JSON.stringify([directory, optionsFor(t), state])})`;
+    const child = spawn(process.execPath, ["--eval", script], { stdio: ["ignore", "pipe", "inherit"] });
+    let last;
+    for await (const line of createInterface(child.stdout)) {
+      last = Number(line);
+      if (last === 120) child.kill("SIGKILL");
+    }
+    const db = await synced(replica(context, t, { directory }));
+    const [n] = await server.run(`${t}('n')`);
+    // One more write may have been committed, but not printed.
+    assert.ok(last >= 120 && [last, last + 1].includes(n), `${n} after ${last} writes`);
+    assert.deepEqual(db.runSync(`${t}('n')`), [n]);
+  });
+}
+
+test("reconnecting with 10 of 10,000 rows changed moves at most 5 % of their bytes", async (context) => {
+  const t = await createTable();
+  await server.run(`${t}.insert(r.range(10000).map(id => ({id: id, owner: '${ann.uid}', text: r.uuid()})))`);
+  const relay = await startRelay(context, server.port);
+  const db = await synced(replica(context, t, { urls: relay.url }));
+  db.sync.pause();
+  await server.run(`${t}.between(0, 10).update({text: 'changed'})`);
+  relay.bytes = 0;
+  const rows = (await synced(db)).runSync(t);
+  assert.deepEqual([rows.length, rows.filter(({ text }) => text === "changed").length], [10_000, 10]);
+  const share = relay.bytes / JSON.stringify(rows).length;
+  context.diagnostic(`share of the bytes: ${share}`);
+  assert.ok(share <= 0.05);
+});
+
+test("unsuitable shapes and oversized writes are refused locally", async (context) => {
+  const t = await createTable();
+  const db = await synced(replica(context, t));
+  db.sync.pause();
+  for (const step of ["limit(1)", "pluck('id')", "filter({at: r.now()})"]) {
+    assert.throws(() => db.sync.follow(`${t}.${step}`), { code: "Invalid", message: /A shape is a table/ });
+  }
+  const tooMany = { code: "Invalid", message: /256 shapes/ };
+  assert.throws(() => db.sync.follow(`text => ${t}.filter({text: text})`, "x".repeat(300_000)), tooMany);
+  assert.throws(() => replica(context, t, { follow: Array.from({ length: 257 }, (_, id) => `${t}.get(${id})`) }), tooMany);
+  assert.throws(() => db.runSync(`text => ${t}.insert({text: text})`, "x".repeat(2 << 20)), /The write is too large/);
+  assert.throws(() => write(db, `${t}.insert(r.range(1001).map(id => ({id: id})))`), /it has 1001 rows/);
+  assert.deepEqual([db.sync.status().pending, ids(await synced(db), t)], [0, []]);
+});
+
+test("a directory belongs to one user, and a refused token deletes nothing", async (context) => {
+  const t = await createTable([{ id: 1 }, { id: 2, owner: bob.uid }]);
+  const directory = mkdtempSync("data-");
+  const first = await synced(replica(context, t, { directory }));
+  first.sync.pause();
+  first.runSync(`${t}.insert({id: 3})`);
+  first.close();
+  const db = replica(context, t, { directory, token: bob.token });
+  for (const next of ["wrong", ann.token]) {
+    await assert.rejects(synced(db), { code: "Denied" });
+    const { state, pending } = db.sync.status();
+    assert.deepEqual([state, pending, ids(db, t)], ["denied", 1, [1, 3]]);
+    db.sync.setToken(next);
+  }
+  assert.equal((await synced(db)).runSync(`${t}.get(3)('owner')`), ann.uid);
+});
+
+test("a reopened replica works without answers, and keeps the shapes of `follow()`", async (context) => {
+  const t = await createTable([{ id: 1 }, { id: 2 }, { id: 3 }]);
+  const directory = mkdtempSync("data-");
+  const first = replica(context, `${t}.get(1)`, { directory });
+  first.sync.follow(`id => ${t}.get(id)`, 2);
+  (await synced(first)).close();
+  assert.throws(() => first.sync.status(), { code: "Closed" });
+  const relay = await startRelay(context, server.port);
+  relay.losesAnswers = true;
+  const db = replica(context, `${t}.get(3)`, { directory, urls: relay.url });
+  await assert.rejects(db.sync.wait({ timeoutMs: 1 }), { code: "Unreachable" });
+  assert.deepEqual([ids(db, t), db.sync.status().syncedAt instanceof Date], [[2], true]);
+  relay.losesAnswers = false;
+  relay.cut();
+  assert.deepEqual(ids(await synced(db), t), [2, 3]);
+});
