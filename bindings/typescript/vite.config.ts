@@ -12,10 +12,13 @@ export default defineConfig(({ mode }) => ({
   build: {
     emptyOutDir: mode !== "sync",
     target: "es2023",
-    // Applications minify their own bundles, and readable names help in stack traces.
+    // Applications minify their own bundles. Only local and private names are shortened, so that stack traces stay readable.
     minify: false,
     lib: { entry: mode === "sync" ? ["src/sync.ts"] : ["src/index.ts", "src/react.ts"], fileName: (_, name) => `${name}.js`, formats: ["es"] },
-    rolldownOptions: { external: ["react"], output: { comments: false, minify: { compress: true, mangle: false, codegen: { removeWhitespace: false } } } },
+    rolldownOptions: {
+      external: ["react"],
+      output: { comments: false, minify: { compress: true, mangle: { toplevel: false, keepNames: true }, codegen: { removeWhitespace: false } } },
+    },
   },
   test: {
     include: ["test/*.test.ts"],

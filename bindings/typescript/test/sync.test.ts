@@ -89,6 +89,7 @@ test("a write whose answer is lost applies once", async () => {
   await local.table("counted").get(1).update((row) => ({ n: row("n").add(1) })).run();
   await expect.poll(() => server.run("r.table('counted').get(1)('n')")).toBe(1);
   relay.cut();
+  relay.isDown = false;
   await local.sync.wait(PATIENT);
   expect(await server.run("r.table('counted').get(1)('n')")).toBe(1);
   expect(shown.states.slice(1).map(({ data }) => data.n)).toEqual(shown.states.slice(1).map(() => 1));

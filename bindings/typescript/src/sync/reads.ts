@@ -91,7 +91,7 @@ function getAll(term: Term, view: TableView): Row[] {
   if (!isTable(input)) throw unsupported(term);
   const field = nameOf(optionsOf(term, "index")["index"] ?? view.primaryKey);
   const keys = args.flatMap((key) => (isTerm(key, T.args.id) ? [valueOf(key[1][0])].flat() : [valueOf(key)]));
-  if (field === view.primaryKey) return keys.flatMap((key) => view.get(keyText(key)) ?? []);
+  if (field === view.primaryKey) return keys.map((key) => view.get(keyText(key))).filter((row) => row !== undefined);
   const found = new Map<string, Row[]>(keys.map((key) => [identityOf(key), []]));
   for (const row of indexed(view.all(), field)) found.get(identityOf(row[field]!))?.push(row);
   return keys.flatMap((key) => found.get(identityOf(key))!);

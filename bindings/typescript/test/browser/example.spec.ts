@@ -144,6 +144,16 @@ test("two users, two tabs, and no network", async ({ browser }) => {
     await ida.getByRole("button", { name: "Delete list" }).click();
     await expect(lists(tab)).toHaveText(["Work"]);
   });
+
+  await test.step("the rules accept a task in a list that was also created offline", async () => {
+    await goOffline(max);
+    await add(max, "New list", "Garden");
+    await add(max, "New task", "Mow the lawn");
+    await expect(max.getByRole("status")).toHaveText("Offline · 2 pending");
+    await max.context().setOffline(false);
+    await expect(max.getByRole("status")).toHaveText("Up to date");
+    await expect(tasks(max)).toHaveText(["Mow the lawn"]);
+  });
 });
 
 test("the leader of three servers is killed", async ({ browser }) => {
@@ -160,7 +170,9 @@ test("the leader of three servers is killed", async ({ browser }) => {
     const max = await signUp(browser, ida.url(), "max@example.com");
     let received = "";
     max.on("websocket", (socket) => socket.on("framereceived", ({ payload }) => (received += String(payload))));
+    const socket = max.waitForEvent("websocket");
     await max.reload();
+    expect(new URL((await socket).url()).port).toBe(new URL(leader.url).port);
     await max.getByRole("button", { name: "Join the list" }).click();
     await expect(tasks(max)).toHaveText(["Before"]);
     await goOffline(max);

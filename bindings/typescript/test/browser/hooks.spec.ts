@@ -1,5 +1,6 @@
 import { createClient } from "@photondb/sdk";
 import { expect, type Page, test } from "@playwright/test";
+import { randomBytes, randomUUID } from "node:crypto";
 import { fileURLToPath } from "node:url";
 import { renderToString } from "react-dom/server";
 import { build, preview, type PreviewServer } from "vite";
@@ -14,17 +15,19 @@ let url: string;
 
 test.beforeAll(async () => {
   await server.start();
-  await server.run("r.tableCreate('notes')", "r.table('notes').config().update({rules: {owner: 'author'}})");
+  for (const name of ["notes", "saved"]) await server.run(`r.tableCreate('${name}')`, `r.table('${name}').config().update({rules: {owner: 'author'}})`);
   const html = renderToString(pageOf(createClient({ urls: server.url })));
   expect([html.includes("loading undefined, loading undefined"), await server.feeds()]).toEqual([true, 0]);
   const options = { root: fileURLToPath(new URL("hooks", import.meta.url)), configFile: false, logLevel: "warn" } as const;
   // Only React's development build runs effects twice, and reports differences from the server's HTML.
   const define = { "process.env.NODE_ENV": '"development"', "import.meta.env.VITE_PHOTONDB_URL": JSON.stringify(server.url) };
   const plugins = [{ name: "server-rendering", transformIndexHtml: (page: string) => page.replace("<!--page-->", html) }];
-  await build({ ...options, define, plugins, build: { minify: false, chunkSizeWarningLimit: 2000 } });
+  const publicDir = fileURLToPath(new URL("../../example/public", import.meta.url));
+  await build({ ...options, define, plugins, publicDir, build: { minify: false, chunkSizeWarningLimit: 2000 } });
   site = await preview({ ...options, preview: { host: "127.0.0.1", port: 0 } });
   url = site.resolvedUrls!.local[0]!;
   provider = await startProvider(server, url);
+  await server.request("PATCH", "auth/settings", { signup: true });
 });
 
 test.afterAll(async () => {
@@ -33,6 +36,27 @@ test.afterAll(async () => {
 });
 
 const expectResults = (page: Page, text: string) => expect(page.getByRole("listitem")).toHaveText([text, text]);
+const expectRows = (page: Page, text: string) => expect(page.getByRole("paragraph")).toHaveText(text);
+
+/** Returns all results that the option `offline` has stored. */
+function cached(page: Page): Promise<string> {
+  return page.evaluate(async () => {
+    const result = <T>(request: IDBRequest<T>) => new Promise<T>((resolve) => (request.onsuccess = () => resolve(request.result)));
+    const database = await result(indexedDB.open((await indexedDB.databases())[0]!.name!));
+    return JSON.stringify(await result(database.transaction("results").objectStore("results").getAll()));
+  });
+}
+
+async function signUp(page: Page): Promise<void> {
+  await server.run("r.table('saved').delete()");
+  await page.goto(url);
+  await page.evaluate(`r.auth.signUp("${randomUUID()}@example.com", "a long password")`);
+  await expectRows(page, "live:");
+}
+
+const openReplica = (page: Page) => page.evaluate(`void (globalThis.local = createReplica(r, { follow: [r.table("saved")], writable: true }))`);
+const catchUp = (page: Page) => page.evaluate("local.sync.wait({ timeoutMs: 120_000 })");
+const failureOf = (page: Page, code: string) => page.evaluate(`${code}.then(() => "none", (error) => error instanceof PhotonError && error.kind)`);
 
 test("hooks hydrate, share their queries in StrictMode, and follow the user", async ({ page, context }) => {
   const [errors, queries]: [string[], string[]] = [[], []];
@@ -82,11 +106,93 @@ test("hooks hydrate, share their queries in StrictMode, and follow the user", as
     await expectResults(page, "live 1, done 1");
     await server.run("r.table('notes').config().update({rules: r.literal()})");
     await expectResults(page, "failed undefined, done 1");
-    const saved = `new Promise((resolve) => (indexedDB.open(localStorage.key(0)).onsuccess = ({ target }) =>
-      (target.result.transaction("results").objectStore("results").count().onsuccess = ({ target }) => resolve(target.result))))`;
-    await expect.poll(() => page.evaluate(saved)).toBe(0);
+    await expect.poll(() => cached(page)).toBe("[]");
   });
 
   await page.getByRole("button", { name: "Log out" }).click();
   await expectResults(page, "failed undefined, failed undefined");
+});
+
+test("the option `offline` keeps results until a logout, and queues no writes", async ({ page, context }) => {
+  await signUp(page);
+  await page.evaluate(() => navigator.serviceWorker.register("/service-worker.js").then(() => navigator.serviceWorker.ready));
+  await page.evaluate(`r.table("saved").insert([{ id: "kept" }, { id: "lost" }]).run()`);
+  await expect.poll(() => cached(page)).toContain("lost");
+  await server.run("r.table('saved').get('lost').update({author: 'another'})");
+  await expectRows(page, "live: kept");
+  await expect.poll(() => cached(page)).not.toContain("lost");
+
+  await context.setOffline(true);
+  await expectRows(page, "stale: kept");
+  await page.reload();
+  await expectRows(page, "stale: kept");
+  expect(await failureOf(page, `r.table("saved").insert({ id: "unsent" }).run()`)).toBe("Unreachable");
+  await expectRows(page, "stale: kept");
+  await context.setOffline(false);
+  await expectRows(page, "live: kept");
+
+  const tab = await context.newPage();
+  await tab.goto(url);
+  await expectRows(tab, "live: kept");
+  await tab.getByRole("button", { name: "Log out" }).click();
+  await expect(page.getByRole("heading")).toHaveText("null");
+  await expect.poll(() => cached(page)).toBe("[]");
+});
+
+test("a replica reports a full storage, and recovers", async ({ page, context }) => {
+  const devtools = await context.newCDPSession(page);
+  const { origin } = new URL(url);
+  // Chromium remembers the free space, so the quota has to precede the first write.
+  await devtools.send("Storage.overrideQuotaForOrigin", { origin, quotaSize: 400_000 });
+  await signUp(page);
+  await openReplica(page);
+  await catchUp(page);
+  const large = `{ id: "large", text: "${randomBytes(600_000).toString("base64")}" }`;
+  expect(await failureOf(page, `local.table("saved").insert(${large}).run()`)).toBe("StorageFailed");
+  expect(await page.evaluate(`local.table("saved").count().run()`)).toBe(0);
+  await page.evaluate(`local.table("saved").insert({ id: "small" }).run()`);
+  await catchUp(page);
+  await expectRows(page, "live: small");
+
+  await test.step("a row of the server arrives when there is room", async () => {
+    await page.evaluate(`r.table("saved").insert(${large}).run()`);
+    await expect.poll(() => page.evaluate("local.sync.current.error ?? ''")).toContain("QuotaExceededError");
+    await devtools.send("Storage.overrideQuotaForOrigin", { origin });
+    await catchUp(page);
+    expect(await page.evaluate(`local.table("saved").count().run()`)).toBe(2);
+  });
+
+  await test.step("rows that the browser has deleted are loaded again", async () => {
+    await devtools.send("Storage.clearDataForOrigin", { origin, storageTypes: "indexeddb" });
+    await server.run("r.table('saved').get('large').delete()");
+    await expect.poll(() => page.evaluate(`local.table("saved").count().live().state`)).toEqual({ status: "live", data: 1 });
+  });
+});
+
+test("without IndexedDB a replica fails, and the option `offline` does not", async ({ page }) => {
+  await page.addInitScript(`indexedDB.open = () => { throw new DOMException("Blocked", "SecurityError"); }`);
+  await signUp(page);
+  await openReplica(page);
+  for (const code of [`local.table("saved").run()`, `local.table("saved").insert({}).run()`, "local.sync.wait()"]) {
+    expect(await failureOf(page, code), code).toBe("StorageFailed");
+  }
+  expect(await page.evaluate(`local.table("saved").live().state.error.kind`)).toBe("StorageFailed");
+});
+
+test("tabs share the connection of a replica, and take it over", async ({ page, context }) => {
+  await signUp(page);
+  await openReplica(page);
+  await catchUp(page);
+  const tab = await context.newPage();
+  let sockets = 0;
+  tab.on("websocket", (socket) => socket.url().includes("/api/sync") && sockets++);
+  await tab.goto(url);
+  await openReplica(tab);
+  await tab.evaluate(`local.table("saved").insert({ id: "counted", n: 0 }).run()`);
+  await catchUp(tab);
+  expect(sockets).toBe(0);
+  const count = `Promise.all(Array.from({ length: 60 }, () => local.table("saved").update((row) => ({ n: row("n").add(1) })).run()))`;
+  await Promise.all([page.evaluate(count).then(() => page.close()), tab.evaluate(count)]);
+  await catchUp(tab);
+  expect([sockets, await server.run("r.table('saved')('n')")]).toEqual([1, [120]]);
 });

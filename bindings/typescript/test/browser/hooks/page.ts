@@ -11,12 +11,14 @@ function Results({ r }: { r: Client }): ReactNode {
 function Page({ r }: { r: Client }): ReactNode {
   const { user, finishLogin, logInWithProvider, logOut } = useAuth(r);
   const { mutate, error } = useMutation(() => r.table("notes").insert({ id: "one", n: 1 }));
+  const rows = useLive(user?.provider === "password" ? r.table("saved").orderBy("id") : null);
   useEffect(() => void finishLogin(), [finishLogin]);
   return h(
     "main",
     null,
     h("h1", null, String(user && user.uid)),
     h("ul", null, h(Results, { r }), h(Results, { r })),
+    h("p", null, `${rows.status}: ${rows.data?.map(({ id }) => id).join()}`),
     h("button", { onClick: () => logInWithProvider("mock") }, "Log in"),
     h("button", { onClick: logOut }, "Log out"),
     h("button", { onClick: () => mutate() }, "Write"),
