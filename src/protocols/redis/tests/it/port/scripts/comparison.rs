@@ -102,6 +102,7 @@ fn compare_random(body: &str, first: impl Strategy<Value = Vec<u8>>, second: imp
 }
 
 #[test]
+#[ignore = "needs Redis"]
 fn random_patterns() {
     let body = "return {show(string.find, a, b), show(string.match, a, b, 2), show(string.gsub, a, b, '<%1>'), \
         show(function() local all = {} for x in a:gmatch(b) do all[#all + 1] = x end return all end)}";
@@ -111,6 +112,7 @@ fn random_patterns() {
 }
 
 #[test]
+#[ignore = "needs Redis"]
 fn random_json() {
     let tokens = "[ [ ] ] { } , , : \"a\": \"a\" \" \\ \\n \\u00e9 \\ud83d \\ude00 1 0 - + . e 0x p inf nan null true _";
     let body = "return {show(cjson.decode, a), show(cjson.decode, '[' .. b .. ']'), show(cjson.decode, '\"' .. b .. '\"')}";
@@ -118,6 +120,7 @@ fn random_json() {
 }
 
 #[test]
+#[ignore = "needs Redis"]
 fn random_message_pack_and_structs() {
     let byte = any::<u8>().prop_map(|byte| if byte < 0x40 { byte % 3 } else { byte });
     let body = "return {show(cmsgpack.unpack_one, a), show(struct.unpack, b, a), show(struct.size, b), \
