@@ -85,3 +85,17 @@ test("embedded stores share a server's tree, and have rules of their own", async
   assert.deepEqual(await server.tree("elkyn", "GET", "/.settings/rules"), { rules: RULES });
   assert.throws(() => new ElkynStore({ mode: "embedded" }), /clusterUrl/);
 });
+
+test("a directory keeps only the listed paths, for one user", async (context) => {
+  const { home, ...sync } = await createTree("narrowed", { age: 30, name: "Ann" });
+  const directory = mkdtempSync("data-");
+  let db = open(directory, { sync: { ...sync, paths: [home] } });
+  context.after(() => db.close());
+  await db.sync.wait();
+  db.close();
+  const { token } = await server.newUser();
+  db = open(directory, { sync: { ...sync, token, paths: [`${home}/age`] } });
+  await assert.rejects(db.sync.wait(), { code: "Denied", message: /belongs to/ });
+  db.sync.follow(home);
+  assert.deepEqual(db.tree("narrowed").get(home), { age: 30 });
+});

@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::convert::Infallible;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use futures_util::FutureExt;
@@ -13,7 +13,8 @@ use photondb_firebase::TreeError;
 use photondb_firebase::service::{Caller, Change, ReadOptions, WriteOptions};
 use photondb_firebase::socket::wire::{Assembled, Frames, split_into_frames};
 use photondb_server::protocol::{ClientSession, Identity};
-use photondb_sync::SyncError;
+use photondb_storage::Engine;
+use photondb_sync::{SyncError, TreeRecord};
 use photondb_tree::{Node, Path, Query};
 use tokio::sync::oneshot;
 use tokio::time::{MissedTickBehavior, interval, timeout};
@@ -41,6 +42,8 @@ type WriteReply = oneshot::Sender<Result<()>>;
 pub(crate) struct TreeCopy {
     /// The administrator of the local tree.
     local: Caller,
+    /// Locked while the record of the copy is changed.
+    engine: Mutex<Weak<dyn Engine>>,
     control: Arc<Control>,
     paths: Mutex<BTreeSet<Path>>,
     /// Held while the local tree is changed.
@@ -68,14 +71,20 @@ impl TreeCopy {
         );
         let local = instance.trees.caller_of(namespace, &session).await?;
         create_namespace(&instance.trees, &local).await?;
-        Ok(Arc::new(Self {
+        let copy = Self {
             local,
+            engine: Mutex::new(Arc::downgrade(&components(context)?.engine)),
             control: Arc::clone(control),
             paths: Mutex::new(paths.iter().cloned().collect()),
             storing: tokio::sync::Mutex::default(),
             writes: Mutex::default(),
             last_barrier: AtomicU64::new(0),
-        }))
+        };
+        for former in copy.record(|record| record.paths.clone())? {
+            copy.clear(&Path::parse(&former)?, paths.to_vec()).await?;
+        }
+        copy.record(|record| record.paths = paths.iter().map(Path::to_string).collect())?;
+        Ok(Arc::new(copy))
     }
 
     pub(super) fn namespace(&self) -> &str {
@@ -122,7 +131,9 @@ impl TreeCopy {
     }
 
     pub(super) fn follow(&self, path: &str) -> Result<()> {
-        self.paths.lock().insert(Path::parse(path)?);
+        let path = Path::parse(path)?;
+        self.record(|record| record.paths.insert(path.to_string()))?;
+        self.paths.lock().insert(path);
         self.control.changed.notify_one();
         Ok(())
     }
@@ -135,7 +146,8 @@ impl TreeCopy {
         // The server must not assume that the copy still has the value, if the path is followed again.
         self.control.reconnect();
         let others = self.paths.lock().iter().cloned().collect();
-        self.clear(&path, others).await
+        self.clear(&path, others).await?;
+        self.record(|record| record.paths.remove(&path.to_string())).map(drop)
     }
 
     pub(super) fn request_barrier(&self) -> u64 {
@@ -164,6 +176,20 @@ impl TreeCopy {
             passed: 0,
         };
         connection.run().await
+    }
+
+    fn record<T>(&self, change: impl FnOnce(&mut TreeRecord) -> T) -> Result<T> {
+        let engine = self.engine.lock();
+        Ok(TreeRecord::update(engine.upgrade().ok_or(Error::Closed)?.as_ref(), self.namespace(), change)?)
+    }
+
+    /// The copy belongs to the first user who logs in.
+    fn check_user(&self, uid: &str) -> Result<()> {
+        let owner = self.record(|record| record.uid.get_or_insert_with(|| uid.into()).clone())?;
+        if owner.as_str() == uid {
+            return Ok(());
+        }
+        Err(Error::Denied(SyncError::OtherUser { owner, uid: uid.into() }.to_string()))
     }
 
     async fn read(&self, path: &Path) -> Result<Node> {
@@ -315,14 +341,16 @@ impl Connection<'_> {
             Received::LoginEnded => return Err(Error::Unreachable("The login has ended.".to_owned())),
             Received::Answer(number, outcome) => {
                 match (self.awaited.remove(&number).ok_or(SyncError::Protocol)?, outcome) {
-                    (Awaited::Write(reply), outcome) => drop(reply.send(outcome.map_err(Error::from))),
+                    (Awaited::Write(reply), outcome) => {
+                        drop(reply.send(outcome.map(drop).map_err(Error::from)))
+                    }
                     (_, Err(TreeError::Unavailable(reason))) => return Err(Error::Unreachable(reason)),
                     (Awaited::Login, Err(error))
                     | (_, Err(error @ (TreeError::ExpiredToken | TreeError::InvalidToken(_)))) => {
                         return Err(Error::Denied(error.to_string()));
                     }
-                    (Awaited::Login, Ok(())) => {}
-                    (Awaited::Listen(path), Ok(())) => drop(self.listeners.insert(path, Listener::Running)),
+                    (Awaited::Login, Ok(uid)) => self.copy.check_user(&uid.unwrap_or_default())?,
+                    (Awaited::Listen(path), Ok(_)) => drop(self.listeners.insert(path, Listener::Running)),
                     (Awaited::Listen(path), Err(error)) => self.refuse(path, &error).await?,
                     (Awaited::Barrier(barrier), _) => self.passed = barrier,
                 }

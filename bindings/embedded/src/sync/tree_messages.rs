@@ -10,8 +10,8 @@ use crate::error::Result;
 
 /// A message of the server.
 pub(super) enum Received {
-    /// The outcome of the request with this number.
-    Answer(u64, std::result::Result<(), TreeError>),
+    /// The outcome of the request with this number. That of a login is its uid.
+    Answer(u64, std::result::Result<Option<String>, TreeError>),
     Changed(Path, Change),
     /// The rules no longer allow a listener.
     Cancelled(Path),
@@ -63,7 +63,10 @@ impl Received {
         let Some(body) = data.json("b") else { return Some(Self::Other) };
         let body = Members::of(body)?;
         if let Some(number) = data.value("r") {
-            return Some(Self::Answer(number.as_number()? as u64, body.refusal()?.map_or(Ok(()), Err)));
+            return Some(Self::Answer(
+                number.as_number()? as u64,
+                body.refusal()?.map_or_else(|| Ok(body.uid()), Err),
+            ));
         }
         let path = || Path::parse(body.value("p")?.as_str()?).ok();
         Some(match data.value("a")?.as_str()? {
@@ -89,6 +92,10 @@ impl<'a> Members<'a> {
 
     fn value(&self, name: &str) -> Option<Datum> {
         json::parse(self.json(name)?, ParseLimits::default()).ok()
+    }
+
+    fn uid(&self) -> Option<String> {
+        Some(self.value("d")?.get("auth")?.get("uid")?.as_str()?.to_owned())
     }
 
     /// The error in the body of an answer, if it has one.

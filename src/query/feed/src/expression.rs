@@ -33,6 +33,8 @@ pub(crate) struct Expression {
     /// Whether a document that appears several times causes a single row, as in feeds with
     /// `squash`.
     pub(crate) joins_hits: bool,
+    /// Whether a filter that exceeds a limit is an error, because the reader relies on having every document.
+    pub(crate) reports_limits: bool,
     /// Whose flushed files rows announce, if any.
     pub(crate) flushes: Option<FileOwner>,
 }
@@ -103,6 +105,7 @@ impl Expression {
             delivery: None,
             format: Arc::clone(format),
             joins_hits: false,
+            reports_limits: false,
             flushes: None,
         }
     }
@@ -192,6 +195,9 @@ impl Expression {
         let view = match (hits > 0).then(|| self.view(document)) {
             // Something is unavailable, such as a removed plugin, so it is unknown whether the document belongs to the feed.
             Some(Err(error)) if error.kind == ErrorKind::OpFailed => return Err(error),
+            Some(Err(error)) if error.kind == ErrorKind::ResourceLimit && self.reports_limits => {
+                return Err(error);
+            }
             view => view.and_then(Result::ok).flatten(),
         };
         Ok(Side { hits: if view.is_some() { hits } else { 0 }, view })

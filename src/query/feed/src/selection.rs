@@ -38,6 +38,7 @@ impl Selection {
             transform: plan.transform.clone(),
             delivery: plan.delivery.clone(),
             joins_hits: true,
+            reports_limits: true,
             ..Expression::plain(context, plan.table, Interest::of(&plan.scope)?, format)
         };
         Ok(Self { expression, source })

@@ -1,5 +1,6 @@
 //! The messages of `/api/sync` after the login, and their JSON.
 
+use std::collections::HashMap;
 use std::ops::Range;
 
 use photondb_base::limits::QUERY_NESTING_DEPTH_MAX;
@@ -7,10 +8,13 @@ use photondb_datum::json::{self, ParseLimits};
 use photondb_datum::{Datum, DatumError, Text};
 use photondb_reql::ReqlError;
 use photondb_table::MergeRules;
+use serde_json::value::RawValue;
 
 use crate::digest::{Digests, KEY_HASHES};
 use crate::limits::PUSH_MUTATIONS_MAX;
-use crate::mutation::{Answer, Mutation, MutationLimits, Rejection, describe_answer, read_answer};
+use crate::mutation::{
+    Answer, Mutation, MutationLimits, Rejection, RejectionKind, describe_answer, read_answer,
+};
 use crate::shape::check_sizes;
 
 /// A message of a replica.
@@ -38,6 +42,32 @@ pub struct Push {
     pub mutations: Vec<Mutation>,
     /// The time since they were first sent.
     pub age_ms: u64,
+    /// The positions in the message of further mutations, which have values that cannot be stored, with their answers.
+    pub unreadable: Vec<(usize, Rejection)>,
+}
+
+impl Push {
+    /// Reads each mutation by itself. JavaScript allows values that ReQL does not, such as half a surrogate pair, and
+    /// refusing the whole message for one of them would block the outbox forever.
+    fn read_separately(json: &[u8]) -> Option<Self> {
+        let fields: HashMap<&str, &RawValue> = serde_json::from_slice(json).ok()?;
+        fields.get("type").filter(|kind| kind.get() == "\"push\"")?;
+        let mutations: Vec<&RawValue> = serde_json::from_str(fields.get("mutations")?.get()).ok()?;
+        let age_ms = fields.get("age_ms").and_then(|age| age.get().parse::<f64>().ok()).unwrap_or(0.0) as u64;
+        let mut push = Self { mutations: Vec::new(), age_ms, unreadable: Vec::new() };
+        for (position, mutation) in mutations.iter().enumerate().take(PUSH_MUTATIONS_MAX + 1) {
+            // The brackets give it the depth that it has in a message.
+            match parse_json(format!("[[{mutation}]]").as_bytes()) {
+                Ok(nested) => {
+                    push.mutations.push(Mutation::read(&nested.as_array()?.get(0)?.as_array()?.get(0)?)?)
+                }
+                Err(error) => {
+                    push.unreadable.push((position, RejectionKind::Invalid.with(&error.to_string())))
+                }
+            }
+        }
+        Some(push)
+    }
 }
 
 /// A message of the server.
@@ -104,7 +134,7 @@ impl ClientMessage {
         };
         match self {
             Self::Follow(shapes) => encode("follow", [("shapes", Datum::array(shapes.iter().map(shape)))]),
-            Self::Push(Push { mutations, age_ms }) => encode(
+            Self::Push(Push { mutations, age_ms, .. }) => encode(
                 "push",
                 [
                     ("mutations", Datum::array(mutations.iter().map(Mutation::describe))),
@@ -116,14 +146,18 @@ impl ClientMessage {
 
     /// Reads a message, and checks the limits that all clients have.
     pub fn parse(json: &[u8]) -> Result<Self, ReqlError> {
-        let message = Self::read(&parse_json(json)?).ok_or_else(|| {
+        let message = match parse_json(json) {
+            Ok(message) => Self::read(&message),
+            Err(error) => Some(Self::Push(Push::read_separately(json).ok_or(error)?)),
+        };
+        let message = message.ok_or_else(|| {
             ReqlError::client(
                 "Expected a message of the type `follow` with `shapes`, or `push` with `mutations`.",
             )
         })?;
         match &message {
             Self::Follow(shapes) => check_sizes(shapes.iter().map(|shape| &shape.query))?,
-            Self::Push(push) if push.mutations.len() > PUSH_MUTATIONS_MAX => {
+            Self::Push(push) if push.mutations.len() + push.unreadable.len() > PUSH_MUTATIONS_MAX => {
                 return Err(ReqlError::resource_limit(format!(
                     "A push may have {PUSH_MUTATIONS_MAX} mutations."
                 )));
@@ -145,6 +179,7 @@ impl ClientMessage {
             "push" => Some(Self::Push(Push {
                 mutations: items(message, "mutations", Mutation::read)?,
                 age_ms: whole(message, "age_ms").unwrap_or(0),
+                unreadable: Vec::new(),
             })),
             _ => None,
         }

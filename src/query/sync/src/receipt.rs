@@ -22,8 +22,7 @@ pub struct Receipt(Vec<u8>);
 impl Receipt {
     /// The receipt of a mutation.
     pub fn of(uid: &str, mutation: u128) -> Self {
-        let user = XxHash3_128::oneshot(uid.as_bytes()) as u64;
-        Self([&[BY_ID][..], &user.to_be_bytes(), &mutation.to_be_bytes()].concat())
+        Self([&user_key(uid)[..], &mutation.to_be_bytes()].concat())
     }
 
     /// The answer for a mutation that must not run again. It was first sent `age_ms` ago.
@@ -43,6 +42,10 @@ impl Receipt {
         batch.put(RECEIPTS, [&time_key(now_ms)[..], &self.0].concat(), []);
         batch
     }
+}
+
+fn user_key(uid: &str) -> Vec<u8> {
+    [&[BY_ID][..], &(XxHash3_128::oneshot(uid.as_bytes()) as u64).to_be_bytes()].concat()
 }
 
 fn time_key(time_ms: u64) -> Vec<u8> {
@@ -66,6 +69,23 @@ pub fn trim_receipts(engine: &dyn Engine, now_ms: u64) -> Result<bool, StorageEr
     if batch.is_empty() { Ok(false) } else { engine.commit(batch).map(|_| true) }
 }
 
+/// Removes the receipts of an erased user, whose rejections may quote rows.
+pub fn erase_receipts(engine: &dyn Engine, uid: &str) -> Result<(), StorageError> {
+    let mut receipts = engine.snapshot().range(RECEIPTS, KeyRange::prefix(user_key(uid)), Direction::Forward);
+    loop {
+        let mut batch = Batch::new();
+        batch.set_purpose(Purpose::Freeing);
+        for _ in 0..TRIMMED_MAX {
+            let Some(key) = receipts.next_key()? else { break };
+            batch.delete(RECEIPTS, key);
+        }
+        if batch.is_empty() {
+            return Ok(());
+        }
+        engine.commit(batch)?;
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use photondb_storage::MemoryEngine;
@@ -78,6 +98,9 @@ mod tests {
         let answer = Err(RejectionKind::Denied.with("No."));
         engine.commit(Receipt::of("ann", 7).store(&answer, 5)).unwrap();
         let find = |uid, age_ms| Receipt::of(uid, 7).find(engine.snapshot().as_ref(), age_ms).unwrap();
+        engine.commit(Receipt::of("bob", 8).store(&answer, 5)).unwrap();
+        erase_receipts(&engine, "bob").unwrap();
+        assert_eq!(Receipt::of("bob", 8).find(engine.snapshot().as_ref(), 0).unwrap(), None);
         assert_eq!(find("bob", REPEAT_AGE_MS_MAX), None);
         assert!(!trim_receipts(&engine, RECEIPT_KEEP_MS).unwrap());
         assert_eq!(find("ann", RECEIPT_KEEP_MS), Some(answer));

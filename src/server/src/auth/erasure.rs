@@ -10,6 +10,7 @@ use photondb_catalog::{AUTH_DATABASE, State, Table, User};
 use photondb_datum::pseudo::time;
 use photondb_datum::{Datum, Text};
 use photondb_reql::ReqlError;
+use photondb_sync::erase_receipts;
 use tokio::sync::watch;
 use tokio::time::{MissedTickBehavior, interval};
 
@@ -176,6 +177,10 @@ impl Eraser {
             return Ok(erased);
         }
         self.cancel.scope(|| erase_logged(&self.database.sources, &erased, |_| true))?;
+        for uid in erased.iter().filter_map(Datum::as_str) {
+            erase_receipts(self.database.engine.as_ref(), uid)
+                .map_err(|error| ReqlError::op_failed(error.to_string()))?;
+        }
         erase_copies(&self.database, &self.cancel)?;
         if state.table(AUTH_DATABASE, KEYS).is_ok() {
             let delete = "uids => r.table('keys').filter(key => uids.contains(key('auth')('uid'))).delete()";

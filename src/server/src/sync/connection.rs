@@ -156,6 +156,9 @@ impl Connection {
                 self.count_request().await?;
             }
         }
+        for (position, rejection) in push.unreadable {
+            answers.insert(position, Err(rejection));
+        }
         Ok(answers)
     }
 

@@ -186,7 +186,7 @@ impl Replica {
         exchange.push =
             Some(SentPush { awaited: Some(mutations.len()), answers, barrier: self.last_barrier });
         let age_ms = if is_repeated { now_ms.saturating_sub(self.progress.sent_at_ms) } else { 0 };
-        Ok(ClientMessage::Push(Push { mutations, age_ms }))
+        Ok(ClientMessage::Push(Push { mutations, age_ms, unreadable: Vec::new() }))
     }
 
     /// Takes over the settings of a table. Returns whether that has removed rows, so that the digests are void.

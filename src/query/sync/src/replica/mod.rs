@@ -4,6 +4,7 @@ mod exchange;
 mod pending;
 mod records;
 mod rows;
+mod tree_record;
 
 use std::sync::Arc;
 
@@ -17,6 +18,7 @@ use self::exchange::Exchange;
 use self::pending::Pending;
 use self::records::{OwnShape, Progress, REJECTED, STATE, Settings, damaged, scan};
 use self::rows::rejected_key;
+pub use self::tree_record::TreeRecord;
 use crate::local::LocalTables;
 use crate::message::TableFacts;
 use crate::mutation::OUTBOX;

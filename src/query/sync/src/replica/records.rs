@@ -28,6 +28,8 @@ pub(super) const STAGED: u8 = 3;
 pub(super) const BASE: u8 = 4;
 /// Begins the key of a rejected mutation, which continues with its id.
 pub(super) const REJECTED: u8 = 5;
+/// Begins the key of a [`super::TreeRecord`], which continues with its namespace.
+pub(super) const TREE: u8 = 6;
 
 type Result<T> = std::result::Result<T, StorageError>;
 
