@@ -42,6 +42,7 @@ mod sql_peer;
 mod sql_text;
 mod sql_value;
 mod storage_definition;
+mod sync;
 mod text_search;
 mod token;
 mod tree;
@@ -68,7 +69,7 @@ pub struct Target {
 }
 
 /// All targets.
-pub const TARGETS: [Target; 27] = [
+pub const TARGETS: [Target; 28] = [
     Target { name: "archive", check: archive::check, input_bytes_max: 8192 },
     Target { name: "backup", check: backup::check, input_bytes_max: 2048 },
     Target { name: "datum", check: datum::check, input_bytes_max: 2048 },
@@ -88,6 +89,7 @@ pub const TARGETS: [Target; 27] = [
     Target { name: "sql_text", check: sql_text::check, input_bytes_max: 2048 },
     Target { name: "sql_value", check: sql_value::check, input_bytes_max: 256 },
     Target { name: "storage_definition", check: storage_definition::check, input_bytes_max: 512 },
+    Target { name: "sync", check: sync::check, input_bytes_max: 1024 },
     Target { name: "text_search", check: text_search::check, input_bytes_max: 1024 },
     Target { name: "token", check: token::check, input_bytes_max: 2048 },
     Target { name: "tree", check: tree::check, input_bytes_max: 2048 },

@@ -1,4 +1,4 @@
-//! Runs the examples in the guides to HTTP, to keys and to accounts.
+//! Runs the examples in the guides to HTTP, to keys, to accounts and to the change log.
 //!
 //! Every block marked `sh` is run by the shell and every block marked `javascript` by Node, in
 //! order and with one server. The output must be the same as the next block: the same text, or JSON
@@ -8,7 +8,7 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
-use photondb_test_support::{Script, Server, ServerOptions, workspace_root};
+use photondb_test_support::{Script, Server, ServerOptions, server_binary, workspace_root};
 use serde_json::Value;
 
 const EXAMPLE_TIMEOUT: Duration = Duration::from_secs(120);
@@ -37,6 +37,11 @@ fn the_examples_of_roles_and_keys_work() {
     run_examples("docs/guide/access.md", 6);
 }
 
+#[test]
+fn the_examples_of_the_change_log_work() {
+    run_examples("docs/guide/change-log.md", 5);
+}
+
 fn run_examples(page: &str, examples_min: usize) {
     let guide = workspace_root().join(page);
     let blocks = blocks(&std::fs::read_to_string(guide).expect("the guide can be read"));
@@ -48,7 +53,7 @@ fn run_examples(page: &str, examples_min: usize) {
     for (position, block) in blocks.iter().enumerate() {
         let code = block.text.replace(DEFAULT_ADDRESS, &address);
         let printed = match block.language.as_str() {
-            "sh" => run(shell(&code), &code, folder.path()),
+            "sh" => run(shell(&code, &server), &code, folder.path()),
             "javascript" => run(node(&code, folder.path()), &code, folder.path()),
             _ => continue,
         };
@@ -61,9 +66,10 @@ fn run_examples(page: &str, examples_min: usize) {
     assert!(examples >= examples_min, "only {examples} examples were found");
 }
 
-fn shell(code: &str) -> Command {
+fn shell(code: &str, server: &Server) -> Command {
     let mut command = Command::new("bash");
-    command.args(["-euo", "pipefail", "-c", code]);
+    command.args(["-euo", "pipefail", "-c", &format!("photondb() {{ \"$PROGRAM\" \"$@\"; }}\n{code}")]);
+    command.env("PROGRAM", server_binary()).env("PHOTONDB_CONNECT", format!("localhost:{}", server.port()));
     command
 }
 

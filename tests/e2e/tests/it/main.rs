@@ -2,6 +2,7 @@
 
 mod administration;
 mod backup;
+mod change_log;
 mod cluster_reads;
 mod cluster_redis;
 mod cluster_rpc;

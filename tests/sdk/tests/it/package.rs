@@ -35,7 +35,8 @@ impl Package {
 
     /// Adds a file to the copy of the SDK.
     pub(crate) fn write(&self, path: &str, content: &str) {
-        std::fs::write(self.folder.path().join(SOURCES).join(path), content).expect("the file can be written");
+        std::fs::write(self.folder.path().join(SOURCES).join(path), content)
+            .expect("the file can be written");
     }
 
     /// Runs a program of the packages, which must succeed.

@@ -6,7 +6,9 @@ use std::sync::Arc;
 use photondb_base::TreeId;
 use photondb_datum::{Datum, Text, json, packed};
 use photondb_storage::{Batch, Direction, Engine, KeyRange, MemoryEngine};
-use photondb_sync::{LocalTables, Mutation, MutationLimits, Replica, RowId, RowUpdate, ServerMessage, SyncError, TableName};
+use photondb_sync::{
+    LocalTables, Mutation, MutationLimits, Replica, RowId, RowUpdate, ServerMessage, SyncError, TableName,
+};
 use photondb_table::TableError;
 
 use super::server::Connection;
@@ -24,7 +26,10 @@ impl LocalTables for Tables {
 
     fn set_limits(&mut self, _limits: MutationLimits) {}
 
-    fn update(&mut self, prepare: &mut dyn FnMut() -> Result<RowUpdate, TableError>) -> Result<(), TableError> {
+    fn update(
+        &mut self,
+        prepare: &mut dyn FnMut() -> Result<RowUpdate, TableError>,
+    ) -> Result<(), TableError> {
         let RowUpdate { rows, mut batch } = prepare()?;
         for (row, document) in rows {
             store(&row, document.as_ref(), &mut batch);
@@ -60,12 +65,25 @@ pub(super) struct Client {
 impl Client {
     pub(super) fn new(engine: MemoryEngine) -> Self {
         let engine = Arc::new(engine);
-        Self { replica: open(&engine), engine, connection: None, shapes: BTreeSet::new(), written: Vec::new(), has_twin: false, events: None }
+        Self {
+            replica: open(&engine),
+            engine,
+            connection: None,
+            shapes: BTreeSet::new(),
+            written: Vec::new(),
+            has_twin: false,
+            events: None,
+        }
     }
 
     pub(super) fn copy(&mut self) -> Self {
         self.has_twin = true;
-        Self { shapes: self.shapes.clone(), written: self.written.clone(), has_twin: true, ..Self::new(self.engine.duplicate()) }
+        Self {
+            shapes: self.shapes.clone(),
+            written: self.written.clone(),
+            has_twin: true,
+            ..Self::new(self.engine.duplicate())
+        }
     }
 
     pub(super) fn restart(&mut self) {
@@ -113,7 +131,8 @@ impl Client {
         if let Some(message) = &received {
             let text = message.encode().expect("JSON");
             self.record("receive", &text);
-            self.replica.receive(ServerMessage::parse(text.as_bytes()).ok_or(SyncError::Protocol)?, NOW_MS)?;
+            self.replica
+                .receive(ServerMessage::parse(text.as_bytes()).ok_or(SyncError::Protocol)?, NOW_MS)?;
         }
         while let Some(message) = self.replica.next_message(NOW_MS)? {
             let text = message.encode().expect("JSON");

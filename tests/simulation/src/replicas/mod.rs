@@ -51,7 +51,14 @@ pub enum SyncMistake {
 
 impl SyncMistake {
     /// All of them.
-    pub const ALL: [Self; 6] = [Self::NoReceipt, Self::NoReceiptOfRejection, Self::CheckpointBeforeAnswers, Self::StaleCheckpoint, Self::IgnoredOverflow, Self::IgnoredRuleChange];
+    pub const ALL: [Self; 6] = [
+        Self::NoReceipt,
+        Self::NoReceiptOfRejection,
+        Self::CheckpointBeforeAnswers,
+        Self::StaleCheckpoint,
+        Self::IgnoredOverflow,
+        Self::IgnoredRuleChange,
+    ];
 }
 
 /// What has happened in a run without an error.
@@ -74,12 +81,26 @@ pub fn run_replicas(seed: u64, mistake: Option<SyncMistake>) -> Result<ReplicaSu
     database.mistake = mistake;
     let mut clients: Vec<_> = (0..CLIENTS).map(|_| Client::new(MemoryEngine::new())).collect();
     clients[0].events = Some(Vec::new());
-    let mut world = World { random: SeededRandom::new(seed), database: Arc::new(Mutex::new(database)), clients, late: Vec::new(), likes: Vec::new(), last_id: 0 };
-    world.run().map_err(|error| format!("seed {seed}: {error}\nreplay with PHOTONDB_SIMULATION_SEED={seed}"))?;
+    let mut world = World {
+        random: SeededRandom::new(seed),
+        database: Arc::new(Mutex::new(database)),
+        clients,
+        late: Vec::new(),
+        likes: Vec::new(),
+        last_id: 0,
+    };
+    world
+        .run()
+        .map_err(|error| format!("seed {seed}: {error}\nreplay with PHOTONDB_SIMULATION_SEED={seed}"))?;
     let database = world.database.lock();
     let accepted = database.answers.values().filter(|answer| answer.is_ok()).count();
     let replay = format!("[{}]", world.clients[0].events.take().unwrap_or_default().join(","));
-    Ok(ReplicaSummary { accepted, rejected: database.answers.len() - accepted, repeated: database.repeated, replay })
+    Ok(ReplicaSummary {
+        accepted,
+        rejected: database.answers.len() - accepted,
+        repeated: database.repeated,
+        replay,
+    })
 }
 
 struct World {
@@ -109,8 +130,12 @@ impl World {
         (0..CLIENTS).try_for_each(|number| self.check_end(number))?;
         let database = self.database.lock();
         for (key, row) in database.rows.range(..LIKED_KEYS) {
-            let is_counted = |(id, liked): &&(u128, u64)| liked == key && database.answers.get(id) == Some(&Ok(()));
-            check(self.likes.iter().filter(is_counted).count() as u64 == field(row, "likes"), "a counter is wrong")?;
+            let is_counted =
+                |(id, liked): &&(u128, u64)| liked == key && database.answers.get(id) == Some(&Ok(()));
+            check(
+                self.likes.iter().filter(is_counted).count() as u64 == field(row, "likes"),
+                "a counter is wrong",
+            )?;
         }
         Ok(())
     }
@@ -160,7 +185,11 @@ impl World {
     }
 
     fn serve(&mut self, number: usize, reads: bool) {
-        if self.clients[number].connection.as_mut().is_some_and(|connection| connection.step(&self.database, reads).is_err()) {
+        if self.clients[number]
+            .connection
+            .as_mut()
+            .is_some_and(|connection| connection.step(&self.database, reads).is_err())
+        {
             self.disconnect(number);
         }
     }
@@ -177,9 +206,14 @@ impl World {
         for (key, row) in rows.range(..LIKED_KEYS) {
             let tags = tags_of(row);
             check(client.has_twin || tags.len() as u64 == field(row, "likes"), "a like is shown twice")?;
-            for (id, _) in self.likes.iter().filter(|(id, liked)| liked == key && !tags.contains(&whole(*id as u64))) {
+            for (id, _) in
+                self.likes.iter().filter(|(id, liked)| liked == key && !tags.contains(&whole(*id as u64)))
+            {
                 let is_own = client.written.iter().any(|mutation| mutation.id == *id);
-                check(!is_own || database.answers.get(id).is_some_and(Result::is_err), "a like has disappeared")?;
+                check(
+                    !is_own || database.answers.get(id).is_some_and(Result::is_err),
+                    "a like has disappeared",
+                )?;
             }
         }
         Ok(())
@@ -212,13 +246,22 @@ impl World {
     fn check_end(&mut self, number: usize) -> Checked {
         let database = self.database.lock();
         let client = &mut self.clients[number];
-        check(client.replica.is_live() && Replica::pending_in(client.engine.as_ref())? == 0, "a replica does not catch up")?;
+        check(
+            client.replica.is_live() && Replica::pending_in(client.engine.as_ref())? == 0,
+            "a replica does not catch up",
+        )?;
         let mut expected = database.rows.clone();
-        expected.retain(|_, row| field(row, "group") != database.hidden_group && client.shapes.iter().any(|shape| is_in_shape(*shape, row)));
+        expected.retain(|_, row| {
+            field(row, "group") != database.hidden_group
+                && client.shapes.iter().any(|shape| is_in_shape(*shape, row))
+        });
         check(client.rows() == expected, "a replica differs from its shapes")?;
         let rejected = client.replica.rejected()?;
-        let refused = client.written.iter().filter(|mutation| database.answers.get(&mutation.id) != Some(&Ok(())));
-        let is_complete = refused.map(|mutation| mutation.describe().get("id")).eq(rejected.iter().map(|record| record.get("id")));
+        let refused =
+            client.written.iter().filter(|mutation| database.answers.get(&mutation.id) != Some(&Ok(())));
+        let is_complete = refused
+            .map(|mutation| mutation.describe().get("id"))
+            .eq(rejected.iter().map(|record| record.get("id")));
         client.record_value("rejected", &Datum::array(rejected));
         check(is_complete, "a write is neither accepted nor kept as rejected")
     }
@@ -230,7 +273,8 @@ fn check(holds: bool, error: &str) -> Checked {
 
 fn shape(number: u64) -> Shape {
     let table = r#"[15,["rows"]]"#;
-    let query = if number == 0 { table.to_owned() } else { format!(r#"[39,[{table},{{"group":{number}}}]]"#) };
+    let query =
+        if number == 0 { table.to_owned() } else { format!(r#"[39,[{table},{{"group":{number}}}]]"#) };
     Shape::parse(&query).expect("a shape").0
 }
 

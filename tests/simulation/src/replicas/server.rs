@@ -10,7 +10,10 @@ use photondb_plan::live::{Difference, LiveRows};
 use photondb_plan::shapes::Shapes;
 use photondb_reql::ReqlError;
 use photondb_storage::{Engine, MemoryEngine};
-use photondb_sync::{Answer, ClientMessage, FollowedShape, Mutation, MutationLimits, Receipt, RejectionKind, Sender, SentShape, ServerMessage, TableFacts};
+use photondb_sync::{
+    Answer, ClientMessage, FollowedShape, Mutation, MutationLimits, Receipt, RejectionKind, Sender,
+    SentShape, ServerMessage, TableFacts,
+};
 use photondb_table::{Budget, MergeRules};
 
 use super::{Rows, SHAPES, SyncMistake, field, is_in_shape, shape};
@@ -35,7 +38,8 @@ pub(super) struct Database {
 
 fn merge_rules() -> MergeRules {
     let setting = [("likes", "counter"), ("tags", "set"), ("state", "strict")];
-    MergeRules::parse(&Datum::object(setting.map(|(name, kind)| (name, Datum::from(kind))))).expect("valid rules")
+    MergeRules::parse(&Datum::object(setting.map(|(name, kind)| (name, Datum::from(kind)))))
+        .expect("valid rules")
 }
 
 impl Database {
@@ -46,7 +50,8 @@ impl Database {
             return answer;
         }
         let answer = self.with_writes(mutation).map(|rows| self.rows = rows);
-        let is_forgotten = self.mistake == Some(if answer.is_ok() { SyncMistake::NoReceipt } else { SyncMistake::NoReceiptOfRejection });
+        let is_forgotten = self.mistake
+            == Some(if answer.is_ok() { SyncMistake::NoReceipt } else { SyncMistake::NoReceiptOfRejection });
         if !is_forgotten {
             self.receipts.commit(receipt.store(&answer, 0)).expect("stored");
         }
@@ -59,7 +64,9 @@ impl Database {
         for write in &mutation.writes {
             let id = write.key.as_number().expect("a number") as u64;
             let current = rows.remove(&id);
-            let new = write.apply(current.as_ref(), &merge_rules()).map_err(|error| RejectionKind::Conflict.with(&error.message))?;
+            let new = write
+                .apply(current.as_ref(), &merge_rules())
+                .map_err(|error| RejectionKind::Conflict.with(&error.message))?;
             if current.iter().chain(&new).any(|row| field(row, "group") == self.hidden_group) {
                 return Err(RejectionKind::Denied.with("Hidden."));
             }
@@ -101,7 +108,11 @@ impl Connection {
             return Ok(());
         }
         let mistake = database.lock().mistake;
-        match self.requests.pop_front_if(|_| reads).map(|text| ClientMessage::parse(text.as_bytes()).expect("a message")) {
+        match self
+            .requests
+            .pop_front_if(|_| reads)
+            .map(|text| ClientMessage::parse(text.as_bytes()).expect("a message"))
+        {
             None => self.send_changes(false),
             Some(ClientMessage::Follow(shapes)) => self.follow(database, shapes)?,
             Some(ClientMessage::Push(push)) => {
@@ -130,14 +141,34 @@ impl Connection {
         }
     }
 
-    fn follow(&mut self, database: &Arc<Mutex<Database>>, followed: Vec<FollowedShape>) -> Result<(), ReqlError> {
+    fn follow(
+        &mut self,
+        database: &Arc<Mutex<Database>>,
+        followed: Vec<FollowedShape>,
+    ) -> Result<(), ReqlError> {
         let facts = TableFacts { primary_key: "id".into(), merge: merge_rules() };
         self.replies.push_back(ServerMessage::Shapes(vec![Some(facts); followed.len()]));
-        let shapes = followed.iter().filter_map(|it| (0..SHAPES).find(|number| shape(*number).query == it.query)).collect();
+        let shapes = followed
+            .iter()
+            .filter_map(|it| (0..SHAPES).find(|number| shape(*number).query == it.query))
+            .collect();
         let Database { hidden_group, rules_version, overflows, .. } = *database.lock();
-        let source = Source { database: Arc::clone(database), shapes, snapshot: Rows::new(), hidden_group, rules_version, overflows };
-        let sent = |(position, it): (usize, FollowedShape)| (SentShape { position, primary_key: "id".into() }, it.digests);
-        self.sender = Some(Sender::new(Box::new(source), followed.into_iter().enumerate().map(sent).collect(), SCAN_BYTES_MAX)?);
+        let source = Source {
+            database: Arc::clone(database),
+            shapes,
+            snapshot: Rows::new(),
+            hidden_group,
+            rules_version,
+            overflows,
+        };
+        let sent = |(position, it): (usize, FollowedShape)| {
+            (SentShape { position, primary_key: "id".into() }, it.digests)
+        };
+        self.sender = Some(Sender::new(
+            Box::new(source),
+            followed.into_iter().enumerate().map(sent).collect(),
+            SCAN_BYTES_MAX,
+        )?);
         self.is_loading = true;
         Ok(())
     }
@@ -168,9 +199,13 @@ impl Shapes for Source {
             return Ok((database.mistake == Some(SyncMistake::IgnoredOverflow)).then(Vec::new));
         }
         let ids = before.keys().chain(self.snapshot.keys().filter(|id| !before.contains_key(id)));
-        let changed: Vec<_> = ids.map(|id| (before.get(id), self.snapshot.get(id))).filter(|(old, new)| old != new).collect();
+        let changed: Vec<_> =
+            ids.map(|id| (before.get(id), self.snapshot.get(id))).filter(|(old, new)| old != new).collect();
         let differences = |shape: &u64| {
-            let selected = changed.iter().map(|(old, new)| Difference { old: self.select(*shape, *old), new: self.select(*shape, *new) });
+            let selected = changed.iter().map(|(old, new)| Difference {
+                old: self.select(*shape, *old),
+                new: self.select(*shape, *new),
+            });
             selected.filter(|it| it.old != it.new).collect()
         };
         Ok(Some(self.shapes.iter().map(differences).collect()))
@@ -194,7 +229,8 @@ impl Shapes for Source {
 
     fn check_rights(&self) -> Result<(), ReqlError> {
         let database = self.database.lock();
-        let is_current = database.rules_version == self.rules_version || database.mistake == Some(SyncMistake::IgnoredRuleChange);
+        let is_current = database.rules_version == self.rules_version
+            || database.mistake == Some(SyncMistake::IgnoredRuleChange);
         if is_current { Ok(()) } else { Err(ReqlError::op_failed("The rules have changed.")) }
     }
 }

@@ -6,7 +6,8 @@ use crate::shards::number;
 
 #[test]
 fn replicas_end_with_their_shapes_and_writes_apply_once() {
-    let count = || number("PHOTONDB_SIMULATION_SEEDS").unwrap_or_else(|| photondb_sample::size(100, 10_000, "seeds"));
+    let count =
+        || number("PHOTONDB_SIMULATION_SEEDS").unwrap_or_else(|| photondb_sample::size(100, 10_000, "seeds"));
     let seeds = number("PHOTONDB_SIMULATION_SEED").map_or_else(|| 1..=count(), |seed| seed..=seed);
     let mut totals = [0; 3];
     for seed in seeds.clone() {
