@@ -259,29 +259,40 @@ impl Batch {
         Ok(Bytes::from(self.encoded))
     }
 
-    /// Decodes a record of the log. Returns `None` if it is malformed.
+    /// Decodes a sealed batch, or several that were concatenated. Returns `None` if they are malformed.
     pub fn unseal(encoded: &Bytes) -> Option<Self> {
-        let mut batch = Self::new();
-        let mut operations = OperationRefs::new(encoded);
-        for operation in operations.by_ref() {
-            batch.operations += 1;
-            if let OperationRef::Put { key, .. } | OperationRef::Delete { key, .. } = operation {
-                batch.key_bytes_max = batch.key_bytes_max.max(key.len());
+        // Some callers add an operation.
+        let mut batch = Self::with_capacity(encoded.len() + ADDED_BYTES);
+        let mut pushed = Vec::new();
+        let mut rest = &encoded[..];
+        while let Some(kind) = rest.first() {
+            if *kind == PUSH {
+                pushed.push(pushes::take(&mut rest)?);
+                continue;
             }
-            if let OperationRef::Put { value, .. } = operation {
-                batch.value_bytes_max = batch.value_bytes_max.max(value.len());
+            let mut operations = OperationRefs::new(rest);
+            for operation in operations.by_ref() {
+                batch.operations += 1;
+                match operation {
+                    OperationRef::Put { key, value, .. } => {
+                        batch.key_bytes_max = batch.key_bytes_max.max(key.len());
+                        batch.value_bytes_max = batch.value_bytes_max.max(value.len());
+                    }
+                    OperationRef::Delete { key, .. } => {
+                        batch.key_bytes_max = batch.key_bytes_max.max(key.len())
+                    }
+                    // Pushes are applied last, so those of an earlier batch would create the tree again.
+                    OperationRef::DropTree { tree } => pushed.retain(|(other, _)| *other != tree),
+                }
             }
+            if operations.broken {
+                return None;
+            }
+            batch.encoded.extend_from_slice(rest.split_off(..operations.at)?);
         }
-        let (encoded, mut rest) = encoded.split_at(operations.at);
-        while let Some((tree, value)) = pushes::take(&mut rest) {
+        for (tree, value) in pushed {
             batch.push(tree, value);
         }
-        if operations.broken || !rest.is_empty() {
-            return None;
-        }
-        // Some callers add an operation.
-        batch.encoded.reserve(encoded.len() + ADDED_BYTES);
-        batch.encoded.extend_from_slice(encoded);
         Some(batch)
     }
 }

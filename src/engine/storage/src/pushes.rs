@@ -70,6 +70,22 @@ mod tests {
     const TREE: TreeId = TreeId(20);
 
     #[test]
+    fn concatenated_batches_have_the_effect_of_their_sequence() {
+        let mut batches = [(); 3].map(|()| Batch::new());
+        for (number, batch) in (0..).zip(&mut batches) {
+            batch.put(TreeId(22), [number], b"");
+            batch.push(TREE, &[number]);
+        }
+        batches[0].push(TreeId(21), b"dropped");
+        batches[1].drop_tree(TreeId(21));
+        let joined = Bytes::from(batches.map(|batch| batch.seal().unwrap()).concat());
+        let engine = MemoryEngine::new();
+        engine.append(Batch::unseal(&joined).unwrap()).unwrap();
+        assert_eq!(engine.snapshot().trees().unwrap(), [(TREE, 3), (TreeId(22), 3)]);
+        assert_eq!(engine.snapshot().get(TREE, &3u64.to_be_bytes()).unwrap().unwrap(), [2][..]);
+    }
+
+    #[test]
     fn pushes_keep_their_order_and_are_logged_as_puts() {
         let mut batch = Batch::new();
         batch.push(TREE, b"zz");

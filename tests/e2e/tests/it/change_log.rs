@@ -47,7 +47,7 @@ fn wait_until(what: &str, mut holds: impl FnMut() -> bool) {
     }
 }
 
-/// Eight clients increment one counter until the server is killed. Returns how many writes were acknowledged.
+/// Eight clients insert rows and increment one counter until the server is killed. Returns how many increments were acknowledged.
 fn write_until_killed(server: Server) -> usize {
     let count =
         |connection: &mut Connection| ask(connection, "r.table('t').get(0)('n')").as_u64().expect("a number");
@@ -56,7 +56,7 @@ fn write_until_killed(server: Server) -> usize {
     scope(|threads| {
         let writers = [(); 8].map(|()| {
             let mut connection = connect(&server);
-            let increment = "r.table('t').get(0).update(row => ({n: row('n').add(1)}))('replaced')";
+            let increment = "r.table('t').insert({}).do(_ => r.table('t').get(0).update(row => ({n: row('n').add(1)})))('replaced')";
             threads.spawn(move || {
                 std::iter::from_fn(|| connection.ask(increment).ok()).filter(|done| *done == 1).count()
             })
@@ -73,6 +73,8 @@ fn assert_counts_up(changes: &[Value], server: &Server, acknowledged: usize) {
     let last = ask(&mut connect(server), "r.table('t').get(0)('n')").as_u64().expect("a number");
     let seen: Vec<_> = changes.iter().filter_map(|change| change["new_val"]["n"].as_u64()).collect();
     assert_eq!(seen, (0..=last).collect::<Vec<_>>());
+    let inserts = changes.iter().filter(|change| change["old_val"].is_null()).count();
+    assert_eq!(ask(&mut connect(server), "r.table('t').count()"), inserts);
     assert!(last >= acknowledged as u64);
 }
 
@@ -82,8 +84,9 @@ fn a_reader_resumes_after_crashes() {
     let mut server = Server::start(folder.path()).expect("it starts");
     ask(&mut create(&server), "r.table('t').insert({id: 0, n: 0})");
     let (mut changes, mut position) = read(&server, TABLE, "snapshot").expect("a snapshot");
+    let mut acknowledged = 0;
     for _ in 0..3 {
-        let acknowledged = changes.len() - 1 + write_until_killed(server);
+        acknowledged += write_until_killed(server);
         server = Server::start(folder.path()).expect("it starts");
         let (more, next) = read(&server, TABLE, &position).expect("it resumes");
         changes.extend(more);
