@@ -104,6 +104,21 @@ test("a write that the server cannot read is rejected, and does not block the ne
   expect((await local.sync.rejected()).map(({ kind }) => kind)).toEqual(["Invalid", "Invalid"]);
 });
 
+test("changes of a row whose insert is rejected leave the other row with its key alone", async () => {
+  await server.run("r.tableCreate('taken')");
+  const local = await replicaOf(clientOf(server), "taken");
+  const table = local.table("taken");
+  await local.sync.pause();
+  for (const write of [table.insert({ id: 1 }), table.get(1).update({ by: "me" }), table.get(1).delete()]) await write.run();
+  await server.run("r.table('taken').insert({id: 1, by: 'other'})");
+  await local.sync.resume();
+  await local.sync.wait(PATIENT);
+  await table.get(1).update({ seen: true }).run();
+  await local.sync.wait(PATIENT);
+  expect((await local.sync.rejected()).map(({ kind }) => kind)).toEqual(["Conflict", "Conflict", "Conflict"]);
+  expect(await server.run("r.table('taken')")).toEqual([{ id: 1, by: "other", seen: true }]);
+});
+
 test("a replica follows the logins of its client", async () => {
   await server.run("r.tableCreate('owned')", "r.table('owned').config().update({rules: {owner: 'user'}})", "r.tableCreate('closed')");
   await server.request("PATCH", "auth/settings", { signup: true });

@@ -2,7 +2,7 @@
 
 import type { Json } from "../connection.js";
 import { unsent } from "../error.js";
-import { bytesOf, clearRows, empty, entriesOf, ENVELOPE_BYTES, keyText, leave, LINK, OUTBOX, PROGRESS, REJECTED, rowsOf, SETTINGS, stagedOf, TABLES } from "./records.js";
+import { bytesOf, clearRows, empty, entriesOf, ENVELOPE_BYTES, INSERTED, keyText, leave, LINK, OUTBOX, PROGRESS, REJECTED, rowOf, rowsOf, SETTINGS, stagedOf, TABLES } from "./records.js";
 import type { Mutation, OwnShape, Rejection, Row, TableFacts } from "./records.js";
 import type { Draft, Records } from "./store.js";
 
@@ -134,7 +134,9 @@ export class Exchange {
       const { first, sent } = PROGRESS.of(draft);
       for (const [at, rejection] of answers.entries()) {
         const key = String(first + at);
-        if (rejection) draft.set(REJECTED, key, { ...draft.get(OUTBOX, key)!, ...rejection });
+        const mutation = draft.get(OUTBOX, key)!;
+        if (rejection) draft.set(REJECTED, key, { ...mutation, ...rejection });
+        for (const row of mutation.writes.map(rowOf)) if (draft.get(INSERTED, row) === mutation.id) draft.set(INSERTED, row, undefined);
         draft.set(OUTBOX, key, undefined);
       }
       PROGRESS.update(draft, { first: first + answers.length, sent: Math.max(0, sent - answers.length) });

@@ -25,6 +25,8 @@ export interface RowWrite {
 export interface Mutation {
   id: string;
   writes: RowWrite[];
+  /** The unanswered mutations that have inserted its rows. The server rejects it if it has rejected one of them. */
+  needs?: string[];
 }
 
 export interface TableFacts {
@@ -59,6 +61,9 @@ export const TABLES: Collection<TableFacts> = "own tables";
 /** By their numbers, from `first` to `next`. */
 export const OUTBOX: Collection<Mutation> = "own outbox";
 export const REJECTED: Collection<Mutation & Rejection> = "own rejected";
+/** For each row that the outbox inserts, the id of the last mutation that does so. */
+export const INSERTED: Collection<string> = "own inserted";
+export const rowOf = ({ db, table, key }: RowWrite): string => `${db}.${table} ${keyText(key)}`;
 
 /** A collection of one record. */
 class Single<T extends object> {
@@ -116,13 +121,16 @@ export function keyText(key: Json | undefined): string {
 }
 
 /** Adds a mutation to the outbox, unless the server would refuse its size. */
-export function enqueue(draft: Draft, mutation: Mutation): void {
+export function enqueue(draft: Draft, { id, writes }: Mutation): void {
+  const needs = [...new Set(writes.flatMap((write) => (write.old && draft.get(INSERTED, rowOf(write))) ?? []))].sort();
+  const mutation = needs.length > 0 ? { id, writes, needs } : { id, writes };
   const { bytes_max, rows_max } = SETTINGS.of(draft).limits;
   if (mutation.writes.length > rows_max || bytesOf(mutation) + ENVELOPE_BYTES > bytes_max) {
     throw unsent("ReqlResourceLimitError", `The write is too large: the server accepts ${rows_max} rows at once, and ${bytes_max} bytes of old and new rows.`);
   }
   const { next } = PROGRESS.of(draft);
   draft.set(OUTBOX, String(next), mutation);
+  for (const write of writes) if (!write.old) draft.set(INSERTED, rowOf(write), id);
   PROGRESS.update(draft, { next: next + 1 });
 }
 

@@ -5,7 +5,7 @@ import { misuse, type PhotonError, UNREACHABLE, unsent } from "../error.js";
 import type { ReplicaHost } from "../replica-host.js";
 import { notify } from "../timers.js";
 import { decode } from "../values.js";
-import { clearRows, follow, LINK, OUTBOX, PROGRESS, REJECTED, SETTINGS, type Shape, TABLES, unfollow } from "./records.js";
+import { clearRows, follow, INSERTED, LINK, OUTBOX, PROGRESS, REJECTED, SETTINGS, type Shape, TABLES, unfollow } from "./records.js";
 import { type Collection, type Draft, Store } from "./store.js";
 import type { PendingWrite, RejectedWrite, SyncState, SyncStatus } from "./types.js";
 import { Uplink } from "./uplink.js";
@@ -130,6 +130,7 @@ export class UserReplica {
     await this.change((draft) => {
       for (const table of draft.all(TABLES).keys()) clearRows(draft, table);
       draft.clear(OUTBOX);
+      draft.clear(INSERTED);
       draft.clear(REJECTED);
       SETTINGS.update(draft, { uid: null });
       PROGRESS.update(draft, { first: PROGRESS.of(draft).next, sent: 0 });

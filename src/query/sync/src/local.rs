@@ -168,7 +168,7 @@ impl Outbox for TableOutbox {
         };
         let writes = writes.into_iter().map(named).collect::<Result<_, TableError>>()?;
         let limits = *self.limits.lock();
-        Mutation { id: (self.new_id)(), writes }.enqueue(limits, self.engine.snapshot().as_ref(), batch)
+        Mutation::new((self.new_id)(), writes).enqueue(limits, self.engine.snapshot().as_ref(), batch)
     }
 }
 

@@ -1,12 +1,16 @@
 //! Mutations: the local commits of a replica, and the server's answers to them.
 
+use std::collections::BTreeSet;
+
 use photondb_base::TreeId;
 use photondb_datum::{Datum, json};
 use photondb_storage::{Batch, Direction, KeyRange, Snapshot, last_pushed, pushed_number};
 use photondb_table::{MergeRules, RemoteError, RemoteErrorKind, RowError, TableError, Versions};
 
 use crate::limits::{OUTBOX_BYTES_MAX, REJECTION_BYTES_MAX};
+use crate::local::RowId;
 use crate::message::{items, text};
+use crate::replica::inserts;
 use crate::shape::TableName;
 
 /// The tree of a replica with its pushed mutations, as JSON.
@@ -21,6 +25,9 @@ pub struct Mutation {
     pub id: u128,
     /// Its changes, in their order.
     pub writes: Vec<RowWrite>,
+    /// The mutations that have inserted its rows, and were unanswered when it was made. Without them, it could change
+    /// other rows with the same keys.
+    pub needs: BTreeSet<u128>,
 }
 
 /// The change of one row.
@@ -95,7 +102,7 @@ impl RejectionKind {
         let start = &message[..message.floor_char_boundary(REJECTION_BYTES_MAX)];
         Rejection {
             kind: self,
-            message: if start == message { start.to_owned() } else { format!("{start}…") },
+            message: if start.len() == message.len() { start.to_owned() } else { format!("{start}…") },
         }
     }
 }
@@ -154,14 +161,26 @@ impl RowWrite {
 }
 
 impl Mutation {
+    /// A mutation that has not been enqueued.
+    pub fn new(id: u128, writes: Vec<RowWrite>) -> Self {
+        Self { id, writes, needs: BTreeSet::new() }
+    }
+
     /// Adds it to the outbox, in the batch of its rows. Fails if the server would refuse its size, or the outbox is full.
     pub fn enqueue(
-        &self,
+        mut self,
         limits: MutationLimits,
         stored: &dyn Snapshot,
         batch: &mut Batch,
     ) -> Result<(), TableError> {
         let refuse = |message| Err(RemoteError { kind: RemoteErrorKind::Limit, message }.into());
+        for write in &self.writes {
+            let row = RowId::new(&write.table, &write.key)?;
+            match write.old {
+                Some(_) => self.needs.extend(inserts::find(stored, &row)?),
+                None => inserts::remember(&row, self.id, batch),
+            }
+        }
         let json = json::to_string(&self.describe())?;
         if let Err(message) = limits.check(self.writes.len(), json.len()) {
             return refuse(message);
@@ -177,17 +196,20 @@ impl Mutation {
         Ok(())
     }
 
-    /// `{id, writes}`
+    /// `{id, writes}`, with `needs` if there are any.
     pub fn describe(&self) -> Datum {
-        Datum::object([
-            ("id", Datum::from(format!("{:032x}", self.id))),
-            ("writes", Datum::array(self.writes.iter().map(RowWrite::describe))),
-        ])
+        let id = |id: &u128| Datum::from(format!("{id:032x}"));
+        let needs = (!self.needs.is_empty()).then(|| ("needs", Datum::array(self.needs.iter().map(id))));
+        let writes = Datum::array(self.writes.iter().map(RowWrite::describe));
+        Datum::object([("id", id(&self.id)), ("writes", writes)].into_iter().chain(needs))
     }
 
     pub(crate) fn read(record: &Datum) -> Option<Self> {
-        let id = u128::from_str_radix(&text(record, "id")?, 16).ok()?;
-        Some(Self { id, writes: items(record, "writes", RowWrite::read)? })
+        let id = |id: &Datum| u128::from_str_radix(id.as_str()?, 16).ok();
+        let writes = items(record, "writes", RowWrite::read)?;
+        let needs = if record.get("needs").is_some() { items(record, "needs", id)? } else { Vec::new() };
+        let mutation = Self { id: id(&record.get("id")?)?, writes, needs: needs.into_iter().collect() };
+        (mutation.needs.len() <= mutation.writes.len()).then_some(mutation)
     }
 }
 

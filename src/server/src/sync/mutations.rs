@@ -117,15 +117,13 @@ impl Runner {
     }
 
     fn run_once(&self, mutation: &Mutation, age_ms: u64) -> Result<(Answer, Acknowledgement), ReqlError> {
-        let receipt = Receipt::of(&self.principal.uid().unwrap_or_default(), mutation.id);
         let caller = self.database.executor.statement_caller(self.principal.clone(), Cancel::default(), None);
         caller.begin()?.repeat(&caller, true, |transaction, _| {
-            let known = receipt.find(transaction.fork().trees().as_ref(), age_ms);
-            let answer = match known.map_err(|error| ReqlError::op_failed(error.to_string()))? {
+            let answer = match self.stored_answer(transaction, mutation.id, age_ms)? {
                 Some(answer) => answer,
                 None => {
                     let answer = self.attempt(transaction, mutation)?;
-                    transaction.fork().attach(receipt.store(&answer, now_ms()));
+                    transaction.fork().attach(self.receipt(mutation.id).store(&answer, now_ms()));
                     answer
                 }
             };
@@ -133,11 +131,30 @@ impl Runner {
         })?
     }
 
+    fn receipt(&self, mutation: u128) -> Receipt {
+        Receipt::of(&self.principal.uid().unwrap_or_default(), mutation)
+    }
+
+    fn stored_answer(
+        &self,
+        transaction: &StatementTransaction,
+        mutation: u128,
+        age_ms: u64,
+    ) -> Result<Option<Answer>, ReqlError> {
+        let found = self.receipt(mutation).find(transaction.fork().trees().as_ref(), age_ms);
+        found.map_err(|error| ReqlError::op_failed(error.to_string()))
+    }
+
     /// Writes the rows on the fork, or none of them.
     fn attempt(&self, transaction: &StatementTransaction, mutation: &Mutation) -> Result<Answer, ReqlError> {
         let limits = MutationLimits { rows_max: self.rows_max, ..MutationLimits::default() };
         if let Err(message) = limits.check(mutation.writes.len(), 0) {
             return Ok(Err(RejectionKind::Invalid.with(&message)));
+        }
+        for needed in &mutation.needs {
+            if let Some(Err(_)) = self.stored_answer(transaction, *needed, 0)? {
+                return Ok(Err(RejectionKind::Conflict.with("It changes a row whose insert was rejected.")));
+            }
         }
         // A limit cancels this caller. The receipt is committed nevertheless.
         let caller = self.database.executor.statement_caller(self.principal.clone(), Cancel::default(), None);

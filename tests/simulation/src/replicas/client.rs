@@ -118,7 +118,7 @@ impl Client {
         for write in &mutation.writes {
             store(&RowId::new(&write.table, &write.key)?, write.new.as_ref(), &mut batch);
         }
-        mutation.enqueue(MutationLimits::default(), self.engine.snapshot().as_ref(), &mut batch)?;
+        mutation.clone().enqueue(MutationLimits::default(), self.engine.snapshot().as_ref(), &mut batch)?;
         self.record_value("write", &mutation.describe());
         self.written.push(mutation);
         Ok(self.engine.commit(batch).map(drop)?)

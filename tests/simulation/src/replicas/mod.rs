@@ -240,7 +240,7 @@ impl World {
             };
             writes.push(RowWrite { table: shape(0).table, key: whole(key), old, new });
         }
-        Ok(self.clients[number].write(Mutation { id, writes })?)
+        Ok(self.clients[number].write(Mutation::new(id, writes))?)
     }
 
     fn check_end(&mut self, number: usize) -> Checked {

@@ -1,6 +1,7 @@
 //! The application's end: its shapes, its outbox, and its rejected writes.
 
 mod exchange;
+pub(crate) mod inserts;
 mod pending;
 mod records;
 mod rows;

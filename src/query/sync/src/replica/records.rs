@@ -30,6 +30,8 @@ pub(super) const BASE: u8 = 4;
 pub(super) const REJECTED: u8 = 5;
 /// Begins the key of a [`super::TreeRecord`], which continues with its namespace.
 pub(super) const TREE: u8 = 6;
+/// Begins the key of a row that the outbox inserts.
+pub(super) const INSERTED: u8 = 7;
 
 type Result<T> = std::result::Result<T, StorageError>;
 

@@ -11,7 +11,7 @@ use super::records::{
     BASE, Entry, OwnShape, Progress, REJECTED, STAGED, STATE, damaged, decode_row, encode_row, row_key,
     row_of_key, scan,
 };
-use super::{Replica, Result, SyncError};
+use super::{Replica, Result, SyncError, inserts};
 use crate::digest::{Digests, HASH_DIGITS, KEY_HASHES};
 use crate::limits::{BUCKET_ROWS, CHECKPOINT_BYTES_MAX};
 use crate::local::{RowId, RowUpdate};
@@ -172,6 +172,9 @@ impl Replica {
         tables.update(&mut || {
             let snapshot = engine.snapshot();
             pending.refresh(snapshot.as_ref())?;
+            for queued in pending.queue.iter().take(answered) {
+                inserts::forget(snapshot.as_ref(), queued, &mut batch)?;
+            }
             let update = RowUpdate { rows: Vec::new(), batch: std::mem::take(&mut batch) };
             let mut rebase = Rebase { snapshot: snapshot.as_ref(), pending, answered, update };
             let written = pending.queue.iter().take(answered).flat_map(|queued| &queued.rows);
