@@ -131,6 +131,18 @@ test("rejected commits are undone whole, stop nothing, and stay until they are d
   assert.deepEqual(db.sync.rejected(), rejected.slice(1));
 });
 
+test("writes that cannot have their meaning any more are rejected", async (context) => {
+  const t = await createTable([{ id: 1, before: "a" }], { columns: [{ name: "after", type: "text" }] });
+  const db = await synced(replica(context, t));
+  db.sync.pause();
+  for (const step of ["get(1).update({before: 'b'})", "insert({id: 2})", "get(2).delete()", "insert({id: 3, steps: 1e15})"]) db.runSync(`${t}.${step}`);
+  const rows = [{ id: 1, owner: ann.uid, after: "a" }, { id: 2, owner: ann.uid }];
+  await server.run(`${t}.insert(${JSON.stringify(rows)}, {conflict: 'replace'})`);
+  await server.run(`${t}.setWriteHook((context, old, row) => r.range(row('steps').default(0)).sum().do(sum => row))`);
+  assert.deepEqual((await synced(db)).sync.rejected().map(({ kind }) => kind), ["Conflict", "Conflict", "Conflict", "Invalid"]);
+  assert.deepEqual(await server.run(`${t}.orderBy('id')`), rows);
+});
+
 for (const state of ["offline", "online"]) {
   test(`a replica that is killed ${state} loses nothing acknowledged`, async (context) => {
     const t = await createTable([{ id: 1, n: 0 }], { merge: { n: "counter" } });

@@ -5,7 +5,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use photondb_base::{Clock, IndexKind, SystemRandom};
+use photondb_base::{Cancel, Clock, IndexKind, SystemRandom};
 use photondb_catalog::RuleField;
 use photondb_datum::{Datum, FieldLookup, ObjectBuilder, Text};
 use photondb_plan::{FunctionTemplate, lower_function};
@@ -300,7 +300,11 @@ impl WriteHook for LoadedWriteHook {
         new: &Datum,
     ) -> std::result::Result<Datum, RowError> {
         // Each call needs its own environment, because `r.now` is constant within one.
-        let env = self.evaluator.environment();
+        let mut env = self.evaluator.environment();
+        // The time limit of the writer includes the hook.
+        if let Some((env, cancel)) = Arc::get_mut(&mut env).zip(Cancel::current()) {
+            env.cancel = cancel;
+        }
         let mut builder = ObjectBuilder::new();
         builder.insert(Text::from("primary_key"), context.primary_key.clone());
         builder.insert(Text::from("timestamp"), context.timestamp.clone());

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use photondb_base::Cancel;
 use photondb_catalog::Principal;
-use photondb_datum::Datum;
+use photondb_datum::{Datum, Text};
 use photondb_exec::{AccessError, RestrictedLimits, StatementTable, StatementTables, StatementTransaction};
 use photondb_reql::{Constraint, Reason, ReqlError};
 use photondb_sync::limits::MUTATION_ROWS_MAX;
@@ -200,6 +200,7 @@ fn write(table: &StatementTable, writes: &[RowWrite]) -> Result<(), Stop> {
     let merge = Arc::new(Merge {
         write: first.clone(),
         rules: table.config().sync.merge.clone(),
+        undeclared: undeclared_changes(table, first),
         conflict: OnceLock::new(),
     });
     let kind = WriteKind::Replace { keys: vec![first.key.clone()], function: merge.clone(), verb };
@@ -214,16 +215,31 @@ fn write(table: &StatementTable, writes: &[RowWrite]) -> Result<(), Stop> {
     Err(Stop::Rejected(RejectionKind::Conflict.with(conflict)))
 }
 
+/// The fields of the old row that an update changes, and that are not among the columns of a table that has some.
+fn undeclared_changes(table: &StatementTable, write: &RowWrite) -> Vec<Text> {
+    let declarations = table.config().declarations();
+    let old = write.old.as_ref().and_then(Datum::as_object).filter(|_| !declarations.columns.is_empty());
+    let Some((old, new)) = old.zip(write.new.as_ref()) else { return Vec::new() };
+    let changed = old.iter().filter(|(name, value)| new.get(name).is_some_and(|new| new != *value));
+    changed.map(|(name, _)| name).filter(|name| declarations.column(name).is_none()).collect()
+}
+
 /// Merges a write into the stored row.
 struct Merge {
     write: RowWrite,
     rules: MergeRules,
+    /// If the stored row lacks one of these fields, it may be a column that was renamed or dropped.
+    undeclared: Vec<Text>,
     conflict: OnceLock<RowError>,
 }
 
 impl WriteFunction for Merge {
     fn new_row(&self, old: &Datum) -> Result<Datum, RowError> {
-        match self.write.apply(Some(old), &self.rules) {
+        let merged = match self.undeclared.iter().find(|name| old.get(name).is_none()) {
+            Some(name) => Err(RowError::new(format!("The field `{name}` has been renamed or removed."))),
+            None => self.write.apply(Some(old), &self.rules),
+        };
+        match merged {
             Ok(row) => Ok(row.unwrap_or(Datum::Null)),
             Err(conflict) => Err(self.conflict.get_or_init(|| conflict).clone()),
         }
