@@ -74,6 +74,8 @@ fn profile_folder() -> PathBuf {
 pub fn installed_program(package: &str, name: &str) -> PathBuf {
     let path = std::env::var_os("PATH").unwrap_or_default();
     let folders = std::iter::once(target_root().join(format!("tools/{package}/bin")))
+        // The README's tests must pass without these packages.
+        .filter(|_| std::env::var_os("PHOTONDB_WITHOUT_TOOLS").is_none())
         .chain(std::env::split_paths(&path));
     let found = folders.map(|folder| folder.join(name)).find(|program| program.is_file());
     found.unwrap_or_else(|| panic!("`{name}` is not installed; `.ci/run` installs it"))
