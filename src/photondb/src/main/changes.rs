@@ -38,7 +38,7 @@ pub struct ChangesArguments {
     /// Where to start: a position, now, earliest or snapshot
     #[arg(long, value_name = "START", default_value = "now")]
     since: String,
-    /// Keep the position of the last printed change in this file, and start there if it has one
+    /// Keep the position of the last printed change in this file, and start there if the file exists
     #[arg(long, value_name = "FILE")]
     position_file: Option<PathBuf>,
     /// End after the changes so far, instead of waiting for more
@@ -148,16 +148,18 @@ fn is_outage(error: &CommandError) -> bool {
     }
 }
 
-/// `None` if the file is missing or empty.
+/// `None` if the file is missing. An empty one is an error, because it may have lost its position.
 fn read_position(path: &Path) -> Result<Option<String>, CommandError> {
     let bytes = match fs::read(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         read => read.map_err(CommandError::file("read", path))?,
     };
     match String::from_utf8_lossy(&bytes).trim_start_matches('\u{feff}').trim() {
-        "" => Ok(None),
         text if ChangePosition::parse(text).is_some() => Ok(Some(text.to_owned())),
-        _ => Err(CommandError::Refused(format!("{} does not contain one position in UTF-8", path.display()))),
+        _ => Err(CommandError::Refused(format!(
+            "{} does not contain one position in UTF-8; without this file, the command starts at --since",
+            path.display()
+        ))),
     }
 }
 
