@@ -135,12 +135,25 @@ test("writes that cannot have their meaning any more are rejected", async (conte
   const t = await createTable([{ id: 1, before: "a" }], { columns: [{ name: "after", type: "text" }] });
   const db = await synced(replica(context, t));
   db.sync.pause();
-  for (const step of ["get(1).update({before: 'b'})", "insert({id: 2})", "get(2).delete()", "insert({id: 3, steps: 1e15})"]) db.runSync(`${t}.${step}`);
+  for (const step of ["get(1).update({before: 'b'})", "insert({id: 2})", "get(2).delete()"]) db.runSync(`${t}.${step}`);
   const rows = [{ id: 1, owner: ann.uid, after: "a" }, { id: 2, owner: ann.uid }];
   await server.run(`${t}.insert(${JSON.stringify(rows)}, {conflict: 'replace'})`);
-  await server.run(`${t}.setWriteHook((context, old, row) => r.range(row('steps').default(0)).sum().do(sum => row))`);
-  assert.deepEqual((await synced(db)).sync.rejected().map(({ kind }) => kind), ["Conflict", "Conflict", "Conflict", "Invalid"]);
+  assert.deepEqual((await synced(db)).sync.rejected().map(({ kind }) => kind), ["Conflict", "Conflict", "Conflict"]);
   assert.deepEqual(await server.run(`${t}.orderBy('id')`), rows);
+});
+
+test("a write whose hook exceeds the time limit is rejected", async (context) => {
+  const limited = await new Server().start(5000);
+  context.after(() => limited.stop());
+  await limited.run("r.tableCreate('slow')");
+  await limited.run("r.table('slow').config().update({rules: {owner: 'owner'}})");
+  await limited.run("r.table('slow').setWriteHook((context, old, row) => row.merge({sum: r.range(row('id')).sum()}))");
+  const { token } = await limited.newUser();
+  const db = open(undefined, { sync: { ...optionsFor("r.table('slow')"), urls: limited.url, token } });
+  context.after(() => db.close());
+  for (const id of [1e15, 4]) db.runSync("id => r.table('slow').insert({id: id})", id);
+  assert.deepEqual((await synced(db)).sync.rejected().map(({ kind }) => kind), ["Invalid"]);
+  assert.deepEqual(db.runSync("r.table('slow')('sum')"), [6]);
 });
 
 for (const state of ["offline", "online"]) {

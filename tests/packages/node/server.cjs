@@ -9,10 +9,10 @@ const { join } = require("node:path");
 const { createInterface } = require("node:readline");
 
 class Server {
-  async start() {
+  async start(timeLimitMs = 120_000) {
     const words = "serve --in-memory --driver-port 0 --http-port 0 --tree-port 0 --tree-emulator --log-level error";
     // The default limit is too short for a debug build on a busy machine.
-    const options = { stdio: ["ignore", "pipe", "inherit"], env: { ...process.env, PHOTONDB_RESTRICTED_TIME_MS: "120000" } };
+    const options = { stdio: ["ignore", "pipe", "inherit"], env: { ...process.env, PHOTONDB_RESTRICTED_TIME_MS: String(timeLimitMs) } };
     this.child = spawn(join(__dirname, "node_modules/.bin/photondb"), words.split(" "), options);
     process.once("exit", () => this.stop());
     for await (const line of createInterface(this.child.stdout)) {
