@@ -13,6 +13,7 @@ use photondb_reql::text::TextQuery;
 use photondb_test_support::{Cluster, RespClient, Server, ServerOptions, server_binary, workspace_root};
 use postgres::{Client, Config, NoTls};
 use tempfile::TempDir;
+use tokio_tungstenite::tungstenite;
 
 use crate::definitions::answer;
 
@@ -71,11 +72,27 @@ fn http(port: u16, request: &str) -> String {
     response.split_once("\r\n\r\n").expect("a head").1.trim().to_owned()
 }
 
+/// Sends a push as a replica does, and returns its answers.
+fn push(port: u16, message: &str) -> String {
+    let (mut socket, _) =
+        tungstenite::connect(format!("ws://127.0.0.1:{port}/api/sync")).expect("it connects");
+    socket.send(message.into()).expect("it is sent");
+    loop {
+        let received = socket.read().expect("a message").into_data();
+        if let Some(answers) =
+            serde_json::from_slice::<serde_json::Value>(&received).unwrap_or_default().get("answers")
+        {
+            return answers.to_string();
+        }
+    }
+}
+
 fn ask(server: &Server, who: &str, text: &str) -> String {
     match who {
         "sql" => sql(server, text),
         "reql" => reql(server, text),
         "http" => http(server.http_port().expect("a port"), text),
+        "replica" => push(server.http_port().expect("a port"), text),
         "tree" => http(server.tree_port().expect("a port"), text),
         "redis" => RespClient::connect(server.resp_port().expect("a port")).expect("it connects").ask(text),
         user => answer(&mut connect(server, user, "test"), text),
@@ -114,6 +131,10 @@ fn run_lines(server: &Server, checks: bool, moment: &str) {
         }
         let is_accepted = |found: &str| match check {
             Some((_, expected)) if who == "http" => found.contains(expected),
+            // A dump has no receipts.
+            Some(_) if who == "replica" && matches!(moment, "from a dump" | "after --force") => {
+                found.contains("OutcomeUnknown")
+            }
             Some((_, expected)) => found == expected,
             None if may_wait => found == "true",
             None => {
