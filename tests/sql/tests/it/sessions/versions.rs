@@ -58,9 +58,10 @@ fn check_definitions(client: &mut Client, observer: &mut Client) {
     run(client, "BEGIN; TRUNCATE t RESTART IDENTITY; INSERT INTO t (n) VALUES (9); COMMIT");
     assert_eq!(run(client, "SELECT currval('t_id_seq'); TABLE t"), "1 1 9 NULL");
 
-    run(client, "BEGIN; UPDATE t SET n = n + 1 RETURNING n");
+    run(client, "BEGIN ISOLATION LEVEL SERIALIZABLE; TABLE t");
     run(observer, "UPDATE t SET n = 0");
-    assert_fails(client, "COMMIT", CONFLICT);
+    assert_fails(client, "UPDATE t SET n = n + 1; COMMIT", CONFLICT);
+    assert_eq!(run(client, "ROLLBACK; SELECT n FROM t"), "0");
 
     run(
         client,
