@@ -31,6 +31,29 @@ install_cargo_tool() {
   command -v "$1" >/dev/null || from_conda "$1" "$1" "$1=$2" || cargo install --locked --root "$tools/$1" "$1@$2"
 }
 
+GO_DRIVER=gopkg.in/rethinkdb/rethinkdb-go.v6
+GO_DRIVER_PACKAGE=golang-gopkg-rethinkdb-rethinkdb-go.v6
+
+install_go() {
+  from_debian go golang-go && from_debian "/usr/share/gocode/src/$GO_DRIVER" "$GO_DRIVER_PACKAGE-dev"
+}
+
+# The driver's tests that need a server are only in Debian's source package. This leaves apt's own lists as they are.
+install_go_suite() (
+  local folder=$tools/rethinkdb-go
+  local driver=$folder/src/$GO_DRIVER
+  local apt=(apt-get -qq -o "Dir::Etc::SourceList=$folder/sources.list" -o Dir::Etc::SourceParts=-
+    -o "Dir::State::Lists=$folder/lists" -o "Dir::Cache=$folder" -o "APT::Sandbox::User=$(id -un)")
+  install_go || return
+  if [ -e "$folder/complete" ]; then return; fi
+  rm -rf "$folder" && mkdir -p "$folder/lists/partial" "$driver" && cd "$folder" || return
+  # shellcheck disable=SC2016
+  apt-get indextargets --format 'deb-src $(REPO_URI) $(RELEASE) main' 'Label: Debian' | sort -u >sources.list &&
+    "${apt[@]}" update && "${apt[@]}" source --download-only --tar-only "$GO_DRIVER_PACKAGE" >/dev/null &&
+    cp -RL "/usr/share/gocode/src/$GO_DRIVER/." "$driver" &&
+    tar -xf ./*.orig.tar.* -C "$driver" --strip-components 1 --wildcards '*/internal' && rm -r lists && touch complete
+)
+
 install_java() {
   from_debian javac default-jdk-headless && from_debian /usr/share/java/postgresql.jar libpostgresql-jdbc-java
 }
@@ -54,18 +77,22 @@ install_programs() {
   provide actionlint from_conda actionlint actionlint actionlint=1.7
   provide Helm from_conda helm helm kubernetes-helm=4.1.3
   provide Kubernetes from_conda kubernetes kube-apiserver kubernetes-server=1.34 kubernetes-client=1.34 etcd rclone
+  provide Prometheus from_conda prometheus prometheus prometheus
   provide Redis from_conda redis redis-server redis-server=7.2
   provide SeaweedFS from_conda seaweedfs weed seaweedfs=4.18
   provide capnp from_debian capnp capnproto
   provide Chromium from_debian "${PHOTONDB_CHROMIUM:-chromium}" chromium
+  provide Golang install_go
   provide Java install_java
   provide LibreOffice from_debian soffice libreoffice-calc-nogui
   provide OpenSSL from_debian openssl openssl
   provide PostgreSQL from_debian "${PHOTONDB_POSTGRES_BIN:-/usr/lib/postgresql/15/bin}/initdb" postgresql-15
   provide snowball-data from_debian /usr/share/snowball/data snowball-data
+  provide tmux from_debian tmux tmux
   provide "user namespaces" unshare --map-root-user --mount true
   if [ "${PHOTONDB_LONG:-0}" = 1 ]; then
     provide PgBouncer from_debian /usr/sbin/pgbouncer pgbouncer
+    provide rethinkdb-go install_go_suite
     provide Ruby install_ruby
   fi
   install_cargo_tool cargo-nextest 0.9.132

@@ -8,6 +8,7 @@
 
 mod expected_failures;
 mod firebase;
+mod go;
 mod mocha;
 mod tap;
 
@@ -17,6 +18,7 @@ use std::process::Command;
 
 pub use expected_failures::{ExpectedFailures, ListError};
 pub use firebase::firebase_node;
+pub use go::{go, read_go_results};
 pub use mocha::{MochaError, run_mocha};
 pub use tap::run_tap;
 
