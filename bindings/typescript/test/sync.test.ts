@@ -3,6 +3,7 @@ import { expect, onTestFinished, test } from "vitest";
 import type { Client } from "../src/index.js";
 import { createReplica, type ReplicaOptions } from "../src/sync.js";
 import { merge } from "../src/sync/merge.js";
+import { BINARY, execute, Server } from "./servers.js";
 import { clientOf, failureOf, relayTo, seeded, useServer, watch } from "./support.js";
 
 const server = useServer();
@@ -93,6 +94,30 @@ test("a write whose answer is lost applies once", async () => {
   await local.sync.wait(PATIENT);
   expect(await server.run("r.table('counted').get(1)('n')")).toBe(1);
   expect(shown.states.slice(1).map(({ data }) => data.n)).toEqual(shown.states.slice(1).map(() => 1));
+});
+
+test("a write whose answer is lost does not apply again after a dump and a restore", async () => {
+  const old = await new Server().start();
+  onTestFinished(() => old.remove());
+  await old.run("r.tableCreate('moved')", "r.table('moved').config().update({merge: {n: 'counter'}})", "r.table('moved').insert({id: 1, n: 0})");
+  const relay = await relayTo(old);
+  const local = await replicaOf(clientOf(relay), "moved");
+  const add = (amount: number) => local.table("moved").get(1).update((row) => ({ n: row("n").add(amount) })).run();
+  relay.hold();
+  await add(1);
+  await expect.poll(() => old.run("r.table('moved').get(1)('n')")).toBe(1);
+  relay.cut();
+  await add(10);
+
+  const addressOf = async (target: Server) => `127.0.0.1:${await target.run("r.db('rethinkdb').table('server_status')(0)('network')('reql_port')")}`;
+  const file = `${old.directory}/dump.tar.gz`;
+  await execute(BINARY, ["dump", "-c", await addressOf(old), "-e", "test", "-f", file]);
+  await execute(BINARY, ["restore", "-c", await addressOf(server), file]);
+  relay.target = server;
+  relay.isDown = false;
+  await local.sync.wait(PATIENT);
+  expect([await server.run("r.table('moved').get(1)('n')"), await local.table("moved").get(1).run()]).toEqual([11, { id: 1, n: 11 }]);
+  expect((await local.sync.rejected()).map(({ kind }) => kind)).toEqual(["OutcomeUnknown"]);
 });
 
 test("a write that the server cannot read is rejected, and does not block the next", async () => {

@@ -3,6 +3,7 @@ const { spawn } = require("node:child_process");
 const { mkdtempSync } = require("node:fs");
 const { createInterface } = require("node:readline");
 const { after, before, test } = require("node:test");
+const { setTimeout: pause } = require("node:timers/promises");
 
 const { open } = require("photondb");
 
@@ -97,6 +98,40 @@ test("a write whose answer is lost applies once", async (context) => {
   first.close();
   const db = await synced(replica(context, t, { directory }));
   assert.deepEqual([await server.run(`${t}('n')`), db.runSync(`${t}('n')`), db.sync.rejected()], [[11], [11], []]);
+});
+
+test("a write that is lost on its way applies after a reopening", async (context) => {
+  const t = await createTable();
+  const relay = await startRelay(context, server.port);
+  const directory = mkdtempSync("data-");
+  const first = await synced(replica(context, t, { urls: relay.url, directory }));
+  Object.assign(relay, { losesRequests: true, bytes: 0 });
+  first.runSync(`${t}.insert({id: 1, owner: '${ann.uid}'})`);
+  while (relay.bytes === 0) await pause(10);
+  first.close();
+  const db = await synced(replica(context, t, { directory }));
+  assert.deepEqual([await server.run(`${t}('id')`), db.sync.rejected()], [[1], []]);
+});
+
+test("a write whose answer is lost does not apply again after a dump and a restore", async (context) => {
+  const restored = await new Server().start();
+  context.after(() => restored.stop());
+  const t = await createTable([{ id: 1, n: 0 }], { merge: { n: "counter" } });
+  const relay = await startRelay(context, server.port);
+  const options = { directory: mkdtempSync("data-"), token: undefined };
+  const first = await synced(replica(context, t, { ...options, urls: relay.url }));
+  const applied = (await synced(replica(context, t))).runSync(`${t}.changes()`);
+  relay.losesAnswers = true;
+  first.runSync(`${t}.get(1).update({n: 1})`);
+  await applied.next();
+  first.runSync(`${t}.get(1).update({n: 11})`);
+  first.close();
+  const file = `${options.directory}.tar.gz`;
+  server.command("dump", "-e", `test.t${tables}`, "-f", file);
+  restored.command("restore", file);
+  const db = await synced(replica(context, t, { ...options, urls: restored.url }));
+  assert.deepEqual([await restored.run(`${t}('n')`), db.runSync(`${t}('n')`)], [[11], [11]]);
+  assert.deepEqual(db.sync.rejected().map(({ kind }) => kind), ["OutcomeUnknown"]);
 });
 
 test("the offline writes of two replicas merge", async (context) => {

@@ -8,15 +8,18 @@ const { connect, createServer } = require("node:net");
 const { join } = require("node:path");
 const { createInterface } = require("node:readline");
 
+const PROGRAM = join(__dirname, "node_modules/.bin/photondb");
+
 class Server {
   async start(timeLimitMs = 120_000) {
     const words = "serve --in-memory --driver-port 0 --http-port 0 --tree-port 0 --tree-emulator --log-level error";
     // The default limit is too short for a debug build on a busy machine.
     const options = { stdio: ["ignore", "pipe", "inherit"], env: { ...process.env, PHOTONDB_RESTRICTED_TIME_MS: String(timeLimitMs) } };
-    this.child = spawn(join(__dirname, "node_modules/.bin/photondb"), words.split(" "), options);
+    this.child = spawn(PROGRAM, words.split(" "), options);
     process.once("exit", () => this.stop());
     for await (const line of createInterface(this.child.stdout)) {
       this.port ??= /HTTP .* port (\d+)/.exec(line)?.[1];
+      this.driverPort ??= /driver .* port (\d+)/.exec(line)?.[1];
       this.treePort ??= /Firebase .* port (\d+)/.exec(line)?.[1];
       if (line.startsWith("Server ready")) return this;
     }
@@ -29,6 +32,11 @@ class Server {
 
   api(method, path, body) {
     return request(method, `${this.url}/api/${path}`, body);
+  }
+
+  /** Runs a command of the program with this server. */
+  command(...words) {
+    execFileSync(PROGRAM, [...words, "--connect", `127.0.0.1:${this.driverPort}`]);
   }
 
   /** Runs ReQL text as `admin`. */
@@ -61,10 +69,10 @@ async function request(method, url, body) {
   return JSON.parse(text);
 }
 
-/** Forwards to a port during a test. It counts `bytes` in both directions, and drops answers while `losesAnswers`. */
+/** Forwards to a port during a test. It counts `bytes` in both directions, and drops them while `losesRequests` or `losesAnswers`. */
 async function startRelay(context, port) {
   const sockets = [];
-  const relay = { bytes: 0, losesAnswers: false, cut: () => sockets.splice(0).forEach((socket) => socket.destroy()) };
+  const relay = { bytes: 0, losesRequests: false, losesAnswers: false, cut: () => sockets.splice(0).forEach((socket) => socket.destroy()) };
   const listener = createServer((client) => {
     const server = connect(port, "127.0.0.1");
     for (const [from, to] of [[client, server], [server, client]]) {
@@ -72,7 +80,7 @@ async function startRelay(context, port) {
       from.setNoDelay().on("error", () => {}).on("close", () => to.destroySoon());
       from.on("data", (bytes) => {
         relay.bytes += bytes.length;
-        if (from === client || !relay.losesAnswers) to.write(bytes);
+        if (from === client ? !relay.losesRequests : !relay.losesAnswers) to.write(bytes);
       });
     }
   });

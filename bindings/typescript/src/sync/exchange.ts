@@ -21,7 +21,7 @@ interface RowsMessage {
 
 export type ServerMessage =
   | RowsMessage
-  | { type: "hello"; uid: string; limits: { bytes_max: number; rows_max: number } }
+  | { type: "hello"; uid: string; limits: { bytes_max: number; rows_max: number }; servers?: string[] }
   | { type: "shapes"; tables: (TableFacts | null)[] }
   | { type: "refused"; shape: number; error: Rejection }
   | { type: "answers"; answers: (Rejection | null)[] }
@@ -58,9 +58,11 @@ export class Exchange {
     const isSubscribed = this.#phase === "loading" || this.#phase === "live";
     const shape = isSubscribed && "shape" in message ? this.#shapeAt(draft, message.shape) : undefined;
     if (message.type === "hello") {
-      const { uid } = SETTINGS.of(draft);
+      const { uid, servers } = SETTINGS.of(draft);
       if (uid !== null && uid !== message.uid) throw unsent("Denied", `The replica belongs to \`${uid}\`, but the login to \`${message.uid}\`.`);
-      SETTINGS.update(draft, { uid: message.uid, limits: message.limits });
+      // A dump may have brought the effects of a push here, without its receipts. No server runs a push of this age.
+      if (!message.servers?.some((id) => servers?.includes(id))) PROGRESS.update(draft, { sentAt: 0 });
+      SETTINGS.update(draft, { uid: message.uid, limits: message.limits, servers: message.servers });
       this.#phase = "unsubscribed";
     } else if (message.type === "answers" && this.#push) {
       this.#push.answers.push(...message.answers);

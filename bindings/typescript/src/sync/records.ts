@@ -89,11 +89,13 @@ export const SETTINGS = new Single("own settings", {
   uid: null as string | null,
   /** Those of restricted users, until a server has reported its own. */
   limits: { bytes_max: 1 << 20, rows_max: 1000 },
+  /** The ids in the last greeting. */
+  servers: undefined as string[] | undefined,
   shapes: [] as OwnShape[],
   lastShapeId: 0,
 });
 
-/** The numbers of the outbox. Its first `sent` mutations may have reached a server, since `sentAt`. */
+/** The numbers of the outbox. Its first `sent` mutations may have reached a server, since `sentAt`. That is 0 if they went to other servers. */
 export const PROGRESS = new Single("own progress", { first: 0, next: 0, sent: 0, sentAt: 0 });
 
 /** How the tab with the connection and the others inform each other. */

@@ -73,8 +73,15 @@ impl Push {
 /// A message of the server.
 #[derive(Clone, Debug, PartialEq)]
 pub enum ServerMessage {
-    /// The first message, with the client's uid. That of a visitor is empty.
-    Hello(Text, MutationLimits),
+    /// The first message.
+    Hello {
+        /// The client's uid. That of a visitor is empty.
+        uid: Text,
+        /// What the client may send.
+        limits: MutationLimits,
+        /// The ids of the servers that share their receipts with this one.
+        servers: Vec<Text>,
+    },
     /// Answers `Follow`, with the table of each shape that is not refused at once.
     Shapes(Vec<Option<TableFacts>>),
     /// The shape at this position has no rows, for this reason.
@@ -190,8 +197,9 @@ impl ServerMessage {
     /// The message as JSON.
     pub fn encode(&self) -> Result<String, DatumError> {
         match self {
-            Self::Hello(uid, limits) => {
-                encode("hello", [("uid", Datum::String(uid.clone())), ("limits", limits.describe())])
+            Self::Hello { uid, limits, servers } => {
+                let uid = Datum::String(uid.clone());
+                encode("hello", [("uid", uid), ("limits", limits.describe()), describe_servers(servers)])
             }
             Self::Shapes(tables) => {
                 let tables =
@@ -218,7 +226,11 @@ impl ServerMessage {
         let table =
             |table: &Datum| if table.is_null() { Some(None) } else { TableFacts::read(table).map(Some) };
         Some(match text(message, "type")?.as_str() {
-            "hello" => Self::Hello(text(message, "uid")?, MutationLimits::read(&message.get("limits")?)?),
+            "hello" => Self::Hello {
+                uid: text(message, "uid")?,
+                limits: MutationLimits::read(&message.get("limits")?)?,
+                servers: read_servers(message),
+            },
             "shapes" => Self::Shapes(items(message, "tables", table)?),
             "refused" => {
                 Self::Refused(whole(message, "shape")? as usize, Rejection::read(&message.get("error")?)?)
@@ -322,6 +334,14 @@ pub(crate) fn whole(record: &Datum, name: &str) -> Option<u64> {
 pub(crate) fn text(record: &Datum, name: &str) -> Option<Text> {
     // A copy does not keep the whole message in memory.
     record.get(name)?.as_str().map(Text::from)
+}
+
+pub(crate) fn describe_servers(ids: &[Text]) -> (&'static str, Datum) {
+    ("servers", Datum::array(ids.iter().cloned().map(Datum::String)))
+}
+
+pub(crate) fn read_servers(record: &Datum) -> Vec<Text> {
+    items(record, "servers", |id| id.as_str().map(Text::from)).unwrap_or_default()
 }
 
 pub(crate) fn items<T>(record: &Datum, name: &str, read: impl Fn(&Datum) -> Option<T>) -> Option<Vec<T>> {

@@ -28,7 +28,7 @@ impl Receipt {
     /// The answer for a mutation that must not run again. It was first sent `age_ms` ago.
     pub fn find(&self, trees: &dyn Snapshot, age_ms: u64) -> Result<Option<Answer>, StorageError> {
         let Some(stored) = trees.get(RECEIPTS, &self.0)? else {
-            let message = "The write was first sent more than 30 days ago. It may have been applied then.";
+            let message = "The write was first sent to another server, or more than 30 days ago. It may have been applied.";
             return Ok((age_ms > REPEAT_AGE_MS_MAX).then(|| Err(RejectionKind::OutcomeUnknown.with(message))));
         };
         let answer = packed::decode(stored).ok().and_then(|record| read_answer(&record));

@@ -78,11 +78,13 @@ struct Connection {
 
 impl Connection {
     async fn run(&mut self, mut requests: mpsc::Receiver<SyncRequest>) -> Result<()> {
+        let mut servers = Vec::new();
         if let Some(state) = self.session.context().catalog() {
             state.check_sync_level().map_err(|error| ReqlError::op_failed(error.to_string()))?;
+            servers = state.servers().map(|server| server.id.to_string().into()).collect();
         }
-        self.send([ServerMessage::Hello(self.session.principal().uid().unwrap_or_default(), self.limits)])
-            .await?;
+        let uid = self.session.principal().uid().unwrap_or_default();
+        self.send([ServerMessage::Hello { uid, limits: self.limits, servers }]).await?;
         let mut checks = interval_at((Instant::now() + CHECK_PERIOD).into(), CHECK_PERIOD);
         checks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {

@@ -86,7 +86,11 @@ pub(super) struct Connection {
 
 impl Connection {
     pub(super) fn new() -> Self {
-        let hello = ServerMessage::Hello("user".into(), MutationLimits::default());
+        let hello = ServerMessage::Hello {
+            uid: "user".into(),
+            limits: MutationLimits::default(),
+            servers: vec!["server".into()],
+        };
         Self { requests: VecDeque::new(), replies: [hello].into(), sender: None, is_loading: false }
     }
 

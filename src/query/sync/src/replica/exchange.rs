@@ -80,7 +80,7 @@ impl Replica {
     /// Handles a message. After an error, the connection must be closed.
     pub fn receive(&mut self, message: ServerMessage, now_ms: u64) -> Result<()> {
         match message {
-            ServerMessage::Hello(uid, limits) => self.greet(uid, limits),
+            ServerMessage::Hello { uid, limits, servers } => self.greet(uid, limits, servers),
             ServerMessage::Error(message) => Err(SyncError::Server(message)),
             other => self.in_exchange(|replica, exchange| replica.handle(exchange, other, now_ms)),
         }
@@ -95,12 +95,17 @@ impl Replica {
         work(self, &mut exchange).inspect(|_| self.exchange = Some(exchange))
     }
 
-    fn greet(&mut self, uid: Text, limits: MutationLimits) -> Result<()> {
+    fn greet(&mut self, uid: Text, limits: MutationLimits, servers: Vec<Text>) -> Result<()> {
         if let Some(owner) = self.settings.uid.clone().filter(|owner| *owner != uid) {
             return Err(SyncError::OtherUser { owner, uid });
         }
+        if self.progress.sent > 0 && !servers.iter().any(|id| self.settings.servers.contains(id)) {
+            // A dump may have brought the effects here, without the receipts. No server runs a push of this age.
+            self.store_progress(Progress { sent_at_ms: 0, ..self.progress })?;
+        }
         self.change_settings(|settings| {
             settings.uid = Some(uid);
+            settings.servers = servers;
             settings.limits = limits;
         })?;
         self.tables.set_limits(limits);
@@ -150,7 +155,7 @@ impl Replica {
                 }
             }
             ServerMessage::Reload => exchange.phase = Phase::Unsubscribed,
-            ServerMessage::Hello(..) | ServerMessage::Error(_) | ServerMessage::Other => {}
+            ServerMessage::Hello { .. } | ServerMessage::Error(_) | ServerMessage::Other => {}
         }
         Ok(())
     }
@@ -177,16 +182,20 @@ impl Replica {
             mutations.push(queued.mutation.clone());
         }
         if !is_repeated && !mutations.is_empty() {
-            let progress = Progress { sent: mutations.len(), sent_at_ms: now_ms, ..self.progress };
-            let mut batch = Batch::new();
-            progress.store(&mut batch);
-            self.engine.commit_with(batch, Durability::Hard)?;
-            self.progress = progress;
+            self.store_progress(Progress { sent: mutations.len(), sent_at_ms: now_ms, ..self.progress })?;
         }
         exchange.push =
             Some(SentPush { awaited: Some(mutations.len()), answers, barrier: self.last_barrier });
         let age_ms = if is_repeated { now_ms.saturating_sub(self.progress.sent_at_ms) } else { 0 };
         Ok(ClientMessage::Push(Push { mutations, age_ms, unreadable: Vec::new() }))
+    }
+
+    fn store_progress(&mut self, progress: Progress) -> Result<()> {
+        let mut batch = Batch::new();
+        progress.store(&mut batch);
+        self.engine.commit_with(batch, Durability::Hard)?;
+        self.progress = progress;
+        Ok(())
     }
 
     /// Takes over the settings of a table. Returns whether that has removed rows, so that the digests are void.

@@ -9,7 +9,7 @@ use photondb_datum::{Datum, Text, packed};
 use photondb_storage::{Batch, Direction, KeyRange, Snapshot, StorageError};
 
 use crate::local::RowId;
-use crate::message::{TableFacts, items, number, text, whole};
+use crate::message::{TableFacts, describe_servers, items, number, read_servers, text, whole};
 use crate::mutation::MutationLimits;
 use crate::shape::{Shape, TableName};
 
@@ -153,6 +153,8 @@ pub(super) struct Settings {
     /// To whom the replica belongs, from its first connection on.
     pub(super) uid: Option<Text>,
     pub(super) limits: MutationLimits,
+    /// The ids in the last greeting.
+    pub(super) servers: Vec<Text>,
     pub(super) shapes: Vec<OwnShape>,
     pub(super) last_shape_id: u32,
     /// All tables that it has ever followed.
@@ -183,6 +185,7 @@ impl Settings {
             ("version", number(FORMAT_VERSION)),
             ("uid", self.uid.clone().map_or(Datum::Null, Datum::String)),
             ("limits", self.limits.describe()),
+            describe_servers(&self.servers),
             ("shapes", Datum::array(self.shapes.iter().map(shape))),
             ("last_shape_id", self.last_shape_id.into()),
             ("tables", Datum::array(self.tables.iter().map(table))),
@@ -203,6 +206,7 @@ impl Settings {
         Some(Self {
             uid: text(record, "uid"),
             limits: MutationLimits::read(&record.get("limits")?)?,
+            servers: read_servers(record),
             shapes: items(record, "shapes", shape)?,
             last_shape_id: whole(record, "last_shape_id")? as u32,
             tables: items(record, "tables", table)?.into_iter().collect(),
@@ -215,7 +219,7 @@ impl Settings {
 pub(super) struct Progress {
     /// How many of the first mutations in the outbox may have reached a server.
     pub(super) sent: usize,
-    /// When they were first sent.
+    /// When they were first sent, or 0 if that was to other servers.
     pub(super) sent_at_ms: u64,
     /// How many mutations have ever left the outbox.
     pub(super) answered: u64,

@@ -131,7 +131,7 @@ fn run_lines(server: &Server, checks: bool, moment: &str) {
         }
         let is_accepted = |found: &str| match check {
             Some((_, expected)) if who == "http" => found.contains(expected),
-            // A dump has no receipts.
+            // A dump has no receipts. Replicas give such an age to a push that went to other servers.
             Some(_) if who == "replica" && matches!(moment, "from a dump" | "after --force") => {
                 found.contains("OutcomeUnknown")
             }
