@@ -159,6 +159,26 @@ serviceMonitor:
   # Labels by which Prometheus selects its monitors.
   labels: {}
 
+prometheusRule:
+  # The alerts of monitoring/alerts.yaml, for this release. Needs `serviceMonitor`.
+  enabled: false
+  # Labels by which Prometheus selects its rules.
+  labels: {}
+  # Names of alerts to leave out.
+  disabled: []
+  # Where you publish docs/guide/runbook.md. By default, alerts link to the copy in the packages.
+  runbookUrl: ""
+
+grafanaDashboards:
+  # A ConfigMap with the dashboards, for Grafana's sidecar.
+  enabled: false
+  # Labels by which the sidecar selects it. By default, `grafana_dashboard: "1"`.
+  labels: {}
+
+alertWebhook:
+  # A secret with a URL in the key `url`, to which the servers post their issues.
+  existingSecret: ""
+
 podAnnotations: {}
 priorityClassName: ""
 nodeSelector: {}

@@ -12,7 +12,13 @@ SUMMARY = "Document database that speaks RethinkDB's query language"
 DESCRIPTION = "RethinkDB's drivers connect to it unchanged. The service is photondb.service."
 SETTINGS = "/etc/default/photondb"
 # Folders that a system may not have. RPM deletes a folder on removal only if the package lists it.
-OWNED_FOLDERS = ("usr/share/bash-completion", "usr/share/doc/photondb", "usr/share/fish", "usr/share/zsh")
+OWNED_FOLDERS = (
+    "usr/share/bash-completion",
+    "usr/share/doc/photondb",
+    "usr/share/fish",
+    "usr/share/photondb",
+    "usr/share/zsh",
+)
 
 SCRIPTS = {
     ("postinst", "post"): "installed",

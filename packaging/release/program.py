@@ -97,6 +97,16 @@ def licences(sources: Path) -> list[File]:
     ]
 
 
+def monitoring_files(sources: Path) -> list[File]:
+    """The alerts and dashboards, and the guide to whose runbook the alerts link."""
+    folders = {"helm/photondb/monitoring": "usr/share/photondb", "docs/guide": "usr/share/doc/photondb/guide"}
+    return [
+        File(f"{target}/{path.name}", path.read_bytes())
+        for source, target in folders.items()
+        for path in sorted((sources / source).glob("*.*"))
+    ]
+
+
 def installation(program: Path, architecture: Architecture, sources: Path) -> list[File]:
     """What packages install: the program, its service and its documentation."""
     service = (sources / "packaging" / "photondb.service").read_text()
@@ -107,5 +117,6 @@ def installation(program: Path, architecture: Architecture, sources: Path) -> li
         File("usr/lib/systemd/system/photondb.service", service.encode()),
         File("etc/default/photondb", (sources / "packaging" / "install" / "settings").read_bytes(), 0o640),
         *licences(sources),
+        *monitoring_files(sources),
         *shell_files(program),
     ]

@@ -121,6 +121,10 @@ spec:
             {{- if or $continuous.bucket $continuous.existingClaim }}
             {{- include "photondb.continuousBackup" . | nindent 12 }}
             {{- end }}
+            {{- with (.Values.alertWebhook).existingSecret }}
+            - name: PHOTONDB_ALERT_WEBHOOK
+              valueFrom: {secretKeyRef: {name: {{ quote . }}, key: url}}
+            {{- end }}
             {{- with $ports.postgres }}
             - {name: PHOTONDB_POSTGRES_PORT, value: "{{ . }}"}
             {{- end }}

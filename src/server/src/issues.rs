@@ -2,14 +2,15 @@
 //!
 //! In a cluster, the leader reports them. If the majority is lost, each server does.
 
+use photondb_base::IdentifierFormat;
 use photondb_catalog::{ADMIN, AUTH_DATABASE, ClusterMember, Rollup, State, Table};
 use photondb_datum::Datum;
 use photondb_storage::{DiskSpace, Health, StorageError};
 use photondb_table::ReadOp;
 
 use crate::backups::{Finished, Outcome};
-use crate::system::Sources;
 use crate::system::table_views::ViewStatus;
+use crate::system::{Sources, current_issues};
 
 /// Free space in bytes below which a disk counts as nearly full.
 const DISK_AVAILABLE_BYTES_MIN: u64 = 5 << 30;
@@ -49,6 +50,11 @@ pub fn issues(sources: &Sources) -> Vec<Issue> {
     issues.extend(sources.backups.as_ref().and_then(|backups| backups.continuous()?.issue()));
     issues.sort_by_key(|issue| !issue.is_critical);
     issues
+}
+
+/// The problems that this server sees, as rows of `current_issues`. They include the availability of tables.
+pub fn rows(sources: &Sources) -> Vec<Datum> {
+    current_issues::rows(sources, IdentifierFormat::Name)
 }
 
 fn of_engine(health: Health) -> Vec<Issue> {

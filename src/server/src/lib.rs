@@ -17,6 +17,7 @@
 
 pub mod access;
 pub mod admission;
+pub mod alerts;
 mod audit;
 pub mod auth;
 mod backend;

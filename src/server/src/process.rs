@@ -37,6 +37,9 @@ use crate::sync::SyncClients;
 /// Starts work of a protocol that every server does, whichever ports it opens. The future is dropped when the server stops.
 pub type ServerTask = dyn Fn(Arc<Context>) -> BoxFuture<'static, ()> + Send + Sync;
 
+/// Returns when a certificate expires, in seconds since 1970. May block.
+type CertificateExpiry = dyn Fn() -> Option<u64> + Send + Sync;
+
 /// The jobs, counters, logs and settings of a server. A member of a cluster has one, whichever databases it opens.
 pub struct ProcessState {
     /// The running queries, and the slow ones that have ended.
@@ -67,6 +70,10 @@ pub struct ProcessState {
     pub listeners: RwLock<ListenerFacts>,
     /// The ports for clients, by the names of their protocols.
     pub ports: RwLock<BTreeMap<&'static str, OpenPort>>,
+    /// The certificates that an operator has to renew, by the names of their protocols.
+    pub certificates: RwLock<BTreeMap<&'static str, Box<CertificateExpiry>>>,
+    /// When the last backup began that a client has read to its end, in milliseconds since 1970.
+    pub backup_sent_at_ms: Mutex<Option<u64>>,
     /// Limits of connections and queries, for servers that are started from now on.
     pub access: RwLock<AccessOptions>,
     /// The networks whose header `X-Forwarded-For` is believed, for connections from now on.
@@ -172,6 +179,8 @@ impl ProcessState {
             facts: ProcessFacts::read(),
             listeners: RwLock::default(),
             ports: RwLock::default(),
+            certificates: RwLock::default(),
+            backup_sent_at_ms: Mutex::default(),
             access: RwLock::default(),
             trusted_proxies: RwLock::default(),
             connections: Arc::default(),

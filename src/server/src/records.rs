@@ -1,4 +1,4 @@
-//! Small records that all servers of a cluster share: login sessions and audit events.
+//! Small records that all servers of a cluster share: login sessions, audit events and delivered alerts.
 //!
 //! They have a tree of their own, which is replicated like all others and which earlier versions ignore. A key is the
 //! byte of its kind, the time of its creation and an id. So the oldest records of a kind are first, and are removed
@@ -21,15 +21,17 @@ pub enum RecordKind {
     AuditEvent = 2,
     /// A failed login in the audit log. These cannot displace the changes.
     FailedLogin = 3,
+    /// An issue whose beginning was posted to the webhook. Its time is always 0. Single servers have these, too.
+    Alert = 4,
 }
 
 impl RecordKind {
-    const ALL: [Self; 3] = [Self::Login, Self::AuditEvent, Self::FailedLogin];
+    const ALL: [Self; 4] = [Self::Login, Self::AuditEvent, Self::FailedLogin, Self::Alert];
 
     /// Maximum number of records.
     pub const fn count_max(self) -> usize {
         match self {
-            Self::Login => 10_000,
+            Self::Login | Self::Alert => 10_000,
             Self::AuditEvent => 1000,
             Self::FailedLogin => 500,
         }

@@ -56,6 +56,10 @@ impl Server {
     pub fn add(&mut self, listener: BoundListener) {
         let port = OpenPort { port: listener.port(), uses_tls: listener.tls().is_some() };
         self.context.process.ports.write().insert(listener.name(), port);
+        if let Some(endpoint) = listener.tls() {
+            let expiry = Box::new(move || endpoint.expiry_seconds());
+            self.context.process.certificates.write().insert(listener.name(), expiry);
+        }
         self.tls_endpoints.extend(listener.tls());
         self.protocols.spawn(listener.serve(&self.context, self.stopping.subscribe(), &self.permits));
     }

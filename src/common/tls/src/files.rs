@@ -3,6 +3,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Duration;
 
 use rustls::client::WebPkiServerVerifier;
 use rustls::client::danger::ServerCertVerifier;
@@ -164,6 +165,25 @@ fn check_time(
         )) => Err(TlsError::NotYetValid(path.to_owned())),
         _ => Ok(()),
     }
+}
+
+/// When the first of the certificates in a file expires, in seconds since 1970. `None` if the file cannot be used.
+pub fn expiry_seconds(path: &Path) -> Option<u64> {
+    let roots = Arc::new(authorities(path).ok()?);
+    let provider = Arc::new(aws_lc_rs::default_provider());
+    let verifier = WebPkiServerVerifier::builder_with_provider(roots, provider).build().ok()?;
+    let name = ServerName::try_from("localhost").ok()?;
+    // The verifier reveals the date only in the error for a later time.
+    let end_of_time = UnixTime::since_unix_epoch(Duration::MAX);
+    let dates = read_certificates(path).ok()?.into_iter().filter_map(|certificate| {
+        match verifier.verify_server_cert(&certificate, &[], &name, &[], end_of_time) {
+            Err(rustls::Error::InvalidCertificate(CertificateError::ExpiredContext {
+                not_after, ..
+            })) => Some(not_after.as_secs()),
+            _ => None,
+        }
+    });
+    dates.min()
 }
 
 fn unusable(path: &Path, reason: &dyn std::fmt::Display) -> TlsError {

@@ -10,5 +10,5 @@
 mod files;
 mod trust;
 
-pub use files::{TlsError, TlsFiles, read_certificates, read_key};
+pub use files::{TlsError, TlsFiles, expiry_seconds, read_certificates, read_key};
 pub use trust::Trust;

@@ -21,6 +21,7 @@ use crate::admin::jobs::{self, JobsArguments};
 use crate::admin::schema::{self, DatabaseArguments, TableArguments};
 use crate::admin::stats::{self, StatsArguments};
 use crate::admin::status::{self, StatusArguments};
+use crate::admin::top::{self, TopArguments};
 use crate::admin::user::{self, UserArguments};
 use crate::admin::{self, AdminArguments};
 use crate::changes::{self, ChangesArguments};
@@ -28,6 +29,7 @@ use crate::command_error::EXIT_CODES;
 use crate::config::{self, ConfigArguments};
 use crate::plugin::{self, PluginArguments};
 use crate::serve::access_arguments::AccessArguments;
+use crate::serve::alert_arguments::AlertArguments;
 use crate::serve::continuous_backup::ContinuousBackupArguments;
 use crate::serve::protocol_arguments::ProtocolArguments;
 use crate::serve::protocol_limit_arguments::ProtocolLimitArguments;
@@ -172,6 +174,9 @@ pub enum Command {
     /// Print the running queries and index builds, or stop a query
     #[command(after_help = with_exit_codes(jobs::EXAMPLES))]
     Jobs(Box<JobsArguments>),
+    /// Watch servers, issues and queries in the terminal, and browse tables
+    #[command(after_help = with_exit_codes(top::EXAMPLES))]
+    Top(Box<TopArguments>),
     /// List the servers of a cluster, invite and remove servers
     #[command(after_help = with_exit_codes(cluster::EXAMPLES))]
     Cluster(Box<ClusterArguments>),
@@ -393,6 +398,9 @@ pub struct ServeArguments {
     // These must be the last ones, because all further arguments would appear under their heading.
     #[command(flatten)]
     pub continuous_backup: ContinuousBackupArguments,
+
+    #[command(flatten)]
+    pub alerts: AlertArguments,
 
     #[command(flatten)]
     pub access: AccessArguments,

@@ -38,6 +38,7 @@ use crate::admin::jobs;
 use crate::admin::schema;
 use crate::admin::stats;
 use crate::admin::status;
+use crate::admin::top;
 use crate::admin::user;
 use crate::serve::proxy;
 use crate::shell::query;
@@ -116,6 +117,7 @@ fn run(command_line: CommandLine, words: &[OsString]) -> ExitCode {
         Some(Command::Stats(arguments)) => stats::run(&arguments),
         Some(Command::Changes(arguments)) => changes::run(&arguments),
         Some(Command::Jobs(arguments)) => jobs::run(&arguments),
+        Some(Command::Top(arguments)) => top::run(&arguments),
         Some(Command::Cluster(arguments)) => cluster::run(&arguments),
         Some(Command::Admin(arguments)) => admin::run(&arguments),
         Some(Command::Backup(arguments)) => backup::run(&arguments),

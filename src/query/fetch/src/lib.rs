@@ -36,6 +36,11 @@ const RESPONSE_BYTES_MAX: usize = 64 * 1024 * 1024;
 /// web servers cannot block the whole database.
 const REQUESTS_MAX: usize = 128;
 
+/// Whether requests can be sent to a URL.
+pub fn is_valid_url(url: &str) -> bool {
+    address::Address::parse(url).is_ok()
+}
+
 /// Sends requests with HTTP/1.1, and with TLS for `https` URLs.
 pub struct HttpFetcher {
     shared: Arc<Shared>,

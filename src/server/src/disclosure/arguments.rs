@@ -3,7 +3,7 @@
 /// Replaces a secret.
 const HIDDEN: &str = "(hidden)";
 /// Flags with these words take a secret, unless they take a file.
-const SECRET_WORDS: [&str; 4] = ["credentials", "password", "secret", "token"];
+const SECRET_WORDS: [&str; 5] = ["credentials", "password", "secret", "token", "webhook"];
 
 /// Replaces the passwords, secrets and tokens in a command line.
 pub fn without_secrets(arguments: impl Iterator<Item = String>) -> Vec<String> {

@@ -29,24 +29,32 @@ impl SystemTable for CurrentIssues {
     }
 
     fn rows(&self, format: IdentifierFormat) -> Result<Vec<Datum>, ReqlError> {
-        let state = self.0.catalog.state();
-        let server = Uuid::from_u128(state.server().id.0);
-        let mut rows: Vec<Datum> = issues(&self.0).into_iter().map(|issue| describe(server, issue)).collect();
-        // A shard can also be lost with a server that has been removed, or with the whole cluster.
-        let has_stubs =
-            self.0.engine.snapshot().count(STUB_RANGES, &KeyRange::all()).is_ok_and(|count| count > 0);
-        if !state.members().is_empty() || has_stubs {
-            let is_any_missing = has_stubs || state.members().iter().any(|member| !member.is_connected);
-            let tables = state.tables().filter(|table| is_any_missing || table.shards.len() > 1);
-            let issue = |table: &Arc<Table>| {
-                let availability = Availability::of(&self.0, &state, table);
-                incomplete_table(&state, table, &availability, format)
-                    .or_else(|| single_copy(&state, table, &availability, format))
-            };
-            rows.extend(tables.filter_map(issue).take(TABLES_MAX));
-        }
-        Ok(rows)
+        Ok(rows(&self.0, format))
     }
+}
+
+/// The issues that this server sees. A follower does not know which tables are available.
+pub(crate) fn rows(sources: &Sources, format: IdentifierFormat) -> Vec<Datum> {
+    let state = sources.catalog.state();
+    let server = Uuid::from_u128(state.server().id.0);
+    let mut rows: Vec<Datum> = issues(sources).into_iter().map(|issue| describe(server, issue)).collect();
+    if sources.is_read_replica && !state.is_majority_lost() {
+        return rows;
+    }
+    // A shard can also be lost with a server that has been removed, or with the whole cluster.
+    let has_stubs =
+        sources.engine.snapshot().count(STUB_RANGES, &KeyRange::all()).is_ok_and(|count| count > 0);
+    if !state.members().is_empty() || has_stubs {
+        let is_any_missing = has_stubs || state.members().iter().any(|member| !member.is_connected);
+        let tables = state.tables().filter(|table| is_any_missing || table.shards.len() > 1);
+        let issue = |table: &Arc<Table>| {
+            let availability = Availability::of(sources, &state, table);
+            incomplete_table(&state, table, &availability, format)
+                .or_else(|| single_copy(&state, table, &availability, format))
+        };
+        rows.extend(tables.filter_map(issue).take(TABLES_MAX));
+    }
+    rows
 }
 
 fn describe(server: Uuid, issue: Issue) -> Datum {

@@ -5,7 +5,7 @@ mod audit_log;
 mod cluster_config;
 mod cold;
 mod connections;
-mod current_issues;
+pub(crate) mod current_issues;
 mod db_config;
 mod debug_scratch;
 mod fields;

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use arc_swap::ArcSwap;
 use parking_lot::Mutex;
-use photondb_tls::{TlsError, TlsFiles};
+use photondb_tls::{TlsError, TlsFiles, expiry_seconds};
 use rustls::ServerConfig;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
@@ -46,6 +46,7 @@ pub struct TlsEndpoint {
     files: TlsFiles,
     protocol: TlsProtocol,
     config: ArcSwap<ServerConfig>,
+    expiry_seconds: Mutex<Option<u64>>,
     /// When a client without TLS was last logged.
     warned_at: Mutex<Option<Instant>>,
 }
@@ -54,13 +55,20 @@ impl TlsEndpoint {
     /// Loads the files.
     pub fn open(files: TlsFiles, protocol: TlsProtocol) -> Result<Arc<Self>, TlsError> {
         let config = ArcSwap::from_pointee(files.load(protocol.choices)?);
-        Ok(Arc::new(Self { files, protocol, config, warned_at: Mutex::default() }))
+        let expiry_seconds = Mutex::new(expiry_seconds(&files.certificate));
+        Ok(Arc::new(Self { files, protocol, config, expiry_seconds, warned_at: Mutex::default() }))
     }
 
     /// Reloads the files, for new connections. If they are invalid, nothing changes.
     pub fn reload(&self) -> Result<(), TlsError> {
         self.config.store(Arc::new(self.files.load(self.protocol.choices)?));
+        *self.expiry_seconds.lock() = expiry_seconds(&self.files.certificate);
         Ok(())
+    }
+
+    /// When the loaded certificate expires, in seconds since 1970.
+    pub(crate) fn expiry_seconds(&self) -> Option<u64> {
+        *self.expiry_seconds.lock()
     }
 
     /// Reloads the files and logs the result.

@@ -1,6 +1,7 @@
 //! The integration tests of `photondb-e2e`.
 
 mod administration;
+mod alerts;
 mod backup;
 mod change_log;
 mod cluster_reads;
@@ -41,6 +42,7 @@ mod rule_feeds;
 mod search;
 mod stopping;
 mod tls;
+mod top;
 mod transactions;
 mod tree_logins;
 mod tree_rest;

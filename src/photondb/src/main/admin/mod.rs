@@ -14,6 +14,7 @@ pub mod schema;
 mod search_index;
 pub mod stats;
 pub mod status;
+pub mod top;
 pub mod user;
 
 use std::path::Path;

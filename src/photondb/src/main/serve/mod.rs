@@ -2,6 +2,7 @@
 
 pub mod access_arguments;
 pub mod address;
+pub mod alert_arguments;
 pub mod certificate_files;
 pub mod continuous_backup;
 pub mod dev_mode;
@@ -33,6 +34,7 @@ use photondb_backup::ContinuousOptions;
 use photondb_base::limits::THREAD_STACK_BYTES;
 use photondb_catalog::{CatalogError, NameKind, check_name};
 use photondb_discovery::DiscoveryError;
+use photondb_server::alerts::Webhook;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use thiserror::Error;
 use tokio::signal::unix::{Signal, SignalKind, signal};
@@ -107,6 +109,8 @@ pub enum ServeError {
     Name(#[from] CatalogError),
     #[error("the password of a new directory: {0}")]
     Password(#[source] Box<CommandError>),
+    #[error("--alert-webhook needs a valid URL that begins with http:// or https://")]
+    WebhookUrl,
     #[error("--backup-to: {0}")]
     BackupStore(#[source] Box<CommandError>),
     #[error("the final checkpoint failed: {0}; all acknowledged writes are safe in the log")]
@@ -150,8 +154,20 @@ fn hint(error: &ServeError) -> Option<&'static str> {
 }
 
 /// Applies the flags that are settings of an open database.
-fn configure(database: &Database, arguments: &ServeArguments, backup: Option<&ContinuousOptions>) {
+fn configure(
+    database: &Database,
+    arguments: &ServeArguments,
+    backup: Option<&ContinuousOptions>,
+    webhook: Option<&Arc<Webhook>>,
+) {
     sql::register(database);
+    if let Some(webhook) = webhook {
+        database.process().post_alerts_to(Arc::clone(webhook));
+    }
+    if let Some(path) = arguments.tls.cluster_tls_cert.clone() {
+        let expiry = Box::new(move || photondb_tls::expiry_seconds(&path));
+        database.process().certificates.write().insert("cluster", expiry);
+    }
     if let Some(options) = backup {
         database.back_up_continuously(options);
     }
@@ -184,6 +200,7 @@ fn serve(arguments: &ServeArguments) -> Result<(), ServeError> {
     check_before_the_disk_is_touched(arguments, &server_options)?;
     let backup =
         arguments.continuous_backup.options().map_err(|error| ServeError::BackupStore(error.into()))?;
+    let webhook = arguments.alerts.webhook()?;
     let notices = Notices::new(Arc::clone(&logs));
     notices.print_version()?;
     allow_many_files();
@@ -217,7 +234,8 @@ fn serve(arguments: &ServeArguments) -> Result<(), ServeError> {
     };
     freed_memory::watch(arguments.cache_size.bytes(), cluster.is_some())?;
     if let Some(cluster) = cluster {
-        let configure = &|database: &Database| configure(database, arguments, backup.as_ref());
+        let configure =
+            &|database: &Database| configure(database, arguments, backup.as_ref(), webhook.as_ref());
         return member::serve(
             arguments,
             &options,
@@ -229,7 +247,7 @@ fn serve(arguments: &ServeArguments) -> Result<(), ServeError> {
         );
     }
     let database = open(arguments, &options, &notices)?;
-    configure(&database, arguments, backup.as_ref());
+    configure(&database, arguments, backup.as_ref(), webhook.as_ref());
     if !allows_this_machine(&arguments.access.options().driver_networks) {
         tracing::warn!(
             "programs on this machine cannot connect as drivers, because 127.0.0.1 is not in --allow-from"

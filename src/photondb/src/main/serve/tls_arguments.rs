@@ -44,7 +44,7 @@ pub struct TlsArguments {
 
     /// Use this certificate between the servers of a cluster, instead of one that the cluster issues. Replaces tokens
     #[arg(long, value_name = "FILE", env = "PHOTONDB_CLUSTER_TLS_CERT")]
-    cluster_tls_cert: Option<PathBuf>,
+    pub cluster_tls_cert: Option<PathBuf>,
 
     /// The private key of --cluster-tls-cert
     #[arg(long, value_name = "FILE", env = "PHOTONDB_CLUSTER_TLS_KEY")]

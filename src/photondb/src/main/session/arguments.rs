@@ -96,6 +96,12 @@ impl SessionArguments {
         self.login(credential)?.connect()
     }
 
+    /// Connects, and also returns the options with which to connect again.
+    pub fn connect_with_options(&self) -> Result<(Connection, Options), CommandError> {
+        let login = self.login(&self.credential()?)?;
+        Ok((login.connect()?, login.options))
+    }
+
     /// The address of the server's driver port.
     pub fn address(&self) -> &Address {
         &self.server.0

@@ -345,7 +345,7 @@ fn lag_is_reported() {
         let metrics = request(port, "GET /_metrics", "Accept: text/plain", "");
         expected.iter().all(|line| metrics.contains(line)).then_some(metrics)
     });
-    let dashboard = include_str!("../../../../../docs/grafana-cluster.json");
+    let dashboard = include_str!("../../../../../helm/photondb/monitoring/grafana-cluster.json");
     let shown: Vec<&str> = dashboard.split(['"', '{']).filter(|text| text.starts_with("photondb_")).collect();
     assert!(!shown.is_empty() && shown.iter().all(|name| metrics.contains(name)), "{shown:?}");
 }

@@ -114,9 +114,10 @@ fn shell(folder: &Path, line: &str) {
 
 #[test]
 #[ignore = "needs a cluster"]
-fn every_section_has_a_test() {
+fn every_section_with_commands_has_a_test() {
     let tests = include_str!("runbook.rs");
-    for heading in PAGE.lines().filter_map(|line| line.strip_prefix("## ")) {
+    let with_commands = PAGE.split("\n## ").filter(|section| section.contains("```"));
+    for heading in with_commands.filter_map(|section| section.lines().next()) {
         assert!(tests.contains(&format!("\"{heading}\"")), "{heading}");
     }
 }

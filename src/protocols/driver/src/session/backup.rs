@@ -13,9 +13,9 @@ use photondb_wire::Token;
 
 use super::Session;
 use super::start::{Started, first_rows};
-use photondb_server::JobGuard;
 use photondb_server::batch::BatchLimits;
 use photondb_server::database::OpenDatabase;
+use photondb_server::{JobGuard, ProcessState};
 
 const REFUSAL: &str =
     "Only the user `admin` may take backups, because they contain all tables, users and permissions.";
@@ -23,6 +23,8 @@ const REFUSAL: &str =
 /// The rows of a backup.
 struct BackupRows {
     rows: Rows,
+    process: Arc<ProcessState>,
+    began_at_ms: u64,
     /// Lists the backup as a job while it is sent.
     _job: JobGuard,
 }
@@ -63,7 +65,13 @@ fn begin(
             }
         }
     };
-    let rows = BackupRows { rows: rows.map_err(failed)?, _job: job };
+    let process = Arc::clone(&database.sources.process);
+    let rows = BackupRows {
+        rows: rows.map_err(failed)?,
+        process,
+        began_at_ms: (clock.now_seconds() * 1000.0) as u64,
+        _job: job,
+    };
     first_rows(token, Box::new(rows), BatchLimits::default(), cancel, None)
 }
 
@@ -82,6 +90,9 @@ impl ResultStream for BackupRows {
             Rows::None => None,
         };
         let more = row.is_some();
+        if !more && !matches!(self.rows, Rows::Discontinued(_)) {
+            *self.process.backup_sent_at_ms.lock() = Some(self.began_at_ms);
+        }
         out.extend(row);
         Ok(more)
     }

@@ -18,7 +18,20 @@ pub(super) fn collect(database: &OpenDatabase, families: &mut Families) {
             queries,
         );
     }
-    let Some(term) = peers.term() else { return };
+    let term = peers.term();
+    families.gauge(
+        "photondb_cluster_has_leader",
+        "Whether this server leads the cluster or follows a leader.",
+        &[],
+        f64::from(u8::from(term.is_some() && !database.catalog.state().is_majority_lost())),
+    );
+    families.gauge(
+        "photondb_cluster_has_catalog_lease",
+        "Whether this server is a distant follower that checks logins without asking the leader.",
+        &[],
+        f64::from(u8::from(peers.has_catalog_lease())),
+    );
+    let Some(term) = term else { return };
     families.gauge(
         "photondb_cluster_term",
         "The Raft term, which every election increases.",
@@ -51,6 +64,11 @@ fn member(row: &Datum, families: &mut Families) {
             flag(state.as_str() == "full"),
         ),
         ("photondb_server_leader", "Whether a server leads the cluster.", flag(state.as_str() == "leader")),
+        (
+            "photondb_server_votes",
+            "Whether a server counts towards the quorum.",
+            row.get("votes").and_then(|votes| flag(votes == Datum::Bool(true))),
+        ),
         (
             "photondb_server_lag_changes",
             "Committed changes that a server of the cluster has not stored yet.",

@@ -44,6 +44,7 @@ fn collect(shared: &Shared) -> Result<String, HttpError> {
     refusals(&context.access, &mut families);
     live(&shared.endpoint, context, &mut families);
     transactions(context, &mut families);
+    certificates(context, &mut families);
     process::collect(context, &mut families);
     if let Some(database) = context.backend.database() {
         storage::engine(&database.engine.statistics(), &mut families);
@@ -52,6 +53,7 @@ fn collect(shared: &Shared) -> Result<String, HttpError> {
         storage::tables(&database, &mut families);
         storage::backups(&database, &mut families);
         storage::issues(&database, &mut families);
+        storage::issue_types(&database, &mut families);
         cluster::collect(&database, &mut families);
     }
     families.encode().map_err(|error| {
@@ -105,6 +107,19 @@ fn protocols(context: &Context, families: &mut Families) {
             "Connections opened since the start.",
             &labels,
             total as f64,
+        );
+    }
+}
+
+/// Adds when each certificate expires.
+fn certificates(context: &Context, families: &mut Families) {
+    for (protocol, expiry) in context.process.certificates.read().iter() {
+        let Some(seconds) = expiry() else { continue };
+        families.gauge(
+            "photondb_certificate_expiry_timestamp_seconds",
+            "When the certificate of a protocol (`door`) expires, in seconds since 1970.",
+            &[("door", protocol)],
+            seconds as f64,
         );
     }
 }

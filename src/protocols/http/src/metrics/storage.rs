@@ -1,5 +1,8 @@
 //! Metrics of the cache, the log, checkpoints, data files and tables.
 
+use std::collections::BTreeMap;
+
+use photondb_datum::Datum;
 use photondb_server::EngineStatistics;
 use photondb_server::cold::ColdStatistics;
 use photondb_server::database::OpenDatabase;
@@ -75,7 +78,7 @@ pub(super) fn column_cache(database: &OpenDatabase, families: &mut Families) {
     );
 }
 
-/// Adds the metrics of the server's own backups.
+/// Adds the metrics of the server's own backups. Those that clients take count only for the time of the last one.
 pub(super) fn backups(database: &OpenDatabase, families: &mut Families) {
     // Every server with a disk has these metrics, even while another one takes the backups.
     let backups = database.sources.backups.as_ref();
@@ -107,15 +110,20 @@ pub(super) fn backups(database: &OpenDatabase, families: &mut Families) {
             f64::from(u8::from(status.error.is_some())),
         );
     }
-    let Some(last) = counts.last else { return };
+    let last = counts.last;
+    let at_ms = last.map(|last| last.at_ms).max(*database.sources.process.backup_sent_at_ms.lock());
     let gauges = [
         (
             "photondb_backup_last_timestamp_seconds",
             "Time of the last backup, in seconds since 1970.",
-            Some(last.at_ms as f64 / 1000.0),
+            at_ms.map(|at_ms| at_ms as f64 / 1000.0),
         ),
-        ("photondb_backup_last_bytes", "Size of the last backup.", Some(last.bytes as f64)),
-        ("photondb_backup_last_duration_seconds", "Duration of the last backup.", last.seconds),
+        ("photondb_backup_last_bytes", "Size of the last backup.", last.map(|last| last.bytes as f64)),
+        (
+            "photondb_backup_last_duration_seconds",
+            "Duration of the last backup.",
+            last.and_then(|last| last.seconds),
+        ),
     ];
     for (name, help, value) in gauges {
         if let Some(value) = value {
@@ -147,6 +155,27 @@ pub(super) fn issues(database: &OpenDatabase, families: &mut Families) {
             available,
         );
         families.gauge("photondb_disk_bytes", "Size of the disk of the data directory.", &[], total);
+    }
+}
+
+/// Adds the number of issues of each type. Those of the storage engine are also present while there are none.
+pub(super) fn issue_types(database: &OpenDatabase, families: &mut Families) {
+    let always = ["damaged_data", "refused_write", "writing_stopped"];
+    let mut counts = BTreeMap::from(always.map(|kind| ((kind.to_owned(), true), 0.0)));
+    for row in issues::rows(&database.sources) {
+        if let (Some(Datum::String(kind)), Some(Datum::Bool(is_critical))) =
+            (row.get("type"), row.get("critical"))
+        {
+            *counts.entry((kind.to_string(), is_critical)).or_default() += 1.0;
+        }
+    }
+    for ((kind, is_critical), count) in counts {
+        families.gauge(
+            "photondb_current_issues",
+            "Issues that this server sees, by their type in the table `current_issues`.",
+            &[("critical", &is_critical.to_string()), ("type", &kind)],
+            count,
+        );
     }
 }
 

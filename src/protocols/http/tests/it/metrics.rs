@@ -142,7 +142,7 @@ async fn dashboard_uses_existing_metrics() {
         .collect();
     let mut above = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).ancestors();
     let root = above.find(|folder| folder.join("Cargo.lock").is_file()).expect("a workspace");
-    let path = root.join("docs/grafana-dashboard.json");
+    let path = root.join("helm/photondb/monitoring/grafana-dashboard.json");
     let dashboard: Value =
         serde_json::from_slice(&std::fs::read(path).expect("the dashboard is there")).expect("JSON");
     let panels = dashboard["panels"].as_array().expect("panels");
@@ -159,7 +159,9 @@ async fn dashboard_uses_existing_metrics() {
             words.filter(|word| word.starts_with("photondb_") || word.starts_with("process_")).collect();
         assert!(!names.is_empty(), "{expression}");
         for name in names {
-            assert!(served.contains(name), "`{name}` is not served");
+            // This server has neither. The tests with Prometheus have both.
+            let is_optional = name.contains("_certificate_") || name.contains("_continuous_backup_");
+            assert!(is_optional || served.contains(name), "`{name}` is not served");
             asked.insert(name.to_owned());
         }
     }

@@ -45,6 +45,7 @@ const SETTINGS: [&[&str]; 15] = [
     ],
     &[
         "serviceMonitor.enabled=true",
+        "prometheusRule.enabled=true,grafanaDashboards.enabled=true,alertWebhook.existingSecret=hook",
         "networkPolicy.from[0].ipBlock.cidr=10.0.0.0/8",
         "priorityClassName=high",
     ],
@@ -118,6 +119,11 @@ fn chart_fits_kubernetes() {
     }
     for (wrong, named) in [
         ("replicas=2", "/replicas"),
+        ("prometheusRule.enabled=true", "needs serviceMonitor.enabled"),
+        (
+            "serviceMonitor.enabled=true,prometheusRule.enabled=true,prometheusRule.disabled={Typo}",
+            "no alert Typo",
+        ),
         ("service.typ=x", "'typ'"),
         ("persistence.size=big", "/persistence/size"),
         ("resp.port=80", "/resp/port"),
@@ -135,6 +141,27 @@ fn chart_fits_kubernetes() {
         let error = error(render(&[wrong]));
         assert!(error.contains(named), "{wrong}: {error}");
     }
+}
+
+#[test]
+#[ignore = "needs Helm and Prometheus"]
+fn alerts_select_their_release() {
+    let manifest = text(render(&[
+        "serviceMonitor.enabled=true,prometheusRule.enabled=true,grafanaDashboards.enabled=true",
+        "prometheusRule.disabled={PhotonDBBackupOld},prometheusRule.runbookUrl=https://wiki.example/runbook",
+    ]));
+    assert!(manifest.contains("photondb-grafana-cluster.json: ") && manifest.contains("grafana_dashboard: "));
+    let object = manifest.split("\n---\n").find(|object| object.contains("kind: PrometheusRule"));
+    let (_, rules) = object.and_then(|object| object.split_once("\nspec:\n")).expect("rules");
+    for part in
+        [r#"namespace="default""#, r#"job="photondb""#, "https://wiki.example/runbook#data-is-damaged"]
+    {
+        assert!(rules.contains(part), "{part}");
+    }
+    assert!(["job!=", "file:", "PhotonDBBackupOld"].iter().all(|part| !rules.contains(part)), "{rules}");
+    let file = tempfile::NamedTempFile::new().expect("a file");
+    fs::write(&file, rules).expect("written");
+    crate::alerts::promtool("check", file.path());
 }
 
 #[test]

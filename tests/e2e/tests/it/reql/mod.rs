@@ -59,3 +59,15 @@ pub fn photondb(folder: &Path, server: &Server, arguments: &[&str]) {
     let output = command.args(arguments).output().expect("it runs");
     assert!(output.status.success(), "{arguments:?}: {output:?}");
 }
+
+/// Repeats an attempt until it succeeds. Panics with its last error if that takes too long.
+pub fn eventually<T>(mut attempt: impl FnMut() -> Result<T, String>) -> T {
+    let end = Instant::now() + PATIENCE;
+    loop {
+        match attempt() {
+            Ok(value) => return value,
+            Err(error) => assert!(Instant::now() < end, "{error}"),
+        }
+        std::thread::sleep(Duration::from_millis(100));
+    }
+}

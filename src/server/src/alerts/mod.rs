@@ -1,0 +1,93 @@
+//! Posts to a webhook when an issue begins or ends.
+//!
+//! Each issue has one reporter. A server reports the issues of its own machine, and the leader those of the cluster.
+//! Without a majority, the survivor with the lowest id reports what it cannot reach. Delivered alerts are
+//! [records](crate::records), so a restarted server or a new leader does not repeat them, and reports their end.
+
+mod observation;
+mod tracker;
+mod webhook;
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use tokio::task::spawn_blocking;
+use tokio::time::sleep;
+
+use crate::context::Context;
+use crate::process::ProcessState;
+use crate::records;
+use observation::Observation;
+use tracker::Tracker;
+pub use webhook::Webhook;
+
+/// Pause between two observations, and before the first retry.
+const PERIOD: Duration = Duration::from_secs(1);
+const RETRY_PAUSE_MAX: Duration = Duration::from_secs(60);
+
+impl ProcessState {
+    /// Makes servers that are started from now on post their issues.
+    pub fn post_alerts_to(&self, webhook: Arc<Webhook>) {
+        self.tasks.register("alerts", Arc::new(move |context| Box::pin(run(context, Arc::clone(&webhook)))));
+    }
+}
+
+async fn run(context: Arc<Context>, webhook: Arc<Webhook>) {
+    let mut tracker = Tracker::default();
+    let mut retry_pause = PERIOD;
+    let mut retry_at = Instant::now();
+    loop {
+        sleep(PERIOD).await;
+        let Some(database) = context.backend.database() else { continue };
+        let Ok(observation) = context.workers.run(move || Observation::of(&database)).await else { continue };
+        let is_majority_lost = observation.role.is_majority_lost();
+        tracker.observe(observation);
+        if Instant::now() >= retry_at {
+            match deliver(&mut tracker, &webhook).await {
+                Ok(()) => retry_pause = PERIOD,
+                Err(reason) => {
+                    tracing::warn!(%reason, "the webhook has not accepted an alert, which will be sent again");
+                    retry_at = Instant::now() + retry_pause;
+                    retry_pause = (retry_pause * 2).min(RETRY_PAUSE_MAX);
+                }
+            }
+        }
+        if !is_majority_lost {
+            save(&mut tracker, &context).await;
+        }
+    }
+}
+
+/// Posts waiting alerts in order, until the next observation is due.
+async fn deliver(tracker: &mut Tracker, webhook: &Arc<Webhook>) -> Result<(), String> {
+    let began = Instant::now();
+    while began.elapsed() < PERIOD
+        && let Some(alert) = tracker.next_alert()
+    {
+        let webhook = Arc::clone(webhook);
+        // Not on a worker, for which a stopping server would wait.
+        spawn_blocking(move || webhook.post(&alert)).await.map_err(|error| error.to_string())??;
+        tracker.confirm_delivery();
+    }
+    Ok(())
+}
+
+/// Stores which alerts were delivered. If that fails, the tracker keeps them for the next attempt.
+async fn save(tracker: &mut Tracker, context: &Context) {
+    let changes = tracker.unsaved_changes();
+    if changes.is_empty() {
+        return;
+    }
+    let is_saved = if let Some(cluster) = context.backend.cluster() {
+        cluster.store_records(changes).await
+    } else if let Some(database) = context.backend.database() {
+        let store = move || records::store(database.engine.as_ref(), &changes);
+        matches!(context.workers.run(store).await, Ok(Ok(())))
+    } else {
+        false
+    };
+    if is_saved {
+        context.backend.catch_up().await;
+        tracker.confirm_saving();
+    }
+}

@@ -1,0 +1,79 @@
+//! The HTTP request of an alert.
+
+use std::sync::Arc;
+use std::time::{Duration, UNIX_EPOCH};
+
+use photondb_base::{Cancel, SystemRandom};
+use photondb_datum::{Datum, json};
+use photondb_exec::{FetchBody, FetchMethod, FetchRequest, Fetcher};
+use photondb_fetch::HttpFetcher;
+
+use super::observation::text;
+use super::tracker::{Alert, Event};
+
+const TIMEOUT: Duration = Duration::from_secs(10);
+const RESPONSE_BYTES_MAX: usize = 1 << 20;
+
+/// The receiver of alerts. Its URL is a secret, which no message contains.
+pub struct Webhook {
+    url: String,
+    fetcher: HttpFetcher,
+}
+
+impl Webhook {
+    /// `None` unless this is a valid URL that begins with `http://` or `https://`.
+    pub fn new(url: &str) -> Option<Self> {
+        let has_scheme = url.starts_with("http://") || url.starts_with("https://");
+        let is_valid = has_scheme && !url.contains(char::is_whitespace) && photondb_fetch::is_valid_url(url);
+        is_valid.then(|| Self {
+            url: url.to_owned(),
+            fetcher: HttpFetcher::with_limit(Arc::new(SystemRandom::default()), RESPONSE_BYTES_MAX),
+        })
+    }
+
+    /// Sends an alert once. The error is the reason to send it again. Blocks.
+    pub(super) fn post(&self, alert: &Alert) -> Result<(), String> {
+        let body = json::to_string(&describe(alert)).map_err(|error| error.to_string())?;
+        let request = FetchRequest {
+            method: FetchMethod::Post,
+            url: self.url.clone(),
+            parameters: Vec::new(),
+            headers: vec![("Content-Type".to_owned(), Some("application/json".to_owned()))],
+            body: FetchBody::Bytes(body.into_bytes()),
+            credentials: None,
+            timeout: TIMEOUT,
+            attempts: 1,
+            redirects: 0,
+            verify: true,
+        };
+        let response = self.fetcher.open(Cancel::default()).fetch(&request);
+        match response.map_err(|error| error.to_string())?.status {
+            200..300 => Ok(()),
+            // The receiver will never accept this body, which must not hold up later alerts.
+            status @ (400 | 413 | 422) => {
+                tracing::error!(status, "the webhook has refused an alert, which is dropped");
+                Ok(())
+            }
+            status => Err(format!("status {status}")),
+        }
+    }
+}
+
+fn describe(alert: &Alert) -> Datum {
+    let Alert { issue, server_name, .. } = alert;
+    let severity = if issue.is_critical() { "Critical" } else { "Warning" };
+    let (event, label) = match alert.event {
+        Event::Began => ("began", severity),
+        Event::Changed => ("changed", severity),
+        Event::Ended => ("ended", "Resolved"),
+    };
+    let summary = format!("{label} (PhotonDB server {server_name}): {}", text(&issue.row, "description"));
+    let seconds = alert.time.duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
+    Datum::object([
+        ("event", Datum::from(event)),
+        ("issue", issue.row.clone()),
+        ("server", Datum::from(server_name.as_str())),
+        ("text", Datum::string(summary)),
+        ("time", Datum::Number(seconds as f64)),
+    ])
+}
