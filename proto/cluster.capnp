@@ -62,10 +62,12 @@ struct MemberStatus {
   number @0 :UInt64;
   member @1 :Member;
   votes @2 :Bool;
-  # False while the server copies the data.
+  # False while the server copies the data, and if it is non-voting.
   isConnected @3 :Bool;
   behind @4 :UInt64;
   # The number of changes that it has not stored yet.
+  isNonvoting @5 :Bool;
+  # Whether it has copied the data, and wants no vote.
 }
 
 struct Greeting {

@@ -67,6 +67,11 @@ pub trait Backend: Send + Sync {
         Box::pin(ready(()))
     }
 
+    /// Like [`Backend::catch_up`], for the catalog, credentials and login sessions only. Far from the leader, that is quicker.
+    fn catch_up_credentials(&self) -> BoxFuture<'_, ()> {
+        self.catch_up()
+    }
+
     /// Checks whether this server can answer reads now. The error is the reason in a few words.
     fn check_ready(&self) -> BoxFuture<'_, Result<(), &'static str>> {
         Box::pin(ready(Ok(())))

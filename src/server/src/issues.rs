@@ -113,6 +113,7 @@ fn of_members(members: &[ClusterMember]) -> Vec<Issue> {
         };
         let risk = match spare {
             _ if !has_leader => "The cluster has lost its majority.".to_owned(),
+            _ if member.is_nonvoting => "It has no vote, so the quorum does not depend on it.".to_owned(),
             _ if !member.votes => "It is new, and may still be loading the data that it has copied.".to_owned(),
             0 => "If another server fails, the cluster stops.".to_owned(),
             1 => "The cluster survives the failure of one more server.".to_owned(),
@@ -398,6 +399,7 @@ mod tests {
             name: name.into(),
             is_leader: name == "ann",
             votes: name != "new",
+            is_nonvoting: false,
             is_ready: is_connected,
             is_connected,
             is_full,

@@ -61,6 +61,11 @@ pub trait Peers: Send + Sync {
     /// The Raft term of the leader, which every election increases. `None` without a leader.
     fn term(&self) -> Option<u64>;
 
+    /// Whether this server is a follower that checks logins without asking the leader.
+    fn has_catalog_lease(&self) -> bool {
+        false
+    }
+
     /// The state of all servers, if this one leads or has lost the majority.
     fn replication(&self) -> Vec<ReplicaProgress>;
 

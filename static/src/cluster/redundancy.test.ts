@@ -57,3 +57,9 @@ test("a cluster without a leader survives nothing", () => {
     }
   }
 });
+
+test("non-voting servers add copies, but no quorum", () => {
+  const withVoters = (count: number): Member[] => FIVE.map((member, index) => ({ ...member, votes: index < count }));
+  expect(text(withVoters(3), UNSHARDED)).toBe("Every table has 5 current copies. The cluster survives the failure of 1 server.");
+  expect(describeRedundancy(withVoters(2), UNSHARDED)).toEqual({ text: "Every table has 5 current copies.", tooSmall: true });
+});

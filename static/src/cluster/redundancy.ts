@@ -7,6 +7,8 @@ export interface Member {
   name: string;
   address: string;
   state: "leader" | "ready" | "copying" | "full" | "unreachable";
+  /** Whether it counts towards the quorum. A leader of an earlier version does not report it. */
+  votes?: boolean;
   behind: number | null;
   round_trip_sec: number | null;
   /** The number of complete shards on the server, of tables with several; null if it is unknown. */
@@ -47,15 +49,21 @@ export function shardingQuery(statuses: Query): Query {
     .default({ready_min: null, unavailable: false})`;
 }
 
+/** Whether a server has no vote, and is not just joining. */
+export function isNonvoting({ state, votes }: Member): boolean {
+  return votes === false && state !== "copying";
+}
+
 /** Describes the redundancy of a cluster. `sharding` is null if the user may not read `table_status`. */
 export function describeRedundancy(members: readonly Member[], sharding: Sharding | null): Redundancy {
   if (!members.some(({ state }) => state === "leader")) return { text: NO_LEADER, tooSmall: false };
-  const copies = members.filter(({ state }) => state === "leader" || state === "ready").length;
-  const voters = members.filter(({ state }) => state !== "copying").length;
+  const current = members.filter(({ state }) => state === "leader" || state === "ready");
+  const voting = members.filter((member) => !isNonvoting(member));
+  const voters = voting.filter(({ state }) => state !== "copying").length;
   // The number of servers that can fail while a majority remains.
-  const spare = copies - (Math.floor(voters / 2) + 1);
-  const tooSmall = members.length < SERVERS_MIN;
-  const sentences = [describeCopies(copies, sharding)];
+  const spare = current.filter((member) => !isNonvoting(member)).length - (Math.floor(voters / 2) + 1);
+  const tooSmall = voting.length < SERVERS_MIN;
+  const sentences = [describeCopies(current.length, sharding)];
   if (spare > 0) {
     const survived = Math.min(spare, spareReplicas(sharding));
     if (survived > 0) sentences.push(`The cluster survives the failure of ${plural(survived, "server")}.`);

@@ -1,5 +1,5 @@
 <script lang="ts">
-  import { describeRedundancy, type Member, type Sharding } from "../cluster/redundancy";
+  import { describeRedundancy, isNonvoting, type Member, type Sharding } from "../cluster/redundancy";
   import { formatCount, formatMilliseconds } from "../lib/format";
 
   let { members, sharding }: { members: Member[]; sharding: Sharding | null } = $props();
@@ -27,7 +27,7 @@
         {@const [label, tone] = STATES[member.state]}
         <tr>
           <td class="text">{member.name}</td>
-          <td><span class="tag {tone}">{label}</span></td>
+          <td><span class="tag {tone}">{label}</span>{#if isNonvoting(member)}{" "}<span class="tag">non-voting</span>{/if}</td>
           {#if hasShards}<td>{member.shards === null ? "unknown" : formatCount(member.shards)}</td>{/if}
           <td>{member.behind === null ? "unknown" : formatCount(member.behind)}</td>
           <td class="detail">{member.round_trip_sec === null ? "–" : formatMilliseconds(member.round_trip_sec * 1000)}</td>
@@ -38,7 +38,7 @@
   </table>
   <p class="soft">
     {redundancy.text}
-    {#if redundancy.tooSmall}Surviving a failure takes three servers: <code>photondb cluster token</code> invites another one.{/if}
+    {#if redundancy.tooSmall}Surviving a failure takes three servers{members.some(isNonvoting) ? " that vote" : ""}: <code>photondb cluster token</code> invites another one.{/if}
   </p>
 </section>
 

@@ -1,6 +1,7 @@
 //! Everything that fails while a cluster runs.
 
 use photondb_base::Random;
+use photondb_replica::Priority;
 use photondb_storage::Cut;
 
 use crate::world::{Event, World};
@@ -117,6 +118,10 @@ impl World {
                     process.node.resign();
                 }
             }
+            // The operator of such a cluster loses no disks, because there may be a single voter.
+            Fault::Replace | Fault::Restore | Fault::Disaster if self.run.seed % 5 == 4 => {
+                self.change_priority(victim)
+            }
             Fault::Replace => {
                 if self.can_lose_server() {
                     self.operator.removing = Some(victim);
@@ -129,6 +134,15 @@ impl World {
             Fault::Disaster => self.lose_majority().map_err(|error| format!("the repair fails: {error}"))?,
         }
         Ok(())
+    }
+
+    /// Gives a server any priority until its next start.
+    fn change_priority(&mut self, number: u64) {
+        let priorities = [Priority::Nonvoting, Priority::Nonvoting, Priority::Voter, Priority::Preferred];
+        let priority = priorities[self.random.below(priorities.len() as u64) as usize];
+        if let Some(process) = self.process(number) {
+            process.node.set_priority(priority);
+        }
     }
 
     /// Chooses what a disk loses when its machine stops.
@@ -177,6 +191,9 @@ impl World {
             self.cure(cure);
         }
         self.servers.values_mut().for_each(|server| server.set_full(false));
+        for process in self.servers.values_mut().filter_map(|server| server.process.as_mut()) {
+            process.node.set_priority(Priority::Voter);
+        }
         self.trace.note(self.now_us, &[31], || "all failures end".to_owned());
     }
 }

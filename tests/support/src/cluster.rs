@@ -172,6 +172,19 @@ impl Cluster {
         Self::found([first?, second?, third?], prepare)
     }
 
+    /// Starts servers that serve HTTP behind a network, each with its own command line arguments.
+    pub fn start_in_regions(
+        folder: &Path,
+        network: &Arc<Network>,
+        arguments: [&[&str]; 3],
+    ) -> Result<Self, SupportError> {
+        let member = |number: usize| {
+            Member::new(folder, NAMES[number], Some(network), arguments[number])
+                .map(|member| Member { has_http: true, ..member })
+        };
+        Self::found([member(0)?, member(1)?, member(2)?], |_| {})
+    }
+
     fn found(members: [Member; 3], prepare: impl Fn(&Server)) -> Result<Self, SupportError> {
         let mut cluster = Self { members };
         cluster.members[0].start()?;

@@ -55,6 +55,7 @@ struct Shared {
 #[derive(Debug)]
 struct State {
     seed: u64,
+    has_jitter: bool,
     /// The process of each server.
     processes: Vec<Option<u32>>,
     /// By sender and receiver.
@@ -85,11 +86,18 @@ impl Network {
     /// Creates a network. The seed determines which packets are lost, and the delays.
     pub fn new(seed: u64) -> Self {
         let (processes, links, waiting) = (Vec::new(), HashMap::new(), BTreeMap::new());
-        let state = Mutex::new(State { seed, processes, links, waiting, packets: 0 });
+        let state = Mutex::new(State { seed, has_jitter: true, processes, links, waiting, packets: 0 });
         let shared = Arc::new(Shared { state, delayed: Condvar::new(), is_over: AtomicBool::new(false) });
         let sending = Arc::clone(&shared);
         thread::spawn(move || sending.send_delayed());
         Self { shared }
+    }
+
+    /// A network whose packets take exactly the delay of their link, and keep their order.
+    pub fn without_jitter() -> Self {
+        let network = Self::new(0);
+        network.shared.lock().has_jitter = false;
+        network
     }
 
     /// Adds a server with its cluster port. Returns its number.
@@ -198,7 +206,11 @@ impl Shared {
             drop(state);
             return packet.send();
         }
-        let more = Duration::from_micros(state.random(link.delay.as_micros() as u64));
+        let more = Duration::from_micros(if state.has_jitter {
+            state.random(link.delay.as_micros() as u64)
+        } else {
+            0
+        });
         state.packets += 1;
         let key = (Instant::now() + link.delay + more, state.packets);
         state.waiting.insert(key, packet);

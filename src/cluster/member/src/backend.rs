@@ -24,6 +24,7 @@ use tokio::task::JoinSet;
 use tokio::time::timeout;
 
 use crate::leading::Leading;
+use crate::lease_grantor::LeaseGrantor;
 use crate::links::{self, Halves, task_stream};
 use crate::peer_monitor::PeerMonitor;
 use crate::read_barrier::ReadBarrier;
@@ -78,8 +79,10 @@ impl MemberBackend {
     }
 
     /// Sends new queries to the database of a term.
-    pub(crate) fn begin_term(&self, leading: Leading) {
-        self.peers.lead(Some(&*leading.database));
+    pub(crate) fn begin_term(&self, leading: Leading, leases: Arc<LeaseGrantor>) {
+        self.peers.lease.recall();
+        leases.protect(&leading.database.catalog);
+        self.peers.lead(Some((&*leading.database, leases)));
         *self.leading.write() = Some(Arc::new(leading));
         self.mesh.set_leader(Leader::Local);
         self.term_changes.send_replace(());
@@ -119,6 +122,18 @@ impl MemberBackend {
             replica.note_use();
             replica.refresh().await;
         }
+    }
+
+    /// The same for users, credentials and the definitions of tables only, which a catalog lease keeps current.
+    async fn update_credentials(&self) {
+        if !self.peers.lease.is_valid() {
+            self.update_replica().await;
+        }
+    }
+
+    /// Keeps a catalog lease while that pays. Never returns.
+    pub(crate) async fn hold_lease(self: Arc<Self>, own: u64, replica: Arc<ReadReplica>) {
+        self.peers.lease.run(own, &self.mesh, &replica, &self.standing).await;
     }
 
     /// Opens a connection on which a session forwards its requests.
@@ -228,6 +243,14 @@ impl Backend for MemberBackend {
         })
     }
 
+    fn catch_up_credentials(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            if self.leading.read().is_none() {
+                self.update_credentials().await;
+            }
+        })
+    }
+
     fn check_ready(&self) -> BoxFuture<'_, Result<(), &'static str>> {
         Box::pin(async move {
             if self.peers.minority.is_majority_lost() {
@@ -311,14 +334,14 @@ impl Servers for Routes<'_> {
         let Some(replica) = replica else { return pending().await };
         if self.backend.leading().is_none() {
             // A disconnection from before the login must not arrive later.
-            self.backend.update_replica().await;
+            self.backend.update_credentials().await;
         }
         replica.database.sources.process.until_disconnected(ticket).await
     }
 
     async fn feeds(&self, client: SocketAddr, ticket: &[u8]) -> Link {
         // The user may be new.
-        self.backend.update_replica().await;
+        self.backend.update_credentials().await;
         let connect = |host: &DriverHost| host.connect(client, Bytes::copy_from_slice(ticket), self.origin);
         let pipe = self.backend.replica_host.read().as_ref().map(connect);
         // Without a host, the server is stopping and closes the client's connection.

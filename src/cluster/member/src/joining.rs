@@ -29,6 +29,10 @@ pub(crate) fn found_cluster(
     database: &DatabaseOptions,
     options: &ClusterOptions,
 ) -> Result<MemberFiles, MemberError> {
+    if options.elections.is_nonvoting() {
+        let text = "the first server of a cluster has to vote. Leave out --nonvoting, or add --join";
+        return Err(MemberError::Cluster(text.to_owned()));
+    }
     let engine = open_engine(database, ReservePolicy::Report)?;
     let mut member = member(Uuid::new_v4(), database, options);
     // Tables refer to the server by its id.

@@ -26,6 +26,8 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 const ANSWER_TIMEOUT_MIN: Duration = Duration::from_millis(300);
 /// New writes may be held back for a write that takes so long.
 const SHORT_WRITE: Duration = Duration::from_millis(50);
+/// A server that keeps running does not hand over during a write that has taken so long.
+const LONG_WRITE: Duration = Duration::from_secs(2);
 /// How often it waits for the running writes, if further long ones have begun meanwhile.
 const WRITE_ROUNDS_MAX: usize = 3;
 /// Interval at which it checks whether they have ended.
@@ -60,14 +62,14 @@ impl Leading {
 
 /// Opens the database for a term in which this server leads. Blocks.
 pub(crate) fn open_term(
-    replica: Arc<Replica>,
-    term: u64,
+    replica: &Replica,
+    engine: ReplicatedEngine,
     options: &DatabaseOptions,
     process: Arc<ProcessState>,
     settings: Server,
 ) -> Result<DatabaseOwner, OpenError> {
     let status = replica.status();
-    let engine = Arc::new(ReplicatedEngine::new(replica, term));
+    let engine = Arc::new(engine);
     let role = DatabaseRole::Leader(settings.clone());
     let open_tables = |engine, evaluator, clock| Arc::new(local_tables(engine, evaluator, clock));
     let (database, tables) = DatabaseOwner::assemble(engine, options, process, role, open_tables)?;
@@ -102,6 +104,11 @@ pub(crate) async fn prepare_handover(replica: &Replica, mesh: &Mesh, jobs: &Jobs
     ANSWER_TIMEOUT.saturating_sub(begun.elapsed()).max(ANSWER_TIMEOUT_MIN)
 }
 
+/// Whether a write is running that a handover might have to cancel.
+pub(crate) fn has_long_writes(jobs: &Jobs) -> bool {
+    jobs.list().iter().any(|job| job.started.elapsed() > LONG_WRITE && !can_retry(&job.query))
+}
+
 async fn until_writes_are_short(jobs: &Jobs) {
     for _ in 0..WRITE_ROUNDS_MAX {
         let begun = Instant::now();
@@ -120,7 +127,7 @@ fn voter_count(replica: &Replica) -> usize {
     replica.status().members.by_number.into_values().filter(|(_, votes)| *votes).count()
 }
 
-/// Ends the leadership of a server that stops, so that the clients of its peers notice nothing. `patience` limits the
+/// Ends the leadership of this server, so that clients outside of transactions notice nothing. `patience` limits the
 /// wait for their queries.
 pub(crate) async fn hand_over(replica: &Replica, mesh: &Mesh, leading: &Leading, patience: Duration) {
     let voters = voter_count(replica);

@@ -9,6 +9,7 @@
 //! * Listeners, logins, jobs and counters belong to the process, and outlive every term.
 //! * A query runs on the read replica only after it has applied the log up to the leader's read index, unless it accepts
 //!   old data.
+//! * The catalog and credentials change only while no follower holds a catalog lease.
 //! * A proxy learns no credentials except the tickets of its own clients.
 //!
 //! Does not know about: the protocols of its listeners, apart from the frames of drivers; the command line.
@@ -20,6 +21,8 @@ mod followed_engine;
 mod former_member;
 mod joining;
 mod leading;
+mod lease_grantor;
+mod lease_holder;
 mod lifecycle;
 mod links;
 mod member;

@@ -4,12 +4,12 @@ use std::net::IpAddr;
 use std::path::PathBuf;
 use std::pin::{Pin, pin};
 use std::sync::{Arc, OnceLock};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use photondb_catalog::Server as ServerSettings;
 use photondb_driver::DriverHost;
 use photondb_mesh::{Leader, Mesh, MeshOptions};
-use photondb_replica::{Replica, ReplicaError, ReplicaOptions, Role};
+use photondb_replica::{Priority, Replica, ReplicaError, ReplicaOptions, ReplicatedEngine, Role};
 use photondb_server::database::{DatabaseOptions, DatabaseOwner, OpenError};
 use photondb_server::{
     BoundListener, ClusterAccess, Context, ListenerFacts, ProcessState, Server, audit_records,
@@ -26,9 +26,11 @@ use crate::disk::{DataCopy, OpenStorage, full, write_checkpoint};
 use crate::error::{Ended, MemberError};
 use crate::followed_engine::FollowedEngine;
 use crate::former_member::excluded;
-use crate::leading::{Leading, hand_over, open_term, prepare_handover, step_down};
+use crate::leading::{Leading, hand_over, has_long_writes, open_term, prepare_handover, step_down};
+use crate::lease_grantor::LeaseGrantor;
 use crate::member::{Member, log_bytes_max};
 use crate::minority::{Minority, gather_for_repair};
+use crate::options::ElectionOptions;
 use crate::peer_host::PeerHost;
 use crate::peer_monitor::PeerMonitor;
 use crate::placement::Placement;
@@ -45,6 +47,8 @@ const UPKEEP_PERIOD: Duration = Duration::from_secs(1);
 const REQUESTS_TIMEOUT: Duration = Duration::from_secs(1);
 /// Pause before audit events are offered to the leader again.
 const AUDIT_RETRY_PAUSE: Duration = Duration::from_secs(1);
+/// Pause after the preferred leader has failed to take over, because each attempt interrupts writes.
+const HANDOVER_RETRY_PAUSE: Duration = Duration::from_secs(300);
 
 const FAILED: &str = "the data or the replication log can no longer be written, see the log. The other servers continue without this one until it starts again";
 
@@ -87,6 +91,9 @@ pub(crate) struct RunningMember<'a> {
     stored_facts: StoredFacts,
     /// Where to look for peers, besides their known addresses.
     join: Vec<String>,
+    elections: ElectionOptions,
+    /// When the preferred leader has last failed to take over.
+    failed_handover: Option<Instant>,
     tasks: JoinSet<()>,
     _sharding_threads: ShardingThreads,
 }
@@ -98,8 +105,19 @@ impl<'a> RunningMember<'a> {
         storage: &mut OpenStorage,
         serving: Serving<'a>,
     ) -> Result<Self, MemberError> {
-        let Member { files, directory, port, join, engine, log, options, auto_rebalance, started_ms, .. } =
-            member;
+        let Member {
+            files,
+            directory,
+            port,
+            join,
+            engine,
+            log,
+            options,
+            auto_rebalance,
+            elections,
+            started_ms,
+            ..
+        } = member;
         let addresses = serving.addresses.to_vec();
         let stored_facts = StoredFacts::new(&directory, &files);
         let address = files.address.clone();
@@ -112,6 +130,8 @@ impl<'a> RunningMember<'a> {
             log,
             links: Arc::clone(&mesh) as _,
             log_bytes_max: log_bytes_max(),
+            priority: elections.priority,
+            timeout_factor: elections.timeout_factor,
         })?);
         mesh.attach(&replica);
         storage.attach(&replica);
@@ -151,6 +171,8 @@ impl<'a> RunningMember<'a> {
             server: None,
             stored_facts,
             join,
+            elections,
+            failed_handover: None,
             tasks,
             _sharding_threads: sharding_threads,
         })
@@ -189,6 +211,8 @@ impl<'a> RunningMember<'a> {
             if let Some(ended) = self.keep_up()? {
                 return Ok(ended);
             }
+            self.report_priority();
+            self.give_way().await;
             tokio::select! {
                 _ = upkeep.tick() => {}
                 _ = roles.changed() => {}
@@ -230,13 +254,54 @@ impl<'a> RunningMember<'a> {
     }
 
     async fn lead(&mut self, term: u64) -> Result<(), MemberError> {
-        let database =
-            self.open(move |replica, options, process, own| open_term(replica, term, options, process, own));
+        let leases = LeaseGrantor::new(&self.mesh, &self.replica)?;
+        let engine =
+            ReplicatedEngine::new(Arc::clone(&self.replica), term).with_admission(Arc::clone(&leases) as _);
+        let database = self
+            .open(move |replica, options, process, own| open_term(&replica, engine, options, process, own));
         let database = database.await?;
         let drivers = DriverHost::new(self.configure(&database), database.components());
-        self.backend.begin_term(Leading::new(term, database, drivers));
+        self.backend.begin_term(Leading::new(term, database, drivers), leases);
         tracing::info!(term, "this server leads the cluster");
         Ok(())
+    }
+
+    /// Tells the replica whether this server is a preferred leader. Its tags can change at any time.
+    fn report_priority(&self) {
+        let Some(wanted) = self.elections.leader_tag.as_ref().filter(|_| !self.elections.is_nonvoting())
+        else {
+            return;
+        };
+        let has_tag =
+            self.backend.peers.current().is_some_and(|own| own.tags.iter().any(|tag| tag.as_str() == wanted));
+        let is_preferred = has_tag && self.backend.standing.has_caught_up();
+        self.replica.set_priority(if is_preferred { Priority::Preferred } else { Priority::Voter });
+    }
+
+    /// Hands the leadership over, if a healthy server has a higher priority.
+    async fn give_way(&mut self) {
+        let Some(leading) = self.backend.leading() else { return };
+        let is_due = || self.replica.status().successor.is_some() && !has_long_writes(&self.process.jobs);
+        if !is_due() || self.failed_handover.is_some_and(|failed| failed.elapsed() < HANDOVER_RETRY_PAUSE) {
+            return;
+        }
+        let patience = prepare_handover(&self.replica, &self.mesh, &self.process.jobs).await;
+        if !is_due() {
+            return;
+        }
+        tracing::info!("this server hands the leadership over to a preferred one");
+        self.backend.follow(Leader::Unknown);
+        hand_over(&self.replica, &self.mesh, &leading, patience).await;
+        let mut roles = self.mesh.roles();
+        if !matches!(*roles.borrow(), Role::Follower { .. }) {
+            tracing::warn!("the preferred server has not taken the leadership over; check its network");
+            self.failed_handover = Some(Instant::now());
+        }
+        // A term has only one database, because the proposals of this one may still take effect.
+        let term = leading.term;
+        self.replica.end_term(term);
+        drop(roles.wait_for(|role| *role != Role::Leader { term }).await);
+        step_down(leading);
     }
 
     /// Opens the read replica and begins to serve clients. Does nothing until the first leader has created the database.
@@ -252,6 +317,9 @@ impl<'a> RunningMember<'a> {
         *self.backend.replica_host.write() = Some(drivers);
         self.backend.read_replica.get_or_init(|| Arc::clone(&read_replica));
         self.tasks.spawn(replicate_audit_log(Arc::clone(&self.backend), read_replica.database.clone()));
+        self.tasks.spawn(
+            Arc::clone(&self.backend).hold_lease(self.replica.status().own, Arc::clone(&read_replica)),
+        );
         self.tasks.spawn(read_replica.follow());
         self.server = Some(Server::start(Arc::clone(&context), std::mem::take(&mut self.serving.listeners)));
         self.host.context.get_or_init(|| context);

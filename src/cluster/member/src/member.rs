@@ -18,8 +18,8 @@ use crate::former_member::{OUTDATED, retire};
 use crate::joining::{found_cluster, join};
 use crate::lifecycle::{RunningMember, Serving};
 use crate::minority::given_up_shards;
-use crate::options::{ClusterOptions, shared_credentials};
-use crate::upgrade::check_level;
+use crate::options::{ClusterOptions, ElectionOptions, shared_credentials};
+use crate::upgrade::{check_level, check_nonvoting_level};
 
 /// Memory for the replication log, in addition to the cache of the database.
 const LOG_CACHE_BYTES: u64 = 16 * 1024 * 1024;
@@ -39,6 +39,7 @@ pub struct Member {
     pub(crate) log: Arc<dyn Engine>,
     pub(crate) options: DatabaseOptions,
     pub(crate) auto_rebalance: bool,
+    pub(crate) elections: ElectionOptions,
     /// When the process has started, in milliseconds since 1970.
     pub(crate) started_ms: u64,
     is_new: bool,
@@ -56,6 +57,7 @@ impl Member {
         let Place::Directory(directory) = &database.place else {
             return Err(MemberError::Cluster("a server of a cluster needs a data directory".to_owned()));
         };
+        options.elections.check()?;
         make_folder(directory)?;
         let had_files = directory.join("data").exists() || MemberFiles::folder(directory).exists();
         let mut files = match MemberFiles::read(directory)? {
@@ -80,6 +82,9 @@ impl Member {
         use_copy(directory, |copy| accept_copy(copy, directory))?;
         let (engine, log) = (open_engine(database, ReservePolicy::Report)?, open_log(directory)?);
         check_level(engine.as_ref())?;
+        if options.elections.is_nonvoting() {
+            check_nonvoting_level(engine.as_ref())?;
+        }
         repair_if_requested(directory, &mut files, &engine, log.as_ref())?;
         if is_removed(engine.as_ref(), files.number)? {
             MemberFiles::set_removed(directory)?;
@@ -102,6 +107,7 @@ impl Member {
             log,
             options: database.clone(),
             auto_rebalance: options.auto_rebalance,
+            elections: options.elections.clone(),
             started_ms: (SystemClock::default().now_seconds() * 1000.0) as u64,
         })
     }

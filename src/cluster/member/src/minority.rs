@@ -74,12 +74,13 @@ impl Minority {
             let id = ServerId(member.id.as_u128());
             let name = state.server_by_id(id).map_or_else(|| member.name.as_str().into(), |s| s.name.clone());
             let is_connected = *number == status.own || reached.contains(&id);
-            let is_ready = is_connected && *votes;
+            let is_ready = is_connected && status.members.has_joined(*number);
             ClusterMember {
                 id,
                 name,
                 is_leader: false,
                 votes: *votes,
+                is_nonvoting: status.members.nonvoting.contains(number),
                 is_ready,
                 is_connected,
                 is_full: false,

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use photondb_mesh::{Authority, ClusterCertificate, Credentials};
+use photondb_replica::Priority;
 
 use crate::error::MemberError;
 
@@ -35,6 +36,30 @@ pub struct ClusterOptions {
     pub(crate) address: Option<String>,
     /// See [`ClusterOptions::with_newcomer`].
     pub(crate) has_newcomer: bool,
+    pub(crate) elections: ElectionOptions,
+}
+
+/// How a member takes part in elections.
+#[derive(Clone, Debug)]
+pub(crate) struct ElectionOptions {
+    pub(crate) leader_tag: Option<String>,
+    /// Its priority without that tag.
+    pub(crate) priority: Priority,
+    pub(crate) timeout_factor: f64,
+}
+
+impl ElectionOptions {
+    pub(crate) fn check(&self) -> Result<(), MemberError> {
+        // With more, a failover would outlast the ten seconds for which queries wait.
+        if !(1.0..=10.0).contains(&self.timeout_factor) {
+            return Err(MemberError::Cluster("--cluster-timeout-factor must be between 1 and 10".to_owned()));
+        }
+        Ok(())
+    }
+
+    pub(crate) fn is_nonvoting(&self) -> bool {
+        self.priority == Priority::Nonvoting
+    }
 }
 
 impl ClusterOptions {
@@ -52,6 +77,7 @@ impl ClusterOptions {
             auto_rebalance: false,
             address: None,
             has_newcomer: false,
+            elections: ElectionOptions { leader_tag: None, priority: Priority::Voter, timeout_factor: 1.0 },
         }
     }
 
@@ -60,6 +86,27 @@ impl ClusterOptions {
     #[must_use]
     pub fn with_address(self, address: impl Into<String>) -> Self {
         Self { address: Some(address.into()), ..self }
+    }
+
+    /// While this server has the tag and is healthy, it takes the leadership over from one that is not preferred in this way.
+    #[must_use]
+    pub fn with_leader_tag(mut self, tag: impl Into<String>) -> Self {
+        self.elections.leader_tag = Some(tag.into());
+        self
+    }
+
+    /// Lets this server receive all changes without counting towards the quorum.
+    #[must_use]
+    pub fn without_vote(mut self) -> Self {
+        self.elections.priority = Priority::Nonvoting;
+        self
+    }
+
+    /// Multiplies the election timeouts by a number from 1 to 10.
+    #[must_use]
+    pub fn with_timeout_factor(mut self, factor: f64) -> Self {
+        self.elections.timeout_factor = factor;
+        self
     }
 
     /// Says that the port answers while the server joins, so that the leader can check the address.

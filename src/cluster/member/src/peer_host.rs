@@ -50,6 +50,13 @@ impl Host for PeerHost {
                 replica.database.sources.forget_slow_query(id);
                 Vec::new()
             }
+            PeerRequest::Lease { member } => {
+                peers.grant_lease(member)?.map(|index| index.to_be_bytes().to_vec()).unwrap_or_default()
+            }
+            PeerRequest::RecallLease => {
+                peers.lease.recall();
+                Vec::new()
+            }
             PeerRequest::StoreRecords(changes) => match self.backend.leading() {
                 Some(leading) if leading.store_records(&changes) => STORED.to_vec(),
                 Some(_) => NOT_STORED.to_vec(),
@@ -126,7 +133,7 @@ impl PeerHost {
     async fn serve_feeds(&self, context: &Context, relay: IncomingRelay) -> io::Result<()> {
         let (client, ticket) = (relay.client, relay.credentials.clone());
         let mut stream = relay.accept().await?;
-        context.backend.catch_up().await;
+        context.backend.catch_up_credentials().await;
         // The read replica trusts the tickets of its own gateway, so this one is checked here.
         let claimed = Ticket::decode(&ticket).ok_or(io::ErrorKind::InvalidData)?.identity;
         let checked = context.logins.resume(&claimed).await;

@@ -26,6 +26,8 @@ use tokio::task::{AbortHandle, JoinSet, spawn_blocking};
 use tokio::time::interval;
 use uuid::Uuid;
 
+use crate::lease_grantor::LeaseGrantor;
+use crate::lease_holder::LeaseHolder;
 use crate::minority::Minority;
 use crate::peer_request::PeerRequest;
 use crate::placement::Placement;
@@ -51,6 +53,7 @@ pub(crate) struct PeerMonitor {
     contacts: Mutex<Contacts>,
     /// The database, while this server leads.
     leading: Mutex<Option<Leading>>,
+    pub(crate) lease: LeaseHolder,
     pub(crate) minority: Minority,
     pub(crate) placement: Placement,
 }
@@ -64,6 +67,7 @@ struct Leading {
     tables: Arc<SystemCatalog>,
     since: Instant,
     trial: Arc<Trial>,
+    leases: Arc<LeaseGrantor>,
 }
 
 /// When other servers were last heard of.
@@ -109,6 +113,7 @@ impl PeerMonitor {
                 since: SystemTime::now(),
             }),
             leading: Mutex::default(),
+            lease: LeaseHolder::new(),
             minority,
             placement,
         })
@@ -173,9 +178,9 @@ impl PeerMonitor {
         let Ok(server) = Server::decode(&answer) else { return };
         self.contacts.lock().hear(server.id);
         let Some(Leading { catalog, .. }) = self.leading.lock().clone() else { return };
-        let members = self.replica.status().members.by_number;
-        let votes = members.get(&number).is_some_and(|(_, votes)| *votes);
-        if !votes && catalog.state().server_by_id(server.id).is_none() {
+        if !self.replica.status().members.has_joined(number)
+            && catalog.state().server_by_id(server.id).is_none()
+        {
             // Tables can be placed on a new server when it has all data.
             return;
         }
@@ -186,7 +191,9 @@ impl PeerMonitor {
     fn check(&self) {
         self.resize_cache();
         self.minority.check(&self.reached());
-        let Some(Leading { catalog, engine, trial, .. }) = self.leading.lock().clone() else { return };
+        let Some(Leading { catalog, engine, trial, leases, .. }) = self.leading.lock().clone() else {
+            return;
+        };
         register(&catalog, &self.own);
         let status = self.update_members(&catalog);
         let state = catalog.state();
@@ -199,6 +206,7 @@ impl PeerMonitor {
             drop(catalog.forget_servers(gone));
         }
         trial.check(&catalog);
+        leases.forget_if_idle(engine.as_ref());
         self.placement.maintain(&catalog);
         if self.mesh.cluster_id().is_none() {
             // An earlier version has founded the cluster. If this fails, the next check or the next leader tries again.
@@ -254,7 +262,7 @@ impl PeerMonitor {
     }
 
     /// The current settings of this server, if the cluster knows them.
-    fn current(&self) -> Option<Arc<Server>> {
+    pub(crate) fn current(&self) -> Option<Arc<Server>> {
         let servers = stored_servers(self.replica.engine().snapshot().as_ref()).ok()?;
         servers.into_iter().find(|server| server.id == self.own.id)
     }
@@ -266,8 +274,9 @@ impl PeerMonitor {
     }
 
     /// Keeps the catalog of a database up to date from now on, because this server leads.
-    pub(crate) fn lead(&self, database: Option<&OpenDatabase>) {
-        let leading = database.map(|database| Leading {
+    pub(crate) fn lead(&self, term: Option<(&OpenDatabase, Arc<LeaseGrantor>)>) {
+        let leading = term.map(|(database, leases)| Leading {
+            leases,
             catalog: Arc::clone(&database.catalog),
             engine: Arc::clone(&database.engine),
             cold: Arc::clone(&database.cold),
@@ -276,6 +285,13 @@ impl PeerMonitor {
             trial: Arc::default(),
         });
         *self.leading.lock() = leading;
+    }
+
+    /// The result of [`LeaseGrantor::grant`], if this server leads, and no server of an earlier version can follow it.
+    pub(crate) fn grant_lease(&self, member: u64) -> Option<Option<u64>> {
+        let Leading { catalog, engine, leases, .. } = self.leading.lock().clone()?;
+        let is_member = self.replica.status().members.by_number.contains_key(&member);
+        (is_member && catalog.state().is_upgraded()).then(|| leases.grant(member, engine.as_ref()))
     }
 
     /// The rows of a system table, if this server leads and knows the state of its peers.
@@ -389,6 +405,10 @@ impl Peers for PeerMonitor {
             Role::Follower { .. } => Some(status.last.term),
             Role::Unknown => None,
         }
+    }
+
+    fn has_catalog_lease(&self) -> bool {
+        self.lease.is_valid()
     }
 
     fn replication(&self) -> Vec<ReplicaProgress> {

@@ -43,6 +43,13 @@ pub(crate) enum PeerRequest {
     ForgetSlowQuery(Uuid),
     /// Asks it to store records on all members. The answer is [`STORED`] or [`NOT_STORED`], or empty if it does not lead.
     StoreRecords(Vec<RecordChange>),
+    /// Asks the leader for a catalog lease. The answer is its read index, or empty if it grants none now.
+    Lease {
+        /// The number of the server that asks.
+        member: u64,
+    },
+    /// Asks it to give up its catalog lease.
+    RecallLease,
 }
 
 pub(crate) const STORED: &[u8] = &[1];
@@ -56,6 +63,8 @@ const REPORT: &str = "report";
 const STOP_QUERY: &str = "stop_query";
 const FORGET_SLOW_QUERY: &str = "forget_slow_query";
 const STORE_RECORDS: &str = "store_records";
+const LEASE: &str = "lease";
+const RECALL_LEASE: &str = "recall_lease";
 
 impl PeerRequest {
     pub(crate) fn encode(&self) -> Vec<u8> {
@@ -70,6 +79,10 @@ impl PeerRequest {
                 ("name", Datum::string(name.as_str())),
                 ("question", question.clone()),
             ]),
+            Self::Lease { member } => {
+                Datum::object([(KIND, Datum::from(LEASE)), ("member", Datum::string(member.to_string()))])
+            }
+            Self::RecallLease => Datum::object([(KIND, Datum::from(RECALL_LEASE))]),
             Self::StopQuery(id) => about_query(STOP_QUERY, id),
             Self::ForgetSlowQuery(id) => about_query(FORGET_SLOW_QUERY, id),
             Self::StoreRecords(changes) => Datum::object([
@@ -93,6 +106,8 @@ impl PeerRequest {
                 Some(if is_own { Self::Rows { table, format } } else { Self::LeaderRows { table, format } })
             }
             REPORT => Some(Self::Report { name: text("name")?, question: request.get("question")? }),
+            LEASE => Some(Self::Lease { member: text("member")?.parse().ok()? }),
+            RECALL_LEASE => Some(Self::RecallLease),
             STOP_QUERY => Some(Self::StopQuery(text("id")?.parse().ok()?)),
             FORGET_SLOW_QUERY => Some(Self::ForgetSlowQuery(text("id")?.parse().ok()?)),
             STORE_RECORDS => match request.get("changes")? {
@@ -144,6 +159,8 @@ mod tests {
                 name: "subscribers".to_owned(),
                 question: Datum::array([Datum::from("a")]),
             },
+            PeerRequest::Lease { member: u64::MAX },
+            PeerRequest::RecallLease,
             PeerRequest::StopQuery(Uuid::from_u128(9)),
             PeerRequest::ForgetSlowQuery(Uuid::from_u128(10)),
             PeerRequest::StoreRecords(vec![RecordChange::Delete("key".into())]),

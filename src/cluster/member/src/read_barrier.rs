@@ -54,7 +54,7 @@ impl ReadBarrier {
 }
 
 /// Waits until this server has applied the log up to an index.
-async fn until_applied(mesh: &Mesh, replica: &ReadReplica, index: u64, standing: &Standing) {
+pub(crate) async fn until_applied(mesh: &Mesh, replica: &ReadReplica, index: u64, standing: &Standing) {
     let begun = Instant::now();
     loop {
         let mut more = pin!(replica.applied.notified());

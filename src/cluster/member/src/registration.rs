@@ -68,16 +68,18 @@ pub(crate) fn members(status: &Status, state: &State, mesh: Option<&Mesh>) -> Ve
         let follower = status.followers.iter().find(|follower| follower.number == *number);
         let is_connected = follower.is_some_and(|follower| follower.is_connected) && !has_lost(*number);
         let server = state.server_by_id(id(member));
+        let has_joined = status.members.has_joined(*number);
         CatalogMember {
             id: id(member),
             name: server.map_or_else(|| member.name.as_str().into(), |server| server.name.clone()),
             is_leader,
             votes: *votes,
-            is_ready: is_leader || (*votes && is_connected),
+            is_nonvoting: status.members.nonvoting.contains(number),
+            is_ready: is_leader || (has_joined && is_connected),
             // New servers do not answer while they copy the data.
             is_connected: is_leader
                 || is_connected
-                || (!votes && mesh.is_none_or(|mesh| mesh.may_be_copying(*number))),
+                || (!has_joined && mesh.is_none_or(|mesh| mesh.may_be_copying(*number))),
             is_full: follower.is_some_and(|follower| follower.is_full),
         }
     };

@@ -95,7 +95,7 @@ impl StandingMonitor {
     async fn become_ready(&self) -> Readiness {
         let started = Instant::now();
         self.catch_up().await;
-        while !(self.votes() && self.has_shards(started)) {
+        while !(self.has_joined() && self.has_shards(started)) {
             sleep(POLL).await;
         }
         let readiness = announce(&self.directory).await;
@@ -120,9 +120,9 @@ impl StandingMonitor {
         }
     }
 
-    fn votes(&self) -> bool {
+    fn has_joined(&self) -> bool {
         let status = self.replica.status();
-        !status.has_forgotten && status.members.by_number.get(&status.own).is_some_and(|(_, votes)| *votes)
+        !status.has_forgotten && status.members.has_joined(status.own)
     }
 
     /// Whether this server has the documents of its shards, as far as running peers have them.

@@ -11,6 +11,20 @@ use crate::error::MemberError;
 /// A leader finishes an upgrade by itself when all servers have run the new version for so long.
 const TRIAL_TIME: Duration = Duration::from_secs(10 * 60);
 
+/// The level since which servers know non-voting members.
+const LEVEL_NONVOTING: u64 = 3;
+
+/// Fails while a leader of an earlier version might let a non-voting server vote.
+pub(crate) fn check_nonvoting_level(engine: &dyn Engine) -> Result<(), MemberError> {
+    let level =
+        stored_level(engine.snapshot().as_ref()).map_err(|error| MemberError::Cluster(error.to_string()))?;
+    if level < LEVEL_NONVOTING {
+        let text = "--nonvoting needs a cluster whose upgrade is finished. Start this server without it, and run `photondb cluster finish-upgrade`";
+        return Err(MemberError::Cluster(text.to_owned()));
+    }
+    Ok(())
+}
+
 /// The trial of a new version, as the leader sees it.
 #[derive(Default)]
 pub(crate) struct Trial {

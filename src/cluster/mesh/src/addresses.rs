@@ -89,7 +89,7 @@ mod tests {
             let id = Uuid::from_u128(number.into());
             (number, (Member { id, name: number.to_string(), address: address.to_owned() }, true))
         };
-        Members { by_number: [(1, "a"), (2, "b")].map(member).into(), last_number: 2 }
+        Members { by_number: [(1, "a"), (2, "b")].map(member).into(), last_number: 2, ..Members::default() }
     }
 
     fn announcement(number: u64, address: &str, started_ms: u64) -> Announcement {

@@ -90,7 +90,9 @@ impl peer::Server for Calls {
             // The entry that registers a new server also makes the others store that it votes. Until then, it could not
             // help to elect a leader after a power failure.
             let is_registered = || self.mesh.host().is_some_and(|host| host.can_take_replicas(member.id));
-            entry.set_votes(*votes && (leader != status.own || *number == status.own || is_registered()));
+            let is_listed = leader != status.own || *number == status.own || is_registered();
+            entry.set_votes(*votes && is_listed);
+            entry.set_is_nonvoting(status.members.nonvoting.contains(number) && is_listed);
             let follower = status.followers.iter().find(|follower| follower.number == *number);
             entry.set_is_connected(*number == status.own || follower.is_some_and(|f| f.is_connected));
             let forgotten = u64::from(*number == status.own && status.has_forgotten);

@@ -193,7 +193,7 @@ impl Membership {
 fn quorum_refusal(name: &str, remaining: usize, lost: &[String]) -> Option<String> {
     let running = remaining - lost.len();
     let Some(first) = lost.first() else {
-        return (remaining == 0).then(|| format!("`{name}` is the only server with all data."));
+        return (remaining == 0).then(|| format!("`{name}` is the only server with all data that votes."));
     };
     (running <= remaining / 2).then(|| {
         format!(

@@ -204,6 +204,7 @@ mod tests {
             member: Member { id: Uuid::nil(), name: format!("s{number}"), address: String::new() },
             is_leader: number == leader,
             votes: true,
+            is_nonvoting: false,
             is_connected: false,
             behind: 0,
         };

@@ -44,6 +44,8 @@ pub struct MemberStatus {
     pub is_leader: bool,
     /// Whether it has all data and votes.
     pub votes: bool,
+    /// Whether it has all data, and wants no vote.
+    pub is_nonvoting: bool,
     /// Whether the leader reaches it.
     pub is_connected: bool,
     /// The number of changes that it has not stored yet.
@@ -271,6 +273,7 @@ pub(crate) async fn report_of(peer: &peer::Client) -> Result<Report, ClusterErro
             member: read_member(member.get_member()?)?,
             is_leader: member.get_number() == leader,
             votes: member.get_votes(),
+            is_nonvoting: member.get_is_nonvoting(),
             is_connected: member.get_is_connected(),
             behind: member.get_behind(),
         })

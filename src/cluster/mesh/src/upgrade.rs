@@ -28,7 +28,7 @@ pub fn finish_upgrade(files: &MemberFiles) -> Result<bool, ClusterError> {
     })
 }
 
-/// Waits until the server of a directory runs, votes, and has the documents of its shards and all changes from before this
+/// Waits until the server of a directory runs, has joined, and has the documents of its shards and all changes from before this
 /// call. Must not be called within a runtime.
 pub fn wait_until_caught_up(directory: &Path, timeout: Duration) -> Result<(), ClusterError> {
     let (begun, mut goal) = (Instant::now(), None);
@@ -54,9 +54,9 @@ fn check_caught_up(directory: &Path, goal: &mut Option<(u64, u64)>) -> Result<()
     }
     let goal = *goal.get_or_insert(of_leader.last);
     let own = of_leader.members.iter().find(|member| member.number == files.number);
-    let is_voting = own.is_some_and(|own| own.is_connected && own.votes);
+    let has_joined = own.is_some_and(|own| own.is_connected && (own.votes || own.is_nonvoting));
     let stored = report(&files.credentials, &files.address)?;
-    match is_voting && stored.last >= goal {
+    match has_joined && stored.last >= goal {
         true if !stored.is_backfilling => Ok(()),
         true if stored.lacks_shards => Err(ClusterError::LacksShards),
         _ => Err(ClusterError::Behind),

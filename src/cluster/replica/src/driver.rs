@@ -152,6 +152,8 @@ impl Driver {
             Input::OnReserve(is_on_reserve) => self.node.is_on_reserve = is_on_reserve,
             Input::Copied { to, ok } => self.node.copied(to, ok),
             Input::Resign => self.node.resign(),
+            Input::EndTerm(term) => self.node.end_term(term),
+            Input::Priority(priority) => self.node.set_priority(priority),
             Input::Announce => self.node.announce(),
             Input::Repair(_) | Input::Failed | Input::Stop => {}
         }

@@ -18,6 +18,18 @@ use crate::replica::Replica;
 /// Room for what replicas add to a batch.
 const ADDED_BYTES_MAX: usize = 64 * 1024;
 
+/// Kept until an admitted batch is applied, or has failed.
+pub type Permit = Box<dyn Send>;
+
+/// Holds some batches back before they are proposed.
+pub trait Admission: Send + Sync {
+    /// Whether a batch needs a permit.
+    fn concerns(&self, batch: &Batch) -> bool;
+
+    /// Calls `admitted` when such a batch may be proposed, or drops it if the server stops. Does not block.
+    fn admit(&self, admitted: Box<dyn FnOnce(Permit) + Send>);
+}
+
 /// The engine of a server that leads a cluster. Writes fail as soon as the server has lost the leadership.
 pub struct ReplicatedEngine {
     replica: Arc<Replica>,
@@ -26,6 +38,7 @@ pub struct ReplicatedEngine {
     /// Distinguishes the changes of this engine from those of all others.
     run: u64,
     next: AtomicU64,
+    admission: Option<Arc<dyn Admission>>,
 }
 
 impl ReplicatedEngine {
@@ -34,16 +47,44 @@ impl ReplicatedEngine {
     pub fn new(replica: Arc<Replica>, term: u64) -> Self {
         let inner = Arc::clone(replica.engine());
         let (run, _) = Uuid::new_v4().as_u64_pair();
-        Self { replica, inner, term, run, next: AtomicU64::new(0) }
+        Self { replica, inner, term, run, next: AtomicU64::new(0), admission: None }
+    }
+
+    /// Lets `admission` hold batches back.
+    #[must_use]
+    pub fn with_admission(self, admission: Arc<dyn Admission>) -> Self {
+        Self { admission: Some(admission), ..self }
+    }
+
+    fn admission_of(&self, batch: &Batch) -> Option<&dyn Admission> {
+        self.admission.as_deref().filter(|admission| admission.concerns(batch))
+    }
+
+    fn wait_for_admission(&self, batch: &Batch) -> Result<Option<Permit>, StorageError> {
+        let Some(admission) = self.admission_of(batch) else { return Ok(None) };
+        let (admitted, permit) = mpsc::sync_channel(1);
+        admission.admit(Box::new(move |permit| drop(admitted.send(permit))));
+        permit.recv().map(Some).map_err(|_| StorageError::LeadershipLost)
     }
 
     /// Proposes a batch. `done` receives the result.
     fn propose(&self, batch: Batch, done: Done) {
+        let admission = self.admission_of(&batch);
         let data = match self.seal(batch) {
             Ok(data) => data,
             Err(error) => return done(Err(error)),
         };
-        self.replica.propose(self.term, self.next_number(), data, done);
+        let term = self.term;
+        let number = self.next_number();
+        let Some(admission) = admission else { return self.replica.propose(term, number, data, done) };
+        let replica = Arc::clone(&self.replica);
+        admission.admit(Box::new(move |permit| {
+            let done = move |result| {
+                drop(permit);
+                done(result);
+            };
+            replica.propose(term, number, data, Box::new(done));
+        }));
     }
 
     /// A number that identifies a proposal.
@@ -87,6 +128,7 @@ impl Engine for ReplicatedEngine {
         if !reads.validate(self.inner.snapshot().as_ref())? {
             return Ok(None);
         }
+        let _permit = self.wait_for_admission(&batch)?;
         let proposal = Proposal { term: self.term, number: self.next_number(), batch: self.seal(batch)? };
         let (done, applied) = mpsc::sync_channel(1);
         if !self.replica.propose_if(proposal, Box::new(move |result| drop(done.send(result))), reads)? {

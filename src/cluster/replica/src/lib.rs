@@ -41,6 +41,7 @@
 //! not wait, because they carry the messages that end the waiting.
 
 mod apply;
+mod catalog_lease;
 mod driver;
 mod elections;
 mod engine;
@@ -50,6 +51,7 @@ mod liveness;
 mod log;
 mod member;
 mod node;
+mod priority;
 mod progress;
 mod proposals;
 mod reads;
@@ -62,13 +64,15 @@ mod upkeep;
 mod workers;
 
 pub use apply::{Applied, Applier, Committed, assign_cluster_id, cluster_id, is_removed};
-pub use engine::ReplicatedEngine;
+pub use catalog_lease::{CATALOG_LEASE, CatalogLease, LeaseHolders, LeaseRequest};
+pub use engine::{Admission, Permit, ReplicatedEngine};
 pub use error::ReplicaError;
 pub use format::upgrade_log;
 pub use liveness::is_about_leadership;
 pub use log::EntryId;
 pub use member::{Member, Members};
 pub use node::{Node, NodeOptions, Ready, Refusal, TICK};
+pub use priority::Priority;
 pub use progress::{Follower, Role, Status};
 pub use reads::Lease;
 pub use repair::Repair;

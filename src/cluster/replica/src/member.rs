@@ -1,6 +1,6 @@
 //! The servers of a cluster.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use raft::eraftpb::{ConfChange, ConfChangeType, ConfState};
 use uuid::Uuid;
@@ -20,14 +20,19 @@ pub struct Member {
 /// its former data must not count as the server that had acknowledged that data.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Members {
-    /// The members, and whether they vote. Those that do not are still copying the data.
+    /// The members, and whether they vote.
     pub by_number: BTreeMap<u64, (Member, bool)>,
+    /// Those that have copied the data, and want no vote. Others without a vote are still joining.
+    pub nonvoting: BTreeSet<u64>,
     /// The highest number that was ever used.
     pub last_number: u64,
 }
 
 const VOTER: &str = "voter";
 const LEARNER: &str = "learner";
+const NONVOTING: &str = "nonvoting";
+/// The id of the changes that make a member non-voting. The library ignores it.
+pub(crate) const NONVOTING_CHANGE: u64 = 1;
 
 impl Member {
     /// The encoded form of a new member in the Raft log.
@@ -48,7 +53,7 @@ impl Member {
 impl Members {
     /// A cluster with a single server.
     pub fn single(member: Member) -> Self {
-        Self { by_number: [(1, (member, true))].into(), last_number: 1 }
+        Self { by_number: [(1, (member, true))].into(), last_number: 1, ..Self::default() }
     }
 
     /// The member with a name.
@@ -61,6 +66,11 @@ impl Members {
         number <= self.last_number && !self.by_number.contains_key(&number)
     }
 
+    /// Whether a member has copied the data and caught up.
+    pub fn has_joined(&self, number: u64) -> bool {
+        self.by_number.get(&number).is_some_and(|(_, votes)| *votes || self.nonvoting.contains(&number))
+    }
+
     fn add(&mut self, number: u64, member: Member) {
         self.by_number.insert(number, (member, false));
         self.last_number = self.last_number.max(number);
@@ -68,6 +78,9 @@ impl Members {
 
     /// Carries out a change that is committed.
     pub(crate) fn change(&mut self, change: &ConfChange) {
+        if change.change_type != ConfChangeType::AddLearnerNode {
+            self.nonvoting.remove(&change.node_id);
+        }
         match (change.change_type, Member::decode(&change.context)) {
             (ConfChangeType::AddLearnerNode, Some(member)) => self.add(change.node_id, member),
             (ConfChangeType::AddNode, changed) => {
@@ -77,14 +90,27 @@ impl Members {
                 }
             }
             (ConfChangeType::RemoveNode, _) => drop(self.by_number.remove(&change.node_id)),
-            (ConfChangeType::AddLearnerNode, None) => {}
+            (ConfChangeType::AddLearnerNode, None) => {
+                if change.id == NONVOTING_CHANGE
+                    && let Some((_, votes)) = self.by_number.get_mut(&change.node_id)
+                {
+                    *votes = false;
+                    self.nonvoting.insert(change.node_id);
+                }
+            }
         }
     }
 
     pub(crate) fn encode(&self) -> Vec<u8> {
         let mut text = self.last_number.to_string();
         for (number, (member, votes)) in &self.by_number {
-            let kind = if *votes { VOTER } else { LEARNER };
+            let kind = if *votes {
+                VOTER
+            } else if self.nonvoting.contains(number) {
+                NONVOTING
+            } else {
+                LEARNER
+            };
             text.push_str(&format!("\n{number}\t{kind}\t"));
             text.push_str(&String::from_utf8_lossy(&member.encode()));
         }
@@ -94,12 +120,16 @@ impl Members {
     pub(crate) fn decode(bytes: &[u8]) -> Option<Self> {
         let mut lines = std::str::from_utf8(bytes).ok()?.lines();
         let last_number = lines.next()?.parse().ok()?;
+        let mut nonvoting = BTreeSet::new();
         let member = |line: &str| {
             let mut fields = line.split('\t');
             let (number, kind) = (fields.next()?.parse().ok()?, fields.next()?);
+            if kind == NONVOTING {
+                nonvoting.insert(number);
+            }
             Some((number, (Member::of_fields(&mut fields)?, kind == VOTER)))
         };
-        Some(Self { by_number: lines.map(member).collect::<Option<_>>()?, last_number })
+        Some(Self { by_number: lines.map(member).collect::<Option<_>>()?, nonvoting, last_number })
     }
 
     /// The members in the form that the Raft library uses.

@@ -45,6 +45,8 @@ pub struct Status {
     pub applied: u64,
     /// The other servers, if this one leads.
     pub followers: Vec<Follower>,
+    /// The follower that should take over, because it is healthy and has a higher priority.
+    pub successor: Option<u64>,
 }
 
 /// What the leader knows about another server.

@@ -189,6 +189,7 @@ impl Node {
         } else {
             (notice.msg_type, notice.term) = (MessageType::MsgHeartbeatResponse, heartbeat.term);
             (notice.reject_hint, notice.reject) = (heartbeat.index, self.lacks_space());
+            self.options.priority.write_to(&mut notice);
         }
         notice
     }

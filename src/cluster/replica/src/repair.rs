@@ -48,8 +48,11 @@ impl Repair {
             last = stored.last();
         }
         let own = Member { address: self.address.clone(), ..own };
-        let members =
-            Members { by_number: [(self.new_number, (own, true))].into(), last_number: self.new_number };
+        let members = Members {
+            by_number: [(self.new_number, (own, true))].into(),
+            last_number: self.new_number,
+            ..Members::default()
+        };
         // The old log does not contain this entry, so the node begins a new log.
         apply::begin(engine.as_ref(), EntryId { index: last.index + 1, term: last.term + 1 }, &members)
     }
@@ -73,7 +76,8 @@ mod tests {
             let id = Uuid::from_u128(number.into());
             (number, (Member { id, name: format!("s{number}"), address: format!("s{number}:1") }, true))
         };
-        let members = Members { by_number: (1..=3).map(member).collect(), last_number: 3 };
+        let members =
+            Members { by_number: (1..=3).map(member).collect(), last_number: 3, ..Members::default() };
         let applied = EntryId { index: 4, term: 2 };
         apply::begin(engine.as_ref(), applied, &members).expect("written");
         RaftLog::create(&log, applied).expect("written");

@@ -16,6 +16,7 @@ use crate::error::ReplicaError;
 use crate::log::{EntryId, RaftLog};
 use crate::member::{Member, Members};
 use crate::node::NodeOptions;
+use crate::priority::Priority;
 use crate::progress::{Role, Status};
 use crate::proposals::{Done, Proposal, Proposals};
 use crate::reads::Lease;
@@ -51,6 +52,10 @@ pub struct ReplicaOptions {
     /// Maximum size of the log in bytes while another server copies the data. If there are more changes meanwhile,
     /// that server has to begin again.
     pub log_bytes_max: usize,
+    /// See [`NodeOptions::priority`].
+    pub priority: Priority,
+    /// See [`NodeOptions::timeout_factor`].
+    pub timeout_factor: f64,
 }
 
 /// The part of a server that has found the disk full.
@@ -136,6 +141,8 @@ pub(crate) enum Input {
         ok: bool,
     },
     Resign,
+    EndTerm(u64),
+    Priority(Priority),
     Announce,
     Repair(RepairRequest),
     /// An engine can no longer be used.
@@ -161,9 +168,9 @@ impl Replica {
 
     /// Starts the replica of a member.
     pub fn start(options: ReplicaOptions) -> Result<Self, ReplicaError> {
-        let ReplicaOptions { number, engine, log, links, log_bytes_max } = options;
+        let ReplicaOptions { number, engine, log, links, log_bytes_max, priority, timeout_factor } = options;
         let seed = SystemRandom::default().next_u64();
-        let mut node = NodeOptions::new(number, seed);
+        let mut node = NodeOptions { priority, timeout_factor, ..NodeOptions::new(number, seed) };
         node.log_bytes_during_copy_max = node.log_bytes_during_copy_max.min(log_bytes_max);
         let (shared, (inputs, received)) = (Arc::<Shared>::default(), mpsc::channel());
         let threads = Threads {
@@ -279,7 +286,17 @@ impl Replica {
         }
     }
 
-    /// Hands the leadership over, before this server stops.
+    /// Changes the priority of this server.
+    pub fn set_priority(&self, priority: Priority) {
+        self.send(Input::Priority(priority));
+    }
+
+    /// Ends a term of this server without a successor. An election follows.
+    pub fn end_term(&self, term: u64) {
+        self.send(Input::EndTerm(term));
+    }
+
+    /// Hands the leadership over.
     pub fn resign(&self) {
         self.send(Input::Resign);
     }

@@ -1,4 +1,4 @@
-//! What a leader does for the other servers: it shortens the log, lets new servers vote, repeats
+//! What a leader does for the other servers: it shortens the log, repeats
 //! lost requests, and hands the leadership over if it can no longer write.
 
 use std::time::Duration;
@@ -8,6 +8,7 @@ use raft::{ProgressState, SnapshotStatus};
 
 use crate::member::Member;
 use crate::node::Node;
+use crate::priority::Priority;
 use crate::progress::{Follower, Role, Status};
 use crate::save::Save;
 
@@ -20,10 +21,6 @@ const SILENCE_MAX: Duration = Duration::from_secs(2);
 const MISSED_ROUNDS_MIN: u32 = 10;
 /// How long the leader keeps the changes for a server that copies the data and does not answer.
 const COPY_TIMEOUT: Duration = Duration::from_secs(600);
-/// A new server votes when it lacks at most this many entries.
-const LAG_OF_VOTERS_MAX: u64 = 1000;
-/// A new server can vote after it was up to date for this many rounds in a row.
-const STEADY_ROUNDS_MIN: u32 = 3;
 /// If the disk of the leader has not stored anything for so long, another server should lead.
 const STALL_MAX: Duration = Duration::from_secs(5);
 /// How long writes wait for space on the disk, if they were accepted before it was full.
@@ -36,11 +33,13 @@ pub(crate) struct Peer {
     pub(crate) heard: Duration,
     /// Whether its disk is full.
     pub(crate) is_full: bool,
-    /// For how many rounds it has been up to date, if it does not vote.
-    steady_rounds: u32,
+    /// For how many rounds it has been up to date.
+    pub(crate) steady_rounds: u32,
+    /// The priority that it has reported to this leader.
+    pub(crate) priority: Option<Priority>,
     /// For how many rounds it has been connected and has had to copy the data.
     copying_rounds: u32,
-    /// Since when it has belonged to the cluster without voting.
+    /// Since when it has been joining.
     joining_since: Option<Duration>,
     /// Until when it may need the changes since its copy of the data.
     copying_until: Duration,
@@ -73,6 +72,7 @@ impl Node {
     /// The state of the cluster, as this server sees it.
     pub fn status(&self) -> Status {
         let is_leader = matches!(self.role, Role::Leader { .. });
+        let followers = if is_leader { self.followers() } else { Vec::new() };
         Status {
             own: self.options.number,
             role: self.role,
@@ -83,11 +83,12 @@ impl Node {
             last: self.raft.store().last(),
             committed: self.raft.raft.raft_log.committed,
             applied: self.applied.index,
-            followers: if is_leader { self.followers() } else { Vec::new() },
+            successor: self.successor(&followers),
+            followers,
         }
     }
 
-    fn followers(&self) -> Vec<Follower> {
+    pub(crate) fn followers(&self) -> Vec<Follower> {
         let others = self.raft.raft.prs().iter().filter(|(number, _)| **number != self.options.number);
         let follower = |(number, progress): (&u64, &raft::Progress)| Follower {
             number: *number,
@@ -100,12 +101,20 @@ impl Node {
         followers
     }
 
-    /// Hands the leadership over to the server that is most up to date.
+    /// Hands the leadership over to a server with a higher priority, or else to the one that is most up to date.
     pub fn resign(&mut self) {
         let votes = |follower: &&Follower| self.votes(follower.number) && follower.is_connected;
         let followers = self.followers();
-        if let Some(best) = followers.iter().filter(votes).max_by_key(|f| (!f.is_full, f.matched)) {
-            self.transfer(best.number);
+        let newest = followers.iter().filter(votes).max_by_key(|f| (!f.is_full, f.matched));
+        if let Some(best) = self.successor(&followers).or(newest.map(|follower| follower.number)) {
+            self.transfer(best);
+        }
+    }
+
+    /// Ends a term of this server without a successor. An election follows.
+    pub fn end_term(&mut self, term: u64) {
+        if self.elected_term() == Some(term) {
+            self.raft.raft.become_follower(term, 0);
         }
     }
 
@@ -116,7 +125,7 @@ impl Node {
         }
     }
 
-    fn votes(&self, number: u64) -> bool {
+    pub(crate) fn votes(&self, number: u64) -> bool {
         self.members.by_number.get(&number).is_some_and(|(_, votes)| *votes)
     }
 
@@ -133,7 +142,7 @@ impl Node {
         }
         if matches!(self.role, Role::Leader { .. }) {
             self.repeat_commit();
-            self.promote();
+            self.adjust_votes();
             self.make_way();
         }
         self.shorten_log();
@@ -141,9 +150,8 @@ impl Node {
 
     /// Removes old entries. More are kept as long as a server needs them that copies the data, or has just done that.
     fn shorten_log(&mut self) {
-        let members: Vec<(u64, bool)> =
-            self.members.by_number.iter().map(|(number, (_, votes))| (*number, *votes)).collect();
-        let stored = members.into_iter().filter_map(|(number, votes)| self.stored_after_copy(number, votes));
+        let members: Vec<u64> = self.members.by_number.keys().copied().collect();
+        let stored = members.into_iter().filter_map(|number| self.stored_after_copy(number));
         let unneeded = stored.min().unwrap_or(u64::MAX).min(self.durable);
         let limits =
             [(unneeded, self.options.log_bytes_max), (self.durable, self.options.log_bytes_during_copy_max)];
@@ -155,7 +163,8 @@ impl Node {
     }
 
     /// The last entry that a server is known to have, if it copies the data or has not caught up since.
-    fn stored_after_copy(&mut self, number: u64, votes: bool) -> Option<u64> {
+    fn stored_after_copy(&mut self, number: u64) -> Option<u64> {
+        let has_joined = self.members.has_joined(number);
         let (now, durable, silence) = (self.now, self.durable, self.silence(number));
         let (is_elected, is_follower) =
             (self.elected_term().is_some(), matches!(self.role, Role::Follower { .. }));
@@ -165,7 +174,7 @@ impl Node {
         if is_follower || matched >= durable {
             peer.copying_until = Duration::ZERO;
         }
-        peer.joining_since = if votes { None } else { peer.joining_since.or(Some(now)) };
+        peer.joining_since = if has_joined { None } else { peer.joining_since.or(Some(now)) };
         // Only the leader hears from servers that are joining. The others keep the log for some time, because one of
         // them may have to take over.
         let absence = peer.joining_since.map(|since| if is_elected { silence } else { now - since });
@@ -203,23 +212,6 @@ impl Node {
         for follower in self.followers() {
             if follower.is_connected && self.raft.raft.prs().get(follower.number).is_some_and(lacks_commit) {
                 self.raft.raft.send_append(follower.number);
-            }
-        }
-    }
-
-    /// Lets servers vote that have copied the data.
-    fn promote(&mut self) {
-        let committed = self.raft.raft.raft_log.committed;
-        for follower in self.followers() {
-            let is_steady = !self.votes(follower.number)
-                && self.members.by_number.contains_key(&follower.number)
-                && follower.is_connected
-                && follower.matched > 0
-                && follower.matched + LAG_OF_VOTERS_MAX >= committed;
-            let peer = self.peer(follower.number);
-            peer.steady_rounds = if is_steady { peer.steady_rounds + 1 } else { 0 };
-            if peer.steady_rounds >= STEADY_ROUNDS_MIN {
-                self.change(ConfChangeType::AddNode, follower.number, Vec::new());
             }
         }
     }

@@ -51,6 +51,8 @@ pub enum Effects {
 pub enum Access {
     /// It only reads, and sees all writes that were acknowledged before it.
     Read,
+    /// It only reads, and may miss the latest writes.
+    OutdatedRead,
     /// It opens a changefeed.
     Feed,
     /// It needs the leader, and may be repeated.
@@ -64,7 +66,7 @@ pub enum Access {
 impl Class for Access {
     fn effects(&self) -> Effects {
         match self {
-            Self::Read | Self::Feed | Self::AtLeader => Effects::None,
+            Self::Read | Self::OutdatedRead | Self::Feed | Self::AtLeader => Effects::None,
             Self::Write => Effects::Some,
             Self::Pinned => Effects::OnHandle,
         }
@@ -75,6 +77,10 @@ impl Class for Access {
     }
 
     fn is_read_of_tables(&self) -> bool {
-        *self == Self::Read
+        matches!(self, Self::Read | Self::OutdatedRead)
+    }
+
+    fn accepts_old_data(&self) -> bool {
+        *self == Self::OutdatedRead
     }
 }

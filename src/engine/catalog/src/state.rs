@@ -70,6 +70,8 @@ pub struct ClusterMember {
     pub is_leader: bool,
     /// Whether it counts towards the majority. A new server does not, until it has copied the data.
     pub votes: bool,
+    /// Whether it has copied the data, and wants no vote.
+    pub is_nonvoting: bool,
     /// Whether it is connected and has copied the data.
     pub is_ready: bool,
     /// Whether the leader reaches it.

@@ -105,7 +105,7 @@ pub const SUBSCRIBERS_MAX: usize = 1_000_000;
 pub const CHECK_PROBLEMS_MAX: usize = 100;
 /// Number of documents after which a check reports its progress.
 pub const CHECK_PROGRESS_ROWS: u64 = 4096;
-/// Number of latches that the keys of a table share.
+/// Number of latches that the keys of a table share on a single server.
 pub(crate) const LATCHES: usize = 256;
 /// Maximum number of entries of a change log that one batch trims or erases.
 pub const CHANGE_LOG_BATCH_ENTRIES_MAX: usize = 4096;

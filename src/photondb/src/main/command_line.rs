@@ -294,6 +294,9 @@ pub struct ServeArguments {
     #[arg(long, env = "PHOTONDB_AUTO_REBALANCE", value_parser = FalseyValueParser::new())]
     pub auto_rebalance: bool,
 
+    #[command(flatten)]
+    pub regions: crate::serve::region_arguments::RegionArguments,
+
     /// Host name or address by which the other servers of a cluster reach this one, with a port if that is not
     /// --cluster-port; the first address of --bind by default
     #[arg(long, value_name = "HOST[:PORT]", env = "PHOTONDB_CANONICAL_ADDRESS", value_parser = crate::serve::address::parse_canonical)]

@@ -113,6 +113,16 @@ fn clusters_and_shards() {
 }
 
 #[test]
+#[ignore = "needs a cluster"]
+fn regions() {
+    let mut terminal = Terminal::new();
+    terminal.follow("regions.md");
+    let nonvoting =
+        "r.db('rethinkdb').table('replication').filter({votes: false, state: 'ready'}).nth(0)('name')";
+    assert_eq!(terminal.query("", nonvoting), "tokyo");
+}
+
+#[test]
 fn ports_with_certificates() {
     let made = rcgen::generate_simple_self_signed(["localhost", "127.0.0.1", "photondb"].map(str::to_owned))
         .expect("a certificate");

@@ -138,7 +138,7 @@ pub(crate) async fn is_account(shared: &Shared, name: &str) -> bool {
     if !name.contains('@') {
         return false;
     }
-    shared.context.backend.catch_up().await;
+    shared.context.backend.catch_up_credentials().await;
     shared.metadata().user(name).is_none()
 }
 

@@ -101,7 +101,7 @@ impl Sessions {
             return None;
         }
         let context = &self.server.context;
-        context.backend.catch_up().await;
+        context.backend.catch_up_credentials().await;
         let now_ms = now_ms();
         let is_valid = |entry: &Entry| !entry.is_over(now_ms) && context.logins.holds(&entry.identity);
         for cookie in &cookies {

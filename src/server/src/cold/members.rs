@@ -202,7 +202,9 @@ impl ColdTier {
         let ready = state.members().iter().filter(|member| member.is_ready && member.id != state.server().id);
         let ready: Vec<ServerId> = ready.map(|member| member.id).collect();
         self.check_members(state)?;
-        if ready.is_empty() && state.members().iter().filter(|member| member.votes).count() <= 1 {
+        if ready.is_empty()
+            && state.members().iter().filter(|member| member.votes || member.is_nonvoting).count() <= 1
+        {
             return Ok(());
         }
         let mut shared = self.shared.lock();

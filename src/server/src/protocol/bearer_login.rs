@@ -20,7 +20,7 @@ impl Logins {
         if text.len() > TOKEN_BYTES_MAX {
             return Err(TokenRefusal::Invalid.into());
         }
-        self.backend.catch_up().await;
+        self.backend.catch_up_credentials().await;
         self.check_bearer(text, client.ip()).await
     }
 

@@ -132,7 +132,7 @@ impl Logins {
 
     /// Returns `admin` for clients without credentials, if that is allowed.
     pub async fn without_password(&self, client: SocketAddr) -> Result<Identity, LoginError> {
-        self.backend.catch_up().await;
+        self.backend.catch_up_credentials().await;
         let Some(state) = self.state() else { return self.backend.log_in_at_peer(None, client).await };
         Identity::current(&state, ADMIN).filter(|_| !Self::required(&state)).ok_or(LoginError::Wrong)
     }
@@ -149,7 +149,7 @@ impl Logins {
             return Err(LoginError::Wrong);
         }
         // The user may be new, or have a new password.
-        self.backend.catch_up().await;
+        self.backend.catch_up_credentials().await;
         match self.state() {
             Some(state) => match password.bearer(&state) {
                 Some(bearer) => self.check_bearer(bearer, client.ip()).await,

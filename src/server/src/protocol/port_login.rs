@@ -56,7 +56,7 @@ impl ProtocolState {
     /// Starts a session with the rights that a key has now. Fails with [`LoginError::Credential`] if it has none.
     pub async fn resume(&self, identity: &Identity, client: SocketAddr) -> Result<ClientSession, LoginError> {
         if self.context.backend.database().is_some() {
-            self.context.backend.catch_up().await;
+            self.context.backend.catch_up_credentials().await;
             return Ok(self.session(self.context.logins.resume(identity).await?, client));
         }
         let session = self.session(identity.clone(), client);

@@ -35,7 +35,7 @@ impl Logins {
         if user.len() > LOGIN_TEXT_BYTES_MAX {
             return Err(LoginError::Wrong);
         }
-        self.backend.catch_up().await;
+        self.backend.catch_up_credentials().await;
         let Some(state) = self.state() else {
             return self.backend.scram_at_peer(user, address, client).await;
         };

@@ -277,7 +277,7 @@ impl ClientSession {
     /// credentials, if this server knows them, and says that the client does not.
     async fn ticket(&self) -> Ticket {
         if self.0.identity.is_password() {
-            self.0.context.backend.catch_up().await;
+            self.0.context.backend.catch_up_credentials().await;
         }
         let state = self.0.context.backend.database().map(|database| database.catalog.state());
         let state = state.filter(|_| self.0.identity.is_password());

@@ -43,5 +43,6 @@ fn describe(server: ReplicaProgress) -> Datum {
         ("round_trip_sec", server.round_trip.map_or(Datum::Null, |time| Datum::Number(time.as_secs_f64()))),
         ("shards", server.shards.map_or(Datum::Null, number)),
         ("state", state.into()),
+        ("votes", Datum::Bool(server.member.votes)),
     ])
 }

@@ -49,6 +49,7 @@ struct ParsedSettings {
     idle_in_transaction_timeout: Option<Duration>,
     memory_limit: Option<usize>,
     is_atomic: bool,
+    accepts_old_data: bool,
     uses_fast_path: bool,
     is_read_only: bool,
     is_read_committed: bool,
@@ -69,6 +70,7 @@ impl ParsedSettings {
             memory_limit: positive("photondb.memory_limit", MEMORY_UNITS)
                 .map(|kilobytes| (kilobytes as usize).saturating_mul(1024)),
             is_atomic: text("photondb.atomic") == "on",
+            accepts_old_data: text("photondb.read_mode") == "outdated",
             uses_fast_path: text("photondb.fast_path") == "on",
             is_read_only: text("transaction_read_only") == "on",
             is_read_committed: text("transaction_isolation").starts_with("read "),
@@ -294,6 +296,11 @@ impl Settings {
     /// Whether a large write fails instead of committing in parts.
     pub fn is_atomic(&self) -> bool {
         self.parsed.is_atomic
+    }
+
+    /// Whether reads outside of transactions may miss the latest writes.
+    pub(crate) fn accepts_old_data(&self) -> bool {
+        self.parsed.accepts_old_data
     }
 
     /// Whether simple plans run without DataFusion.

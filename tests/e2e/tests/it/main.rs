@@ -35,6 +35,7 @@ mod plugins;
 mod process;
 mod proxy;
 mod readme;
+mod regions;
 mod reql;
 mod restore_url;
 mod rollups;

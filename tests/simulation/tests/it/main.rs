@@ -1,5 +1,6 @@
 //! The integration tests of `photondb-simulation`.
 
+mod catalog_leases;
 mod clusters;
 mod replicas;
 mod shards;

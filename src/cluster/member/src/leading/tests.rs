@@ -33,8 +33,15 @@ async fn lead() -> (Arc<Replica>, Leading) {
     let [engine, log] = [(); 2].map(|()| Arc::new(MemoryEngine::new()) as Arc<dyn Engine>);
     let member = Member { id: Uuid::new_v4(), name: "one".to_owned(), address: "none:1".to_owned() };
     Replica::found(engine.as_ref(), log.as_ref(), member).expect("founded");
-    let options =
-        ReplicaOptions { number: 1, engine, log, links: Arc::new(NoPeers), log_bytes_max: usize::MAX };
+    let options = ReplicaOptions {
+        number: 1,
+        engine,
+        log,
+        links: Arc::new(NoPeers),
+        log_bytes_max: usize::MAX,
+        priority: Default::default(),
+        timeout_factor: 1.0,
+    };
     let replica = Arc::new(Replica::start(options).expect("it starts"));
     let term = loop {
         match replica.status().role {
@@ -44,7 +51,8 @@ async fn lead() -> (Arc<Replica>, Leading) {
     };
     let options = DatabaseOptions::in_memory();
     let (process, own) = (ProcessState::new(&options), settings(&replica, &options, 0).expect("settings"));
-    let database = open_term(Arc::clone(&replica), term, &options, Arc::clone(&process), own).expect("open");
+    let engine = ReplicatedEngine::new(Arc::clone(&replica), term);
+    let database = open_term(&replica, engine, &options, Arc::clone(&process), own).expect("open");
     let context = Context::new(process, Arc::new(LocalBackend(database.components())), 0);
     let drivers = DriverHost::new(context, database.components());
     (replica, Leading::new(term, database, drivers))

@@ -59,8 +59,15 @@ pub fn member(number: u64) -> Member {
 
 fn start(network: &Arc<Network>, number: u64, engine: Arc<dyn Engine>, log: Arc<dyn Engine>) -> TestServer {
     let links = Arc::new(Ports { own: number, network: Arc::clone(network) });
-    let options =
-        ReplicaOptions { number, engine: Arc::clone(&engine), log, links, log_bytes_max: usize::MAX };
+    let options = ReplicaOptions {
+        number,
+        engine: Arc::clone(&engine),
+        log,
+        links,
+        log_bytes_max: usize::MAX,
+        priority: Default::default(),
+        timeout_factor: 1.0,
+    };
     let replica = Arc::new(Replica::start(options).expect("it starts"));
     network.replicas.lock().push((number, Arc::downgrade(&replica)));
     TestServer { replica, engine }

@@ -45,6 +45,7 @@ fn cluster() -> Server {
 fn connect(server: &Server, connected: &[&str]) {
     let member = |(name, id, _): (&str, u128, _)| ClusterMember {
         votes: true,
+        is_nonvoting: false,
         id: ServerId(id),
         name: name.into(),
         is_leader: name == "a",

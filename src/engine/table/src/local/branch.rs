@@ -135,11 +135,7 @@ impl Branch {
         let table = match known {
             Some(table) => table,
             None if self.holds(id) => Arc::new(OpenTable::copy_of(self.parent.table(id)?, &own.evaluator)),
-            None => Arc::new(OpenTable::new(
-                TableLayout { indexes: Vec::new(), ..layout.clone() },
-                &own.evaluator,
-                &own.tables.recorder,
-            )),
+            None => own.tables.open(TableLayout { indexes: Vec::new(), ..layout.clone() }, &own.evaluator),
         };
         self.tables.write().insert(id, Some(Arc::clone(&table)));
         let former = table.state();

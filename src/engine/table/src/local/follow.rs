@@ -165,7 +165,7 @@ impl LocalShards {
             }
             Err(error) => return Err(error),
         }
-        let table = Arc::new(OpenTable::new(layout, &self.evaluator, &self.tables.recorder));
+        let table = self.tables.open(layout, &self.evaluator);
         prepare_indexes(&self.builder, &table)?;
         self.tables.insert(table.clone());
         let indexes = table.state().indexes.clone();

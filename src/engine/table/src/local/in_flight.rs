@@ -1,43 +1,35 @@
-//! The rows whose changes are staged. Their writers hold no locks while other servers store these changes, so work
-//! that needs the same rows, or the whole table, waits here.
+//! The rows whose changes are staged. Their writers keep only the latch of the row while other servers store these changes, so
+//! work that needs the whole table waits here.
 
 use std::sync::Arc;
 
 use bytes::Bytes;
-use parking_lot::{Condvar, Mutex, MutexGuard, RwLockReadGuard};
+use parking_lot::{Condvar, Mutex, RwLockReadGuard};
 use photondb_storage::{Batch, StagedWrite};
-use rustc_hash::FxHashSet;
 
+use super::key_locks::LockedKeys;
 use super::listeners::NoListeners;
 use super::table::OpenTable;
 
-/// The primary keys of the staged changes of a table.
+/// The number of staged changes of a table.
 #[derive(Default)]
 pub(crate) struct InFlight {
-    keys: Mutex<FxHashSet<Bytes>>,
+    count: Mutex<usize>,
     ended: Condvar,
 }
 
 impl InFlight {
-    /// Waits until no change of some rows is staged. The caller holds their latches, so no further ones begin.
-    pub(crate) fn wait_for<'a>(&self, wanted: impl Iterator<Item = &'a Bytes>) {
-        let mut keys = self.keys.lock();
-        for key in wanted {
-            self.ended.wait_while(&mut keys, |keys| keys.contains(key));
-        }
-    }
-
     /// Waits until no change is staged. The caller holds one of the [`StageLocks`] exclusively, so no further ones begin.
     pub(crate) fn wait_for_all(&self) {
-        self.ended.wait_while(&mut self.keys.lock(), |keys| !keys.is_empty());
+        self.ended.wait_while(&mut self.count.lock(), |count| *count > 0);
     }
 }
 
 /// The locks under which a row is read, and its change is staged.
 pub(crate) struct StageLocks<'a> {
     table: &'a Arc<OpenTable>,
-    key: Bytes,
-    _locks: (RwLockReadGuard<'a, ()>, MutexGuard<'a, ()>, NoListeners<'a>),
+    key: LockedKeys,
+    _locks: (RwLockReadGuard<'a, ()>, NoListeners<'a>),
 }
 
 impl<'a> StageLocks<'a> {
@@ -47,16 +39,17 @@ impl<'a> StageLocks<'a> {
         if !StagedWrite::is_possible() {
             return None;
         }
-        let locks =
-            (table.gate.try_enter()?, table.latches.try_lock(key)?, table.listeners.try_keep_empty()?);
-        let is_free = !table.state().has_unique() && !table.gate.in_flight.keys.lock().contains(key);
-        is_free.then(|| Self { table, key: key.clone(), _locks: locks })
+        let locks = (table.gate.try_enter()?, table.listeners.try_keep_empty()?);
+        if table.state().has_unique() {
+            return None;
+        }
+        Some(Self { table, key: table.latches.try_lock_exact(key)?, _locks: locks })
     }
 
-    /// Stages the change of the row, and releases the locks. Calls `applied` when the change has been applied.
+    /// Stages the change of the row, and releases the locks of the table. Calls `applied` when the change has been applied.
     pub(crate) fn stage(self, batch: Batch, applied: impl FnOnce(&OpenTable) + Send + 'static) {
-        self.table.gate.in_flight.keys.lock().insert(self.key.clone());
-        let row = RowInFlight { table: Arc::clone(self.table), key: self.key.clone() };
+        *self.table.gate.in_flight.count.lock() += 1;
+        let row = RowInFlight { table: Arc::clone(self.table), _key: self.key };
         StagedWrite::stage(batch, move || {
             applied(&row.table);
             drop(row);
@@ -67,13 +60,13 @@ impl<'a> StageLocks<'a> {
 /// Keeps a row in flight until it is dropped.
 struct RowInFlight {
     table: Arc<OpenTable>,
-    key: Bytes,
+    _key: LockedKeys,
 }
 
 impl Drop for RowInFlight {
     fn drop(&mut self) {
         let in_flight = &self.table.gate.in_flight;
-        in_flight.keys.lock().remove(&self.key);
+        *in_flight.count.lock() -= 1;
         in_flight.ended.notify_all();
     }
 }

@@ -17,6 +17,7 @@ mod freeze;
 mod gate;
 mod in_flight;
 mod index_walk;
+mod key_locks;
 mod key_lookup;
 mod keys;
 mod latch;
@@ -140,7 +141,7 @@ impl LocalShards {
         let builder = Builder::new(engine.clone());
         let sweeper = Arc::new(Sweeper::new(clock.clone(), snapshot_us_max));
         let expirer = Expirer::new(engine.clone(), clock.clone(), builder.clone());
-        let tables = Arc::new(Served::new(clock.clone()));
+        let tables = Arc::new(Served::new(clock.clone(), engine.is_replicated()));
         let materializer =
             Materializer::new(engine.clone(), evaluator.clone(), tables.clone(), builder.clone());
         let metadata = OnceLock::new();

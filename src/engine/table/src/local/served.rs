@@ -12,11 +12,12 @@ use super::recorder::Recorder;
 use super::table::{OpenIndex, OpenTable};
 use crate::error::TableError;
 use crate::function::Evaluator;
-use crate::layout::TableLayouts;
+use crate::layout::{TableLayout, TableLayouts};
 
 /// The tables of a server by id.
 pub(crate) struct Served {
     pub(crate) recorder: Arc<Recorder>,
+    is_replicated: bool,
     tables: RwLock<Tables>,
     /// Provides the layouts of tables that are not open yet.
     layouts: OnceLock<Arc<dyn TableLayouts>>,
@@ -31,14 +32,24 @@ struct Tables {
 }
 
 impl Served {
-    pub(crate) fn new(clock: Arc<dyn Clock>) -> Self {
-        Self { recorder: Arc::new(Recorder::new(clock)), tables: RwLock::default(), layouts: OnceLock::new() }
+    pub(crate) fn new(clock: Arc<dyn Clock>, is_replicated: bool) -> Self {
+        Self {
+            recorder: Arc::new(Recorder::new(clock)),
+            is_replicated,
+            tables: RwLock::default(),
+            layouts: OnceLock::new(),
+        }
     }
 
     /// Serves all tables that have a layout. They are opened when they are first used.
     pub(crate) fn open_when_used(&self, layouts: Arc<dyn TableLayouts>) {
         let first = self.layouts.set(layouts).is_ok();
         debug_assert!(first, "the source of the layouts is set once");
+    }
+
+    /// Opens a table without serving it.
+    pub(crate) fn open(&self, layout: TableLayout, evaluator: &Arc<dyn Evaluator>) -> Arc<OpenTable> {
+        Arc::new(OpenTable::new(layout, evaluator, &self.recorder, self.is_replicated))
     }
 
     /// Serves an open table.
@@ -67,8 +78,7 @@ impl Served {
             return Ok((table.clone(), Vec::new()));
         }
         let layout = layouts.layout(id).filter(|_| !tables.closed.contains(&id));
-        let table =
-            Arc::new(OpenTable::new(layout.ok_or(TableError::NoTable(id))?, evaluator, &self.recorder));
+        let table = self.open(layout.ok_or(TableError::NoTable(id))?, evaluator);
         let outdated = writer.map_or(Ok(Vec::new()), |builder| prepare_indexes(builder, &table))?;
         tables.open.insert(id, table.clone());
         Ok((table, outdated))

@@ -159,14 +159,19 @@ impl IndexDefinition {
 }
 
 impl OpenTable {
-    pub(crate) fn new(layout: TableLayout, evaluator: &Arc<dyn Evaluator>, recorder: &Arc<Recorder>) -> Self {
+    pub(crate) fn new(
+        layout: TableLayout,
+        evaluator: &Arc<dyn Evaluator>,
+        recorder: &Arc<Recorder>,
+        is_replicated: bool,
+    ) -> Self {
         Self {
             id: layout.id,
             gate: Gate::default(),
             freezes: AtomicU64::new(0),
             is_tiered: AtomicBool::new(layout.is_tiered),
             state: RwLock::new(Arc::new(TableState::new(layout, evaluator))),
-            latches: Latches::new(),
+            latches: Latches::new(is_replicated),
             value_latches: OnceLock::new(),
             quota_latches: OnceLock::new(),
             sequences: Arc::default(),
@@ -192,6 +197,7 @@ impl OpenTable {
             TableLayout { declarations: None, write_hook: None, ..state.layout.clone() },
             evaluator,
             &origin.recorder,
+            origin.latches.is_exact(),
         );
         Self {
             is_tiered: AtomicBool::new(origin.is_tiered.load(Ordering::Relaxed)),
@@ -214,11 +220,11 @@ impl OpenTable {
     }
 
     pub(crate) fn value_latches(&self) -> &Latches {
-        self.value_latches.get_or_init(Latches::new)
+        self.value_latches.get_or_init(|| Latches::new(self.latches.is_exact()))
     }
 
     pub(crate) fn quota_latches(&self) -> &Latches {
-        self.quota_latches.get_or_init(Latches::new)
+        self.quota_latches.get_or_init(|| Latches::new(self.latches.is_exact()))
     }
 
     /// Changes the state while no write is running.

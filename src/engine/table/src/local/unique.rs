@@ -13,14 +13,13 @@ use std::hash::Hasher;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use parking_lot::MutexGuard;
 use photondb_base::TreeId;
 use photondb_datum::{Datum, json, key, packed};
 use photondb_storage::{Direction, KeyRange, Snapshot, stub};
 use rustc_hash::{FxHashSet, FxHasher};
 
 use super::entry::{Entry, FoundEntry, values_with_key};
-use super::latch::{Latches, StripeSet};
+use super::latch::{LatchSet, Latches};
 use super::table::{BuildFailure, OpenIndex};
 use crate::error::{RowError, TableError};
 use crate::violation::{DuplicateKey, RefusedRow, Violation};
@@ -43,9 +42,7 @@ impl ValueHash {
 
 /// The latches of values that a write or build holds.
 pub(crate) struct ValueLatches<'a> {
-    latches: &'a Latches,
-    held: Vec<MutexGuard<'a, ()>>,
-    stripes: StripeSet,
+    held: LatchSet<'a>,
     /// Values that were added or removed since the last commit, so snapshots do not show their
     /// current state.
     uncommitted: FxHashSet<ValueHash>,
@@ -64,7 +61,7 @@ pub(crate) enum Latched {
 
 impl<'a> ValueLatches<'a> {
     pub(crate) fn new(latches: &'a Latches) -> Self {
-        Self { latches, held: Vec::new(), stripes: StripeSet::default(), uncommitted: FxHashSet::default() }
+        Self { held: LatchSet::new(latches), uncommitted: FxHashSet::default() }
     }
 
     /// Takes the latches of some values, unless that requires waiting.
@@ -74,14 +71,11 @@ impl<'a> ValueLatches<'a> {
         }
         let mut result = Latched::Before;
         for value in values {
-            let stripe = Latches::stripe_of_hash(value.0);
-            if self.stripes.contains(stripe) {
-                continue;
+            match self.held.try_add(value.0) {
+                Some(true) => result = Latched::Now,
+                Some(false) => {}
+                None => return Latched::Busy,
             }
-            let Some(guard) = self.latches.try_lock_stripe(stripe) else { return Latched::Busy };
-            self.held.push(guard);
-            self.stripes.insert(stripe);
-            result = Latched::Now;
         }
         result
     }
@@ -89,15 +83,7 @@ impl<'a> ValueLatches<'a> {
     /// Releases all latches and waits for those of some values. Everything must be committed.
     pub(crate) fn wait(&mut self, values: &[ValueHash]) {
         self.committed();
-        self.held.clear();
-        self.stripes = StripeSet::default();
-        let mut wanted: Vec<usize> = values.iter().map(|value| Latches::stripe_of_hash(value.0)).collect();
-        wanted.sort_unstable();
-        wanted.dedup();
-        for stripe in wanted {
-            self.held.push(self.latches.lock_stripe(stripe));
-            self.stripes.insert(stripe);
-        }
+        self.held.replace(values.iter().map(|value| value.0));
     }
 
     /// Records values whose documents change with the next commit.

@@ -230,9 +230,8 @@ impl<'a> Writer<'a> {
             return self.rows(tasks);
         }
         let keys = || tasks.iter().filter_map(|task| task.key.as_ref().ok());
-        let is_replicated = self.engine.is_replicated();
         let quota = self.quota();
-        if is_replicated {
+        if self.engine.is_replicated() {
             // The latch of a quota has to be held until the change is applied.
             if let ([Task { key: Ok(key), .. }], None) = (tasks, quota)
                 && let Some(locks) = StageLocks::try_take(self.table, key)
@@ -257,9 +256,6 @@ impl<'a> Writer<'a> {
         };
         let _owner = quota.map(|quota| table.quota_latches().lock([quota.owner()].into_iter()));
         let _latches = table.latches.lock(keys());
-        if is_replicated {
-            table.gate.in_flight.wait_for(keys());
-        }
         self.rows(tasks)
     }
 

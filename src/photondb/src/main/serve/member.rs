@@ -41,10 +41,14 @@ pub fn options(
         return Err(ServeError::Left);
     }
     let is_member = MemberFiles::is_member(&arguments.directory);
-    if !is_member && arguments.cluster_port.is_none() && arguments.join.is_empty() {
+    if !is_member
+        && arguments.cluster_port.is_none()
+        && arguments.join.is_empty()
+        && !arguments.regions.nonvoting
+    {
         return Ok(None);
     }
-    let mut options = with_address(arguments, server, is_member)?;
+    let mut options = arguments.regions.apply(with_address(arguments, server, is_member)?);
     if is_member {
         // Pods keep their names, so their servers need not look for each other.
         options.join = arguments.join.iter().filter(|name| !name.starts_with(KUBERNETES)).cloned().collect();

@@ -14,6 +14,7 @@ pub mod member;
 pub mod protocol_arguments;
 pub mod protocol_limit_arguments;
 pub mod proxy;
+pub mod region_arguments;
 pub mod restricted_arguments;
 pub mod service_manager;
 pub mod sql;

@@ -84,7 +84,12 @@ impl routing::Request for Routed<'_> {
     type Error = Error;
 
     fn class(&self) -> impl Class {
-        self.request.access()
+        match self.request.access() {
+            routing::Access::Read if self.request.facts.settings.accepts_old_data() => {
+                routing::Access::OutdatedRead
+            }
+            access => access,
+        }
     }
 
     async fn run(&mut self, database: Arc<OpenDatabase>) -> Result<Batch, Failure<Error>> {

@@ -136,6 +136,12 @@ pub(super) static DEFINITIONS: &[Definition] = &[
     plain("photondb.atomic", "on", Boolean, "If off, large writes commit in parts."),
     plain("photondb.fast_path", "on", Boolean, "Simple plans run without DataFusion."),
     plain("photondb.memory_limit", "0", Memory, "Lowers the server's limit for a statement's memory."),
+    plain(
+        "photondb.read_mode",
+        "single",
+        Choice(&["single", "outdated"]),
+        "If outdated, followers read without asking the leader.",
+    ),
     plain("plan_cache_mode", "auto", PLAN_MODE, NO_EFFECT),
     plain("role", "none", OwnUser, "The user whose permissions apply."),
     plain("row_security", "on", Boolean, "Without effect: row rules always apply."),

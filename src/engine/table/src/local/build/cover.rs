@@ -23,7 +23,6 @@ impl Build<'_> {
         let _shared = table.gate.enter();
         self.check_wanted()?;
         let _latches = table.latches.lock(keys.iter());
-        table.gate.in_flight.wait_for(keys.iter());
         let values = index.unique.then(|| ValueLatches::new(table.value_latches()));
         let mut cover = Cover {
             engine,

@@ -104,7 +104,6 @@ impl Mover<'_> {
         let engine = self.files.engine;
         let _shared = table.gate.enter();
         let _latches = table.latches.lock(keys.clone());
-        table.gate.in_flight.wait_for(keys.clone());
         table.check_open()?;
         let mut lookup = engine.snapshot().lookup(self.files.ledger.0);
         let stored = keys.map(|key| lookup.get(key)).collect::<Result<_, _>>()?;

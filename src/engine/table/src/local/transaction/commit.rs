@@ -202,9 +202,6 @@ pub(super) fn store(
         let keys = || changes.effects.iter().map(|effect| &effect.key);
         let owners = quotas.get(&table.id).map(|owners| table.quota_latches().lock(owners.iter()));
         let latches = table.latches.lock(keys());
-        if engine.is_replicated() {
-            table.gate.in_flight.wait_for(keys());
-        }
         let mut claims = Vec::new();
         notes.push(changes.add_to(&mut batch, &mut claims, engine)?);
         let values = (!claims.is_empty()).then(|| {

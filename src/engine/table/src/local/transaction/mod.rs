@@ -261,7 +261,7 @@ impl Transaction {
     }
 
     pub(super) fn value_latches(&self) -> &Latches {
-        self.value_latches.get_or_init(Latches::new)
+        self.value_latches.get_or_init(|| Latches::new(false))
     }
 
     /// Notes that the rows of an owner are counted, so that the commit takes the latch of the quota.

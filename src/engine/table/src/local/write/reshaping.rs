@@ -190,7 +190,6 @@ impl Pass<'_> {
         let engine = self.shards.engine();
         let _shared = table.gate.enter();
         let _latches = table.latches.lock(keys.iter());
-        table.gate.in_flight.wait_for(keys.iter());
         table.check_open()?;
         let state = table.state();
         let snapshot = engine.snapshot();

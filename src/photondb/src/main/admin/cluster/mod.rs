@@ -198,20 +198,26 @@ fn print_status(files: &MemberFiles, output: OutputArguments) -> Result<(), Comm
         _ if !has_leader => "no leader",
         MemberStatus { is_leader: true, .. } => "leader",
         MemberStatus { is_connected: false, .. } => "unreachable",
-        MemberStatus { votes: false, .. } => "copying",
+        MemberStatus { votes: false, is_nonvoting: false, .. } => "copying",
         _ => "ready",
     };
     let row = |member: &MemberStatus| {
         Datum::object([
             ("name", Datum::string(member.member.name.clone())),
             ("state", state(member).into()),
+            ("votes", Datum::Bool(member.votes)),
             ("behind", number(member.behind)),
             ("address", Datum::string(member.member.address.clone())),
             ("id", Datum::string(member.member.id.to_string())),
         ])
     };
-    output.list(&["name", "state", "behind", "address", "id"], members.iter().map(row))?;
-    if members.len() == 2 && output.format() == OutputFormat::Table {
+    let voters = members.iter().filter(|member| !member.is_nonvoting).count();
+    let mut columns = vec!["name", "state", "behind", "address", "id"];
+    if voters < members.len() {
+        columns.push("votes");
+    }
+    output.list(&columns, members.iter().map(row))?;
+    if voters == 2 && output.format() == OutputFormat::Table {
         write_all(NO_FAILOVER)?;
     }
     Ok(())

@@ -1,0 +1,181 @@
+//! One node, with messages that the tests make up.
+
+use std::sync::Arc;
+
+use photondb_storage::MemoryEngine;
+use uuid::Uuid;
+
+use super::*;
+use crate::{Applier, Replica};
+
+struct Server {
+    node: Node,
+    applier: Applier,
+    log: MemoryEngine,
+    ticks: u32,
+}
+
+impl Server {
+    /// The first server of a cluster.
+    fn new() -> Self {
+        let (engine, log) = (Arc::new(MemoryEngine::new()), MemoryEngine::new());
+        let member = Member { id: Uuid::nil(), name: "a".to_owned(), address: "none:1".to_owned() };
+        Replica::found(engine.as_ref(), &log, member).expect("founded");
+        let node = Node::open(NodeOptions::new(1, 7), engine.as_ref(), &log).expect("a node");
+        Self { node, applier: Applier::open(engine).expect("an applier"), log, ticks: 0 }
+    }
+
+    /// Carries out everything that the node wants. Returns its messages.
+    fn work(&mut self) -> Vec<Message> {
+        let mut sent = Vec::new();
+        loop {
+            let ready = self.node.ready().expect("no failure");
+            let is_idle = ready.saves.is_empty() && ready.committed.is_empty();
+            sent.extend(ready.messages);
+            for save in ready.saves {
+                save.write(&self.log).expect("written");
+                save.number.into_iter().for_each(|number| self.node.saved(number));
+                sent.extend(save.messages);
+            }
+            for entry in &ready.committed {
+                self.node.applied(self.applier.apply(entry).expect("applied"));
+            }
+            if is_idle {
+                let decode =
+                    |(_, message)| Message::parse_from_carllerche_bytes(&message).expect("a message");
+                return sent.into_iter().map(decode).collect();
+            }
+        }
+    }
+
+    fn tick(&mut self) {
+        self.ticks += 1;
+        self.node.tick(TICK * self.ticks);
+    }
+
+    fn receive(&mut self, kind: MessageType, term: u64, entries: Vec<Entry>) -> Vec<Message> {
+        let message = Message {
+            msg_type: kind,
+            to: 1,
+            from: 2,
+            term,
+            log_term: 9,
+            entries: entries.into(),
+            ..Message::default()
+        };
+        self.node.receive(encoded(&message).into());
+        self.work()
+    }
+}
+
+#[test]
+fn changes_are_only_proposed_by_the_server_that_has_evaluated_them() {
+    let mut server = Server::new();
+    server.work();
+    let Role::Leader { term } = server.node.role() else { panic!("a single server leads") };
+    let end = server.node.status().committed;
+    server.receive(MessageType::MsgPropose, 0, vec![Entry { data: vec![1].into(), ..Entry::default() }]);
+    assert_eq!(server.node.status().committed, end, "a forwarded change was accepted");
+    assert_eq!(server.node.propose(term - 1, [1; 16], Vec::new()), Err(Refusal::NotLeading));
+    assert_eq!(server.node.propose(term, [1; 16], Vec::new()), Ok(()));
+    server.node.set_full(true);
+    assert_eq!(server.node.propose(term, [2; 16], Vec::new()), Err(Refusal::Full));
+    server.work();
+    assert_eq!(server.node.status().applied, end + 1);
+}
+
+#[test]
+fn servers_that_repeat_their_request_are_added_once() {
+    let mut server = Server::new();
+    server.work();
+    let new = Member { id: Uuid::from_u128(5), name: "b".to_owned(), address: "none:2".to_owned() };
+    server.node.add(&new);
+    // Committed, but not applied.
+    while server.node.committed_members.by_number.len() == 1 {
+        for save in server.node.ready().expect("no failure").saves {
+            save.write(&server.log).expect("written");
+            save.number.into_iter().for_each(|number| server.node.saved(number));
+        }
+    }
+    let end = server.node.raft.raft.raft_log.last_index();
+    server.node.add(&new);
+    assert_eq!(server.node.raft.raft.raft_log.last_index(), end);
+}
+
+#[test]
+fn idle_leaders_send_messages_at_every_fourth_tick() {
+    for ticks_before in 0..CONFIRMATION_TICKS {
+        let mut server = Server::new();
+        server.work();
+        server.node.raft.raft.become_follower(5, 0);
+        (0..ticks_before).for_each(|_| server.tick());
+        server.node.raft.campaign().expect("a candidate");
+        server.work();
+        server.node.add(&Member { id: Uuid::max(), name: "b".to_owned(), address: "none:2".to_owned() });
+        server.work();
+        // A single voter would confirm itself.
+        server.node.change(ConfChangeType::AddNode, 2, Vec::new());
+        server.work();
+        // The first tick announces these changes.
+        server.tick();
+        server.work();
+        let sends = |_: &usize| {
+            server.tick();
+            !server.work().is_empty()
+        };
+        assert_eq!((2..10).filter(sends).collect::<Vec<_>>(), [4, 8]);
+    }
+}
+
+#[test]
+fn servers_do_not_vote_immediately_after_their_start() {
+    let mut server = Server::new();
+    // Otherwise, it would lead.
+    server.node.raft.raft.become_follower(5, 0);
+    assert_eq!(server.receive(MessageType::MsgRequestVote, 6, Vec::new()), []);
+    (0..ELECTION_TICKS).for_each(|_| server.tick());
+    server.node.raft.raft.become_follower(50, 0);
+    let answers = server.receive(MessageType::MsgRequestVote, 60, Vec::new());
+    assert!(answers.iter().any(is_vote), "{answers:?}");
+}
+
+#[test]
+fn servers_vote_while_they_copy_the_data() {
+    let mut server = Server::new();
+    server.node.raft.raft.become_follower(5, 0);
+    server.work();
+    let mut request =
+        Message { msg_type: MessageType::MsgSnapshot, to: 1, from: 2, term: 5, ..Message::default() };
+    let wanted = request.mut_snapshot().mut_metadata();
+    (wanted.index, wanted.term) = (900, 5);
+    server.node.receive(encoded(&request).into());
+    assert!(server.node.ready().expect("no failure").is_behind);
+    (0..ELECTION_TICKS).for_each(|_| server.tick());
+    server.node.raft.raft.become_follower(50, 0);
+    let answers = server.receive(MessageType::MsgRequestVote, 60, Vec::new());
+    assert!(answers.iter().any(is_vote), "{answers:?}");
+}
+
+#[test]
+fn a_needless_request_to_copy_the_data_commits_nothing() {
+    let mut server = Server::new();
+    server.work();
+    let EntryId { index: last, term } = server.node.status().last;
+    server.node.raft.raft.become_follower(5, 0);
+    let from_leader = |msg_type| Message { msg_type, to: 1, from: 2, term: 5, ..Message::default() };
+    let entries = vec![Entry { index: last + 1, term: 5, ..Entry::default() }].into();
+    let append = Message { index: last, log_term: term, entries, ..from_leader(MessageType::MsgAppend) };
+    let mut request = from_leader(MessageType::MsgSnapshot);
+    let wanted = request.mut_snapshot().mut_metadata();
+    (wanted.index, wanted.term) = (last + 1, 5);
+    wanted.mut_conf_state().voters = vec![1, 2];
+    for message in [append, request] {
+        server.node.receive(encoded(&message).into());
+        let answers: Vec<_> = server.work().iter().map(|answer| (answer.index, answer.reject)).collect();
+        assert_eq!((answers, server.node.status().applied), (vec![(last + 1, false)], last));
+    }
+}
+
+fn is_vote(message: &Message) -> bool {
+    message.msg_type == MessageType::MsgRequestVoteResponse && !message.reject
+}

@@ -1,0 +1,103 @@
+//! Which servers vote, and which should lead.
+//!
+//! Each server reports its own priority in its answers to heartbeats. A leader only gives way to a higher one, so servers
+//! whose settings disagree cannot pass the leadership back and forth.
+
+use raft::eraftpb::{ConfChange, ConfChangeType, Message};
+
+use crate::member::NONVOTING_CHANGE;
+use crate::node::Node;
+use crate::progress::Follower;
+
+/// A new server votes when it lacks at most this many entries.
+const LAG_OF_VOTERS_MAX: u64 = 1000;
+/// A server gets or loses its vote after it was up to date for this many rounds of the upkeep in a row.
+const STEADY_ROUNDS_MIN: u32 = 3;
+/// It takes the leadership over after this many, which are ten seconds.
+const SUCCESSOR_ROUNDS_MIN: u32 = 20;
+
+/// The part that a server wants to have in elections.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Priority {
+    /// It receives all changes, and counts towards no quorum.
+    Nonvoting = 1,
+    /// It votes, and may lead.
+    #[default]
+    Voter = 2,
+    /// It should lead whenever it can.
+    Preferred = 3,
+}
+
+impl Priority {
+    /// The library ignores this field of answers to heartbeats. Earlier versions send 0.
+    pub(crate) fn write_to(self, answer: &mut Message) {
+        answer.log_term = self as u64;
+    }
+
+    pub(crate) fn read_from(answer: &Message) -> Self {
+        let is_sent = |priority: &Self| *priority as u64 == answer.log_term;
+        [Self::Nonvoting, Self::Preferred].into_iter().find(is_sent).unwrap_or_default()
+    }
+}
+
+impl Node {
+    /// Changes the priority of this server.
+    pub fn set_priority(&mut self, priority: Priority) {
+        self.options.priority = priority;
+    }
+
+    /// Gives servers that are up to date a vote, or takes it away, according to their priorities.
+    pub(crate) fn adjust_votes(&mut self) {
+        let committed = self.raft.raft.raft_log.committed;
+        let followers = self.followers();
+        for follower in &followers {
+            let number = follower.number;
+            let is_steady = self.members.by_number.contains_key(&number)
+                && follower.is_connected
+                && follower.matched > 0
+                && follower.matched + LAG_OF_VOTERS_MAX >= committed;
+            let peer = self.peer(number);
+            peer.steady_rounds = if is_steady { peer.steady_rounds.saturating_add(1) } else { 0 };
+            let Some(priority) = peer.priority.filter(|_| peer.steady_rounds >= STEADY_ROUNDS_MIN) else {
+                continue;
+            };
+            if priority > Priority::Nonvoting {
+                if !self.votes(number) {
+                    self.change(ConfChangeType::AddNode, number, Vec::new());
+                }
+            } else if !self.members.nonvoting.contains(&number) && self.has_quorum_without(number, &followers)
+            {
+                let change_type = ConfChangeType::AddLearnerNode;
+                self.propose_change(ConfChange {
+                    change_type,
+                    node_id: number,
+                    id: NONVOTING_CHANGE,
+                    ..ConfChange::default()
+                });
+            }
+        }
+    }
+
+    /// Whether this leader can still commit when a follower has no vote.
+    fn has_quorum_without(&self, number: u64, followers: &[Follower]) -> bool {
+        let others = || followers.iter().filter(|other| other.number != number && self.votes(other.number));
+        let able = 1 + others().filter(|other| other.is_connected && !other.is_full).count();
+        2 * able > 1 + others().count()
+    }
+
+    /// A healthy voter with a higher priority than this leader.
+    pub(crate) fn successor(&self, followers: &[Follower]) -> Option<u64> {
+        let rank = |follower: &Follower| {
+            let peer = self.peers.get(&follower.number)?;
+            let is_healthy =
+                follower.is_connected && !follower.is_full && peer.steady_rounds >= SUCCESSOR_ROUNDS_MIN;
+            let priority = peer.priority.filter(|priority| *priority > self.options.priority)?;
+            (is_healthy && self.votes(follower.number)).then_some((
+                priority,
+                follower.matched,
+                follower.number,
+            ))
+        };
+        followers.iter().filter_map(rank).max().map(|(_, _, number)| number)
+    }
+}

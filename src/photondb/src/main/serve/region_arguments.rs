@@ -1,0 +1,35 @@
+//! The flags for clusters that span regions.
+
+use clap::Args;
+use clap::builder::{FalseyValueParser, NonEmptyStringValueParser};
+use photondb::ClusterOptions;
+
+/// How a server of a cluster takes part in elections.
+#[derive(Args, Clone, Debug)]
+pub struct RegionArguments {
+    /// Prefer a server with this --server-tag as the leader. Set this for all servers of a cluster
+    #[arg(long, value_name = "TAG", env = "PHOTONDB_LEADER_TAG", value_parser = NonEmptyStringValueParser::new())]
+    leader_tag: Option<String>,
+
+    /// Receive all data and answer reads, but do not vote, lead or count towards the quorum. A start without it
+    /// restores the vote
+    #[arg(long, env = "PHOTONDB_NONVOTING", value_parser = FalseyValueParser::new())]
+    pub nonvoting: bool,
+
+    /// Wait this many times as long before electing another leader, from 1 to 10
+    #[arg(long, value_name = "FACTOR", default_value_t = 1.0, env = "PHOTONDB_CLUSTER_TIMEOUT_FACTOR")]
+    cluster_timeout_factor: f64,
+}
+
+impl RegionArguments {
+    /// Adds these flags to the options of a member.
+    pub fn apply(&self, mut options: ClusterOptions) -> ClusterOptions {
+        if let Some(tag) = &self.leader_tag {
+            options = options.with_leader_tag(tag);
+        }
+        if self.nonvoting {
+            options = options.without_vote();
+        }
+        options.with_timeout_factor(self.cluster_timeout_factor)
+    }
+}
