@@ -56,6 +56,8 @@ struct Status {
   # Whether it is about to continue as the only member.
   lacksShards @8 :Bool;
   # Whether it has caught up with the leader, and `isBackfilling` is only set for its shards.
+  allowsNonvoting @9 :Bool;
+  # Whether all members know non-voting servers.
 }
 
 struct MemberStatus {

@@ -67,7 +67,7 @@ pub trait Backend: Send + Sync {
         Box::pin(ready(()))
     }
 
-    /// Like [`Backend::catch_up`], for the catalog, credentials and login sessions only. Far from the leader, that is quicker.
+    /// Like [`Backend::catch_up`], for the catalog, credentials and the ends of login sessions only. Far from the leader, that is quicker.
     fn catch_up_credentials(&self) -> BoxFuture<'_, ()> {
         self.catch_up()
     }

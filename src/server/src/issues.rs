@@ -112,7 +112,7 @@ fn of_members(members: &[ClusterMember]) -> Vec<Issue> {
             false => "use `emergency_repair` or `photondb cluster repair`".to_owned(),
         };
         let risk = match spare {
-            _ if !has_leader => "The cluster has lost its majority.".to_owned(),
+            _ if !has_leader => "The cluster has lost its majority, or this server is cut off from it.".to_owned(),
             _ if member.is_nonvoting => "It has no vote, so the quorum does not depend on it.".to_owned(),
             _ if !member.votes => "It is new, and may still be loading the data that it has copied.".to_owned(),
             0 => "If another server fails, the cluster stops.".to_owned(),

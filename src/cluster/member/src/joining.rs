@@ -4,7 +4,10 @@ use std::fs;
 use std::path::Path;
 
 use photondb_catalog::{store_first_level, stored_server};
-use photondb_mesh::{Authority, Credentials, Identity, MemberFiles, add, forget, generated_name};
+use photondb_mesh::{
+    Authority, ClusterError, Credentials, Identity, MemberFiles, add, allows_nonvoting, forget,
+    generated_name,
+};
 use photondb_replica::{Member, Replica, assign_cluster_id};
 use photondb_server::database::{DatabaseOptions, OpenError, open_engine};
 use photondb_server::records::RECORDS;
@@ -14,6 +17,7 @@ use uuid::Uuid;
 use crate::error::MemberError;
 use crate::member::{make_folder, open_log};
 use crate::options::ClusterOptions;
+use crate::upgrade::NONVOTING_TOO_EARLY;
 
 /// Contains the id of a server that is joining. If it has to ask again, the cluster recognises it.
 const JOINING: &str = "joining";
@@ -79,12 +83,18 @@ pub(crate) fn join(
             return Err(MemberError::Cluster(text.to_owned()));
         }
     };
+    let failed = |error: ClusterError| {
+        if error.is_temporary() { MemberError::Alone(error.to_string()) } else { error.into() }
+    };
+    if options.elections.is_nonvoting()
+        && !allows_nonvoting(&credentials, &options.join, options.join_timeout).map_err(failed)?
+    {
+        return Err(MemberError::Cluster(NONVOTING_TOO_EARLY.to_owned()));
+    }
     let id = joining_id(directory)?;
     let member = member(id, database, options);
-    let files = match add(&credentials, &options.join, &member, options.has_newcomer, options.join_timeout) {
-        Err(error) if error.is_temporary() => return Err(MemberError::Alone(error.to_string())),
-        added => added?,
-    };
+    let files = add(&credentials, &options.join, &member, options.has_newcomer, options.join_timeout)
+        .map_err(failed)?;
     if has_left {
         // Until a cluster has admitted the server, this may be the last copy of the data.
         forget(directory)?;

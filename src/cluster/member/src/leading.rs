@@ -11,7 +11,7 @@ use photondb_mesh::Mesh;
 use photondb_replica::{Replica, ReplicatedEngine, Role, Status};
 use photondb_server::database::{DatabaseOptions, DatabaseOwner, DatabaseRole, OpenError, local_tables};
 use photondb_server::records::{self, RecordChange};
-use photondb_server::{ClusterSubscribers, Jobs, ProcessState};
+use photondb_server::{ClusterSubscribers, Jobs, ProcessState, RecordedQuery};
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, interval, sleep, timeout};
 
@@ -106,7 +106,10 @@ pub(crate) async fn prepare_handover(replica: &Replica, mesh: &Mesh, jobs: &Jobs
 
 /// Whether a write is running that a handover might have to cancel.
 pub(crate) fn has_long_writes(jobs: &Jobs) -> bool {
-    jobs.list().iter().any(|job| job.started.elapsed() > LONG_WRITE && !can_retry(&job.query))
+    jobs.list().iter().any(|job| {
+        job.started.elapsed() > LONG_WRITE
+            && (RecordedQuery::is_command(&job.query) || !can_retry(&job.query))
+    })
 }
 
 async fn until_writes_are_short(jobs: &Jobs) {
@@ -130,6 +133,7 @@ fn voter_count(replica: &Replica) -> usize {
 /// Ends the leadership of this server, so that clients outside of transactions notice nothing. `patience` limits the
 /// wait for their queries.
 pub(crate) async fn hand_over(replica: &Replica, mesh: &Mesh, leading: &Leading, patience: Duration) {
+    leading.database.handles.begin_handover();
     let voters = voter_count(replica);
     let outvoted = || until_outvoted(replica, mesh);
     tokio::select! {

@@ -8,7 +8,7 @@ use photondb_catalog::{AUTH_DATABASE, Catalog, State};
 use photondb_mesh::Mesh;
 use photondb_replica::{Admission, LeaseHolders, Permit, Replica};
 use photondb_server::records::{RECORDS, RecordKind};
-use photondb_storage::{Batch, Engine, StorageError, TreeId};
+use photondb_storage::{Batch, Engine, Operation, StorageError, TreeId};
 use tokio::runtime::Handle;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
@@ -103,7 +103,7 @@ impl Admission for LeaseGrantor {
         let changes_any = |credentials: &[TreeId]| {
             batch.keys().any(|(tree, key)| match tree {
                 METADATA => true,
-                RECORDS => key.first() == Some(&(RecordKind::Login as u8)),
+                RECORDS => is_login(key) && ends_login(batch),
                 _ => credentials.contains(&tree),
             })
         };
@@ -144,6 +144,17 @@ impl Admission for LeaseGrantor {
             admitted(Box::new(change));
         });
     }
+}
+
+fn is_login(record: &[u8]) -> bool {
+    record.first() == Some(&(RecordKind::Login as u8))
+}
+
+/// New sessions need no recall, because a follower asks the leader before it refuses a cookie.
+fn ends_login(batch: &Batch) -> bool {
+    batch
+        .operations()
+        .any(|operation| matches!(operation, Operation::Delete { tree: RECORDS, key } if is_login(&key)))
 }
 
 /// Returns the member when it has given up its lease.

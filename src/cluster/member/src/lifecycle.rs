@@ -260,9 +260,18 @@ impl<'a> RunningMember<'a> {
         let database = self
             .open(move |replica, options, process, own| open_term(&replica, engine, options, process, own));
         let database = database.await?;
+        let state = database.catalog.state();
         let drivers = DriverHost::new(self.configure(&database), database.components());
         self.backend.begin_term(Leading::new(term, database, drivers), leases);
         tracing::info!(term, "this server leads the cluster");
+        if let Some(tag) = &self.elections.leader_tag
+            && !state.servers().any(|server| has_tag(server, tag))
+        {
+            tracing::warn!(
+                tag,
+                "no server has the tag of --leader-tag yet; --server-tag or `server_config` sets it"
+            );
+        }
         Ok(())
     }
 
@@ -272,9 +281,8 @@ impl<'a> RunningMember<'a> {
         else {
             return;
         };
-        let has_tag =
-            self.backend.peers.current().is_some_and(|own| own.tags.iter().any(|tag| tag.as_str() == wanted));
-        let is_preferred = has_tag && self.backend.standing.has_caught_up();
+        let is_preferred = self.backend.standing.has_caught_up()
+            && self.backend.peers.current().is_some_and(|own| has_tag(&own, wanted));
         self.replica.set_priority(if is_preferred { Priority::Preferred } else { Priority::Voter });
     }
 
@@ -405,6 +413,10 @@ impl Drop for RunningMember<'_> {
         self.engine.set_read_replica(None);
         self.process.set_peers(None);
     }
+}
+
+fn has_tag(server: &ServerSettings, wanted: &str) -> bool {
+    server.tags.iter().any(|tag| tag.as_str() == wanted)
 }
 
 /// Stores the audit events of this server on all members, so that they outlive it. Never returns.

@@ -52,7 +52,7 @@ impl ElectionOptions {
     pub(crate) fn check(&self) -> Result<(), MemberError> {
         // With more, a failover would outlast the ten seconds for which queries wait.
         if !(1.0..=10.0).contains(&self.timeout_factor) {
-            return Err(MemberError::Cluster("--cluster-timeout-factor must be between 1 and 10".to_owned()));
+            return Err(MemberError::Cluster("the timeout factor must be between 1 and 10".to_owned()));
         }
         Ok(())
     }

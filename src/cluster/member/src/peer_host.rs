@@ -15,6 +15,7 @@ use uuid::Uuid;
 
 use crate::backend::MemberBackend;
 use crate::peer_request::{NOT_STORED, PeerRequest, STORED};
+use crate::upgrade::check_nonvoting_level;
 use crate::{peer_login, peer_scram};
 
 /// The name of the listener that serves relayed HTTP clients.
@@ -76,6 +77,11 @@ impl Host for PeerHost {
     fn lacks_shards(&self) -> bool {
         !self.backend.standing.is_behind()
             && matches!(self.backend.peers.placement.sharding.is_complete(), Ok(false))
+    }
+
+    fn allows_nonvoting(&self) -> bool {
+        let replica = self.backend.read_replica.get();
+        replica.is_some_and(|replica| check_nonvoting_level(replica.database.engine.as_ref()).is_ok())
     }
 
     fn is_repair_requested(&self) -> bool {

@@ -13,14 +13,14 @@ const TRIAL_TIME: Duration = Duration::from_secs(10 * 60);
 
 /// The level since which servers know non-voting members.
 const LEVEL_NONVOTING: u64 = 3;
+pub(crate) const NONVOTING_TOO_EARLY: &str = "--nonvoting needs a cluster whose upgrade is finished. Upgrade all members without it, and run `photondb cluster finish-upgrade`";
 
 /// Fails while a leader of an earlier version might let a non-voting server vote.
 pub(crate) fn check_nonvoting_level(engine: &dyn Engine) -> Result<(), MemberError> {
     let level =
         stored_level(engine.snapshot().as_ref()).map_err(|error| MemberError::Cluster(error.to_string()))?;
     if level < LEVEL_NONVOTING {
-        let text = "--nonvoting needs a cluster whose upgrade is finished. Start this server without it, and run `photondb cluster finish-upgrade`";
-        return Err(MemberError::Cluster(text.to_owned()));
+        return Err(MemberError::Cluster(NONVOTING_TOO_EARLY.to_owned()));
     }
     Ok(())
 }

@@ -28,6 +28,11 @@ pub trait Host: Send + Sync {
         false
     }
 
+    /// Whether all members know non-voting servers.
+    fn allows_nonvoting(&self) -> bool {
+        false
+    }
+
     /// Whether this server was asked to continue as the only member.
     fn is_repair_requested(&self) -> bool {
         false

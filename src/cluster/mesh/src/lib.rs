@@ -70,4 +70,4 @@ pub use repair::{RepairPlan, begin_repair, plan_repair, repair_running};
 pub use strangers::ForeignMember;
 pub use successor::Successor;
 pub use tool::{MemberStatus, add, copy_data, forget, incomplete_tables, members, remove, status};
-pub use upgrade::{finish_upgrade, wait_until_caught_up};
+pub use upgrade::{allows_nonvoting, finish_upgrade, wait_until_caught_up};

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use capnp::ErrorKind;
 use photondb_proto::cluster_capnp::peer;
 
+use crate::credentials::Credentials;
 use crate::error::ClusterError;
 use crate::files::MemberFiles;
 use crate::next_copy::is_copying;
@@ -25,6 +26,21 @@ pub fn finish_upgrade(files: &MemberFiles) -> Result<bool, ClusterError> {
         let answer = response.get()?;
         let leader = answer.get_leader()?.to_string().map_err(capnp::Error::from)?;
         Ok(if leader.is_empty() { Ok(answer.get_has_changed()) } else { Err(leader) })
+    })
+}
+
+/// Whether a non-voting server may join the cluster at these addresses. Must not be called within a runtime.
+pub fn allows_nonvoting(
+    credentials: &Credentials,
+    addresses: &[String],
+    patience: Duration,
+) -> Result<bool, ClusterError> {
+    call_leader(credentials, addresses, patience, async |peer: peer::Client| {
+        let response = peer.status_request().send().promise.await?;
+        let status = response.get()?.get_status()?;
+        let is_allowed = status.get_allows_nonvoting();
+        // A server that is starting may not know it yet.
+        Ok(if is_allowed || !status.get_is_backfilling() { Ok(is_allowed) } else { Err(String::new()) })
     })
 }
 

@@ -279,7 +279,10 @@ impl Node {
                 let (now, is_full) = (self.now, std::mem::take(&mut message.reject));
                 let peer = self.peer(message.from);
                 (peer.heard, peer.is_full) = (now, is_full);
-                peer.priority = Some(Priority::read_from(&message));
+                let priority = Priority::read_from(&message);
+                if peer.priority.replace(priority) != Some(priority) {
+                    peer.steady_rounds = 0;
+                }
             }
             _ => {}
         }

@@ -3,6 +3,8 @@
 //! Each server reports its own priority in its answers to heartbeats. A leader only gives way to a higher one, so servers
 //! whose settings disagree cannot pass the leadership back and forth.
 
+use std::time::Duration;
+
 use raft::eraftpb::{ConfChange, ConfChangeType, Message};
 
 use crate::member::NONVOTING_CHANGE;
@@ -15,6 +17,8 @@ const LAG_OF_VOTERS_MAX: u64 = 1000;
 const STEADY_ROUNDS_MIN: u32 = 3;
 /// It takes the leadership over after this many, which are ten seconds.
 const SUCCESSOR_ROUNDS_MIN: u32 = 20;
+/// A server that has answered within this time has done so after those steady rounds began.
+const RECENT: Duration = Duration::from_millis(500);
 
 /// The part that a server wants to have in elections.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -81,16 +85,24 @@ impl Node {
     /// Whether this leader can still commit when a follower has no vote.
     fn has_quorum_without(&self, number: u64, followers: &[Follower]) -> bool {
         let others = || followers.iter().filter(|other| other.number != number && self.votes(other.number));
-        let able = 1 + others().filter(|other| other.is_connected && !other.is_full).count();
+        let able = 1 + others().filter(|other| self.silence(other.number) < RECENT && !other.is_full).count();
         2 * able > 1 + others().count()
+    }
+
+    /// The priority of a follower. It only counts as preferred while it can take over at once.
+    pub(crate) fn current_priority(&self, number: u64) -> Priority {
+        let peer = self.peers.get(&number).copied().unwrap_or_default();
+        let is_ready = peer.steady_rounds > 0 && self.silence(number) < RECENT;
+        peer.priority.unwrap_or_default().min(if is_ready { Priority::Preferred } else { Priority::Voter })
     }
 
     /// A healthy voter with a higher priority than this leader.
     pub(crate) fn successor(&self, followers: &[Follower]) -> Option<u64> {
         let rank = |follower: &Follower| {
             let peer = self.peers.get(&follower.number)?;
-            let is_healthy =
-                follower.is_connected && !follower.is_full && peer.steady_rounds >= SUCCESSOR_ROUNDS_MIN;
+            let is_healthy = self.silence(follower.number) < RECENT
+                && !follower.is_full
+                && peer.steady_rounds >= SUCCESSOR_ROUNDS_MIN;
             let priority = peer.priority.filter(|priority| *priority > self.options.priority)?;
             (is_healthy && self.votes(follower.number)).then_some((
                 priority,

@@ -33,7 +33,7 @@ pub(crate) struct Peer {
     pub(crate) heard: Duration,
     /// Whether its disk is full.
     pub(crate) is_full: bool,
-    /// For how many rounds it has been up to date.
+    /// For how many rounds it has been up to date, with the same priority.
     pub(crate) steady_rounds: u32,
     /// The priority that it has reported to this leader.
     pub(crate) priority: Option<Priority>,
@@ -64,7 +64,7 @@ impl Node {
     }
 
     /// How long another server has not answered this leader.
-    fn silence(&self, number: u64) -> Duration {
+    pub(crate) fn silence(&self, number: u64) -> Duration {
         let heard = self.peers.get(&number).map_or(Duration::ZERO, |peer| peer.heard);
         self.now.saturating_sub(heard.max(self.elected))
     }
@@ -101,12 +101,13 @@ impl Node {
         followers
     }
 
-    /// Hands the leadership over to a server with a higher priority, or else to the one that is most up to date.
+    /// Hands the leadership over to the server with the highest priority, and among equals to the most up to date.
     pub fn resign(&mut self) {
         let votes = |follower: &&Follower| self.votes(follower.number) && follower.is_connected;
         let followers = self.followers();
-        let newest = followers.iter().filter(votes).max_by_key(|f| (!f.is_full, f.matched));
-        if let Some(best) = self.successor(&followers).or(newest.map(|follower| follower.number)) {
+        let rank = |f: &&Follower| (!f.is_full, self.current_priority(f.number), f.matched);
+        let best = followers.iter().filter(votes).max_by_key(rank).map(|follower| follower.number);
+        if let Some(best) = self.successor(&followers).or(best) {
             self.transfer(best);
         }
     }

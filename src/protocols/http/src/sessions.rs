@@ -110,7 +110,14 @@ impl Sessions {
                 return Some(Session { identity: entry.identity.clone(), cookie: cookie.clone() });
             }
         }
-        let (cookie, entry) = self.stored(cookies).await.into_iter().find(|(_, entry)| is_valid(entry))?;
+        let valid = |stored: Vec<(Cookie, Entry)>| stored.into_iter().find(|(_, entry)| is_valid(entry));
+        let mut found = valid(self.stored(cookies.clone()).await);
+        if found.is_none() {
+            // The session may have just begun.
+            context.backend.catch_up().await;
+            found = valid(self.stored(cookies).await);
+        }
+        let (cookie, entry) = found?;
         if age(entry.used_ms, now_ms) > SESSION_USE_PERIOD {
             let change =
                 RecordChange::Update(cookie.key(), Entry { used_ms: now_ms, ..entry.clone() }.encode());

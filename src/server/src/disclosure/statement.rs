@@ -13,7 +13,13 @@ impl RecordedQuery {
         [MARK, outline, "\0", text].concat().into()
     }
 
-    /// Reads that form. `None` for anything else.
+    /// Whether the query of a job is a statement of SQL other than `SELECT`, so that it probably writes.
+    pub fn is_command(wire: &[u8]) -> bool {
+        let verb = wire.strip_prefix(MARK.as_bytes()).and_then(<[u8]>::first_chunk::<6>);
+        verb.is_some_and(|verb| !verb.eq_ignore_ascii_case(b"select"))
+    }
+
+    /// Reads what [`RecordedQuery::encode_statement`] returns. `None` for anything else.
     pub(crate) fn of_statement(wire: &[u8], length_max: usize) -> Option<Self> {
         let (outline, text) = str::from_utf8(wire.strip_prefix(MARK.as_bytes())?).ok()?.split_once('\0')?;
         Some(Self {

@@ -2,7 +2,7 @@
 
 use std::any::Any;
 use std::collections::HashMap;
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
@@ -16,11 +16,14 @@ use crate::limits::HANDLE_LIFETIME;
 
 /// Interval at which expired entries are removed.
 const SWEEP_PAUSE: Duration = Duration::from_secs(1);
+/// Time for the commits that are under way when a handover begins.
+const HANDOVER_GRACE: Duration = Duration::from_millis(500);
 
 /// The handles of one database.
 pub struct HandleTable {
     per_owner_max: usize,
     opened_at: Instant,
+    ending_since: OnceLock<Instant>,
     state: Mutex<State>,
 }
 
@@ -58,12 +61,27 @@ pub struct RunningRequest<'a> {
 
 impl HandleTable {
     pub(crate) fn new(per_owner_max: usize) -> Arc<Self> {
-        Arc::new(Self { per_owner_max, opened_at: Instant::now(), state: Mutex::default() })
+        Arc::new(Self {
+            per_owner_max,
+            opened_at: Instant::now(),
+            ending_since: OnceLock::new(),
+            state: Mutex::default(),
+        })
     }
 
     /// The time since its database was opened. Handles of an earlier leader may be in use for one lifetime after that.
     pub fn age(&self) -> Duration {
         self.opened_at.elapsed()
+    }
+
+    /// Notes that further requests go to the next leader.
+    pub fn begin_handover(&self) {
+        self.ending_since.get_or_init(Instant::now);
+    }
+
+    /// Whether waiting for the resource of another session is in vain, because that session cannot release it any more.
+    pub fn is_abandoned(&self) -> bool {
+        self.ending_since.get().is_some_and(|since| since.elapsed() >= HANDOVER_GRACE)
     }
 
     /// Fails if an owner has no room for another resource. Work that leaves one asks this before it has any effect.

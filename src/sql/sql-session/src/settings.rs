@@ -298,7 +298,7 @@ impl Settings {
         self.parsed.is_atomic
     }
 
-    /// Whether reads outside of transactions may miss the latest writes.
+    /// Whether reads at a follower may miss the latest writes.
     pub(crate) fn accepts_old_data(&self) -> bool {
         self.parsed.accepts_old_data
     }

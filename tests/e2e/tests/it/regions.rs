@@ -81,6 +81,12 @@ fn has_lease(server: &Server) -> bool {
     has_metric(server, "photondb_cluster_has_catalog_lease 1")
 }
 
+fn connect_sql(server: &Server) -> postgres::Client {
+    let port = server.postgres_port().expect("SQL is on");
+    postgres::Client::connect(&format!("host=127.0.0.1 port={port} user=admin dbname=test"), postgres::NoTls)
+        .expect("it connects")
+}
+
 /// The status of an outdated read over HTTP.
 fn read(server: &Server, key: Option<&Key>) -> u16 {
     request(server, "POST /api/query", key.map(|key| key.text.as_str()), &json!({ "query": OUTDATED_COUNT }))
@@ -112,8 +118,11 @@ fn a_revocation_holds_at_once_at_a_follower_with_a_lease() {
 
 #[test]
 fn the_preferred_leader_takes_over_under_load_and_returns() {
-    let flags: &[&str] = &[CALM, "--leader-tag=eu"];
+    let flags: &[&str] = &[CALM, "--leader-tag=eu", "--postgres-port=0"];
     let mut regions = Regions::start([flags; 3]);
+    let [mut holder, mut waiter] = [0, 1].map(|number| connect_sql(regions.server(number)));
+    holder.batch_execute("SELECT pg_advisory_lock(1)").expect("locked");
+    let waiting = thread::spawn(move || waiter.batch_execute("SELECT pg_advisory_lock(1)"));
     let is_over = AtomicBool::new(false);
     let write = |server: &Server| {
         let mut connection = server.connect().expect("a connection");
@@ -137,6 +146,9 @@ fn the_preferred_leader_takes_over_under_load_and_returns() {
         assert!(has_taken_over);
         writers.into_iter().map(|writer| writer.join().expect("no panic")).sum()
     });
+    let ended = waiting.join().expect("no panic").expect_err("the handover ends the wait");
+    assert_eq!(ended.code().map(|code| code.code()), Some("40001"), "{ended:?}");
+    assert!(!regions.server(0).output().contains("take too long"));
     regions.kill(2);
     assert!(becomes(|| !regions.leads(2)));
     regions.cluster.members[2].start().expect("it starts");
@@ -151,12 +163,7 @@ fn nonvoting_servers_answer_reads_and_are_not_needed_for_writes() {
     assert_eq!(run(regions.server(2), votes), json!([true, false, false]));
     assert!(becomes(|| has_metric(regions.server(0), r#"photondb_server_votes{server="eve"} 0"#)));
     assert!(regions.cluster.members[2].command(&["wait"]).expect("it runs").status.success());
-    let port = regions.server(2).postgres_port().expect("SQL is on");
-    let mut sql = postgres::Client::connect(
-        &format!("host=127.0.0.1 port={port} user=admin dbname=test"),
-        postgres::NoTls,
-    )
-    .expect("it connects");
+    let mut sql = connect_sql(regions.server(2));
     let count = |sql: &mut postgres::Client| {
         sql.query_one("SELECT count(*) FROM t", &[]).expect("a count").get::<_, i64>(0)
     };

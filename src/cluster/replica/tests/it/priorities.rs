@@ -37,7 +37,6 @@ fn a_nonvoting_server_has_all_changes_and_no_part_in_the_quorum() {
 fn a_vote_is_only_given_up_if_a_quorum_remains() {
     let mut cluster = Cluster::new();
     cluster.stop(2);
-    cluster.run(LONG);
     cluster.node(3).set_priority(Priority::Nonvoting);
     cluster.run(LONG);
     assert_eq!(voters(&cluster, 1), [1, 2, 3]);
@@ -76,6 +75,19 @@ fn a_preferred_server_takes_over_after_ten_healthy_seconds_and_stays() {
     cluster.node(3).set_priority(Priority::Preferred);
     cluster.run(2 * LONG);
     assert!(matches!(cluster.leader(), Some((2, _))) && cluster.status(2).successor.is_none());
+}
+
+#[test]
+fn a_preferred_leader_that_stops_chooses_another_preferred_server() {
+    for other in [2, 3] {
+        let mut cluster = Cluster::new();
+        cluster.node(1).set_priority(Priority::Preferred);
+        cluster.node(other).set_priority(Priority::Preferred);
+        cluster.run(20);
+        cluster.node(1).resign();
+        cluster.run(20);
+        assert_eq!(cluster.leader().map(|(leader, _)| leader), Some(other));
+    }
 }
 
 #[test]

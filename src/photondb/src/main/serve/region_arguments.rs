@@ -17,7 +17,7 @@ pub struct RegionArguments {
     pub nonvoting: bool,
 
     /// Wait this many times as long before electing another leader, from 1 to 10
-    #[arg(long, value_name = "FACTOR", default_value_t = 1.0, env = "PHOTONDB_CLUSTER_TIMEOUT_FACTOR")]
+    #[arg(long, value_name = "FACTOR", default_value_t = 1.0, env = "PHOTONDB_CLUSTER_TIMEOUT_FACTOR", value_parser = parse_factor)]
     cluster_timeout_factor: f64,
 }
 
@@ -32,4 +32,8 @@ impl RegionArguments {
         }
         options.with_timeout_factor(self.cluster_timeout_factor)
     }
+}
+
+fn parse_factor(text: &str) -> Result<f64, &'static str> {
+    text.parse().ok().filter(|factor| (1.0..=10.0).contains(factor)).ok_or("expected a number from 1 to 10")
 }

@@ -131,7 +131,7 @@ impl Task {
     async fn wait(&self, context: &Context, obstacle: Obstacle) -> Result<()> {
         let Some(locks) = &self.locks else { return Ok(()) };
         let _job = self.begin_job(&context.process.jobs);
-        let wait = locks.wait(obstacle, &self.caller, &self.request.facts.settings);
+        let wait = locks.wait(obstacle, &self.caller, &self.request.facts.settings, &self.host.handles);
         let waited = match &self.transaction {
             Some(transaction) => transaction.while_waiting(self.caller.cancel(), wait).await,
             None => wait.await,

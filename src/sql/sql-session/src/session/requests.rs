@@ -85,9 +85,7 @@ impl routing::Request for Routed<'_> {
 
     fn class(&self) -> impl Class {
         match self.request.access() {
-            routing::Access::Read if self.request.facts.settings.accepts_old_data() => {
-                routing::Access::OutdatedRead
-            }
+            routing::Access::Read if self.accepts_old_data() => routing::Access::OutdatedRead,
             access => access,
         }
     }
@@ -123,6 +121,16 @@ impl routing::Request for Routed<'_> {
 }
 
 impl Routed<'_> {
+    /// Never for a restricted user, because old rows could satisfy a row rule that current ones do not.
+    fn accepts_old_data(&self) -> bool {
+        self.request.facts.settings.accepts_old_data()
+            && self
+                .client
+                .context()
+                .catalog()
+                .is_some_and(|state| !state.is_restricted(self.client.principal()))
+    }
+
     /// The leader counts positions from the start of the statement, and the client from the start of its whole text.
     fn locate(&self, error: Error) -> Error {
         match (error.position(), self.request.work.statement()) {

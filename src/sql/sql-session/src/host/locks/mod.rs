@@ -15,6 +15,7 @@ use photondb_base::{DatabaseId, TableId};
 use photondb_catalog::State;
 use photondb_datum::Datum;
 use photondb_exec::StatementCaller;
+use photondb_server::handles::HandleTable;
 use photondb_sql_plan::{LockStrength, LockWait, TableLockMode};
 use photondb_sql_schema::table_error;
 use photondb_sql_value::{Error, Result, SqlState};
@@ -25,7 +26,7 @@ pub(super) use self::modes::{Lock, Target};
 pub(super) use self::table::{Holder, LockSet, LockStatus, LockTable};
 use super::registration::Registered;
 use super::sequences::SharedLog;
-use crate::errors::{cancelled, denied_to_restricted};
+use crate::errors::{cancelled, denied_to_restricted, transaction_lost};
 use crate::settings::Settings;
 
 /// Interval at which a waiting statement checks whether it was cancelled.
@@ -168,11 +169,15 @@ impl RequestLocks {
         obstacle: Obstacle,
         caller: &StatementCaller,
         settings: &Settings,
+        handles: &HandleTable,
     ) -> Result<()> {
         let began = Instant::now();
         let check = || {
             if caller.cancel().is_cancelled() {
                 return Err(cancelled());
+            }
+            if handles.is_abandoned() {
+                return Err(transaction_lost());
             }
             if settings.lock_timeout().is_some_and(|limit| began.elapsed() >= limit) {
                 return Err(Error::new(
