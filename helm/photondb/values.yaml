@@ -54,6 +54,11 @@ tree:
   # back to long polling need this. An ingress bypasses the service, and needs a setting of its own.
   sticky: true
 
+encryption:
+  # A secret whose key `keys` is a file from `photondb encryption new-key`. It encrypts new volumes and all backups, and
+  # opens those that are restored. A server refuses a volume with plain data until that is converted.
+  existingSecret: ""
+
 # The certificate for the connections of clients. Without one, they are not encrypted. Choose one of the three.
 tls:
   # A secret of the type kubernetes.io/tls.

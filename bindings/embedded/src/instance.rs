@@ -31,9 +31,22 @@ impl Instance {
         Ok(Self::start(Database::open_on(engine.clone(), &DatabaseOptions::in_memory())?, Some(engine)))
     }
 
-    pub(crate) fn in_directory(directory: &Path, cache_size: CacheSize) -> Result<Arc<Self>> {
+    pub(crate) fn in_directory(
+        directory: &Path,
+        cache_size: CacheSize,
+        key_file: Option<&Path>,
+    ) -> Result<Arc<Self>> {
         let options = DatabaseOptions { cache_size, ..DatabaseOptions::directory(directory) };
-        Ok(Self::start(Database::open(&options)?, None))
+        let database = match key_file {
+            Some(key_file) => Database::open_encrypted(&options, key_file)?,
+            None => Database::open(&options)?,
+        };
+        Ok(Self::start(database, None))
+    }
+
+    /// Fails unless a further handle with this key file could have opened the directory.
+    pub(crate) fn check_key_file(&self, key_file: Option<&Path>) -> Result<()> {
+        Ok(self.database.check_key_file(key_file)?)
     }
 
     fn start(database: Database, memory: Option<Arc<MemoryEngine>>) -> Arc<Self> {

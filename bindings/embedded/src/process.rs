@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 use std::os::unix::fs::MetadataExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Duration, Instant};
 use std::{fs, io};
@@ -87,12 +87,12 @@ impl Process {
     }
 
     async fn open(&self, directory: &Path, options: &str) -> Result<Arc<Instance>> {
-        let (cache_size, lock_timeout) = read_options(options)?;
+        let (cache_size, lock_timeout, key_file) = read_options(options)?;
         // The program may change its working directory later.
         let directory = std::path::absolute(directory)?;
         let began = Instant::now();
         loop {
-            match self.try_open(&directory, cache_size) {
+            match self.try_open(&directory, cache_size, key_file.as_deref()) {
                 Err(Error::Open(error)) if error.is_locked() => {}
                 opened => return opened,
             }
@@ -103,12 +103,18 @@ impl Process {
         }
     }
 
-    fn try_open(&self, directory: &Path, cache_size: CacheSize) -> Result<Arc<Instance>> {
+    fn try_open(
+        &self,
+        directory: &Path,
+        cache_size: CacheSize,
+        key_file: Option<&Path>,
+    ) -> Result<Arc<Instance>> {
         let mut directories = self.directories.lock();
         if let Some(open) = file_id(directory).ok().and_then(|id| directories.get(&id)?.upgrade()) {
+            open.check_key_file(key_file)?;
             return Ok(open);
         }
-        let instance = Instance::in_directory(directory, cache_size)?;
+        let instance = Instance::in_directory(directory, cache_size, key_file)?;
         directories.retain(|_, instance| instance.strong_count() > 0);
         directories.insert(file_id(directory)?, Arc::downgrade(&instance));
         Ok(instance)
@@ -122,7 +128,7 @@ impl Process {
     }
 }
 
-fn read_options(text: &str) -> Result<(CacheSize, Duration)> {
+fn read_options(text: &str) -> Result<(CacheSize, Duration, Option<PathBuf>)> {
     let options = json::parse(text.as_bytes(), ParseLimits::default())?;
     let option = |name| options.get(name).filter(|value| !value.is_null());
     let cache_size = match option("cache_size") {
@@ -133,10 +139,14 @@ fn read_options(text: &str) -> Result<(CacheSize, Duration)> {
         Some(seconds) => seconds.as_number().and_then(|seconds| Duration::try_from_secs_f64(seconds).ok()),
         None => Some(LOCK_TIMEOUT_DEFAULT),
     };
+    let no_path = || Error::Invalid("The encryption key file must be a path.".to_owned());
+    let key_file =
+        option("encryption_key_file").map(|path| path.as_str().map(PathBuf::from).ok_or_else(no_path));
     Ok((
         cache_size.map_err(|error| Error::Invalid(format!("Invalid cache size: {error}.")))?,
         lock_timeout
             .ok_or_else(|| Error::Invalid("The lock timeout must be 0 or more seconds.".to_owned()))?,
+        key_file.transpose()?,
     ))
 }
 

@@ -13,6 +13,8 @@ import { decode, encodeArguments, encodeJson } from "./values";
 export interface OpenOptions {
   /** Megabytes, or a size such as `"2GB"`. The default is 64. */
   cacheSize?: number | string;
+  /** Encrypts a new directory with the keys in this file, and opens an encrypted one. */
+  encryptionKeyFile?: string | URL;
   /** Seconds to wait for another process to close the directory. The default is 5. */
   lockTimeout?: number;
   /** Makes the database a replica. This is the only option of one in memory. */
@@ -162,9 +164,10 @@ export function open(directory?: string | URL, options: OpenOptions = {}): Datab
     }
     return new Database(call<Handle>(root, "memory", "", encodeJson({ sync })));
   }
-  const { cacheSize, lockTimeout, ...unknown } = others;
+  const { cacheSize, encryptionKeyFile, lockTimeout, ...unknown } = others;
   refuseOptions(unknown);
-  const json = encodeJson({ cache_size: cacheSize, lock_timeout: lockTimeout, sync });
+  const keyFile = encryptionKeyFile instanceof URL ? fileURLToPath(encryptionKeyFile) : encryptionKeyFile;
+  const json = encodeJson({ cache_size: cacheSize, encryption_key_file: keyFile, lock_timeout: lockTimeout, sync });
   const path = typeof directory === "string" ? directory : fileURLToPath(directory);
   return new Database(call<Handle>(root, "open", path, json));
 }

@@ -143,20 +143,25 @@ def open(
     *,
     cache_size: int | str | None = None,
     lock_timeout: float | None = None,
+    encryption_key_file: str | os.PathLike[str] | None = None,
     sync: SyncOptions | None = None,
 ) -> Database:
     """Opens or creates the database in a directory. Without one, it is in memory.
 
     `cache_size` is in megabytes, or a size such as "2GB"; the default is 64. If the process has opened the directory
     already, its cache stays as it is. `lock_timeout` is how many seconds to wait for another process to close the
-    directory; the default is 5. `sync` makes the database a replica.
+    directory; the default is 5. `encryption_key_file` encrypts a new directory, and opens an encrypted one.
+    `sync` makes the database a replica.
     """
     process = _process.native().Handle()
     if directory is None or directory == ":memory:":
-        if cache_size is not None or lock_timeout is not None:
+        if cache_size is not None or lock_timeout is not None or encryption_key_file is not None:
             raise Error("A database in memory has no options besides `sync`.")
         return Database(decode(process.call("memory", "", encode_json({"sync": sync}))))
     path = os.fspath(directory)
     _process.note_directory(path)
-    options = encode_json({"cache_size": cache_size, "lock_timeout": lock_timeout, "sync": sync})
+    key_file = None if encryption_key_file is None else os.fspath(encryption_key_file)
+    options = encode_json(
+        {"cache_size": cache_size, "lock_timeout": lock_timeout, "encryption_key_file": key_file, "sync": sync}
+    )
     return Database(decode(process.call("open", path, options)))

@@ -55,6 +55,9 @@ spec:
                 - --keep={{ .Values.backup.keep }}
                 - --connect={{ $name }}:28015
                 - --password-file=/secrets/admin/password
+                {{- with (.Values.encryption).existingSecret }}
+                - --encryption-key-file=/secrets/encryption/keys
+                {{- end }}
                 {{- if $tlsSecret }}
                 - --tls-cert=/secrets/tls/tls.crt
                 {{- end }}
@@ -62,6 +65,9 @@ spec:
               volumeMounts:
                 - {name: backups, mountPath: /backups}
                 - {name: admin, mountPath: /secrets/admin, readOnly: true}
+                {{- with (.Values.encryption).existingSecret }}
+                - {name: encryption, mountPath: /secrets/encryption, readOnly: true}
+                {{- end }}
                 {{- if $tlsSecret }}
                 - {name: tls, mountPath: /secrets/tls, readOnly: true}
                 {{- end }}
@@ -78,6 +84,10 @@ spec:
               persistentVolumeClaim: {claimName: {{ include "photondb.backupClaim" . }}}
             - name: admin
               secret: {secretName: {{ include "photondb.passwordSecret" . }}}
+            {{- with (.Values.encryption).existingSecret }}
+            - name: encryption
+              secret: {secretName: {{ quote . }}, items: [{key: keys, path: keys}]}
+            {{- end }}
             {{- with $tlsSecret }}
             - name: tls
               secret: {secretName: {{ . }}, items: [{key: tls.crt, path: tls.crt}]}

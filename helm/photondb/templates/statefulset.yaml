@@ -78,6 +78,9 @@ spec:
           env:
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            {{- with (.Values.encryption).existingSecret }}
+            - {name: PHOTONDB_ENCRYPTION_KEY_FILE, value: /secrets/encryption/keys}
+            {{- end }}
             # Kubernetes does not update a pod that is not ready, but each attempt reads this again.
             - name: RESTORE_TO
               valueFrom: {configMapKeyRef: {name: {{ $name }}-restore, key: to}}
@@ -86,6 +89,9 @@ spec:
           volumeMounts:
             - {name: data, mountPath: /data}
             - {name: admin, mountPath: /secrets/admin, readOnly: true}
+            {{- with (.Values.encryption).existingSecret }}
+            - {name: encryption, mountPath: /secrets/encryption, readOnly: true}
+            {{- end }}
             {{- if $tlsSecret }}
             - {name: tls, mountPath: /secrets/tls, readOnly: true}
             {{- end }}
@@ -107,6 +113,9 @@ spec:
             - {name: PHOTONDB_INITIAL_PASSWORD_FILE, value: /secrets/admin/password}
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            {{- with (.Values.encryption).existingSecret }}
+            - {name: PHOTONDB_ENCRYPTION_KEY_FILE, value: /secrets/encryption/keys}
+            {{- end }}
             - {name: PHOTONDB_SERVER_NAME, value: $(POD_NAME)}
             - {name: PHOTONDB_CLUSTER_PORT, value: "29015"}
             - {name: PHOTONDB_CANONICAL_ADDRESS, value: $(POD_NAME).{{ $name }}-servers.{{ .Release.Namespace }}.svc}
@@ -190,6 +199,9 @@ spec:
             # Large files that are imported over HTTP.
             - {name: temporary, mountPath: /tmp}
             - {name: admin, mountPath: /secrets/admin, readOnly: true}
+            {{- with (.Values.encryption).existingSecret }}
+            - {name: encryption, mountPath: /secrets/encryption, readOnly: true}
+            {{- end }}
             - {name: cluster, mountPath: /secrets/cluster, readOnly: true}
             {{- if $fluxionSecret }}
             - {name: fluxion, mountPath: /secrets/fluxion, readOnly: true}
@@ -202,6 +214,10 @@ spec:
           emptyDir: {}
         - name: admin
           secret: {secretName: {{ include "photondb.passwordSecret" . }}}
+        {{- with (.Values.encryption).existingSecret }}
+        - name: encryption
+          secret: {secretName: {{ quote . }}, items: [{key: keys, path: keys}]}
+        {{- end }}
         - name: cluster
           secret: {secretName: {{ include "photondb.clusterSecret" . }}}
         {{- with (.Values.storageRoot).existingClaim }}

@@ -10,9 +10,11 @@ use photondb_client::Term;
 use photondb_datum::Datum;
 use photondb_exec::{RestrictedLimits, TransactionLimits};
 use photondb_reql::EXPLAIN_QUERY_TYPE;
+use photondb_seal::KeyRing;
 use photondb_server::access::{AccessOptions, Network};
 use photondb_server::database::{
     DatabaseOptions, DatabaseOwner, DatabaseRole, OpenError, Place, local_tables, open_engine,
+    open_engine_with_keys,
 };
 use photondb_server::issues::{self, Issue};
 use photondb_server::protocol::{ClientSession, Identity};
@@ -49,13 +51,21 @@ impl Database {
 
     /// Opens or creates a database with the functions, analyzers, kinds of indexes and protocols of this program.
     pub fn open_with_registry(options: &DatabaseOptions, registry: Registry) -> Result<Self, OpenError> {
+        Self::open_with_keys(options, registry, KeyRing::of_process())
+    }
+
+    pub(crate) fn open_with_keys(
+        options: &DatabaseOptions,
+        registry: Registry,
+        keys: Option<&KeyRing>,
+    ) -> Result<Self, OpenError> {
         if let Place::Directory(directory) = &options.place
             && directory.join(CLUSTER).exists()
         {
             let directory = directory.display().to_string();
             return Err(StorageError::OfCluster { directory }.into());
         }
-        Self::open_local(open_engine(options, ReservePolicy::Enforce)?, options, registry)
+        Self::open_local(open_engine_with_keys(options, ReservePolicy::Enforce, keys)?, options, registry)
     }
 
     /// Opens the database that an engine contains, for the packages of other languages.
@@ -89,7 +99,14 @@ impl Database {
     /// Opens a restored copy, in which no document expires or is flushed.
     #[doc(hidden)]
     pub fn open_copy(options: &DatabaseOptions) -> Result<Self, OpenError> {
-        let engine = open_engine(options, ReservePolicy::Enforce)?;
+        Self::open_copy_with_keys(options, KeyRing::of_process())
+    }
+
+    pub(crate) fn open_copy_with_keys(
+        options: &DatabaseOptions,
+        keys: Option<&KeyRing>,
+    ) -> Result<Self, OpenError> {
+        let engine = open_engine_with_keys(options, ReservePolicy::Enforce, keys)?;
         photondb_server::cold::withhold(engine.as_ref());
         Self::open_single(engine, options, Registry::default(), |engine, evaluator, clock| {
             let tables = local_tables(engine, evaluator, clock);

@@ -25,6 +25,7 @@ mod backup;
 #[cfg(feature = "cluster")]
 mod cluster;
 mod database;
+mod encryption;
 mod error;
 pub mod extension;
 mod protocol_port;
@@ -39,6 +40,7 @@ pub use backup::restore_backup;
 #[cfg(feature = "cluster")]
 pub use cluster::{ClusterMember, ClusterProxy, OpenPorts};
 pub use database::Database;
+pub use encryption::restore_encrypted_backup;
 pub use error::RunError;
 pub use extension::Registry;
 pub use photondb_backup::BackupError;

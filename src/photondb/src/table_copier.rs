@@ -14,6 +14,7 @@ use photondb_restore::{
     Cause, Denials, Destination, Load, RestoreOptions, Server, TableName, Target, deleted_rows_of, describe,
     is_unfinished, plugins,
 };
+use photondb_seal::KeyRing;
 use photondb_server::backups::{RestoredTable, TablePlace, TableRestore, TableRestorer};
 use photondb_server::database::{CacheSize, DatabaseOptions};
 use photondb_storage::Engine;
@@ -154,7 +155,8 @@ impl TableRestorer for TableCopier {
         restore: &TableRestore,
         advance: &mut dyn FnMut(u64, u64) -> bool,
     ) -> Result<Option<RestoredTable>, String> {
-        let mut saved = Saved::open(data)?;
+        let mut saved =
+            Saved::open(data, photondb_storage::encryption_keys(self.engine.snapshot().as_ref()).as_ref())?;
         let live = Live { copier: self, principal: &restore.principal };
         match copy(&mut saved, live, restore, advance) {
             Err(CopyError::Cancelled) => Ok(None),
@@ -287,10 +289,10 @@ impl Copy<'_> {
 }
 
 impl Saved {
-    fn open(data: &Path) -> Result<Self, String> {
+    fn open(data: &Path, keys: Option<&KeyRing>) -> Result<Self, String> {
         let options =
             DatabaseOptions { cache_size: CacheSize::Bytes(CACHE_BYTES), ..DatabaseOptions::directory(data) };
-        Database::open_copy(&options).map(Self).map_err(text)
+        Database::open_copy_with_keys(&options, keys).map(Self).map_err(text)
     }
 
     fn value(&self, term: &Term) -> Result<Datum, CopyError> {

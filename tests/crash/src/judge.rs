@@ -7,8 +7,10 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use photondb_base::{Clock, ManualClock, Random, SeededRandom};
+use photondb_seal::KeyRing;
 use photondb_storage::{
-    Batch, Cut, Direction, Disk, DiskEngine, Engine, KeyRange, OpenOptions, SimulatedDisk, TreeId, check_disk,
+    Batch, Cut, Direction, DiskEngine, Engine, KeyRange, OpenOptions, SimulatedDisk, TreeId, check_disk,
+    with_keys,
 };
 
 /// The contents of all trees after a log record.
@@ -52,8 +54,9 @@ impl Clock for StepClock {
     }
 }
 
-/// Returns options with small limits, so that little work reaches all of them.
-pub fn options(disk: &SimulatedDisk) -> OpenOptions {
+/// Returns options with small limits, so that little work reaches all of them. Rounds with odd seeds are encrypted.
+pub fn options(disk: &SimulatedDisk, seed: u64) -> OpenOptions {
+    let keys = (seed % 2 == 1).then(|| KeyRing::parse(&[b'1'; 64]).expect("a key"));
     OpenOptions {
         clock: Arc::new(StepClock::default()),
         cache_bytes_max: 512 * 1024,
@@ -63,7 +66,7 @@ pub fn options(disk: &SimulatedDisk) -> OpenOptions {
         compact_lost_bytes: 0,
         background: false,
         scrub_bytes_per_second: 0,
-        ..OpenOptions::new(Arc::new(disk.clone()))
+        ..OpenOptions::new(with_keys(Arc::new(disk.clone()), keys.as_ref()))
     }
 }
 
@@ -80,7 +83,7 @@ pub struct Known {
 
 /// Checks every simulated crash of a round.
 pub struct Judge {
-    seed: u64,
+    pub seed: u64,
     random: SeededRandom,
     pub known: Mutex<Known>,
     cuts: Mutex<u64>,
@@ -144,15 +147,16 @@ impl Judge {
             self.recovered(&image, mode).map_err(|detail| format!("cut again while recovering: {detail}"))?;
         }
         match random.below(4) {
-            0 => Self::verify_files(image),
-            1 => Self::verify_usable(image, engine, seed),
+            0 => self.verify_files(image),
+            1 => self.verify_usable(image, engine, seed),
             _ => Ok(()),
         }
     }
 
     /// Recovers an image of the disk, and checks that the state is one of the expected ones.
     fn recovered(&self, image: &SimulatedDisk, mode: Cut) -> Result<DiskEngine, String> {
-        let engine = DiskEngine::open(options(image)).map_err(|error| format!("does not open: {error}"))?;
+        let engine =
+            DiskEngine::open(options(image, self.seed)).map_err(|error| format!("does not open: {error}"))?;
         let position = engine.applied().0;
         let known = self.known.lock();
         let required = if mode == Cut::KeepAll { known.committed } else { known.durable };
@@ -167,14 +171,14 @@ impl Judge {
         Ok(engine)
     }
 
-    fn verify_files(image: &SimulatedDisk) -> Result<(), String> {
-        let disk: Arc<dyn Disk> = Arc::new(image.clone());
+    fn verify_files(&self, image: &SimulatedDisk) -> Result<(), String> {
+        let disk = options(image, self.seed).disk;
         let report = check_disk(&disk).map_err(|error| format!("check: {error}"))?;
         if report.problems.is_empty() { Ok(()) } else { Err(format!("check: {:?}", report.problems)) }
     }
 
     /// Checks that the recovered engine can write, and survives another crash.
-    fn verify_usable(image: &SimulatedDisk, engine: DiskEngine, seed: u64) -> Result<(), String> {
+    fn verify_usable(&self, image: &SimulatedDisk, engine: DiskEngine, seed: u64) -> Result<(), String> {
         let fail = |error| format!("after recovery: {error}");
         let position = engine.applied();
         let mut batch = Batch::new();
@@ -188,13 +192,13 @@ impl Judge {
             engine.checkpoint().map_err(fail)?;
         }
         let again = image.after_cut(Cut::DropUnsynced, 0);
-        let engine = DiskEngine::open(options(&again)).map_err(fail)?;
+        let engine = DiskEngine::open(options(&again, self.seed)).map_err(fail)?;
         let found = engine.snapshot().get(TreeId(9), b"after").map_err(fail)?;
         if engine.applied() != next || found.is_none_or(|value| value.len() != 5000) {
             return Err("a write after recovery was lost".into());
         }
         engine.scrub().map_err(fail)?;
-        Self::verify_files(&again)
+        self.verify_files(&again)
     }
 }
 

@@ -55,7 +55,7 @@ struct Work {
 
 impl Work {
     fn run(&mut self, disk: &SimulatedDisk) -> Result<(), String> {
-        let mut engine = open(disk)?;
+        let mut engine = open(disk, self.judge.seed)?;
         for _ in 0..STEPS {
             if self.judge.violation().is_some() {
                 return Ok(());
@@ -188,7 +188,7 @@ impl Work {
         } else {
             drop(engine);
         }
-        let engine = open(disk)?;
+        let engine = open(disk, self.judge.seed)?;
         // Records that were only appended are lost, and their positions are used again.
         let mut known = self.judge.known.lock();
         known.models.truncate(engine.applied().0 as usize + 1);
@@ -198,8 +198,8 @@ impl Work {
     }
 }
 
-fn open(disk: &SimulatedDisk) -> Result<DiskEngine, String> {
-    DiskEngine::open(options(disk)).map_err(|error| error.to_string())
+fn open(disk: &SimulatedDisk, seed: u64) -> Result<DiskEngine, String> {
+    DiskEngine::open(options(disk, seed)).map_err(|error| error.to_string())
 }
 
 fn tolerate_full(result: Result<(), StorageError>) -> Result<(), String> {

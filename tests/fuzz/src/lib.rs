@@ -36,6 +36,7 @@ mod reql;
 mod reql_text;
 mod resp;
 mod rules;
+mod seal;
 mod sql_copy;
 mod sql_function;
 mod sql_peer;
@@ -69,7 +70,7 @@ pub struct Target {
 }
 
 /// All targets.
-pub const TARGETS: [Target; 28] = [
+pub const TARGETS: [Target; 29] = [
     Target { name: "archive", check: archive::check, input_bytes_max: 8192 },
     Target { name: "backup", check: backup::check, input_bytes_max: 2048 },
     Target { name: "datum", check: datum::check, input_bytes_max: 2048 },
@@ -83,6 +84,7 @@ pub const TARGETS: [Target; 28] = [
     Target { name: "reql_text", check: reql_text::check, input_bytes_max: 4096 },
     Target { name: "resp", check: resp::check, input_bytes_max: 20_000 },
     Target { name: "rules", check: rules::check, input_bytes_max: 1024 },
+    Target { name: "seal", check: seal::check, input_bytes_max: 512 },
     Target { name: "sql_copy", check: sql_copy::check, input_bytes_max: 512 },
     Target { name: "sql_function", check: sql_function::check, input_bytes_max: 256 },
     Target { name: "sql_peer", check: sql_peer::check, input_bytes_max: 1024 },

@@ -1,7 +1,7 @@
 const assert = require("node:assert/strict");
 const { spawn } = require("node:child_process");
 const { once } = require("node:events");
-const { mkdtempSync } = require("node:fs");
+const { mkdtempSync, readFileSync, writeFileSync } = require("node:fs");
 const { createInterface } = require("node:readline");
 const { test } = require("node:test");
 const { Worker } = require("node:worker_threads");
@@ -103,4 +103,19 @@ test("the program serves the same directory, and stops at a signal", async (cont
     server.kill();
   }
   assert.deepEqual([tables, await exit], [["t"], [0, null]]);
+});
+
+test("an encrypted directory needs its key, also while it is open", () => {
+  const directory = mkdtempSync("data-");
+  const encryptionKeyFile = `${directory}.keys`;
+  writeFileSync(encryptionKeyFile, "1f".repeat(32));
+  const db = open(directory, { encryptionKeyFile });
+  db.runSync("r.tableCreate('planted')");
+  assert.throws(() => open(directory), /encryption key/);
+  db.close();
+  assert.throws(() => open(directory), /encryption key/);
+  assert.ok(!readFileSync(`${directory}/data`).includes("planted"));
+  const again = open(directory, { encryptionKeyFile });
+  assert.deepEqual(again.runSync("r.tableList()"), ["planted"]);
+  again.close();
 });

@@ -154,3 +154,22 @@ def test_the_program_serves_the_same_directory_and_its_keys_apply_row_rules(tmp_
     with photondb.open(tmp_path) as db:
         ann = db.as_token(key)
         assert ann.run("r.table('t')('id')") == list(r.table("t")["id"].run(ann.connect())) == [1]
+
+
+def test_an_encrypted_directory_needs_its_key_also_while_it_is_open(tmp_path):
+    data, keys, other = (tmp_path / name for name in ["data", "keys", "other"])
+    keys.write_text("1f" * 32)
+    other.write_text("2e" * 32)
+
+    def assert_refused():
+        for wrong in [None, other]:
+            with pytest.raises(photondb.Error, match="encryption key"):
+                photondb.open(data, encryption_key_file=wrong)
+
+    with photondb.open(data, encryption_key_file=keys) as db:
+        db.run("r.tableCreate('planted')")
+        assert_refused()
+    assert_refused()
+    assert not any(b"planted" in file.read_bytes() for file in data.iterdir())
+    with photondb.open(data, encryption_key_file=keys) as db:
+        assert db.run("r.tableList()") == ["planted"]

@@ -138,7 +138,8 @@ impl Member {
     /// Runs `photondb cluster` with the directory of this server.
     pub fn command(&self, arguments: &[&str]) -> io::Result<Output> {
         let mut command = Command::new(server_binary());
-        command.args(["cluster", "-o", "json", "-d"]).arg(&self.directory).args(arguments).output()
+        let keys = self.arguments.iter().filter(|argument| argument.starts_with("--encryption-key-file="));
+        command.args(["cluster", "-o", "json", "-d"]).arg(&self.directory).args(keys).args(arguments).output()
     }
 }
 

@@ -7,6 +7,7 @@ use photondb_base::{Clock, SystemClock};
 use photondb_catalog::incomplete_tables;
 use photondb_mesh::{MemberFiles, begin_repair, copy_data, use_copy};
 use photondb_replica::{is_removed, upgrade_log};
+use photondb_seal::KeyRing;
 use photondb_server::BoxFuture;
 use photondb_server::database::{DatabaseOptions, Place, memory_bytes, open_engine};
 use photondb_storage::{DiskEngine, Engine, OpenOptions, RealDisk, ReservePolicy, create_directory};
@@ -58,6 +59,7 @@ impl Member {
             return Err(MemberError::Cluster("a server of a cluster needs a data directory".to_owned()));
         };
         options.elections.check()?;
+        check_keys(directory)?;
         make_folder(directory)?;
         let had_files = directory.join("data").exists() || MemberFiles::folder(directory).exists();
         let mut files = match MemberFiles::read(directory)? {
@@ -81,6 +83,7 @@ impl Member {
         }
         use_copy(directory, |copy| accept_copy(copy, directory))?;
         let (engine, log) = (open_engine(database, ReservePolicy::Report)?, open_log(directory)?);
+        photondb_mesh::reseal_secrets(directory, KeyRing::of_process())?;
         check_level(engine.as_ref())?;
         if options.elections.is_nonvoting() {
             check_nonvoting_level(engine.as_ref())?;
@@ -137,6 +140,12 @@ impl Member {
             }
         })
     }
+}
+
+/// Fails unless the encryption keys fit, before a copy of the leader's data can replace anything.
+fn check_keys(directory: &Path) -> Result<(), MemberError> {
+    photondb_storage::check_encryption_keys(directory)?;
+    Ok(photondb_storage::check_encryption_keys(&MemberFiles::folder(directory).join("log"))?)
 }
 
 /// Carries out a repair that a command has requested, unless it would give up shards without permission.
@@ -200,6 +209,7 @@ pub(crate) fn open_log(directory: &Path) -> Result<Arc<dyn Engine>, MemberError>
     let options = OpenOptions {
         cache_bytes_max: LOG_CACHE_BYTES,
         reserve: ReservePolicy::Report,
+        rotates_key: true,
         ..OpenOptions::new(Arc::new(RealDisk::open(&folder)?))
     };
     let log = DiskEngine::open(options)?;

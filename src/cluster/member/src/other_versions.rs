@@ -10,12 +10,13 @@ use std::path::{Path, PathBuf};
 use bytes::Bytes;
 use photondb_base::TreeId;
 use photondb_datum::{json, packed};
+use photondb_seal::{KeyRing, SealedWriter};
 
 /// A file of NDJSON for each table.
 pub(crate) struct OtherVersions {
     folder: PathBuf,
     names: BTreeMap<TreeId, String>,
-    files: BTreeMap<TreeId, BufWriter<File>>,
+    files: BTreeMap<TreeId, BufWriter<SealedWriter<File>>>,
     count: u64,
     /// The first error.
     written: io::Result<()>,
@@ -44,7 +45,8 @@ impl OtherVersions {
             Entry::Occupied(open) => open.into_mut(),
             Entry::Vacant(missing) => {
                 fs::create_dir_all(&self.folder)?;
-                missing.insert(BufWriter::new(File::create(self.folder.join(format!("{name}.ndjson")))?))
+                let file = File::create(self.folder.join(format!("{name}.ndjson")))?;
+                missing.insert(BufWriter::new(SealedWriter::new(file, KeyRing::of_process())?))
             }
         };
         let text = packed::decode(document).and_then(|document| json::to_string(&document));
@@ -55,7 +57,7 @@ impl OtherVersions {
     /// Returns the number of documents, when they are durable.
     pub(crate) fn finish(self) -> io::Result<u64> {
         self.written?;
-        self.files.into_values().try_for_each(|file| file.into_inner()?.sync_all())?;
+        self.files.into_values().try_for_each(|file| file.into_inner()?.finish()?.sync_all())?;
         Ok(self.count)
     }
 }

@@ -6,12 +6,14 @@ use std::os::unix::fs::{MetadataExt, OpenOptionsExt, fchown};
 use std::path::{Path, PathBuf};
 
 use photondb_replica::Repair;
+use photondb_seal::KeyRing;
 use uuid::Uuid;
 
 use crate::certificates::{Authority, Identity};
 use crate::credentials::{ClusterCertificate, Credentials};
 use crate::error::ClusterError;
 use crate::greeting::optional_id;
+use crate::secret_files::{read_secret, write_secret};
 
 /// What a member stores besides the replicated data.
 #[derive(Clone)]
@@ -29,8 +31,8 @@ pub struct MemberFiles {
 }
 
 const NUMBER: &str = "member";
-const IDENTITY: &str = "certificate";
-const AUTHORITY: &str = "authority-key";
+pub(crate) const IDENTITY: &str = "certificate";
+pub(crate) const AUTHORITY: &str = "authority-key";
 /// The paths of a provided certificate, its key and the authorities, one in each line. It overrides the two above.
 const PROVIDED: &str = "certificate-files";
 const ADDRESS: &str = "address";
@@ -93,8 +95,8 @@ impl MemberFiles {
             let [certificate, key, authorities] = paths.try_into().map_err(invalid)?;
             Credentials::Provided(ClusterCertificate { certificate, key, authorities })
         } else {
-            let identity = Identity::parse(&read(IDENTITY)?)?;
-            let authority = Authority::load(&identity, &read(AUTHORITY)?)?;
+            let identity = Identity::parse(&read_secret(&folder.join(IDENTITY))?)?;
+            let authority = Authority::load(&identity, &read_secret(&folder.join(AUTHORITY))?)?;
             Credentials::Member(identity, authority)
         };
         let number = read(NUMBER)?.trim().parse::<u64>().map_err(|error| ClusterError::File {
@@ -115,7 +117,7 @@ impl MemberFiles {
         let folder = Self::folder(directory);
         fs::create_dir_all(&folder).map_err(|source| ClusterError::File { path: folder.clone(), source })?;
         if let Some(authority) = self.credentials.authority() {
-            write(&folder.join(AUTHORITY), &authority.key_text())?;
+            write_secret(&folder.join(AUTHORITY), &authority.key_text(), KeyRing::of_process())?;
         }
         let credentials = match &self.credentials {
             Credentials::Token(identity) | Credentials::Member(identity, _) => (IDENTITY, identity.text()),
@@ -138,7 +140,11 @@ impl MemberFiles {
             (NUMBER, self.number.to_string()),
         ];
         for (name, text) in files {
-            write(&folder.join(name), &text)?;
+            if name == IDENTITY {
+                write_secret(&folder.join(name), &text, KeyRing::of_process())?;
+            } else {
+                write(&folder.join(name), &text)?;
+            }
         }
         Ok(())
     }
@@ -346,13 +352,17 @@ fn delete(path: PathBuf) -> Result<(), ClusterError> {
     }
 }
 
-/// Writes a file that only its owner can read. After a crash, it has either the old or the new content.
 fn write(path: &Path, text: &str) -> Result<(), ClusterError> {
+    write_bytes(path, format!("{text}\n").as_bytes())
+}
+
+/// Writes a file that only its owner can read. After a crash, it has either the old or the new content.
+pub(crate) fn write_bytes(path: &Path, bytes: &[u8]) -> Result<(), ClusterError> {
     let partial = path.with_extension("new");
     let store = || {
         let mut file =
             OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(&partial)?;
-        writeln!(file, "{text}")?;
+        file.write_all(bytes)?;
         let folder = File::open(path.parent().unwrap_or(path))?;
         if file.metadata()?.uid() == 0 {
             // The server's user must be able to read what an administrator writes. Not all file systems have owners.

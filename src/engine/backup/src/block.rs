@@ -183,6 +183,11 @@ impl BlockHeader {
 /// Length of the last block of a file in bytes.
 pub(crate) const TOTALS_BLOCK_BYTES: usize = BLOCK_HEADER_BYTES + TOTALS_BYTES;
 
+/// The last block of an encrypted file. It lacks the checksum of the content, with which guesses could be tested.
+pub(crate) fn readable_totals(seed: u32, totals: Totals) -> Bytes {
+    BlockWriter { seed, number: totals.blocks, content_checksum: 0 }.totals(totals)
+}
+
 /// The totals from the last block of a file, without reading the blocks before it.
 pub(crate) fn last_totals(seed: u32, block: &[u8]) -> Option<Totals> {
     let (head, stored) = block.split_first_chunk::<BLOCK_HEADER_BYTES>()?;

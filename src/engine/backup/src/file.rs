@@ -4,12 +4,15 @@ use std::fs::{self, File};
 use std::io::{Read, Write};
 use std::path::{Path, PathBuf};
 
+use photondb_seal::KeyRing;
+
 use crate::block::{BLOCK_HEADER_BYTES, BlockReader, TOTALS_BLOCK_BYTES, last_totals};
 use crate::error::BackupError;
 use crate::header::{FileHeader, HEADER_BYTES, Totals};
 use crate::location::{ListedFile, Location, list, list_remote};
 use crate::name::{FileName, TimelineName, complete_name, partial_name};
 use crate::reader::BackupReader;
+use crate::sealed::{KEY_END_BYTES, Sealer, fits_keys};
 use crate::timeline::Timeline;
 
 /// Orders the files of a set from the oldest to the newest: a timestamp in milliseconds since 1970, and a number.
@@ -33,6 +36,8 @@ pub struct BackupFile {
     /// The timestamp in its name.
     pub(crate) timestamp_ms: Option<u64>,
     location: Location,
+    /// The keys with which it is read, and with which a directory is encrypted that is restored from it.
+    pub(crate) keys: Option<KeyRing>,
 }
 
 impl BackupFile {
@@ -60,6 +65,7 @@ impl BackupFile {
             timeline: *timeline,
             timestamp_ms: *timestamp_ms,
             location: location.clone(),
+            keys: KeyRing::of_process().cloned(),
         })
     }
 
@@ -82,7 +88,8 @@ impl BackupFile {
             let is_later = name.timeline == own.timeline && name.timestamp_ms >= own.timestamp_ms;
             (covers && is_later && records > self.header.items).then_some((records, listed))
         });
-        covering.max_by_key(|(records, _)| *records).map(|(_, listed)| Self::open(listed)).transpose()
+        let open = |listed| Ok(Self { keys: self.keys.clone(), ..Self::open(listed)? });
+        covering.max_by_key(|(records, _)| *records).map(|(_, listed)| open(listed)).transpose()
     }
 
     /// Reads the whole file, or the one that has replaced it.
@@ -101,7 +108,17 @@ impl BackupFile {
     /// Opens the file to read its content.
     pub fn read(&self) -> Result<BackupReader<impl Read + use<>>, BackupError> {
         let file = self.location.open(0..self.bytes).map_err(BackupError::io("open", &self.path))?;
-        BackupReader::open(&self.name(), std::io::BufReader::with_capacity(1 << 20, file))
+        BackupReader::open_with_keys(
+            &self.name(),
+            std::io::BufReader::with_capacity(1 << 20, file),
+            self.keys.as_ref(),
+        )
+    }
+
+    /// Whether a file with these keys may continue this one.
+    pub(crate) fn fits_keys(&self, keys: Option<&KeyRing>) -> Result<bool, BackupError> {
+        let start = self.location.open(0..self.bytes.min(KEY_END_BYTES));
+        start.and_then(|start| fits_keys(start, keys)).map_err(BackupError::io("read", &self.path))
     }
 }
 
@@ -126,6 +143,7 @@ pub(crate) struct PendingFile {
     /// Keeps the order of the directory's files if a clock is set back.
     timestamp_ms_min: u64,
     file: File,
+    sealer: Sealer,
     header: Option<FileHeader>,
     blocks: Option<BlockReader>,
     totals: Option<Totals>,
@@ -135,7 +153,12 @@ pub(crate) struct PendingFile {
 }
 
 impl PendingFile {
-    pub(crate) fn create(directory: &Path, number: u32, timestamp_ms_min: u64) -> Result<Self, BackupError> {
+    pub(crate) fn create(
+        directory: &Path,
+        number: u32,
+        timestamp_ms_min: u64,
+        keys: Option<&KeyRing>,
+    ) -> Result<Self, BackupError> {
         let partial = directory.join(partial_name(number));
         let file = File::create(&partial).map_err(BackupError::io("create", &partial))?;
         Ok(Self {
@@ -144,6 +167,7 @@ impl PendingFile {
             number,
             timestamp_ms_min,
             file,
+            sealer: Sealer::new(keys),
             header: None,
             blocks: None,
             totals: None,
@@ -168,7 +192,10 @@ impl PendingFile {
     /// Checks a piece and writes it.
     pub(crate) fn write(&mut self, piece: &[u8]) -> Result<(), BackupError> {
         self.check(piece)?;
-        append(&mut self.file, &mut self.bytes, piece).map_err(BackupError::io("write", &self.partial))
+        let stored = self.sealer.stored(piece);
+        stored
+            .and_then(|stored| append(&mut self.file, &mut self.bytes, &stored))
+            .map_err(BackupError::io("write", &self.partial))
     }
 
     fn check(&mut self, piece: &[u8]) -> Result<(), BackupError> {
@@ -211,6 +238,7 @@ impl PendingFile {
             totals,
             bytes: self.bytes,
             timeline: None,
+            keys: self.sealer.keys.clone(),
             timestamp_ms: Some(timestamp_ms),
         })
     }

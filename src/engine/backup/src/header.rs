@@ -7,8 +7,10 @@ use crate::error::BackupError;
 
 pub(crate) const HEADER_BYTES: usize = 80;
 pub(crate) const TOTALS_BYTES: usize = 48;
-/// The written format version, and the highest that can be read.
+/// The format version of plain files.
 pub(crate) const FORMAT_VERSION: u32 = 1;
+/// That of encrypted files, and the highest that can be read.
+const SEALED_VERSION: u32 = 2;
 const MAGIC: &[u8; 8] = b"PHOTOBAK";
 const BASE: u8 = 1;
 const INCREMENT: u8 = 2;
@@ -93,6 +95,19 @@ impl FileHeader {
         out
     }
 
+    /// The header of the encrypted form of a file.
+    pub(crate) fn sealed_copy(header: &[u8; HEADER_BYTES]) -> [u8; HEADER_BYTES] {
+        let mut out = *header;
+        put(&mut out, 8, &SEALED_VERSION.to_le_bytes());
+        let checksum = checksum(&out);
+        put(&mut out, 12, &checksum.to_le_bytes());
+        out
+    }
+
+    pub(crate) fn is_sealed(header: &[u8; HEADER_BYTES]) -> bool {
+        u32_at(header, 8) == SEALED_VERSION
+    }
+
     /// The initial value for the checksums of the blocks.
     pub(crate) fn seed(header: &[u8; HEADER_BYTES]) -> u32 {
         u32_at(header, 12)
@@ -110,8 +125,8 @@ impl FileHeader {
             return Err(BackupError::damaged(file, 0, "the checksum of the header does not match"));
         }
         let found = u32_at(bytes, 8);
-        if found > FORMAT_VERSION {
-            let supported = FORMAT_VERSION;
+        if found > SEALED_VERSION {
+            let supported = SEALED_VERSION;
             return Err(BackupError::NewerFormat { file: file.to_owned(), found, supported });
         }
         let kind = match bytes[16] {

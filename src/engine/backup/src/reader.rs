@@ -1,15 +1,16 @@
 //! Reading backup files, and checking every byte.
 
 use std::io::{ErrorKind, Read};
-use std::path::Path;
 
 use bytes::{Bytes, BytesMut};
 use photondb_base::{LogPosition, TreeId};
+use photondb_seal::KeyRing;
 
 use crate::block::{BLOCK_HEADER_BYTES, Block, BlockHeader, BlockReader};
 use crate::content::{Item, take_item};
 use crate::error::BackupError;
 use crate::header::{BackupKind, FileHeader, HEADER_BYTES, Totals};
+use crate::sealed::{Blocks, read_error};
 
 /// An item of a backup file.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -38,7 +39,7 @@ pub enum BackupItem {
 /// Reads a backup file item by item.
 pub struct BackupReader<R> {
     file: String,
-    input: R,
+    input: Blocks<R>,
     offset: u64,
     header: FileHeader,
     blocks: BlockReader,
@@ -53,9 +54,14 @@ pub struct BackupReader<R> {
 
 impl<R: Read> BackupReader<R> {
     /// Reads the header. `file` is the name of the file for errors.
-    pub fn open(file: &str, mut input: R) -> Result<Self, BackupError> {
-        let mut bytes = [0; HEADER_BYTES];
-        let offset = read(file, &mut input, 0, &mut bytes)?;
+    pub fn open(file: &str, input: R) -> Result<Self, BackupError> {
+        Self::open_with_keys(file, input, None)
+    }
+
+    /// The same for a file that may be encrypted.
+    pub fn open_with_keys(file: &str, input: R, keys: Option<&KeyRing>) -> Result<Self, BackupError> {
+        let (bytes, input) = Blocks::open(file, input, keys)?;
+        let offset = HEADER_BYTES as u64;
         let (header, seed) = FileHeader::decode(file, &bytes)?;
         Ok(Self {
             file: file.to_owned(),
@@ -70,6 +76,10 @@ impl<R: Read> BackupReader<R> {
             trees: 0,
             totals: None,
         })
+    }
+
+    pub(crate) fn is_sealed(&self) -> bool {
+        matches!(self.input, Blocks::Sealed(..))
     }
 
     /// What the file holds.
@@ -163,6 +173,9 @@ impl<R: Read> BackupReader<R> {
         if !is_all {
             return Err(self.damaged("the content is incomplete"));
         }
+        if !self.input.ends_with(totals).map_err(|error| read_error(&self.file, self.offset, error))? {
+            return Err(self.damaged("the end of the file is incomplete or was altered"));
+        }
         let mut more = [0; 1];
         match read(&self.file, &mut self.input, self.offset, &mut more) {
             Err(BackupError::Damaged { .. }) => {}
@@ -179,12 +192,17 @@ impl<R: Read> BackupReader<R> {
 }
 
 /// Fills a buffer from an offset. Returns the offset after it.
-fn read(file: &str, input: &mut impl Read, offset: u64, buffer: &mut [u8]) -> Result<u64, BackupError> {
+pub(crate) fn read(
+    file: &str,
+    input: &mut impl Read,
+    offset: u64,
+    buffer: &mut [u8],
+) -> Result<u64, BackupError> {
     match input.read_exact(buffer) {
         Ok(()) => Ok(offset + buffer.len() as u64),
         Err(error) if error.kind() == ErrorKind::UnexpectedEof => {
             Err(BackupError::damaged(file, offset, "the file is truncated"))
         }
-        Err(error) => Err(BackupError::io("read", Path::new(file))(error)),
+        Err(error) => Err(read_error(file, offset, error)),
     }
 }

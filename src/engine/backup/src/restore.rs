@@ -6,7 +6,9 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use photondb_base::LogPosition;
-use photondb_storage::{Batch, Disk, DiskEngine, Engine, OpenOptions, RealDisk, load};
+use photondb_storage::{
+    Batch, Disk, DiskEngine, Engine, OpenOptions, RealDisk, check_key_file, load, with_keys,
+};
 
 use crate::error::BackupError;
 use crate::file::{BackupFile, name_of, sync_directory};
@@ -48,6 +50,7 @@ struct Restore<'a> {
     /// Total length of the files before the current one.
     bytes_before: u64,
     items_unreported: u64,
+    is_base_sealed: bool,
     restored: Restored,
 }
 
@@ -59,7 +62,16 @@ pub fn restore_directory(
     directory: &Path,
     on_progress: &mut dyn FnMut(RestoreProgress) -> bool,
 ) -> Result<Restored, BackupError> {
+    let base = plan.files.first();
+    let keys = base.and_then(|base| base.keys.as_ref());
+    check_key_file(keys, directory)?;
     leftovers(directory)?;
+    if let Some(base) = base
+        && !base.fits_keys(keys)?
+    {
+        // Fails before anything is created, unless the file is plain.
+        base.read()?;
+    }
     // The lock keeps servers and other restores out until the end.
     let _lock = RealDisk::open_to_fill(directory)?;
     let unfinished = directory.join(RealDisk::RESTORING);
@@ -67,7 +79,7 @@ pub fn restore_directory(
         remove(&path)?;
     }
     let restored = {
-        let disk: Arc<dyn Disk> = Arc::new(RealDisk::open(&unfinished)?);
+        let disk = with_keys(Arc::new(RealDisk::open(&unfinished)?), keys);
         let result = restore(plan, &disk, on_progress);
         if result.is_err() {
             drop(disk);
@@ -135,7 +147,8 @@ pub fn restore(
     let nothing = || BackupError::NotCovered("the plan has no files".to_owned());
     let (base, increments) = plan.files.split_first().ok_or_else(nothing)?;
     let restored = Restored::default();
-    let mut restore = Restore { plan, on_progress, bytes_before: 0, items_unreported: 0, restored };
+    let mut restore =
+        Restore { plan, on_progress, bytes_before: 0, items_unreported: 0, is_base_sealed: false, restored };
     restore.base(base, disk)?;
     if !increments.is_empty() {
         restore.increments(increments, disk)?;
@@ -146,6 +159,7 @@ pub fn restore(
 impl Restore<'_> {
     fn base(&mut self, base: &BackupFile, disk: &Arc<dyn Disk>) -> Result<(), BackupError> {
         let mut reader = base.read()?;
+        self.is_base_sealed = reader.is_sealed();
         let next = &mut || {
             self.report_progress(reader.bytes_read())?;
             match reader.next_item()? {
@@ -201,6 +215,9 @@ impl Restore<'_> {
         let name = increment.name();
         let damaged = |reader_at, detail| BackupError::damaged(&name, reader_at, detail);
         let mut reader = increment.read()?;
+        if self.is_base_sealed && !reader.is_sealed() {
+            return Err(damaged(0, "it is plain, but continues an encrypted backup"));
+        }
         while let Some(item) = reader.next_item()? {
             self.report_progress(reader.bytes_read())?;
             let BackupItem::Record { position, time_ms, record } = item else {

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::{panic, thread};
 
+use photondb_seal::KeyRing;
 use photondb_storage::{FileLock, LogMark, create_directory};
 
 use crate::error::BackupError;
@@ -157,6 +158,15 @@ impl BackupSet {
     fn sorted(mut self) -> Self {
         self.files.sort_by(|one, other| (one.order(), &one.path).cmp(&(other.order(), &other.path)));
         self.unreadable.sort_by_key(|file| (file.timestamp_ms, file.number));
+        self
+    }
+
+    /// Reads its files with these keys instead of those of the process. They also encrypt what is restored.
+    #[must_use]
+    pub fn with_keys(mut self, keys: Option<&KeyRing>) -> Self {
+        for file in &mut self.files {
+            file.keys = keys.cloned();
+        }
         self
     }
 
@@ -416,7 +426,7 @@ impl SetWriter {
     }
 
     /// Begins the next file.
-    pub(crate) fn begin(&self) -> Result<PendingFile, BackupError> {
+    pub(crate) fn begin(&self, keys: Option<&KeyRing>) -> Result<PendingFile, BackupError> {
         let numbers = self.set.files.iter().map(|file| file.number);
         let last = numbers.chain(self.set.unreadable.iter().map(|file| file.number)).max().unwrap_or(0);
         if last >= NUMBER_MAX {
@@ -426,6 +436,11 @@ impl SetWriter {
         }
         let readable = self.set.files.iter().map(|file| file.order().0);
         let newest_ms = readable.chain(self.set.unreadable.iter().filter_map(|file| file.timestamp_ms)).max();
-        PendingFile::create(&self.set.directory, last + 1, newest_ms.map_or(0, |ms| ms.saturating_add(1)))
+        PendingFile::create(
+            &self.set.directory,
+            last + 1,
+            newest_ms.map_or(0, |ms| ms.saturating_add(1)),
+            keys,
+        )
     }
 }

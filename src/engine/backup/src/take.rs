@@ -5,11 +5,12 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use photondb_base::Clock;
-use photondb_storage::{Engine, LogMark};
+use photondb_seal::KeyRing;
+use photondb_storage::{Engine, LogMark, check_key_file, encryption_keys};
 
 use crate::error::BackupError;
 use crate::file::BackupFile;
-use crate::set::{Moment, SetWriter};
+use crate::set::{BackupSet, Moment, SetWriter};
 use crate::stream::BackupStream;
 
 /// The requested kind of backup.
@@ -32,6 +33,11 @@ pub trait BackupSource {
 
     /// The next piece of the backup. `None` after the last one.
     fn next_piece(&mut self) -> Result<Option<Bytes>, BackupError>;
+
+    /// The keys with which [`take`] encrypts the pieces.
+    fn keys(&self) -> Option<KeyRing> {
+        KeyRing::of_process().cloned()
+    }
 }
 
 /// Backs up an engine in this process.
@@ -69,6 +75,10 @@ impl EngineSource {
 }
 
 impl BackupSource for EngineSource {
+    fn keys(&self) -> Option<KeyRing> {
+        encryption_keys(self.engine.snapshot().as_ref())
+    }
+
     fn begin(&mut self, after: Option<LogMark>) -> Result<bool, BackupError> {
         let (engine, clock) = (&*self.engine, &*self.clock);
         self.stream = match after {
@@ -91,6 +101,19 @@ pub fn take(
     mode: BackupMode,
     on_progress: &mut dyn FnMut(BackupProgress) -> bool,
 ) -> Result<Taken, BackupError> {
+    let keys = source.keys();
+    take_with_keys(directory, source, mode, keys.as_ref(), on_progress)
+}
+
+/// Like [`take`], with other keys than those of the source.
+pub fn take_with_keys(
+    directory: &Path,
+    source: &mut dyn BackupSource,
+    mode: BackupMode,
+    keys: Option<&KeyRing>,
+    on_progress: &mut dyn FnMut(BackupProgress) -> bool,
+) -> Result<Taken, BackupError> {
+    check_key_file(keys, directory)?;
     let writer = SetWriter::open(directory)?;
     let after = match mode {
         BackupMode::Full => None,
@@ -100,7 +123,8 @@ pub fn take(
         return Err(BackupError::NothingToContinue { directory: directory.to_owned() });
     }
     let mut discontinued = None;
-    let is_begun = match source.begin(after) {
+    let fitting = if after.is_some() { check_keys(&writer.set, keys) } else { Ok(()) };
+    let is_begun = match fitting.and_then(|()| source.begin(after)) {
         Err(BackupError::Discontinued { reason }) if mode == BackupMode::Automatic => {
             discontinued = Some(reason);
             source.begin(None)?
@@ -115,7 +139,7 @@ pub fn take(
     if !is_begun {
         return Ok(Taken { file: None, discontinued });
     }
-    let mut file = writer.begin()?;
+    let mut file = writer.begin(keys)?;
     let start = after.filter(|_| discontinued.is_none());
     while let Some(piece) = source.next_piece()? {
         file.write(&piece)?;
@@ -129,4 +153,15 @@ pub fn take(
         }
     }
     Ok(Taken { file: Some(file.finish()?), discontinued })
+}
+
+/// Fails unless the keys of an increment would be enough to restore it.
+fn check_keys(set: &BackupSet, keys: Option<&KeyRing>) -> Result<(), BackupError> {
+    for file in set.stretches().last().into_iter().flat_map(|stretch| &stretch.files) {
+        if !file.fits_keys(keys)? {
+            let reason = format!("{} does not have the same encryption key", file.name());
+            return Err(BackupError::Discontinued { reason });
+        }
+    }
+    Ok(())
 }

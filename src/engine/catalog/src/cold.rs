@@ -119,6 +119,9 @@ pub(crate) fn put_storage(edit: &mut Edit, storage: StorageDefinition) -> Result
         .into());
     }
     edit.require_cold_tier_level()?;
+    if storage.is_encrypted.is_some() {
+        edit.require_reshaping_level("Storages with `ENCRYPTED`")?;
+    }
     storages(edit)?.check_new(&storage, edit.state.allows_service_options())?;
     for user in [None, Some("user")] {
         storage.directory("db", "table", user)?;

@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use bytes::Bytes;
 use photondb_datum::Text;
 use photondb_datum::column::Column as ValueColumn;
+use photondb_seal::Key;
 use photondb_table::cold::{
     ColdError, ColdFile, ColdStore, ColdStores, Depth, Loss, StorageDefinition, StoreLocation,
 };
@@ -15,7 +16,7 @@ use photondb_table::{Column, FieldPath};
 use crate::error::FileError;
 use crate::format::{self, Footer};
 use crate::reader::{Caches, FileReader, damaged_rows};
-use crate::storage::{self, Storage};
+use crate::storage::{self, Sealed, Storage};
 
 const LOSS_ADVICE: &str = "Put it back, or give up its documents with `reconfigure({emergencyRepair: 'unsafe_rollback_or_erase'})` on its table.";
 
@@ -76,6 +77,13 @@ impl ParquetStore {
         ColdError(format!("Cannot {verb} the file `{path}` of storage `{}`: {error}.", self.name))
     }
 
+    /// Runs an operation on the content of a file, which may be encrypted.
+    fn on_content<T>(&self, file: &ColdFile, operation: impl FnOnce(&dyn Storage, &ColdFile) -> T) -> T {
+        let Some(key) = file.key else { return operation(&*self.storage, file) };
+        let content = ColdFile { bytes: Sealed::content_bytes(file.bytes as usize) as u64, ..file.clone() };
+        operation(&Sealed { storage: &*self.storage, key }, &content)
+    }
+
     /// Reads documents. If the file is lost, the error says how to go on.
     fn read<T>(
         &self,
@@ -84,28 +92,36 @@ impl ParquetStore {
     ) -> Result<T, ColdError> {
         let mut is_lost = false;
         let result = self.on_file("read", &file.path, || {
-            let reader = FileReader::open(&*self.storage, self.number, &self.caches, file);
-            reader.and_then(read).inspect_err(|error| is_lost = error.is_loss())
+            self.on_content(file, |storage, file| {
+                read(FileReader::open(storage, self.number, &self.caches, file)?)
+            })
+            .inspect_err(|error| is_lost = error.is_loss())
         });
         result.map_err(|error| if is_lost { ColdError(format!("{error} {LOSS_ADVICE}")) } else { error })
     }
 }
 
 impl ColdStore for ParquetStore {
-    fn write(&self, path: &str, documents: &[Bytes], declared: &[Column]) -> Result<ColdFile, ColdError> {
+    fn write_with_key(
+        &self,
+        path: &str,
+        documents: &[Bytes],
+        declared: &[Column],
+        key: Option<Key>,
+    ) -> Result<ColdFile, ColdError> {
         self.on_file("write", path, || {
             let content = format::encode(documents, declared)?;
             let file = ColdFile {
                 path: path.to_owned(),
-                bytes: content.len() as u64,
+                bytes: if key.is_some() { Sealed::stored_bytes(content.len()) } else { content.len() } as u64,
+                key,
                 checksum: Footer::checksum(&content)?,
             };
-            self.storage.write(path, content.clone())?;
-            if self.storage.read(path, content.len())? == content {
-                Ok(file)
-            } else {
-                Err(FileError::Damaged)
-            }
+            let written = self.on_content(&file, |storage, _| {
+                storage.write(path, content.clone())?;
+                storage.read(path, content.len())
+            })?;
+            if written == content { Ok(file) } else { Err(FileError::Damaged) }
         })
     }
 
@@ -124,7 +140,8 @@ impl ColdStore for ParquetStore {
 
     fn verify(&self, file: &ColdFile, depth: Depth) -> Result<Option<Loss>, ColdError> {
         let loss = |error, rows| Some(Loss { reason: self.error("read", &file.path, &error), rows });
-        self.on_file("read", &file.path, || match damaged_rows(&*self.storage, file, depth) {
+        let damaged = || self.on_content(file, |storage, file| damaged_rows(storage, file, depth));
+        self.on_file("read", &file.path, || match damaged() {
             Ok(rows) if rows.is_empty() => Ok(None),
             Ok(rows) => Ok(loss(FileError::Damaged, Some(rows))),
             Err(error) if error.is_loss() => Ok(loss(error, None)),

@@ -5,6 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use photondb_seal::Key;
 
 use crate::disk::{Disk, DiskFile, RealDisk};
 use crate::error::StorageError;
@@ -52,8 +53,9 @@ pub fn check(directory: impl AsRef<Path>) -> Result<CheckReport, StorageError> {
 /// Checks a disk without changing it. Returns an error if it cannot be checked at all.
 pub fn check_disk(disk: &Arc<dyn Disk>) -> Result<CheckReport, StorageError> {
     let file = disk.open(DATA).map_err(|error| StorageError::io(DATA, "open", error))?;
-    let mut check = Check { file: &*file, report: CheckReport::default(), used: Vec::new() };
-    let found = Superblock::find(&*file)?;
+    let found = Superblock::find(&*file, disk.keys())?;
+    let key = found.superblock.key().copied();
+    let mut check = Check { file: &*file, key, report: CheckReport::default(), used: Vec::new() };
     for (copy, is_current) in (0..).zip(found.is_current) {
         if !is_current {
             check.problem(copy * 4096, "a superblock is damaged or outdated; the other copy is valid");
@@ -66,7 +68,7 @@ pub fn check_disk(disk: &Arc<dyn Disk>) -> Result<CheckReport, StorageError> {
         Err(error @ StorageError::NewerFormat { .. }) => return Err(error),
         Err(error) => check.failure(&error),
     }
-    match SlabMap::read(&*file, superblock.directory, superblock.slabs) {
+    match SlabMap::read(&*file, &superblock) {
         Ok((map, slabs)) => {
             check.used.clone_from(&slabs);
             for slab in &mut check.used {
@@ -89,6 +91,7 @@ pub fn check_disk(disk: &Arc<dyn Disk>) -> Result<CheckReport, StorageError> {
 
 struct Check<'a> {
     file: &'a dyn DiskFile,
+    key: Option<Key>,
     report: CheckReport,
     /// The slab map. `busy` collects the slots whose owner was found.
     used: Vec<Slab>,
@@ -207,7 +210,9 @@ impl Check<'_> {
     ) -> Below {
         self.take(pointer);
         let malformed = || StorageError::corrupt(DATA, pointer.offset, "a node is malformed");
-        let page = match read_checked(self.file, pointer).and_then(|b| Page::parse(b).ok_or_else(malformed)) {
+        let page = match read_checked(self.file, self.key.as_ref(), pointer)
+            .and_then(|b| Page::parse(b).ok_or_else(malformed))
+        {
             Ok(page) => page,
             Err(error) => {
                 self.failure(&error);
@@ -260,7 +265,7 @@ impl Check<'_> {
                     slots = true;
                     self.take(&pointer);
                     self.report.values += 1;
-                    if let Err(error) = read_checked(self.file, &pointer) {
+                    if let Err(error) = read_checked(self.file, self.key.as_ref(), &pointer) {
                         self.failure(&error);
                     }
                 }

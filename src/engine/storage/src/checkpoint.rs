@@ -145,6 +145,7 @@ impl Checkpointer {
             keeps_history: shared.keeps_history(),
             has_log: true,
             scrubbed_ms: shared.scrubbed_ms(),
+            data_key: self.superblock.data_key.clone(),
         };
         self.flip(shared, &superblock)?;
 

@@ -30,6 +30,7 @@ mod checkpoint;
 pub mod cold;
 mod compaction;
 mod comparison;
+mod convert;
 mod counter;
 mod cursor;
 mod descent;
@@ -74,6 +75,7 @@ mod recovery;
 mod reserve;
 mod run;
 mod scrub;
+mod sealing;
 mod search;
 mod shared;
 mod slab;
@@ -92,10 +94,11 @@ mod warm_trees;
 
 pub use batch::{BATCH_BYTES_MAX, Batch, KEY_BYTES_MAX, Operation, Operations, VALUE_BYTES_MAX};
 pub use check::{CheckReport, check, check_disk};
+pub use convert::convert;
 pub use cursor::Cursor;
 pub use disk::{
     Cut, Disk, DiskFile, DiskSpace, FileLock, RealDisk, SimulatedDisk, SimulatedEvent, Traffic,
-    create_directory,
+    create_directory, with_keys,
 };
 pub use disk_engine::DiskEngine;
 pub use engine::{
@@ -120,4 +123,5 @@ pub use pushes::{last_pushed, pushed_number};
 pub use range::{Direction, KeyRange};
 pub use read_set::ReadSet;
 pub use reserve::{Headroom, Purpose, ReservePolicy};
+pub use sealing::{check_encryption_keys, check_key_file, encryption_keys};
 pub use staged::StagedWrite;

@@ -12,11 +12,11 @@ use crate::error::StorageError;
 use crate::leaf::Leaf;
 use crate::node::Value;
 use crate::page::{
-    EMPTY_NODE_BYTES, INLINE_BYTES_MAX, INTERNAL_ENTRY_BYTES, LEAF_ENTRY_BYTES, NODE_BYTES_MAX,
-    encode_internal,
+    EMPTY_NODE_BYTES, INLINE_BYTES_MAX, INTERNAL_ENTRY_BYTES, LEAF_ENTRY_BYTES, encode_internal,
 };
 use crate::page_writer::PageWriter;
 use crate::pointer::{POINTER_BYTES, Pointer};
+use crate::sealing::DataKey;
 use crate::slab_map::SlabMap;
 use crate::space::Space;
 use crate::store::{DATA, Store};
@@ -46,8 +46,18 @@ pub fn load<E: From<StorageError>>(
     next: &mut dyn FnMut() -> Result<Option<(TreeId, Bytes, Bytes)>, E>,
 ) -> Result<Loaded, E> {
     check_empty(disk)?;
-    let file = disk.create(DATA).map_err(|error| StorageError::io(DATA, "create", error))?;
-    let store = Store::new(file, CACHE_BYTES);
+    load_file(disk, DATA, position, next)
+}
+
+/// Writes such a data file under any name.
+pub(crate) fn load_file<E: From<StorageError>>(
+    disk: &Arc<dyn Disk>,
+    name: &str,
+    position: LogPosition,
+    next: &mut dyn FnMut() -> Result<Option<(TreeId, Bytes, Bytes)>, E>,
+) -> Result<Loaded, E> {
+    let file = disk.create(name).map_err(|error| StorageError::io(name, "create", error))?;
+    let store = Store::new(file, CACHE_BYTES).with_key(disk.keys().map(DataKey::random));
     let mut space = Space::default();
     let mut loaded = Loaded::default();
     let catalog = {
@@ -75,7 +85,7 @@ fn close(
     position: LogPosition,
     catalog: Option<(Pointer, u64)>,
 ) -> Result<u64, StorageError> {
-    let planned = SlabMap::default().plan(space);
+    let planned = SlabMap::empty(store.key()).plan(space);
     let mut writer = PageWriter::new(store, space);
     for (offset, bytes) in &planned.writes {
         writer.write_at(*offset, bytes)?;
@@ -88,6 +98,7 @@ fn close(
         catalog: catalog.map(|(pointer, _)| pointer),
         catalog_count: catalog.map_or(0, |(_, count)| count),
         directory: planned.map.directory,
+        data_key: store.data_key.clone(),
         ..Superblock::default()
     };
     let file = store.file();
@@ -180,7 +191,7 @@ impl TreeBuilder {
             Value::Inline(bytes) => bytes.len(),
             _ => POINTER_BYTES,
         };
-        if self.leaf.bytes() + LEAF_ENTRY_BYTES + key.len() + value_bytes > NODE_BYTES_MAX {
+        if self.leaf.bytes() + LEAF_ENTRY_BYTES + key.len() + value_bytes > writer.store.node_bytes_max() {
             self.close_leaf(writer)?;
         }
         self.leaf.insert(self.leaf.count(), key, value);
@@ -225,7 +236,10 @@ impl TreeBuilder {
         if self.levels.len() == level {
             self.levels.push(Level::default());
         }
-        let is_full = self.levels.get(level).is_some_and(|level| level.bytes_with(&child) > NODE_BYTES_MAX);
+        let is_full = self
+            .levels
+            .get(level)
+            .is_some_and(|level| level.bytes_with(&child) > writer.store.node_bytes_max());
         if is_full {
             self.close_node(writer, level)?;
         }

@@ -12,6 +12,7 @@ use std::time::Instant;
 
 use parking_lot::{Condvar, Mutex, MutexGuard};
 use photondb_base::{Clock, LogPosition};
+use photondb_seal::Key;
 
 use crate::batch::Batch;
 use crate::disk::Disk;
@@ -21,6 +22,7 @@ use crate::log_format::{Payload, SEGMENT_HEADER_BYTES, TIME_FRAME_BYTES, frame_b
 use crate::log_reader::Records;
 use crate::log_spares::{Spare, Spares};
 use crate::log_writer::{Segment, Writer};
+use crate::sealing::overhead_bytes;
 
 /// Minimum difference between two times recorded in the log, in milliseconds.
 const TIME_STEP_MS: u64 = 100;
@@ -55,6 +57,7 @@ pub(crate) struct Log {
     disk: Arc<dyn Disk>,
     clock: Arc<dyn Clock>,
     segment_bytes: u64,
+    key: Option<Arc<Key>>,
     poison: Poison,
     writer: Mutex<Writer>,
     /// Signals the end of a write.
@@ -75,6 +78,7 @@ pub(crate) struct Tail {
     pub segments: VecDeque<Segment>,
     pub position: u64,
     pub chain: u32,
+    pub key: Option<Arc<Key>>,
 }
 
 impl Log {
@@ -92,6 +96,7 @@ impl Log {
             disk,
             clock,
             segment_bytes,
+            key: tail.key,
             poison,
             wrote: Condvar::new(),
             syncing: Mutex::new(false),
@@ -126,14 +131,19 @@ impl Log {
         }
         let half = self.segment_bytes / 2;
         let was_below = writer.segment_end() < half;
-        writer.make_room((TIME_FRAME_BYTES + frame_bytes(record)) as u64)?;
+        writer.make_room(
+            (TIME_FRAME_BYTES + frame_bytes(record) + overhead_bytes(self.key.as_deref())) as u64,
+        )?;
         let (position, durable) = (writer.position, self.durable.load(Ordering::Acquire));
         if let Some(now_ms) = self.time_to_record(&writer) {
             writer.put(position, durable, Payload::Time(now_ms));
             writer.time_ms = Some(now_ms);
         }
         let position = position + 1;
-        writer.put(position, durable, Payload::Record(record));
+        match &self.key {
+            Some(key) => writer.put_sealed(position, durable, key, record),
+            None => writer.put(position, durable, Payload::Record(record)),
+        }
         if was_below && writer.segment_end() >= half {
             self.wants_spare.store(self.spares.is_empty(), Ordering::Relaxed);
         }
@@ -334,6 +344,7 @@ impl Log {
             chain: writer.chain,
             end,
             last: None,
+            key: self.key.clone(),
         });
         Ok(())
     }

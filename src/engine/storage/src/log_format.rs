@@ -4,7 +4,7 @@ use bytes::Bytes;
 
 use crate::error::StorageError;
 use crate::pointer::read::{u32_at, u64_at};
-use crate::superblock::{FORMAT_VERSION, checked_version};
+use crate::superblock::{FORMAT_VERSION, SEALED_VERSION, checked_version};
 
 pub(crate) const SEGMENT_HEADER_BYTES: usize = 32;
 pub(crate) const FRAME_HEADER_BYTES: usize = 32;
@@ -71,8 +71,8 @@ pub(crate) fn segment_first(name: &str) -> Option<u64> {
 
 impl SegmentHeader {
     /// The header of a new segment.
-    pub(crate) fn new(salt: u32) -> Self {
-        Self { version: FORMAT_VERSION, salt }
+    pub(crate) fn new(salt: u32, is_sealed: bool) -> Self {
+        Self { version: if is_sealed { SEALED_VERSION } else { FORMAT_VERSION }, salt }
     }
 
     /// Whether programs that support this version support time frames. Others would take the first
@@ -97,8 +97,8 @@ impl SegmentHeader {
     pub(crate) fn decode(name: &str, bytes: &[u8]) -> Result<Option<Self>, StorageError> {
         let Some(header) = bytes.get(..SEGMENT_HEADER_BYTES) else { return Ok(None) };
         let Some(version) = checked_version(header, MAGIC) else { return Ok(None) };
-        if version > FORMAT_VERSION {
-            let (file, found, supported) = (name.into(), version, FORMAT_VERSION);
+        if version > SEALED_VERSION {
+            let (file, found, supported) = (name.into(), version, SEALED_VERSION);
             return Err(StorageError::NewerFormat { file, found, supported });
         }
         Ok(u32_at(header, 28).map(|salt| Self { version, salt }))
@@ -227,7 +227,7 @@ mod tests {
 
     #[test]
     fn frames_round_trip_and_flipped_bits_are_detected() {
-        let header = SegmentHeader::new(0xdead_beef);
+        let header = SegmentHeader::new(0xdead_beef, false);
         let mut out = header.encode();
         assert_eq!(SegmentHeader::decode("log", &out).unwrap(), Some(header));
         let chain = put_frame(&mut out, &header, 5, 3, 77, Payload::Record(b"hello"));

@@ -90,9 +90,12 @@ impl LogHistory {
             let oldest = LogPosition(oldest_first);
             return Err(StorageError::LogTooOld { requested: position, oldest });
         }
-        for entry in history.by_ref() {
-            let LogEntry { mark, .. } = entry?;
-            if mark.position == position {
+        while let Some(frame) = history.frames.next_stored_frame()? {
+            if frame.position == position.0
+                && frame.record.is_some()
+                && let Some(segment) = history.frames.segment()
+            {
+                let mark = LogMark { position, chain: chain(segment, frame.checksum) };
                 return Ok((history, mark));
             }
         }

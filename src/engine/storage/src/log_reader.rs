@@ -6,8 +6,9 @@ use bytes::Bytes;
 use photondb_base::LogPosition;
 
 use crate::error::StorageError;
-use crate::log_format::{Frame, SEGMENT_HEADER_BYTES, SegmentHeader, read_frame};
+use crate::log_format::{Frame, SEGMENT_HEADER_BYTES, SegmentHeader, frame_bytes, read_frame};
 use crate::log_writer::Segment;
+use crate::sealing::{ALTERED, record_context};
 
 /// The frames of some segments in order. One segment is in memory at a time.
 pub(crate) struct Frames {
@@ -33,6 +34,19 @@ impl Frames {
 
     /// The next frame.
     pub(crate) fn next_frame(&mut self) -> Result<Option<Frame>, StorageError> {
+        let Some(mut frame) = self.next_stored_frame()? else { return Ok(None) };
+        if let Some(Segment { key: Some(key), name, header, .. }) = self.segment()
+            && let Some(record) = &mut frame.record
+        {
+            let altered = || StorageError::corrupt(name, (frame.end - frame_bytes(record)) as u64, ALTERED);
+            *record =
+                key.open(&record_context(header.salt, frame.position), record).ok_or_else(altered)?.into();
+        }
+        Ok(Some(frame))
+    }
+
+    /// The same without opening a sealed record.
+    pub(crate) fn next_stored_frame(&mut self) -> Result<Option<Frame>, StorageError> {
         loop {
             let Some(reading) = &mut self.current else {
                 let Some(segment) = self.segments.pop_front() else { return Ok(None) };

@@ -3,10 +3,13 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use photondb_seal::Key;
+
 use crate::disk::DiskFile;
 use crate::engine::WhenReached;
 use crate::error::StorageError;
 use crate::log_format::{Payload, SegmentHeader, put_frame, successor_mark};
+use crate::sealing::record_context;
 
 /// A segment is extended in advance by its own length, within these bounds.
 const GROW_BYTES_MIN: u64 = 16 * 1024;
@@ -30,6 +33,8 @@ pub(crate) struct Segment {
     /// Position of the last record, for a segment that recovery did not read because the checkpoint
     /// contains all of it. `end` is then the length of the file, of which less may be in use.
     pub last: Option<u64>,
+    /// The key of its records, if they are sealed.
+    pub key: Option<Arc<Key>>,
 }
 
 impl Segment {
@@ -110,6 +115,13 @@ impl Writer {
                 .map_err(|error| StorageError::io(&segment.name, "grow", error))?;
         }
         Ok(())
+    }
+
+    /// Like [`Writer::put`], for a record that is sealed first.
+    pub(crate) fn put_sealed(&mut self, position: u64, durable: u64, key: &Key, record: &[u8]) {
+        let Some(segment) = self.segments.back() else { return };
+        let sealed = key.seal(&record_context(segment.header.salt, position), record);
+        self.put(position, durable, Payload::Record(&sealed));
     }
 
     /// Appends a frame whose space has been allocated.

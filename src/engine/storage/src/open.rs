@@ -17,6 +17,7 @@ use crate::log_spares::Spares;
 use crate::node::{NodeRef, Root};
 use crate::open_options::OpenOptions;
 use crate::recovery::{recover, remove_disconnected};
+use crate::sealing::DataKey;
 use crate::shared::Shared;
 use crate::slab::{Slab, slab_offset};
 use crate::slab_map::SlabMap;
@@ -31,8 +32,9 @@ const FRESH_BYTES: u64 = 2 * SUPERBLOCK_BYTES as u64;
 pub(crate) fn open(options: OpenOptions) -> Result<Shared, StorageError> {
     let disk = options.disk.clone();
     let (file, mut superblock) = open_data(&disk)?;
-    let (map, slabs) = SlabMap::read(&*file, superblock.directory, superblock.slabs)?;
-    let store = Arc::new(Store::new(file, CacheBudget::new(options.cache_bytes_max).page_cache_bytes(0)));
+    let (map, slabs) = SlabMap::read(&*file, &superblock)?;
+    let cache_bytes = CacheBudget::new(options.cache_bytes_max).page_cache_bytes(0);
+    let store = Arc::new(Store::new(file, cache_bytes).with_key(superblock.data_key.clone()));
     check_length(&store, &slabs)?;
     let catalog = Root { node: superblock.catalog.map(NodeRef::from), count: superblock.catalog_count };
     let tail = recover(&disk, &superblock)?;
@@ -43,6 +45,14 @@ pub(crate) fn open(options: OpenOptions) -> Result<Shared, StorageError> {
     let log = Log::new(disk.clone(), clock, options.wal_segment_bytes, poison.clone(), tail, spares)?;
     if !superblock.has_log {
         note_log(&disk, store.file(), &mut superblock, &*options.clock)?;
+    }
+    if superblock.data_key.is_some() {
+        photondb_seal::seal_temporary_files();
+    }
+    if options.rotates_key && superblock.data_key.as_mut().is_some_and(DataKey::rotate) {
+        superblock.sequence += 1;
+        write_pair(&superblock, store.file())?;
+        tracing::info!("the data key is sealed with the new encryption key");
     }
     let state = State::new(catalog, checkpoint, Some(store.clone()));
     let checkpointer = Checkpointer::new(Space::from_slabs(slabs), map, superblock);
@@ -69,7 +79,7 @@ fn open_data(disk: &Arc<dyn Disk>) -> Result<(Arc<dyn DiskFile>, Superblock), St
         }
         Err(error) => return Err(StorageError::io(DATA, "open", error)),
     };
-    let found = match Superblock::find(&*file) {
+    let found = match Superblock::find(&*file, disk.keys()) {
         Ok(found) => found,
         // The very first start was interrupted before any data existed.
         Err(StorageError::Corrupt { .. }) if !has_log(disk)? && length(&*file)? <= FRESH_BYTES => {
@@ -89,7 +99,7 @@ fn open_data(disk: &Arc<dyn Disk>) -> Result<(Arc<dyn DiskFile>, Superblock), St
 
 fn create_data(disk: &Arc<dyn Disk>) -> Result<(Arc<dyn DiskFile>, Superblock), StorageError> {
     let file = disk.create(DATA).map_err(|error| StorageError::io(DATA, "create", error))?;
-    let superblock = Superblock::default();
+    let superblock = Superblock { data_key: disk.keys().map(DataKey::random), ..Superblock::default() };
     for copy in 0..2 {
         superblock.write(&*file, copy)?;
     }
@@ -102,7 +112,7 @@ fn create_data(disk: &Arc<dyn Disk>) -> Result<(Arc<dyn DiskFile>, Superblock), 
 /// Returns the last remaining position.
 pub fn accept_loss(disk: &Arc<dyn Disk>) -> Result<LogPosition, StorageError> {
     let file = disk.open(DATA).map_err(|error| StorageError::io(DATA, "open", error))?;
-    let mut superblock = Superblock::find(&*file)?.superblock;
+    let mut superblock = Superblock::find(&*file, disk.keys())?.superblock;
     match remove_disconnected(disk, superblock.position.0)? {
         Some(position) => Ok(LogPosition(position)),
         None => {
@@ -114,7 +124,7 @@ pub fn accept_loss(disk: &Arc<dyn Disk>) -> Result<LogPosition, StorageError> {
     }
 }
 
-fn write_pair(superblock: &Superblock, file: &dyn DiskFile) -> Result<(), StorageError> {
+pub(crate) fn write_pair(superblock: &Superblock, file: &dyn DiskFile) -> Result<(), StorageError> {
     for copy in 0..2 {
         superblock.write(file, copy)?;
         file.sync().map_err(|error| StorageError::io(DATA, "sync", error))?;

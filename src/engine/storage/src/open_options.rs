@@ -48,6 +48,8 @@ pub struct OpenOptions {
     pub scrub_pause_ms: u64,
     /// Whether the last space on the disk is kept for deletions.
     pub reserve: ReservePolicy,
+    /// Whether the data key is sealed anew if the first of the disk's keys has not sealed it.
+    pub rotates_key: bool,
 }
 
 impl OpenOptions {
@@ -67,6 +69,7 @@ impl OpenOptions {
             scrub_bytes_per_second: 8 * 1024 * 1024,
             scrub_pause_ms: 24 * 3600 * 1000,
             reserve: ReservePolicy::Ignore,
+            rotates_key: false,
         }
     }
 

@@ -10,6 +10,7 @@ use crate::node::{Body, LargeValue, NodeRef, Root, Written};
 use crate::pacing::Pacer;
 use crate::page::{CHILD_BYTES, encode_internal};
 use crate::pointer::Pointer;
+use crate::sealing::{overhead_bytes, stored_slot};
 use crate::slab_map::pointer_to;
 use crate::space::Space;
 use crate::store::{DATA, Store};
@@ -21,7 +22,7 @@ const GAP_BYTES_MAX: u64 = 16 * 1024;
 
 /// Writes into newly allocated slots.
 pub(crate) struct PageWriter<'a> {
-    store: &'a Store,
+    pub store: &'a Store,
     space: &'a mut Space,
     run_start: u64,
     run: Vec<u8>,
@@ -100,7 +101,9 @@ impl<'a> PageWriter<'a> {
         written: Option<Written>,
         page: Option<Bytes>,
     ) -> Result<Pointer, StorageError> {
-        let offset = self.space.allocate(bytes.len() as u64);
+        let key = self.store.key();
+        let offset = self.space.allocate((bytes.len() + overhead_bytes(key)) as u64);
+        let bytes = &stored_slot(key, offset, bytes);
         let pointer = Pointer { slots_below, ..pointer_to(offset, bytes) };
         let joined = self.join(offset, bytes);
         // Record the slot as taken, even if the previous run could not be written.

@@ -14,6 +14,7 @@ use crate::log_format::{
     FRAME_HEADER_BYTES, SEGMENT_HEADER_BYTES, SegmentHeader, first_chain, proves_durable, read_frame,
     segment_first, segment_name, successor_mark,
 };
+use crate::log_reader::Frames;
 use crate::log_writer::Segment;
 use crate::superblock::Superblock;
 
@@ -42,12 +43,27 @@ pub(crate) fn recover(disk: &Arc<dyn Disk>, superblock: &Superblock) -> Result<T
             }
         }
     }
-    Ok(tail)
+    Ok(with_key(tail, superblock))
+}
+
+/// The end of the log is found by checksums alone, so that a wrong tag is never taken for a torn write.
+fn with_key(mut tail: Tail, superblock: &Superblock) -> Tail {
+    tail.key = superblock.key().copied().map(Arc::new);
+    for segment in &mut tail.segments {
+        segment.key.clone_from(&tail.key);
+    }
+    tail
 }
 
 /// Reads the whole log without changing it.
 pub(crate) fn verify(disk: &Arc<dyn Disk>, superblock: &Superblock) -> Result<Tail, StorageError> {
-    read_tail(disk, segment_names(disk, superblock)?, superblock.position.0, false)
+    let tail = read_tail(disk, segment_names(disk, superblock)?, superblock.position.0, false)?;
+    let tail = with_key(tail, superblock);
+    if tail.key.is_some() {
+        let mut frames = Frames::new(tail.segments.clone());
+        while frames.next_frame()?.is_some() {}
+    }
+    Ok(tail)
 }
 
 /// Removes segments that are not connected to the data because others are missing. Returns the last
@@ -94,7 +110,7 @@ fn passed_segment(disk: &Arc<dyn Disk>, first: u64, name: &str, last: u64) -> Re
     file.read_exact_at(&mut start, 0).map_err(io)?;
     let header = SegmentHeader::decode(name, &start)?.ok_or_else(|| header_damage(name))?;
     let (end, chain) = (file.length().map_err(io)?, first_chain(&start));
-    Ok(Segment { name: name.to_owned(), file, header, first, chain, end, last: Some(last) })
+    Ok(Segment { name: name.to_owned(), file, header, first, chain, end, last: Some(last), key: None })
 }
 
 fn header_damage(name: &str) -> StorageError {
@@ -108,7 +124,7 @@ fn read_tail(
     checkpoint: u64,
     repair: bool,
 ) -> Result<Tail, StorageError> {
-    let mut tail = Tail { segments: VecDeque::new(), position: checkpoint, chain: 0 };
+    let mut tail = Tail { segments: VecDeque::new(), position: checkpoint, chain: 0, key: None };
     let mut last: Option<Scanned> = None;
     let mut later = names.into_iter();
     while let Some((first, name)) = later.next() {
@@ -159,7 +175,7 @@ fn segment_names(disk: &Arc<dyn Disk>, superblock: &Superblock) -> Result<Vec<(u
     Ok(names)
 }
 
-fn all_segment_names(disk: &Arc<dyn Disk>) -> Result<Vec<(u64, String)>, StorageError> {
+pub(crate) fn all_segment_names(disk: &Arc<dyn Disk>) -> Result<Vec<(u64, String)>, StorageError> {
     let names = disk.list().map_err(|error| StorageError::io("directory", "list", error))?;
     let mut names: Vec<_> =
         names.into_iter().filter_map(|name| Some((segment_first(&name)?, name))).collect();
@@ -187,7 +203,7 @@ fn check_lost(
     Ok(())
 }
 
-fn remove(disk: &Arc<dyn Disk>, segments: &[(u64, String)]) -> Result<(), StorageError> {
+pub(crate) fn remove(disk: &Arc<dyn Disk>, segments: &[(u64, String)]) -> Result<(), StorageError> {
     for (_, name) in segments {
         disk.remove(name).map_err(|error| StorageError::io(name, "remove", error))?;
     }
@@ -246,7 +262,7 @@ fn scan(disk: &Arc<dyn Disk>, first: u64, name: String, chain: Option<u32>) -> R
     }
     // Truncation may have removed a frame's padding.
     let end = end.min(bytes.len()) as u64;
-    let segment = Segment { name, file, header, first, chain: first_chain, end, last: None };
+    let segment = Segment { name, file, header, first, chain: first_chain, end, last: None, key: None };
     Ok(Scanned { segment, bytes, position, chain })
 }
 

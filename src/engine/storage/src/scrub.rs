@@ -112,7 +112,7 @@ impl Scrub<'_> {
     fn files(&mut self) -> Result<(), StorageError> {
         let pointers: Vec<_> = {
             let checkpointer = self.shared.checkpointer.lock();
-            let found = Superblock::find(self.store().file())?;
+            let found = Superblock::find(self.store().file(), self.shared.options.disk.keys())?;
             for (copy, is_current) in (0u64..).zip(found.is_current) {
                 if !is_current {
                     return Err(StorageError::corrupt(DATA, copy * 4096, "a superblock is damaged"));

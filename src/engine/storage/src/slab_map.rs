@@ -5,16 +5,19 @@
 //! becomes dirty, and only then are the pages written.
 
 use bytes::Bytes;
+use photondb_seal::Key;
 
 use crate::disk::DiskFile;
 use crate::error::StorageError;
 use crate::pointer::read::array_at;
 use crate::pointer::{POINTER_BYTES, Pointer};
+use crate::sealing::{overhead_bytes, stored_slot};
 use crate::slab::{
     CLASS_EXTENT, CLASS_EXTENT_BODY, CLASS_FREE, CLASS_UNITS, Slab, UNIT_BYTES, locate, old_slot_bytes,
 };
 use crate::space::Space;
 use crate::store::{DATA, read_checked};
+use crate::superblock::Superblock;
 
 /// Number of slabs described by one page of the map.
 pub(crate) const PAGE_SLABS: u32 = 128;
@@ -28,6 +31,7 @@ pub(crate) struct SlabMap {
     pub pages: Vec<Option<Pointer>>,
     /// The last written content of each page.
     written: Vec<Vec<u8>>,
+    key: Option<Key>,
 }
 
 /// A map that is about to be written. Its slots are allocated, but nothing refers to them yet.
@@ -42,20 +46,29 @@ pub(crate) struct Planned {
 }
 
 impl SlabMap {
+    pub(crate) fn empty(key: Option<&Key>) -> Self {
+        Self { key: key.copied(), ..Self::default() }
+    }
+
+    fn stored_bytes(&self, content_bytes: usize) -> u64 {
+        (content_bytes + overhead_bytes(self.key.as_ref())) as u64
+    }
+
     /// Reads the map that a superblock refers to.
     pub(crate) fn read(
         file: &dyn DiskFile,
-        directory: Option<Pointer>,
-        slabs: u64,
+        superblock: &Superblock,
     ) -> Result<(Self, Vec<Slab>), StorageError> {
-        let Some(pointer) = directory else { return Ok((Self::default(), Vec::new())) };
-        let bytes = read_checked(file, &pointer)?;
+        let Superblock { directory, slabs, .. } = *superblock;
+        let key = superblock.key();
+        let Some(pointer) = directory else { return Ok((Self::empty(key), Vec::new())) };
+        let bytes = read_checked(file, key, &pointer)?;
         let malformed = |offset| StorageError::corrupt(DATA, offset, "the slab map is malformed");
         let (mut pages, mut written, mut table) = (Vec::new(), Vec::new(), Vec::new());
         for at in (0..bytes.len()).step_by(POINTER_BYTES) {
             let page = Pointer::decode(array_at(&bytes, at).ok_or_else(|| malformed(pointer.offset))?);
             let content = match &page {
-                Some(page) => read_checked(file, page)?,
+                Some(page) => read_checked(file, key, page)?,
                 None => Bytes::new(),
             };
             let remaining = slabs.saturating_sub(table.len() as u64).min(u64::from(PAGE_SLABS));
@@ -67,7 +80,7 @@ impl SlabMap {
         if table.len() as u64 != slabs {
             return Err(malformed(pointer.offset));
         }
-        Ok((Self { directory, pages, written }, table))
+        Ok((Self { directory, pages, written, key: key.copied() }, table))
     }
 
     /// The slots of the map itself.
@@ -105,7 +118,7 @@ impl SlabMap {
         let mut directory = None;
         loop {
             let pages = space.slab_count().div_ceil(PAGE_SLABS) as usize;
-            let directory_bytes = (pages * POINTER_BYTES) as u64;
+            let directory_bytes = self.stored_bytes(pages * POINTER_BYTES);
             let mut is_stable = self.move_dirty_pages(space, &mut planned, &mut moved, pages);
             // The length of the directory depends on the number of pages, so its slot may have to
             // grow.
@@ -163,8 +176,8 @@ impl SlabMap {
                 planned.retired.push(*old);
             }
             // The content may still change, but not the length.
-            let offset = space.allocate(PAGE_BYTES as u64);
-            let room = room_pointer(offset, PAGE_BYTES as u64);
+            let offset = space.allocate(self.stored_bytes(PAGE_BYTES));
+            let room = room_pointer(offset, self.stored_bytes(PAGE_BYTES));
             planned.taken.push(room);
             planned.map.pages.resize(planned.map.pages.len().max(page + 1), None);
             if let Some(place) = planned.map.pages.get_mut(page) {
@@ -185,8 +198,9 @@ impl SlabMap {
             }
             let content = encode_page(space, page as u32);
             if let Some(place) = pointer {
-                *place = pointer_to(place.offset, &content);
-                planned.writes.push((place.offset, content.clone()));
+                let stored = stored_slot(self.key.as_ref(), place.offset, &content);
+                *place = pointer_to(place.offset, &stored);
+                planned.writes.push((place.offset, stored.into_owned()));
             }
             if let Some(written) = planned.map.written.get_mut(page) {
                 *written = content;
@@ -196,9 +210,11 @@ impl SlabMap {
         for pointer in &planned.map.pages {
             content.extend_from_slice(&Pointer::encode_optional(pointer.as_ref()));
         }
-        planned.map.directory = directory.map(|offset| pointer_to(offset, &content));
+        planned.map.directory = None;
         if let Some(offset) = directory {
-            planned.writes.push((offset, content));
+            let stored = stored_slot(self.key.as_ref(), offset, &content);
+            planned.map.directory = Some(pointer_to(offset, &stored));
+            planned.writes.push((offset, stored.into_owned()));
         }
     }
 }

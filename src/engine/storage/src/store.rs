@@ -7,6 +7,7 @@ use std::sync::{Arc, Weak};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use photondb_base::inline_budget;
+use photondb_seal::Key;
 use quick_cache::Weighter;
 use quick_cache::sync::Cache;
 
@@ -16,8 +17,9 @@ use crate::error::StorageError;
 use crate::health::LastFailure;
 use crate::leaf_list::LeafLists;
 use crate::link::Link;
-use crate::page::Page;
+use crate::page::{NODE_BYTES_MAX, Page};
 use crate::pointer::Pointer;
+use crate::sealing::{ALTERED, DataKey, overhead_bytes, slot_content};
 
 /// Name of the data file.
 pub(crate) const DATA: &str = "data";
@@ -54,6 +56,7 @@ impl Weighter<u64, Cached> for CachedBytes {
 /// The data file with its cache.
 pub(crate) struct Store {
     file: Arc<dyn DiskFile>,
+    pub data_key: Option<DataKey>,
     cache: Cache<u64, Cached, CachedBytes>,
     cache_bytes_max: AtomicU64,
     /// Whether the cache is nearly full, so that it must know which pages are used.
@@ -75,6 +78,7 @@ impl Store {
         let cache_bytes_max = AtomicU64::new(cache_bytes_max);
         Self {
             file,
+            data_key: None,
             cache,
             cache_bytes_max,
             is_crowded: AtomicBool::new(false),
@@ -85,6 +89,19 @@ impl Store {
             leaf_lists: LeafLists::default(),
             shared_cache: Mutex::default(),
         }
+    }
+
+    pub(crate) fn with_key(self, data_key: Option<DataKey>) -> Self {
+        Self { data_key, ..self }
+    }
+
+    pub(crate) fn key(&self) -> Option<&Key> {
+        self.data_key.as_ref().map(|data_key| &data_key.key)
+    }
+
+    /// The size above which nodes are split. Eight full ones fit into a slab, also when they are sealed.
+    pub(crate) fn node_bytes_max(&self) -> usize {
+        NODE_BYTES_MAX - overhead_bytes(self.key())
     }
 
     pub(crate) fn file(&self) -> &dyn DiskFile {
@@ -162,12 +179,13 @@ impl Store {
             let mut buffer = vec![0; length];
             if self.file.read_from_memory(&mut buffer, pointer.offset)
                 && crc32c::crc32c(&buffer) == pointer.checksum
+                && let Some(content) = slot_content(self.key(), pointer.offset, buffer)
             {
-                return Ok(buffer.into());
+                return Ok(content.into());
             }
         }
         inline_budget::before_waiting()?;
-        read_checked(&*self.file, pointer).inspect_err(|error| self.note_damage(error))
+        read_checked(&*self.file, self.key(), pointer).inspect_err(|error| self.note_damage(error))
     }
 
     /// Records a failed read for the operator.
@@ -232,7 +250,11 @@ pub(crate) fn allocated_bytes(bytes: usize) -> usize {
 }
 
 /// Reads and checks the bytes of a pointer.
-pub(crate) fn read_checked(file: &dyn DiskFile, pointer: &Pointer) -> Result<Bytes, StorageError> {
+pub(crate) fn read_checked(
+    file: &dyn DiskFile,
+    key: Option<&Key>,
+    pointer: &Pointer,
+) -> Result<Bytes, StorageError> {
     let mut buffer = vec![0; pointer.length as usize];
     file.read_exact_at(&mut buffer, pointer.offset).map_err(|error| match error.kind() {
         std::io::ErrorKind::UnexpectedEof => {
@@ -243,7 +265,8 @@ pub(crate) fn read_checked(file: &dyn DiskFile, pointer: &Pointer) -> Result<Byt
     if crc32c::crc32c(&buffer) != pointer.checksum {
         return Err(StorageError::corrupt(DATA, pointer.offset, "the checksum does not match"));
     }
-    Ok(buffer.into())
+    let content = slot_content(key, pointer.offset, buffer);
+    content.map(Bytes::from).ok_or_else(|| StorageError::corrupt(DATA, pointer.offset, ALTERED))
 }
 
 #[cfg(test)]

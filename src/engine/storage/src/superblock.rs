@@ -1,18 +1,24 @@
 //! The two superblocks, from which all other data is found.
 
 use photondb_base::LogPosition;
+use photondb_seal::{Key, KeyRing, OVERHEAD_BYTES, WRAPPED_KEY_BYTES, missing_key, needless_key};
 
 use crate::disk::DiskFile;
 use crate::error::StorageError;
 use crate::pointer::Pointer;
 use crate::pointer::read::{array_at, u32_at, u64_at};
+use crate::sealing::DataKey;
 use crate::store::DATA;
 
-/// The written format version, and the highest that can be read.
+/// The format version of plain files.
 pub(crate) const FORMAT_VERSION: u32 = 4;
+/// That of encrypted files, and the highest that can be read.
+pub(crate) const SEALED_VERSION: u32 = 5;
 pub(crate) const SUPERBLOCK_BYTES: usize = 4096;
 const MAGIC: &[u8; 8] = b"PHOTONDB";
 const FIELDS_BYTES: usize = 96;
+/// Offset of the piece that authenticates the fields and the data key after them.
+const TAG_OFFSET: usize = FIELDS_BYTES + WRAPPED_KEY_BYTES;
 /// Flag for [`Superblock::keeps_history`].
 const KEEPS_HISTORY: u64 = 1;
 /// Flag for [`Superblock::has_log`].
@@ -34,6 +40,8 @@ pub(crate) struct Superblock {
     pub has_log: bool,
     /// When the last scrub without damage ended, in milliseconds since 1970, or 0.
     pub scrubbed_ms: u64,
+    /// Present if the directory is encrypted.
+    pub data_key: Option<DataKey>,
 }
 
 /// Both copies as found on disk.
@@ -44,10 +52,15 @@ pub(crate) struct Found {
 }
 
 impl Superblock {
+    pub(crate) fn key(&self) -> Option<&Key> {
+        self.data_key.as_ref().map(|data_key| &data_key.key)
+    }
+
     pub(crate) fn encode(&self) -> Vec<u8> {
         let mut out = Vec::with_capacity(SUPERBLOCK_BYTES);
         out.extend_from_slice(MAGIC);
-        out.extend_from_slice(&FORMAT_VERSION.to_le_bytes());
+        let version = if self.data_key.is_some() { SEALED_VERSION } else { FORMAT_VERSION };
+        out.extend_from_slice(&version.to_le_bytes());
         let mut rest = Vec::with_capacity(SUPERBLOCK_BYTES);
         rest.extend_from_slice(&self.sequence.to_le_bytes());
         rest.extend_from_slice(&self.position.0.to_le_bytes());
@@ -59,6 +72,10 @@ impl Superblock {
         let flags = flag(self.keeps_history, KEEPS_HISTORY) | flag(self.has_log, HAS_LOG);
         rest.extend_from_slice(&flags.to_le_bytes());
         rest.extend_from_slice(&self.scrubbed_ms.to_le_bytes());
+        if let Some(DataKey { key, wrapped, .. }) = &self.data_key {
+            rest.extend_from_slice(wrapped);
+            rest.extend(key.seal(&rest, &[]));
+        }
         rest.resize(SUPERBLOCK_BYTES - 16, 0);
         let checksum = crc32c::crc32c_append(crc32c::crc32c(&out), &rest);
         out.extend_from_slice(&checksum.to_le_bytes());
@@ -67,13 +84,28 @@ impl Superblock {
     }
 
     /// Decodes a copy. Returns `Ok(None)` if it is not intact.
-    fn decode(bytes: &[u8]) -> Result<Option<Self>, StorageError> {
+    fn decode(bytes: &[u8], keys: Option<&KeyRing>) -> Result<Option<Self>, StorageError> {
         let Some(version) = checked_version(bytes, MAGIC) else { return Ok(None) };
-        if version > FORMAT_VERSION {
-            let (file, found, supported) = (DATA.into(), version, FORMAT_VERSION);
+        if version > SEALED_VERSION {
+            let (file, found, supported) = (DATA.into(), version, SEALED_VERSION);
             return Err(StorageError::NewerFormat { file, found, supported });
         }
-        Ok(Self::fields(bytes))
+        let decoded = match (version, keys) {
+            (SEALED_VERSION, Some(ring)) => Self::authenticated(bytes, ring),
+            (SEALED_VERSION, None) => Err(missing_key()),
+            (_, Some(_)) => Err(needless_key()),
+            (_, None) => Ok(Self::fields(bytes)),
+        };
+        decoded.map_err(|error| StorageError::io(DATA, "read", error))
+    }
+
+    fn authenticated(bytes: &[u8], ring: &KeyRing) -> std::io::Result<Option<Self>> {
+        let part = |start: usize, end: usize| bytes.get(start..end).unwrap_or_default();
+        let wrapped = part(FIELDS_BYTES, TAG_OFFSET).to_vec();
+        let key = ring.unwrap_key(&wrapped)?;
+        let opened = key.open(part(16, TAG_OFFSET), part(TAG_OFFSET, TAG_OFFSET + OVERHEAD_BYTES));
+        let data_key = Some(DataKey { key, wrapped, ring: ring.clone() });
+        Ok(opened.and(Self::fields(bytes)).map(|fields| Self { data_key, ..fields }))
     }
 
     fn fields(bytes: &[u8]) -> Option<Self> {
@@ -88,23 +120,32 @@ impl Superblock {
             keeps_history: u64_at(bytes, 80)? & KEEPS_HISTORY != 0,
             has_log: u64_at(bytes, 80)? & HAS_LOG != 0,
             scrubbed_ms: u64_at(bytes, 88)?,
+            data_key: None,
         })
     }
 
     /// Reads both copies from a data file and selects the newest.
-    pub(crate) fn find(file: &dyn DiskFile) -> Result<Found, StorageError> {
+    pub(crate) fn find(file: &dyn DiskFile, keys: Option<&KeyRing>) -> Result<Found, StorageError> {
         let mut copies = Vec::with_capacity(2);
+        let mut refusal = None;
         for copy in 0..2 {
             let mut bytes = vec![0; SUPERBLOCK_BYTES];
             match file.read_exact_at(&mut bytes, copy * SUPERBLOCK_BYTES as u64) {
-                Ok(()) => copies.push(Self::decode(&bytes)?),
+                Ok(()) => match Self::decode(&bytes, keys) {
+                    // After an interrupted rotation, the copies have different keys.
+                    Err(error @ StorageError::Io { .. }) => {
+                        refusal = Some(error);
+                        copies.push(None);
+                    }
+                    decoded => copies.push(decoded?),
+                },
                 Err(error) if error.kind() == std::io::ErrorKind::UnexpectedEof => copies.push(None),
                 Err(error) => return Err(StorageError::io(DATA, "read", error)),
             }
         }
         let newest = copies.iter().flatten().max_by_key(|superblock| superblock.sequence).cloned();
         let damaged = || StorageError::corrupt(DATA, 0, "both superblocks are damaged");
-        let superblock = newest.ok_or_else(damaged)?;
+        let superblock = newest.ok_or_else(|| refusal.unwrap_or_else(damaged))?;
         let is_current = |copy: usize| copies.get(copy).and_then(Option::as_ref) == Some(&superblock);
         Ok(Found { is_current: [is_current(0), is_current(1)], superblock })
     }

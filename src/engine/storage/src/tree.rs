@@ -5,6 +5,7 @@ use std::cmp::Ordering;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use photondb_seal::OVERHEAD_BYTES;
 
 use crate::cold::is_cold;
 use crate::descent::{leaf_of, store_of};
@@ -50,6 +51,12 @@ struct Inserted {
 }
 
 impl Writer<'_> {
+    /// Whether a node of this size must be split. Few are large enough for sealing to matter.
+    fn is_overfull(&self, bytes: usize) -> bool {
+        bytes > NODE_BYTES_MAX - OVERHEAD_BYTES
+            && bytes > self.store.map_or(NODE_BYTES_MAX, Store::node_bytes_max)
+    }
+
     /// Sets a key. Returns whether it is new.
     pub(crate) fn put(&mut self, root: &mut Root, key: &[u8], value: Bytes) -> Result<bool, StorageError> {
         let value = self.value_of(value);
@@ -285,7 +292,7 @@ impl Writer<'_> {
                 (inserted.added, index + 1)
             }
         };
-        let split = (node.bytes() > NODE_BYTES_MAX && node.count() > 1)
+        let split = (self.is_overfull(node.bytes()) && node.count() > 1)
             .then(|| split(node, at, end.is_none(), self.epoch));
         self.account(before, node.memory_bytes());
         if let Some(Split { node: NodeRef::Memory(right), .. }) = &split {
@@ -326,7 +333,7 @@ impl Writer<'_> {
         end: Option<&[u8]>,
     ) -> (u64, usize) {
         let mut last = first;
-        while leaf.bytes() <= NODE_BYTES_MAX
+        while !self.is_overfull(leaf.bytes())
             && let Some((key, value)) = run.next_put(last, end)
         {
             let value = self.value_of(value);

@@ -1,7 +1,6 @@
 //! Reading an archive.
 
 use std::collections::BTreeMap;
-use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read};
 use std::path::{Path, PathBuf};
 
@@ -9,6 +8,7 @@ use flate2::bufread::MultiGzDecoder;
 use photondb_base::limits::VALUE_BYTES_MAX;
 use photondb_datum::json::{self, ParseLimits};
 use photondb_datum::{Datum, Object};
+use photondb_seal::{KeyRing, open_file};
 
 use crate::description::TableDescription;
 use crate::documents::Documents;
@@ -53,10 +53,10 @@ pub struct ArchivedTable {
 }
 
 impl Archive {
-    /// Opens an archive and reads its list of tables.
+    /// Opens an archive, which the keys of the process may have sealed, and reads its list of tables.
     pub fn open(path: &Path) -> Result<Self, ArchiveError> {
         let file: PathBuf = path.to_owned();
-        Self::read(path.display().to_string(), move || Ok(Box::new(File::open(&file)?)))
+        Self::read(path.display().to_string(), move || open_file(&file, KeyRing::of_process()))
     }
 
     /// Opens the archive that `open` returns. `name` is its name for errors. It is read once for

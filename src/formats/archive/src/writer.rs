@@ -1,12 +1,12 @@
 //! Writing an archive.
 
-use std::fs::File;
 use std::io::{BufWriter, Read, Seek, SeekFrom, Write};
 use std::path::Path;
 
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use photondb_datum::{Datum, json};
+use photondb_seal::TemporaryFile;
 
 use crate::description::TableDescription;
 use crate::error::ArchiveError;
@@ -28,7 +28,7 @@ pub struct ArchiveWriter<W: Write> {
 /// The documents of a table in a temporary file. It is needed because the length of a member
 /// precedes its content in an archive.
 pub struct TableSpool {
-    file: BufWriter<File>,
+    file: BufWriter<TemporaryFile>,
     text: Vec<u8>,
     documents: u64,
 }
@@ -36,7 +36,7 @@ pub struct TableSpool {
 impl TableSpool {
     /// Creates a temporary file without a name in a folder.
     pub fn new(folder: &Path) -> Result<Self, ArchiveError> {
-        let file = tempfile::tempfile_in(folder);
+        let file = TemporaryFile::create_in(folder);
         let file = file.map_err(ArchiveError::io("create a file in", folder.display().to_string()))?;
         Ok(Self { file: BufWriter::with_capacity(BUFFER_BYTES, file), text: Vec::new(), documents: 0 })
     }
@@ -57,7 +57,7 @@ impl TableSpool {
     }
 
     /// The complete text from its start, and its length in bytes.
-    fn finish(mut self) -> Result<(File, u64), ArchiveError> {
+    fn finish(mut self) -> Result<(TemporaryFile, u64), ArchiveError> {
         self.file.write_all(if self.documents == 0 { b"[\n]\n" } else { b"\n]\n" }).map_err(failed)?;
         let mut file = self.file.into_inner().map_err(|error| failed(error.into_error()))?;
         let length = file.stream_position().map_err(failed)?;

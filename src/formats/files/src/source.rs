@@ -1,7 +1,7 @@
 //! Sources of files.
 
 use std::fs::File;
-use std::io::{self, Cursor, Read, Seek, SeekFrom};
+use std::io::{self, Cursor, Read, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -10,7 +10,7 @@ use bytes::Bytes;
 use flate2::Crc;
 use flate2::read::MultiGzDecoder;
 use photondb_base::Cancel;
-use tempfile::{SpooledData, SpooledTempFile};
+use photondb_seal::TemporaryFile;
 
 /// The first bytes of a gzip stream.
 const GZIP: [u8; 2] = [0x1f, 0x8b];
@@ -38,7 +38,7 @@ enum Kind {
     Path(PathBuf),
     Memory(Bytes),
     /// The content of a stream in a temporary file without a name.
-    Spool(File),
+    Spool(TemporaryFile),
     /// A stream that can only be read once, already decompressed.
     Stream(Option<Input>),
 }
@@ -70,10 +70,10 @@ impl Source {
     }
 
     /// The content that was written to a [`spool`].
-    pub(crate) fn from_spool(spool: SpooledTempFile) -> Self {
-        match spool.into_inner() {
-            SpooledData::InMemory(bytes) => Self::memory(bytes.into_inner()),
-            SpooledData::OnDisk(file) => Self::new(Kind::Spool(file)),
+    pub(crate) fn from_spool(spool: Spool) -> Self {
+        match spool {
+            Spool::InMemory(bytes) => Self::memory(bytes),
+            Spool::OnDisk(file) => Self::new(Kind::Spool(file)),
         }
     }
 
@@ -156,9 +156,9 @@ impl Source {
                 "it has more than {COPY_BYTES_MAX} bytes: save it as a file without gzip"
             )));
         }
-        Ok(match copy.into_inner() {
-            SpooledData::InMemory(bytes) => Seekable::Memory(Cursor::new(bytes.into_inner().into())),
-            SpooledData::OnDisk(file) => Seekable::File(file),
+        Ok(match copy {
+            Spool::InMemory(bytes) => Seekable::Memory(Cursor::new(bytes.into())),
+            Spool::OnDisk(file) => Seekable::Spool(file),
         })
     }
 
@@ -186,7 +186,7 @@ impl Source {
                 unpacked(self.counted(bytes))
             }
             Kind::Spool(spool) => {
-                let mut file = spool.try_clone()?;
+                let mut file = spool.clone();
                 file.seek(SeekFrom::Start(0))?;
                 Ok(Box::new(self.counted(file)))
             }
@@ -200,14 +200,40 @@ impl Source {
 }
 
 /// A buffer that moves to a temporary file when it grows.
-pub(crate) fn spool() -> SpooledTempFile {
-    SpooledTempFile::new(MEMORY_BYTES_MAX as usize)
+pub(crate) fn spool() -> Spool {
+    Spool::InMemory(Vec::new())
+}
+
+pub(crate) enum Spool {
+    InMemory(Vec<u8>),
+    OnDisk(TemporaryFile),
+}
+
+impl Write for Spool {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        match self {
+            Self::InMemory(content) if (content.len() + bytes.len()) as u64 > MEMORY_BYTES_MAX => {
+                let mut file = TemporaryFile::create_in(&std::env::temp_dir())?;
+                file.write_all(content)?;
+                *self = Self::OnDisk(file);
+                self.write(bytes)
+            }
+            Self::InMemory(content) => content.write(bytes),
+            Self::OnDisk(file) => file.write(bytes),
+        }
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
 }
 
 /// Content that can be read in any order. Its position is unspecified until the first seek.
 pub enum Seekable {
     /// A file.
     File(File),
+    /// The copy of a stream.
+    Spool(TemporaryFile),
     /// Bytes in memory.
     Memory(Cursor<Bytes>),
 }
@@ -216,6 +242,7 @@ impl Read for Seekable {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         match self {
             Self::File(file) => file.read(buffer),
+            Self::Spool(file) => file.read(buffer),
             Self::Memory(bytes) => bytes.read(buffer),
         }
     }
@@ -225,6 +252,7 @@ impl Seek for Seekable {
     fn seek(&mut self, position: SeekFrom) -> io::Result<u64> {
         match self {
             Self::File(file) => file.seek(position),
+            Self::Spool(file) => file.seek(position),
             Self::Memory(bytes) => bytes.seek(position),
         }
     }

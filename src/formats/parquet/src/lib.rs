@@ -9,6 +9,7 @@
 mod cold;
 mod footer;
 mod implied;
+mod spooled;
 mod survey;
 mod values;
 mod writer;
@@ -32,6 +33,7 @@ use photondb_files::{
 use cold::ColdLayout;
 use footer::{Footer, take_leaves};
 use implied::ImpliedColumn;
+use spooled::Spooled;
 use survey::Survey;
 use values::{Converter, Receiver};
 pub use writer::{DECIMAL_DIGITS_MAX, FileColumn, ParquetWriter};
@@ -74,6 +76,7 @@ pub fn open(name: &str, file: Seekable, options: &ReadOptions) -> Result<Box<dyn
             let copy = file.try_clone().map_err(|source| FileError::Io { name: name.to_owned(), source })?;
             ParquetRows::open(name, [file, copy], options)?
         }
+        Seekable::Spool(file) => ParquetRows::open(name, [file.clone(), file].map(Spooled), options)?,
         Seekable::Memory(bytes) => {
             ParquetRows::open(name, [bytes.get_ref().clone(), bytes.into_inner()], options)?
         }

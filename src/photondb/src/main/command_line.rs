@@ -15,6 +15,7 @@ use crate::access::rules::{self, RulesArguments};
 use crate::admin::backup::{self, BackupArguments};
 use crate::admin::cluster::{self, ClusterArguments};
 use crate::admin::create::{self, CreateArguments};
+use crate::admin::encryption::{self, EncryptionArguments};
 use crate::admin::index::{self, IndexArguments};
 use crate::admin::index_rebuild::{self, IndexRebuildArguments};
 use crate::admin::jobs::{self, JobsArguments};
@@ -186,6 +187,9 @@ pub enum Command {
     /// Take full and incremental backups of a running server
     #[command(after_help = with_exit_codes(backup::EXAMPLES))]
     Backup(Box<BackupArguments>),
+    /// Create keys for encryption at rest, and convert data directories
+    #[command(after_help = with_exit_codes(encryption::EXAMPLES))]
+    Encryption(EncryptionArguments),
     /// Write tables to an archive
     #[command(after_help = with_exit_codes(dump::EXAMPLES))]
     Dump(Box<DumpArguments>),
@@ -223,6 +227,11 @@ pub struct ServeArguments {
     /// Data directory; a new one starts with a database `test`
     #[arg(short, long, value_name = "DIR", default_value = "photondb_data", env = "PHOTONDB_DIRECTORY")]
     pub directory: PathBuf,
+
+    /// File with the keys that encrypt data directories and backups; see `photondb encryption`
+    #[arg(id = "encryption_key_file", long = "encryption-key-file", value_name = "FILE")]
+    #[arg(env = "PHOTONDB_ENCRYPTION_KEY_FILE", global = true)]
+    _encryption_key_file: Option<PathBuf>,
 
     /// Keep all data in memory instead of a directory, for caches and tests. It is lost when the server stops
     #[arg(long, env = "PHOTONDB_IN_MEMORY", value_parser = FalseyValueParser::new())]

@@ -32,6 +32,7 @@ use crate::admin::backup;
 use crate::admin::check;
 use crate::admin::cluster;
 use crate::admin::create;
+use crate::admin::encryption;
 use crate::admin::index;
 use crate::admin::index_rebuild;
 use crate::admin::jobs;
@@ -70,7 +71,11 @@ fn main() -> ExitCode {
         Ok(command) => command,
         Err(error) => return command_error::print(&error),
     };
-    match CommandLine::from_arg_matches(&command.get_matches()) {
+    let matches = command.get_matches();
+    if let Err(error) = encryption::install_keys(&matches) {
+        return command_error::print(&error);
+    }
+    match CommandLine::from_arg_matches(&matches) {
         Ok(command_line) => run(command_line, &words),
         Err(error) => error.exit(),
     }
@@ -121,6 +126,7 @@ fn run(command_line: CommandLine, words: &[OsString]) -> ExitCode {
         Some(Command::Cluster(arguments)) => cluster::run(&arguments),
         Some(Command::Admin(arguments)) => admin::run(&arguments),
         Some(Command::Backup(arguments)) => backup::run(&arguments),
+        Some(Command::Encryption(arguments)) => encryption::run(&arguments),
         Some(Command::Dump(arguments)) => dump::run(&arguments),
         Some(Command::Restore(arguments)) => restore::run(&arguments),
         Some(Command::Export(arguments)) => export::run(&arguments),

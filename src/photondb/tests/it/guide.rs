@@ -226,6 +226,11 @@ fn trees() {
 }
 
 #[test]
+fn encryption_at_rest() {
+    assert!(read(&page("encryption.md")) >= 5);
+}
+
+#[test]
 fn backups() {
     assert!(read(&page("backup.md")) >= 10);
 }

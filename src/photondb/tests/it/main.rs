@@ -11,6 +11,7 @@ mod declarations;
 mod driver_protocol;
 mod dump;
 mod embedded;
+mod encryption;
 mod exchange;
 mod explain;
 mod guide;

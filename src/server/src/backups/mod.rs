@@ -21,7 +21,8 @@ use photondb_backup::{
     BackupError, BackupProgress, BackupSet, EngineSource, Moment, Taken, restore_directory, take, time_name,
 };
 use photondb_base::Clock;
-use photondb_storage::Engine;
+use photondb_seal::KeyRing;
+use photondb_storage::{Engine, encryption_keys};
 
 pub use continuous::{ContinuousStatus, back_up_continuously};
 pub use error::BackupsError;
@@ -78,6 +79,11 @@ impl Backups {
     /// The directory of all sets.
     pub fn directory(&self) -> &Path {
         &self.directory
+    }
+
+    /// The keys with which backups are encrypted: those of the server.
+    pub fn keys(&self) -> Option<KeyRing> {
+        encryption_keys(self.engine.snapshot().as_ref())
     }
 
     /// Sets what copies tables of backups. Only the first call has an effect.
@@ -223,7 +229,9 @@ impl Backups {
         let failed = |error: String| BackupError::Source(error);
         let restorer = self.restorer().map_err(|error| failed(error.to_string()))?;
         let moment = restore.time_ms.map_or(Moment::Latest, Moment::Time);
-        let plan = BackupSet::open(self.directory.join(&restore.set))?.plan(moment)?;
+        let plan = BackupSet::open(self.directory.join(&restore.set))?
+            .with_keys(self.keys().as_ref())
+            .plan(moment)?;
         let mut bytes = 0;
         restore_directory(&plan, data, &mut |progress| {
             bytes = progress.bytes;
@@ -285,7 +293,7 @@ impl Backups {
     }
 
     fn verify(&self, task: &Task, name: &str) -> Result<Done, BackupError> {
-        let set = BackupSet::open(self.directory.join(name))?;
+        let set = BackupSet::open(self.directory.join(name))?.with_keys(self.keys().as_ref());
         let mut problems = report::problems(&set);
         let items_total = set.files().len() as u64;
         task.advance(BackupProgress { items_total, ..BackupProgress::default() });

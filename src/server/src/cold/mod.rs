@@ -16,7 +16,7 @@ use parking_lot::{Condvar, Mutex, RwLock};
 use photondb_base::{Cancel, Clock, TableId, TreeId};
 use photondb_catalog::{Catalog, CatalogError, State, Table};
 use photondb_datum::Text;
-use photondb_storage::{Engine, StorageError};
+use photondb_storage::{Engine, StorageError, encryption_keys};
 pub use photondb_table::cold::Moved;
 use photondb_table::cold::{ColdError, Files, Ledger, Mover, Storages, Target};
 use photondb_table::{Shards, TableError};
@@ -290,12 +290,23 @@ impl ColdTier {
         let name = &table.flush_policy().ok_or_else(no_policy)?.storage;
         let storage = state.storage(name).ok_or_else(|| CatalogError::NoStorage(name.to_string()))?;
         self.storages()?.named(self.engine.snapshot().as_ref(), name)?;
+        let is_encrypted = || encryption_keys(self.engine.snapshot().as_ref()).is_some();
+        let seals = storage.is_encrypted.unwrap_or_else(is_encrypted);
+        if seals && !state.allows_service_options() {
+            let text = "Encrypted cold files cannot be written before `photondb cluster finish-upgrade`.";
+            return Err(ColdError(text.into()).into());
+        }
         self.check_shared(state, storage)?;
         // The random part separates the files of tables with the same name, such as one that was restored from a backup.
         let path = |user: Option<&str>, number: u32| {
             let directory = storage.directory(&database, &table.name, user)?;
             Ok(format!("{directory}batch-{number:06}-{}.parquet", Uuid::new_v4().simple()))
         };
-        work(&Target { storage: name.clone(), is_per_user: table.declarations().is_per_user(), path: &path })
+        work(&Target {
+            storage: name.clone(),
+            seals,
+            is_per_user: table.declarations().is_per_user(),
+            path: &path,
+        })
     }
 }

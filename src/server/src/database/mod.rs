@@ -22,6 +22,7 @@ use photondb_feed::Feeds;
 use photondb_fetch::HttpFetcher;
 use photondb_plugin::WebAssembly;
 use photondb_script::QuickJs;
+use photondb_seal::TemporaryFile;
 use photondb_storage::{DiskSpace, Engine, StorageError};
 use photondb_table::{Evaluator, LocalShards, LocalShardsOptions, Shards, Tables};
 use thiserror::Error;
@@ -29,7 +30,7 @@ use thiserror::Error;
 pub use cache_size::{CacheSize, CacheSizeError, memory_bytes};
 pub use closer::Closer;
 pub use log_keep::{LogKeep, LogKeepError};
-pub use options::{DatabaseOptions, Place, open_engine};
+pub use options::{DatabaseOptions, Place, open_engine, open_engine_with_keys};
 pub use query_memory::{MemorySize, MemorySizeError, QueryMemory};
 
 use crate::audit::AuditObserver;
@@ -320,7 +321,7 @@ struct TemporaryFiles {
 
 impl SpillSpace for TemporaryFiles {
     fn file(&self) -> io::Result<Box<dyn SpillFile>> {
-        Ok(Box::new(tempfile::tempfile_in(&self.directory)?))
+        Ok(Box::new(TemporaryFile::create_in(&self.directory)?))
     }
 }
 

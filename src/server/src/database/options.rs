@@ -4,7 +4,11 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use photondb_exec::{Narrowing, Parallelism};
-use photondb_storage::{DiskEngine, Engine, MemoryEngine, OpenOptions, RealDisk, ReservePolicy};
+use photondb_seal::KeyRing;
+use photondb_storage::{
+    DiskEngine, Engine, MemoryEngine, OpenOptions, RealDisk, ReservePolicy, StorageError, check_key_file,
+    with_keys,
+};
 
 use super::{CacheSize, LogKeep, OpenError, QueryMemory};
 use crate::log_book::LogBook;
@@ -72,14 +76,29 @@ impl DatabaseOptions {
 
 /// Opens the storage engine of a database.
 pub fn open_engine(options: &DatabaseOptions, reserve: ReservePolicy) -> Result<Arc<dyn Engine>, OpenError> {
+    open_engine_with_keys(options, reserve, KeyRing::of_process())
+}
+
+/// The same with other encryption keys than those of the process.
+pub fn open_engine_with_keys(
+    options: &DatabaseOptions,
+    reserve: ReservePolicy,
+    keys: Option<&KeyRing>,
+) -> Result<Arc<dyn Engine>, OpenError> {
     Ok(match &options.place {
+        Place::Memory if keys.is_some() => {
+            let source = Arc::new(std::io::Error::other("only directories have an encryption key"));
+            return Err(StorageError::Io { file: "memory".to_owned(), operation: "encrypt", source }.into());
+        }
         Place::Memory => Arc::new(MemoryEngine::new()),
         Place::Directory(directory) => {
-            let disk = Arc::new(RealDisk::open(directory)?);
+            check_key_file(keys, directory)?;
+            let disk = with_keys(Arc::new(RealDisk::open(directory)?), keys);
             let options = OpenOptions {
                 cache_bytes_max: options.cache_size.bytes(),
                 history_bytes_max: options.log_keep.0,
                 reserve,
+                rotates_key: true,
                 ..OpenOptions::new(disk)
             };
             Arc::new(DiskEngine::open(options)?)

@@ -6,6 +6,7 @@ use photondb_base::{IdentifierFormat, TableId};
 use photondb_catalog::ServerId;
 use photondb_datum::{Datum, Text};
 use photondb_reql::ReqlError;
+use photondb_storage::encryption_keys;
 
 use super::{Sources, SystemTable, megabytes, time};
 
@@ -35,6 +36,7 @@ impl SystemTable for ServerStatus {
 
     fn own_rows(&self, format: IdentifierFormat) -> Result<Vec<Datum>, ReqlError> {
         Ok(vec![Datum::object([
+            ("encrypted", Datum::Bool(encryption_keys(self.0.engine.snapshot().as_ref()).is_some())),
             ("id", self.0.server_id()),
             ("name", self.0.server_name()),
             ("network", self.network(format)),

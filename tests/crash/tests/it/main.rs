@@ -1,3 +1,4 @@
 //! The integration tests of `photondb-crash`.
 
 mod crash;
+mod encryption;

@@ -5,10 +5,11 @@ use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
 use photondb_base::{Clock, LogPosition, Random, SystemRandom};
-use photondb_storage::{Engine, LogMark, StorageError};
+use photondb_seal::KeyRing;
+use photondb_storage::{Engine, LogMark, StorageError, encryption_keys};
 
 use super::cleanup::{Chain, Cleanup, Listing};
-use super::job::{Job, JobResult, Outcome, Work, list, send};
+use super::job::{Job, JobResult, Outcome, Work, can_continue, list, send};
 use super::marks::{Marks, Point};
 use super::{ContinuousOptions, Origin};
 use crate::error::BackupError;
@@ -41,6 +42,7 @@ pub struct Coverage {
 /// The continuous backup of one engine.
 pub struct LogShipper {
     marks: Marks,
+    keys: Option<KeyRing>,
     clock: Arc<dyn Clock>,
     options: ContinuousOptions,
     timeline: Timeline,
@@ -112,6 +114,7 @@ impl LogShipper {
             )));
         }
         let mut shipper = Self {
+            keys: encryption_keys(engine.snapshot().as_ref()),
             marks: Marks { engine, cluster: origin.cluster },
             clock,
             options,
@@ -134,6 +137,10 @@ impl LogShipper {
         let mut seen = HashSet::new();
         for last in related().rev().filter(|name| seen.insert(name.timeline)) {
             let Some(end) = shipper.marks.locate(last.end)? else { continue };
+            let files: Vec<_> = listing.of(last.timeline).copied().collect();
+            if !can_continue(&shipper.options.store, shipper.keys.as_ref(), &files)? {
+                break;
+            }
             shipper.timeline = last.timeline;
             shipper.end = Some(end);
             shipper.end_time_ms = last.timestamp_ms.min(now_ms(shipper.clock.as_ref()));
@@ -183,7 +190,7 @@ impl LogShipper {
             }
             _ => self.base_work(now_us),
         };
-        Some(Job { store: Arc::clone(&self.options.store), work: work? })
+        Some(Job { store: Arc::clone(&self.options.store), work: work?, keys: self.keys.clone() })
     }
 
     /// Takes the result of the last job.
@@ -249,7 +256,13 @@ impl LogShipper {
             if self.increments.failures < FAILURES_REMEMBERED {
                 self.known_marks.insert(end.stored);
             }
-            send(&self.options.store, name, stream.with_marks(start.stored, end.stored), &|| false)?;
+            send(
+                &self.options.store,
+                self.keys.as_ref(),
+                name,
+                stream.with_marks(start.stored, end.stored),
+                &|| false,
+            )?;
             self.known_marks.insert(end.stored);
             self.end = Some(end);
             self.has_changed_store = true;

@@ -23,7 +23,7 @@ fn open_shipper(server: &Server, directory: &Path, database: u32) -> Result<LogS
     LogShipper::open(server.engine.clone(), server.clock.clone(), options, origin)
 }
 
-fn started(server: &Server, directory: &Path) -> LogShipper {
+pub fn started(server: &Server, directory: &Path) -> LogShipper {
     let mut shipper = open_shipper(server, directory, 7).expect("opens");
     settle(&mut shipper);
     shipper
@@ -37,28 +37,28 @@ fn settle(shipper: &mut LogShipper) {
     }
 }
 
-fn write(server: &Server, shipper: &mut LogShipper, numbers: std::ops::RangeInclusive<u64>) {
+pub fn write(server: &Server, shipper: &mut LogShipper, numbers: std::ops::RangeInclusive<u64>) {
     for number in numbers {
         server.put(number);
         settle(shipper);
     }
 }
 
-fn wait(server: &Server, shipper: &mut LogShipper, milliseconds: u64) {
+pub fn wait(server: &Server, shipper: &mut LogShipper, milliseconds: u64) {
     server.clock.advance_us(milliseconds * 1000);
     settle(shipper);
 }
 
-fn set(directory: &Path) -> BackupSet {
+pub fn set(directory: &Path) -> BackupSet {
     BackupSet::open(directory).expect("opens")
 }
 
-fn paths(directory: &Path, kind: BackupKind) -> Vec<PathBuf> {
+pub fn paths(directory: &Path, kind: BackupKind) -> Vec<PathBuf> {
     let set = set(directory);
     set.files().iter().filter(|file| file.header.kind == kind).map(|file| file.path.clone()).collect()
 }
 
-fn disk_of(plan: &RestorePlan) -> SimulatedDisk {
+pub fn disk_of(plan: &RestorePlan) -> SimulatedDisk {
     let disk = SimulatedDisk::new();
     restore(plan, &(Arc::new(disk.clone()) as Arc<dyn Disk>), &mut |_| true).expect("restores");
     disk

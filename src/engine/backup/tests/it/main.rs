@@ -1,6 +1,7 @@
 //! The integration tests of `photondb-backup`.
 
 mod continuous;
+mod encrypted;
 mod format;
 mod sets;
 mod support;

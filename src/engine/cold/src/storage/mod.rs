@@ -7,6 +7,7 @@ mod credentials;
 mod directory;
 mod location;
 mod retries;
+mod sealed;
 
 use std::ops::Range;
 use std::path::Path;
@@ -21,6 +22,7 @@ use self::credentials::Setting;
 use self::directory::Directory;
 pub use self::directory::directory_below;
 use self::location::Location;
+pub(crate) use self::sealed::Sealed;
 use crate::error::FileError;
 
 /// Files as bytes. All methods block.

@@ -6,8 +6,9 @@ use bytes::Bytes;
 use fastrand::Rng;
 use photondb_datum::column::{Column, ColumnBuilder};
 use photondb_datum::{Datum, FieldLookup, Text, packed};
+use photondb_seal::Key;
 use photondb_table::FieldPath;
-use photondb_table::cold::{ColdFile, ColdStore};
+use photondb_table::cold::{ColdFile, ColdStore, Depth};
 
 use crate::support::{NAMES, Site, random_columns, random_documents};
 
@@ -91,6 +92,28 @@ fn documents_may_have_more_fields_than_a_file_has_columns() {
     ))];
     let file = site.open().write("wide", &documents, &[]).unwrap();
     check(&*site.open(), &file, &documents, &[0]);
+}
+
+#[test]
+fn swapped_chunks_of_an_encrypted_file_lose_only_their_rows() {
+    let site = Site::new();
+    let mut random = Rng::with_seed(1);
+    let mut document = |_| {
+        let mut bytes = vec![0; 200_000];
+        random.fill(&mut bytes);
+        packed::encode(&Datum::object([("a", Datum::Binary(bytes.into()))]))
+    };
+    let documents: Vec<_> = (0..30).map(&mut document).collect();
+    let file = site.open().write_with_key("file", &documents, &[], Some(Key::random())).unwrap();
+    assert!(site.open().read_rows(&file, &(0..30).collect::<Vec<_>>()).unwrap() == documents);
+    let mut stored = fs::read(site.path("file")).unwrap();
+    assert!(stored.len() as u64 == file.bytes && !stored.starts_with(b"PAR1"));
+    stored[..2 * 65_576].rotate_left(65_576);
+    fs::write(site.path("file"), stored).unwrap();
+    let loss = site.open().verify(&file, Depth::Content).unwrap().unwrap();
+    assert!(loss.includes(0) && !loss.includes(29));
+    assert!(site.open().read_rows(&file, &[0]).unwrap_err().0.contains("damaged"));
+    assert!(site.open().read_rows(&file, &[29]).unwrap() == documents[29..]);
 }
 
 #[test]

@@ -4,6 +4,7 @@
 //! has returned, and a power failure once `sync` of that file has returned. A creation, renaming or
 //! removal of a file survives a power failure once `sync_directory` has returned.
 
+mod keyed;
 mod lock;
 mod real;
 mod scratch;
@@ -12,6 +13,9 @@ mod simulated;
 use std::io;
 use std::sync::Arc;
 
+use photondb_seal::KeyRing;
+
+pub use keyed::with_keys;
 pub use lock::FileLock;
 pub use real::{RealDisk, create_directory};
 pub(crate) use scratch::ScratchDisk;
@@ -27,7 +31,7 @@ pub trait Disk: Send + Sync {
     fn list(&self) -> io::Result<Vec<String>>;
     /// Removes a file.
     fn remove(&self, name: &str) -> io::Result<()>;
-    /// Renames a file atomically. No file may have the new name.
+    /// Renames a file atomically. A file that has the new name is replaced.
     fn rename(&self, from: &str, to: &str) -> io::Result<()>;
     /// Makes creations, removals and renames durable.
     fn sync_directory(&self) -> io::Result<()>;
@@ -37,6 +41,10 @@ pub trait Disk: Send + Sync {
     }
     /// Releases the disk for other processes. Later operations, also those of open files, may fail.
     fn close(&self) {}
+    /// The keys with which an engine encrypts what it stores here. Existing data must fit them.
+    fn keys(&self) -> Option<&KeyRing> {
+        None
+    }
     /// The free and the total space, if they are known.
     fn space(&self) -> Option<DiskSpace> {
         None

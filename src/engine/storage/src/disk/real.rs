@@ -8,10 +8,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::{Mutex, RwLock, RwLockReadGuard};
+use photondb_seal::KeyRing;
 use rustix::io::Errno;
 
 use super::{Disk, DiskFile, DiskSpace, FileLock, ScratchDisk, Traffic};
 use crate::error::StorageError;
+use crate::sealing::check_key_file;
 
 /// Name of the lock file.
 const LOCK: &str = "lock";
@@ -82,6 +84,7 @@ impl RealDisk {
     pub fn open_to_fill(directory: impl AsRef<Path>) -> Result<Self, StorageError> {
         let directory = directory.as_ref();
         let name = directory.display().to_string();
+        check_key_file(KeyRing::of_process(), directory)?;
         create_directory(directory).map_err(|error| StorageError::io(&name, "create", error))?;
         let lock = OpenOptions::new()
             .read(true)
@@ -110,7 +113,11 @@ impl RealDisk {
         Ok(Arc::new(ScratchDisk::new(Arc::new(Self::locked(directory, lock, true)?))))
     }
 
-    fn locked(directory: &Path, lock: Option<File>, is_read_only: bool) -> Result<Self, StorageError> {
+    pub(crate) fn locked(
+        directory: &Path,
+        lock: Option<File>,
+        is_read_only: bool,
+    ) -> Result<Self, StorageError> {
         let name = directory.display().to_string();
         let lock = match lock.map(FileLock::acquire).transpose() {
             Ok(lock) => lock,
@@ -207,6 +214,10 @@ fn is_out_of_descriptors(error: &io::Error) -> bool {
 }
 
 impl Disk for RealDisk {
+    fn keys(&self) -> Option<&KeyRing> {
+        KeyRing::of_process()
+    }
+
     fn open(&self, name: &str) -> io::Result<Arc<dyn DiskFile>> {
         self.file(name, OpenOptions::new().read(true).write(!self.is_read_only))
     }

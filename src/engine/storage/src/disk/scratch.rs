@@ -5,6 +5,7 @@ use std::io;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use photondb_seal::KeyRing;
 
 use super::{Disk, DiskFile};
 
@@ -25,6 +26,10 @@ impl ScratchDisk {
 }
 
 impl Disk for ScratchDisk {
+    fn keys(&self) -> Option<&KeyRing> {
+        self.below.keys()
+    }
+
     fn open(&self, name: &str) -> io::Result<Arc<dyn DiskFile>> {
         let mut files = self.files.lock();
         let file = match files.get(name) {

@@ -2,6 +2,7 @@
 
 mod checkpoints;
 mod disk;
+mod encryption;
 mod forks;
 mod history;
 mod load;

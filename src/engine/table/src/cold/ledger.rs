@@ -5,6 +5,7 @@ use std::ops::{Bound, RangeInclusive};
 use bytes::Bytes;
 use photondb_base::TreeId;
 use photondb_datum::{Datum, Reshaping, Text, packed};
+use photondb_seal::Key;
 use photondb_storage::cold::{COLD_FILES, ColdPlace, RESHAPING_KIND};
 use photondb_storage::stub::hash_of;
 use photondb_storage::{Batch, Direction, KeyRange, LeafGroups, Snapshot, StorageError};
@@ -283,7 +284,8 @@ impl Ledger {
     }
 
     pub(crate) fn put_file(self, batch: &mut Batch, record: &FileRecord) {
-        let stored = Datum::object([
+        let key = record.file.key.map(|key| ("key", Datum::Binary(Bytes::copy_from_slice(key.as_bytes()))));
+        let fields = [
             ("storage", Datum::String(record.storage.clone())),
             ("path", Datum::from(record.file.path.as_str())),
             ("bytes", whole(record.file.bytes)),
@@ -292,7 +294,8 @@ impl Ledger {
             ("rows", whole(record.rows)),
             ("live_rows", whole(record.live_rows)),
             ("document_bytes", whole(record.document_bytes)),
-        ]);
+        ];
+        let stored = Datum::object(fields.into_iter().chain(key));
         self.put(batch, Kind::File, &record.key(), &packed::encode(&stored));
     }
 }
@@ -315,11 +318,12 @@ impl FileRecord {
     fn decode(number: u32, stored: Bytes) -> Option<Self> {
         let record = packed::decode(stored).ok()?;
         let text = |name| record.get(name)?.as_str().map(str::to_owned);
+        let key = read_binary(&record, "key").and_then(|key| Key::from_bytes(&key));
         let checksum = u128::from_le_bytes(*read_binary(&record, "checksum")?.first_chunk()?);
         Some(Self {
             number,
             storage: text("storage")?.into(),
-            file: ColdFile { path: text("path")?, bytes: read_whole(&record, "bytes")?, checksum },
+            file: ColdFile { path: text("path")?, bytes: read_whole(&record, "bytes")?, checksum, key },
             user: text("user").map(Text::from),
             rows: read_whole(&record, "rows")?,
             live_rows: read_whole(&record, "live_rows")?,

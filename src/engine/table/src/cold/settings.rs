@@ -59,6 +59,8 @@ pub struct StorageDefinition {
     pub shared_template: Option<String>,
     /// Replaces the template of the path for tables that are divided by user.
     pub user_template: Option<String>,
+    /// Whether new files are encrypted. By default, they are if the server is.
+    pub is_encrypted: Option<bool>,
 }
 
 impl StorageDefinition {
@@ -72,6 +74,7 @@ impl StorageDefinition {
             description: None,
             shared_template: None,
             user_template: None,
+            is_encrypted: None,
         }
     }
 
@@ -82,7 +85,16 @@ impl StorageDefinition {
 
     /// Parses the form of [`StorageDefinition::describe`], with the credentials as a string or an object.
     pub fn parse(datum: &Datum) -> Result<Self, ColdError> {
-        let keys = ["id", "type", "path", "credentials", "description", "shared_template", "user_template"];
+        let keys = [
+            "id",
+            "type",
+            "path",
+            "credentials",
+            "description",
+            "shared_template",
+            "user_template",
+            "encrypted",
+        ];
         check_keys(datum, "a storage", &keys)?;
         let required = |key| text(datum, key)?.ok_or_else(|| ColdError(format!("A storage needs `{key}`.")));
         let storage = Self {
@@ -97,6 +109,11 @@ impl StorageDefinition {
             description: text(datum, "description")?,
             shared_template: text(datum, "shared_template")?,
             user_template: text(datum, "user_template")?,
+            is_encrypted: match datum.get("encrypted") {
+                None | Some(Datum::Null) => None,
+                Some(Datum::Bool(is_encrypted)) => Some(is_encrypted),
+                Some(_) => return Err(ColdError("`encrypted` must be a boolean or null.".into())),
+            },
         };
         Ok(storage)
     }
@@ -112,7 +129,7 @@ impl StorageDefinition {
     }
 
     fn document(&self, credentials: Datum) -> Datum {
-        Datum::object([
+        let fields = [
             ("id", Datum::String(self.name.clone())),
             ("type", Datum::from(self.kind.name())),
             ("path", Datum::from(self.path.as_str())),
@@ -120,7 +137,10 @@ impl StorageDefinition {
             ("description", optional(&self.description)),
             ("shared_template", optional(&self.shared_template)),
             ("user_template", optional(&self.user_template)),
-        ])
+        ];
+        // Earlier versions refuse unknown keys.
+        let encrypted = self.is_encrypted.map(|is_encrypted| ("encrypted", Datum::Bool(is_encrypted)));
+        Datum::object(fields.into_iter().chain(encrypted))
     }
 }
 

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use photondb_datum::column::Column as ValueColumn;
+use photondb_seal::Key;
 use thiserror::Error;
 
 use super::StorageDefinition;
@@ -27,6 +28,8 @@ pub struct ColdFile {
     pub bytes: u64,
     /// A checksum whose meaning the store decides.
     pub checksum: u128,
+    /// Its own key, if it is encrypted.
+    pub key: Option<Key>,
 }
 
 /// Where a store keeps its files, regardless of who accesses them.
@@ -82,7 +85,18 @@ pub trait ColdStores: Send + Sync {
 /// Row numbers count from 0, and requests have them in strictly ascending order.
 pub trait ColdStore: Send + Sync {
     /// Writes documents in their order, makes the file durable, and verifies it. `declared` may be empty.
-    fn write(&self, path: &str, documents: &[Bytes], declared: &[Column]) -> Result<ColdFile, ColdError>;
+    fn write(&self, path: &str, documents: &[Bytes], declared: &[Column]) -> Result<ColdFile, ColdError> {
+        self.write_with_key(path, documents, declared, None)
+    }
+
+    /// The same for a file that is encrypted if it has a key.
+    fn write_with_key(
+        &self,
+        path: &str,
+        documents: &[Bytes],
+        declared: &[Column],
+        key: Option<Key>,
+    ) -> Result<ColdFile, ColdError>;
 
     /// The document of each row, byte for byte as it was written.
     fn read_rows(&self, file: &ColdFile, rows: &[u32]) -> Result<Vec<Bytes>, ColdError>;

@@ -4,7 +4,9 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use clap::Args;
-use photondb_backup::{BackupSet, BackupStore, DirectoryStore};
+use photondb_backup::{BackupError, BackupSet, BackupStore, DirectoryStore};
+use photondb_seal::KeyRing;
+use photondb_storage::check_key_file;
 
 use crate::command_error::CommandError;
 
@@ -39,6 +41,7 @@ impl StoreArguments {
         }
         let directory =
             std::path::absolute(destination).map_err(|error| CommandError::Usage(error.to_string()))?;
+        check_key_file(KeyRing::of_process(), &directory).map_err(BackupError::from)?;
         Ok(Arc::new(DirectoryStore::new(directory)))
     }
 

@@ -5,6 +5,7 @@ pub mod backup_store;
 pub mod check;
 pub mod cluster;
 pub mod create;
+pub mod encryption;
 pub mod index;
 pub mod index_rebuild;
 pub mod jobs;

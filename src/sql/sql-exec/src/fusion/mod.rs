@@ -2,6 +2,7 @@
 
 mod adapters;
 mod resources;
+mod sealed_spill;
 
 use std::future::Future;
 use std::pin::pin;

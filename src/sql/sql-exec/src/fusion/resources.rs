@@ -14,6 +14,7 @@ use parking_lot::Mutex;
 use photondb_sql_value::Result;
 
 use super::from_engine;
+use super::sealed_spill::protect;
 use crate::context::MemoryBudget;
 use crate::scope::Scope;
 use crate::stream::BATCH_ROWS;
@@ -88,13 +89,13 @@ impl TempFileFactory for SpillDirectory {
     fn create_temp_file(&self, description: &str) -> EngineResult<Arc<dyn SpillFile>> {
         let mut files = self.files.lock();
         if let Some(files) = &*files {
-            return files.create_tmp_file(description);
+            return files.create_tmp_file(description).map(protect);
         }
         std::fs::create_dir_all(&self.path)?;
         let mode = DiskManagerMode::Directories(vec![self.path.to_path_buf()]);
         let manager =
             DiskManager::builder().with_mode(mode).with_max_temp_directory_size(SPILL_BYTES_MAX).build()?;
-        files.insert(Arc::new(manager)).create_tmp_file(description)
+        files.insert(Arc::new(manager)).create_tmp_file(description).map(protect)
     }
 }
 

@@ -99,7 +99,10 @@ fn comparable(value: &Value, hides_servers: bool) -> Value {
                 };
                 (name.clone(), value)
             };
-            Value::Object(fields.iter().map(field).collect::<Map<_, _>>())
+            // RethinkDB's `server_status` lacks this one.
+            Value::Object(
+                fields.iter().filter(|(name, _)| *name != "encrypted").map(field).collect::<Map<_, _>>(),
+            )
         }
         other => other.clone(),
     }

@@ -192,3 +192,13 @@ fn the_chart_renders_with_the_values_of_the_guide() {
         assert!(text(render(&[&values.join(",")])).contains("kind: StatefulSet"), "{command}");
     }
 }
+
+#[test]
+#[ignore = "needs Helm"]
+fn servers_backups_and_restores_get_the_encryption_keys() {
+    let manifest =
+        text(render(&["encryption.existingSecret=mine,backup.schedule=@daily,restore.existingClaim=old"]));
+    let counts = ["/secrets/encryption/keys", "mountPath: /secrets/encryption", "secretName: \"mine\""]
+        .map(|part| manifest.matches(part).count());
+    assert_eq!(counts, [3, 3, 2]);
+}

@@ -1,5 +1,6 @@
 //! Every kind of stored thing in `things.txt` survives restarts, each kind of backup, a join and a failover.
 
+mod encrypted;
 mod restores;
 
 use std::io::{Read, Write};
@@ -182,8 +183,13 @@ fn restore_directory(folder: &Path, words: &str) -> String {
 
 #[test]
 fn restarts_and_every_kind_of_backup() {
-    let folder = TempDir::new().unwrap();
-    let folder = folder.path();
+    restart_and_back_up(TempDir::new().unwrap().path(), &[]);
+}
+
+/// `flags` are for all servers, and for the commands of physical backups.
+fn restart_and_back_up(folder: &Path, flags: &[String]) {
+    let start = |directory: &Path| start_with(directory, flags);
+    let with_flags = |words: &str| [&[words.to_owned()], flags].concat().join(" ");
     let server = start(&folder.join("data"));
     set_up(&server);
     let settings = reql(&server, SETTINGS);
@@ -194,25 +200,25 @@ fn restarts_and_every_kind_of_backup() {
     server.stop("TERM").unwrap();
     let server = start(&folder.join("data"));
     check_copy(&server, "after a restart");
-    succeed(folder, &server, "backup --into backups");
+    succeed(folder, &server, &with_flags("backup --into backups"));
     server.kill().unwrap();
     let server = start(&folder.join("data"));
     check_copy(&server, "after a kill");
 
-    succeed(folder, &server, "backup --into backups");
-    restore_directory(folder, "backups --data-dir physical");
+    succeed(folder, &server, &with_flags("backup --into backups"));
+    restore_directory(folder, &with_flags("backups --data-dir physical"));
     check_copy(&start(&folder.join("physical")), "from a backup");
 
     server.stop("TERM").unwrap();
-    let server =
-        start_with(&folder.join("data"), &[format!("--backup-to={}", folder.join("continuous").display())]);
+    let destination = format!("--backup-to={}", folder.join("continuous").display());
+    let server = start_with(&folder.join("data"), &[flags, &[destination]].concat());
     check(&server, "with a continuous backup");
     let is_complete = |metrics: &str| {
         metrics.contains("\nphotondb_continuous_backup_lag_seconds 0\n")
             && !metrics.contains("\nphotondb_continuous_backup_timestamp_seconds 0\n")
     };
     assert!(is_complete(&wait_for(|| ask(&server, "http", "GET /_metrics") + "\n", is_complete)));
-    restore_directory(folder, "continuous --data-dir latest");
+    restore_directory(folder, &with_flags("continuous --data-dir latest"));
     check_copy(&start(&folder.join("latest")), "from a continuous backup");
 
     succeed(folder, &server, "dump --users -f dump.tar.gz");
@@ -239,9 +245,13 @@ fn restarts_and_every_kind_of_backup() {
 #[ignore = "needs a cluster"]
 fn a_join_and_a_failover() {
     let folder = TempDir::new().unwrap();
-    let mut arguments = FLAGS.map(String::from).to_vec();
-    arguments.push(format!("--storage-root={}", folder.path().join("cold").display()));
-    let mut cluster = Cluster::start_with_http_and(folder.path(), &arguments, set_up).unwrap();
+    join_and_fail_over(folder.path(), &[]);
+}
+
+fn join_and_fail_over(folder: &Path, flags: &[String]) -> Cluster {
+    let mut arguments = [&FLAGS.map(String::from), flags].concat();
+    arguments.push(format!("--storage-root={}", folder.join("cold").display()));
+    let mut cluster = Cluster::start_with_http_and(folder, &arguments, set_up).unwrap();
     let leader = cluster.leader().unwrap();
     let follower = (leader + 1) % 3;
     check(cluster.members[follower].server.as_ref().unwrap(), "at a follower");
@@ -252,4 +262,5 @@ fn a_join_and_a_failover() {
         "1"
     );
     check(server, "after a failover");
+    cluster
 }

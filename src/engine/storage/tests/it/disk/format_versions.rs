@@ -15,14 +15,14 @@ fn newer_formats_are_refused_with_a_message() {
     open(&disk).close().unwrap();
     let mut bytes = disk.contents("data").unwrap();
     for copy in [0, 4096] {
-        bytes[copy + 8] = 5;
+        bytes[copy + 8] = 6;
         let block = &bytes[copy..copy + 4096];
         let checksum = crc32c::crc32c_append(crc32c::crc32c(&block[..12]), &block[16..]);
         bytes[copy + 12..copy + 16].copy_from_slice(&checksum.to_le_bytes());
     }
     disk.set_contents("data", bytes);
     let error = DiskEngine::open(options(&disk)).err().unwrap();
-    assert!(matches!(&error, StorageError::NewerFormat { found: 5, supported: 4, .. }), "{error}");
+    assert!(matches!(&error, StorageError::NewerFormat { found: 6, supported: 5, .. }), "{error}");
 }
 
 fn copy_directory(from: &Path, to: &Path) {

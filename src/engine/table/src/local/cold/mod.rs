@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use photondb_datum::Text;
+use photondb_seal::Key;
 use photondb_storage::cold::{ColdPlace, ColdSource, reshapings};
 use photondb_storage::stub::{is_same_value, value_bytes};
 use photondb_storage::{Batch, Engine, Purpose, StorageError};
@@ -45,6 +46,8 @@ pub struct Target<'a> {
     pub storage: Text,
     /// Whether primary keys begin with a user, who gets separate files.
     pub is_per_user: bool,
+    /// Whether the files are encrypted.
+    pub seals: bool,
     /// Returns a path that has never been used, for a user and the number of a file.
     pub path: &'a NewPath<'a>,
 }
@@ -180,7 +183,12 @@ impl Mover<'_> {
         let record = FileRecord {
             number,
             storage: target.storage.clone(),
-            file: ColdFile { path: (target.path)(user.as_deref(), number)?, bytes: 0, checksum: 0 },
+            file: ColdFile {
+                path: (target.path)(user.as_deref(), number)?,
+                bytes: 0,
+                checksum: 0,
+                key: target.seals.then(Key::random),
+            },
             user,
             rows: documents.len() as u32,
             live_rows: 0,
@@ -201,7 +209,7 @@ impl Mover<'_> {
         let store = storages.named(engine.snapshot().as_ref(), &record.storage)?;
         let declarations = self.table.0.state().layout.declarations.clone();
         let declared = declarations.as_ref().map_or(&[][..], |layout| &layout.current.columns);
-        record.file = store.write(&record.file.path, documents, declared)?;
+        record.file = store.write_with_key(&record.file.path, documents, declared, record.file.key)?;
         summary.bytes += record.file.bytes;
         ledger.put_summary(&mut batch, &summary);
         ledger.put_file(&mut batch, record);

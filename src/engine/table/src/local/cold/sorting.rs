@@ -56,7 +56,8 @@ impl Group {
 }
 
 impl Mover<'_> {
-    /// Rewrites all files that have dead rows or former fields, are in another storage, are small, or are interleaved with others.
+    /// Rewrites all files that have dead rows or former fields, are in another storage, are not sealed like new ones, are
+    /// small, or are interleaved with others.
     pub fn compact(&self, target: &Target<'_>) -> Result<Moved, TableError> {
         self.prepare()?;
         self.files.subtract_dead_rows()?;
@@ -104,8 +105,10 @@ impl Mover<'_> {
         let mut previous: Option<(u32, Option<Text>)> = None;
         self.files.for_each(Kind::Class, |record| {
             let layout = layouts.get(&record.number).copied().unwrap_or_default();
-            let is_outdated =
-                record.live_rows < record.rows || record.storage != target.storage || layout.is_reshaped;
+            let is_outdated = record.live_rows < record.rows
+                || record.storage != target.storage
+                || layout.is_reshaped
+                || record.file.key.is_some() != target.seals;
             let is_small = record.document_bytes < FILE_BYTES / 2 && (record.rows as usize) < FILE_ROWS / 2;
             if is_outdated || is_small || layout.runs > RUNS_MAX {
                 // Merging needs another file of the same user, whose files are adjacent.

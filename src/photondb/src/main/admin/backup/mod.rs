@@ -10,8 +10,8 @@ use std::sync::Arc;
 use clap::{Args, Subcommand};
 use photondb::OpenError;
 use photondb_backup::{
-    BackupFile, BackupKind, BackupMode, BackupProgress, BackupSet, BackupSource, EngineSource, Taken, take,
-    time_text,
+    BackupFile, BackupKind, BackupMode, BackupProgress, BackupSet, BackupSource, EngineSource, Taken,
+    take_with_keys, time_text,
 };
 use photondb_base::{Clock, SystemClock};
 use photondb_datum::Datum;
@@ -77,6 +77,10 @@ pub struct BackupArguments {
     #[arg(long, value_name = "NUM", value_parser = clap::value_parser!(u16).range(1..))]
     keep: Option<u16>,
 
+    /// Do not encrypt the backup, although the server is encrypted or there is a key file
+    #[arg(long)]
+    plaintext: bool,
+
     #[command(flatten)]
     tool: ToolArguments,
 }
@@ -122,6 +126,9 @@ fn back_up(arguments: &BackupArguments) -> Result<(), CommandError> {
         Some(data) => take_of_directory(arguments, directory, data, &progress)?,
         None => {
             let mut source = RemoteSource::new(arguments.tool.session.connect()?);
+            if !arguments.plaintext && source.keys().is_none() {
+                source.check_plain()?;
+            }
             let taken = take_into(arguments, directory, &mut source, &progress);
             taken.map_err(|error| source.failure().unwrap_or(error))?
         }
@@ -190,7 +197,8 @@ fn take_into(
         progress.set_message(megabytes(now.bytes));
         true
     };
-    Ok(take(directory, source, mode, on_progress)?)
+    let keys = source.keys().filter(|_| !arguments.plaintext);
+    Ok(take_with_keys(directory, source, mode, keys.as_ref(), on_progress)?)
 }
 
 fn print_result(

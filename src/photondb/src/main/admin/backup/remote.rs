@@ -31,6 +31,21 @@ impl RemoteSource {
         self.failure.take().map(CommandError::Client)
     }
 
+    /// Fails if a server of the cluster is encrypted.
+    pub fn check_plain(&mut self) -> Result<(), CommandError> {
+        // `r.db('rethinkdb').table('server_status')('encrypted').contains(true)`, which skips servers without that field.
+        const QUERY: &[u8] =
+            br#"[1,[93,[[31,[[15,[[14,["rethinkdb"]],"server_status"]],"encrypted"]],true]],{}]"#;
+        match self.connection.run_value(QUERY) {
+Ok(Datum::Bool(false)) => Ok(()),
+Ok(_) => Err(CommandError::Refused(
+"the server is encrypted, so its backup needs an encryption key: set --encryption-key-file, or --plaintext".to_owned(),
+)),
+// A user who may not take backups should be told that.
+Err(error) => Err(self.start(None).err().unwrap_or(error).into()),
+}
+    }
+
     fn start(&mut self, after: Option<LogMark>) -> Result<(), ClientError> {
         let query = match after {
             None => format!("[{BACKUP_QUERY_TYPE}]"),

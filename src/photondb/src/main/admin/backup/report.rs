@@ -47,10 +47,12 @@ pub fn verify(set: &BackupSet, is_quiet: bool, output: OutputArguments) -> Resul
     refuse_empty(set)?;
     let directory = set.directory();
     let (mut bytes, mut problems) = (0, 0);
+    let mut unchecked = 0;
     let progress = Progress::start(BAR_PARTS, is_quiet);
     let stretches = set.verify(&mut |file, result| {
         if let Err(error) = result {
             problems += 1;
+            unchecked += u64::from(matches!(error, BackupError::Io { .. }));
             eprintln!("photondb: {error}");
         }
         bytes += file.bytes;
@@ -65,6 +67,14 @@ pub fn verify(set: &BackupSet, is_quiet: bool, output: OutputArguments) -> Resul
         false => format!("can be restored: {}", described_stretches(&stretches)),
     };
     let unreadable = refuse_unreadable(set);
+    // A missing key or a failed transfer says nothing about a file.
+    if problems > 0 && problems == unchecked && unreadable.is_ok() {
+        let count = counted(unchecked, "file");
+        return Err(CommandError::Refused(format!(
+            "{count} in {} could not be checked",
+            directory.display()
+        )));
+    }
     if problems > 0 || unreadable.is_err() {
         let damaged = counted(problems + set.unreadable().len() as u64, "damaged file");
         return Err(CommandError::Refused(format!("{damaged} in {}; {can_restore}", directory.display())));

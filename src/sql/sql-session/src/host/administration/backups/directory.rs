@@ -5,7 +5,9 @@ use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::path::{Component, Path, PathBuf};
 
+use photondb_archive::{Archive, ArchiveError};
 use photondb_base::Cancel;
+use photondb_seal::{KeyRing, SealedWriter, open_file};
 use photondb_server::backups::Backups;
 use photondb_sql_value::{Error, Result, SqlState};
 use serde::{Deserialize, Serialize};
@@ -40,6 +42,8 @@ pub(super) struct Manifest {
 pub(super) struct BackupDirectory {
     /// The path as the statement has it.
     pub(super) name: String,
+    /// Seal the dump and the manifest on an encrypted server.
+    pub(super) keys: Option<KeyRing>,
     root: PathBuf,
     path: PathBuf,
 }
@@ -70,7 +74,11 @@ impl BackupDirectory {
                 return Err(refused());
             }
         }
-        if path == root { Err(refused()) } else { Ok(Self { name: name.to_owned(), root, path }) }
+        if path == root {
+            Err(refused())
+        } else {
+            Ok(Self { name: name.to_owned(), root, keys: backups.keys(), path })
+        }
     }
 
     /// Finds the backups below the backup directory, without following links.
@@ -84,7 +92,12 @@ impl BackupDirectory {
             }
             let path = root.join(&name);
             if path != root && path.join(MANIFEST).exists() {
-                found.push(Self { name: name.display().to_string(), root: root.clone(), path });
+                found.push(Self {
+                    name: name.display().to_string(),
+                    root: root.clone(),
+                    keys: backups.keys(),
+                    path,
+                });
                 continue;
             }
             let entries = match fs::read_dir(&path) {
@@ -106,7 +119,13 @@ impl BackupDirectory {
         Ok(found)
     }
 
-    pub(super) fn dump(&self) -> PathBuf {
+    pub(super) fn archive(&self) -> Result<Archive, ArchiveError> {
+        let path = self.dump();
+        let keys = self.keys.clone();
+        Archive::read(path.display().to_string(), move || open_file(&path, keys.as_ref()))
+    }
+
+    fn dump(&self) -> PathBuf {
         self.path.join(DUMP)
     }
 
@@ -134,10 +153,10 @@ impl BackupDirectory {
         let (bytes, sha256) = checksum(&staged.path().join(DUMP), cancel)?;
         let manifest = Manifest { format: FORMAT, bytes, sha256, ..manifest };
         let mut store = || {
-            let mut file = File::create_new(staged.path().join(MANIFEST))?;
+            let mut file =
+                SealedWriter::new(File::create_new(staged.path().join(MANIFEST))?, self.keys.as_ref())?;
             file.write_all(&serde_json::to_vec_pretty(&manifest)?)?;
-            file.sync_all()?;
-            drop(file);
+            file.finish()?.sync_all()?;
             sync_directory(staged.path())?;
             fs::rename(staged.path(), &self.path)?;
             staged.disable_cleanup(true);
@@ -172,7 +191,7 @@ impl BackupDirectory {
         if let Some(name) = [MANIFEST, DUMP].into_iter().find(|name| !self.path.join(name).is_file()) {
             return Err(self.damaged(format!("{name} is missing")));
         }
-        let file = File::open(self.path.join(MANIFEST)).map_err(io_error)?;
+        let file = open_file(&self.path.join(MANIFEST), self.keys.as_ref()).map_err(io_error)?;
         let manifest: Manifest = serde_json::from_reader(BufReader::new(file.take(MANIFEST_BYTES_MAX)))
             .map_err(|error| self.damaged(format!("{MANIFEST}: {error}")))?;
         if manifest.format != FORMAT {

@@ -61,7 +61,7 @@ pub(super) fn run(
         check_unused(host, name)?;
     }
     let manifest = directory.verify(administrator.runner.caller.cancel())?;
-    let archive = match Archive::open(&directory.dump()) {
+    let archive = match directory.archive() {
         Err(ArchiveError::NoTables) if manifest.rows.is_empty() => None,
         opened => Some(opened.map_err(|error| directory.damaged(error))?),
     };

@@ -8,6 +8,7 @@ use photondb_archive::{ArchiveWriter, TableDescription, TableSpool};
 use photondb_catalog::{AUTH_DATABASE, Table, is_temporary_database};
 use photondb_datum::Datum;
 use photondb_restore::{Denials, TableName, plugins};
+use photondb_seal::SealedWriter;
 use photondb_server::auth::now_ms;
 use photondb_sql_schema::{Host, table_error};
 use photondb_sql_value::{Error, Result, SqlState};
@@ -49,6 +50,7 @@ pub(super) fn take(
     }
     let mut manifest = Manifest { database: name.to_owned(), created_at_ms: now_ms(), ..Manifest::default() };
     let file = File::create_new(staged.path().join(DUMP)).map_err(io_error)?;
+    let file = SealedWriter::new(file, directory.keys.as_ref()).map_err(io_error)?;
     let mut archive = ArchiveWriter::new(file, "photondb_dump", manifest.created_at_ms / 1000);
     for label in plugins::used_by(&descriptions) {
         match plugins::source(&mut Reql(host), &label)? {
@@ -62,7 +64,7 @@ pub(super) fn take(
         manifest.hidden_tables += usize::from(table.holds_deleted_rows());
         archive.add(description, documents).map_err(archive_error)?;
     }
-    archive.finish().map_err(archive_error)?.sync_all().map_err(io_error)?;
+    archive.finish().map_err(archive_error)?.finish().and_then(|file| file.sync_all()).map_err(io_error)?;
     directory.publish(staged, manifest, names.caller.cancel())
 }
 

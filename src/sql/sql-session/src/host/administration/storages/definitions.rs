@@ -10,7 +10,7 @@ use photondb_table::cold::{ColdError, StorageDefinition, StorageKind};
 
 use super::{Administrator, invalid, tier_error};
 
-const OPTIONS: [&str; 12] = [
+const OPTIONS: [&str; 13] = [
     "type",
     "path",
     "base_directory",
@@ -23,6 +23,7 @@ const OPTIONS: [&str; 12] = [
     "description",
     "shared_tables_template",
     "user_tables_template",
+    "encrypted",
 ];
 
 pub(super) fn find(administrator: &Administrator<'_>, name: &str) -> Result<Arc<StorageDefinition>> {
@@ -135,6 +136,10 @@ impl<'a> Options<'a> {
             if let Some(value) = self.get(name) {
                 *template = value.map(str::to_owned);
             }
+        }
+        if let Some(value) = self.get("encrypted") {
+            let parsed = value.map(|text| text.to_ascii_lowercase().parse()).transpose();
+            storage.is_encrypted = parsed.map_err(|_| invalid("ENCRYPTED must be true, false or NULL"))?;
         }
         let credentials = self.credentials(&storage).map_err(invalid)?;
         if storage.kind != StorageKind::Filesystem && !credentials.has_identity() {

@@ -1,0 +1,4 @@
+//! The integration tests of `photondb-seal`.
+
+mod files;
+mod keys;
