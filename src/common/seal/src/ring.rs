@@ -2,7 +2,7 @@
 
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Read, Write};
-use std::os::unix::fs::{MetadataExt, fchown};
+use std::os::unix::fs::{MetadataExt, PermissionsExt, fchown};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 
@@ -173,8 +173,12 @@ fn prepend_key(path: &Path) -> io::Result<usize> {
         Ok(old) if !old.is_file() => return Err(io::Error::other("it is not a regular file")),
         Ok(old) => {
             // The server's user must still be able to read what an administrator writes.
-            if old.uid() != draft.as_file().metadata()?.uid() {
+            let is_for_group = old.mode() & 0o044 == 0o040;
+            if is_for_group || old.uid() != draft.as_file().metadata()?.uid() {
                 fchown(draft.as_file(), Some(old.uid()), Some(old.gid()))?;
+            }
+            if is_for_group {
+                draft.as_file().set_permissions(fs::Permissions::from_mode(0o640))?;
             }
             decode(&read_limited(path)?)
         }
