@@ -122,7 +122,8 @@ fn the_preferred_leader_takes_over_under_load_and_returns() {
     let mut regions = Regions::start([flags; 3]);
     let [mut holder, mut waiter] = [0, 1].map(|number| connect_sql(regions.server(number)));
     holder.batch_execute("SELECT pg_advisory_lock(1)").expect("locked");
-    let waiting = thread::spawn(move || waiter.batch_execute("SELECT pg_advisory_lock(1)"));
+    waiter.batch_execute("BEGIN; SELECT pg_advisory_xact_lock(2)").expect("locked");
+    let waiting = thread::spawn(move || waiter.batch_execute("SELECT pg_advisory_xact_lock(1)"));
     let is_over = AtomicBool::new(false);
     let write = |server: &Server| {
         let mut connection = server.connect().expect("a connection");

@@ -1,7 +1,7 @@
 //! Key files.
 
 use std::fs;
-use std::os::unix::fs::{MetadataExt, symlink};
+use std::os::unix::fs::{MetadataExt, PermissionsExt, symlink};
 use std::path::Path;
 
 use photondb_seal::{Key, KeyRing};
@@ -52,6 +52,9 @@ fn a_new_key_seals_and_the_old_one_still_opens() {
     assert_eq!(new.unwrap_key(&old.wrap_key(&key)).unwrap(), key);
     assert!(old.unwrap_key(&new.wrap_key(&key)).is_err());
     assert!(new.check_outside(folder.path()).is_err());
+    fs::set_permissions(&path, fs::Permissions::from_mode(0o640)).unwrap();
+    KeyRing::add_key(&path).unwrap();
+    assert_eq!(fs::metadata(&path).unwrap().mode() & 0o777, 0o640, "a group keeps its access");
 
     fs::write(&path, "a letter").unwrap();
     assert!(KeyRing::add_key(&path).is_err());
