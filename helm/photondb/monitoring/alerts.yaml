@@ -15,7 +15,8 @@ groups:
       - alert: PhotonDBServerDown
         expr: >-
           up{job!=""} == 0 and on (namespace, job, instance)
-          (up{job=~".*photondb.*"} or last_over_time(photondb_workers_idle{job!=""}[1d]))
+          (up{job=~".*photondb.*"} or last_over_time(photondb_workers_idle{job!=""}[1d])
+          or last_over_time(ALERTS{alertname="PhotonDBServerDown", job!=""}[1d]))
         for: 1m
         labels: {severity: critical}
         annotations:

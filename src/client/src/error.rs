@@ -21,7 +21,7 @@ pub enum ClientError {
     #[error(transparent)]
     Handshake(#[from] ClientHandshakeError),
     /// A network error or a timeout.
-    #[error("connection failed: {0}")]
+    #[error("connection failed: {}", describe(.0))]
     Io(#[from] io::Error),
     /// A file with certificates or keys cannot be used.
     #[error("{} cannot be used for TLS: {reason}", .path.display())]
@@ -46,6 +46,14 @@ pub enum ClientError {
     /// The host name has no address.
     #[error("no address for {0}")]
     UnknownHost(String),
+}
+
+/// Unix reports the timeout of a socket as "Resource temporarily unavailable".
+fn describe(error: &io::Error) -> String {
+    match error.kind() {
+        io::ErrorKind::WouldBlock => "timed out waiting for the server".to_owned(),
+        _ => error.to_string(),
+    }
 }
 
 impl ClientError {

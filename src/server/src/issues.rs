@@ -36,6 +36,7 @@ pub struct Issue {
 pub fn issues(sources: &Sources) -> Vec<Issue> {
     let mut issues = of_engine(sources.engine.health());
     issues.extend(of_members(sources.catalog.state().members()));
+    issues.extend(unencrypted_servers(sources));
     issues.extend(foreign_cluster(sources));
     issues.extend(open_admin(sources));
     issues.extend(unprotected_access(&sources.catalog.state()));
@@ -131,14 +132,37 @@ fn of_members(members: &[ClusterMember]) -> Vec<Issue> {
         );
         ("full_server", true, description, member)
     });
-    let issue = |(kind, is_critical, description, member): (_, _, _, &ClusterMember)| {
-        let info = vec![
-            ("server", Datum::String(member.name.clone())),
-            ("server_id", Datum::string(member.id.to_string())),
-        ];
-        Issue { kind, is_critical, description, info }
+    let issue = |(kind, is_critical, description, member): (_, _, _, &ClusterMember)| Issue {
+        kind,
+        is_critical,
+        description,
+        info: member_info(member),
     };
     unreachable.chain(full).map(issue).collect()
+}
+
+/// The servers that store plain copies of what others encrypt.
+fn unencrypted_servers(sources: &Sources) -> Vec<Issue> {
+    let Some(peers) = sources.process.peers().filter(|_| !sources.is_read_replica) else { return Vec::new() };
+    let state = sources.catalog.state();
+    if !state.members().iter().any(|member| peers.is_encrypted(member.id) == Some(true)) {
+        return Vec::new();
+    }
+    let plain = state.members().iter().filter(|member| peers.is_encrypted(member.id) == Some(false));
+    let issues = plain.map(|member| Issue {
+        kind: "unencrypted_server",
+        is_critical: false,
+        description: format!(
+            "The server `{}` stores plain data, while others are encrypted. Stop it, run `photondb encryption convert` on its directory, and start it with --encryption-key-file.",
+            member.name
+        ),
+        info: member_info(member),
+    });
+    issues.collect()
+}
+
+fn member_info(member: &ClusterMember) -> Vec<(&'static str, Datum)> {
+    vec![("server", Datum::String(member.name.clone())), ("server_id", Datum::string(member.id.to_string()))]
 }
 
 /// This server has probably lost its directory, and founded a second cluster.

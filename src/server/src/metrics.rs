@@ -22,6 +22,8 @@ pub struct Metrics {
     pub http: Arc<ProtocolMetrics>,
     /// Cap'n Proto.
     pub rpc: Arc<ProtocolMetrics>,
+    /// Posts of alerts that have failed or were refused.
+    pub webhook_failures: Count,
     others: Mutex<Vec<(&'static str, Arc<ProtocolMetrics>)>>,
 }
 

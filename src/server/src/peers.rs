@@ -94,6 +94,9 @@ pub trait Peers: Send + Sync {
     /// Whether that has happened, and no server has joined since.
     fn is_repaired(&self) -> bool;
 
+    /// Whether a server encrypts its data, if it has ever told this one. Only a leader keeps asking all. Does not block.
+    fn is_encrypted(&self, server: ServerId) -> Option<bool>;
+
     /// The servers that this one has reached lately.
     fn reached(&self) -> Vec<ServerId>;
 

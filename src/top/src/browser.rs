@@ -35,6 +35,14 @@ impl TableName {
         parse(text).filter(|_| !self.is_bucket()).unwrap_or_else(|| Datum::from(text))
     }
 
+    /// A key as a user would type it: a string has quotes if it would otherwise be taken for JSON.
+    fn key_text(&self, key: &Datum) -> String {
+        match key.as_str() {
+            Some(text) if self.key(text) != *key => json::to_string(key).unwrap_or_default(),
+            _ => plain(key),
+        }
+    }
+
     fn is_bucket(&self) -> bool {
         self.database == BUCKETS
     }
@@ -128,7 +136,8 @@ fn page(session: &mut Session, table: TableName, position: &Position) -> Result<
     if rows.is_empty() && !matches!(position, Position::First | Position::Last) {
         return Ok(Reply::Message("There are no more keys.".to_owned()));
     }
-    let entry = |row| Entry::new(element(row, 0), vec![plain(&element(row, 0)), plain(&element(row, 1))]);
+    let entry =
+        |row| Entry::new(element(row, 0), vec![table.key_text(&element(row, 0)), plain(&element(row, 1))]);
     let entries = rows.iter().map(entry).collect();
     let mut listing = Listing::new(&table.title(), &[Text("KEY"), Text("DOCUMENT")], Ok(entries));
     if is_backward {
@@ -159,4 +168,19 @@ fn end_job(session: &mut Session, id: Datum) -> Result<Reply, ClientError> {
         None if field(&summary, &["skipped"]).as_number() == Some(1.0) => "It had already ended.".to_owned(),
         None => "Ended.".to_owned(),
     }))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn keys_are_shown_as_they_are_typed() {
+        for database in ["test", BUCKETS] {
+            let table = TableName { database: database.to_owned(), name: "t".to_owned() };
+            for text in ["7", r#""7""#, "true", r#""true""#, "seven"] {
+                assert_eq!(table.key_text(&table.key(text)), text);
+            }
+        }
+    }
 }

@@ -29,6 +29,9 @@ pub enum TopError {
     /// The server does not answer.
     #[error(transparent)]
     Client(#[from] ClientError),
+    /// No part of the overview can be read, usually for lack of permissions.
+    #[error("{0}")]
+    Refused(String),
     /// The terminal cannot be read or written.
     #[error("cannot use the terminal: {0}")]
     Terminal(#[from] io::Error),

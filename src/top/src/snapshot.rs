@@ -132,12 +132,17 @@ fn entry(row: &Datum, cells: Vec<String>) -> Entry {
     Entry { detail: pretty(row), ..Entry::new(field(row, &["id"]), cells) }
 }
 
+/// Earlier versions lack the field.
+fn votes(member: &Datum) -> bool {
+    member.get("votes") != Some(Datum::Bool(false))
+}
+
 fn servers(status: &[Datum], members: &[Datum], stats: &[Datum]) -> Vec<Entry> {
     let describe = |row: &Datum| {
         let id = field(row, &["id"]);
         let mut state = row.get("state").map_or_else(|| "running".to_owned(), |state| plain(&state));
         let is_alarming = matches!(state.as_str(), "unreachable" | "full");
-        if row.get("votes") == Some(Datum::Bool(false)) && state == "ready" {
+        if !votes(row) && (is_alarming || state == "ready") {
             state.push_str(", no vote");
         }
         let stats = find(stats, &Datum::array([Datum::from("server"), id.clone()]));
@@ -153,15 +158,16 @@ fn servers(status: &[Datum], members: &[Datum], stats: &[Datum]) -> Vec<Entry> {
     entries
 }
 
-/// The group of all servers. Its lag is that of the one that is furthest behind.
+/// The group of all servers, of which it counts the voters. Its lag is that of the one that is furthest behind.
 fn root_group(members: &[Datum]) -> Entry {
     let leader = members.iter().find(|member| cell(member, "state") == "leader");
-    let reachable = members.iter().filter(|member| cell(member, "state") != "unreachable").count();
+    let voters = || members.iter().filter(|member| votes(member));
+    let reachable = voters().filter(|member| cell(member, "state") != "unreachable").count();
     let lag = members.iter().filter_map(|member| member.get("behind")).max().unwrap_or(Datum::Null);
     let cells = vec![
         "root".to_owned(),
         leader.map_or_else(|| "no leader".to_owned(), |leader| cell(leader, "name")),
-        format!("{reachable}/{}", members.len()),
+        format!("{reachable}/{}", voters().count()),
         plain(&lag),
     ];
     Entry { is_alarming: leader.is_none(), ..Entry::new(Datum::from("root"), cells) }
@@ -193,4 +199,20 @@ fn slow_query(row: &Datum) -> Entry {
     let [longest, total] =
         ["duration_max_sec", "duration_total_sec"].map(|name| rounded(&field(row, &[name]), 1));
     entry(row, vec![cell(row, "count"), longest, total, cell(row, "user"), cell(row, "query")])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn servers_without_a_vote_are_labelled_and_not_counted() {
+        let members = [("leader", true), ("ready", false), ("unreachable", true), ("unreachable", false)]
+            .map(|(state, votes)| {
+                Datum::object([("state", Datum::from(state)), ("votes", Datum::Bool(votes))])
+            });
+        assert_eq!(root_group(&members).cells[2], "1/2");
+        let states: Vec<_> = servers(&[], &members, &[]).iter().map(|entry| entry.cells[1].clone()).collect();
+        assert_eq!(states, ["leader", "ready, no vote", "unreachable", "unreachable, no vote"]);
+    }
 }

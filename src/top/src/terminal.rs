@@ -32,12 +32,16 @@ enum Event {
     Signal,
 }
 
-/// Returns the overview as plain text that is `width` columns wide. Fails if no server answers.
+/// Returns the overview as plain text that is `width` columns wide. Fails if no server answers, or no part can be read.
 pub fn once(mut session: Session, width: u16) -> Result<String, TopError> {
     // A server averages its rates since they were last read.
     Snapshot::read(&mut session)?;
     thread::sleep(TICK);
-    Ok(screen::plain_overview(&Snapshot::read(&mut session)?, width.max(1)))
+    let snapshot = Snapshot::read(&mut session)?;
+    if snapshot.listings().iter().all(|listing| listing.error.is_some()) {
+        return Err(TopError::Refused(snapshot.servers.error.unwrap_or_default()));
+    }
+    Ok(screen::plain_overview(&snapshot, width.max(1)))
 }
 
 /// Shows the view until the user quits or a signal arrives, and reads new figures after each `interval`. The program should

@@ -142,7 +142,10 @@ fn batches_can_be_fetched_after_a_timeout() {
     let mut timeouts = 0;
     let row = loop {
         match cursor.next() {
-            Some(Err(error)) if error.is_timeout() => timeouts += 1,
+            Some(Err(error)) if error.is_timeout() => {
+                assert!(error.to_string().contains("timed out"), "{error}");
+                timeouts += 1;
+            }
             other => break other,
         }
     };

@@ -20,7 +20,7 @@ use photondb_replica::{Member, Replica, Role, Status, assign_cluster_id};
 use photondb_server::cold::ColdTier;
 use photondb_server::database::{CacheSize, OpenDatabase};
 use photondb_server::{BackfillJob, Peers, ReplicaProgress, ShardState, SystemCatalog};
-use photondb_storage::Engine;
+use photondb_storage::{Engine, encryption_keys};
 use tokio::runtime::Handle;
 use tokio::task::{AbortHandle, JoinSet, spawn_blocking};
 use tokio::time::interval;
@@ -51,6 +51,8 @@ pub(crate) struct PeerMonitor {
     replica: Arc<Replica>,
     runtime: Handle,
     contacts: Mutex<Contacts>,
+    /// Whether this server is encrypted, and each other one at its last answer.
+    encrypted: Mutex<BTreeMap<ServerId, bool>>,
     /// The database, while this server leads.
     leading: Mutex<Option<Leading>>,
     pub(crate) lease: LeaseHolder,
@@ -102,7 +104,9 @@ impl PeerMonitor {
         minority: Minority,
         placement: Placement,
     ) -> Arc<Self> {
+        let is_encrypted = encryption_keys(replica.engine().snapshot().as_ref()).is_some();
         Arc::new(Self {
+            encrypted: Mutex::new(BTreeMap::from([(own.id, is_encrypted)])),
             own,
             mesh: Arc::clone(mesh),
             replica: Arc::clone(replica),
@@ -177,6 +181,7 @@ impl PeerMonitor {
         let Ok(answer) = self.mesh.request(number, &request).await else { return };
         let Ok(server) = Server::decode(&answer) else { return };
         self.contacts.lock().hear(server.id);
+        self.encrypted.lock().insert(server.id, PeerRequest::is_encrypted(answer));
         let Some(Leading { catalog, .. }) = self.leading.lock().clone() else { return };
         if !self.replica.status().members.has_joined(number)
             && catalog.state().server_by_id(server.id).is_none()
@@ -311,7 +316,7 @@ impl PeerMonitor {
         let mut contacts = self.contacts.lock();
         contacts.hear(peer);
         contacts.askers.insert(peer);
-        self.own.encode().to_vec()
+        PeerRequest::encode_settings(&self.own, self.is_encrypted(self.own.id) == Some(true))
     }
 
     /// Whether this server leads, and has stored the settings of a member.
@@ -469,6 +474,10 @@ impl Peers for PeerMonitor {
 
     fn foreign_member(&self) -> Option<IpAddr> {
         self.mesh.foreign_member().map(|member| member.ip)
+    }
+
+    fn is_encrypted(&self, server: ServerId) -> Option<bool> {
+        self.encrypted.lock().get(&server).copied()
     }
 
     fn is_repaired(&self) -> bool {

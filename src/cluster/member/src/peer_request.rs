@@ -3,8 +3,8 @@
 
 use bytes::Bytes;
 use photondb_base::{IdentifierFormat, TableId};
-use photondb_catalog::ServerId;
-use photondb_datum::{Datum, packed};
+use photondb_catalog::{Server, ServerId};
+use photondb_datum::{Datum, Text, packed};
 use photondb_server::records::RecordChange;
 use uuid::Uuid;
 
@@ -55,6 +55,7 @@ pub(crate) enum PeerRequest {
 pub(crate) const STORED: &[u8] = &[1];
 pub(crate) const NOT_STORED: &[u8] = &[0];
 
+const ENCRYPTED: &str = "encrypted";
 const KIND: &str = "kind";
 const SETTINGS: &str = "settings";
 const ROWS: &str = "rows";
@@ -116,6 +117,23 @@ impl PeerRequest {
             },
             _ => None,
         }
+    }
+
+    /// The answer to [`PeerRequest::Settings`]. [`Server::decode`] ignores the additional field.
+    pub(crate) fn encode_settings(server: &Server, is_encrypted: bool) -> Vec<u8> {
+        let settings = server.encode().to_vec();
+        match packed::decode(Bytes::copy_from_slice(&settings)) {
+            Ok(Datum::Object(fields)) if is_encrypted => {
+                packed::encode(&Datum::Object(fields.with(Text::from_static(ENCRYPTED), Datum::Bool(true))))
+                    .to_vec()
+            }
+            _ => settings,
+        }
+    }
+
+    /// Whether that answer comes from an encrypted server. Versions without the field cannot encrypt.
+    pub(crate) fn is_encrypted(answer: Bytes) -> bool {
+        packed::decode(answer).is_ok_and(|settings| settings.get(ENCRYPTED) == Some(Datum::Bool(true)))
     }
 
     /// The answer to the requests for rows.

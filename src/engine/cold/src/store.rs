@@ -101,6 +101,20 @@ impl ParquetStore {
     }
 }
 
+/// Reads the last byte of a new file. Queries read ranges, which some services and proxies do not support.
+fn check_ranged_read(storage: &dyn Storage, path: &str, content: &[u8]) -> Result<(), FileError> {
+    let Some(last) = content.len().checked_sub(1) else { return Ok(()) };
+    let range = last..content.len();
+    match storage.read_ranges(path, content.len() as u64, std::slice::from_ref(&range)) {
+        Ok(parts) if parts == [&content[range]] => Ok(()),
+        Ok(_) => Err(FileError::Damaged),
+        Err(FileError::Service(reason)) => {
+            Err(FileError::Service(format!("queries need range requests, but one has failed: {reason}")))
+        }
+        Err(error) => Err(error),
+    }
+}
+
 impl ColdStore for ParquetStore {
     fn write_with_key(
         &self,
@@ -117,11 +131,14 @@ impl ColdStore for ParquetStore {
                 key,
                 checksum: Footer::checksum(&content)?,
             };
-            let written = self.on_content(&file, |storage, _| {
+            self.on_content(&file, |storage, _| {
                 storage.write(path, content.clone())?;
-                storage.read(path, content.len())
+                if storage.read(path, content.len())? != content {
+                    return Err(FileError::Damaged);
+                }
+                check_ranged_read(storage, path, &content)
             })?;
-            if written == content { Ok(file) } else { Err(FileError::Damaged) }
+            Ok(file)
         })
     }
 
@@ -158,7 +175,10 @@ impl ColdStore for ParquetStore {
     }
 
     fn write_probe(&self, path: &str, content: &[u8]) -> Result<(), ColdError> {
-        self.on_file("write", path, || self.storage.write(path, Bytes::copy_from_slice(content)))
+        self.on_file("write", path, || {
+            self.storage.write(path, Bytes::copy_from_slice(content))?;
+            check_ranged_read(&*self.storage, path, content).inspect_err(|_| drop(self.storage.delete(path)))
+        })
     }
 
     fn read_probe(&self, path: &str) -> Result<Bytes, ColdError> {

@@ -1,7 +1,7 @@
 //! Posts to a webhook when an issue begins or ends.
 //!
 //! Each issue has one reporter. A server reports the issues of its own machine, and the leader those of the cluster.
-//! Without a majority, the survivor with the lowest id reports what it cannot reach. Delivered alerts are
+//! Without a majority, the survivor with the lowest id reports the unreachable servers. Delivered alerts are
 //! [records](crate::records), so a restarted server or a new leader does not repeat them, and reports their end.
 
 mod observation;
@@ -43,7 +43,7 @@ async fn run(context: Arc<Context>, webhook: Arc<Webhook>) {
         let is_majority_lost = observation.role.is_majority_lost();
         tracker.observe(observation);
         if Instant::now() >= retry_at {
-            match deliver(&mut tracker, &webhook).await {
+            match deliver(&mut tracker, &webhook, &context).await {
                 Ok(()) => retry_pause = PERIOD,
                 Err(reason) => {
                     tracing::warn!(%reason, "the webhook has not accepted an alert, which will be sent again");
@@ -59,14 +59,19 @@ async fn run(context: Arc<Context>, webhook: Arc<Webhook>) {
 }
 
 /// Posts waiting alerts in order, until the next observation is due.
-async fn deliver(tracker: &mut Tracker, webhook: &Arc<Webhook>) -> Result<(), String> {
+async fn deliver(tracker: &mut Tracker, webhook: &Arc<Webhook>, context: &Context) -> Result<(), String> {
     let began = Instant::now();
     while began.elapsed() < PERIOD
         && let Some(alert) = tracker.next_alert()
     {
         let webhook = Arc::clone(webhook);
         // Not on a worker, for which a stopping server would wait.
-        spawn_blocking(move || webhook.post(&alert)).await.map_err(|error| error.to_string())??;
+        let accepted =
+            spawn_blocking(move || webhook.post(&alert)).await.map_err(|error| error.to_string())?;
+        if accepted != Ok(true) {
+            context.process.metrics.webhook_failures.add(1);
+        }
+        accepted?;
         tracker.confirm_delivery();
     }
     Ok(())

@@ -21,8 +21,8 @@ const OF_MACHINE: [&str; 7] = [
     "too_little_memory",
     "writing_stopped",
 ];
-/// The types that describe a lost majority.
-const OF_OUTAGE: [&str; 2] = ["table_availability", "unreachable_server"];
+/// The type that describes a lost majority. An alert for each table would add nothing to it.
+const OF_OUTAGE: &str = "unreachable_server";
 
 /// Issues by the keys of their records.
 pub(super) type Issues = BTreeMap<Bytes, TrackedIssue>;
@@ -57,6 +57,11 @@ impl TrackedIssue {
         let record = packed::decode(bytes).ok()?;
         Some(Self { row: record.get("row")?, owner: record.get("owner")?.as_str().map(str::to_owned) })
     }
+}
+
+/// Whether an issue is that of a table that works without an unreachable server, which has its own alert.
+fn only_lacks_replicas(row: &Datum) -> bool {
+    text(row, "type") == "table_availability" && row.get("critical") == Some(Datum::Bool(false))
 }
 
 /// A field that is a string, or else an empty one.
@@ -108,10 +113,11 @@ impl Observation {
     pub fn of(database: &OpenDatabase) -> Self {
         let state = database.catalog.state();
         let server_id = state.server().id.to_string();
-        let current = issues::rows(&database.sources).into_iter().map(|row| {
-            let owner = OF_MACHINE.contains(&text(&row, "type").as_str()).then(|| server_id.clone());
-            TrackedIssue { row, owner }
-        });
+        let current =
+            issues::rows(&database.sources).into_iter().filter(|row| !only_lacks_replicas(row)).map(|row| {
+                let owner = OF_MACHINE.contains(&text(&row, "type").as_str()).then(|| server_id.clone());
+                TrackedIssue { row, owner }
+            });
         let records = RecordKind::Alert.values(database.engine.snapshot().as_ref()).ok();
         Self {
             role: Role::of(database, &state),
@@ -125,7 +131,7 @@ impl Observation {
 
     /// Whether this server reports that one of its current issues has begun or changed.
     pub fn reports_beginning(&self, issue: &TrackedIssue) -> bool {
-        let is_outage = OF_OUTAGE.contains(&text(&issue.row, "type").as_str());
+        let is_outage = text(&issue.row, "type") == OF_OUTAGE;
         issue.owner.is_some() || self.role == Role::Leader || (self.role == Role::FirstSurvivor && is_outage)
     }
 

@@ -31,8 +31,8 @@ impl Webhook {
         })
     }
 
-    /// Sends an alert once. The error is the reason to send it again. Blocks.
-    pub(super) fn post(&self, alert: &Alert) -> Result<(), String> {
+    /// Sends an alert once, and returns whether it was accepted. The error is the reason to send it again. Blocks.
+    pub(super) fn post(&self, alert: &Alert) -> Result<bool, String> {
         let body = json::to_string(&describe(alert)).map_err(|error| error.to_string())?;
         let request = FetchRequest {
             method: FetchMethod::Post,
@@ -48,11 +48,11 @@ impl Webhook {
         };
         let response = self.fetcher.open(Cancel::default()).fetch(&request);
         match response.map_err(|error| error.to_string())?.status {
-            200..300 => Ok(()),
+            200..300 => Ok(true),
             // The receiver will never accept this body, which must not hold up later alerts.
             status @ (400 | 413 | 422) => {
                 tracing::error!(status, "the webhook has refused an alert, which is dropped");
-                Ok(())
+                Ok(false)
             }
             status => Err(format!("status {status}")),
         }

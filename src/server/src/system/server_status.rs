@@ -10,6 +10,13 @@ use photondb_storage::encryption_keys;
 
 use super::{Sources, SystemTable, megabytes, time};
 
+impl Sources {
+    /// Whether this server encrypts its data.
+    pub fn is_encrypted(&self) -> bool {
+        encryption_keys(self.engine.snapshot().as_ref()).is_some()
+    }
+}
+
 pub(super) struct ServerStatus(pub(super) Arc<Sources>);
 
 impl SystemTable for ServerStatus {
@@ -36,7 +43,7 @@ impl SystemTable for ServerStatus {
 
     fn own_rows(&self, format: IdentifierFormat) -> Result<Vec<Datum>, ReqlError> {
         Ok(vec![Datum::object([
-            ("encrypted", Datum::Bool(encryption_keys(self.0.engine.snapshot().as_ref()).is_some())),
+            ("encrypted", Datum::Bool(self.0.is_encrypted())),
             ("id", self.0.server_id()),
             ("name", self.0.server_name()),
             ("network", self.network(format)),

@@ -70,7 +70,7 @@ fn becomes(condition: impl Fn() -> bool) -> bool {
     false
 }
 
-fn has_metric(server: &Server, line: &str) -> bool {
+pub fn has_metric(server: &Server, line: &str) -> bool {
     let mut text = String::new();
     let port = server.http_port().expect("HTTP is on");
     send_to(port, "GET /_metrics", None, &Value::Null).read_to_string(&mut text).expect("metrics");

@@ -51,6 +51,11 @@ class ObjectStores(ServerTest):
 
     def test_google_failures(self):
         mock = self.prepare(GoogleMock(self))
+        mock.ignores_ranges = True
+        self.assertRegex(str(self.sql("STORAGE CHECK remote")), "unreachable.*need range requests")
+        self.refused("FLUSH TABLE notes", "need range requests")
+        self.assertEqual(self.sql(TOTAL), [(5050, 32000)])
+        mock.ignores_ranges = False
         mock.truncates = True
         self.refused("FLUSH TABLE notes", "damaged")
         mock.truncates = False

@@ -195,6 +195,7 @@ class GoogleMock(http.server.ThreadingHTTPServer):
         self.objects = {}
         self.failures_left = 0
         self.truncates = False
+        self.ignores_ranges = False
         self.credentials = {"bearer_token": SECRET, "endpoint": f"http://{HOST}:{self.server_port}"}
         threading.Thread(target=self.serve_forever, args=[0.05], daemon=True).start()
         test.addCleanup(self.server_close)
@@ -222,7 +223,7 @@ class GoogleRequest(http.server.BaseHTTPRequestHandler):
         if self.command == "DELETE":
             del mock.objects[name]
             return 204, b"", {}
-        if "Range" in self.headers:
+        if "Range" in self.headers and not mock.ignores_ranges:
             first, last = map(int, self.headers["Range"].removeprefix("bytes=").split("-"))
             return 206, content[first : last + 1], {"Content-Range": f"bytes {first}-{last}/{len(content)}"}
         return 200, content, {}

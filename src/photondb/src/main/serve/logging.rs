@@ -18,19 +18,21 @@ use tracing_subscriber::{EnvFilter, Layer, fmt, registry};
 use crate::command_line::LogFormat;
 use crate::printable::one_line;
 
-/// Below the level `info`, these libraries and their subcrates log statements, plans or messages with their values.
-const QUOTING_LIBRARIES: [&str; 5] = ["sqlparser", "datafusion", "tungstenite", "tokio_tungstenite", "h2"];
+/// These libraries and their subcrates send requests, and may quote their secret URLs at any level.
+const HTTP_CLIENTS: [&str; 3] = ["object_store", "reqwest", "ureq"];
 
+/// Below the level `info`, any library may log statements, headers or messages with their values.
 fn is_free_of_values(metadata: &Metadata<'_>) -> bool {
-    *metadata.level() <= Level::INFO
-        || !QUOTING_LIBRARIES.iter().any(|name| metadata.target().starts_with(name))
+    let target = metadata.target();
+    target.starts_with("photondb")
+        || (*metadata.level() <= Level::INFO && !HTTP_CLIENTS.iter().any(|name| target.starts_with(name)))
 }
 
 /// Starts logging. From now on, panics are logged as errors.
 pub fn start(level: &str, format: LogFormat, book: Arc<LogBook>) -> Result<(), ParseError> {
     // Without a hint for each part, libraries would pass all their messages on to be filtered.
     let without_values = filter_fn(is_free_of_values).with_max_level_hint(LevelFilter::TRACE);
-    let filter = EnvFilter::builder().parse(level)?.and(without_values);
+    let filter = EnvFilter::builder().parse(level)?.and(without_values.clone());
     let is_terminal = io::stderr().is_terminal();
     let output = fmt::layer().with_writer(move || EventWriter { is_terminal }).with_ansi(is_terminal);
     let output = match format {
@@ -38,7 +40,7 @@ pub fn start(level: &str, format: LogFormat, book: Arc<LogBook>) -> Result<(), P
         LogFormat::Json => output.json().with_filter(filter).boxed(),
     };
     // The table does not depend on the level for stderr.
-    let book = BookLayer(book).with_filter(LevelFilter::INFO);
+    let book = BookLayer(book).with_filter(LevelFilter::INFO.and(without_values));
     // This fails only if logging was already started.
     drop(registry().with(output).with(book).try_init());
     std::panic::set_hook(Box::new(|panic| {

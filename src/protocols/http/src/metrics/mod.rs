@@ -45,10 +45,17 @@ fn collect(shared: &Shared) -> Result<String, HttpError> {
     live(&shared.endpoint, context, &mut families);
     transactions(context, &mut families);
     certificates(context, &mut families);
+    families.counter(
+        "photondb_webhook_failures_total",
+        "Posts of alerts that have failed, or that the webhook has refused.",
+        &[],
+        context.process.metrics.webhook_failures.get() as f64,
+    );
     process::collect(context, &mut families);
     if let Some(database) = context.backend.database() {
         storage::engine(&database.engine.statistics(), &mut families);
         storage::column_cache(&database, &mut families);
+        storage::encryption(&database, &mut families);
         storage::log(&database, &mut families);
         storage::tables(&database, &mut families);
         storage::backups(&database, &mut families);

@@ -61,6 +61,12 @@ pub(super) fn engine(statistics: &EngineStatistics, families: &mut Families) {
     );
 }
 
+/// Adds whether the data is encrypted.
+pub(super) fn encryption(database: &OpenDatabase, families: &mut Families) {
+    let value = f64::from(u8::from(database.sources.is_encrypted()));
+    families.gauge("photondb_encrypted", "Whether this server encrypts its data at rest.", &[], value);
+}
+
 /// Adds the metrics of the column cache.
 pub(super) fn column_cache(database: &OpenDatabase, families: &mut Families) {
     let statistics = database.sources.shards.column_statistics();

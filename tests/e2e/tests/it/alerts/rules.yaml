@@ -24,6 +24,20 @@ tests:
           - {labels: '{alertname="PhotonDBServerDown", job="photondb"}', value: 1}
           - {labels: '{alertname="PhotonDBServerDown", job="shop"}', value: 1}
 
+  - name: a long outage
+    interval: 5m
+    input_series:
+      - {series: 'up{job="shop"}', values: 1 0+0x330 1+0x10}
+      - {series: 'photondb_workers_idle{job="shop"}', values: 1 stale}
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 27h
+        exp_samples:
+          - {labels: '{alertname="PhotonDBServerDown", job="shop"}', value: 1}
+      - expr: ALERTS
+        eval_time: 28h
+        exp_samples: []
+
   - name: lag
     interval: 1m
     input_series:

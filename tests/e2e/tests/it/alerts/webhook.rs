@@ -8,6 +8,7 @@ use std::sync::{Arc, Mutex};
 use photondb_test_support::{Cluster, Server, ServerOptions, server_binary};
 use serde_json::Value;
 
+use crate::regions::has_metric;
 use crate::reql::{ask, connect, eventually};
 
 const SECRET: &str = "T0PSECRET";
@@ -84,8 +85,8 @@ fn alerts_are_retried_and_end_after_a_restart() {
     let folder = tempfile::tempdir().unwrap();
     let receiver = Receiver::start(&[503]);
     let hook = ["--alert-webhook".to_owned(), receiver.url.clone()];
-    let mut options = ServerOptions { arguments: hook.to_vec(), ..ServerOptions::default() };
-    options.arguments.push("--total-query-memory-max=100000GB".to_owned());
+    let mut options = ServerOptions { arguments: hook.to_vec(), http: true, ..ServerOptions::default() };
+    options.arguments.extend(["--total-query-memory-max=100000GB", "--log-level=trace"].map(str::to_owned));
     let server = Server::start_with(folder.path(), &options).unwrap();
     let alert = receiver.wait_for("too_little_memory", None, &["began"]);
     let issues = ask(&mut connect(&server), "r.db('rethinkdb').table('current_issues')");
@@ -95,6 +96,8 @@ fn alerts_are_retried_and_end_after_a_restart() {
     let status = ask(&mut connect(&server), "r.db('rethinkdb').table('server_status')");
     let shown = format!("{status}{}", server.output());
     assert!(shown.contains("status 503") && !shown.contains(SECRET), "{shown}");
+    assert!(!shown.contains("POST /") && !shown.contains("application/json"), "{shown}");
+    assert!(has_metric(&server, "photondb_webhook_failures_total 1"));
     server.kill().unwrap();
     let check = Command::new(server_binary()).arg("check").arg(folder.path()).output().unwrap();
     assert!(check.status.success(), "{check:?}");
@@ -112,8 +115,10 @@ fn a_cluster_posts_each_alert_once_also_without_a_majority() {
     let _turn = crate::cluster_turn();
     let folder = tempfile::tempdir().unwrap();
     let receiver = Receiver::start(&[]);
-    let mut cluster =
-        Cluster::start(folder.path(), None, &["--alert-webhook", &receiver.url], |_| {}).unwrap();
+    let mut cluster = Cluster::start(folder.path(), None, &["--alert-webhook", &receiver.url], |server| {
+        ask(&mut connect(server), "r.tableCreate('events')");
+    })
+    .unwrap();
     let first = cluster.leader().unwrap();
     cluster.members[first].server = None;
     receiver.wait_for(UNREACHABLE, Some(cluster.members[first].name), &["began"]);
@@ -128,6 +133,8 @@ fn a_cluster_posts_each_alert_once_also_without_a_majority() {
     for number in [first, second] {
         receiver.wait_for(UNREACHABLE, Some(cluster.members[number].name), &["began", "ended"]);
     }
+    let alerts = receiver.accepted.lock().unwrap();
+    assert!(alerts.iter().all(|alert| alert["issue"]["type"] != "table_availability"), "{alerts:?}");
 }
 
 #[test]

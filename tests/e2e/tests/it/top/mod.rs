@@ -34,6 +34,10 @@ fn once_prints_plain_text_and_mistakes_are_refused() {
         assert_eq!(top(flags).status.code(), Some(2), "{flags:?}");
     }
     assert_eq!(top(&["--once", "-u", "nobody"]).status.code(), Some(3));
+    ask(&mut connect(&server), "r.db('rethinkdb').table('users').insert({id: 'guest', password: false})");
+    let refused = top(&["--once", "-u", "guest"]);
+    assert_eq!(refused.status.code(), Some(1));
+    assert!(String::from_utf8_lossy(&refused.stderr).contains("`read` permission"), "{refused:?}");
 }
 
 #[test]

@@ -110,6 +110,13 @@ fn members_join_convert_and_rotate() {
     let secrets = ["authority-key", "certificate"].map(|file| format!("{name}/cluster/{file}"));
     let plain = secrets.each_ref().map(|file| fs::read_to_string(site.path(file)).unwrap());
     assert!(member.start().is_err());
+    member.arguments.retain(|argument| *argument != site.flag);
+    member.start().unwrap();
+    let server = member.server.take().unwrap();
+    wait_for_unencrypted(&server, &format!(r#"[["{name}",false]]"#));
+    assert!(ask(&server, "http", "GET /_metrics").contains("\nphotondb_encrypted 0"));
+    server.kill().unwrap();
+    member.arguments.push(site.flag.clone());
     site.run(&format!("encryption convert -d {name} KEY")).unwrap();
     site.assert_sealed(name);
     assert_eq!(secrets.map(|file| site.run(&format!("encryption decrypt {file} KEY")).unwrap()), plain);
@@ -119,7 +126,39 @@ fn members_join_convert_and_rotate() {
     site.drop_old_keys();
     member.start().unwrap();
     site.run(&format!("cluster wait -d {name} KEY")).unwrap();
-    check(member.server.as_ref().unwrap(), "after a conversion and a rotation");
+    let server = member.server.as_ref().unwrap();
+    check(server, "after a conversion and a rotation");
+    wait_for_unencrypted(server, "[]");
+    assert!(ask(server, "http", "GET /_metrics").contains("\nphotondb_encrypted 1"));
+}
+
+#[track_caller]
+fn wait_for_unencrypted(server: &Server, expected: &str) {
+    let query = "r.db('rethinkdb').table('current_issues').filter({type: 'unencrypted_server'})
+        .map(issue => [issue('info')('server'), issue('critical')]).coerceTo('array')";
+    assert_eq!(wait_for(|| reql(server, query), |found| found == expected), expected);
+}
+
+#[test]
+fn cold_files_are_sealed_anew_in_another_storage() {
+    let site = Site::new();
+    let server = site.start();
+    sql(&server, PLANT);
+    sql(&server, "FLUSH TABLE t");
+    server.kill().unwrap();
+    let (_, old) = files(&site.path("data/storage/local")).pop_first().unwrap();
+    site.run("encryption new-key keys").unwrap();
+    site.run("encryption convert -d data KEY").unwrap();
+    site.drop_old_keys();
+    let server = site.start();
+    assert_eq!(sql(&server, "CREATE STORAGE fresh TYPE filesystem PATH 'fresh'"), "");
+    assert_eq!(sql(&server, "ALTER TABLE t SET (STORAGE_ID = 'fresh')"), "");
+    sql(&server, "STORAGE COMPACT ALL");
+    let old_files = || files(&site.path("data/storage/local")).len().to_string();
+    assert_eq!(wait_for(old_files, |count| count == "0"), "0");
+    site.assert_sealed("data/storage/fresh");
+    assert!(files(&site.path("data/storage/fresh")).values().all(|new| *new != old));
+    assert_eq!(sql(&server, "TABLE t"), "planted");
 }
 
 #[test]
