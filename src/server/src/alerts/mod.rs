@@ -2,7 +2,7 @@
 //!
 //! Each issue has one reporter. A server reports the issues of its own machine, and the leader those of the cluster.
 //! Without a majority, the survivor with the lowest id reports the unreachable servers. Delivered alerts are
-//! [records](crate::records), so a restarted server or a new leader does not repeat them, and reports their end.
+//! [records], so a restarted server or a new leader does not repeat them, and reports their end.
 
 mod observation;
 mod tracker;
