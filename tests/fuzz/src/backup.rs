@@ -74,7 +74,13 @@ fn read_every_way(bytes: &[u8]) {
         if let BackupItem::Record { record, .. } = item
             && let Some(batch) = Batch::unseal(record)
         {
-            assert!(batch.operations().count() == batch.len());
+            // Pushes count in the length, but only become operations when an engine appends them.
+            let counts = |batch: &Batch| (batch.operations().count(), batch.len());
+            let (operations, length) = counts(&batch);
+            assert!(operations <= length);
+            if let Ok(sealed) = batch.seal() {
+                assert_eq!(Batch::unseal(&sealed).as_ref().map(counts), Some((operations, length)));
+            }
         }
     }
 }
