@@ -94,7 +94,7 @@ pub trait Peers: Send + Sync {
     /// Whether that has happened, and no server has joined since.
     fn is_repaired(&self) -> bool;
 
-    /// Whether a server encrypts its data, if it has ever told this one. Only a leader keeps asking all. Does not block.
+    /// Whether a server encrypts its data, as it last reported. Only the leader polls all members. Does not block.
     fn is_encrypted(&self, server: ServerId) -> Option<bool>;
 
     /// The servers that this one has reached lately.

@@ -16,7 +16,7 @@ use tokio::time::{sleep, timeout};
 use crate::METADATA;
 use crate::peer_request::PeerRequest;
 
-/// The key in [`RECORDS`] that tells the next leader that there may be leases. Without it, a failover waits for none.
+/// The key in [`RECORDS`] that records for the next leader that leases may exist. Without it, a failover waits for none.
 const IN_USE: &[u8] = b"\0catalog leases";
 /// It is removed when no follower has asked for so long.
 const IDLE_MAX: Duration = Duration::from_secs(30);

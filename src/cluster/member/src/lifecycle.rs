@@ -275,7 +275,7 @@ impl<'a> RunningMember<'a> {
         Ok(())
     }
 
-    /// Tells the replica whether this server is a preferred leader. Its tags can change at any time.
+    /// Updates the election priority of this server from its tags, which can change at any time.
     fn report_priority(&self) {
         let Some(wanted) = self.elections.leader_tag.as_ref().filter(|_| !self.elections.is_nonvoting())
         else {

@@ -97,7 +97,7 @@ impl<R: Read> Read for Blocks<R> {
     }
 }
 
-/// Tells damage from a missing key and a failed transfer.
+/// Distinguishes damage from a missing key and a failed transfer.
 pub(crate) fn read_error(file: &str, offset: u64, error: io::Error) -> BackupError {
     if error.kind() == ErrorKind::InvalidData {
         return BackupError::damaged(file, offset, "the encrypted content is incomplete or was altered");

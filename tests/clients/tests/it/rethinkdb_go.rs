@@ -11,7 +11,7 @@ const PACKAGES: &str = "gopkg.in/rethinkdb/rethinkdb-go.v6/internal/integration"
 /// Tests that contact or look up other hosts.
 const ONLINE: [&str; 4] =
     ["TestTimeoutSuite", "TestControlHttp", "TestSessionConnectError", "TestClusterConnectError"];
-/// A test that waits for somebody to stop and start all servers.
+/// A test that needs a manual restart of all servers.
 const MANUAL: &str = "TestClusterRecoverAfterNoNodes";
 const PASSED_MIN: usize = 180;
 const TIMEOUT: Duration = Duration::from_secs(900);

@@ -41,7 +41,7 @@ Ok(Datum::Bool(false)) => Ok(()),
 Ok(_) => Err(CommandError::Refused(
 "the server is encrypted, so its backup needs an encryption key: set --encryption-key-file, or --plaintext".to_owned(),
 )),
-// A user who may not take backups should be told that.
+// A missing permission for backups is the more useful error.
 Err(error) => Err(self.start(None).err().unwrap_or(error).into()),
 }
     }
