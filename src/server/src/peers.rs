@@ -30,6 +30,8 @@ pub struct ShardState {
     pub incomplete: Vec<ServerId>,
     /// Whether only servers that cannot be reached have some of them.
     pub is_unavailable: bool,
+    /// The leader of its group, if it is a partition.
+    pub leader: Option<ServerId>,
 }
 
 /// A table whose documents this server is copying, because shards have been placed on it.
@@ -42,6 +44,33 @@ pub struct BackfillJob {
     pub progress: f64,
     /// How long it has been running.
     pub duration: Duration,
+}
+
+/// A Raft group of partitioned tables, according to the latest reports.
+#[derive(Default)]
+pub struct GroupProgress {
+    /// The server that accepts its writes.
+    pub leader: Option<ServerId>,
+    /// The term of that leader.
+    pub term: Option<u64>,
+    /// Its members, and whether each follows the leader closely.
+    pub members: Vec<(ServerId, bool)>,
+    /// The number of rows of all its tables.
+    pub rows: u64,
+    /// Their estimated size.
+    pub bytes: u64,
+}
+
+/// A table that this server is moving to other groups.
+pub struct MoveJob {
+    /// The table.
+    pub table: TableId,
+    /// The number of rows that the current attempt has copied.
+    pub rows_copied: u64,
+    /// How long it has been running.
+    pub duration: Duration,
+    /// Why the last attempt has failed.
+    pub error: Option<String>,
 }
 
 /// Reaches the other servers of a cluster.
@@ -71,6 +100,26 @@ pub trait Peers: Send + Sync {
 
     /// The state of each shard of a table. Empty if all servers have all of its documents.
     fn shards(&self, state: &State, table: &Table) -> Vec<ShardState>;
+
+    /// The state of a group. Does not block.
+    fn group(&self, _id: u64) -> GroupProgress {
+        GroupProgress::default()
+    }
+
+    /// The moves of this server.
+    fn moves(&self) -> Vec<MoveJob> {
+        Vec::new()
+    }
+
+    /// Whether tables with several shards are partitioned, unless their query says otherwise.
+    fn partitions_shards(&self) -> bool {
+        false
+    }
+
+    /// Repairs the partitions of a table that have no quorum. Returns whether there are any, or the reason why not. May block.
+    fn repair_partitions(&self, _table: &Table, _may_erase: bool, _is_dry_run: bool) -> Result<bool, String> {
+        Ok(false)
+    }
 
     /// The backfills of this server.
     fn backfills(&self) -> Vec<BackfillJob>;

@@ -53,13 +53,22 @@ impl Workers {
         outcome.await.map_err(|_| stopping())?
     }
 
+    /// Starts work at once, even beyond the limit. The caller must have a limit of its own.
+    pub fn spawn(&self, work: impl FnOnce() + Send + 'static) {
+        let threads = Arc::clone(&self.threads);
+        self.threads.submit(Box::new(move || {
+            drop(guarded(work));
+            threads.state.lock().running -= 1;
+        }));
+    }
+
     /// Number of tasks that can start immediately.
     pub fn idle(&self) -> usize {
         self.permits.available_permits()
     }
 
     /// Makes threads end as soon as they have no task. Returns whether all have ended.
-    pub(crate) fn release_threads(&self) -> bool {
+    pub fn release_threads(&self) -> bool {
         let mut state = self.threads.state.lock();
         state.is_released = true;
         self.threads.submitted.notify_all();

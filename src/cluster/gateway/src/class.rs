@@ -11,6 +11,7 @@ use photondb_reql::{
 use photondb_router::{Class, Effects};
 
 use crate::effects::effects;
+use crate::partitioned::{AcceptsWrites, is_write_by_keys, names_table};
 use crate::queries::FEED_BARRIER;
 
 /// The errors with which a replica declines a read. What a server keeps in memory, such as the progress of an index, can
@@ -30,6 +31,9 @@ pub struct QueryClass<'a> {
     request: &'a [u8],
     decoded: OnceCell<Option<Box<StartQuery>>>,
     sender: Option<Sender<'a>>,
+    partitions: Option<AcceptsWrites<'a>>,
+    /// Whether the router has already chosen the read replica.
+    is_at_replica: bool,
 }
 
 /// What the gateway knows about the client of a request.
@@ -43,12 +47,23 @@ pub(crate) struct Sender<'a> {
 impl<'a> QueryClass<'a> {
     /// The class of a request by itself.
     pub fn new(request: &'a [u8]) -> Self {
-        Self { request, decoded: OnceCell::new(), sender: None }
+        Self { request, decoded: OnceCell::new(), sender: None, partitions: None, is_at_replica: false }
     }
 
     /// The class of a request that arrives at the gateway.
     pub(crate) fn sent_by(sender: Sender<'a>, request: &'a [u8]) -> Self {
         Self { sender: Some(sender), ..Self::new(request) }
+    }
+
+    /// The class of a request in the lane to the read replica.
+    pub(crate) fn at_replica(request: &'a [u8]) -> Self {
+        Self { is_at_replica: true, ..Self::new(request) }
+    }
+
+    /// Names the partitioned tables, if there are any.
+    #[must_use]
+    pub fn with_partitions(self, partitions: Option<AcceptsWrites<'a>>) -> Self {
+        Self { partitions, ..self }
     }
 
     /// The query that the request starts.
@@ -85,10 +100,22 @@ impl Class for QueryClass<'_> {
         !expects_order && !is_plain_write(self.request) && self.query().is_some_and(is_read_of_tables)
     }
 
+    fn is_write_to_partitions(&self) -> bool {
+        let Some(accepts) = self.partitions else {
+            return self.is_at_replica && is_plain_write(self.request);
+        };
+        self.sender.as_ref().is_none_or(|sender| !sender.expects_order)
+            && is_plain_write(self.request)
+            && names_table(self.request, accepts)
+            && self.query().is_some_and(|query| is_write_by_keys(query, accepts))
+    }
+
     fn accepts_old_data(&self) -> bool {
         // Decoding is only necessary for queries that contain the word.
         static WORD: LazyLock<Finder<'_>> = LazyLock::new(|| Finder::new(OUTDATED));
-        WORD.find(self.request).is_some() && self.query().is_some_and(accepts_old_data)
+        !is_plain_write(self.request)
+            && WORD.find(self.request).is_some()
+            && self.query().is_some_and(accepts_old_data)
     }
 
     fn needs_no_quorum(&self) -> bool {
@@ -187,7 +214,7 @@ fn may_be_system_database(ast: &Ast, node: TermId) -> bool {
 }
 
 /// Whether a condition is true for all terms of a query and its options.
-fn all_terms(query: &StartQuery, condition: impl Fn(TermId) -> bool) -> bool {
+pub(crate) fn all_terms(query: &StartQuery, condition: impl Fn(TermId) -> bool) -> bool {
     let ast = &query.ast;
     let mut nodes: Vec<TermId> = query.optargs.iter().map(|(_, option)| *option).collect();
     nodes.push(ast.root());

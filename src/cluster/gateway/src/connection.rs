@@ -157,7 +157,7 @@ fn runs_here<S: Servers>(frame: &Frame, leader: &Lane<'_, S>, driver: &Driver<'_
         return false;
     }
     let sender = Sender { expects_order: driver.expects_order, has_noreply: &|| leader.has_noreply() };
-    let class = QueryClass::sent_by(sender, &frame.body);
+    let class = QueryClass::sent_by(sender, &frame.body).with_partitions(driver.servers.partitions());
     decide(&class, driver.servers.state(), Stage::New).target() == Some(Target::Replica)
 }
 

@@ -26,6 +26,7 @@ mod lane;
 mod login;
 mod new_queries;
 mod outgoing;
+mod partitioned;
 mod queries;
 #[cfg(test)]
 mod request_of;
@@ -34,5 +35,6 @@ mod servers;
 pub use class::{QueryClass, SERVER_DEPENDENT_ERRORS};
 pub use connection::{serve, serve_logged_in};
 pub use effects::can_retry;
+pub use partitioned::AcceptsWrites;
 pub use queries::refusal_error;
 pub use servers::{Link, ServerInfo, Servers};

@@ -25,7 +25,8 @@ impl<'a> NewQueries<'a> {
     pub(crate) fn hold_back(&mut self, frames: Vec<Frame>, group: GroupState) -> Vec<Frame> {
         let mut others = Vec::new();
         for frame in frames {
-            let decision = || decide(&QueryClass::new(&frame.body), group, Stage::Queued(Target::Replica));
+            let decision =
+                || decide(&QueryClass::at_replica(&frame.body), group, Stage::Queued(Target::Replica));
             let is_new =
                 RequestKind::of(&frame.body) == RequestKind::Other && matches!(decision(), Decision::Wait(_));
             let is_held = is_new

@@ -35,6 +35,11 @@ pub trait Servers: Send + Sync {
     /// The state of the group, by which requests are routed.
     fn state(&self) -> GroupState;
 
+    /// The partitioned tables, if there are any that this server can reach.
+    fn partitions(&self) -> Option<crate::AcceptsWrites<'_>> {
+        None
+    }
+
     /// Connects to the part of this server that runs changefeeds and reads.
     fn feeds(&self, client: SocketAddr, ticket: &[u8]) -> impl Future<Output = Link> + Send;
 

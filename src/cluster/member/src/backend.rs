@@ -92,13 +92,14 @@ impl MemberBackend {
     pub(crate) fn follow(&self, leader: Leader) -> Option<Arc<Leading>> {
         self.mesh.set_leader(leader);
         self.peers.lead(None);
+        self.peers.partitions.groups.set_director(None);
         let ended = self.leading.write().take();
         self.term_changes.send_replace(());
         ended
     }
 
     /// Waits until the read replica has all changes that the leader has now.
-    async fn wait_for_changes(&self) {
+    pub(crate) async fn wait_for_changes(&self) {
         let Some(replica) = self.read_replica.get() else { return pending().await };
         replica.note_use();
         if Handle::current().id() == self.runtime.id() {
@@ -133,7 +134,7 @@ impl MemberBackend {
 
     /// Keeps a catalog lease while that pays. Never returns.
     pub(crate) async fn hold_lease(self: Arc<Self>, own: u64, replica: Arc<ReadReplica>) {
-        self.peers.lease.run(own, &self.mesh, &replica, &self.standing).await;
+        self.peers.lease.run(own, &self.mesh, &replica, &self.standing, &self.peers.partitions.groups).await;
     }
 
     /// Opens a connection on which a session forwards its requests.
@@ -163,7 +164,11 @@ impl MemberBackend {
 
 impl Group for MemberBackend {
     fn state(&self) -> GroupState {
-        self.standing.group_state(self.mesh.leader(), self.peers.minority.is_majority_lost())
+        let state = self.standing.group_state(self.mesh.leader(), self.peers.minority.is_majority_lost());
+        GroupState {
+            has_catalog_lease: self.peers.partitions.groups.exist() && self.peers.lease.is_valid(),
+            ..state
+        }
     }
 
     fn enter_term(&self) -> Option<Term> {
@@ -326,6 +331,10 @@ impl Servers for Routes<'_> {
 
     fn state(&self) -> GroupState {
         self.backend.state()
+    }
+
+    fn partitions(&self) -> Option<photondb_gateway::AcceptsWrites<'_>> {
+        self.backend.peers.partitions.accepts_writes()
     }
 
     async fn until_disconnected(&self, ticket: &[u8]) -> &'static str {

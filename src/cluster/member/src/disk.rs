@@ -149,6 +149,7 @@ pub(crate) async fn write_checkpoint(engine: Arc<dyn Engine>) {
 pub(crate) struct OpenStorage {
     engines: [Arc<dyn Engine>; 2],
     replica: Option<Arc<Replica>>,
+    pub(crate) groups: Option<Arc<photondb_groups::Groups>>,
 }
 
 impl OpenStorage {
@@ -156,7 +157,7 @@ impl OpenStorage {
     const REPLICA_TIMEOUT: Duration = Duration::from_secs(2);
 
     pub(crate) fn new(engine: &Arc<dyn Engine>, log: &Arc<dyn Engine>) -> Self {
-        Self { engines: [Arc::clone(engine), Arc::clone(log)], replica: None }
+        Self { engines: [Arc::clone(engine), Arc::clone(log)], replica: None, groups: None }
     }
 
     pub(crate) fn attach(&mut self, replica: &Arc<Replica>) {
@@ -167,6 +168,9 @@ impl OpenStorage {
     pub(crate) async fn close(self) {
         if let Some(replica) = self.replica {
             drop(timeout(Self::REPLICA_TIMEOUT, spawn_blocking(move || replica.shut_down())).await);
+        }
+        if let Some(groups) = self.groups {
+            drop(spawn_blocking(move || groups.shut_down()).await);
         }
         for engine in self.engines {
             if let Ok(Err(error)) = spawn_blocking(move || engine.shut_down()).await {

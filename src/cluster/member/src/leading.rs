@@ -7,11 +7,13 @@ use parking_lot::Mutex;
 use photondb_catalog::Server;
 use photondb_driver::DriverHost;
 use photondb_gateway::can_retry;
+
 use photondb_mesh::Mesh;
 use photondb_replica::{Replica, ReplicatedEngine, Role, Status};
 use photondb_server::database::{DatabaseOptions, DatabaseOwner, DatabaseRole, OpenError, local_tables};
 use photondb_server::records::{self, RecordChange};
 use photondb_server::{ClusterSubscribers, Jobs, ProcessState, RecordedQuery};
+use photondb_table::LocalShards;
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, interval, sleep, timeout};
 
@@ -67,16 +69,17 @@ pub(crate) fn open_term(
     options: &DatabaseOptions,
     process: Arc<ProcessState>,
     settings: Server,
-) -> Result<DatabaseOwner, OpenError> {
+    connect: impl FnOnce(LocalShards) -> LocalShards,
+) -> Result<(DatabaseOwner, Arc<LocalShards>), OpenError> {
     let status = replica.status();
     let engine = Arc::new(engine);
     let role = DatabaseRole::Leader(settings.clone());
-    let open_tables = |engine, evaluator, clock| Arc::new(local_tables(engine, evaluator, clock));
+    let open_tables = |engine, evaluator, clock| Arc::new(connect(local_tables(engine, evaluator, clock)));
     let (database, tables) = DatabaseOwner::assemble(engine, options, process, role, open_tables)?;
     tables.set_remote_subscribers(ClusterSubscribers::new(&database));
     register(&database.catalog, &settings);
     database.catalog.set_members(members(&status, &database.catalog.state(), None));
-    Ok(database)
+    Ok((database, tables))
 }
 
 /// Closes the database of a server that has lost the leadership, and cancels its queries. Its writes already fail.

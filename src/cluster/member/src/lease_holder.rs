@@ -1,4 +1,4 @@
-//! A follower's side of catalog leases: it keeps one while the leader is far away.
+//! A follower's side of catalog leases: it keeps one while the leader is far away, or tables are partitioned.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -46,7 +46,14 @@ impl LeaseHolder {
     }
 
     /// Requests and renews leases for the member with the number `own`. Never returns.
-    pub(crate) async fn run(&self, own: u64, mesh: &Mesh, replica: &Arc<ReadReplica>, standing: &Standing) {
+    pub(crate) async fn run(
+        &self,
+        own: u64,
+        mesh: &Mesh,
+        replica: &Arc<ReadReplica>,
+        standing: &Standing,
+        groups: &photondb_groups::Groups,
+    ) {
         let message = PeerRequest::Lease { member: own }.encode();
         let renew = async |leader| {
             let request = self.lease.lock().request(self.begun.elapsed());
@@ -61,7 +68,7 @@ impl LeaseHolder {
         };
         loop {
             if let Leader::Peer(leader) = mesh.leader()
-                && mesh.round_trip(leader).is_some_and(|time| time >= ROUND_TRIP_MIN)
+                && (groups.exist() || mesh.round_trip(leader).is_some_and(|time| time >= ROUND_TRIP_MIN))
                 && timeout(CATALOG_LEASE, renew(leader)).await == Ok(Some(false))
             {
                 sleep(RETRY_PAUSE).await;

@@ -17,8 +17,9 @@
 mod backend;
 mod disk;
 mod error;
-mod followed_engine;
+
 mod former_member;
+mod group_environment;
 mod joining;
 mod leading;
 mod lease_grantor;
@@ -30,6 +31,7 @@ mod metadata;
 mod minority;
 mod options;
 mod other_versions;
+mod partitions;
 mod peer_host;
 mod peer_login;
 mod peer_monitor;
@@ -53,6 +55,7 @@ pub use lifecycle::Serving;
 pub use member::Member;
 pub use minority::{given_up_shards, incomplete_tables_in};
 pub use options::{ClusterOptions, ProxyOptions};
+pub use partitions::GROUPS_FOLDER;
 pub use proxy::Proxy;
 
 /// The tree with the databases, tables and users.

@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 use photondb_catalog::Server as ServerSettings;
 use photondb_driver::DriverHost;
 use photondb_mesh::{Leader, Mesh, MeshOptions};
+use photondb_replica::FollowedEngine;
 use photondb_replica::{Priority, Replica, ReplicaError, ReplicaOptions, ReplicatedEngine, Role};
 use photondb_server::database::{DatabaseOptions, DatabaseOwner, OpenError};
 use photondb_server::{
@@ -24,13 +25,13 @@ use crate::METADATA;
 use crate::backend::MemberBackend;
 use crate::disk::{DataCopy, OpenStorage, full, write_checkpoint};
 use crate::error::{Ended, MemberError};
-use crate::followed_engine::FollowedEngine;
 use crate::former_member::excluded;
 use crate::leading::{Leading, hand_over, has_long_writes, open_term, prepare_handover, step_down};
 use crate::lease_grantor::LeaseGrantor;
 use crate::member::{Member, log_bytes_max};
 use crate::minority::{Minority, gather_for_repair};
 use crate::options::ElectionOptions;
+use crate::partitions::Partitions;
 use crate::peer_host::PeerHost;
 use crate::peer_monitor::PeerMonitor;
 use crate::placement::Placement;
@@ -106,17 +107,7 @@ impl<'a> RunningMember<'a> {
         serving: Serving<'a>,
     ) -> Result<Self, MemberError> {
         let Member {
-            files,
-            directory,
-            port,
-            join,
-            engine,
-            log,
-            options,
-            auto_rebalance,
-            elections,
-            started_ms,
-            ..
+            files, directory, port, join, engine, log, options, shards, elections, started_ms, ..
         } = member;
         let addresses = serving.addresses.to_vec();
         let stored_facts = StoredFacts::new(&directory, &files);
@@ -144,13 +135,18 @@ impl<'a> RunningMember<'a> {
             cluster_addresses: reachable_at(&files.address, serving.addresses, port),
             ..serving.facts.clone()
         };
-        let minority = Minority::new(directory.clone(), &replica, &sharding);
-        let placement = Placement::new(&sharding, auto_rebalance);
-        let peers = PeerMonitor::new(settings.clone(), &mesh, &replica, minority, placement);
+
+        let placement = Placement::new(&sharding, shards.balances);
+        let partitions =
+            Partitions::start(settings.id, &directory, &mesh, &replica, shards, elections.timeout_factor);
+        storage.groups = Some(Arc::clone(&partitions.groups));
+        let minority = Minority::new(directory.clone(), &replica, &sharding, &partitions.groups);
+        let peers = PeerMonitor::new(settings.clone(), &mesh, &replica, minority, placement, partitions);
         let mut tasks = JoinSet::new();
         tasks.spawn(Arc::clone(&peers).run());
         process.set_peers(Some(Arc::clone(&peers) as _));
         let backend = MemberBackend::new(Arc::clone(&mesh), peers);
+        backend.peers.partitions.backend.get_or_init(|| Arc::downgrade(&backend));
         let host = Arc::new(PeerHost { backend: Arc::clone(&backend), context: OnceLock::new() });
         mesh.set_host(Some(Arc::clone(&host) as _));
         (serving.ready)();
@@ -182,8 +178,9 @@ impl<'a> RunningMember<'a> {
     pub(crate) async fn run(mut self) -> Result<Ended, MemberError> {
         let mut ended = self.serve().await?;
         if ended == Ended::Repair {
+            let groups = Arc::clone(&self.backend.peers.partitions.groups);
             tokio::select! {
-                gathered = gather_for_repair(self.directory.clone(), Arc::clone(&self.sharding)) => gathered?,
+                gathered = gather_for_repair(self.directory.clone(), Arc::clone(&self.sharding), groups) => gathered?,
                 // The next start continues.
                 () = &mut self.serving.stop => ended = Ended::Stopped,
             }
@@ -257,9 +254,14 @@ impl<'a> RunningMember<'a> {
         let leases = LeaseGrantor::new(&self.mesh, &self.replica)?;
         let engine =
             ReplicatedEngine::new(Arc::clone(&self.replica), term).with_admission(Arc::clone(&leases) as _);
-        let database = self
-            .open(move |replica, options, process, own| open_term(&replica, engine, options, process, own));
-        let database = database.await?;
+        let router = self.backend.peers.partitions.router();
+        let engine = engine.with_external_trees(Arc::clone(&router) as _);
+        let (database, tables) = self
+            .open(move |replica, options, process, own| {
+                open_term(&replica, engine, options, process, own, |tables| tables.with_partitions(router))
+            })
+            .await?;
+        self.backend.peers.partitions.lead(&database, tables);
         let state = database.catalog.state();
         let drivers = DriverHost::new(self.configure(&database), database.components());
         self.backend.begin_term(Leading::new(term, database, drivers), leases);
@@ -317,13 +319,17 @@ impl<'a> RunningMember<'a> {
         if !self.engine.snapshot().trees()?.iter().any(|(tree, _)| *tree == METADATA) {
             return Ok(());
         }
-        let read_replica = self.open(ReadReplica::open).await?;
+        let router = self.backend.peers.partitions.router();
+        let read_replica = self
+            .open(|replica, options, process, own| ReadReplica::open(replica, options, process, own, router))
+            .await?;
         let context = self.configure(&read_replica.database);
-        self.engine.set_read_replica(Some(Arc::clone(&read_replica)));
+        self.engine.set_read_replica(Some(Arc::clone(&read_replica) as _));
         self.backend.peers.minority.describe_in(&read_replica.database.catalog);
         let drivers = DriverHost::auxiliary(Arc::clone(&context), read_replica.database.components());
         *self.backend.replica_host.write() = Some(drivers);
         self.backend.read_replica.get_or_init(|| Arc::clone(&read_replica));
+        self.backend.peers.partitions.groups.wake();
         self.tasks.spawn(replicate_audit_log(Arc::clone(&self.backend), read_replica.database.clone()));
         self.tasks.spawn(
             Arc::clone(&self.backend).hold_lease(self.replica.status().own, Arc::clone(&read_replica)),
@@ -382,6 +388,8 @@ impl<'a> RunningMember<'a> {
     }
 
     async fn shut_down(&mut self) {
+        let groups = Arc::clone(&self.backend.peers.partitions.groups);
+        drop(spawn_blocking(move || groups.hand_over()).await);
         if let Some(leading) = self.backend.leading() {
             let patience = prepare_handover(&self.replica, &self.mesh, &self.process.jobs).await;
             // New queries wait for the next leader.
@@ -397,6 +405,7 @@ impl<'a> RunningMember<'a> {
             if timeout(REQUESTS_TIMEOUT, &mut stopping).await.is_err() {
                 // The remaining queries may wait for servers that do not return.
                 self.replica.stop();
+                self.backend.peers.partitions.groups.stop();
                 drop(timeout(REQUESTS_TIMEOUT, stopping).await);
             }
         }
@@ -408,6 +417,7 @@ impl Drop for RunningMember<'_> {
     /// Removes the references between the parts, which form cycles.
     fn drop(&mut self) {
         self.mesh.set_host(None);
+        self.backend.peers.partitions.groups.stop();
         self.backend.follow(Leader::Unknown);
         *self.backend.replica_host.write() = None;
         self.engine.set_read_replica(None);

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use photondb_base::{Clock, SystemClock};
-use photondb_catalog::incomplete_tables;
+
 use photondb_mesh::{MemberFiles, begin_repair, copy_data, use_copy};
 use photondb_replica::{is_removed, upgrade_log};
 use photondb_seal::KeyRing;
@@ -20,6 +20,7 @@ use crate::joining::{found_cluster, join};
 use crate::lifecycle::{RunningMember, Serving};
 use crate::minority::given_up_shards;
 use crate::options::{ClusterOptions, ElectionOptions, shared_credentials};
+use crate::partitions::ShardOptions;
 use crate::upgrade::{check_level, check_nonvoting_level};
 
 /// Memory for the replication log, in addition to the cache of the database.
@@ -39,7 +40,7 @@ pub struct Member {
     pub(crate) engine: Arc<dyn Engine>,
     pub(crate) log: Arc<dyn Engine>,
     pub(crate) options: DatabaseOptions,
-    pub(crate) auto_rebalance: bool,
+    pub(crate) shards: ShardOptions,
     pub(crate) elections: ElectionOptions,
     /// When the process has started, in milliseconds since 1970.
     pub(crate) started_ms: u64,
@@ -109,7 +110,7 @@ impl Member {
             engine,
             log,
             options: database.clone(),
-            auto_rebalance: options.auto_rebalance,
+            shards: ShardOptions { balances: options.auto_rebalance, partitions: options.partitions_shards },
             elections: options.elections.clone(),
             started_ms: (SystemClock::default().now_seconds() * 1000.0) as u64,
         })
@@ -158,12 +159,14 @@ fn repair_if_requested(
     if MemberFiles::requested_repair(directory)?.is_none() {
         return Ok(());
     }
-    let incomplete = incomplete_tables(engine.snapshot().as_ref())?;
+    let incomplete = crate::minority::incomplete_stored_tables(directory, engine.as_ref())?;
     if !incomplete.is_empty() && files.must_gather(directory)? {
         tracing::info!("before the repair, this server looks for other survivors and copies their shards");
     } else if !incomplete.is_empty() && !MemberFiles::may_give_up_shards(directory) {
-        let names: Vec<String> = incomplete.into_iter().map(|table| table.name).collect();
-        tracing::error!("the repair was cancelled, because {}", given_up_shards(&names, "--give-up-shards"));
+        tracing::error!(
+            "the repair was cancelled, because {}",
+            given_up_shards(&incomplete, "--give-up-shards")
+        );
         MemberFiles::forget_repair(directory)?;
     } else if let Some(repair) = begin_repair(directory, files)? {
         repair.run(engine, log)?;

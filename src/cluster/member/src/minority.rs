@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 
 use parking_lot::{Mutex, MutexGuard};
 use photondb_catalog::{Catalog, ClusterMember, ServerId, incomplete_tables};
+use photondb_groups::Groups;
 use photondb_mesh::{MemberFiles, repair_running};
 use photondb_replica::{Replica, Role, Status};
 use photondb_sharding::Sharding;
@@ -18,6 +19,7 @@ use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 
 use crate::error::MemberError;
+use crate::partitions::{GROUPS_FOLDER, lacking_tables};
 
 /// Without a leader for so long, the majority counts as lost. Elections take much less.
 const ELECTION_TIME_MAX: Duration = Duration::from_secs(5);
@@ -32,6 +34,7 @@ pub(crate) struct Minority {
     directory: PathBuf,
     replica: Arc<Replica>,
     sharding: Arc<Sharding>,
+    groups: Arc<Groups>,
     /// The catalog of the database that runs this server's changefeeds and reads.
     catalog: OnceLock<Arc<Catalog>>,
     /// Since when there has been no leader.
@@ -44,11 +47,17 @@ pub(crate) struct Minority {
 }
 
 impl Minority {
-    pub(crate) fn new(directory: PathBuf, replica: &Arc<Replica>, sharding: &Arc<Sharding>) -> Self {
+    pub(crate) fn new(
+        directory: PathBuf,
+        replica: &Arc<Replica>,
+        sharding: &Arc<Sharding>,
+        groups: &Arc<Groups>,
+    ) -> Self {
         Self {
             directory,
             replica: Arc::clone(replica),
             sharding: Arc::clone(sharding),
+            groups: Arc::clone(groups),
             catalog: OnceLock::new(),
             since: Mutex::default(),
             is_copying: Mutex::default(),
@@ -115,7 +124,9 @@ impl Minority {
 
     /// The tables of which a repair would give up documents. Blocks.
     pub(crate) fn incomplete_tables(&self) -> Result<Vec<String>, String> {
-        let mut names = Vec::new();
+        let is_missing = |group| self.groups.status(group).members.is_empty();
+        let mut names = lacking_tables(self.replica.engine().snapshot().as_ref(), is_missing)
+            .map_err(|error| error.to_string())?;
         for table in
             incomplete_tables(self.replica.engine().snapshot().as_ref()).map_err(|error| error.to_string())?
         {
@@ -137,7 +148,7 @@ impl Minority {
             }
             // Calls of other servers need a thread without a runtime.
             let repairing = || {
-                gather(&self.sharding)?;
+                gather(&self.sharding, &self.groups)?;
                 let incomplete = if may_give_up_shards { Vec::new() } else { self.incomplete_tables()? };
                 if !incomplete.is_empty() {
                     return Err(given_up_shards(&incomplete, ERASING));
@@ -177,13 +188,24 @@ pub fn incomplete_tables_in(directory: &Path) -> Result<Vec<String>, MemberError
     // Incremental backups may need the whole log.
     let options =
         OpenOptions { log_keep_bytes: u64::MAX, ..OpenOptions::new(RealDisk::open_to_check(directory)?) };
-    let tables = incomplete_tables(DiskEngine::open(options)?.snapshot().as_ref())?;
-    Ok(tables.into_iter().map(|table| table.name).collect())
+    incomplete_stored_tables(directory, &DiskEngine::open(options)?)
+}
+
+/// The same if the engine of the directory is open.
+pub(crate) fn incomplete_stored_tables(
+    directory: &Path,
+    engine: &dyn Engine,
+) -> Result<Vec<String>, MemberError> {
+    let root = engine.snapshot();
+    let partitioned =
+        lacking_tables(root.as_ref(), |group| !Groups::is_stored(&directory.join(GROUPS_FOLDER), group))?;
+    Ok(incomplete_tables(root.as_ref())?.into_iter().map(|table| table.name).chain(partitioned).collect())
 }
 
 /// Copies the shards of other survivors, because they stop after the repair.
-fn gather(sharding: &Sharding) -> Result<(), String> {
-    sharding.gather_documents().map_err(|error| {
+fn gather(sharding: &Sharding, groups: &Arc<Groups>) -> Result<(), String> {
+    let gathered = sharding.gather_documents().map_err(|error| error.to_string());
+    gathered.and_then(|()| groups.gather().map_err(|error| error.to_string())).map_err(|error| {
         format!("the shards of the other survivors could not be copied: {error}. To repair without these shards, stop their servers")
     })
 }
@@ -192,11 +214,15 @@ fn gather(sharding: &Sharding) -> Result<(), String> {
 pub(crate) async fn gather_for_repair(
     directory: PathBuf,
     sharding: Arc<Sharding>,
+    groups: Arc<Groups>,
 ) -> Result<(), MemberError> {
-    if sharding.is_used() {
+    if sharding.is_used() || groups.may_exist() {
         sleep(DISCOVERY_TIME).await;
     }
-    match spawn_blocking(move || gather(&sharding)).await.unwrap_or_else(|error| Err(error.to_string())) {
+    match spawn_blocking(move || gather(&sharding, &groups))
+        .await
+        .unwrap_or_else(|error| Err(error.to_string()))
+    {
         Ok(()) => Ok(MemberFiles::set_gathered(&directory)?),
         Err(reason) => {
             tracing::error!("the repair was cancelled, because {reason}");

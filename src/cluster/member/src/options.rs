@@ -36,6 +36,8 @@ pub struct ClusterOptions {
     pub(crate) address: Option<String>,
     /// See [`ClusterOptions::with_newcomer`].
     pub(crate) has_newcomer: bool,
+    /// See [`ClusterOptions::with_partitioned_shards`].
+    pub(crate) partitions_shards: bool,
     pub(crate) elections: ElectionOptions,
 }
 
@@ -77,6 +79,7 @@ impl ClusterOptions {
             auto_rebalance: false,
             address: None,
             has_newcomer: false,
+            partitions_shards: false,
             elections: ElectionOptions { leader_tag: None, priority: Priority::Voter, timeout_factor: 1.0 },
         }
     }
@@ -100,6 +103,12 @@ impl ClusterOptions {
     pub fn without_vote(mut self) -> Self {
         self.elections.priority = Priority::Nonvoting;
         self
+    }
+
+    /// While this server leads, `tableCreate` and `reconfigure` partition tables with several shards, unless they say otherwise.
+    #[must_use]
+    pub fn with_partitioned_shards(self) -> Self {
+        Self { partitions_shards: true, ..self }
     }
 
     /// Multiplies the election timeouts by a number from 1 to 10.

@@ -70,6 +70,10 @@ impl Host for PeerHost {
         self.backend.peers.placement.sharding.answer(from.as_u128(), message)
     }
 
+    fn handle_group_message(&self, from: u64, to: u64, message: Bytes) {
+        self.backend.peers.partitions.receive(from, to, message);
+    }
+
     fn can_take_replicas(&self, server: Uuid) -> bool {
         self.backend.peers.is_registered(server)
     }

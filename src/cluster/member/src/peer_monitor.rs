@@ -15,11 +15,15 @@ use photondb_catalog::{
 };
 use photondb_datum::Datum;
 use photondb_gateway::ServerInfo;
+use photondb_groups::Departure;
 use photondb_mesh::{Evacuation, Mesh};
 use photondb_replica::{Member, Replica, Role, Status, assign_cluster_id};
 use photondb_server::cold::ColdTier;
 use photondb_server::database::{CacheSize, OpenDatabase};
-use photondb_server::{BackfillJob, Peers, ReplicaProgress, ShardState, SystemCatalog};
+
+use photondb_server::{
+    BackfillJob, GroupProgress, MoveJob, Peers, ReplicaProgress, ShardState, SystemCatalog,
+};
 use photondb_storage::{Engine, encryption_keys};
 use tokio::runtime::Handle;
 use tokio::task::{AbortHandle, JoinSet, spawn_blocking};
@@ -29,6 +33,7 @@ use uuid::Uuid;
 use crate::lease_grantor::LeaseGrantor;
 use crate::lease_holder::LeaseHolder;
 use crate::minority::Minority;
+use crate::partitions::Partitions;
 use crate::peer_request::PeerRequest;
 use crate::placement::Placement;
 use crate::registration::{id, members, register};
@@ -58,6 +63,7 @@ pub(crate) struct PeerMonitor {
     pub(crate) lease: LeaseHolder,
     pub(crate) minority: Minority,
     pub(crate) placement: Placement,
+    pub(crate) partitions: Partitions,
 }
 
 /// The database of a server that leads.
@@ -103,6 +109,7 @@ impl PeerMonitor {
         replica: &Arc<Replica>,
         minority: Minority,
         placement: Placement,
+        partitions: Partitions,
     ) -> Arc<Self> {
         let is_encrypted = encryption_keys(replica.engine().snapshot().as_ref()).is_some();
         Arc::new(Self {
@@ -120,6 +127,7 @@ impl PeerMonitor {
             lease: LeaseHolder::new(),
             minority,
             placement,
+            partitions,
         })
     }
 
@@ -260,7 +268,10 @@ impl PeerMonitor {
         // Before the cluster knows that this server has started, the size from its command line applies.
         let own = self.current().filter(|server| server.started_ms == self.own.started_ms);
         let Some(own) = own else { return };
-        let bytes = own.cache.bytes.unwrap_or_else(|| CacheSize::Automatic.bytes());
+        let bytes = self
+            .partitions
+            .groups
+            .share_cache(own.cache.bytes.unwrap_or_else(|| CacheSize::Automatic.bytes()));
         if engine.statistics().cache_bytes_max != bytes {
             engine.set_cache_bytes_max(bytes);
         }
@@ -330,7 +341,12 @@ impl PeerMonitor {
         let Some(Leading { catalog, cold, .. }) = self.leading.lock().clone() else {
             return Evacuation::Running;
         };
-        self.placement.evacuate(&catalog, &cold, ServerId(server.as_u128()))
+        let server = ServerId(server.as_u128());
+        match self.partitions.groups.evacuate(server) {
+            Departure::Possible => self.placement.evacuate(&catalog, &cold, server),
+            Departure::Waiting => Evacuation::Running,
+            Departure::Refused(reason) => Evacuation::Refused(reason),
+        }
     }
 
     /// The numbers of the servers that are connected to this one.
@@ -444,7 +460,27 @@ impl Peers for PeerMonitor {
     }
 
     fn shards(&self, state: &State, table: &Table) -> Vec<ShardState> {
-        self.placement.shards(state, table)
+        if table.partitioning.is_used() {
+            self.partitions.shards(state, table)
+        } else {
+            self.placement.shards(state, table)
+        }
+    }
+
+    fn group(&self, id: u64) -> GroupProgress {
+        self.partitions.group(id)
+    }
+
+    fn moves(&self) -> Vec<MoveJob> {
+        self.partitions.moves()
+    }
+
+    fn partitions_shards(&self) -> bool {
+        self.partitions.options.partitions
+    }
+
+    fn repair_partitions(&self, table: &Table, may_erase: bool, is_dry_run: bool) -> Result<bool, String> {
+        self.partitions.groups.repair(table, may_erase, is_dry_run).map_err(|error| error.to_string())
     }
 
     fn backfills(&self) -> Vec<BackfillJob> {

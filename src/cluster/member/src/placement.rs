@@ -199,6 +199,7 @@ impl Placement {
         let states = conditions.into_iter().map(|condition| ShardState {
             incomplete: condition.incomplete.into_iter().map(ServerId).collect(),
             is_unavailable: condition.is_unavailable,
+            leader: None,
         });
         states.collect()
     }

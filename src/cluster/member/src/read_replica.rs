@@ -6,11 +6,14 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use photondb_catalog::{Server, changes_users};
+use photondb_groups::Router;
+use photondb_replica::BatchFollower;
 use photondb_replica::{Replica, ReplicatedEngine};
 use photondb_server::database::{DatabaseOptions, DatabaseOwner, DatabaseRole, OpenError, local_tables};
 use photondb_server::{ClusterSubscribers, ProcessState};
 use photondb_storage::{Batch, Engine, LogPosition, StorageError};
 use photondb_table::LocalShards;
+use photondb_table::Shards;
 use tokio::sync::Notify;
 use tokio::task::spawn_blocking;
 
@@ -23,7 +26,7 @@ const NO_TERM: u64 = 0;
 /// A read-only database that follows the leader.
 pub(crate) struct ReadReplica {
     pub(crate) database: DatabaseOwner,
-    tables: Arc<LocalShards>,
+    pub(crate) tables: Arc<LocalShards>,
     metadata: Metadata,
     /// Whether a client has used it. Until then, changed metadata is only loaded on demand.
     is_used: AtomicBool,
@@ -43,11 +46,14 @@ impl ReadReplica {
         options: &DatabaseOptions,
         process: Arc<ProcessState>,
         settings: Server,
+        router: Arc<Router>,
     ) -> Result<Arc<Self>, OpenError> {
-        let engine = Arc::new(ReplicatedEngine::new(replica, NO_TERM));
+        let engine =
+            Arc::new(ReplicatedEngine::new(replica, NO_TERM).with_external_trees(Arc::clone(&router) as _));
         let role = DatabaseRole::ReadReplica(settings);
-        let open_tables =
-            |engine, evaluator, clock| Arc::new(local_tables(engine, evaluator, clock).following());
+        let open_tables = |engine, evaluator, clock| {
+            Arc::new(local_tables(engine, evaluator, clock).with_partitions(router).following())
+        };
         let (database, tables) = DatabaseOwner::assemble(engine, options, process, role, open_tables)?;
         ClusterSubscribers::answer_for(&database);
         let opened = Arc::new(Self {
@@ -98,6 +104,8 @@ impl ReadReplica {
             let catalog = &self.database.catalog;
             let state = catalog.reload()?.unwrap_or_else(|| catalog.state());
             self.tables.refresh(|table| state.table_by_id(table).map(|table| table.layout()))?;
+            // Only an open table notices that it has moved to the root, and refuses earlier snapshots.
+            state.partitioned_tables().for_each(|table| drop(self.tables.change_log(table.id)));
             self.database.system_tables.wake_feeds();
             Ok(())
         })
@@ -116,9 +124,10 @@ impl ReadReplica {
             more.await;
         }
     }
+}
 
-    /// Applies a batch of the leader to the engine, and sends its changes to the feeds.
-    pub(crate) fn apply(&self, engine: &dyn Engine, batch: Batch) -> Result<LogPosition, StorageError> {
+impl BatchFollower for ReadReplica {
+    fn apply(&self, engine: &dyn Engine, batch: Batch) -> Result<LogPosition, StorageError> {
         self.begun.fetch_add(1, Ordering::SeqCst);
         let changes_metadata = batch.changes(METADATA);
         let may_revoke = changes_metadata && changes_users(&batch);

@@ -45,7 +45,7 @@ impl Request for QueryRequest<'_> {
     type Error = QueryError;
 
     fn class(&self) -> impl Class {
-        QueryClass::new(&self.wire)
+        QueryClass::new(&self.wire).with_partitions(self.backend.peers.partitions.accepts_writes())
     }
 
     async fn run(&mut self, database: Arc<OpenDatabase>) -> Result<QueryReply, Failure<QueryError>> {

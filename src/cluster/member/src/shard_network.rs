@@ -13,9 +13,9 @@ use photondb_mesh::Mesh;
 use photondb_replica::Replica;
 use photondb_sharding::{CallSize, Network, Sharding, ShardingOptions};
 use photondb_storage::{Engine, StorageError};
-use tokio::runtime::{Handle, RuntimeFlavor};
+use tokio::runtime::Handle;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
-use tokio::task::block_in_place;
+
 use tokio::time::timeout;
 use uuid::Uuid;
 
@@ -81,11 +81,7 @@ impl Network for MeshNetwork {
         size: CallSize,
         is_worth_waiting: &dyn Fn() -> bool,
     ) -> Option<Bytes> {
-        let call = || self.call_blocking(to, message, size, is_worth_waiting);
-        // A changefeed can read documents on a thread of the runtime, whose other tasks carry the messages.
-        let is_shared =
-            Handle::try_current().is_ok_and(|runtime| runtime.runtime_flavor() == RuntimeFlavor::MultiThread);
-        if is_shared { block_in_place(call) } else { call() }
+        crate::group_environment::blocking(|| self.call_blocking(to, message, size, is_worth_waiting))
     }
 }
 

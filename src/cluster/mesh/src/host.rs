@@ -17,6 +17,9 @@ pub trait Host: Send + Sync {
     /// Answers a message of a member about shards.
     fn handle_shard_message(&self, from: Uuid, message: Bytes) -> Option<Vec<u8>>;
 
+    /// Handles a message about partitions between the members with these numbers. Must not block.
+    fn handle_group_message(&self, _from: u64, _to: u64, _message: Bytes) {}
+
     /// Whether replicas can be placed on a member. Only the leader is asked.
     fn can_take_replicas(&self, server: Uuid) -> bool;
 

@@ -35,6 +35,8 @@ use crate::{calls, copy, frames, introduction, requests, shards};
 /// Maximum number of queued message batches for a server. Further ones are dropped, and Raft repeats
 /// them.
 const QUEUE_MAX: usize = 1024;
+/// The same for the calls to partitions. Each query can send one to every group of a server.
+const CALLS_QUEUE_MAX: usize = 32 * 1024;
 
 /// The first byte of a bidirectional stream, which determines its purpose and format. A format that changes
 /// gets another byte, because servers of different versions work together during an upgrade. Streams with an
@@ -64,10 +66,14 @@ pub struct MeshOptions {
 
 /// What messages are about. Those about leadership have a connection of their own, so that large changes neither
 /// delay them nor cause an election.
-#[derive(Clone, Copy, PartialEq, Eq, Hash)]
-enum Subject {
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Subject {
+    /// Votes and heartbeats.
     Leadership,
+    /// Entries of logs.
     Changes,
+    /// Requests to partitions, and their answers.
+    Partitions,
 }
 
 /// The messages for each server.
@@ -222,14 +228,15 @@ impl Mesh {
         self.queues.lock().retain(|(to, _), _| *to != number);
     }
 
-    fn enqueue(&self, to: u64, subject: Subject, messages: Vec<Bytes>) {
+    pub(crate) fn enqueue(&self, to: u64, subject: Subject, messages: Vec<Bytes>) {
         if messages.is_empty() {
             return;
         }
         let mut queues = self.queues.lock();
         let is_open = queues.get(&(to, subject)).is_some_and(|queue| !queue.is_closed());
         if !is_open {
-            let (queue, waiting) = mpsc::channel(QUEUE_MAX);
+            let (queue, waiting) =
+                mpsc::channel(if subject == Subject::Partitions { CALLS_QUEUE_MAX } else { QUEUE_MAX });
             self.runtime.spawn(deliver(self.dialer.clone(), Weak::clone(&self.this), to, waiting));
             queues.insert((to, subject), queue);
         }
@@ -356,6 +363,9 @@ async fn serve(mesh: Arc<Mesh>, connection: Connection) {
                 // Servers of earlier versions do not check whom they reach, and may belong to another cluster.
                 let mut is_alone = true;
                 while let Some(message) = frames::read(&mut stream).await {
+                    if mesh.receive_for_groups(&message) {
+                        continue;
+                    }
                     if let Some(replica) = mesh.replica() {
                         is_alone = is_alone && mesh.is_alone();
                         if is_alone {

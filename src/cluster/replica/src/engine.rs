@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc;
 
 use photondb_base::inline_budget;
+use photondb_storage::ExternalTrees;
 use photondb_storage::{
     BATCH_BYTES_MAX, Batch, Engine, Headroom, Health, LogHistory, LogMark, LogPosition, LogRecords,
     MemoryLoan, ReadSet, ScrubReport, Snapshot, StagedWrite, Statistics, StorageError, WhenReached,
@@ -39,6 +40,7 @@ pub struct ReplicatedEngine {
     run: u64,
     next: AtomicU64,
     admission: Option<Arc<dyn Admission>>,
+    external: Option<Arc<dyn ExternalTrees>>,
 }
 
 impl ReplicatedEngine {
@@ -47,13 +49,19 @@ impl ReplicatedEngine {
     pub fn new(replica: Arc<Replica>, term: u64) -> Self {
         let inner = Arc::clone(replica.engine());
         let (run, _) = Uuid::new_v4().as_u64_pair();
-        Self { replica, inner, term, run, next: AtomicU64::new(0), admission: None }
+        Self { replica, inner, term, run, next: AtomicU64::new(0), admission: None, external: None }
     }
 
     /// Lets `admission` hold batches back.
     #[must_use]
     pub fn with_admission(self, admission: Arc<dyn Admission>) -> Self {
         Self { admission: Some(admission), ..self }
+    }
+
+    /// Adds the trees of other engines to backups.
+    #[must_use]
+    pub fn with_external_trees(self, trees: Arc<dyn ExternalTrees>) -> Self {
+        Self { external: Some(trees), ..self }
     }
 
     fn admission_of(&self, batch: &Batch) -> Option<&dyn Admission> {
@@ -173,6 +181,10 @@ impl Engine for ReplicatedEngine {
 
     fn applied(&self) -> LogPosition {
         self.inner.applied()
+    }
+
+    fn external_trees(&self) -> Option<&dyn ExternalTrees> {
+        self.external.as_deref()
     }
 
     fn is_replicated(&self) -> bool {

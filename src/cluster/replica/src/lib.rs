@@ -46,6 +46,7 @@ mod driver;
 mod elections;
 mod engine;
 mod error;
+mod followed_engine;
 mod format;
 mod liveness;
 mod log;
@@ -67,6 +68,7 @@ pub use apply::{Applied, Applier, Committed, assign_cluster_id, cluster_id, is_r
 pub use catalog_lease::{CATALOG_LEASE, CatalogLease, LeaseHolders, LeaseRequest};
 pub use engine::{Admission, Permit, ReplicatedEngine};
 pub use error::ReplicaError;
+pub use followed_engine::{BatchFollower, FollowedEngine};
 pub use format::upgrade_log;
 pub use liveness::is_about_leadership;
 pub use log::EntryId;

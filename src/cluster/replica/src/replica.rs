@@ -168,9 +168,15 @@ impl Replica {
 
     /// Starts the replica of a member.
     pub fn start(options: ReplicaOptions) -> Result<Self, ReplicaError> {
+        Self::start_keeping(options, usize::MAX)
+    }
+
+    /// The same with a lower limit for the log while no server copies the data.
+    pub fn start_keeping(options: ReplicaOptions, kept_bytes_max: usize) -> Result<Self, ReplicaError> {
         let ReplicaOptions { number, engine, log, links, log_bytes_max, priority, timeout_factor } = options;
         let seed = SystemRandom::default().next_u64();
         let mut node = NodeOptions { priority, timeout_factor, ..NodeOptions::new(number, seed) };
+        node.log_bytes_max = node.log_bytes_max.min(kept_bytes_max);
         node.log_bytes_during_copy_max = node.log_bytes_during_copy_max.min(log_bytes_max);
         let (shared, (inputs, received)) = (Arc::<Shared>::default(), mpsc::channel());
         let threads = Threads {
@@ -194,6 +200,11 @@ impl Replica {
     /// The same for a snapshot.
     pub fn index_of(snapshot: &dyn Snapshot) -> Result<u64, StorageError> {
         Ok(apply::read_applied(snapshot)?.map_or(0, |applied| applied.index))
+    }
+
+    /// The members according to the data of an engine. Empty if it belongs to no cluster.
+    pub fn members_in(engine: &dyn Engine) -> Result<Members, ReplicaError> {
+        Ok(apply::read(engine)?.map(|(_, members)| members).unwrap_or_default())
     }
 
     /// The last entry whose changes the engine contains.

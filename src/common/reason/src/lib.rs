@@ -55,6 +55,8 @@ pub enum Reason {
     OutdatedStatement,
     /// A change log does not reach back to a position, or the table has no log.
     PositionLost,
+    /// It is not possible for a table whose rows are in several Raft groups.
+    AcrossPartitions,
     /// A text ends within a string, a name or a comment.
     Unterminated,
 }
@@ -139,6 +141,7 @@ names! {
     "io" => Io,
     "outdated_statement" => OutdatedStatement,
     "position_lost" => PositionLost,
+    "across_partitions" => AcrossPartitions,
     "unterminated" => Unterminated,
 }
 

@@ -12,6 +12,11 @@ pub trait Class {
     /// Whether it has no effects, and all replicas that have caught up return the same. Feeds are not included.
     fn is_read_of_tables(&self) -> bool;
 
+    /// Whether it only writes rows of a partitioned table by their keys, which any server can pass on to their groups.
+    fn is_write_to_partitions(&self) -> bool {
+        false
+    }
+
     /// Whether a replica may answer without catching up.
     fn accepts_old_data(&self) -> bool {
         false

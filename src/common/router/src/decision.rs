@@ -98,7 +98,9 @@ pub fn decide(class: &impl Class, group: GroupState, stage: Stage) -> Decision {
 
 fn admit(class: &impl Class, group: GroupState) -> Decision {
     let prefers_replica = || group.reads_from_replica() || class.follows_pending_writes();
-    let uses_replica = class.is_feed() || (prefers_replica() && class.is_read_of_tables());
+    let uses_replica = class.is_feed()
+        || (prefers_replica() && class.is_read_of_tables())
+        || (group.reads_from_replica() && class.is_write_to_partitions() && !class.follows_pending_writes());
     let decision = if uses_replica { to_replica(class, group) } else { to_leader(group) };
     let would_wait_in_vain = group.is_majority_lost
         && group.leader == Leadership::Unknown
@@ -124,7 +126,8 @@ fn to_replica(class: &impl Class, group: GroupState) -> Decision {
 }
 
 fn at_replica(class: &impl Class, group: GroupState) -> Decision {
-    if !class.accepts_old_data() && !runs_in_minority(class, group) {
+    let is_current = group.has_catalog_lease && class.is_write_to_partitions();
+    if !is_current && !class.accepts_old_data() && !runs_in_minority(class, group) {
         Decision::Wait(Target::Replica)
     } else if group.replica == ReplicaState::Absent {
         Decision::Forward(Target::Replica)

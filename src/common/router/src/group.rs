@@ -22,6 +22,8 @@ pub struct GroupState {
     pub is_majority_lost: bool,
     /// Whether a leader answers this server, but does not reach it.
     pub is_cut_off: bool,
+    /// Whether the replica certainly has the current catalog and credentials.
+    pub has_catalog_lease: bool,
 }
 
 /// Which server accepts the writes of a group.

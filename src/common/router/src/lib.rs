@@ -7,8 +7,9 @@
 //! Invariants:
 //!
 //! * A request that may have had an effect is never repeated, and never reported as not run.
-//! * Only feeds and reads of tables use a replica, and without a quorum the requests that need none.
+//! * Only feeds, reads of tables and writes to partitions use a replica, and without a quorum the requests that need none.
 //! * A replica catches up first, unless the request accepts old data, or the quorum is lost and it needs none.
+//!   A catalog lease is enough for a write to partitions.
 //! * Feeds never depend on the leader's database, so they survive elections.
 //!
 //! Does not know about: languages, connections, time, which group a request belongs to.

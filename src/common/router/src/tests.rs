@@ -7,6 +7,7 @@ const NO_QUORUM: GroupState = GroupState {
     replica: ReplicaState::Following,
     is_majority_lost: true,
     is_cut_off: false,
+    has_catalog_lease: false,
 };
 
 #[derive(Clone, Copy, Debug)]
@@ -60,7 +61,13 @@ fn groups() -> Vec<GroupState> {
         for replica in [ReplicaState::Following, ReplicaState::Behind, ReplicaState::Absent] {
             for (is_majority_lost, is_cut_off) in [(false, false), (false, true), (true, false), (true, true)]
             {
-                groups.push(GroupState { leader, replica, is_majority_lost, is_cut_off });
+                groups.push(GroupState {
+                    leader,
+                    replica,
+                    is_majority_lost,
+                    is_cut_off,
+                    has_catalog_lease: !is_cut_off,
+                });
             }
         }
     }
@@ -275,4 +282,36 @@ fn a_leader_asks_for_nothing_that_needs_decoding() {
     for group in groups().into_iter().filter(|group| group.leader == Leadership::Here) {
         assert_eq!(decide(&Undecoded, group, Stage::New), Decision::Run(Target::Leader));
     }
+}
+
+#[test]
+fn a_follower_writes_to_partitions_when_it_knows_the_catalog() {
+    struct ToPartitions;
+    impl Class for ToPartitions {
+        fn effects(&self) -> Effects {
+            Effects::Some
+        }
+        fn is_feed(&self) -> bool {
+            false
+        }
+        fn is_read_of_tables(&self) -> bool {
+            false
+        }
+        fn is_write_to_partitions(&self) -> bool {
+            true
+        }
+    }
+    let follower = GroupState {
+        leader: Leadership::Elsewhere,
+        replica: ReplicaState::Following,
+        ..GroupState::default()
+    };
+    let leased = GroupState { has_catalog_lease: true, ..follower };
+    assert_eq!(decide(&ToPartitions, follower, Stage::New), Decision::Wait(Target::Replica));
+    assert_eq!(decide(&ToPartitions, leased, Stage::New), Decision::Run(Target::Replica));
+    assert_eq!(
+        decide(&ToPartitions, leased, Stage::Declined(Target::Replica)),
+        Decision::Forward(Target::Leader)
+    );
+    assert_eq!(decide(&ToPartitions, leased, Stage::Lost), Decision::Refuse(Refusal::OutcomeUnknown));
 }

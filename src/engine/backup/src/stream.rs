@@ -11,6 +11,7 @@ use photondb_storage::stub::{Fetcher, STUB_RANGES, first_keys, has_stubs, is_exc
 use photondb_storage::{
     Batch, Cursor, Direction, Engine, KeyRange, LogHistory, LogMark, Snapshot, StorageError,
 };
+use photondb_storage::{ExternalEntries, Fork, Gathered};
 
 use crate::block::{BlockWriter, CONTENT_BYTES_MAX};
 use crate::content::{put_entry, put_record, put_time, put_tree};
@@ -35,8 +36,16 @@ pub struct BackupStream {
 }
 
 enum Source {
-    Trees { snapshot: Arc<dyn Snapshot>, left: VecDeque<TreeId>, entries: Option<Box<Entries>>, stubs: Stubs },
-    Log { history: LogHistory, end: LogPosition },
+    Trees {
+        snapshot: Arc<dyn Snapshot>,
+        left: VecDeque<(TreeId, Option<ExternalEntries>)>,
+        entries: Option<ExternalEntries>,
+        stubs: Stubs,
+    },
+    Log {
+        history: LogHistory,
+        end: LogPosition,
+    },
 }
 
 /// What a base contains for values in cold files and on other servers.
@@ -80,15 +89,31 @@ impl BackupStream {
     fn of_trees(engine: &dyn Engine, clock: &dyn Clock, stubs: Stubs) -> Result<Self, BackupError> {
         // Keeps the log for later increments.
         engine.keep_history()?;
-        let (snapshot, mark) = durable_snapshot(engine)?;
+        let (mut snapshot, mut mark) = durable_snapshot(engine)?;
+        let mut external = Vec::new();
+        if let Some(others) = engine.external_trees().filter(|_| stubs == Stubs::Fetched)
+            && let Some(Gathered { changes, trees }) = others.gather(snapshot.as_ref())?
+        {
+            let mut fork = Fork::new(snapshot);
+            fork.apply(changes)?;
+            snapshot = fork.snapshot();
+            external = trees;
+            // The log does not continue this state, so no increment may follow it.
+            mark.chain = !mark.chain;
+        }
         let time_ms = now_ms(clock);
         let mut trees = snapshot.trees()?;
         trees.retain(|(tree, _)| {
             ![STUB_RANGES, COLD_FILES, COLD_GENERATION].contains(tree) || stubs == Stubs::Kept
         });
-        let items = trees.iter().map(|(_, entries)| entries).sum();
+        let own = trees.into_iter().map(|(tree, count)| (tree, count, None));
+        let mut trees: Vec<_> = own
+            .chain(external.into_iter().map(|(tree, count, entries)| (tree, count, Some(entries))))
+            .collect();
+        trees.sort_by_key(|(tree, ..)| *tree);
+        let items = trees.iter().map(|(_, count, _)| count).sum();
         let header = FileHeader { kind: BackupKind::Base, start: mark, end: mark, time_ms, items };
-        let left = trees.iter().map(|(tree, _)| *tree).collect();
+        let left = trees.into_iter().map(|(tree, _, entries)| (tree, entries)).collect();
         Ok(Self::new(header, Source::Trees { snapshot, left, entries: None, stubs }))
     }
 
@@ -100,6 +125,11 @@ impl BackupStream {
         clock: &dyn Clock,
         after: LogMark,
     ) -> Result<Option<Self>, BackupError> {
+        if engine.external_trees().is_some_and(|trees| trees.exist()) {
+            return Err(BackupError::Discontinued {
+                reason: "there are no increments across partitions".to_owned(),
+            });
+        }
         let time_ms = now_ms(clock);
         engine.keep_history()?;
         let end = engine.applied();
@@ -183,17 +213,19 @@ impl BackupStream {
         match &mut self.source {
             Source::Trees { snapshot, left, entries, stubs } => {
                 let Some(current) = entries else {
-                    let Some(tree) = left.pop_front() else { return Ok(false) };
+                    let Some((tree, external)) = left.pop_front() else { return Ok(false) };
                     put_tree(&mut self.content, tree);
                     self.totals.trees += 1;
                     let cursor = snapshot.range(tree, KeyRange::all(), Direction::Forward);
                     let fetches = *stubs == Stubs::Fetched
                         && (has_stubs(snapshot.as_ref(), tree)? || has_cold_stubs(snapshot.as_ref(), tree)?);
-                    *entries =
-                        Some(Box::new(Entries { tree, cursor, fetcher: fetches.then(Fetcher::default) }));
+                    let mut own = Entries { tree, cursor, fetcher: fetches.then(Fetcher::default) };
+                    let snapshot = Arc::clone(snapshot);
+                    let own = std::iter::from_fn(move || own.next(snapshot.as_ref()).transpose());
+                    *entries = Some(external.unwrap_or_else(|| Box::new(own)));
                     return Ok(true);
                 };
-                match current.next(snapshot.as_ref())? {
+                match current.next().transpose()? {
                     Some((key, value)) => put_entry(&mut self.content, &key, &value),
                     None => {
                         *entries = None;

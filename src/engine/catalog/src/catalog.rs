@@ -1,6 +1,7 @@
 //! The catalog: loads the metadata, provides its current state, and executes commands one by one.
 
 use std::collections::BTreeSet;
+use std::sync::atomic::AtomicBool;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 
@@ -25,6 +26,7 @@ use crate::error::CatalogError;
 use crate::load;
 use crate::model::{CacheSetting, Database, Server, ServerId, Table};
 use crate::names::{NameKind, check_name};
+use crate::partitions;
 use crate::placement::DEFAULT_TAG;
 use crate::principal::Principal;
 use crate::rollup_targets;
@@ -90,6 +92,8 @@ pub struct Catalog {
     commands: Mutex<Commands>,
     observers: RwLock<Vec<Arc<dyn StateObserver>>>,
     pub(crate) locked_tables: declarations::LockedTables,
+    /// Whether a continuous backup relies on the log having all changes.
+    pub(crate) needs_whole_log: AtomicBool,
     /// Set if this is the catalog of a branch, which stores nothing.
     pub(crate) pending: Option<Arc<Pending>>,
 }
@@ -148,6 +152,7 @@ impl Catalog {
             commands: Mutex::new(Commands { listed_version }),
             observers: RwLock::new(Vec::new()),
             locked_tables: declarations::LockedTables::default(),
+            needs_whole_log: AtomicBool::new(false),
             pending: None,
         });
         let weak = Arc::downgrade(&catalog);
@@ -185,6 +190,7 @@ impl Catalog {
             commands: Mutex::new(Commands { listed_version: None }),
             observers: RwLock::default(),
             locked_tables: declarations::LockedTables::default(),
+            needs_whole_log: self.needs_whole_log.load(Ordering::Relaxed).into(),
             pending: Some(pending),
         });
         catalog.tables.observe_indexes(Arc::new(ReadyRecorder(Arc::downgrade(&catalog))));
@@ -229,6 +235,11 @@ impl Catalog {
     /// An editor for changes that the server makes on its own.
     pub fn edit(&self) -> CatalogEditor<'_> {
         CatalogEditor { catalog: self, author: None }
+    }
+
+    /// Refuses to partition further tables, because a continuous backup would miss their changes.
+    pub fn require_whole_log(&self) {
+        self.needs_whole_log.store(true, Ordering::Relaxed);
     }
 
     /// Sets the servers of the cluster.
@@ -296,6 +307,7 @@ impl Catalog {
         declarations::link(old, &mut edit);
         declarations::check(old, &edit.state)?;
         views::check(old, &edit.state)?;
+        partitions::check(old, &edit.state, self.needs_whole_log.load(Ordering::Relaxed))?;
         crate::sync::check(old, &edit.state)?;
         Ok(edit)
     }
@@ -306,12 +318,10 @@ impl Catalog {
         if let Some(pending) = &self.pending {
             return pending.execute(self, command, author).map(|(old, new)| Done { old, new });
         }
-        self.store(
-            author,
-            false,
-            |old| self.apply(old, command, author),
-            |batch| Ok(self.engine.commit(batch)?),
-        )
+        let change = |old: &State| Ok(partitions::adopt_sets(old, self.apply(old, command, author)?));
+        let done = self.store(author, false, change, |batch| Ok(self.engine.commit(batch)?))?;
+        self.wait_for_homes(&done.old, &done.new);
+        Ok(done)
     }
 
     /// Stores the result of `change` by means of `append`. If the batch gets rows as well, the writes of all changed
@@ -398,7 +408,9 @@ fn new_stamp(state: &State) -> u64 {
 /// Whether a command drops trees of a table.
 fn loses_trees(old: Option<&Arc<Table>>, new: Option<&Arc<Table>>) -> bool {
     let kept: Vec<TreeId> = new.iter().flat_map(|table| table.trees()).collect();
+    let is_moving = |table: &Arc<Table>| table.partitioning.moving.is_some();
     old.is_some_and(|table| table.trees().any(|tree| !kept.contains(&tree)))
+        || old.is_some_and(is_moving) && !new.is_some_and(is_moving)
 }
 
 /// Stores which indexes are complete.

@@ -66,6 +66,8 @@ pub(crate) const FORMAT_VERSION_RESHAPINGS: u64 = 5;
 pub(crate) const FORMAT_VERSION_RESUMED_ROLLUPS: u64 = 5;
 /// The format since which foreign keys can be deferrable.
 pub(crate) const FORMAT_VERSION_DEFERRALS: u64 = 5;
+/// The format since which tables can be partitioned.
+pub(crate) const FORMAT_VERSION_PARTITIONS: u64 = 5;
 /// The format since which tables can have change logs and merge rules, or be replicas.
 pub(crate) const FORMAT_VERSION_SYNC: u64 = 5;
 pub(crate) const HEADER: u8 = 0;
@@ -150,9 +152,11 @@ pub(crate) fn put_table(batch: &mut Batch, table: &Table) {
     let declared = table.declared.as_ref().map(|declared| ("declared", declared.encode()));
     let proposal = table.proposal.as_ref().map(|proposal| ("proposal", proposal.record()));
     let cold = table.cold.as_ref().map(|policy| ("cold", policy.describe()));
+    let partitioning = table.partitioning.record().map(|record| ("partitioning", record));
     let tiered = table.is_tiered.then_some(("tiered", Datum::Bool(true)));
     let sync = table.sync.record().map(|record| ("sync", record));
-    let optional = [sync, cold, tiered, declared, long_keys, proposal, rollups, rules, view, dependents];
+    let optional =
+        [sync, cold, tiered, declared, long_keys, proposal, rollups, rules, view, dependents, partitioning];
     let record = Datum::object(fields.into_iter().chain(optional.into_iter().flatten()));
     put(batch, id_key(TABLE, table.id.0), &record);
 }
@@ -255,7 +259,7 @@ fn dependent_record(view: &DependentView) -> Datum {
     ])
 }
 
-fn shard_record(shard: &ShardConfig) -> Datum {
+pub(crate) fn shard_record(shard: &ShardConfig) -> Datum {
     let servers = |ids: &[ServerId]| Datum::array(ids.iter().map(|id| uuid(id.0)));
     Datum::object([
         ("primary", uuid(shard.primary.0)),
@@ -358,6 +362,11 @@ fn read_table(fields: &Fields<'_>) -> Result<Table> {
         tree: TreeId(fields.whole("tree")?),
         sync: fields.find("sync").map(SyncSettings::read).transpose()?.unwrap_or_default(),
         is_tiered: fields.find("tiered").is_some(),
+        partitioning: fields
+            .find("partitioning")
+            .map(crate::Partitioning::read)
+            .transpose()?
+            .unwrap_or_default(),
         view: fields
             .find("view")
             .map(|view| ViewLayout::decode(&view.to_datum()).ok_or(CatalogError::Damaged("a view")))
@@ -458,7 +467,7 @@ fn read_dependent(fields: &Fields<'_>) -> Result<DependentView> {
     })
 }
 
-fn read_shard(fields: &Fields<'_>) -> Result<ShardConfig> {
+pub(crate) fn read_shard(fields: &Fields<'_>) -> Result<ShardConfig> {
     let servers = |name: &'static str| -> Result<Vec<ServerId>> {
         let ids = fields.items(name)?.map(|id| read_uuid(id).map(ServerId));
         ids.collect::<Option<_>>().ok_or(CatalogError::Damaged(name))

@@ -158,6 +158,8 @@ pub enum Command {
     },
     /// Gives all shards of a table equally many documents.
     RebalanceTable(TableId),
+    /// Moves a table between groups, or groups between servers.
+    Partition(crate::PartitionStep),
     /// Moves replicas of a table to other servers. Does nothing if it was dropped.
     MoveReplicas {
         /// The table.
@@ -390,6 +392,7 @@ impl Command {
             Self::CreateRollupTarget { source, rollup, target, is_replacement } => {
                 rollup_targets::create(edit, source, rollup, target, is_replacement)
             }
+            Self::Partition(step) => crate::partitions::apply(edit, step),
             Self::RebalanceTable(id) => shard_maps::rebalance(edit, id),
             Self::MoveReplicas { table, moves } => replica_moves::apply(edit, table, &moves),
             Self::EraseDocuments { table, keys, are_cold, indexes } => {

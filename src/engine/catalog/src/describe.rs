@@ -32,6 +32,7 @@ impl State {
             durability,
             write_acks,
             shards: _,
+            partitioning,
             indexes: _,
             write_hook: _,
             expiry: _,
@@ -65,6 +66,7 @@ impl State {
         if !table.data.is_null() {
             fields.push(("data", table.data.clone()));
         }
+        fields.extend(partitioning.by.map(|by| ("partition", by.name().into())));
         if table.long_keys {
             fields.push(("long_keys", Datum::Bool(true)));
         }

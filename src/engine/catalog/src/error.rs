@@ -136,6 +136,9 @@ pub enum CatalogError {
     /// Declarations that documents violate, or that prevent a change.
     #[error("{0}")]
     Declarations(String),
+    /// Something that partitioned tables cannot have.
+    #[error("{0}")]
+    Partitions(String),
     /// A plugin that cannot be installed, read or removed.
     #[error("{0}")]
     Plugin(String),
@@ -362,6 +365,7 @@ impl CatalogError {
             | Self::StorageExists(_)
             | Self::UserExists(_) => Reason::NameTaken,
             Self::Violated(row) => row.reason(),
+            Self::Partitions(_) => Reason::AcrossPartitions,
             Self::Table(error) => error.into(),
             Self::Storage(error) => storage_reason(error),
             _ => Reason::Other,

@@ -183,7 +183,8 @@ fn find(edit: &Edit, table: TableId) -> Result<Table, CatalogError> {
     edit.state.table_by_id(table).map(|table| (**table).clone()).ok_or(CatalogError::TableGone)
 }
 
-fn store(edit: &mut Edit, table: Table) {
+fn store(edit: &mut Edit, mut table: Table) {
+    table.partitioning.note_change(&edit.state);
     let table = Arc::new(table);
     codec::put_table(&mut edit.batch, &table);
     edit.state.tables.put(table);

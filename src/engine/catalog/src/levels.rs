@@ -48,6 +48,8 @@ const LEVEL_SERVICE_OPTIONS: u64 = 3;
 const LEVEL_DISCONNECTIONS: u64 = 3;
 /// The level since which servers know leftovers, reshaped stubs, and decimals of more than 38 digits.
 const LEVEL_RESHAPINGS: u64 = 3;
+/// The level since which servers run several Raft groups.
+const LEVEL_PARTITIONS: u64 = 3;
 /// The level since which servers know volatile streams.
 const LEVEL_VOLATILE_STREAMS: u64 = 3;
 /// The level since which servers know rollups that continue earlier results.
@@ -108,6 +110,13 @@ impl Edit {
     pub(crate) fn require_reshaping_level(&mut self, feature: &'static str) -> Result<(), CatalogError> {
         self.state.require_level(LEVEL_RESHAPINGS, feature)?;
         self.state.require_format(FORMAT_VERSION_RESHAPINGS);
+        Ok(())
+    }
+
+    /// The same for partitioned tables, which an earlier version would take for empty.
+    pub(crate) fn require_partitions_level(&mut self) -> Result<(), CatalogError> {
+        self.state.require_level(LEVEL_PARTITIONS, "Partitioned tables")?;
+        self.state.require_format(crate::codec::FORMAT_VERSION_PARTITIONS);
         Ok(())
     }
 

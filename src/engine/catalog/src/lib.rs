@@ -40,6 +40,7 @@ mod levels;
 mod load;
 mod model;
 mod names;
+mod partitions;
 mod permissions;
 mod placement;
 pub mod plugins;
@@ -89,6 +90,9 @@ pub use model::{
     WriteAcks, WriteHookConfig,
 };
 pub use names::{NameKind, check_name};
+pub use partitions::{
+    GroupSet, Move, PartitionStep, PartitionedTrees, Partitioning, gather_partitions, may_have_partitions,
+};
 pub use permissions::{Grants, Permission, Permissions, PermissionsEdit, PermissionsError, Scope};
 pub use placement::{DEFAULT_TAG, Replicas};
 pub use principal::Principal;

@@ -141,6 +141,7 @@ fn read_entry(key: &[u8], record: Bytes) -> Result<TableEntry> {
         && !expires
         && volatile().is_none()
         && !has_rollups
+        && fields.find("partitioning").is_none()
         && fields.find("sync").and_then(|sync| sync.get("change_log")).is_none()
         && fields.find("tiered").is_none()
         && fields.find("view").is_none();

@@ -86,6 +86,8 @@ pub struct Table {
     pub write_acks: WriteAcks,
     /// The servers with its documents. There is at least one shard.
     pub shards: Vec<ShardConfig>,
+    /// Whether the shards are Raft groups, and which.
+    pub partitioning: crate::Partitioning,
     /// The secondary indexes by name.
     pub indexes: BTreeMap<Text, Arc<Index>>,
     /// The function that is applied to every write.
@@ -162,6 +164,7 @@ impl Table {
             is_tiered: self.is_tiered,
             change_log: self.sync.change_log,
             is_replica: self.sync.is_replica,
+            partitions: self.partitioning.layout(),
         }
     }
 }

@@ -292,7 +292,7 @@ impl ShardConfig {
     }
 
     /// Keeps the primary replica if it can vote, and chooses another one otherwise.
-    fn with_primary(mut self, wanted: ServerId) -> Self {
+    pub(crate) fn with_primary(mut self, wanted: ServerId) -> Self {
         let voting = self.voting().find(|server| *server == wanted).or_else(|| self.voting().next());
         self.primary = voting.unwrap_or(wanted);
         self

@@ -25,7 +25,7 @@ impl Catalog {
     pub fn move_replicas(&self, table: TableId, moves: &ReplicaMoves) -> Result<bool, CatalogError> {
         let state = self.state();
         let is_needed =
-            state.table_by_id(table).is_some_and(|table| moved(&state, &table.shards, moves) != table.shards);
+            state.table_by_id(table).is_some_and(|table| moved(&state, table, moves) != table.shards);
         if is_needed {
             self.edit().execute(Command::MoveReplicas { table, moves: moves.clone() })?;
         }
@@ -35,16 +35,16 @@ impl Catalog {
 
 pub(crate) fn apply(edit: &mut Edit, id: TableId, moves: &ReplicaMoves) -> Result<(), CatalogError> {
     let Some(mut table) = edit.state.table_by_id(id).map(|table| (**table).clone()) else { return Ok(()) };
-    table.shards = moved(&edit.state, &table.shards, moves);
+    table.shards = moved(&edit.state, &table, moves);
     shard_maps::update(edit, &table, Starts::Kept)?;
     store(edit, table);
     Ok(())
 }
 
 /// A placement after the moves.
-fn moved(state: &State, placement: &[ShardConfig], moves: &ReplicaMoves) -> Vec<ShardConfig> {
-    let mut shards = placement.to_vec();
-    if shards.len() == 1 {
+fn moved(state: &State, table: &crate::Table, moves: &ReplicaMoves) -> Vec<ShardConfig> {
+    let mut shards = table.shards.clone();
+    if shards.len() == 1 && table.partitioning.by.is_none() {
         // All servers have its documents.
         return shards;
     }

@@ -71,6 +71,9 @@ impl Catalog {
 
 /// Stores the map for the placement of a table, if it has or needs one.
 pub(crate) fn update(edit: &mut Edit, table: &Table, starts: Starts) -> Result<(), CatalogError> {
+    if table.partitioning.is_used() {
+        return Ok(());
+    }
     let is_possible = edit.state.is_member && edit.state.level >= LEVEL_SHARD_MAPS;
     let needs_map = is_possible && table.shards.len() > 1;
     if !needs_map && edit.state.format_version < FORMAT_VERSION_SHARD_MAPS {

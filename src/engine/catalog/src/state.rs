@@ -124,7 +124,10 @@ impl State {
 
     /// Whether a table has several shards, and belongs to a cluster.
     pub fn is_spread(&self, table: TableId) -> bool {
-        self.is_member && self.table_by_id(table).is_some_and(|table| table.shards.len() > 1)
+        self.is_member
+            && self
+                .table_by_id(table)
+                .is_some_and(|table| table.shards.len() > 1 && !table.partitioning.is_used())
     }
 
     /// The servers of the cluster. Empty for a server outside of a cluster.

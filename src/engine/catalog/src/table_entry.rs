@@ -51,6 +51,7 @@ impl TableEntry {
                 && table.view.is_none()
                 && table.sync.change_log.is_none()
                 && !table.is_tiered
+                && !table.partitioning.is_used()
                 && !table.declarations().is_volatile()
                 && table.proposal.is_none()
                 && table.leftovers().is_empty()

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use photondb_base::{DatabaseId, IndexId, TableId};
 use photondb_datum::{Datum, Text};
+use photondb_table::PartitionBy;
 use photondb_table::cold::FlushPolicy;
 use photondb_table::{Durability, RollupRule};
 
@@ -43,6 +44,8 @@ pub struct TableOptions {
     pub replicas: Replicas,
     /// The servers of all shards. They are chosen by the two values above if this is missing.
     pub placement: Option<Vec<ShardConfig>>,
+    /// Makes each shard a Raft group.
+    pub partition: Option<PartitionBy>,
     /// How many replicas must confirm a write.
     pub write_acks: WriteAcks,
     /// Arbitrary data that the user stores with the settings. Null if there is none.
@@ -73,6 +76,7 @@ impl Default for TableOptions {
             shards: 1,
             replicas: Replicas::count(1),
             placement: None,
+            partition: None,
             write_acks: WriteAcks::default(),
             data: Datum::Null,
             ttl: None,
@@ -101,6 +105,8 @@ pub struct TableEdit {
     pub write_acks: Option<WriteAcks>,
     /// The servers with its documents.
     pub shards: Option<Vec<ShardConfig>>,
+    /// Makes each shard a Raft group. The inner `None` returns the table to the root.
+    pub partition: Option<Option<PartitionBy>>,
     /// Arbitrary data that the user stores with the settings.
     pub data: Option<Datum>,
     /// How documents expire. The inner `None` means never.
@@ -253,7 +259,11 @@ pub(crate) fn create(
             let work = edit.state.work_without(None);
             let shards = place(&edit.state, &work, None, options.shards, &options.replicas)?;
             edit.state.work = Some(Arc::new(work)).filter(|_| !edit.state.others.is_empty());
-            shards
+            if options.partition.is_some() {
+                edit.state.shared_shards(parent.id, shards, &[])
+            } else {
+                shards
+            }
         }
     };
     check_shards(&shards)?;
@@ -273,6 +283,7 @@ pub(crate) fn create(
         write_acks: options.write_acks,
         shards,
         indexes: BTreeMap::new(),
+        partitioning: crate::Partitioning::default(),
         write_hook: None,
         expiry,
         rollups: Vec::new(),
@@ -286,6 +297,7 @@ pub(crate) fn create(
         sync: SyncSettings::default(),
         data: options.data,
     };
+    crate::partitions::set(edit, &mut table, options.partition)?;
     declarations::set_initial(edit, &mut table, options.declarations)?;
     rules::set(edit, &mut table, options.rules, true)?;
     cold::set_policy(edit, &mut table, options.cold)?;
@@ -351,6 +363,7 @@ pub(crate) fn configure(
     if let Some(definition) = changes.declarations {
         declarations::confirm(edit, &mut table, definition, proposal)?;
     }
+    changes.partition.map_or(Ok(()), |by| crate::partitions::set(edit, &mut table, by))?;
     if let Some(shards) = changes.shards {
         check_shards(&shards)?;
         table.shards = shards;
@@ -373,7 +386,8 @@ pub(crate) fn configure(
     changes.views.map_or(Ok(()), |views| views::set(edit, id, views))
 }
 
-pub(crate) fn store(edit: &mut Edit, table: Table) {
+pub(crate) fn store(edit: &mut Edit, mut table: Table) {
+    table.partitioning.note_change(&edit.state);
     codec::put_table(&mut edit.batch, &table);
     if edit.state.work.is_some() {
         let old = edit.state.table_by_id(table.id).cloned();

@@ -123,6 +123,11 @@ pub trait Engine: Send + Sync {
     /// The highest position that new snapshots contain.
     fn applied(&self) -> LogPosition;
 
+    /// The trees of the same database that other engines store.
+    fn external_trees(&self) -> Option<&dyn crate::ExternalTrees> {
+        None
+    }
+
     /// Whether every change waits for other servers.
     fn is_replicated(&self) -> bool {
         false

@@ -39,6 +39,7 @@ mod disk_engine;
 mod dropped;
 mod engine;
 mod error;
+mod external;
 mod fetch_cache;
 mod fork;
 mod handle;
@@ -105,6 +106,7 @@ pub use engine::{
     Acknowledgement, Durability, Engine, LogRecords, ScrubReport, Snapshot, Statistics, WhenReached,
 };
 pub use error::StorageError;
+pub use external::{ExternalEntries, ExternalTrees, Gathered};
 pub use fetch_cache::{CachedRun, FetchCache};
 pub use fork::Fork;
 pub use health::Health;

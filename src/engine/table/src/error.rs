@@ -63,6 +63,12 @@ pub enum TableError {
     /// Something that a transaction depends on has changed since it began. It has written nothing.
     #[error("something that the transaction has read has changed")]
     Conflict,
+    /// The table is in other Raft groups than the operation has assumed, or they hold back its writes. It has had no effect.
+    #[error("The table has moved to other servers meanwhile. Run the query again.")]
+    Moved,
+    /// Something that partitioned tables cannot do.
+    #[error("{0} is not possible across partitions.")]
+    AcrossPartitions(&'static str),
     /// A snapshot that was made by other shards.
     #[error("the snapshot does not belong to these shards")]
     ForeignSnapshot,
@@ -79,6 +85,11 @@ impl TableError {
     #[inline]
     pub fn check_cancelled() -> Result<(), Self> {
         if Cancel::is_current_cancelled() { Err(Self::Cancelled) } else { Ok(()) }
+    }
+
+    /// The error of an operation that has had no effect, and may succeed later.
+    pub fn unavailable(message: impl Into<String>) -> Self {
+        Self::Remote(RemoteError { kind: RemoteErrorKind::Unavailable, message: message.into() })
     }
 
     /// Whether the operation may have taken effect although it failed.
@@ -100,7 +111,7 @@ impl TableError {
     pub fn is_unavailable(&self) -> bool {
         match self {
             Self::NoTable(_) | Self::NoIndex(_) | Self::IndexNotReady(_) | Self::IndexBroken { .. } => true,
-            Self::Conflict | Self::ReadOnly => true,
+            Self::Conflict | Self::ReadOnly | Self::Moved | Self::AcrossPartitions(_) => true,
             Self::Storage(StorageError::Cold(_)) => true,
             Self::Storage(error) => error.is_full() || self.is_shard_lost(),
             Self::Remote(error) => error.kind == RemoteErrorKind::Unavailable,
@@ -118,7 +129,8 @@ impl TableError {
 impl From<&TableError> for Reason {
     fn from(error: &TableError) -> Self {
         match error {
-            TableError::NoTable(_) => Self::Dropped(Entity::Table),
+            TableError::NoTable(_) | TableError::Moved => Self::Dropped(Entity::Table),
+            TableError::AcrossPartitions(_) => Self::AcrossPartitions,
             TableError::NoIndex(_) => Self::Dropped(Entity::Index),
             TableError::ReadOnly => Self::ReadOnly,
             TableError::Limit { what: TRANSACTION_SIZE, .. } => Self::TransactionTooLarge,

@@ -37,6 +37,8 @@ pub struct TableLayout {
     pub change_log: Option<ChangeLogLayout>,
     /// Whether it is an application's copy of a table on a server, so that its writes need an [`Outbox`](crate::Outbox).
     pub is_replica: bool,
+    /// The groups that have its rows, unless they are in the same engine as the catalog.
+    pub partitions: Option<crate::PartitionLayout>,
 }
 
 /// Provides the layouts of tables.

@@ -94,6 +94,7 @@ pub mod limits;
 mod local;
 mod merge;
 mod outbox;
+mod partitions;
 mod raised_limits;
 mod read;
 mod rollup;
@@ -137,6 +138,10 @@ pub use local::{
 };
 pub use merge::{MergeRules, Versions};
 pub use outbox::{LocalWrite, Outbox, Overwrite, PrepareOverwrite};
+pub use partitions::{
+    Commit, JointCommit, Overlay, PartSummary, PartitionBy, PartitionLayout, PartitionView, PartitionedTable,
+    Partitions, StoredRow, ViewKind,
+};
 pub use photondb_storage::{Acknowledgement, Direction, Durability, KeyRange, MemoryLoan};
 pub use raised_limits::index_limit_factor;
 pub use read::{

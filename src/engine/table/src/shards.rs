@@ -94,6 +94,11 @@ pub trait Shards: Send + Sync {
     /// The newest state of all tables.
     fn snapshot(&self, table: TableId) -> Result<ReadSnapshot, TableError>;
 
+    /// The same for a caller that needs no positions. Partitions are only asked when they are read.
+    fn lazy_snapshot(&self, table: TableId) -> Result<ReadSnapshot, TableError> {
+        self.snapshot(table)
+    }
+
     /// The newest state of all tables. Before it is returned, the subscribers of `table` and `others` have received all
     /// changes that it contains. May wait for a commit.
     fn delivered_snapshot(&self, table: TableId, _others: &[TableId]) -> Result<ReadSnapshot, TableError> {

@@ -116,7 +116,12 @@ impl<D: Destination> Restorer<'_, D> {
             false => target.columns.table_options(),
         };
         options.push(("primary_key", target.primary_key.as_str().into()));
-        let counts = [("shards", self.options.shards), ("replicas", self.options.replicas)];
+        // The servers of the saved shards may not exist here, so only their number is kept.
+        let partition = target.saved_config("partition");
+        let saved_shards =
+            partition.as_ref().and_then(|_| items(target.saved_config("shards")).len().try_into().ok());
+        options.extend(partition.map(|by| ("partition", by)));
+        let counts = [("shards", self.options.shards.or(saved_shards)), ("replicas", self.options.replicas)];
         options.extend(
             counts.into_iter().filter_map(|(name, count)| Some((name, Datum::Number(count?.into())))),
         );

@@ -17,7 +17,8 @@ use crate::server::{Cause, configure, items, text};
 use crate::target::{Target, UNFINISHED};
 
 /// The fields of `table_config` that belong to one server, or have a step of their own.
-const SPECIAL_SETTINGS: [&str; 14] = [
+const SPECIAL_SETTINGS: [&str; 15] = [
+    "partition",
     "id",
     "db",
     "name",

@@ -303,6 +303,11 @@ pub struct ServeArguments {
     #[arg(long, env = "PHOTONDB_AUTO_REBALANCE", value_parser = FalseyValueParser::new())]
     pub auto_rebalance: bool,
 
+    /// Make each shard a Raft group of its own when `tableCreate` or `reconfigure` asks for several, as if they had
+    /// `partition: "key"`. Set this for all servers of a cluster
+    #[arg(long, env = "PHOTONDB_PARTITION_SHARDS", value_parser = FalseyValueParser::new())]
+    pub partition_shards: bool,
+
     #[command(flatten)]
     pub regions: crate::serve::region_arguments::RegionArguments,
 

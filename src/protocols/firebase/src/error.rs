@@ -105,6 +105,7 @@ impl From<ReqlError> for TreeError {
             | Reason::NameTaken
             | Reason::Violation(_)
             | Reason::ReadOnly
+            | Reason::AcrossPartitions
             | Reason::Conflict
             | Reason::NoTransaction
             | Reason::TransactionTooLarge

@@ -179,6 +179,7 @@ fn status_of(error: &ReqlError) -> StatusCode {
         | Reason::NameTaken
         | Reason::Violation(_)
         | Reason::ReadOnly
+        | Reason::AcrossPartitions
         | Reason::TransactionTooLarge
         | Reason::Cancelled
         | Reason::Stopping

@@ -100,6 +100,21 @@ pub trait SystemTables: Send + Sync {
         false
     }
 
+    /// Whether tables with several shards are partitioned, unless their query says otherwise.
+    fn partitions_shards(&self) -> bool {
+        false
+    }
+
+    /// Repairs the partitions of a table that have no quorum. Returns whether there are any. May block.
+    fn repair_partitions(
+        &self,
+        _table: &Table,
+        _may_erase: bool,
+        _is_dry_run: bool,
+    ) -> Result<bool, ReqlError> {
+        Ok(false)
+    }
+
     /// Whether some documents of a table are in lost cold files, or only on servers that cannot be reached. May block.
     fn has_lost_documents(&self, _table: &Table) -> Result<bool, ReqlError> {
         Ok(false)

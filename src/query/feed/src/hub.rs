@@ -225,6 +225,13 @@ impl Reader {
         Ok(snapshot)
     }
 
+    /// Skips the earlier changes that are still on their way from other servers.
+    pub(crate) fn skip_earlier(&self) -> Result<(), ReqlError> {
+        let is_remote =
+            self.hub.subscription.positions().iter().any(|(log, _)| log != photondb_base::LogId::default());
+        if is_remote { self.start().map(drop) } else { Ok(()) }
+    }
+
     /// Skips changes up to some log positions.
     fn start_after(&self, positions: LogPositions) {
         self.channel.start_after(self.id, positions);

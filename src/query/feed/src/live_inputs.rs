@@ -90,11 +90,10 @@ impl Inputs {
         let before = std::mem::replace(&mut self.positions, snapshot.positions().clone());
         let mut changes = Vec::with_capacity(self.inputs.len());
         for input in &mut self.inputs {
-            let end =
-                input.early.partition_point(|change| self.positions.include(change.log, change.position));
-            lost += end as u64;
+            let included =
+                input.early.extract_if(.., |change| self.positions.include(change.log, change.position));
             let taken =
-                input.early.drain(..end).filter(|change| !before.include(change.log, change.position));
+                included.inspect(|_| lost += 1).filter(|change| !before.include(change.log, change.position));
             changes.push(combine(taken));
         }
         Ok(Progress { snapshot, changes: if is_complete { Ok(changes) } else { Err(lost) } })

@@ -112,7 +112,7 @@ impl Feeds {
         };
         let reader = self.hubs.join(table, request)?;
         let initial = match (options.include_initial, start) {
-            (false, _) => None,
+            (false, _) => reader.skip_earlier().map(|()| None)?,
             (true, Start::Key(key)) => Some(Initial::of_key(&reader, &key)?),
             (true, Start::Source(source)) => Some(Initial::of_source(&reader, source)?),
         };

@@ -63,13 +63,13 @@ terms! {
         DbCreate = 57, "DB_CREATE", "dbCreate", exactly(1), [], NEVER, Write, "r.dbCreate(name) -> object", "Creates a database.";
         DbDrop = 58, "DB_DROP", "dbDrop", exactly(1), [], NEVER, Write, "r.dbDrop(name) -> object", "Drops a database and its tables.";
         DbList = 59, "DB_LIST", "dbList", exactly(0), [], NEVER, Describe, "r.dbList() -> array", "The names of all databases.";
-        TableCreate = 60, "TABLE_CREATE", "tableCreate", between(1, 2), ["primary_key", "shards", "replicas", "nonvoting_replica_tags", "primary_replica_tag", "durability", "ttl", "long_keys", "data", "columns", "key_columns", "checks", "unique_keys", "foreign_keys"], NEVER, Write, "database.tableCreate(name) -> object", "Creates a table.";
+        TableCreate = 60, "TABLE_CREATE", "tableCreate", between(1, 2), ["primary_key", "shards", "replicas", "nonvoting_replica_tags", "primary_replica_tag", "partition", "durability", "ttl", "long_keys", "data", "columns", "key_columns", "checks", "unique_keys", "foreign_keys"], NEVER, Write, "database.tableCreate(name) -> object", "Creates a table.";
         TableDrop = 61, "TABLE_DROP", "tableDrop", between(1, 2), [], NEVER, Write, "database.tableDrop(name) -> object", "Drops a table and its documents.";
         TableList = 62, "TABLE_LIST", "tableList", between(0, 1), [], NEVER, Describe, "database.tableList() -> array", "The names of the tables of a database.";
         Config = 174, "CONFIG", "config", exactly(1), [], NEVER, Describe, "table.config() -> object", "The configuration document of a table or database.";
         Status = 175, "STATUS", "status", exactly(1), [], NEVER, Describe, "table.status() -> object", "The status document of a table.";
         Wait = 177, "WAIT", "wait", between(0, 1), ["timeout", "wait_for"], NEVER, Wait, "table.wait() -> object", "Waits until tables are ready.";
-        Reconfigure = 176, "RECONFIGURE", "reconfigure", between(0, 1), ["dry_run", "emergency_repair", "nonvoting_replica_tags", "primary_replica_tag", "replicas", "shards"], NEVER, Write, "table.reconfigure() -> object", "Changes the settings for shards and replicas of tables.";
+        Reconfigure = 176, "RECONFIGURE", "reconfigure", between(0, 1), ["dry_run", "emergency_repair", "nonvoting_replica_tags", "partition", "primary_replica_tag", "replicas", "shards"], NEVER, Write, "table.reconfigure() -> object", "Changes the settings for shards and replicas of tables.";
         Rebalance = 179, "REBALANCE", "rebalance", between(0, 1), [], NEVER, Write, "table.rebalance() -> object", "Returns the status of tables. It moves no documents, because those of a table are stored together.";
         Sync = 138, "SYNC", "sync", exactly(1), [], NEVER, Wait, "table.sync() -> object", "Makes the soft writes of a table durable.";
         Grant = 188, "GRANT", "grant", between(2, 3), [], NEVER, Write, "table.grant(user, permissions) -> object", "Grants or revokes permissions of a user.";

@@ -46,7 +46,9 @@ pub(crate) fn rows(sources: &Sources, format: IdentifierFormat) -> Vec<Datum> {
         sources.engine.snapshot().count(STUB_RANGES, &KeyRange::all()).is_ok_and(|count| count > 0);
     if !state.members().is_empty() || has_stubs {
         let is_any_missing = has_stubs || state.members().iter().any(|member| !member.is_connected);
-        let tables = state.tables().filter(|table| is_any_missing || table.shards.len() > 1);
+        let tables = state
+            .tables()
+            .filter(|table| is_any_missing || table.shards.len() > 1 || table.partitioning.is_used());
         let issue = |table: &Arc<Table>| {
             let availability = Availability::of(sources, &state, table);
             incomplete_table(&state, table, &availability, format)
@@ -95,6 +97,9 @@ fn incomplete_table(
         false => availability.disconnected(),
     };
     let condition = match is_critical {
+        true if availability.has_unavailable_shard() && table.partitioning.home.is_some() => {
+            "is not available for operations that need one of its partitions, which has no quorum. Start its servers. If they are lost for good, reconfigure the table with `emergency_repair: \"unsafe_rollback\"`"
+        }
         true if availability.has_unavailable_shard() => {
             "is not available for operations that need one of its shards, whose documents no connected server has. Start a server that has them, even a removed one. If they are lost for good, reconfigure the table with `emergency_repair: \"unsafe_rollback_or_erase\"`"
         }
@@ -124,10 +129,7 @@ fn single_copy(
     const KIND: &str = "single_copy";
     availability.has_single_copy().then(|| {
         let description = format!(
-            "Some shards of table `{}.{}` have a single replica, so their documents are lost if its server is. To keep two copies, reconfigure the table with `shards: {}` and `replicas: 2`.",
-            state.database_name(table),
-            table.name,
-            table.shards.len()
+            "Some shards of table `{}.{}` have a single replica, so their documents are lost if its server is. To keep more copies, reconfigure the table with `shards: {}` and `replicas: {}`.", state.database_name(table), table.name, table.shards.len(), if table.partitioning.by.is_some() { 3 } else { 2 }
         );
         let info = [("db", database_label(state, table, format)), ("table", table_label(table, format))];
         let id = Uuid::new_v5(&Uuid::from_u128(table.id.0), KIND.as_bytes());

@@ -1,16 +1,19 @@
-//! `jobs`: running queries, open transactions, builds of indexes and views, and backfills. Deleting the row of a query or
+//! `jobs`: running queries, open transactions, builds of indexes and views, backfills and moves. Deleting the row of a query or
 //! a transaction ends it.
 
 use std::sync::Arc;
 
+use photondb_base::TableId;
 use photondb_base::{IdentifierFormat, inline_budget};
 use photondb_catalog::State;
+use photondb_catalog::{Permission, Scope};
 use photondb_datum::Datum;
 use photondb_exec::{SystemWrite, TransactionStatus};
 use photondb_reql::{Query, ReqlError, decode_query};
 use photondb_table::IndexLayout;
 use uuid::Uuid;
 
+use super::groups::{MOVE, describe_move};
 use super::table_views::ViewStatus;
 use super::{Sources, SystemTable, database_label, number, table_label};
 use crate::disclosure::{RecordedQuery, restrict};
@@ -82,6 +85,12 @@ impl SystemTable for JobsTable {
             }
         }
         let peers = self.0.process.peers();
+        rows.extend(
+            peers
+                .iter()
+                .flat_map(|peers| peers.moves())
+                .filter_map(|job| describe_move(&self.0, job, format)),
+        );
         let backfills = peers.map(|peers| peers.backfills()).unwrap_or_default();
         rows.extend(backfills.iter().filter_map(|job| describe_backfill(job, &state, format)));
         Ok(rows)
@@ -108,6 +117,17 @@ impl SystemTable for JobsTable {
             (Some("transaction"), Some(id)) => {
                 self.0.transactions.terminate(id);
                 Ok(())
+            }
+            (Some(MOVE), Some(id)) => {
+                let state = self.0.catalog.state();
+                let Some(table) = state.table_by_id(TableId(id.as_u128())) else { return Ok(()) };
+                super::table_permissions::require(
+                    &state,
+                    write,
+                    Permission::Config,
+                    Scope::Table(table.database, table.id),
+                )?;
+                self.0.catalog.stay_home(table, write.principal).map_err(|error| super::refused(&error))
             }
             (Some(kind), Some(_)) => {
                 Err(ReqlError::op_failed(format!("Jobs of type `{kind}` cannot be interrupted.")))

@@ -9,6 +9,7 @@ pub(crate) mod current_issues;
 mod db_config;
 mod debug_scratch;
 mod fields;
+mod groups;
 mod jobs;
 mod leader_rows;
 mod logs;
@@ -164,13 +165,14 @@ const LISTED: [&str; 12] = [
 
 /// Tables that `tableList` does not return: one for debugging, and those that RethinkDB does not
 /// have.
-const UNLISTED: [&str; 12] = [
+const UNLISTED: [&str; 13] = [
     "_debug_scratch",
     "audit_log",
     "cold_status",
     "connections",
     "plugin_code",
     "plugins",
+    "groups",
     "replication",
     "secrets",
     "slow_queries",
@@ -202,6 +204,7 @@ impl SystemCatalog {
             Box::new(permissions::PermissionsTable::new(Arc::clone(&sources), system_table_ids())),
             Box::new(plugins::PluginCode(Arc::clone(&sources))),
             Box::new(plugins::PluginsTable(Arc::clone(&sources))),
+            Box::new(groups::GroupsTable(Arc::clone(&sources))),
             Box::new(replication::ReplicationTable(Arc::clone(&sources))),
             Box::new(secrets::Secrets(Arc::clone(&sources))),
             Box::new(server_config::ServerConfig(Arc::clone(&sources))),
@@ -381,6 +384,19 @@ impl SystemTables for SystemCatalog {
         self.sources.process.peers().is_some_and(|peers| peers.is_repaired())
     }
 
+    fn partitions_shards(&self) -> bool {
+        self.sources.process.peers().is_some_and(|peers| peers.partitions_shards())
+    }
+
+    fn repair_partitions(&self, table: &Table, may_erase: bool, is_dry_run: bool) -> Result<bool, ReqlError> {
+        inline_budget::before_waiting().map_err(|error| ReqlError::internal(error.to_string()))?;
+        self.sources
+            .process
+            .peers()
+            .map_or(Ok(false), |peers| peers.repair_partitions(table, may_erase, is_dry_run))
+            .map_err(ReqlError::op_failed)
+    }
+
     fn has_lost_documents(&self, table: &Table) -> Result<bool, ReqlError> {
         inline_budget::before_waiting().map_err(|error| ReqlError::internal(error.to_string()))?;
         match self.sources.cold.has_lost_files(table, &Cancel::current().unwrap_or_default()) {
@@ -417,6 +433,13 @@ fn not_repaired(reason: impl ToString) -> ReqlError {
 impl Sources {
     /// A number that grows with each write to a table. Only a leader counts those of each table.
     pub fn change_count(&self, table: TableId) -> u64 {
+        if self.catalog.state().is_partitioned(table) {
+            return self
+                .shards
+                .snapshot(table)
+                .map_or(0, |snapshot| snapshot.positions().iter().map(|(_, position)| position.0).sum());
+        }
+
         if self.is_read_replica {
             return self.engine.applied().0;
         }

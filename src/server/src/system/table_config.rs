@@ -10,6 +10,7 @@ use photondb_catalog::{
 use photondb_datum::{Datum, Text};
 use photondb_exec::{DeclarationTarget, SystemWrite};
 use photondb_reql::ReqlError;
+use photondb_table::PartitionBy;
 use photondb_table::cold::FlushPolicy;
 use photondb_table::{Declarations, Durability, MergeRules, Retention, RollupRule};
 
@@ -32,6 +33,7 @@ struct Row {
     primary_key: Option<Text>,
     long_keys: bool,
     shards: Option<Vec<ShardConfig>>,
+    partition: Option<PartitionBy>,
     write_acks: Option<WriteAcks>,
     durability: Option<Durability>,
     data: Datum,
@@ -119,6 +121,7 @@ impl TableConfig {
             shards: defaults.shards,
             replicas: defaults.replicas,
             placement: Some(shards),
+            partition: row.partition,
             write_acks: row.write_acks.unwrap_or_default(),
             data: row.data,
             ttl: row.ttl,
@@ -177,6 +180,7 @@ impl TableConfig {
             durability: row.durability.filter(|durability| *durability != table.durability),
             write_acks: row.write_acks.filter(|acks| *acks != table.write_acks),
             shards: row.shards.filter(|shards| *shards != state.placement(table)),
+            partition: (row.partition != table.partitioning.by).then_some(row.partition),
             data: (row.data != table.data).then_some(row.data),
             ttl: (row.ttl.as_ref() != ttl).then_some(row.ttl),
             cold: (row.cold != table.cold).then_some(row.cold),
@@ -220,6 +224,8 @@ impl Row {
         let shards = fields.require_unless(is_new, "shards")?;
         let servers = ServerNames::new(state, table, format);
         let shards = shards.map(|datum| servers.shards(&datum)).transpose()?;
+        let partition = PartitionBy::parse(&fields.take("partition").unwrap_or(Datum::Null))
+            .map_err(|error| ReqlError::op_failed(error.message))?;
         let write_acks = fields.require_unless(is_new, "write_acks")?;
         let write_acks = write_acks
             .map(|acks| {
@@ -259,6 +265,7 @@ impl Row {
             primary_key,
             long_keys,
             shards,
+            partition,
             write_acks,
             durability,
             data,

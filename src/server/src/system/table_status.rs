@@ -115,7 +115,7 @@ impl Availability {
         let peers = sources.process.peers();
         let stored = peers.map_or_else(|| former_shards(sources, table), |peers| peers.shards(state, table));
         let mut stored = stored.into_iter();
-        let is_divided = stored.len() > 1 && state.members().len() > 1;
+        let is_divided = (stored.len() > 1 || table.partitioning.by.is_some()) && state.members().len() > 1;
         let shard = |config: &ShardConfig| Shard::of(state, config, &stored.next().unwrap_or_default());
         Self { shards: state.placement(table).iter().map(shard).collect(), is_divided }
     }
@@ -173,8 +173,13 @@ impl Availability {
 /// The shards of a table on a single server. If its directory has belonged to a cluster, it can lack documents.
 fn former_shards(sources: &Sources, table: &Table) -> Vec<ShardState> {
     // Damaged data is an issue of its own.
-    match has_stubs(sources.engine.snapshot().as_ref(), table.tree).unwrap_or_default() {
-        true => vec![ShardState { incomplete: Vec::new(), is_unavailable: true }; table.shards.len()],
+    match has_stubs(sources.engine.snapshot().as_ref(), table.tree).unwrap_or_default()
+        || table.partitioning.home.is_some()
+    {
+        true => vec![
+            ShardState { incomplete: Vec::new(), is_unavailable: true, leader: None };
+            table.shards.len()
+        ],
         false => Vec::new(),
     }
 }
@@ -189,7 +194,7 @@ impl Shard {
         let mut replicas: Vec<_> = shard.replicas.iter().map(|server| (*server, condition(server))).collect();
         let is_ready = |server: &ServerId| condition(server) == READY;
         let ready = std::iter::once(shard.primary).chain(shard.voting()).find(is_ready);
-        let primary = ready.or_else(|| {
+        let primary = stored.leader.or(ready).or_else(|| {
             // Another server has the documents: the leader, or a former replica. If several have a part each, the leader
             // fetches them.
             let leader =

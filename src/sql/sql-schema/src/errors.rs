@@ -33,6 +33,7 @@ fn state_of(error: &ReqlError) -> SqlState {
         Reason::Violation(Constraint::Other) => SqlState::INTEGRITY_CONSTRAINT_VIOLATION,
         Reason::Violation(Constraint::Rule) | Reason::Expired => SqlState::INSUFFICIENT_PRIVILEGE,
         Reason::ReadOnly => SqlState::WRONG_OBJECT_TYPE,
+        Reason::AcrossPartitions => SqlState::FEATURE_NOT_SUPPORTED,
         Reason::TransactionTooLarge => SqlState::PROGRAM_LIMIT_EXCEEDED,
         Reason::Stopping | Reason::LeaderLost => SqlState::CANNOT_CONNECT_NOW,
         Reason::NoProcedure | Reason::OutdatedStatement => SqlState::FEATURE_NOT_SUPPORTED,
@@ -82,7 +83,7 @@ pub fn catalog_error(error: CatalogError) -> Error {
         CatalogError::NoStorage(_) => SqlState::UNDEFINED_OBJECT,
         CatalogError::StorageExists(_) => SqlState::DUPLICATE_OBJECT,
         CatalogError::StorageInUse { .. } => SqlState::DEPENDENT_OBJECTS_STILL_EXIST,
-        CatalogError::InvalidName { .. } => SqlState::FEATURE_NOT_SUPPORTED,
+        CatalogError::InvalidName { .. } | CatalogError::Partitions(_) => SqlState::FEATURE_NOT_SUPPORTED,
         _ => match error.class() {
             ErrorClass::Permission => SqlState::INSUFFICIENT_PRIVILEGE,
             ErrorClass::Internal => SqlState::INTERNAL_ERROR,

@@ -53,6 +53,7 @@ struct ParsedSettings {
     uses_fast_path: bool,
     is_read_only: bool,
     is_read_committed: bool,
+    is_serializable: bool,
 }
 
 impl ParsedSettings {
@@ -74,6 +75,7 @@ impl ParsedSettings {
             uses_fast_path: text("photondb.fast_path") == "on",
             is_read_only: text("transaction_read_only") == "on",
             is_read_committed: text("transaction_isolation").starts_with("read "),
+            is_serializable: text("transaction_isolation") == "serializable",
         }
     }
 }
@@ -316,6 +318,11 @@ impl Settings {
     /// Whether the current transaction asks for no more than `READ COMMITTED`.
     pub fn is_read_committed(&self) -> bool {
         self.parsed.is_read_committed
+    }
+
+    /// Whether it asks for `SERIALIZABLE`.
+    pub fn is_serializable(&self) -> bool {
+        self.parsed.is_serializable
     }
 
     /// Whether `client_min_messages` lets a warning, or else a notice, reach the client.

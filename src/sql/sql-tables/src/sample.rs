@@ -108,7 +108,11 @@ pub fn sample(
 
 /// Finds the fields of all documents, and reads only those that have changed since an earlier census of the table.
 pub fn update_census(handle: &StatementTables, id: TableId, earlier: &FieldCensus) -> Result<FieldCensus> {
-    handle.open(id).and_then(|table| table.census(earlier, classify)).map_err(access_error)
+    let table = handle.open(id).map_err(access_error)?;
+    if table.config().partitioning.home.is_some() && !table.has_row_rules() {
+        return visible_fields(&table).map(FieldCensus::from);
+    }
+    table.census(earlier, classify).map_err(access_error)
 }
 
 fn classify(value: &Datum) -> usize {

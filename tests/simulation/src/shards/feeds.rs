@@ -28,6 +28,7 @@ impl TableLayouts for Layout {
             is_tiered: false,
             change_log: None,
             is_replica: false,
+            partitions: None,
             long_keys: false,
             declarations: None,
             tree: DOCUMENTS,

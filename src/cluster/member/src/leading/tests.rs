@@ -52,7 +52,8 @@ async fn lead() -> (Arc<Replica>, Leading) {
     let options = DatabaseOptions::in_memory();
     let (process, own) = (ProcessState::new(&options), settings(&replica, &options, 0).expect("settings"));
     let engine = ReplicatedEngine::new(Arc::clone(&replica), term);
-    let database = open_term(&replica, engine, &options, Arc::clone(&process), own).expect("open");
+    let (database, _) =
+        open_term(&replica, engine, &options, Arc::clone(&process), own, |tables| tables).expect("open");
     let context = Context::new(process, Arc::new(LocalBackend(database.components())), 0);
     let drivers = DriverHost::new(context, database.components());
     (replica, Leading::new(term, database, drivers))

@@ -241,6 +241,12 @@ impl LogShipper {
     }
 
     fn ship_until(&mut self, position: LogPosition, time_ms: u64) -> Result<(), BackupError> {
+        if self.marks.engine.external_trees().is_some_and(|trees| trees.exist()) {
+            return Err(BackupError::Source(
+                "a continuous backup is not possible across partitions; use `photondb backup`".to_owned(),
+            ));
+        }
+
         let Some(start) = self.end.filter(|_| self.base != Base::Missing) else { return Ok(()) };
         if position > start.local.position {
             let stream =

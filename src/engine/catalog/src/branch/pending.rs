@@ -133,6 +133,7 @@ impl Pending {
         };
         let mut first_tree = log.used_trees.last().map_or(0, |used| used.end);
         let mut state = apply(first_tree)?;
+        crate::partitions::check_branch(&old, &state)?;
         let count = state.next_tree - first_tree;
         // The trees of a table's successor must have higher numbers than its own.
         if count > 0 && (state.next_tree > log.trees_end || self.parent.state().next_tree != log.trees_end) {

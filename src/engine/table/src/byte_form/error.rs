@@ -2,6 +2,7 @@
 
 use photondb_base::{IndexId, TableId};
 use photondb_datum::DatumErrorKind;
+use photondb_storage::StorageError;
 
 use super::{ByteForm, ByteFormError, ByteReader, ByteWriter, byte_form_of_choice, byte_form_of_fields};
 use crate::error::{RemoteError, RemoteErrorKind, RowError, TableError};
@@ -51,6 +52,10 @@ impl TableError {
                 out.bytes(&evaluator.encode_error(error));
                 Some(())
             }
+            Self::Conflict => 9_u64.write(out),
+            Self::Moved => 10_u64.write(out),
+            Self::Storage(StorageError::LeadershipLost) => 11_u64.write(out),
+            Self::Storage(StorageError::Full { file, .. }) => (12_u64, file.clone()).write(out),
             other => {
                 out.byte(8);
                 RemoteError { kind: kind_of(other), message: other.to_string() }.write(out)
@@ -73,6 +78,10 @@ impl TableError {
                 Self::Program(input.evaluator().decode_error(encoded))
             }
             8 => Self::Remote(RemoteError::read(input)?),
+            9 => Self::Conflict,
+            10 => Self::Moved,
+            11 => StorageError::LeadershipLost.into(),
+            12 => StorageError::Full { file: String::read(input)?, operation: "add data to" }.into(),
             _ => return Err(ByteFormError::Malformed("an unknown error")),
         })
     }

@@ -5,17 +5,24 @@ use std::sync::Arc;
 use photondb_base::IndexKind;
 use photondb_datum::Datum;
 
+use super::byte_form_of_choice;
 use super::{ByteForm, ByteFormError, ByteReader, ByteWriter, byte_form_of_fields};
 use crate::change_log::{ChangeLogLayout, Retention};
 use crate::declarations::DeclarationLayout;
 use crate::layout::{ExpiryLayout, IndexLayout, TableLayout};
+use crate::{PartitionBy, PartitionLayout};
 
 byte_form_of_fields! {
-    TableLayout { id, primary_key, long_keys, tree, durability, indexes, write_hook, expiry, declarations, is_tiered, change_log, is_replica }
+    TableLayout { id, primary_key, long_keys, tree, durability, indexes, write_hook, expiry, declarations, is_tiered, change_log, is_replica, partitions }
+    PartitionLayout { by, first, count, version }
     ChangeLogLayout { tree, retention }
     Retention { keep_seconds, keep_bytes }
     IndexLayout { id, name, tree, kind, function, ready }
     ExpiryLayout { id, tree, field, after_seconds, ready }
+}
+
+byte_form_of_choice! {
+    PartitionBy { Key = 0, Prefix = 1 }
 }
 
 impl ByteForm for Arc<DeclarationLayout> {

@@ -223,6 +223,7 @@ impl<'a> ByteReader<'a> {
 }
 
 /// Implements [`ByteForm`] for a struct, field by field.
+#[macro_export]
 macro_rules! byte_form_of_fields {
     ($($type:ident { $($field:ident),+ $(,)? })+) => {$(
         impl ByteForm for $type {
@@ -240,6 +241,7 @@ macro_rules! byte_form_of_fields {
 
 /// Implements [`ByteForm`] for an enum. Variants without a value are written as `Name = 0`, and those with
 /// one as `Name(value) = 1`.
+#[macro_export]
 macro_rules! byte_form_of_choice {
     ($($type:ident { $($variant:ident $(($value:ident))? = $number:literal),+ $(,)? })+) => {$(
         impl ByteForm for $type {

@@ -3,6 +3,7 @@
 use photondb_storage::Acknowledgement;
 
 use super::{ByteForm, ByteFormError, ByteReader, ByteWriter, byte_form_of_choice, byte_form_of_fields};
+use crate::PartSummary;
 use crate::change::{Change, CloseReason, IndexValues};
 use crate::error::RowError;
 use crate::shards::{IndexProgress, TableSizes, TableStatistics};
@@ -15,6 +16,7 @@ byte_form_of_fields! {
         inserted, replaced, unchanged, deleted, skipped, errors, first_error, changes, warnings, acknowledgement,
         generated_keys, first_violation,
     }
+    PartSummary { summary, changed, first_refused, interruption }
     ChangePair { old, new, error }
     Change { table, log, position, key, old, new, index_values }
     IndexValues { index, old, new }

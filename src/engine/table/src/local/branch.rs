@@ -139,6 +139,8 @@ impl Branch {
         };
         self.tables.write().insert(id, Some(Arc::clone(&table)));
         let former = table.state();
+        // The groups only know the stored versions.
+        let layout = TableLayout { partitions: former.layout.partitions, ..layout };
         if former.corresponds_to(&layout) {
             return Ok(());
         }

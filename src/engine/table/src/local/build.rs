@@ -7,6 +7,7 @@
 
 mod conversion;
 mod cover;
+mod partitioned;
 mod sorted;
 mod upkeep;
 
@@ -14,6 +15,7 @@ use std::collections::VecDeque;
 use std::ops::Bound;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::JoinHandle;
 use std::time::Duration;
@@ -51,6 +53,7 @@ const CLEARED_KEYS_MAX: usize = 8192;
 pub(crate) struct Builder {
     engine: Arc<dyn Engine>,
     observer: RwLock<Option<Arc<dyn IndexObserver>>>,
+    pub(super) partitions: OnceLock<Arc<dyn crate::Partitions>>,
     queue: Mutex<Queue>,
     upkeep: Mutex<UpkeepQueue>,
     stopped: AtomicBool,
@@ -89,6 +92,7 @@ impl Builder {
         Arc::new(Self {
             engine,
             observer: RwLock::new(None),
+            partitions: OnceLock::new(),
             queue: Mutex::default(),
             upkeep: Mutex::default(),
             stopped: AtomicBool::new(false),
@@ -120,7 +124,10 @@ impl Builder {
         let calls_plugin = index.usable_definition().is_ok_and(|index| index.function.calls_plugin());
         let rows_max = if calls_plugin { 0 } else { INDEX_BUILD_ROWS_MAX as u64 };
         let cold = Ledger(table.state().layout.tree).totals(self.engine.snapshot().as_ref());
-        if rows.is_ok_and(|rows| rows <= rows_max) && cold.is_ok_and(|cold| cold.rows == 0) {
+        if rows.is_ok_and(|rows| rows <= rows_max)
+            && cold.is_ok_and(|cold| cold.rows == 0)
+            && !table.is_partitioned()
+        {
             let build = Build { builder: self, table: &table, index: &index };
             match guarded(|| build.run(AT_ONCE_BATCHES_MAX)) {
                 Ok(Built::Whole) => {
@@ -219,6 +226,9 @@ impl Builder {
     }
 
     fn build_and_report(self: &Arc<Self>, table: &Arc<OpenTable>, index: &Arc<OpenIndex>) {
+        if !self.is_built_in_partitions(table, index) {
+            return;
+        }
         let build = Build { builder: self, table, index };
         loop {
             let failure = match guarded(|| build.run(usize::MAX)) {

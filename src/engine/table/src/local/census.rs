@@ -74,6 +74,12 @@ impl FieldKinds {
     }
 }
 
+impl From<FieldKinds> for FieldCensus {
+    fn from(fields: FieldKinds) -> Self {
+        Self { fields: Arc::new(fields), ..Self::default() }
+    }
+}
+
 impl FieldCensus {
     /// What it has found.
     pub fn fields(&self) -> &Arc<FieldKinds> {

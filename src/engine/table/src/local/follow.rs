@@ -69,7 +69,12 @@ impl Tables for LocalShards {
     }
 
     fn freeze(&self, tables: &[TableId]) -> Result<WritePause, TableError> {
-        Ok(freeze(tables.iter().map(|table| self.table(*table)).collect::<Result<_, _>>()?))
+        let tables: Vec<_> = tables.iter().map(|table| self.table(*table)).collect::<Result<_, _>>()?;
+        let local = freeze(tables.clone());
+        let partitioned = tables.iter().filter_map(|table| table.partitioned());
+        let fences: Vec<_> =
+            partitioned.map(|table| self.partitions()?.fence(&table)).collect::<Result<_, _>>()?;
+        Ok(WritePause::new(move || drop((fences, local))))
     }
 
     fn branch(&self) -> Arc<Self> {
@@ -89,6 +94,9 @@ impl Tables for LocalShards {
     }
 
     fn has_any_field(&self, table: TableId, names: &[Text]) -> Result<bool, TableError> {
+        if self.table(table)?.is_partitioned() {
+            return self.has_field_in_partitions(table, names);
+        }
         has_any_field(self.engine().snapshot().as_ref(), self.table(table)?.state().layout.tree, names)
     }
 
@@ -186,6 +194,7 @@ impl LocalShards {
         if table.state().corresponds_to(&layout) {
             return Ok((table, Vec::new()));
         }
+        let former = table.state().layout.partitions;
         let is_key_renamed = table.state().layout.primary_key != layout.primary_key;
         let added = table.change(|state| {
             state.key_field = FieldLookup::new(layout.primary_key.clone());
@@ -230,8 +239,10 @@ impl LocalShards {
             state.layout.long_keys = layout.long_keys;
             state.layout.change_log = layout.change_log;
             state.layout.is_replica = layout.is_replica;
+            state.layout.partitions = layout.partitions;
             Ok(added)
         })?;
+        table.note_move(former, self.engine());
         if is_key_renamed {
             // Feeds identify their documents by the former name.
             table.listeners.close(CloseReason::TableDropped);
@@ -308,6 +319,7 @@ impl TableState {
             && self.layout.primary_key == layout.primary_key
             && self.layout.change_log == layout.change_log
             && self.layout.is_replica == layout.is_replica
+            && self.layout.partitions == layout.partitions
     }
 }
 

@@ -212,7 +212,11 @@ fn requested_indexes(list: &[Listener], state: &TableState) -> Vec<Arc<OpenIndex
 }
 
 /// The values of an index for a document before and after a change. `None` if it cannot be used.
-fn index_values(index: &OpenIndex, old: Option<&Datum>, new: Option<&Datum>) -> Option<IndexValues> {
+pub(super) fn index_values(
+    index: &OpenIndex,
+    old: Option<&Datum>,
+    new: Option<&Datum>,
+) -> Option<IndexValues> {
     let values =
         |document: Option<&Datum>| document.map_or(Ok(Vec::new()), |document| index.values(document));
     Some(IndexValues { index: index.id, old: values(old).ok()?, new: values(new).ok()? })

@@ -28,6 +28,7 @@ mod narrow;
 mod nearest;
 mod ordered;
 mod outdated;
+mod partitioned;
 mod periodic;
 mod position;
 mod recorder;
@@ -154,6 +155,7 @@ impl LocalShards {
             sweeper,
             metadata,
             remote_subscribers: OnceLock::new(),
+            partitions: OnceLock::new(),
             columns,
         };
         let context = Arc::new(context);
@@ -216,35 +218,35 @@ impl LocalShards {
     }
 
     /// The snapshot of a table to read: the requested one, or the newest that the read mode allows.
+    /// `None` if the rows are not in the local trees.
     fn snapshot_for(
         &self,
         table: &OpenTable,
         mode: ReadMode,
         asked: Option<&ReadSnapshot>,
-    ) -> Result<Arc<dyn Snapshot>, TableError> {
+    ) -> Result<Option<Arc<dyn Snapshot>>, TableError> {
         let snapshot = match asked {
             None => self.context.snapshot(),
             Some(asked) => of_read_snapshot(asked)?,
         };
-        // A table or an index that is dropped meanwhile would look empty.
-        if table.gate.is_paused() {
-            inline_budget::before_waiting().map_err(StorageError::from)?;
-            table.gate.wait_until_resumed();
+        if !table.has_rows_in(snapshot.as_ref())? {
+            return Ok(None);
         }
-        table.check_open()?;
         if mode == ReadMode::Majority {
             self.engine().wait_durable(snapshot.position())?;
         }
-        Ok(snapshot)
+        Ok(Some(snapshot))
     }
 
     #[inline]
-    fn scan_to_count(&self, op: &ReadOp) -> Result<(Scan, Arc<dyn Snapshot>), TableError> {
+    fn count_or_estimate(&self, op: &ReadOp, is_exact: bool) -> Result<u64, TableError> {
         let table = self.table(op.table)?;
         let scan = Scan::new(&table.state(), op)?;
-        let snapshot = self.snapshot_for(&table, op.mode, op.snapshot.as_ref())?;
+        let Some(snapshot) = self.snapshot_for(&table, op.mode, op.snapshot.as_ref())? else {
+            return self.count_partitions(&table, op, is_exact);
+        };
         scan.check_present()?;
-        Ok((scan, snapshot))
+        if is_exact { scan.count(&snapshot) } else { scan.estimate(&snapshot) }
     }
 
     /// Number of documents that an index omits because of a mistake.
@@ -296,9 +298,11 @@ impl Shards for LocalShards {
         snapshot: Option<&ReadSnapshot>,
     ) -> Result<Option<Datum>, TableError> {
         let table = self.table(table)?;
-        let key = table.key(key)?;
-        let snapshot = self.snapshot_for(&table, mode, snapshot)?;
-        read_document(&table, snapshot.as_ref(), &key)
+        let encoded = table.key(key)?;
+        match self.snapshot_for(&table, mode, snapshot)? {
+            Some(snapshot) => read_document(&table, snapshot.as_ref(), &encoded),
+            None => self.get_in_partitions(&table, key, mode, snapshot),
+        }
     }
 
     fn read(&self, op: ReadOp) -> Result<Box<dyn ShardStream>, TableError> {
@@ -308,7 +312,9 @@ impl Shards for LocalShards {
         }
         let state = table.state();
         let scan = Scan::new(&state, &op)?;
-        let snapshot = self.snapshot_for(&table, op.mode, op.snapshot.as_ref())?;
+        let Some(snapshot) = self.snapshot_for(&table, op.mode, op.snapshot.as_ref())? else {
+            return self.read_partitions(&table, &op);
+        };
         scan.check_present()?;
         let scan = cheapest(&state, &op, &snapshot, scan)?;
         Ok(LocalStream::open(&self.context, &table, &snapshot, &op, scan))
@@ -318,25 +324,27 @@ impl Shards for LocalShards {
         let table = self.table(op.table)?;
         let state = table.state();
         let scan = Scan::new(&state, &op)?;
-        let snapshot = self.snapshot_for(&table, op.mode, op.snapshot.as_ref())?;
+        let Some(snapshot) = self.snapshot_for(&table, op.mode, op.snapshot.as_ref())? else {
+            return Ok(vec![self.read_partitions(&table, &op)?]);
+        };
         scan.check_present()?;
         let scan = cheapest(&state, &op, &snapshot, scan)?;
         LocalStream::open_parts(&self.context, &table, &snapshot, &op, scan, parts)
     }
 
     fn count(&self, op: &ReadOp) -> Result<u64, TableError> {
-        let (scan, snapshot) = self.scan_to_count(op)?;
-        scan.count(&snapshot)
+        self.count_or_estimate(op, true)
     }
 
     fn estimate(&self, op: &ReadOp) -> Result<u64, TableError> {
-        let (scan, snapshot) = self.scan_to_count(op)?;
-        scan.estimate(&snapshot)
+        self.count_or_estimate(op, false)
     }
 
     fn look_up(&self, op: &KeysOp, visit: KeyVisitor<'_>) -> Result<(), TableError> {
         let table = self.table(op.table)?;
-        let snapshot = self.snapshot_for(&table, op.mode, None)?;
+        let Some(snapshot) = self.snapshot_for(&table, op.mode, None)? else {
+            return partitioned::look_up(self, &table.state(), op, visit);
+        };
         let rows = key_lookup::look_up(&table.state(), op, &snapshot, visit)?;
         table.rows_read.fetch_add(rows, Ordering::Relaxed);
         Ok(())
@@ -344,7 +352,9 @@ impl Shards for LocalShards {
 
     fn narrow(&self, op: &NarrowOp) -> Result<Option<Narrowed>, TableError> {
         let table = self.table(op.table)?;
-        let snapshot = self.snapshot_for(&table, op.mode, None)?;
+        let Some(snapshot) = self.snapshot_for(&table, op.mode, None)? else {
+            return self.narrow_partitions(&table, op);
+        };
         narrow::narrow(&table.state(), op, &snapshot)
     }
 
@@ -354,6 +364,9 @@ impl Shards for LocalShards {
 
     fn write_in_parts(&self, op: WriteOp) -> Result<WriteSummary, (TableError, Acknowledgement)> {
         let table = self.table(op.table).map_err(|error| (error, Acknowledgement::default()))?;
+        if self.following.is_some() && table.state().needs_root_leader(&op) {
+            return Err((partitioned::not_leading(), Acknowledgement::default()));
+        }
         self.builder.record_stale(&table).map_err(|error| (error, Acknowledgement::default()))?;
         let summary = write::write(self.engine(), Some(self), &table, &op);
         self.builder_of(&table).keep_up_table(&table);
@@ -362,6 +375,9 @@ impl Shards for LocalShards {
 
     fn subscribe(&self, table: TableId, subscriber: Arc<dyn Subscriber>) -> Result<Subscription, TableError> {
         let table = self.table(table)?;
+        if let Some(partitioned) = table.partitioned() {
+            return self.subscribe_to_partitions(&table, &partitioned, subscriber);
+        }
         let mut watched = self.following.as_ref().map(Mutex::lock);
         let subscription = table.listeners.subscribe(self.engine(), &table.gate.in_flight, subscriber)?;
         if let Some(watched) = &mut watched
@@ -371,7 +387,7 @@ impl Shards for LocalShards {
         }
         // If the table was closed meanwhile, this subscriber may have missed the message.
         table.check_open()?;
-        Ok(subscription)
+        if table.is_partitioned() { Err(TableError::Moved) } else { Ok(subscription) }
     }
 
     fn change_log(&self, table: TableId) -> Result<Option<ChangeLog>, TableError> {
@@ -379,6 +395,10 @@ impl Shards for LocalShards {
     }
 
     fn snapshot(&self, table: TableId) -> Result<ReadSnapshot, TableError> {
+        self.pinned(self.context.snapshot(), &[table])
+    }
+
+    fn lazy_snapshot(&self, table: TableId) -> Result<ReadSnapshot, TableError> {
         self.table(table)?;
         Ok(to_read_snapshot(self.context.snapshot()))
     }
@@ -390,7 +410,7 @@ impl Shards for LocalShards {
         for table in others.iter().chain([&table]) {
             self.table(*table)?.listeners.wait_for_delivery();
         }
-        Ok(to_read_snapshot(snapshot))
+        self.pinned_and_delivered(snapshot, &[others, &[table]].concat())
     }
 
     fn sync(&self, table: TableId) -> Result<LogPosition, TableError> {
@@ -448,7 +468,10 @@ impl Shards for LocalShards {
     fn index_progress(&self, table: TableId, index: IndexId) -> Result<IndexProgress, TableError> {
         let state = self.table(table)?.state();
         let index = state.index(index)?;
-        let (is_usable, outdated) = if self.following.is_some() && matches!(index.kind, IndexKind::Named(_)) {
+        let (is_usable, outdated) = if self.following.is_some()
+            && matches!(index.kind, IndexKind::Named(_))
+            && state.layout.partitions.is_none()
+        {
             // Another server does not announce that it converts an index, or builds it again.
             let (snapshot, documents) = (self.context.snapshot(), state.layout.tree);
             let is_current = is_current(&snapshot, index, documents)?;
@@ -480,14 +503,19 @@ impl Shards for LocalShards {
     }
 
     fn index_skipped(&self, table: TableId, index: IndexId) -> Result<Option<u64>, TableError> {
-        self.skipped(&*self.table(table)?, index)
+        let table = self.table(table)?;
+        self.in_partitions(&table, ReadMode::Single, None, |view, table| view.index_skipped(table, index))
+            .unwrap_or_else(|| self.skipped(&table, index))
     }
 
     fn statistics(&self, table: TableId) -> Result<TableStatistics, TableError> {
         let table = self.table(table)?;
         let tree = table.state().layout.tree;
         Ok(TableStatistics {
-            rows: self.engine().snapshot().count(tree, &KeyRange::all())?,
+            rows: match self.reported_sizes(&table) {
+                Some(sizes) => sizes.rows,
+                None => self.engine().snapshot().count(tree, &KeyRange::all())?,
+            },
             rows_read: table.rows_read.load(Ordering::Relaxed),
             rows_written: table.rows_written.load(Ordering::Relaxed),
             subscribers: table.listeners.len() as u64,
@@ -500,6 +528,9 @@ impl Shards for LocalShards {
 
     fn sizes(&self, table: TableId) -> Result<TableSizes, TableError> {
         let table = self.table(table)?;
+        if let Some(sizes) = self.reported_sizes(&table) {
+            return Ok(sizes);
+        }
         let state = table.state();
         let snapshot = self.engine().snapshot();
         let tree = state.layout.tree;

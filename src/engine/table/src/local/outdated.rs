@@ -107,6 +107,9 @@ pub(crate) fn prepare_indexes(
             prepare_build(builder, index);
             continue;
         }
+        if state.layout.partitions.is_some() {
+            continue;
+        }
         let (snapshot, documents) = (engine.snapshot(), state.layout.tree);
         let is_current = is_current(&snapshot, index, documents)?;
         if is_current && !is_mixed(&snapshot, index, documents)? {

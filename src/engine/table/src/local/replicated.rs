@@ -98,7 +98,9 @@ impl LocalShards {
         let _alone = self.following.as_ref().map(Mutex::lock);
         let mut dropped = Vec::new();
         let mut renamed_keys = Vec::new();
+        self.tables.allow_reopening(|id| layout(id).is_some());
         for table in self.tables.opened() {
+            let former = table.state().layout.partitions;
             match layout(table.id) {
                 None => dropped.push(table.id),
                 Some(layout) if table.state().is_like(&layout) => {}
@@ -116,6 +118,7 @@ impl LocalShards {
                     Ok(())
                 })?,
             }
+            table.note_move(former, self.engine());
         }
         for table in renamed_keys {
             // Feeds identify their documents by the former name.

@@ -89,6 +89,11 @@ impl Served {
         self.tables.read().open.values().cloned().collect()
     }
 
+    /// Lets closed tables be opened again, if they have returned.
+    pub(crate) fn allow_reopening(&self, has_returned: impl Fn(TableId) -> bool) {
+        self.tables.write().closed.retain(|id| !has_returned(*id));
+    }
+
     /// Stops serving some tables.
     pub(crate) fn remove(&self, removed: &[TableId]) {
         let mut tables = self.tables.write();

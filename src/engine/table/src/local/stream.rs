@@ -5,6 +5,7 @@ use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
 use photondb_base::Clock;
+use photondb_base::LogPosition;
 use photondb_datum::Datum;
 use photondb_storage::cold::has_cold_stubs;
 use photondb_storage::{Engine, Snapshot};
@@ -32,6 +33,8 @@ pub(crate) struct StreamContext {
     pub(crate) metadata: OnceLock<MetadataCheck>,
     /// Set if this server leads a cluster.
     pub(crate) remote_subscribers: OnceLock<Arc<dyn RemoteSubscribers>>,
+    /// Set if this server belongs to a cluster.
+    pub(crate) partitions: OnceLock<Arc<dyn crate::Partitions>>,
     pub(crate) columns: Arc<ColumnCache>,
 }
 
@@ -79,6 +82,8 @@ pub(crate) struct LocalStream {
     remote: Option<Box<RemoteScan>>,
     columns: Option<ColumnScan>,
     watched: bool,
+    /// The position of its first snapshot.
+    begun_at: LogPosition,
 }
 
 impl LocalStream {
@@ -134,6 +139,7 @@ impl LocalStream {
     ) -> Self {
         let columns = columns.map(ColumnScan::new);
         let pinned = op.snapshot.is_some();
+        let begun_at = snapshot.position();
         let position =
             Arc::new(Mutex::new(Position::new(scan, snapshot, pinned, context.clock.monotonic_us())));
         let machine = op.program.as_ref().map(|program| program.start());
@@ -150,6 +156,7 @@ impl LocalStream {
             remote: None,
             columns,
             watched: false,
+            begun_at,
         }
     }
 
@@ -159,6 +166,9 @@ impl LocalStream {
         // In a newer snapshot, what was dropped meanwhile would look empty.
         self.table.check_open()?;
         position.scan.check_present()?;
+        if snapshot.position() != self.begun_at && !self.table.has_rows_in(snapshot.as_ref())? {
+            return Err(TableError::Moved);
+        }
         Ok(snapshot)
     }
 

@@ -17,6 +17,7 @@ use super::latch::Latches;
 use super::listeners::Listeners;
 use super::ordered::Ordered;
 use super::outdated::Conversion;
+use super::partitioned::NOT_LOCAL;
 use super::recorder::Recorder;
 use super::rollup::RollupIndex;
 use super::size_estimate::SizeEstimate;
@@ -39,6 +40,8 @@ pub(crate) struct OpenTable {
     pub(super) freezes: AtomicU64,
     /// Replaces that of the layout, because a new state would make open transactions fail. Changes behind the closed gate.
     pub(super) is_tiered: AtomicBool,
+    /// The position of the log from which on its rows are in the local trees. [`NOT_LOCAL`] while it is partitioned.
+    pub(super) local_since: AtomicU64,
     state: RwLock<Arc<TableState>>,
     pub(crate) latches: Latches,
     /// Latches for the values of unique indexes. Created when needed, because most tables have
@@ -170,6 +173,7 @@ impl OpenTable {
             gate: Gate::default(),
             freezes: AtomicU64::new(0),
             is_tiered: AtomicBool::new(layout.is_tiered),
+            local_since: AtomicU64::new(if layout.partitions.is_some() { NOT_LOCAL } else { 0 }),
             state: RwLock::new(Arc::new(TableState::new(layout, evaluator))),
             latches: Latches::new(is_replicated),
             value_latches: OnceLock::new(),

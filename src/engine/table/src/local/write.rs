@@ -3,6 +3,7 @@
 mod declared;
 mod foreign_keys;
 mod new_row;
+mod partitioned;
 mod pending;
 mod reshaping;
 mod rules;
@@ -86,6 +87,7 @@ fn run(mut writer: Writer<'_>) -> Result<WriteSummary, (TableError, Acknowledgem
 }
 
 /// A row of a write.
+#[derive(Clone)]
 struct Task<'a> {
     /// The encoded primary key, or the error if there is none.
     key: Result<Bytes, RefusedRow>,
@@ -94,6 +96,7 @@ struct Task<'a> {
     kind: TaskKind<'a>,
 }
 
+#[derive(Clone)]
 enum TaskKind<'a> {
     Insert(&'a Datum, &'a Conflict),
     Replace(&'a Arc<dyn WriteFunction>, Verb),
@@ -117,6 +120,8 @@ enum Outcome {
     NeedTransaction,
     /// Nothing was written, because the table is being copied.
     Frozen,
+    /// Nothing was written, because the rows belong to other Raft groups.
+    Partitioned,
 }
 
 struct Writer<'a> {
@@ -219,6 +224,7 @@ impl<'a> Writer<'a> {
                 Outcome::Written => return Ok(()),
                 Outcome::NeedTransaction => return self.chunk_with_foreign_keys(tasks),
                 Outcome::Frozen => self.table.wait_until_thawed()?,
+                Outcome::Partitioned => return self.chunk_in_partitions(tasks),
             }
         }
     }
@@ -232,6 +238,10 @@ impl<'a> Writer<'a> {
         let keys = || tasks.iter().filter_map(|task| task.key.as_ref().ok());
         let quota = self.quota();
         if self.engine.is_replicated() {
+            if self.table.is_partitioned() && !self.expires {
+                return Ok(Outcome::Partitioned);
+            }
+
             // The latch of a quota has to be held until the change is applied.
             if let ([Task { key: Ok(key), .. }], None) = (tasks, quota)
                 && let Some(locks) = StageLocks::try_take(self.table, key)
@@ -267,6 +277,9 @@ impl<'a> Writer<'a> {
         self.table.check_open()?;
         let state = self.table.state();
         state.check_writable()?;
+        if state.layout.partitions.is_some() && self.transaction.is_none() && !self.expires {
+            return Ok(Outcome::Partitioned);
+        }
         if let Some(error) = state.hook_error.as_ref().filter(|_| !self.op.ignore_write_hook) {
             return Err(TableError::WriteHookBroken(error.clone()));
         }
@@ -278,6 +291,9 @@ impl<'a> Writer<'a> {
             if !self.are_foreign_keys_enforced && declared.concerns_foreign_keys(&self.op.kind) {
                 return Ok(Outcome::NeedTransaction);
             }
+        }
+        if let Some(transaction) = self.transaction {
+            transaction.fetch(self.table, &state, tasks.iter().filter_map(|task| task.key.as_ref().ok()))?;
         }
         let mut pending = Pending::new(self, &state, tasks);
         let operations_max = if tasks.len() > 1 { self.engine.headroom().operations_max } else { usize::MAX };
@@ -382,6 +398,10 @@ impl<'a> Writer<'a> {
         if latched == Latched::Busy {
             self.commit(pending)?;
             pending.wait_for_claims();
+        }
+        if let Some(transaction) = self.transaction.filter(|_| pending.state.layout.partitions.is_some()) {
+            pending.forget_snapshot();
+            transaction.fetch_rivals(self.table, pending.state, std::slice::from_ref(effect))?;
         }
         if latched != Latched::Before {
             pending.forget_snapshot();

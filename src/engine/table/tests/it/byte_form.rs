@@ -189,6 +189,7 @@ fn layout() -> TableLayout {
         is_tiered: false,
         change_log: None,
         is_replica: false,
+        partitions: None,
         long_keys: false,
         declarations: None,
         tree: TreeId(16),

@@ -145,6 +145,7 @@ impl Table {
             is_tiered: false,
             change_log: None,
             is_replica: false,
+            partitions: None,
             long_keys: false,
             declarations: None,
             tree: TreeId(16),

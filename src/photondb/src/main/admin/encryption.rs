@@ -141,6 +141,7 @@ fn convert(directory: &Path, target: Option<&KeyRing>) -> Result<(), CommandErro
         fs::remove_dir_all(path).map_err(CommandError::file("remove", path))?;
     }
     convert_engines_below(&MemberFiles::folder(directory), target)?;
+    convert_engines_below(&directory.join(photondb_member::GROUPS_FOLDER), target)?;
     reseal_secrets(directory, target).map_err(refused)?;
     if target.is_none() {
         eprintln!("warning: earlier backups still need the key file");

@@ -54,6 +54,9 @@ pub fn options(
         options.join = arguments.join.iter().filter(|name| !name.starts_with(KUBERNETES)).cloned().collect();
     }
     options.auto_rebalance = arguments.auto_rebalance;
+    if arguments.partition_shards {
+        options = options.with_partitioned_shards();
+    }
     let token =
         secret::read(JOIN_TOKEN, arguments.join_token.as_deref(), arguments.join_token_file.as_deref());
     options.token = match token {

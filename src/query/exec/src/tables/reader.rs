@@ -119,7 +119,10 @@ impl TableHandle<'_, Read> {
             return Ok(rows);
         }
         let shards = config.shards.len().max(1) as u64;
-        let rows = self.shards().statistics(self.table.id)?.rows;
+        let rows = match state.is_partitioned(config.id) {
+            true => self.count(&ReadOp::all(config.id))?,
+            false => self.shards().statistics(config.id)?.rows,
+        };
         Ok((0..shards).map(|shard| rows / shards + u64::from(shard < rows % shards)).collect())
     }
 

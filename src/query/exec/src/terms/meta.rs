@@ -127,9 +127,13 @@ pub(crate) fn table_list(call: &Invocation<'_>) -> Result<Value> {
 
 pub(crate) fn table_create(call: &Invocation<'_>) -> Result<Value> {
     let placement = Placement::from_options(call)?;
+    let partition = placement.partition(call, None)?;
+    let replicas =
+        if partition.is_some() { call.env.query()?.catalog().default_partition_replicas() } else { 1 };
     let mut options = TableOptions {
+        partition,
         shards: placement.shards.unwrap_or(1),
-        replicas: placement.replicas_or_one(),
+        replicas: placement.replicas_or(replicas),
         ..TableOptions::default()
     };
     // RethinkDB's import tool sends null if no primary key was given.

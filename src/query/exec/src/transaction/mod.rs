@@ -140,7 +140,9 @@ fn run_on_snapshot(caller: Caller<'_>, statement: &Statement) -> Result<Answer, 
         return Err(EvalError::logic(message).at(site).into_reql(ast));
     }
     before_waiting()?;
-    let tables = services.tables.in_transaction(Arc::new(attempt::fork(services)?));
+    let fork = attempt::fork(services)?;
+    fork.pin_partitions();
+    let tables = services.tables.in_transaction(Arc::new(fork));
     statement
         .start(caller, Arc::new(QueryServices { tables, ..services.clone() }))
         .map_err(|failure| failure.error)

@@ -51,6 +51,7 @@ impl Fixture {
             is_tiered: false,
             change_log: None,
             is_replica: false,
+            partitions: None,
             long_keys: false,
             declarations: None,
             tree: TreeId(16),

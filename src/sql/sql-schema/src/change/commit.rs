@@ -326,7 +326,7 @@ impl Draft<'_> {
         Ok(TableOptions {
             primary_key: self.stored_primary_key(),
             long_keys: self.old.as_ref().is_none_or(|old| old.long_keys),
-            placement: self.old.as_ref().map(|old| old.shards.clone()),
+
             declarations: self.definition()?,
             ..self.initial_settings()?
         })

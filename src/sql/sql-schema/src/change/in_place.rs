@@ -263,7 +263,7 @@ impl Draft<'_> {
             let Some((_, start)) = self.identity_of(name) else { continue };
             let next = match step {
                 Step::Rename(former, _) => tables.peek_identity(self.id, former, start),
-                _ => self.host.shards().statistics(self.id).map(|statistics| start + statistics.rows),
+                _ => self.host.shards().count(&photondb_table::ReadOp::all(self.id)).map(|rows| start + rows),
             };
             next.and_then(|next| tables.set_identity(self.id, name, start, next)).map_err(table_error)?;
         }

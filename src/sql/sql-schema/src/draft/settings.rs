@@ -1,9 +1,10 @@
 //! The settings of a table beside its declarations: rules, expiry, durability and the flush policy.
 
 use photondb_base::IndexId;
-use photondb_catalog::{Command, Rules, TableEdit, TableOptions, TimeToLive};
+use photondb_catalog::{Command, Rules, ShardConfig, TableEdit, TableOptions, TimeToLive};
 use photondb_datum::Datum;
 use photondb_sql_value::{Error, Result};
+use photondb_table::PartitionBy;
 use photondb_table::cold::FlushPolicy;
 use photondb_table::{Durability, TableType, UPDATED_COLUMN};
 
@@ -18,6 +19,8 @@ pub(crate) struct Settings {
     /// For how long deleted rows are kept. With 0, they are not.
     pub retention_seconds: Option<f64>,
     pub flush_policy: Option<FlushPolicy>,
+    /// The setting `partition`, and the shards.
+    pub placement: Option<(Option<PartitionBy>, Vec<ShardConfig>)>,
     /// Whether a new plain view gets the rule `read`.
     pub is_open_view: bool,
 }
@@ -31,8 +34,15 @@ impl Settings {
 impl Draft<'_> {
     /// The settings of a new table. The copy of an existing one inherits them when it is published.
     pub fn initial_settings(&self) -> Result<TableOptions> {
+        let (partition, placement) = self
+            .old
+            .as_ref()
+            .map(|old| (old.partitioning.by, old.shards.clone()))
+            .or_else(|| self.settings.placement.clone())
+            .unzip();
+        let placed = TableOptions { partition: partition.flatten(), placement, ..TableOptions::default() };
         if self.old.is_some() {
-            return Ok(TableOptions::default());
+            return Ok(placed);
         }
         let is_stream = matches!(self.declarations.table_type, Some(TableType::Stream { .. }));
         Ok(TableOptions {
@@ -41,7 +51,7 @@ impl Draft<'_> {
             ttl: self.settings.ttl(),
             cold: self.settings.flush_policy.clone(),
             durability: if is_stream { Durability::Soft } else { Durability::Hard },
-            ..TableOptions::default()
+            ..placed
         })
     }
 
@@ -64,17 +74,22 @@ impl Draft<'_> {
 
     /// The command that changes the settings of an existing table.
     pub fn settings_command(&self) -> Option<Command> {
+        let (partition, shards) = self.settings.placement.clone().unzip();
         let edit = TableEdit {
+            partition,
+            shards,
             ttl: self.settings.ttl().map(Some),
             cold: self.settings.flush_policy.clone().map(Some),
             ..TableEdit::default()
         };
-        (self.old.is_some() && (edit.ttl.is_some() || edit.cold.is_some())).then(|| Command::ConfigureTable {
-            id: self.id,
-            edit: Box::new(edit),
-            expiry: IndexId(self.host.catalog().new_table_id().0),
-            rollups: Vec::new(),
-            proposal: 0,
-        })
+        (self.old.is_some() && (edit.ttl.is_some() || edit.cold.is_some() || edit.shards.is_some())).then(
+            || Command::ConfigureTable {
+                id: self.id,
+                edit: Box::new(edit),
+                expiry: IndexId(self.host.catalog().new_table_id().0),
+                rollups: Vec::new(),
+                proposal: 0,
+            },
+        )
     }
 }

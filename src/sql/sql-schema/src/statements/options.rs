@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use photondb_catalog::{Permission, State, Table, is_temporary_database};
+use photondb_catalog::{Permission, Replicas, State, Table, is_temporary_database};
 use photondb_sql_plan::{ast, expected_table_type, identifier, table_name};
 use photondb_sql_value::{Error, Result, SqlState, parse_bool};
 use photondb_table::cold::{FlushPolicy, LOCAL_STORAGE};
-use photondb_table::{AccessLevel, TableType};
+use photondb_table::{AccessLevel, PartitionBy, TableType};
 
 use super::check_storage_parameter;
 use crate::draft::Draft;
@@ -16,7 +16,10 @@ const HOUR_SECONDS: u64 = 3600;
 /// Maximum number of rows or seconds in a parameter.
 const NUMBER_MAX: u64 = 1_000_000_000_000;
 /// The parameters, with the values that `RESET` gives them.
-const PARAMETERS: [(&str, Option<&str>); 10] = [
+const PARAMETERS: [(&str, Option<&str>); 13] = [
+    ("partition", Some(NONE)),
+    ("shards", None),
+    ("replicas", None),
     ("type", None),
     ("storage_id", Some(LOCAL_STORAGE)),
     ("use_user_storage", Some("false")),
@@ -44,6 +47,11 @@ pub fn table_options(state: &State, table: &Table) -> Vec<(&'static str, String)
             rows.into_iter().chain(policy.seconds.map(|seconds| format!("interval:{seconds}"))).collect();
         options.push(("storage_id", policy.storage.to_string()));
         options.extend((!limits.is_empty()).then(|| ("flush_policy", limits.join(","))));
+    }
+    if let Some(by) = table.partitioning.by {
+        options.push(("partition", by.name().to_owned()));
+        options.push(("shards", table.shards.len().to_string()));
+        options.extend(table.shards.first().map(|shard| ("replicas", shard.replicas.len().to_string())));
     }
     if let Some(TableType::Shared(level)) = table_type {
         options.push(("access_level", level.name().to_ascii_uppercase()));
@@ -106,16 +114,16 @@ pub(super) fn create(draft: &mut Draft<'_>, options: &ast::CreateTableOptions) -
         parameters.entry("storage_id").or_insert_with(|| LOCAL_STORAGE.to_owned());
         parameters.entry("deleted_retention_hours").or_insert_with(|| DEFAULT_RETENTION_HOURS.to_owned());
     }
-    parameters.iter().try_for_each(|(name, value)| apply(draft, name, value))
+    apply_all(draft, parameters)
 }
 
 pub(super) fn set(draft: &mut Draft<'_>, options: &[ast::SqlOption]) -> Result<()> {
-    read(options)?.iter().try_for_each(|(name, value)| apply(draft, name, value))
+    apply_all(draft, read(options)?)
 }
 
 pub(super) fn reset(draft: &mut Draft<'_>, names: &[ast::ObjectName]) -> Result<()> {
     names.iter().try_for_each(|name| match known_parameter(name) {
-        Some((name, Some(value))) => apply(draft, name, value),
+        Some((name, Some(value))) => apply_all(draft, [(name, value.to_owned())].into()),
         Some(_) => Err(Error::invalid_parameter(format!("parameter \"{name}\" has no default"))),
         None => check_storage_parameter(name),
     })
@@ -154,6 +162,58 @@ fn text(value: &ast::Expr) -> String {
         ast::Expr::Value(literal) => literal.value.clone().into_string().unwrap_or_else(|| value.to_string()),
         _ => value.to_string(),
     }
+}
+
+fn apply_all(draft: &mut Draft<'_>, mut parameters: Parameters) -> Result<()> {
+    let placement = ["partition", "shards", "replicas"].map(|name| parameters.remove(name));
+    if placement.iter().any(Option::is_some) {
+        place(draft, placement)?;
+    }
+    parameters.iter().try_for_each(|(name, value)| apply(draft, name, value))
+}
+
+/// Chooses the servers of a partitioned table, or returns one to the root. A single server takes any number of replicas for one.
+fn place(draft: &mut Draft<'_>, [partition, shards, replicas]: [Option<String>; 3]) -> Result<()> {
+    let state = &draft.state;
+    let current = draft.old.as_deref().filter(|old| old.partitioning.by.is_some());
+    let by = match partition.as_deref() {
+        None => current.and_then(|old| old.partitioning.by),
+        Some(NONE) => None,
+        Some(name) => {
+            PartitionBy::parse(&name.into()).map_err(|_| invalid("partition", name, "key or prefix"))?
+        }
+    };
+    if by.is_none() && (shards.is_some() || replicas.is_some()) {
+        return Err(Error::invalid_parameter(
+            "\"shards\" and \"replicas\" need the parameter \"partition\", such as partition = 'key'",
+        ));
+    }
+    if by.is_none() && current.is_none() {
+        return Ok(());
+    }
+    let number = |name, value: &Option<String>| {
+        value
+            .as_deref()
+            .map(|value| {
+                count(value)
+                    .map(|count| count as usize)
+                    .ok_or_else(|| invalid(name, value, "a positive number"))
+            })
+            .transpose()
+    };
+    let kept = current.filter(|_| by.is_some()).map_or(&[][..], |old| &old.shards);
+    let shards = number("shards", &shards)?.unwrap_or(kept.len().max(1));
+    let replicas = number("replicas", &replicas)?.filter(|_| !state.members().is_empty());
+    let replicas = replicas
+        .or(kept.first().map(|shard| shard.replicas.len()))
+        .unwrap_or_else(|| state.default_partition_replicas());
+    let chosen = draft
+        .host
+        .catalog()
+        .shards(draft.old.as_deref(), shards, &Replicas::count(replicas))
+        .map_err(crate::errors::catalog_error)?;
+    draft.settings.placement = Some((by, state.shared_shards(draft.database, chosen, kept)));
+    Ok(())
 }
 
 fn apply(draft: &mut Draft<'_>, name: &str, value: &str) -> Result<()> {

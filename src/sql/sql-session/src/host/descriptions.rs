@@ -128,6 +128,11 @@ impl Descriptions {
         self.sources.engine.applied()
     }
 
+    /// Whether there may be a newer state than a transaction reads.
+    pub(super) fn has_passed(&self, fork: &photondb_table::Transaction) -> bool {
+        fork.position() != self.position() || fork.uses_partitions()
+    }
+
     /// A table with its declared columns.
     pub(super) fn declared(&self, state: &State, stored: &StoredTable) -> Arc<Table> {
         if let Some(known) =
@@ -170,8 +175,10 @@ impl Descriptions {
             .get(&(stored.id, Some(coverage)))
             .filter(|known| known.catalog_version == state.version());
         let is_current = |known: &&Known| {
-            // A census is cheap enough to let queries see each new field at once.
-            let may_be_stale = known.fields.is_none() || tolerance == Tolerance::WRITES;
+            // A census is cheap enough to let queries see each new field at once, except in partitions.
+            let may_be_stale = known.fields.is_none()
+                || stored.partitioning.home.is_some()
+                || tolerance == Tolerance::WRITES;
             may_be_stale && known.sampled_rows >= tolerance.0 && Instant::now() < known.expires_at
                 || known.change_count == self.sources.change_count(stored.id)
         };

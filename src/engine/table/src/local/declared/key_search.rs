@@ -76,7 +76,7 @@ impl TableState {
 }
 
 /// Passes the documents of a read to `visit` until it has enough. They are read in batches of `rows_max`.
-pub(super) fn visit_all(
+pub(crate) fn visit_all(
     shards: &dyn Shards,
     op: ReadOp,
     rows_max: usize,

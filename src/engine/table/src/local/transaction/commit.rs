@@ -54,6 +54,8 @@ impl Transaction {
         let mut changes =
             net_changes(writes).filter(|_| !self.has_conflict()).ok_or_else(|| self.conflict())?;
         if changes.is_empty() && metadata.is_none() {
+            self.validate_read_only(&fork)?;
+
             // It takes effect at its snapshot. What it has read there must survive a power failure.
             return Ok(Acknowledgement::of(fork.base().position(), Durability::Hard));
         }
@@ -61,6 +63,8 @@ impl Transaction {
         drop(fork);
         let tables: Vec<Arc<OpenTable>> = changes.iter().map(|changes| Arc::clone(&changes.table)).collect();
         let gates = match &self.closed {
+            // A read replica only commits to partitions, whose groups check the versions of the tables.
+            _ if self.shards.following.is_some() => Vec::new(),
             None => {
                 tables
                     .iter()
@@ -93,8 +97,12 @@ impl Transaction {
             self.shards.tables.recorder.record(&recorded, metadata.get_or_insert_with(empty_addition))?;
         }
         let durability = if is_hard { Durability::Hard } else { Durability::Soft };
-        let stored =
-            store(self.shards.engine(), &tables, &mut changes, (reads, &quotas), durability, metadata)?;
+        let stored = match self.partitions.used() {
+            None => {
+                store(self.shards.engine(), &tables, &mut changes, (reads, &quotas), durability, metadata)?
+            }
+            Some(view) => self.store_with_partitions(view, changes, (reads, &quotas), metadata)?,
+        };
         drop(gates);
         for table in &tables {
             self.shards.builder_of(table).keep_up_table(table);
@@ -118,7 +126,7 @@ impl Transaction {
 }
 
 /// An addition to a commit that does not keep deletions from using the reserve of a full disk.
-fn empty_addition() -> Batch {
+pub(super) fn empty_addition() -> Batch {
     let mut batch = Batch::new();
     batch.set_purpose(Purpose::Freeing);
     batch

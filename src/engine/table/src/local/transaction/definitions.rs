@@ -17,7 +17,8 @@ use crate::violation::RefusedRow;
 
 impl Transaction {
     pub(super) fn is_frozen_by_others(&self, table: &OpenTable) -> bool {
-        let is_own = self.shards.branch.as_ref().is_some_and(|branch| branch.holds(table.id));
+        let is_own = self.partitions.passes_fences
+            || self.shards.branch.as_ref().is_some_and(|branch| branch.holds(table.id));
         table.freezes.load(Ordering::Acquire) > is_own.into()
     }
 

@@ -112,7 +112,9 @@ impl Transaction {
     pub fn expect_unchanged(&self, table: TableId, key: &Datum) -> Result<(), TableError> {
         let table = self.table(table)?;
         let key = table.key(key)?;
-        if let Some(stored) = stub::get(self.trees().as_ref(), table.state().layout.tree, &key)? {
+        let state = table.state();
+        self.fetch(&table, &state, [&key].into_iter())?;
+        if let Some(stored) = stub::get(self.trees_for(&state).as_ref(), state.layout.tree, &key)? {
             self.expect(&table, key, packed::decode(stored)?);
         }
         Ok(())

@@ -7,9 +7,11 @@ mod commit;
 mod defaults;
 mod deferrals;
 mod definitions;
+mod group_rows;
 mod identities;
 mod locks;
 mod overwrite;
+mod partitioned;
 mod reads;
 mod rebase;
 mod statement;
@@ -56,12 +58,15 @@ pub struct Transaction {
     notes_locks: AtomicBool,
     /// The locks that its writes have needed since they were last taken from here.
     locks: Mutex<Vec<RowLock>>,
+    partitions: partitioned::Reach,
 }
 
 /// What a transaction has done so far.
 #[derive(Clone, Default)]
 struct Progress {
     fork: Fork,
+    /// The rows of partitioned tables that it has fetched, with its changes.
+    overlay: Option<Fork>,
     writes: Vec<Write>,
     totals: Totals,
     /// The tables of the writes, also of those that were undone.
@@ -101,6 +106,7 @@ struct Write {
 #[derive(Clone)]
 pub struct Savepoint {
     fork: Fork,
+    overlay: Option<Fork>,
     writes: usize,
     totals: Totals,
 }
@@ -123,6 +129,7 @@ impl Transaction {
             deferrals: Mutex::default(),
             notes_locks: AtomicBool::new(false),
             locks: Mutex::default(),
+            partitions: partitioned::Reach::default(),
         }
     }
 
@@ -137,6 +144,7 @@ impl Transaction {
         Self {
             used: Mutex::new(self.used.lock().clone()),
             defaults: self.defaults.take_for_restart(),
+            partitions: self.partitions.successor(),
             restarted: Mutex::new(self.restarted.lock().clone()),
             notes_locks: AtomicBool::new(self.notes_locks()),
             ..Self::begin(Arc::clone(&self.shards))
@@ -148,9 +156,11 @@ impl Transaction {
     pub fn restart_alone<T>(&self, attempt: impl FnOnce(Self) -> T) -> T {
         if self.shards.following.is_some() {
             // A read replica has no writers of its own.
-            return attempt(self.restart());
+            return attempt(Self { partitions: self.partitions.holding(), ..self.restart() });
         }
-        self.with_closed_gates(|closed| attempt(Self { closed: Some(closed), ..self.restart() }))
+        self.with_closed_gates(|closed| {
+            attempt(Self { partitions: self.partitions.holding(), closed: Some(closed), ..self.restart() })
+        })
     }
 
     /// Does some work while other writers wait at the used tables, whose ids it gets.
@@ -165,7 +175,12 @@ impl Transaction {
     /// The current point, to which [`Transaction::roll_back_to`] returns.
     pub fn savepoint(&self) -> Savepoint {
         let progress = self.progress.lock();
-        Savepoint { fork: progress.fork.clone(), writes: progress.writes.len(), totals: progress.totals }
+        Savepoint {
+            fork: progress.fork.clone(),
+            overlay: progress.overlay.clone(),
+            writes: progress.writes.len(),
+            totals: progress.totals,
+        }
     }
 
     /// Undoes the writes after a savepoint.
@@ -173,6 +188,7 @@ impl Transaction {
         let mut progress = self.progress.lock();
         progress.writes.truncate(savepoint.writes);
         progress.fork = savepoint.fork;
+        progress.overlay = savepoint.overlay;
         progress.totals = savepoint.totals;
     }
 
@@ -204,7 +220,7 @@ impl Transaction {
     /// Whether others have changed nothing of what was read since the last mark.
     pub fn are_reads_current(&self) -> Result<bool, TableError> {
         let mut reads = self.progress.lock().fork.reads_since_mark();
-        Ok(reads.validate(self.shards.context.snapshot().as_ref())?)
+        Ok(reads.validate(self.shards.context.snapshot().as_ref())? && self.partitions.validate(true)?)
     }
 
     /// Whether this attempt may have changed a table.
@@ -219,8 +235,11 @@ impl Transaction {
 
     /// Estimated memory in bytes, including the batch that the commit will need.
     pub fn memory_bytes(&self) -> usize {
-        let Progress { fork, totals, .. } = &*self.progress.lock();
-        fork.memory_bytes() + totals.effect_bytes + totals.batch_bytes
+        let Progress { fork, overlay, totals, .. } = &*self.progress.lock();
+        fork.memory_bytes()
+            + overlay.as_ref().map_or(0, Fork::memory_bytes)
+            + totals.effect_bytes
+            + totals.batch_bytes
     }
 
     pub(super) fn shards(&self) -> &LocalShards {
@@ -302,7 +321,7 @@ impl Transaction {
         if batch_bytes > TRANSACTION_BYTES_MAX {
             return Err(too_large());
         }
-        progress.fork.apply(batch)?;
+        progress.fork_for(state).apply(batch)?;
         progress.written.insert(table.id);
         let totals = &mut progress.totals;
         totals.batch_bytes = batch_bytes;

@@ -12,7 +12,7 @@ use crate::change::{Subscriber, Subscription};
 use crate::error::{RowError, TableError};
 use crate::index_method::IndexMethod;
 use crate::local::scan::Scan;
-use crate::local::snapshots::{of_read_snapshot, to_read_snapshot};
+use crate::local::snapshots::of_read_snapshot;
 use crate::local::stream::LocalStream;
 use crate::local::table::{OpenIndex, OpenTable};
 use crate::local::{key_lookup, narrow, read_document, write};
@@ -32,7 +32,11 @@ impl Transaction {
     fn table_to_read(&self, id: TableId, index: Option<IndexId>) -> Result<Arc<OpenTable>, TableError> {
         let table = self.table(id)?;
         match index {
-            Some(index) if !self.has_entries(table.state().readable_index(index)?) => Err(self.conflict()),
+            Some(index)
+                if !table.is_partitioned() && !self.has_entries(table.state().readable_index(index)?) =>
+            {
+                Err(self.conflict())
+            }
             _ => Ok(table),
         }
     }
@@ -67,7 +71,7 @@ impl Transaction {
         }
         let scan = Scan::new(&table.state(), &op)?;
         scan.check_present()?;
-        op.snapshot.get_or_insert_with(|| to_read_snapshot(self.trees()));
+        op.snapshot.get_or_insert_with(|| self.read_snapshot());
         Ok((table, op, scan))
     }
 
@@ -85,18 +89,28 @@ impl Shards for Transaction {
         snapshot: Option<&ReadSnapshot>,
     ) -> Result<Option<Datum>, TableError> {
         let table = self.table(table)?;
+        if !self.has_rows(&table)? {
+            return self.get_in_partitions(&table, key, snapshot);
+        }
         read_document(&table, self.trees_of(snapshot)?.as_ref(), &table.key(key)?)
     }
 
     fn look_up(&self, op: &KeysOp, visit: KeyVisitor<'_>) -> Result<(), TableError> {
         let table = self.table_to_read(op.table, op.index)?;
+        if !self.has_rows(&table)? {
+            return crate::local::partitioned::look_up(self, &table.state(), op, visit);
+        }
         let rows = key_lookup::look_up(&table.state(), op, &self.trees(), visit)?;
         table.rows_read.fetch_add(rows, Ordering::Relaxed);
         Ok(())
     }
 
     fn narrow(&self, op: &NarrowOp) -> Result<Option<Narrowed>, TableError> {
-        let state = self.table(op.table)?.state();
+        let table = self.table(op.table)?;
+        if !self.has_rows(&table)? {
+            return Ok(None);
+        }
+        let state = table.state();
         // Another index is only complete as long as every document has an entry, which any insert can change.
         let is_usable = |index: &OpenIndex, is_covered| is_covered && self.has_entries(index);
         narrow::narrow_among(&state, op, &self.base(), &self.trees(), is_usable)
@@ -104,23 +118,35 @@ impl Shards for Transaction {
 
     fn read(&self, op: ReadOp) -> Result<Box<dyn ShardStream>, TableError> {
         let (table, op, scan) = self.scan(op)?;
+        if !self.has_rows(&table)? {
+            return self.read_partitions(&table, op);
+        }
         let trees = self.trees_of(op.snapshot.as_ref())?;
         Ok(LocalStream::open(&self.shards.context, &table, &trees, &op, (scan, None)))
     }
 
     fn read_split(&self, op: ReadOp, parts: usize) -> Result<Vec<Box<dyn ShardStream>>, TableError> {
         let (table, op, scan) = self.scan(op)?;
+        if !self.has_rows(&table)? {
+            return Ok(vec![self.read_partitions(&table, op)?]);
+        }
         let trees = self.trees_of(op.snapshot.as_ref())?;
         LocalStream::open_parts(&self.shards.context, &table, &trees, &op, (scan, None), parts)
     }
 
     fn count(&self, op: &ReadOp) -> Result<u64, TableError> {
-        let (_, op, scan) = self.scan(op.clone())?;
+        let (table, op, scan) = self.scan(op.clone())?;
+        if !self.has_rows(&table)? {
+            return self.count_partitions(&table, op);
+        }
         scan.count(&self.trees_of(op.snapshot.as_ref())?)
     }
 
     fn estimate(&self, op: &ReadOp) -> Result<u64, TableError> {
-        let (_, _, scan) = self.scan(op.clone())?;
+        let (table, op, scan) = self.scan(op.clone())?;
+        if table.is_partitioned() {
+            return self.shards.estimate(&ReadOp { snapshot: None, ..op });
+        }
         scan.estimate(&self.base())
     }
 
@@ -138,7 +164,7 @@ impl Shards for Transaction {
 
     fn snapshot(&self, table: TableId) -> Result<ReadSnapshot, TableError> {
         self.table(table)?;
-        Ok(to_read_snapshot(self.trees()))
+        Ok(self.read_snapshot())
     }
 
     fn sync(&self, table: TableId) -> Result<LogPosition, TableError> {

@@ -55,16 +55,21 @@ impl Transaction {
         let shards = branch.unwrap_or(&self.shards);
         let next = repeat_after_conflicts(|_| {
             let mut progress = self.progress.lock().clone();
+            let mut next = self.sibling(shards, None);
             let base = shards.context.snapshot();
             // A quota holds only for as long as the counted rows do.
             progress.fork = if keeps_reads || !progress.quotas.is_empty() {
+                if !self.partitions.validate(false)? {
+                    return Err(RebaseError::Changed);
+                }
+                next.partitions = self.partitions.clone();
                 let ignored =
                     shards.branch.as_ref().map(|branch| branch.reshaped_trees()).unwrap_or_default();
                 progress.fork.with_same_reads(base, &ignored)?.ok_or(RebaseError::Changed)?
             } else {
                 Fork::new(base)
             };
-            self.sibling(shards, None).with_writes(progress, false)
+            next.with_writes(progress, false)
         })?;
         Ok(Self { defaults: self.defaults.take(), notes_locks: AtomicBool::new(self.notes_locks()), ..next })
     }
@@ -122,8 +127,9 @@ impl Transaction {
     /// Applies the writes of `progress` to its fork, which has none yet.
     fn with_writes(self, mut progress: Progress, checks_deferred: bool) -> Result<Self, RebaseError> {
         let mut writes = std::mem::take(&mut progress.writes);
-        *self.progress.lock() = progress;
+        *self.progress.lock() = Progress { overlay: None, ..progress };
         let redeclared = self.follow_tables(&mut writes)?;
+        self.fetch_written(&writes)?;
         self.check_rows(&mut writes)?;
         let mut tables: Vec<_> = combined(writes.clone()).ok_or(TableError::Conflict)?.collect();
         self.progress.lock().writes = writes;
@@ -183,10 +189,10 @@ impl Transaction {
 
     /// Fails unless each document is stored as its first write has found it.
     fn check_rows(&self, writes: &mut [Write]) -> Result<(), RebaseError> {
-        let trees = self.trees();
         let mut seen = FxHashSet::default();
         for write in writes.iter_mut().filter(|write| !write.is_dropped) {
             TableError::check_cancelled()?;
+            let trees = self.trees_for(&write.state);
             let is_reshaped =
                 self.shards.branch.as_ref().is_some_and(|branch| branch.has_reshaped(write.table.id));
             for effect in
@@ -217,7 +223,7 @@ impl Transaction {
             effect.apply(&changes.state, &mut batch, &scratch, &mut touched, false);
         }
         if !batch.is_empty() {
-            self.progress.lock().fork.apply(batch)?;
+            self.progress.lock().fork_for(&changes.state).apply(batch)?;
         }
         Ok(())
     }
@@ -225,7 +231,7 @@ impl Transaction {
     /// Checks the unique values of applied changes, and their columns and checks if the table `is_redeclared`.
     fn check_constraints(
         &self,
-        TableChanges { state, effects, .. }: &TableChanges,
+        TableChanges { table, state, effects }: &TableChanges,
         is_redeclared: bool,
     ) -> Result<(), Refusal> {
         let declared = state.declarations.iter().filter(|_| is_redeclared);
@@ -234,7 +240,8 @@ impl Transaction {
             let mut rows = effects.iter().filter_map(|effect| effect.new.as_ref()?.as_object());
             rows.try_for_each(|row| validator.verify(row, now_seconds))?;
         }
-        let trees = self.trees();
+        self.fetch_rivals(table, state, effects)?;
+        let trees = self.trees_for(state);
         let mut scratch = Scratch::default();
         for effect in effects.iter().filter(|_| state.has_unique()) {
             effect.prepare(state, &mut scratch).map_err(TableError::IndexQuery)?;

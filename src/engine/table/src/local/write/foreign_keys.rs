@@ -68,13 +68,14 @@ impl Writer<'_> {
 
     /// Writes some rows on a fork. If they violate a foreign key, each half is tried alone, until the rows are found that
     /// have to be refused.
-    fn enforced_rows(
+    pub(super) fn enforced_rows(
         &self,
         transaction: &Transaction,
         tasks: &[Task<'_>],
     ) -> Result<WriteSummary, TableError> {
         let on_fork = || Writer {
             transaction: Some(transaction),
+            reshapes: self.reshapes,
             are_foreign_keys_enforced: true,
             ..Writer::new(self.engine, self.table, self.op)
         };
@@ -99,6 +100,6 @@ impl Writer<'_> {
     }
 }
 
-fn halves<T>(items: &[T]) -> [&[T]; 2] {
+pub(super) fn halves<T>(items: &[T]) -> [&[T]; 2] {
     items.split_at(items.len() / 2).into()
 }

@@ -114,7 +114,8 @@ impl<'a> Pending<'a> {
 
     pub(super) fn snapshot(&mut self) -> &Arc<dyn Snapshot> {
         self.snapshot.get_or_insert_with(|| {
-            self.transaction.map_or_else(|| self.engine.snapshot(), Transaction::trees)
+            self.transaction
+                .map_or_else(|| self.engine.snapshot(), |transaction| transaction.trees_for(self.state))
         })
     }
 

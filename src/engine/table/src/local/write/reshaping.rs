@@ -125,6 +125,9 @@ pub(crate) fn reshape_on_fork(
 impl Pass<'_> {
     /// The first keys of a range, as many as suit one batch.
     fn next_keys(&self, range: KeyRange) -> Result<Vec<Bytes>, TableError> {
+        if self.table.is_partitioned() {
+            return super::partitioned::next_keys(self.shards, self.table, range);
+        }
         let tree = self.table.state().layout.tree;
         let mut cursor = self.shards.engine().snapshot().range(tree, range, Direction::Forward);
         let mut keys = Vec::new();
@@ -172,6 +175,7 @@ impl Pass<'_> {
             .collect();
         let mut writer = Writer {
             reshapes: Some(self.purpose),
+            shards: Some(self.shards),
             transaction: self.transaction,
             are_foreign_keys_enforced: true,
             ..Writer::new(self.shards.engine(), self.table, &op)

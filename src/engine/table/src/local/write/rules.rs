@@ -85,6 +85,15 @@ impl<'a> Writer<'a> {
             }
             source => ReadOp::new(self.table.id, source),
         };
+        if let Some(transaction) = self.transaction.filter(|_| state.layout.partitions.is_some()) {
+            return Ok(*pending.owned_rows.insert(super::partitioned::owned_rows(
+                transaction,
+                state,
+                op,
+                quota,
+                added_max,
+            )?));
+        }
         let mut rows = Scan::new(state, &op)?.count(&snapshot)?;
         if rows.saturating_add(added_max as u64) > quota.rows_max() {
             let mut scan = Scan::new(state, &op)?;

@@ -170,6 +170,7 @@ pub fn layout() -> TableLayout {
         is_tiered: false,
         change_log: None,
         is_replica: false,
+        partitions: None,
         long_keys: false,
         declarations: None,
         tree: TREE,

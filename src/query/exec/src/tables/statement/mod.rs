@@ -229,7 +229,7 @@ impl StatementTable {
         let snapshot = match snapshot.get() {
             Some(snapshot) => snapshot,
             None => {
-                let taken = env.query()?.services.tables.shards.snapshot(self.config.id)?;
+                let taken = env.query()?.services.tables.shards.lazy_snapshot(self.config.id)?;
                 let state = env.query()?.catalog();
                 if state.version() != self.catalog().version() {
                     later_catalog.get_or_init(|| state);

@@ -56,14 +56,18 @@ impl StatementTable {
     }
 
     /// At most `count` evenly spaced visible documents. Under row rules they are the first ones, because skipping rows could
-    /// use up the principal's allowance.
+    /// use up the principal's allowance. So they are in partitions, where skipping fetches the rows.
     pub fn sample(&self, count: usize) -> Result<Vec<Datum>> {
         let limits = self.statement.env.query()?.restricted_limits();
         let count = limits.map_or(count, |limits| {
             count.min((limits.rows_read_max / ALLOWED_ROWS_PER_SAMPLED).max(1) as usize)
         });
         let all = ReadOp::all(self.config.id);
-        let total = if self.has_row_rules() { 0 } else { self.count(all.source.clone())? };
+        let total = if self.has_row_rules() || self.config.partitioning.home.is_some() {
+            0
+        } else {
+            self.count(all.source.clone())?
+        };
         let steps = count.saturating_sub(1).max(1) as u64;
         let position = |number: usize| number as u64 * total.saturating_sub(1).max(steps) / steps;
         let mut stream = self.read(all)?;

@@ -1,7 +1,9 @@
 //! The options of `tableCreate` and `reconfigure` for shards and replicas.
 
+use photondb_catalog::Table;
 use photondb_catalog::{DEFAULT_TAG, NameKind, Replicas, check_name};
 use photondb_datum::{Datum, Text};
+use photondb_table::PartitionBy;
 
 use crate::error::{EvalError, Result};
 use crate::evaluate::Invocation;
@@ -11,6 +13,8 @@ use crate::value::{Value, integer};
 pub(super) struct Placement {
     pub(super) shards: Option<usize>,
     pub(super) replicas: Option<Replicas>,
+    /// The option `partition`, if it is given . The inner `None` is null.
+    partition: Option<Option<PartitionBy>>,
     primary_tag: Option<Text>,
     nonvoting_tags: Vec<Text>,
 }
@@ -42,13 +46,41 @@ impl Placement {
                 .with_primary_tag(primary_tag.clone())
                 .with_nonvoting_tags(nonvoting_tags.clone())
         });
-        Ok(Self { shards, replicas, primary_tag, nonvoting_tags })
+        let partition = match call.option("partition")? {
+            Some(value) => {
+                let site = value.site;
+                Some(
+                    PartitionBy::parse(&value.into_datum()?)
+                        .map_err(|error| EvalError::logic(error.message).at(site))?,
+                )
+            }
+            None => None,
+        };
+        Ok(Self { shards, replicas, partition, primary_tag, nonvoting_tags })
     }
 
-    /// The specified replicas, or one.
-    pub(super) fn replicas_or_one(&self) -> Replicas {
+    /// The setting `partition` of a table that has had `current`.
+    pub(super) fn partition(
+        &self,
+        call: &Invocation<'_>,
+        current: Option<&Table>,
+    ) -> Result<Option<PartitionBy>> {
+        let is_implied =
+            self.shards > Some(1) && call.env.query()?.services.system_tables.partitions_shards();
+        let implied = if current.is_some_and(|table| table.declarations().is_per_user()) {
+            PartitionBy::Prefix
+        } else {
+            PartitionBy::Key
+        };
+        Ok(self
+            .partition
+            .unwrap_or(current.and_then(|table| table.partitioning.by).or(is_implied.then_some(implied))))
+    }
+
+    /// The specified replicas, or a number of them.
+    pub(super) fn replicas_or(&self, count: usize) -> Replicas {
         self.replicas.clone().unwrap_or_else(|| {
-            Replicas::count(1)
+            Replicas::count(count)
                 .with_primary_tag(self.primary_tag.clone())
                 .with_nonvoting_tags(self.nonvoting_tags.clone())
         })

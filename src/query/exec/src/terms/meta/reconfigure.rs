@@ -2,8 +2,10 @@
 
 use std::sync::Arc;
 
+use photondb_catalog::Partitioning;
 use photondb_catalog::{Permission, Scope, ShardConfig, Table, TableEdit};
 use photondb_datum::{Datum, Text};
+use photondb_table::PartitionBy;
 
 use super::{Placement, Target, change, described_table, special, system_row};
 use crate::error::{EvalError, Result};
@@ -17,6 +19,8 @@ const RECOMMIT: &str = "_debug_recommit";
 const ROLL_BACK: &str = "unsafe_rollback";
 /// Also erases the documents of shards that have lost all of them, and those of lost cold files.
 const ERASE: &str = "unsafe_rollback_or_erase";
+
+const NOT_BROKEN: &str = "This table doesn't need to be repaired.";
 
 /// The effects of a term on tables. For a database without tables, the summary is empty.
 #[derive(Default)]
@@ -51,9 +55,14 @@ pub(crate) fn reconfigure(call: &Invocation<'_>) -> Result<Value> {
     let catalog = &call.env.query()?.services.catalog;
     let mut outcome = Outcome::default();
     for table in &tables {
-        let replicas = placement.replicas_or_one();
-        let shards = catalog.shards(Some(table), placement.shards.unwrap_or(1), &replicas)?;
-        outcome.place(call, table, shards, dry_run)?;
+        let replicas = placement.replicas_or(1);
+        let partition = placement.partition(call, Some(table))?;
+        let mut shards = catalog.shards(Some(table), placement.shards.unwrap_or(1), &replicas)?;
+        if partition.is_some() {
+            let current = table.partitioning.by.map_or(&[][..], |_| &table.shards);
+            shards = catalog.state().shared_shards(table.database, shards, current);
+        }
+        outcome.place(call, table, (shards, partition), dry_run)?;
     }
     call.answer(outcome.describe("reconfigured"))
 }
@@ -71,7 +80,7 @@ fn repair(
         )
         .at(site));
     }
-    for option in ["nonvoting_replica_tags", "primary_replica_tag", "replicas", "shards"] {
+    for option in ["nonvoting_replica_tags", "partition", "primary_replica_tag", "replicas", "shards"] {
         if call.option(option)?.is_some() {
             return Err(EvalError::logic(
                 "In emergency repair mode, you can't specify shards, replicas, etc.",
@@ -106,6 +115,15 @@ fn repair(
     let mut outcome = Outcome::default();
     for table in &tables {
         let state = query.catalog();
+        if state.is_partitioned(table.id) && mode.as_str() != RECOMMIT && !is_majority_lost {
+            if !query.services.system_tables.repair_partitions(table, mode.as_str() == ERASE, dry_run)?
+                && !is_affected
+            {
+                return Err(EvalError::failed(NOT_BROKEN));
+            }
+            outcome.place(call, table, (table.shards.clone(), table.partitioning.by), dry_run)?;
+            continue;
+        }
         let is_lost = mode.as_str() != RECOMMIT && query.services.system_tables.has_lost_documents(table)?;
         let shards = match mode.as_str() {
             RECOMMIT => state.placement(table),
@@ -125,12 +143,12 @@ fn repair(
             _ => state
                 .repaired_placement(table, query.services.tables.rows_to_place(table.id)?)
                 .or_else(|| (is_affected || is_lost).then(|| state.placement(table)))
-                .ok_or_else(|| EvalError::failed("This table doesn't need to be repaired."))?,
+                .ok_or_else(|| EvalError::failed(NOT_BROKEN))?,
         };
         if is_lost && !dry_run {
             query.services.system_tables.erase_lost_documents(table, &query.principal)?;
         }
-        outcome.place(call, table, shards, dry_run)?;
+        outcome.place(call, table, (shards, table.partitioning.by), dry_run)?;
     }
     call.answer(outcome.describe("repaired"))
 }
@@ -180,18 +198,22 @@ impl Outcome {
         &mut self,
         call: &Invocation<'_>,
         table: &Arc<Table>,
-        shards: Vec<ShardConfig>,
+        (shards, by): (Vec<ShardConfig>, Option<PartitionBy>),
         dry_run: bool,
     ) -> Result<()> {
         let old = described_table(call, Some(table))?;
         if dry_run {
-            let new = Arc::new(Table { shards, ..(**table).clone() });
+            let new = Arc::new(Table {
+                shards,
+                partitioning: Partitioning { by, ..table.partitioning.clone() },
+                ..(**table).clone()
+            });
             self.config_changes.push(change(old, described_table(call, Some(&new))?));
             return Ok(());
         }
         let moved = call.env.query()?.catalog().placement(table) != shards;
         let old_status = status(call, table)?;
-        let edit = TableEdit { shards: Some(shards), ..TableEdit::default() };
+        let edit = TableEdit { shards: Some(shards), partition: Some(by), ..TableEdit::default() };
         let applied = call.env.query()?.edit_catalog().configure_table(table.id, edit)?;
         call.env.query()?.wrote(applied.position);
         self.config_changes.push(change(old, described_table(call, applied.outcome.new.as_ref())?));

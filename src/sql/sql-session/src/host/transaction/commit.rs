@@ -27,6 +27,9 @@ impl Progress {
         {
             require_worker()?;
         }
+        if !runner.facts.settings.is_serializable() {
+            self.attempt.fork().accept_changed_partitions();
+        }
         let acknowledgement = if self.replays {
             self.commit_replaying(runner)?
         } else {

@@ -100,6 +100,9 @@ impl OpenTransaction {
         if !is_restricted {
             attempt.fork().begin_noting_locks();
         }
+        if !facts.settings.is_read_committed() {
+            attempt.fork().pin_partitions();
+        }
         let replays = is_restricted || !facts.settings.is_read_committed();
         let progress = Progress::new(attempt, entry.new_history(), catalog, Arc::clone(&locks), replays);
         Ok(Self { entry, progress: Mutex::new(progress), locks, _count: count })

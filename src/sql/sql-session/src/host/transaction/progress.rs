@@ -158,7 +158,9 @@ impl Progress {
                 self.actions.truncate(savepoint.actions);
                 self.locks.keep_first(savepoint.locks, None);
                 // The fork of the savepoint may be from before a rebase.
-                self.is_intact &= self.branch.is_none() && self.attempt.fork().position() == position;
+                self.is_intact &= self.branch.is_none()
+                    && self.attempt.fork().position() == position
+                    && !self.attempt.fork().uses_partitions();
             }
         }
         Ok(())
@@ -188,8 +190,7 @@ impl Progress {
 
     /// Whether there is a newer state that the next statement should see.
     pub(super) fn is_behind(&self, runner: Runner<'_>) -> bool {
-        runner.facts.settings.is_read_committed()
-            && self.attempt.fork().position() != runner.host.descriptions.position()
+        runner.facts.settings.is_read_committed() && runner.host.descriptions.has_passed(self.attempt.fork())
     }
 
     /// Moves the transaction to the newest state.

@@ -252,8 +252,8 @@ impl StatementRun<'_> {
         if fork.has_conflict() {
             return Ok(self.replays && result.is_ok());
         }
-        let has_moved = runner.facts.settings.is_read_committed()
-            && fork.position() != runner.host.descriptions.position();
+        let has_moved =
+            runner.facts.settings.is_read_committed() && runner.host.descriptions.has_passed(fork);
         let has_written = fork.write_count() > first_write;
         if !has_moved || !self.is_behind && (self.replays || !has_written) {
             return Ok(true);

@@ -33,8 +33,12 @@ pub(super) fn take(
     tables.iter().try_for_each(|table| names.check_readable(table))?;
     let staged = directory.stage()?;
 
-    let snapshot =
-        tables.first().map(|table| host.shards().snapshot(table.id)).transpose().map_err(table_error)?;
+    let ids: Vec<_> = tables.iter().map(|table| table.id).collect();
+    let snapshot = ids
+        .split_first()
+        .map(|(first, others)| host.shards().delivered_snapshot(*first, others))
+        .transpose()
+        .map_err(table_error)?;
     // After the snapshot, so that identities continue beyond its rows.
     let descriptions = describe(host, name, &tables)?;
     let definition = |table: &Arc<Table>| (table.id, table.name.clone(), table.declared.clone());

@@ -104,8 +104,13 @@ impl Export<'_> {
             .filter(|table| table.declarations().is_per_user() && !table.holds_deleted_rows())
             .collect();
         let shards = self.administrator.definer.shards();
-        let snapshot =
-            tables.first().map(|table| shards.snapshot(table.id)).transpose().map_err(table_error)?;
+        let snapshot = tables
+            .split_first()
+            .map(|(first, others)| {
+                shards.delivered_snapshot(first.id, &Vec::from_iter(others.iter().map(|table| table.id)))
+            })
+            .transpose()
+            .map_err(table_error)?;
         let mut rows = Vec::new();
         for table in tables {
             check_complete(shards, table)?;

@@ -8,21 +8,26 @@ use photondb_storage::{
     Snapshot, Statistics, StorageError, WhenReached,
 };
 
-use crate::read_replica::ReadReplica;
+/// Applies the batches of a [`FollowedEngine`], and reports their changes to its readers.
+pub trait BatchFollower: Send + Sync {
+    /// Appends a batch of the leader to the engine.
+    fn apply(&self, engine: &dyn Engine, batch: Batch) -> Result<LogPosition, StorageError>;
+}
 
 /// An engine whose changes also reach the changefeeds of a read replica.
-pub(crate) struct FollowedEngine {
+pub struct FollowedEngine {
     inner: Arc<dyn Engine>,
-    read_replica: RwLock<Option<Arc<ReadReplica>>>,
+    read_replica: RwLock<Option<Arc<dyn BatchFollower>>>,
 }
 
 impl FollowedEngine {
-    pub(crate) fn new(inner: Arc<dyn Engine>) -> Self {
+    /// Wraps an engine, at first without a read replica.
+    pub fn new(inner: Arc<dyn Engine>) -> Self {
         Self { inner, read_replica: RwLock::default() }
     }
 
     /// Sets the database that applies all further changes.
-    pub(crate) fn set_read_replica(&self, replica: Option<Arc<ReadReplica>>) {
+    pub fn set_read_replica(&self, replica: Option<Arc<dyn BatchFollower>>) {
         *self.read_replica.write() = replica;
     }
 }

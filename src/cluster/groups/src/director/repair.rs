@@ -1,0 +1,147 @@
+//! Servers that leave, and groups that have lost their quorum.
+
+use std::sync::Arc;
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+use photondb_catalog::{PartitionStep, ServerId, Table};
+use photondb_table::TableError;
+
+use crate::Result;
+use crate::calls::Target;
+use crate::directory::{Directory, GroupConfig};
+use crate::gossip::GroupReport;
+use crate::groups::Groups;
+use crate::message::Request;
+
+use super::Director;
+use super::moves::failure;
+
+/// A group counts as lost when it has had no leader for so long. Elections and first reports take less.
+const OUTAGE_MIN: Duration = Duration::from_secs(6);
+const POLL: Duration = Duration::from_millis(50);
+
+/// Whether a server can be removed from its cluster.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Departure {
+    /// No group has it as a member.
+    Possible,
+    /// Its replicas are moving to other servers.
+    Waiting,
+    /// The text says why not, and what to do.
+    Refused(String),
+}
+
+impl Director {
+    fn is_lost(&self, groups: &Groups, group: u64) -> bool {
+        groups.gossip.read().outage(group).min(self.begun.elapsed()) > OUTAGE_MIN
+    }
+
+    /// Lets a group continue with the newest replica that is connected, or else without rows.
+    fn repair(&self, groups: &Arc<Groups>, group: u64, config: &GroupConfig, may_erase: bool) -> Result<()> {
+        let newest = groups.replicas(group).pop();
+        let epoch = newest.as_ref().map_or(config.epoch, |(_, report)| report.epoch) + 1;
+        let wanted = || config.shard.voting().find(|server| groups.gossip.read().is_connected(*server));
+        let server = newest.as_ref().map(|(server, _)| *server).or_else(wanted).unwrap_or(groups.own);
+        groups.call::<()>(group, Target::Server(server), &Request::Found((epoch, may_erase)))?;
+        self.root.catalog.partition_step(PartitionStep::SetEpoch(group, epoch)).map_err(failure)?;
+        tracing::warn!(group, %server, "a partition without a quorum was repaired");
+        let begun = Instant::now();
+        while groups.leader(group).is_none() && begun.elapsed() < OUTAGE_MIN {
+            sleep(POLL);
+        }
+        Ok(())
+    }
+
+    fn is_orphan(&self, groups: &Groups, group: u64) -> bool {
+        let members = groups.members();
+        // A removal waits for the groups, so only a repair leaves a single server with an orphan.
+        let is_repaired = members.len() == 1;
+        let Some((server, report)) = groups.replicas(group).pop() else {
+            return is_repaired && self.is_lost(groups, group) && Groups::is_stored(&groups.folder, group);
+        };
+        let voters: Vec<_> = report
+            .members
+            .iter()
+            .filter(|member| member.votes)
+            .map(|member| ServerId(member.server))
+            .collect();
+        // Of two voters, both have every committed entry.
+        let has_all = voters.len() == 2 && voters.contains(&server) && self.is_lost(groups, group);
+        2 * voters.iter().filter(|voter| members.contains(voter)).count() <= voters.len()
+            && (has_all || is_repaired)
+    }
+
+    /// Repairs the groups whose quorum has left the cluster, if that loses nothing, or if the operator has repaired the root.
+    pub(super) fn repair_orphans(&self, groups: &Arc<Groups>) {
+        for (group, config) in
+            groups.directory().groups.iter().filter(|(group, _)| groups.leader(**group).is_none())
+        {
+            if self.is_orphan(groups, *group)
+                && let Err(error) = self.repair(groups, *group, config, false)
+            {
+                tracing::warn!(group, %error, "a partition without a quorum cannot be repaired");
+            }
+        }
+    }
+}
+
+impl Groups {
+    /// Moves the replicas of a server away. The root's leader calls it repeatedly, until that is done.
+    pub fn evacuate(&self, server: ServerId) -> Departure {
+        let Ok(director) = self.director() else { return Departure::Waiting };
+        let directory = Directory::of(director.root.catalog.state());
+        let mut departure = Departure::Possible;
+        for (group, config) in &directory.groups {
+            let leader = self.leader(*group);
+            let has_server = |(_, report): &(ServerId, Arc<GroupReport>)| {
+                report.members.iter().any(|member| member.server == server.0)
+            };
+            let is_member =
+                leader.as_ref().map_or_else(|| self.replicas(*group).iter().any(has_server), has_server);
+            if !is_member && !config.shard.replicas.contains(&server) {
+                continue;
+            }
+            if leader.is_some() {
+                departure = Departure::Waiting;
+            } else if director.is_lost(self, *group) {
+                director.leaving.lock().remove(&server);
+                let table = directory.table_name(*group).unwrap_or_default();
+                return Departure::Refused(format!(
+                    "A partition of the table `{table}` has no quorum. Start its servers, or continue without them with `reconfigure({{emergencyRepair: 'unsafe_rollback'}})`."
+                ));
+            } else {
+                return Departure::Waiting;
+            }
+        }
+        director.leaving.lock().insert(server, Instant::now());
+        departure
+    }
+
+    /// Repairs the groups of a table that have no quorum. Returns whether there are any. Blocks.
+    pub fn repair(self: &Arc<Self>, table: &Table, may_erase: bool, is_dry_run: bool) -> Result<bool> {
+        let director = self.director()?;
+        let all = || table.partitioning.home.iter().flat_map(|home| home.groups());
+        // A leader that has just failed still has its report.
+        sleep(2 * crate::gossip::REPORT_PERIOD);
+        while all().any(|group| {
+            self.gossip.read().outage(group) > 2 * crate::gossip::REPORT_PERIOD
+                && !director.is_lost(self, group)
+        }) {
+            TableError::check_cancelled()?;
+            sleep(POLL);
+        }
+        let lost: Vec<_> = all().filter(|group| director.is_lost(self, *group)).collect();
+        if !may_erase && lost.iter().any(|group| self.replicas(*group).is_empty()) {
+            return Err(TableError::unavailable(
+                "One or more shards of this table have no available replicas. To continue without their documents, and those of other tables in the same groups, repeat the repair with `unsafe_rollback_or_erase`. They are lost for good then, even if their servers return.",
+            ));
+        }
+        for (group, config) in
+            self.directory().groups.iter().filter(|(group, _)| lost.contains(group) && !is_dry_run)
+        {
+            director.repair(self, *group, config, may_erase)?;
+        }
+        Ok(!lost.is_empty())
+    }
+}

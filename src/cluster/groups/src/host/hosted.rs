@@ -1,0 +1,339 @@
+//! A running replica: its terms as the leader, and the members of its group.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Weak};
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+use bytes::Bytes;
+use parking_lot::{Mutex, RwLock};
+use photondb_base::TableId;
+use photondb_catalog::{ServerId, ShardConfig};
+use photondb_replica::{
+    FollowedEngine, Links, Member, Members, Priority, Replica, ReplicaError, ReplicaOptions, Role, Status,
+    is_about_leadership, upgrade_log,
+};
+use photondb_storage::Engine;
+use photondb_table::{Shards, TableError};
+use uuid::Uuid;
+
+use crate::Result;
+use crate::calls::{Answer, Declined};
+use crate::environment::Lane;
+use crate::gossip::{Figures, GroupReport, MemberReport};
+use crate::groups::Groups;
+use crate::host::files::GroupFiles;
+use crate::host::store::Store;
+use crate::host::term::Term;
+use crate::message::Frame;
+
+use super::records::{EPOCH, progress};
+
+/// The Raft log that each replica keeps in memory, usually and while another one copies the data.
+const LOG_BYTES: usize = 16 << 20;
+const LOG_BYTES_DURING_COPY: usize = 256 << 20;
+/// A replica is ready if it lacks at most so many entries.
+const LAG_MAX: u64 = 1000;
+/// How long a leader waits for its successor.
+const HANDOVER_TIMEOUT: Duration = Duration::from_secs(2);
+/// Pause after a handover has failed, because each attempt interrupts writes.
+const HANDOVER_RETRY_PAUSE: Duration = Duration::from_secs(30);
+const POLL: Duration = Duration::from_millis(10);
+
+pub(crate) struct Hosted {
+    pub(crate) epoch: u64,
+    /// The number of this server among the members.
+    pub(super) number: u64,
+    pub(crate) store: Arc<Store>,
+    pub(super) log: Arc<dyn Engine>,
+    pub(super) replica: Arc<Replica>,
+    pub(super) links: Arc<GroupLinks>,
+    term: RwLock<Option<Arc<Term>>>,
+    figures: Mutex<Figures>,
+    failed_handover: Mutex<Option<Instant>>,
+}
+
+pub(super) struct GroupLinks {
+    groups: Weak<Groups>,
+    id: u64,
+    epoch: u64,
+    /// The servers by their numbers.
+    servers: RwLock<BTreeMap<u64, ServerId>>,
+    /// The last sender that is none of them: a leader that has joined after the entries that this replica has.
+    stranger: Mutex<Option<ServerId>>,
+    pub(super) is_behind: AtomicBool,
+    pub(super) has_failed: AtomicBool,
+}
+
+impl Links for GroupLinks {
+    fn send(&self, to: u64, messages: Vec<Bytes>) {
+        // A replica ignores messages for other numbers.
+        let server = self.servers.read().get(&to).copied().or_else(|| *self.stranger.lock());
+        let Some((groups, server)) = self.groups.upgrade().zip(server) else { return };
+        let (leadership, entries): (Vec<_>, Vec<_>) =
+            messages.into_iter().partition(|message| is_about_leadership(message));
+        for (lane, messages) in [(Lane::Leadership, leadership), (Lane::Entries, entries)] {
+            if !messages.is_empty() {
+                groups.send(server, lane, Frame::Raft((self.id, self.epoch, messages)));
+            }
+        }
+    }
+
+    fn role_changed(&self, _: Role) {
+        self.groups.upgrade().iter().for_each(|groups| groups.wake());
+    }
+
+    fn is_behind(&self) {
+        self.is_behind.store(true, Ordering::Release);
+    }
+
+    fn has_failed(&self) {
+        self.has_failed.store(true, Ordering::Release);
+    }
+}
+
+pub(super) fn failure(error: ReplicaError) -> TableError {
+    match error {
+        ReplicaError::Storage(error) => error.into(),
+        other => TableError::unavailable(other.to_string()),
+    }
+}
+
+/// A server as a member of a group. Its name and address are those in the root.
+pub(super) fn member(server: ServerId) -> Member {
+    Member { id: Uuid::from_u128(server.0), name: server.to_string(), address: String::new() }
+}
+
+fn servers(members: &Members) -> BTreeMap<u64, ServerId> {
+    members.by_number.iter().map(|(number, (member, _))| (*number, ServerId(member.id.as_u128()))).collect()
+}
+
+/// The epoch of some data, and the number of a server in it.
+pub(super) fn identity(disk: &dyn Engine, server: ServerId) -> Result<Option<(u64, u64)>> {
+    let epoch = progress(disk.snapshot().as_ref(), EPOCH)?.unwrap_or(0);
+    Ok(Replica::members_in(disk).map_err(failure)?.named(&server.to_string()).map(|number| (epoch, number)))
+}
+
+impl Hosted {
+    /// Starts the replica in a folder. `None` if it has no data, or this server is no member there.
+    pub(super) fn open(groups: &Arc<Groups>, id: u64, files: &GroupFiles) -> Result<Option<Self>> {
+        let Some(path) = files.data() else { return Ok(None) };
+        let disk = groups.env.open_engine(&path)?;
+        let Some((epoch, number)) = identity(disk.as_ref(), groups.own)? else {
+            return Ok(disk.shut_down().map(|()| None)?);
+        };
+        let log = groups.env.open_engine(&files.log(epoch, number)?)?;
+        upgrade_log(log.as_ref()).map_err(failure)?;
+        let store = Store::open(groups, id, Arc::clone(&disk))?;
+        let servers = RwLock::new(servers(&Replica::members_in(disk.as_ref()).map_err(failure)?));
+        let engine = Arc::new(FollowedEngine::new(disk));
+        engine.set_read_replica(Some(Arc::clone(&store) as _));
+        let links = Arc::new(GroupLinks {
+            groups: Arc::downgrade(groups),
+            id,
+            epoch,
+            servers,
+            stranger: Mutex::default(),
+            is_behind: AtomicBool::new(false),
+            has_failed: AtomicBool::new(false),
+        });
+        let options = ReplicaOptions {
+            number,
+            engine,
+            log: Arc::clone(&log),
+            links: Arc::clone(&links) as _,
+            log_bytes_max: LOG_BYTES_DURING_COPY,
+            priority: Priority::Voter,
+            timeout_factor: groups.env.timeout_factor(),
+        };
+        let replica = Arc::new(Replica::start_keeping(options, LOG_BYTES).map_err(failure)?);
+        Ok(Some(Self {
+            epoch,
+            number,
+            store,
+            log,
+            replica,
+            links,
+            term: RwLock::default(),
+            figures: Mutex::default(),
+            failed_handover: Mutex::default(),
+        }))
+    }
+
+    /// Ends the replica's threads. The engines stay open.
+    pub(super) fn stop(&self) {
+        self.replica.stop();
+        self.end_term();
+        self.store.reader.shut_down();
+    }
+
+    pub(crate) fn receive(&self, from: ServerId, messages: Vec<Bytes>) {
+        if !self.links.servers.read().values().any(|server| *server == from) {
+            *self.links.stranger.lock() = Some(from);
+        }
+        messages.into_iter().for_each(|message| self.replica.receive(message));
+    }
+
+    pub(crate) fn term(&self) -> Option<Arc<Term>> {
+        self.term.read().clone()
+    }
+
+    fn end_term(&self) {
+        let Some(term) = self.term.write().take() else { return };
+        term.is_ending.store(true, Ordering::Release);
+        // A term has only one set of tables, because the proposals of this one may still take effect.
+        self.replica.end_term(term.number);
+        term.prepared.lock().take();
+        term.writer.shut_down();
+    }
+
+    pub(crate) fn report(&self) -> GroupReport {
+        let status = self.replica.status();
+        let is_leading = self.term().is_some_and(|term| status.role == Role::Leader { term: term.number });
+        let members = status.members.by_number.iter().map(|(number, (member, votes))| MemberReport {
+            number: *number,
+            server: member.id.as_u128(),
+            votes: *votes,
+            is_ready: is_ready(&status, *number),
+        });
+        GroupReport {
+            id: self.store.id,
+            epoch: self.epoch,
+            last: (status.last.term, status.last.index),
+            is_elected: status.is_elected,
+            is_leading,
+            members: members.collect(),
+            last_number: status.members.last_number,
+            figures: if is_leading { self.figures.lock().clone() } else { Figures::default() },
+        }
+    }
+
+    /// Adds a server that the catalog wants. It is declined until that has taken effect.
+    pub(super) fn admit(&self, groups: &Groups, server: ServerId) -> Answer<()> {
+        let members = Replica::members_in(self.store.disk.as_ref()).map_err(failure)?;
+        if let Some(number) = members.named(&server.to_string()) {
+            // From now on, the log is kept for its copy.
+            self.replica.copied(number, false);
+            return Ok(());
+        }
+        if groups
+            .directory()
+            .groups
+            .get(&self.store.id)
+            .is_some_and(|config| config.shard.replicas.contains(&server))
+        {
+            self.replica.add(member(server));
+        }
+        Err(Declined::Retry)
+    }
+
+    /// Follows the role that Raft gives this replica. `last_term` is the last one that it has begun.
+    pub(super) fn follow_role(&self, groups: &Arc<Groups>, last_term: &mut u64) -> Result<()> {
+        let status = self.replica.status();
+        *self.links.servers.write() =
+            servers(&Replica::members_in(self.store.disk.as_ref()).map_err(failure)?);
+        if self.term().is_some_and(|term| status.role != (Role::Leader { term: term.number })) {
+            self.end_term();
+            groups.report();
+        }
+        if let Role::Leader { term } = status.role
+            && term > *last_term
+        {
+            *last_term = term;
+            *self.term.write() = Some(
+                Term::begin(&self.replica, &self.store, term).inspect_err(|_| self.replica.end_term(term))?,
+            );
+            self.measure();
+            groups.report();
+            tracing::debug!(group = self.store.id, term, "this server leads a group");
+        }
+        Ok(())
+    }
+
+    /// The work that is due about twice a second.
+    pub(super) fn maintain(&self, groups: &Arc<Groups>, shard: &ShardConfig) -> Answer<()> {
+        self.store.trim();
+        self.replica.set_full(groups.env.disk_full());
+        self.replica.set_priority(match shard.primary == groups.own {
+            true => Priority::Preferred,
+            false if shard.nonvoting.contains(&groups.own) => Priority::Nonvoting,
+            false => Priority::Voter,
+        });
+        let Some(term) = self.term() else { return Ok(()) };
+        self.measure();
+        let status = self.replica.status();
+        let surplus = surplus_member(&status, shard);
+        surplus
+            .filter(|number| *number != self.number)
+            .into_iter()
+            .for_each(|number| self.replica.remove(number));
+        term.resolve(groups)?;
+        let may_try =
+            self.failed_handover.lock().is_none_or(|failed| failed.elapsed() > HANDOVER_RETRY_PAUSE);
+        if term.is_ending.load(Ordering::Acquire)
+            || may_try && (status.successor.is_some() || surplus == Some(self.number))
+        {
+            self.leave();
+            self.end_term();
+            return Ok(());
+        }
+        term.lift_fences(groups)?;
+        term.end_idle_watches()
+    }
+
+    fn measure(&self) {
+        let sizes = |id: &TableId| Some((*id, self.store.reader.sizes(*id).ok()?));
+        let figures = self.store.records().tables.keys().filter_map(sizes).collect();
+        *self.figures.lock() = figures;
+    }
+
+    /// Finishes the running writes, and hands the leadership over if another replica can take it.
+    pub(crate) fn leave(&self) {
+        let status = self.replica.status();
+        let has_successor = status
+            .members
+            .by_number
+            .iter()
+            .any(|(number, (_, votes))| *votes && *number != self.number && is_ready(&status, *number));
+        let Some(term) = self.term().filter(|_| has_successor) else { return };
+        term.is_ending.store(true, Ordering::Release);
+        let _alone = term.turns.take(true);
+        self.replica.resign();
+        let begun = Instant::now();
+        while !matches!(self.replica.status().role, Role::Follower { .. }) {
+            if begun.elapsed() > HANDOVER_TIMEOUT {
+                *self.failed_handover.lock() = Some(begun);
+                return;
+            }
+            sleep(POLL);
+        }
+    }
+}
+
+fn is_ready(status: &Status, number: u64) -> bool {
+    let follows = status.followers.iter().any(|follower| {
+        follower.number == number
+            && follower.is_connected
+            && follower.matched > 0
+            && follower.matched + LAG_MAX >= status.committed
+    });
+    number == status.own || follows && status.members.has_joined(number)
+}
+
+/// A member that the catalog does not want, and that the group can do without. The leader comes last.
+fn surplus_member(status: &Status, shard: &ShardConfig) -> Option<u64> {
+    let servers = servers(&status.members);
+    let votes = |number: &u64| status.members.by_number.get(number).is_some_and(|(_, votes)| *votes);
+    let is_complete = shard.voting().all(|wanted| {
+        servers.iter().any(|(number, server)| *server == wanted && votes(number) && is_ready(status, *number))
+    });
+    let can_go = |leaving: &u64| {
+        let voters = || servers.keys().filter(|number| *number != leaving && votes(number));
+        let has_quorum = 2 * voters().filter(|number| is_ready(status, **number)).count() > voters().count();
+        has_quorum && (is_complete || !votes(leaving))
+    };
+    let unwanted =
+        servers.iter().filter(|(_, server)| !shard.replicas.contains(server)).map(|(number, _)| *number);
+    unwanted.filter(can_go).min_by_key(|number| (*number == status.own, is_ready(status, *number)))
+}

@@ -1,0 +1,146 @@
+//! What a group stores about itself, beside the trees of its tables.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use bytes::Bytes;
+use photondb_base::{IndexId, TableId};
+use photondb_catalog::Table;
+use photondb_storage::{Batch, Direction, KeyRange, Snapshot, StorageError, TreeId};
+use photondb_table::{
+    ByteForm, ByteFormError, ByteReader, ByteWriter, TableError, TableLayout, byte_form_of_fields,
+};
+
+use crate::Result;
+use crate::message::{TableVersion, decoded, encoded};
+
+/// Its tables, fences and watches. A key is one of the following bytes, and then ids.
+pub(super) const RECORDS: TreeId = TreeId(0);
+pub(super) const TABLE: u8 = b't';
+pub(super) const FENCE: u8 = b'f';
+pub(super) const WATCH: u8 = b'w';
+/// The version of the catalog from which the tables were last taken.
+pub(super) const CATALOG: u8 = b'v';
+
+/// Single values, some of which change often.
+pub(super) const PROGRESS: TreeId = TreeId(13);
+pub(super) const EPOCH: &[u8] = b"epoch";
+/// The id of the prepared joint commit.
+pub(super) const PREPARED: &[u8] = b"prepared";
+/// The number of the decision of the last applied one.
+pub(super) const DECIDED: &[u8] = b"decided";
+/// With the id of a table: the number of the last rows that its move has brought.
+pub(super) const LOADED: u8 = b'l';
+
+/// The rows of the prepared joint commit, by their position in it.
+pub(super) const PREPARED_ROWS: TreeId = TreeId(14);
+
+pub(super) fn key(kind: u8, table: TableId) -> Vec<u8> {
+    [&[kind][..], &table.0.to_be_bytes()].concat()
+}
+
+pub(super) fn fence_key(table: TableId, id: u128) -> Vec<u8> {
+    [&key(FENCE, table)[..], &id.to_be_bytes()].concat()
+}
+
+pub(super) fn progress<T: ByteForm>(trees: &dyn Snapshot, key: &[u8]) -> Result<Option<T>, StorageError> {
+    trees.get(PROGRESS, key)?.map(stored).transpose()
+}
+
+pub(super) fn stored<T: ByteForm>(value: Bytes) -> Result<T, StorageError> {
+    decoded(value).map_err(|_| StorageError::Corrupt {
+        file: "a partition".to_owned(),
+        offset: 0,
+        detail: "a record of its group is unreadable",
+    })
+}
+
+#[derive(Clone, PartialEq)]
+pub(crate) struct TableRecord {
+    /// Its indexes are ready if this group has built them.
+    pub(super) layout: TableLayout,
+    pub(super) version: u64,
+    /// The attempt of the move that fills it, or 0 if it is served.
+    pub(super) attempt: u64,
+}
+
+byte_form_of_fields! {
+    TableRecord { layout, version, attempt }
+}
+
+impl TableRecord {
+    /// The record for a table of the catalog. `known` is the one whose trees it continues.
+    pub(super) fn of(table: &Table, attempt: u64, known: Option<&Self>) -> Self {
+        let mut record = Self {
+            layout: TableLayout { partitions: None, ..table.layout() },
+            version: table.partitioning.version,
+            attempt,
+        };
+        record.set_ready(|index, _| known.is_some_and(|known| known.is_ready(index)));
+        record
+    }
+
+    pub(super) fn is_ready(&self, id: IndexId) -> bool {
+        self.layout.indexes.iter().any(|index| index.id == id && index.ready)
+            || self.layout.expiry.as_ref().is_some_and(|expiry| expiry.id == id && expiry.ready)
+    }
+
+    pub(super) fn set_ready(&mut self, is_ready: impl Fn(IndexId, bool) -> bool) {
+        self.layout.indexes.iter_mut().for_each(|index| index.ready = is_ready(index.id, index.ready));
+        self.layout.expiry.iter_mut().for_each(|expiry| expiry.ready = is_ready(expiry.id, expiry.ready));
+    }
+
+    pub(super) fn trees(&self) -> impl Iterator<Item = TreeId> {
+        let TableLayout { tree, indexes, expiry, .. } = &self.layout;
+        indexes.iter().map(|index| index.tree).chain(expiry.iter().map(|expiry| expiry.tree)).chain([*tree])
+    }
+
+    pub(super) fn put(&self, batch: &mut Batch) {
+        batch.put(RECORDS, key(TABLE, self.layout.id), encoded(self));
+    }
+}
+
+/// The contents of [`RECORDS`].
+#[derive(Default)]
+pub(crate) struct Records {
+    pub(super) tables: BTreeMap<TableId, TableRecord>,
+    pub(super) fences: Vec<(TableId, u128)>,
+    pub(super) watched: BTreeSet<TableId>,
+    pub(super) catalog: u64,
+}
+
+impl Records {
+    pub(super) fn load(trees: &dyn Snapshot) -> Result<Self, StorageError> {
+        let mut records = Self::default();
+        let mut cursor = trees.range(RECORDS, KeyRange::all(), Direction::Forward);
+        while let Some((key, value)) = cursor.next()? {
+            match key.first().copied() {
+                Some(TABLE) => {
+                    let record: TableRecord = stored(Bytes::copy_from_slice(&value))?;
+                    records.tables.insert(record.layout.id, record);
+                }
+                Some(FENCE) => records.fences.push(stored(value)?),
+                Some(WATCH) => records.watched.extend([stored::<TableId>(value)?]),
+                _ => records.catalog = stored(value)?,
+            }
+        }
+        Ok(records)
+    }
+
+    pub(super) fn served(&self, table: TableId) -> Result<&TableRecord> {
+        self.tables.get(&table).filter(|record| record.attempt == 0).ok_or(TableError::Moved)
+    }
+
+    /// Whether it has this version of a table, or a later one.
+    pub(super) fn knows(&self, table: TableVersion) -> bool {
+        self.tables.get(&table.id).is_some_and(|record| record.version >= table.version)
+    }
+
+    pub(super) fn check_writable(&self, table: TableVersion, passes_fences: bool) -> Result<()> {
+        let is_fenced = !passes_fences && self.fences.iter().any(|(fenced, _)| *fenced == table.id);
+        if is_fenced || self.served(table.id)?.version != table.version {
+            Err(TableError::Moved)
+        } else {
+            Ok(())
+        }
+    }
+}

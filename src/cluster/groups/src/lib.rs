@@ -1,0 +1,40 @@
+//! The Raft groups of partitioned tables.
+//!
+//! The *root* is the group of all servers, with the catalog. Each shard of a partitioned table is a further group with its own
+//! engine and log. On every server, `host` runs the replicas that the catalog assigns to it, and `router` sends the operations of
+//! queries to the groups. The root's leader also runs the `director`, which moves tables and replicas.
+//!
+//! Invariants:
+//!
+//! * A group that does not answer is an error, never a shorter result.
+//! * A write that may have reached a leader is not sent again.
+//! * A group accepts a write only for the version of the table that it has logged.
+//! * A joint commit takes effect exactly if the root has logged its decision. A read of several groups contains the joint
+//!   commits up to one decision, and no later one.
+//! * A table switches to another home only while its source is fenced, and its target has all rows.
+//! * A feed receives each change of a group once and in order, or ends with an error.
+//!
+//! Does not know about: queries, permissions, connections. Its messages may be lost, but keep their order within a [`Lane`].
+
+#![deny(missing_docs)]
+
+mod calls;
+mod director;
+mod directory;
+mod environment;
+mod gossip;
+mod groups;
+mod host;
+mod message;
+mod ranked;
+mod router;
+mod status;
+
+pub use director::Departure;
+pub use environment::{Environment, Lane, RootLeader};
+pub use groups::Groups;
+pub use message::is_well_formed;
+pub use router::Router;
+pub use status::{GroupStatus, MoveStatus};
+
+type Result<T, E = photondb_table::TableError> = std::result::Result<T, E>;

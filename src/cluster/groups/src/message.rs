@@ -1,0 +1,235 @@
+//! The messages between servers, and their byte form.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use photondb_base::{IndexId, TableId};
+use photondb_datum::Datum;
+use photondb_storage::{KeyRange, TreeId};
+use photondb_table::{
+    Budget, ByteForm, ByteFormError, ByteReader, ByteWriter, Change, Evaluator, IndexFunction, NarrowOp,
+    PartitionedTable, ReadOp, RowError, StoredRow, TableError, WriteHook, byte_form, byte_form_of_choice,
+    byte_form_of_fields,
+};
+
+use crate::Result;
+use crate::gossip::Report;
+use crate::ranked::{RankedRow, Scan};
+
+/// What one server sends to another.
+pub(crate) enum Frame {
+    /// The group, its epoch, and messages of Raft.
+    Raft((u64, u64, Vec<Bytes>)),
+    /// The id of a call, its group, and an encoded [`Request`].
+    Call((u64, u64, Bytes)),
+    Reply((u64, Bytes)),
+    /// Asks whether a call is still running. If not, [`Frame::Lost`] follows its reply.
+    Probe(u64),
+    Lost(u64),
+    /// Its caller has stopped waiting for a call.
+    Abandon(u64),
+    /// Frees what is kept under an id.
+    Release(u64),
+    /// Lets the writers go on that a view holds back.
+    EndHolds(u64),
+    /// Asks the leader of a group to check at once whether its fences have ended.
+    Thaw(u64),
+    Report(Report),
+    Follow(FollowRequest),
+    Changes(ChangeBatch),
+}
+
+/// A table as the sender knows it.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct TableVersion {
+    pub(crate) id: TableId,
+    pub(crate) version: u64,
+}
+
+impl From<&PartitionedTable> for TableVersion {
+    fn from(table: &PartitionedTable) -> Self {
+        Self { id: table.id, version: table.layout.version }
+    }
+}
+
+/// What a group is asked to do.
+pub(crate) enum Request {
+    /// With an encoded `WriteOp`.
+    Write((TableVersion, Bytes)),
+    Read(ReadRequest),
+    /// The next rows of the stream with this id.
+    Next((u64, Budget)),
+    /// Whether the reads of a view are unchanged, or only the new ones.
+    Validate((u64, bool)),
+    Commit(CommitRequest),
+    /// The id of a joint commit, and the number of its decision unless it is aborted.
+    Decide((u128, Option<u64>)),
+    Fence((TableVersion, u128)),
+    /// Makes all replicas keep the recent changes of a table.
+    Watch(TableVersion),
+    Load(LoadRequest),
+    Progress((TableVersion, IndexId)),
+    /// Adds the sender as a member.
+    Join,
+    /// Makes the receiver the only member in this epoch, with the data that it has. The flag allows it to have none.
+    Found((u64, bool)),
+    /// Asks the root's leader what has become of a joint commit or a fence.
+    Outcome(u128),
+}
+
+pub(crate) struct ReadRequest {
+    /// The id of the view, if the state is kept for it.
+    pub(crate) view: Option<u64>,
+    /// `None` if the view has a state of this group.
+    pub(crate) pinning: Option<Pinning>,
+    pub(crate) table: Option<TableVersion>,
+    /// An encoded [`Query`].
+    pub(crate) query: Bytes,
+}
+
+/// Which state is read.
+#[derive(Clone, Copy)]
+pub(crate) struct Pinning {
+    pub(crate) freshness: Freshness,
+    /// The last decision whose joint commit it may contain.
+    pub(crate) decided: Option<u64>,
+    /// The version of the catalog that the group must have followed.
+    pub(crate) catalog: u64,
+    pub(crate) records_reads: bool,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Freshness {
+    /// Whatever the replica has applied.
+    Outdated,
+    Current,
+    /// Current, and other writers wait.
+    Held,
+}
+
+pub(crate) enum Query {
+    Nothing,
+    Get(Vec<Bytes>),
+    /// The id of the stream, its scan, and the size of its first page.
+    Open((u64, Scan, Budget)),
+    Count(ReadOp),
+    Estimate(ReadOp),
+    Narrow(NarrowOp),
+    Skipped(IndexId),
+    Rivals(Vec<Datum>),
+    Trees,
+    /// The first entries of a range.
+    Entries((TreeId, KeyRange)),
+}
+
+/// Some rows of a stream.
+#[derive(Default)]
+pub(crate) struct Page {
+    pub(crate) rows: Vec<RankedRow>,
+    pub(crate) has_more: bool,
+}
+
+pub(crate) struct CommitRequest {
+    pub(crate) view: u64,
+    pub(crate) tables: Vec<(TableVersion, Vec<StoredRow>)>,
+    /// If it is set, the rows are only prepared.
+    pub(crate) joint: Option<u128>,
+    pub(crate) passes_fences: bool,
+}
+
+/// Rows of a table that moves to the group.
+pub(crate) struct LoadRequest {
+    pub(crate) table: TableVersion,
+    pub(crate) attempt: u64,
+    /// Rises within an attempt, so that a late repetition is ignored.
+    pub(crate) number: u64,
+    pub(crate) rows: Vec<StoredRow>,
+}
+
+/// Asks for the next changes of a table. It can be repeated, at any replica.
+#[derive(Clone, Copy)]
+pub(crate) struct FollowRequest {
+    pub(crate) id: u64,
+    pub(crate) group: u64,
+    pub(crate) table: TableId,
+    /// An index in the group's Raft log.
+    pub(crate) after: u64,
+    /// Whether it is only answered when there is a change.
+    pub(crate) waits: bool,
+}
+
+pub(crate) struct ChangeBatch {
+    pub(crate) request: FollowRequest,
+    /// The index up to which it is complete.
+    pub(crate) until: u64,
+    /// The decision of the last joint commit that the replica has applied.
+    pub(crate) decided: u64,
+    /// `None` if some are not kept.
+    pub(crate) changes: Option<Vec<Change>>,
+}
+
+byte_form_of_fields! {
+    TableVersion { id, version }
+    ReadRequest { view, pinning, table, query }
+    Pinning { freshness, decided, catalog, records_reads }
+    Page { rows, has_more }
+    CommitRequest { view, tables, joint, passes_fences }
+    LoadRequest { table, attempt, number, rows }
+    FollowRequest { id, group, table, after, waits }
+    ChangeBatch { request, until, decided, changes }
+}
+
+byte_form_of_choice! {
+    Frame {
+        Raft(it) = 0, Call(it) = 1, Reply(it) = 2, Probe(it) = 3, Lost(it) = 4, Abandon(it) = 5, Release(it) = 6,
+        EndHolds(it) = 7, Thaw(it) = 8, Report(it) = 9, Follow(it) = 10, Changes(it) = 11,
+    }
+    Request {
+        Write(it) = 0, Read(it) = 1, Next(it) = 2, Validate(it) = 3, Commit(it) = 4, Decide(it) = 5, Fence(it) = 6,
+        Watch(it) = 7, Load(it) = 8, Progress(it) = 9, Join = 10, Found(it) = 11, Outcome(it) = 12,
+    }
+    Query {
+        Nothing = 0, Get(it) = 1, Open(it) = 2, Count(it) = 3, Estimate(it) = 4, Narrow(it) = 5, Skipped(it) = 6,
+        Rivals(it) = 7, Trees = 8, Entries(it) = 9,
+    }
+    Freshness { Outdated = 0, Current = 1, Held = 2 }
+}
+
+/// Loads no functions.
+struct NoFunctions;
+
+impl Evaluator for NoFunctions {
+    fn index_function(&self, _: &[u8]) -> Result<Arc<dyn IndexFunction>, RowError> {
+        Err(RowError::new("A message has no index functions."))
+    }
+
+    fn write_hook(&self, _: &[u8]) -> Result<Arc<dyn WriteHook>, RowError> {
+        Err(RowError::new("A message has no write hooks."))
+    }
+}
+
+/// The bytes of a value. If it has a function without a byte form, they are empty, and cannot be decoded.
+pub(crate) fn encoded(value: &impl ByteForm) -> Bytes {
+    byte_form::encode(value).unwrap_or_default().into()
+}
+
+/// Decodes a value without functions.
+pub(crate) fn decoded<T: ByteForm>(bytes: Bytes) -> Result<T> {
+    decoded_with(bytes, &NoFunctions)
+}
+
+pub(crate) fn decoded_with<T: ByteForm>(bytes: Bytes, evaluator: &dyn Evaluator) -> Result<T> {
+    byte_form::decode(bytes, evaluator)
+        .map_err(|error| TableError::unavailable(format!("A partition cannot be used: {error}.")))
+}
+
+/// Whether a message between servers, with the request and the query in it, can be decoded without loading functions.
+pub fn is_well_formed(message: Bytes) -> bool {
+    match decoded(message) {
+        Ok(Frame::Call((_, _, request))) => match decoded(request) {
+            Ok(Request::Read(read)) => decoded::<Query>(read.query).is_ok(),
+            request => request.is_ok(),
+        },
+        frame => frame.is_ok(),
+    }
+}

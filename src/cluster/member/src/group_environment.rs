@@ -1,0 +1,189 @@
+//! What a member provides for the Raft groups of partitioned tables.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, OnceLock, Weak, mpsc};
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use photondb_catalog::{ServerId, State};
+use photondb_groups::{Environment, Lane};
+use photondb_mesh::{Mesh, Subject};
+use photondb_replica::{Replica, Status};
+use photondb_server::Workers;
+use photondb_storage::{DiskEngine, Engine, OpenOptions, RealDisk, ReservePolicy, Snapshot, StorageError};
+use photondb_table::LocalShards;
+use tokio::runtime::{Handle, RuntimeFlavor};
+use tokio::task::block_in_place;
+use tokio::time::timeout;
+
+use crate::backend::MemberBackend;
+use crate::read_replica::ReadReplica;
+
+/// How long the groups wait for the latest changes of the root.
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(3);
+/// The numbers of the members are read again after this time.
+const NUMBERS_AGE_MAX: Duration = Duration::from_millis(250);
+/// The page cache of an engine, until that of the server is divided.
+const CACHE_BYTES: u64 = 8 << 20;
+/// A server has many such engines, so their logs are shorter than the root's.
+const CHECKPOINT_LOG_BYTES: u64 = 16 << 20;
+const SEGMENT_BYTES: u64 = 1 << 20;
+
+/// The numbers that the members have in the root. A removed server has none, and a repair changes them.
+pub(crate) struct MemberNumbers {
+    replica: Arc<Replica>,
+    known: Mutex<Option<(Instant, u64, Servers)>>,
+}
+
+type Servers = BTreeMap<u64, ServerId>;
+
+impl MemberNumbers {
+    pub(crate) fn new(replica: &Arc<Replica>) -> Arc<Self> {
+        Arc::new(Self { replica: Arc::clone(replica), known: Mutex::default() })
+    }
+
+    fn find<T>(&self, find: impl FnOnce(u64, &Servers) -> Option<T>) -> Option<T> {
+        let mut known = self.known.lock();
+        known.take_if(|(read_at, ..)| read_at.elapsed() > NUMBERS_AGE_MAX);
+        let (_, own, servers) = known.get_or_insert_with(|| {
+            let Status { own, members, .. } = self.replica.status();
+            (
+                Instant::now(),
+                own,
+                members
+                    .by_number
+                    .into_iter()
+                    .map(|(number, (member, _))| (number, ServerId(member.id.as_u128())))
+                    .collect(),
+            )
+        });
+        find(*own, servers)
+    }
+
+    /// The sender of a message, if it is a member and has meant this server.
+    pub(crate) fn sender(&self, from: u64, to: u64) -> Option<ServerId> {
+        self.find(|own, servers| servers.get(&from).copied().filter(|_| own == to))
+    }
+}
+
+pub(crate) struct GroupEnvironment {
+    pub(crate) directory: PathBuf,
+    pub(crate) mesh: Arc<Mesh>,
+    pub(crate) numbers: Arc<MemberNumbers>,
+    pub(crate) backend: Arc<OnceLock<Weak<MemberBackend>>>,
+    pub(crate) runtime: Handle,
+    /// Each task has a query on some server that waits for it, which limits their number.
+    pub(crate) workers: Workers,
+    pub(crate) timeout_factor: f64,
+}
+
+impl GroupEnvironment {
+    fn backend(&self) -> Option<Arc<MemberBackend>> {
+        self.backend.get()?.upgrade()
+    }
+
+    fn read_replica(&self) -> Option<Arc<ReadReplica>> {
+        self.backend()?.read_replica.get().cloned()
+    }
+}
+
+impl Drop for GroupEnvironment {
+    fn drop(&mut self) {
+        self.workers.release_threads();
+    }
+}
+
+/// Runs work that waits for other servers.
+pub(crate) fn blocking<T>(work: impl FnOnce() -> T) -> T {
+    // A changefeed can read documents on a thread of the runtime, whose other tasks carry the messages.
+    let is_shared =
+        Handle::try_current().is_ok_and(|runtime| runtime.runtime_flavor() == RuntimeFlavor::MultiThread);
+    if is_shared { block_in_place(work) } else { work() }
+}
+
+impl Environment for GroupEnvironment {
+    fn send(&self, to: ServerId, lane: Lane, message: Vec<u8>) {
+        let subject = match lane {
+            Lane::Leadership => Subject::Leadership,
+            Lane::Entries => Subject::Changes,
+            Lane::Calls => Subject::Partitions,
+        };
+        if let Some((own, to)) = self
+            .numbers
+            .find(|own, servers| Some((own, *servers.iter().rfind(|(_, server)| **server == to)?.0)))
+        {
+            self.mesh.send_for_groups(own, to, subject, &message);
+        }
+    }
+
+    fn spawn(&self, work: Box<dyn FnOnce() + Send>) {
+        self.workers.spawn(work);
+    }
+
+    fn block(&self, work: &mut dyn FnMut()) {
+        blocking(work);
+    }
+
+    fn open_engine(&self, directory: &Path) -> Result<Arc<dyn Engine>, StorageError> {
+        let options = OpenOptions {
+            cache_bytes_max: CACHE_BYTES,
+            checkpoint_log_bytes: CHECKPOINT_LOG_BYTES,
+            wal_segment_bytes: SEGMENT_BYTES,
+            reserve: ReservePolicy::Report,
+            rotates_key: true,
+            ..OpenOptions::new(Arc::new(RealDisk::open(directory)?))
+        };
+        Ok(Arc::new(DiskEngine::open(options)?))
+    }
+
+    fn disk_full(&self) -> Option<StorageError> {
+        crate::disk::full(&self.directory)
+    }
+
+    fn timeout_factor(&self) -> f64 {
+        self.timeout_factor
+    }
+
+    fn root_status(&self) -> Status {
+        self.numbers.replica.status()
+    }
+
+    fn root_snapshot(&self) -> Arc<dyn Snapshot> {
+        self.numbers.replica.engine().snapshot()
+    }
+
+    fn root_tables(&self) -> Option<Arc<LocalShards>> {
+        Some(Arc::clone(&self.read_replica()?.tables))
+    }
+
+    fn root_state(&self) -> Option<Arc<State>> {
+        let replica = self.read_replica()?;
+        replica.note_use();
+        replica.load_metadata();
+        Some(replica.database.catalog.state())
+    }
+
+    fn catalog_version(&self) -> u64 {
+        let leading = self
+            .backend()
+            .and_then(|backend| backend.leading())
+            .map(|leading| leading.database.catalog.state().version());
+        leading
+            .max(self.read_replica().map(|replica| replica.database.catalog.state().version()))
+            .unwrap_or(0)
+    }
+
+    fn catch_up(&self) -> bool {
+        let Some(backend) = self.backend() else { return false };
+        let (done, result) = mpsc::sync_channel(1);
+        self.runtime.spawn(async move {
+            done.send(timeout(CATCH_UP_TIMEOUT, backend.wait_for_changes()).await.is_ok())
+        });
+        blocking(|| result.recv_timeout(2 * CATCH_UP_TIMEOUT)).unwrap_or(false)
+    }
+
+    fn has_guarded_feeds(&self) -> bool {
+        self.read_replica().is_some_and(|replica| replica.database.executor.has_guarded_feeds())
+    }
+}

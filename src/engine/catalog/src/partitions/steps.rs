@@ -1,0 +1,227 @@
+//! The commands that move tables between groups, and groups between servers.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use photondb_base::{Cancel, TableId};
+use photondb_storage::{Batch, Snapshot, TreeId};
+use photondb_table::{PartitionLayout, ShardMap};
+
+use super::{GroupSet, Move, Partitioning, Result};
+use crate::command::{Command, Edit};
+use crate::shard_maps::{self, Starts};
+use crate::tables::store;
+use crate::{Catalog, CatalogError, ShardConfig, State, Table, codec, load};
+
+/// How long the creation of a table waits for its new groups.
+const PLACEMENT_TIMEOUT: Duration = Duration::from_secs(60);
+const PLACEMENT_POLL: Duration = Duration::from_millis(10);
+
+/// A step of the cluster's leader towards the settings of partitioned tables.
+#[derive(Clone, Debug)]
+pub enum PartitionStep {
+    /// Begins a move, to the root if the table lacks the setting `partition`.
+    Begin {
+        /// The table.
+        table: TableId,
+        /// The servers of the target.
+        shards: Vec<ShardConfig>,
+        /// Whether the target of another table's move may be used.
+        shares_targets: bool,
+    },
+    /// Discards what a move has copied.
+    Cancel(TableId),
+    /// Makes the target the home, unless the table has changed since this version.
+    Switch(TableId, u64),
+    /// Changes the servers of the set that begins with this group.
+    SetReplicas(u64, Vec<ShardConfig>),
+    /// Gives a repaired group an epoch.
+    SetEpoch(u64, u64),
+}
+
+impl Catalog {
+    /// Executes a step. Returns the states before and after it.
+    pub fn partition_step(&self, step: PartitionStep) -> Result<(State, State)> {
+        Ok(self.edit().execute(Command::Partition(step))?.map(|old, new| (old.clone(), new.clone())).outcome)
+    }
+
+    /// Undoes the settings that make a table move.
+    pub fn stay_home(&self, table: &Table, author: &crate::Principal) -> Result<()> {
+        let home = table.partitioning.home.as_ref();
+        let mapped =
+            ShardMap::read(self.engine.snapshot().as_ref(), table.tree)?.map_or(1, |map| map.shards.len());
+        let shards = home.map_or_else(
+            || table.shards.iter().cycle().take(mapped).cloned().collect(),
+            |home| home.shards.clone(),
+        );
+        let edit = crate::TableEdit {
+            partition: Some(home.map(|home| home.by)),
+            shards: Some(shards),
+            ..crate::TableEdit::default()
+        };
+        self.edit_as(author).configure_table(table.id, edit).map(drop)
+    }
+
+    /// Waits until the tables that a command has created are in their groups, so that their first rows go there.
+    pub(crate) fn wait_for_homes(&self, old: &State, new: &State) {
+        for table in homeless_new_tables(old, new) {
+            let begun = Instant::now();
+            while self.state().table_by_id(table.id).is_some_and(|table| is_homeless(table))
+                && begun.elapsed() < PLACEMENT_TIMEOUT
+                && !Cancel::is_current_cancelled()
+            {
+                std::thread::sleep(PLACEMENT_POLL);
+            }
+        }
+    }
+}
+
+fn is_homeless(table: &Table) -> bool {
+    table.partitioning.by.is_some() && table.partitioning.home.is_none()
+}
+
+fn homeless_new_tables(old: &State, new: &State) -> Vec<Table> {
+    let changed = if new.is_member { old.changed_tables(new) } else { Vec::new() };
+    changed
+        .into_iter()
+        .filter_map(|(old, new)| new.filter(|table| old.is_none() && is_homeless(table)))
+        .map(|table| Table::clone(table))
+        .collect()
+}
+
+/// Puts new tables into the existing groups that suit them.
+pub(crate) fn adopt_sets(old: &State, mut edit: Edit) -> Edit {
+    for mut table in homeless_new_tables(old, &edit.state) {
+        table.partitioning.home =
+            existing_set(old, &table, &old.wanted_shards(&table, &[]), false).map(Arc::new);
+        store(&mut edit, table);
+    }
+    edit
+}
+
+/// A set of the table's database with these shards, other than its home.
+fn existing_set(
+    state: &State,
+    table: &Table,
+    shards: &[ShardConfig],
+    with_targets: bool,
+) -> Option<GroupSet> {
+    let others =
+        state.partitioned_tables().filter(|other| other.database == table.database && other.id != table.id);
+    let mut sets = others.flat_map(|other| {
+        other.partitioning.home.iter().chain(other.partitioning.target().filter(|_| with_targets))
+    });
+    let set = sets.find(|set| {
+        set.shards == shards && table.partitioning.home.as_ref().is_none_or(|home| home.first != set.first)
+    })?;
+    Some(GroupSet { by: table.partitioning.by?, ..GroupSet::clone(set) })
+}
+
+pub(crate) fn apply(edit: &mut Edit, step: PartitionStep) -> Result<()> {
+    let find =
+        |id| edit.state.table_by_id(id).map(|table| Table::clone(table)).ok_or(CatalogError::TableGone);
+    match step {
+        PartitionStep::Begin { table, shards, shares_targets } => {
+            let mut table = find(table)?;
+            let target = table.partitioning.by.map(|by| {
+                existing_set(&edit.state, &table, &shards, shares_targets).unwrap_or_else(|| {
+                    // Groups and trees are numbered together.
+                    let first = edit.state.next_tree;
+                    edit.state.next_tree += shards.len() as u64;
+                    GroupSet { by, first, epochs: vec![0; shards.len()], shards }
+                })
+            });
+            if target.is_none() && table.partitioning.home.is_none() {
+                return Err(CatalogError::Overtaken);
+            }
+            table.partitioning.moving =
+                Some(Move { target: target.map(Arc::new), attempt: edit.state.version + 1 });
+            store(edit, table);
+        }
+        PartitionStep::Cancel(table) => end_move(edit, table, None)?,
+        PartitionStep::Switch(table, version) => end_move(edit, table, Some(version))?,
+        PartitionStep::SetReplicas(first, shards) => {
+            change_set(edit, first, |set| set.shards.clone_from(&shards))
+        }
+        PartitionStep::SetEpoch(group, epoch) => {
+            change_set(edit, group, |set| set.epochs[(group - set.first) as usize] = epoch)
+        }
+    }
+    Ok(())
+}
+
+/// With a version, the table switches to its target.
+fn end_move(edit: &mut Edit, id: TableId, version: Option<u64>) -> Result<()> {
+    let mut table = Table::clone(edit.state.table_by_id(id).ok_or(CatalogError::TableGone)?);
+    let moving = table.partitioning.moving.take().ok_or(CatalogError::Overtaken)?;
+    match version {
+        Some(version) if version != table.partitioning.version => return Err(CatalogError::Overtaken),
+        Some(_) => table.partitioning.home = moving.target,
+        None => {}
+    }
+    if table.partitioning.home.is_some() {
+        table.trees().for_each(|tree| edit.batch.drop_tree(tree));
+        ShardMap::delete(&mut edit.batch, table.tree);
+    }
+    shard_maps::update(edit, &table, Starts::Kept)?;
+    store(edit, table);
+    Ok(())
+}
+
+/// Changes the set of a group in all tables that have it.
+fn change_set(edit: &mut Edit, group: u64, change: impl Fn(&mut GroupSet)) {
+    let has_group = |table: &&Arc<Table>| table.partitioning.sets().any(|set| set.groups().contains(&group));
+    for mut table in
+        edit.state.partitioned_tables().filter(has_group).map(|table| Table::clone(table)).collect::<Vec<_>>()
+    {
+        let Partitioning { home, moving, .. } = &mut table.partitioning;
+        let sets = home.iter_mut().chain(moving.iter_mut().flat_map(|moving| &mut moving.target));
+        sets.filter(|set| set.groups().contains(&group)).for_each(|set| change(Arc::make_mut(set)));
+        store(edit, table);
+    }
+}
+
+/// The trees of a table that a backup merges from its groups.
+pub struct PartitionedTrees {
+    /// The table.
+    pub table: TableId,
+    /// Its groups.
+    pub layout: PartitionLayout,
+    /// The documents, and the indexes whose parts fit together.
+    pub trees: Vec<TreeId>,
+}
+
+/// The changes that give all tables of a snapshot their home in the root, and the trees that they need there. They keep their
+/// settings, so a cluster partitions them again.
+pub fn gather_partitions(snapshot: &dyn Snapshot) -> Result<(Batch, Vec<PartitionedTrees>)> {
+    let mut batch = Batch::new();
+    let mut gathered = Vec::new();
+    let Some(state) = load::load(snapshot)? else { return Ok((batch, gathered)) };
+    for stored in state.partitioned_tables() {
+        let mut table = Table {
+            partitioning: Partitioning { by: stored.partitioning.by, ..Partitioning::default() },
+            ..Table::clone(stored)
+        };
+        if let Some(layout) = stored.partitioning.layout() {
+            table.trees().for_each(|tree| batch.drop_tree(tree));
+            // Each group has its own statistics and graphs, so these indexes are built again.
+            for index in table
+                .indexes
+                .values_mut()
+                .filter(|index| matches!(index.kind, photondb_base::IndexKind::Named(_)))
+            {
+                Arc::make_mut(index).ready = false;
+            }
+            let ready =
+                table.layout().indexes.into_iter().filter(|index| index.ready).map(|index| index.tree);
+            let expiry = table.expiry.iter().filter(|expiry| expiry.ready).map(|expiry| expiry.tree);
+            gathered.push(PartitionedTrees {
+                table: table.id,
+                layout,
+                trees: ready.chain(expiry).chain([table.tree]).collect(),
+            });
+        }
+        codec::put_table(&mut batch, &table);
+    }
+    Ok((batch, gathered))
+}

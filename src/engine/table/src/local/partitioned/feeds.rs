@@ -1,0 +1,133 @@
+//! Subscriptions to partitioned tables, and the snapshots that go with them.
+
+use std::any::Any;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use parking_lot::RwLock;
+use photondb_base::{IndexId, LogPositions, TableId};
+use photondb_storage::Snapshot;
+
+use super::Result;
+use crate::local::LocalShards;
+use crate::local::listeners::index_values;
+use crate::local::snapshots::{LOG, LocalSnapshot};
+use crate::local::table::OpenTable;
+use crate::{
+    Change, ChangeSource, CloseReason, PartitionedTable, ReadSnapshot, Subscriber, Subscription, TableError,
+    ViewKind,
+};
+
+/// Adds index values to the changes of the groups.
+struct Relay {
+    table: Arc<OpenTable>,
+    indexes: RwLock<BTreeSet<IndexId>>,
+    subscriber: Arc<dyn Subscriber>,
+}
+
+impl Subscriber for Relay {
+    fn change(&self, change: &Arc<Change>) {
+        // The local trees only change while the table is copied there.
+        if change.log == LOG {
+            return;
+        }
+        // Held until the delivery, which must precede the feed that asks for a further index.
+        let indexes = self.indexes.read();
+        let state = self.table.state();
+        let values =
+            |id: &IndexId| index_values(state.index(*id).ok()?, change.old.as_ref(), change.new.as_ref());
+        self.subscriber.change(&Arc::new(Change {
+            index_values: indexes.iter().filter_map(values).collect(),
+            ..Change::clone(change)
+        }));
+    }
+
+    fn closed(&self, why: CloseReason) {
+        self.subscriber.closed(why);
+    }
+}
+
+struct Source {
+    relay: Arc<Relay>,
+    /// Reports that the table was dropped or moved.
+    _local: Subscription,
+    _groups: Box<dyn Any + Send + Sync>,
+}
+
+impl ChangeSource for Source {
+    fn include_index(&self, index: IndexId) {
+        self.relay.indexes.write().insert(index);
+    }
+
+    /// Both subscriptions end when they are dropped.
+    fn end(&self) {}
+}
+
+impl LocalShards {
+    pub(crate) fn subscribe_to_partitions(
+        &self,
+        table: &Arc<OpenTable>,
+        partitioned: &PartitionedTable,
+        subscriber: Arc<dyn Subscriber>,
+    ) -> Result<Subscription> {
+        let relay = Arc::new(Relay { table: Arc::clone(table), indexes: RwLock::default(), subscriber });
+        let (view, groups) = self.partitions()?.subscribe(partitioned, Arc::clone(&relay) as _)?;
+        let mut local =
+            table.listeners.subscribe(self.engine(), &table.gate.in_flight, Arc::clone(&relay) as _)?;
+        local.take_snapshot();
+        table.check_open()?;
+        if table.partitioned().is_none_or(|now| now.layout.first != partitioned.layout.first) {
+            return Err(TableError::Moved);
+        }
+        let positions = view.pin(partitioned)?;
+        let state = LocalSnapshot { view: view.into(), ..LocalSnapshot::new(self.context.snapshot()) };
+        Ok(Subscription::new(
+            ReadSnapshot::new(positions, Arc::new(state)),
+            Source { relay, _local: local, _groups: groups },
+        ))
+    }
+
+    /// A snapshot that also has the positions of the groups of some tables.
+    pub(crate) fn pinned(&self, trees: Arc<dyn Snapshot>, tables: &[TableId]) -> Result<ReadSnapshot> {
+        let mut positions = LogPositions::of(LOG, trees.position());
+        let state = LocalSnapshot::new(trees);
+        for table in tables {
+            let Some(table) = self.table(*table)?.partitioned() else { continue };
+            let partitions = self.partitions()?;
+            match state
+                .view
+                .get_or_init(|| partitions.view(Arc::clone(&state.trees), ViewKind::Snapshot))
+                .pin(&table)
+            {
+                Ok(pinned) => pinned.iter().for_each(|(log, position)| positions.raise(log, position)),
+                // A new leader has waited for its election, and lacks the states before the latest joint commits.
+                Err(TableError::Conflict) if self.engine().applied() > state.trees.position() => {
+                    return self.pinned_again(tables);
+                }
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(ReadSnapshot::new(positions, Arc::new(state)))
+    }
+
+    fn pinned_again(&self, tables: &[TableId]) -> Result<ReadSnapshot> {
+        TableError::check_cancelled()?;
+        let (first, others) = tables.split_first().ok_or(TableError::Moved)?;
+        crate::Shards::delivered_snapshot(self, *first, others)
+    }
+
+    /// The same after their subscribers have received the changes in it.
+    pub(crate) fn pinned_and_delivered(
+        &self,
+        trees: Arc<dyn Snapshot>,
+        tables: &[TableId],
+    ) -> Result<ReadSnapshot> {
+        let snapshot = self.pinned(trees, tables)?;
+        if LocalSnapshot::of(&snapshot)?.view.get().is_some() {
+            tables
+                .iter()
+                .try_for_each(|table| self.partitions()?.wait_for_delivery(*table, snapshot.positions()))?;
+        }
+        Ok(snapshot)
+    }
+}

@@ -1,0 +1,360 @@
+//! Partitioned tables in a transaction.
+//!
+//! Before a row is written, it is fetched into the *overlay*, a fork without a base. Writes run there as on any fork, and reads
+//! merge it with the groups. These record what is read, and validate it at the commit.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::Ordering;
+use std::sync::{Arc, OnceLock};
+
+use bytes::Bytes;
+use photondb_datum::Datum;
+use photondb_storage::{Acknowledgement, Batch, Durability, Fork, KeyRange, ReadSet, Snapshot, TreeId};
+
+use super::commit::{TableChanges, empty_addition, store};
+use super::{Progress, Quotas, Transaction, Write};
+use crate::local::effect::{Effect, Scratch};
+use crate::local::partitioned::{NOT_LOCAL, REROUTE_PAUSE, not_leading};
+use crate::local::rollup::Touched;
+use crate::local::scan::Scan;
+use crate::local::snapshots::{LocalSnapshot, to_read_snapshot};
+use crate::local::stream::{LocalStream, StreamContext};
+use crate::local::table::{OpenTable, TableState};
+use crate::local::{LocalShards, read_document};
+use crate::{
+    Commit, Overlay, PartitionView, PartitionedTable, ReadOp, ReadSnapshot, ShardStream, TableError, ViewKind,
+};
+
+type Result<T> = std::result::Result<T, TableError>;
+
+/// The tree of the overlay with the keys that were fetched, whether they have a document or not.
+fn fetched_keys(state: &TableState) -> TreeId {
+    TreeId(state.layout.tree.0 | (1 << 48))
+}
+
+/// How an attempt uses partitions.
+#[derive(Clone, Default)]
+pub(super) struct Reach {
+    view: OnceLock<Arc<dyn PartitionView>>,
+    /// Whether it only serves one write, which is routed again if its table moves.
+    is_one_write: bool,
+    /// Whether its caller has frozen the table.
+    pub(super) passes_fences: bool,
+    /// Set if its reads are only validated when it has written.
+    is_snapshot: OnceLock<()>,
+}
+
+impl Reach {
+    pub(super) fn successor(&self) -> Self {
+        if let Some(view) = self.view.get() {
+            view.end_holds();
+        }
+        Self { view: OnceLock::new(), is_snapshot: self.is_snapshot.clone(), ..*self }
+    }
+
+    /// See [`PartitionView::holding`].
+    pub(super) fn holding(&self) -> Self {
+        let next = self.successor();
+        Self { view: self.view.get().map(|view| view.holding().into()).unwrap_or_default(), ..next }
+    }
+
+    /// The view, if it has been read.
+    pub(super) fn used(&self) -> Option<&dyn PartitionView> {
+        self.view.get().map(Arc::as_ref).filter(|view| view.groups_read() > 0)
+    }
+
+    pub(super) fn validate(&self, only_new: bool) -> Result<bool> {
+        self.used().map_or(Ok(true), |view| view.validate(only_new))
+    }
+}
+
+impl Progress {
+    /// The fork on which a table is written.
+    pub(super) fn fork_for(&mut self, state: &TableState) -> &mut Fork {
+        if state.layout.partitions.is_some() { self.overlay.get_or_insert_default() } else { &mut self.fork }
+    }
+}
+
+struct TableOverlay {
+    context: Arc<StreamContext>,
+    table: Arc<OpenTable>,
+    trees: Arc<dyn Snapshot>,
+    keys: TreeId,
+}
+
+impl Overlay for TableOverlay {
+    fn covers(&self, key: &[u8]) -> Result<bool> {
+        Ok(self.trees.get(self.keys, key)?.is_some())
+    }
+
+    fn read(&self, op: ReadOp) -> Result<Box<dyn ShardStream>> {
+        let op = ReadOp { snapshot: Some(to_read_snapshot(Arc::clone(&self.trees))), ..op };
+        let scan = Scan::new(&self.table.state(), &op)?;
+        Ok(LocalStream::open(&self.context, &self.table, &self.trees, &op, (scan, None)))
+    }
+}
+
+impl LocalShards {
+    /// The rows of a table in the overlay of a transaction, if there are any.
+    pub(crate) fn overlay(
+        &self,
+        table: &Arc<OpenTable>,
+        trees: Option<Arc<dyn Snapshot>>,
+    ) -> Result<Option<Arc<dyn Overlay>>> {
+        let Some(trees) = trees else { return Ok(None) };
+        let keys = fetched_keys(&table.state());
+        let has_rows = trees.count(keys, &KeyRange::all())? > 0;
+        Ok(has_rows.then(|| {
+            Arc::new(TableOverlay {
+                context: Arc::clone(&self.context),
+                table: Arc::clone(table),
+                trees,
+                keys,
+            }) as _
+        }))
+    }
+}
+
+impl Transaction {
+    pub(crate) fn of_one_write(shards: Arc<LocalShards>, passes_fences: bool) -> Self {
+        Self {
+            partitions: Reach { is_one_write: true, passes_fences, ..Reach::default() },
+            ..Self::begin(shards)
+        }
+    }
+
+    /// Whether it has used a partitioned table. Then [`Transaction::position`] does not show whether there is a newer state.
+    pub fn uses_partitions(&self) -> bool {
+        self.used.lock().values().any(|table| table.is_partitioned())
+    }
+
+    /// Takes the snapshots of all partitions now, instead of each at its first read.
+    pub fn pin_partitions(&self) {
+        if self.shards.context.partitions.get().is_some()
+            && let Ok(view) = self.view()
+        {
+            view.pin_all();
+        }
+    }
+
+    /// Lets it commit without writes even if the partitions have changed since it read them. That is not serializable.
+    pub fn accept_changed_partitions(&self) {
+        self.partitions.is_snapshot.get_or_init(|| ());
+    }
+
+    fn view(&self) -> Result<&Arc<dyn PartitionView>> {
+        let partitions = self.shards.partitions()?;
+        let kind = if self.partitions.is_one_write { ViewKind::Write } else { ViewKind::Transaction };
+        Ok(self.partitions.view.get_or_init(|| partitions.view(self.base(), kind)))
+    }
+
+    /// Turns the loss of a pinned state into a conflict.
+    fn noting_conflict<T>(&self, result: Result<T>) -> Result<T> {
+        result.map_err(|error| match error {
+            TableError::Moved if !self.partitions.is_one_write => {
+                std::thread::sleep(REROUTE_PAUSE);
+                self.conflict()
+            }
+            TableError::Conflict => self.conflict(),
+            other => other,
+        })
+    }
+
+    fn ask<T>(
+        &self,
+        state: &TableState,
+        read: impl FnOnce(&dyn PartitionView, &PartitionedTable) -> Result<T>,
+    ) -> Result<T> {
+        let table = state.partitioned().ok_or_else(|| self.conflict())?;
+        self.noting_conflict(read(self.view()?.as_ref(), &table))
+    }
+
+    /// Whether the rows of a table are in the fork, and not in partitions.
+    pub(super) fn has_rows(&self, table: &OpenTable) -> Result<bool> {
+        match table.local_since.load(Ordering::Acquire) {
+            0 => Ok(true),
+            NOT_LOCAL => Ok(false),
+            since if since <= self.position().0 => Ok(true),
+            _ => Err(self.conflict()),
+        }
+    }
+
+    /// Like [`Transaction::trees`]. Of a partitioned table, they only have the fetched rows.
+    pub(crate) fn trees_for(&self, state: &TableState) -> Arc<dyn Snapshot> {
+        self.progress.lock().fork_for(state).snapshot()
+    }
+
+    pub(super) fn read_snapshot(&self) -> ReadSnapshot {
+        let Progress { fork, overlay, .. } = &*self.progress.lock();
+        LocalSnapshot { overlay: overlay.as_ref().map(Fork::snapshot), ..LocalSnapshot::new(fork.snapshot()) }
+            .share()
+    }
+
+    fn overlay_of(&self, snapshot: Option<&ReadSnapshot>) -> Result<Option<Arc<dyn Snapshot>>> {
+        match snapshot {
+            Some(snapshot) => Ok(LocalSnapshot::of(snapshot)?.overlay.clone()),
+            None => Ok(self.progress.lock().overlay.as_ref().map(Fork::snapshot)),
+        }
+    }
+
+    #[cold]
+    pub(super) fn get_in_partitions(
+        &self,
+        table: &OpenTable,
+        key: &Datum,
+        snapshot: Option<&ReadSnapshot>,
+    ) -> Result<Option<Datum>> {
+        let state = table.state();
+        let key = state.key(key)?;
+        match self.overlay_of(snapshot)? {
+            Some(overlay) if overlay.get(fetched_keys(&state), &key)?.is_some() => {
+                read_document(table, overlay.as_ref(), &key)
+            }
+            _ => Ok(self.ask(&state, |view, table| view.get(table, &[key]))?.pop().flatten()),
+        }
+    }
+
+    #[cold]
+    pub(super) fn read_partitions(&self, table: &Arc<OpenTable>, op: ReadOp) -> Result<Box<dyn ShardStream>> {
+        let overlay = self.shards.overlay(table, self.overlay_of(op.snapshot.as_ref())?)?;
+        self.ask(&table.state(), |view, table| view.read(table, op, overlay))
+    }
+
+    #[cold]
+    pub(super) fn count_partitions(&self, table: &Arc<OpenTable>, op: ReadOp) -> Result<u64> {
+        if self.has_written(table.id) {
+            self.read_partitions(table, ReadOp { program: None, ..op })?.skip(u64::MAX)
+        } else {
+            self.count_stored(&op)
+        }
+    }
+
+    /// Counts the rows of a partitioned table without the changes of this transaction.
+    pub(crate) fn count_stored(&self, op: &ReadOp) -> Result<u64> {
+        self.ask(&self.table(op.table)?.state(), |view, table| view.count(table, op))
+    }
+
+    /// Makes sure that [`Transaction::trees_for`] has the rows with some keys.
+    #[inline]
+    pub(crate) fn fetch<'a>(
+        &self,
+        table: &OpenTable,
+        state: &TableState,
+        keys: impl Iterator<Item = &'a Bytes>,
+    ) -> Result<()> {
+        match (self.has_rows(table)?, state.layout.partitions.is_some()) {
+            (true, false) => Ok(()),
+            (false, true) => self.fetch_missing(state, keys.collect()),
+            _ => Err(self.conflict()),
+        }
+    }
+
+    fn fetch_missing(&self, state: &TableState, keys: BTreeSet<&Bytes>) -> Result<()> {
+        let overlay = self.trees_for(state);
+        let mut missing = Vec::new();
+        for key in keys {
+            if overlay.get(fetched_keys(state), key)?.is_none() {
+                missing.push(key.clone());
+            }
+        }
+        drop(overlay);
+        if missing.is_empty() {
+            return Ok(());
+        }
+        let documents = self.ask(state, |view, table| view.get(table, &missing))?;
+        let mut batch = Batch::new();
+        let mut scratch = Scratch::default();
+        for (key, new) in missing.into_iter().zip(documents) {
+            batch.put(fetched_keys(state), &key, []);
+            if new.is_some() {
+                let effect = Effect { key, old: None, new };
+                effect.prepare(state, &mut scratch).map_err(TableError::IndexQuery)?;
+                effect.apply(state, &mut batch, &scratch, &mut Touched::default(), false);
+            }
+        }
+        Ok(self.progress.lock().fork_for(state).apply(batch)?)
+    }
+
+    /// Fetches the rows that may have the unique values of some new documents. These are in the same groups.
+    pub(crate) fn fetch_rivals(
+        &self,
+        table: &OpenTable,
+        state: &TableState,
+        effects: &[Effect],
+    ) -> Result<()> {
+        if state.layout.partitions.is_none() || !state.has_unique() {
+            return Ok(());
+        }
+        let rows = effects.iter().map(|effect| (effect.key.clone(), effect.new.clone())).collect();
+        self.fetch(table, state, self.ask(state, |view, table| view.rivals(table, rows))?.iter())
+    }
+
+    /// Fetches the rows of some writes, those of each table together.
+    pub(super) fn fetch_written(&self, writes: &[Write]) -> Result<()> {
+        let mut tables = BTreeMap::new();
+        for write in writes.iter().filter(|write| !write.is_dropped) {
+            if !self.has_rows(&write.table)? {
+                let (_, keys) = tables.entry(write.table.id).or_insert_with(|| (write, Vec::new()));
+                keys.extend(write.effects.iter().map(|effect| &effect.key));
+            }
+        }
+        tables
+            .into_values()
+            .try_for_each(|(write, keys)| self.fetch(&write.table, &write.state, keys.into_iter()))
+    }
+
+    fn uses_root(&self) -> bool {
+        self.used.lock().values().any(|table| !table.is_partitioned())
+    }
+
+    /// Groups are pinned one after the other. Their states only belong together if all are still current.
+    pub(super) fn validate_read_only(&self, fork: &Fork) -> Result<()> {
+        let Some(view) = self.partitions.used() else { return Ok(()) };
+        let is_valid = self.partitions.is_snapshot.get().is_some()
+            || view.groups_read() == 1 && !self.uses_root()
+            || view.validate(false)? && fork.read_set().validate(self.shards.context.snapshot().as_ref())?;
+        view.end_holds();
+        if is_valid { Ok(()) } else { Err(self.conflict()) }
+    }
+
+    /// Like [`store`], for a transaction that has read partitions.
+    #[cold]
+    pub(super) fn store_with_partitions(
+        &self,
+        view: &dyn PartitionView,
+        changes: Vec<TableChanges>,
+        reads: (ReadSet, &Quotas),
+        metadata: Option<Batch>,
+    ) -> Result<Option<Acknowledgement>> {
+        let uses_root = metadata.is_some() || self.uses_root();
+        if self.shards.following.is_some() && (uses_root || view.groups_read() > 1) {
+            return Err(not_leading());
+        }
+        let (partitioned, mut local): (Vec<_>, Vec<_>) =
+            changes.into_iter().partition(|changes| changes.state.layout.partitions.is_some());
+        let rows = |changes: &TableChanges| {
+            changes.effects.iter().map(|effect| (effect.key.clone(), effect.new.clone())).collect()
+        };
+        let tables = partitioned
+            .iter()
+            .filter_map(|changes| Some((changes.state.partitioned()?, rows(changes))))
+            .collect();
+        let passes_fences = self.partitions.passes_fences || self.shards.branch.is_some();
+        if let Some(joint) = self.noting_conflict(view.commit(Commit { tables, uses_root, passes_fences }))? {
+            let mut batch = metadata.unwrap_or_else(empty_addition);
+            joint.decide(&mut batch);
+            let tables: Vec<_> = local.iter().map(|changes| Arc::clone(&changes.table)).collect();
+            let is_stored =
+                store(self.engine(), &tables, &mut local, reads, Durability::Hard, Some(batch))?.is_some();
+            joint.finish(is_stored);
+            if !is_stored {
+                return Ok(None);
+            }
+        }
+        view.end_holds();
+        for changes in partitioned {
+            changes.table.rows_written.fetch_add(changes.effects.len() as u64, Ordering::Relaxed);
+        }
+        Ok(Some(Acknowledgement::of(self.engine().applied(), Durability::Hard)))
+    }
+}
