@@ -12,6 +12,15 @@ groups:
           summary: "The cluster {{ $labels.job }} has no leader, and refuses writes."
           runbook_url: file:///usr/share/doc/photondb/guide/runbook.md#the-majority-is-lost
 
+      - alert: PhotonDBGroupUnavailable
+        expr: >-
+          min by (namespace, job, db, group) (photondb_group_unavailable{job!=""}) == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Group {{ $labels.group }} of the database {{ $labels.db }} in {{ $labels.job }} has no leader."
+          runbook_url: file:///usr/share/doc/photondb/guide/runbook.md#a-group-is-unavailable
+
       - alert: PhotonDBServerDown
         expr: >-
           up{job!=""} == 0 and on (namespace, job, instance)

@@ -18,12 +18,13 @@ const VALUE: &str = "hidden-value";
 /// Every password contains this.
 const PASSWORD: &str = "hunter2";
 const PAYROLL: &str = "r.db('vault').table('payroll')";
-const SYSTEM_TABLES: [&str; 17] = [
+const SYSTEM_TABLES: [&str; 18] = [
     "_debug_scratch",
     "audit_log",
     "cluster_config",
     "current_issues",
     "db_config",
+    "groups",
     "jobs",
     "logs",
     "permissions",

@@ -2,6 +2,7 @@
 
 mod cluster;
 mod families;
+mod groups;
 mod process;
 mod storage;
 
@@ -62,6 +63,7 @@ fn collect(shared: &Shared) -> Result<String, HttpError> {
         storage::issues(&database, &mut families);
         storage::issue_types(&database, &mut families);
         cluster::collect(&database, &mut families);
+        groups::collect(&database, &mut families);
     }
     families.encode().map_err(|error| {
         HttpError::new(

@@ -9,6 +9,11 @@ tests:
       - {series: 'photondb_cluster_has_leader{job="lost"}', values: 1 0 0 0}
       - {series: 'photondb_cluster_has_leader{job="split", instance="a"}', values: 0 0 0 0}
       - {series: 'photondb_cluster_has_leader{job="split", instance="b"}', values: 1 1 1 1}
+      - {series: 'photondb_group_unavailable{job="election", group="1"}', values: 0 1 0 1 0}
+      - {series: 'photondb_group_unavailable{job="lost", group="1"}', values: 0 1 1 1}
+      - {series: 'photondb_group_unavailable{job="lost", group="2"}', values: 0 0 0 0}
+      - {series: 'photondb_group_unavailable{job="split", group="1", instance="a"}', values: 1 1 1 1}
+      - {series: 'photondb_group_unavailable{job="split", group="1", instance="b"}', values: 0 0 0 0}
       - {series: 'up{job="other"}', values: 0 0 0 0}
       - {series: 'up{job="photondb"}', values: 1 0 0 0}
       - {series: 'up{job="shop"}', values: 1 0 0 0}
@@ -20,6 +25,7 @@ tests:
       - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
         eval_time: 3m
         exp_samples:
+          - {labels: '{alertname="PhotonDBGroupUnavailable", job="lost"}', value: 1}
           - {labels: '{alertname="PhotonDBNoLeader", job="lost"}', value: 1}
           - {labels: '{alertname="PhotonDBServerDown", job="photondb"}', value: 1}
           - {labels: '{alertname="PhotonDBServerDown", job="shop"}', value: 1}
