@@ -2,6 +2,12 @@
 replicas: 3
 # Whether the shards of each table are kept at similar sizes, and their replicas evenly on all servers.
 autoRebalance: true
+# Whether a table that is given several shards gets a Raft group for each, as with `partition: "key"`.
+partitionShards: false
+# Servers with this tag are preferred as the leader. Tag them in the table `rethinkdb.server_config`.
+leaderTag: ""
+# Servers wait this many times as long before they elect another leader, from 1 to 10.
+clusterTimeoutFactor: 1
 # How long a server may take to stop. After scaling down, that includes moving its replicas to the others.
 terminationGracePeriodSeconds: 600
 

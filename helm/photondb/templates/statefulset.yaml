@@ -124,6 +124,15 @@ spec:
             - {name: PHOTONDB_CLUSTER_SECRET_FILE, value: /secrets/cluster/secret}
             {{- end }}
             - {name: PHOTONDB_AUTO_REBALANCE, value: "{{ .Values.autoRebalance }}"}
+            {{- if .Values.partitionShards }}
+            - {name: PHOTONDB_PARTITION_SHARDS, value: "true"}
+            {{- end }}
+            {{- with .Values.leaderTag }}
+            - {name: PHOTONDB_LEADER_TAG, value: {{ quote . }}}
+            {{- end }}
+            {{- if gt (float64 .Values.clusterTimeoutFactor) 1.0 }}
+            - {name: PHOTONDB_CLUSTER_TIMEOUT_FACTOR, value: {{ quote .Values.clusterTimeoutFactor }}}
+            {{- end }}
             {{- if (.Values.storageRoot).existingClaim }}
             - {name: PHOTONDB_STORAGE_ROOT, value: /storage}
             {{- end }}

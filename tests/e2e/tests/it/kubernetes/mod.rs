@@ -317,6 +317,26 @@ fn port_for_trees_is_opened_on_request() {
 
 #[test]
 #[ignore = "needs Helm"]
+fn settings_of_groups_and_elections_reach_the_servers() {
+    for (setting, variable) in [
+        ("partitionShards=true", r#"PHOTONDB_PARTITION_SHARDS, value: "true""#),
+        ("leaderTag=eu", r#"PHOTONDB_LEADER_TAG, value: "eu""#),
+        ("clusterTimeoutFactor=10", r#"PHOTONDB_CLUSTER_TIMEOUT_FACTOR, value: "10""#),
+        ("clusterTimeoutFactor=2.5", r#"PHOTONDB_CLUSTER_TIMEOUT_FACTOR, value: "2.5""#),
+    ] {
+        assert!(text(render(&[setting])).contains(variable), "{setting}");
+    }
+    // The values of an earlier release lack it.
+    assert!(!text(render(&["clusterTimeoutFactor=null"])).contains("TIMEOUT_FACTOR"));
+    for setting in
+        ["partitionShards=3", "leaderTag=e u", "clusterTimeoutFactor=11", "clusterTimeoutFactor=0.5"]
+    {
+        assert!(error(render(&[setting])).contains("schema"), "{setting}");
+    }
+}
+
+#[test]
+#[ignore = "needs Helm"]
 fn manifest_is_what_the_chart_creates() {
     let settings = ["auth.existingSecret=photondb-admin", "cluster.existingSecret=photondb-cluster"];
     let rendered = text(render(&settings));
