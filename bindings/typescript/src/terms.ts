@@ -223,13 +223,13 @@ export interface Methods {
   /** Bitwise complement of an integer. */ bitNot(this: Argument<number | null | undefined>): Value<number>;
   /** Shifts an integer to the left. */ bitSal(this: Argument<number | null | undefined>, number: Argument<number>): Value<number>;
   /** Shifts an integer to the right, keeping its sign. */ bitSar(this: Argument<number | null | undefined>, number: Argument<number>): Value<number>;
-  /** Creates a table. */ tableCreate(name: Argument<string>, options?: { [Name in "primaryKey" | "shards" | "replicas" | "nonvotingReplicaTags" | "primaryReplicaTag" | "durability" | "ttl" | "longKeys" | "data" | "columns" | "keyColumns" | "checks" | "uniqueKeys" | "foreignKeys"]?: Input }): Value<any>;
+  /** Creates a table. */ tableCreate(name: Argument<string>, options?: { [Name in "primaryKey" | "shards" | "replicas" | "nonvotingReplicaTags" | "primaryReplicaTag" | "partition" | "durability" | "ttl" | "longKeys" | "data" | "columns" | "keyColumns" | "checks" | "uniqueKeys" | "foreignKeys"]?: Input }): Value<any>;
   /** Drops a table and its documents. */ tableDrop(name: Argument<string>): Value<any>;
   /** The names of the tables of a database. */ tableList(): Value<any[]>;
   /** The configuration document of a table or database. */ config(): Value<any>;
   /** The status document of a table. */ status(): Value<any>;
   /** Waits until tables are ready. */ wait(options?: { [Name in "timeout" | "waitFor"]?: Input }): Value<any>;
-  /** Changes the settings for shards and replicas of tables. */ reconfigure(options?: { [Name in "dryRun" | "emergencyRepair" | "nonvotingReplicaTags" | "primaryReplicaTag" | "replicas" | "shards"]?: Input }): Value<any>;
+  /** Changes the settings for shards and replicas of tables. */ reconfigure(options?: { [Name in "dryRun" | "emergencyRepair" | "nonvotingReplicaTags" | "partition" | "primaryReplicaTag" | "replicas" | "shards"]?: Input }): Value<any>;
   /** Returns the status of tables. It moves no documents, because those of a table are stored together. */ rebalance(): Value<any>;
   /** Makes the soft writes of a table durable. */ sync(): Value<any>;
   /** Grants or revokes permissions of a user. */ grant(user: Input, permissions: Input): Value<any>;
