@@ -20,6 +20,8 @@ const SERVER_COLUMNS: &[Column] = &[
     Number("CLIENTS"),
 ];
 const GROUP_COLUMNS: &[Column] = &[Text("GROUP"), Text("LEADER"), Number("REACHABLE"), Number("LAG")];
+const PARTITION_COLUMNS: &[Column] =
+    &[Number("GROUP"), Text("STATE"), Text("LEADER"), Number("READY"), Number("ROWS"), Text("TABLES")];
 const ISSUE_COLUMNS: &[Column] = &[Text("SEVERITY"), Text("TYPE"), Text("DESCRIPTION")];
 const JOB_COLUMNS: &[Column] = &[Number("SECONDS"), Text("SERVER"), Text("USER"), Text("QUERY")];
 const SLOW_COLUMNS: &[Column] =
@@ -35,6 +37,8 @@ pub(crate) struct Snapshot {
     pub servers: Listing,
     /// A single server has no Raft groups.
     pub groups: Option<Listing>,
+    /// The groups of partitioned tables, if there are any.
+    pub partitions: Option<Listing>,
     pub issues: Listing,
     pub jobs: Listing,
     pub slow: Listing,
@@ -53,6 +57,8 @@ impl Snapshot {
         };
         let status = read(system_table("server_status"))?;
         let members = read(system_table("replication"))?.unwrap_or_default();
+        let groups =
+            if members.is_empty() { Vec::new() } else { read(system_table("groups"))?.unwrap_or_default() };
         let is_total = Term::function(|row| row.has_fields("table").not());
         let stats = read(system_table("stats").filter(is_total))?.unwrap_or_default();
         let issues = read(system_table("current_issues"))?;
@@ -71,6 +77,8 @@ impl Snapshot {
             servers: Listing::new("Servers", SERVER_COLUMNS, servers),
             groups: (!members.is_empty())
                 .then(|| Listing::new("Groups", GROUP_COLUMNS, Ok(vec![root_group(&members)]))),
+            partitions: (!groups.is_empty())
+                .then(|| Listing::new("Partitions", PARTITION_COLUMNS, Ok(partitions(groups)))),
             issues: Listing::new("Issues", ISSUE_COLUMNS, descending(issues, "critical", issue)),
             jobs: Listing::new(
                 "Running queries",
@@ -89,6 +97,7 @@ impl Snapshot {
         [&self.servers]
             .into_iter()
             .chain(&self.groups)
+            .chain(&self.partitions)
             .chain([&self.issues, &self.jobs, &self.slow])
             .collect()
     }
@@ -171,6 +180,28 @@ fn root_group(members: &[Datum]) -> Entry {
         plain(&lag),
     ];
     Entry { is_alarming: leader.is_none(), ..Entry::new(Datum::from("root"), cells) }
+}
+
+/// The groups that need attention come first, because the overview cuts long lists.
+fn partitions(mut groups: Vec<Datum>) -> Vec<Entry> {
+    let is_unavailable = |row: &Datum| cell(row, "state") == "unavailable";
+    groups.sort_by_key(|row| (!is_unavailable(row), cell(row, "state") == "ready", row.get("id")));
+    let describe = |row: &Datum| {
+        let list = |name| field(row, &[name]).as_array().map(|items| items.to_vec()).unwrap_or_default();
+        let tables: Vec<_> =
+            list("tables").iter().map(|table| format!("{}.{}", cell(row, "db"), plain(table))).collect();
+        let ready = format!("{}/{}", list("ready_replicas").len(), list("replicas").len());
+        let cells = vec![
+            cell(row, "id"),
+            cell(row, "state"),
+            cell(row, "leader"),
+            ready,
+            cell(row, "rows"),
+            tables.join(", "),
+        ];
+        Entry { is_alarming: is_unavailable(row), ..entry(row, cells) }
+    };
+    groups.iter().map(describe).collect()
 }
 
 fn issue(row: &Datum) -> Entry {

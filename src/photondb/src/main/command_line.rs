@@ -16,6 +16,7 @@ use crate::admin::backup::{self, BackupArguments};
 use crate::admin::cluster::{self, ClusterArguments};
 use crate::admin::create::{self, CreateArguments};
 use crate::admin::encryption::{self, EncryptionArguments};
+use crate::admin::groups::{self, GroupsArguments};
 use crate::admin::index::{self, IndexArguments};
 use crate::admin::index_rebuild::{self, IndexRebuildArguments};
 use crate::admin::jobs::{self, JobsArguments};
@@ -133,7 +134,7 @@ pub enum Command {
     /// List, create and drop databases
     #[command(after_help = with_exit_codes(schema::DATABASE_EXAMPLES))]
     Db(Box<DatabaseArguments>),
-    /// List, create, drop and describe tables
+    /// List, create, drop, describe and partition tables
     #[command(after_help = with_exit_codes(schema::TABLE_EXAMPLES))]
     Table(Box<TableArguments>),
     /// Create, drop and watch secondary indexes
@@ -175,6 +176,9 @@ pub enum Command {
     /// Print the running queries and index builds, or stop a query
     #[command(after_help = with_exit_codes(jobs::EXAMPLES))]
     Jobs(Box<JobsArguments>),
+    /// Print the Raft groups of partitioned tables, or the tables that are moving
+    #[command(after_help = with_exit_codes(groups::EXAMPLES))]
+    Groups(Box<GroupsArguments>),
     /// Watch servers, issues and queries in the terminal, and browse tables
     #[command(after_help = with_exit_codes(top::EXAMPLES))]
     Top(Box<TopArguments>),

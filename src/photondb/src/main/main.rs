@@ -122,6 +122,7 @@ fn run(command_line: CommandLine, words: &[OsString]) -> ExitCode {
         Some(Command::Stats(arguments)) => stats::run(&arguments),
         Some(Command::Changes(arguments)) => changes::run(&arguments),
         Some(Command::Jobs(arguments)) => jobs::run(&arguments),
+        Some(Command::Groups(arguments)) => admin::groups::run(&arguments),
         Some(Command::Top(arguments)) => top::run(&arguments),
         Some(Command::Cluster(arguments)) => cluster::run(&arguments),
         Some(Command::Admin(arguments)) => admin::run(&arguments),

@@ -1,7 +1,8 @@
 //! `photondb check`: verifies a data directory, first the files and then the documents and indexes
 //! in them.
 
-use std::path::Path;
+use std::io;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -11,6 +12,7 @@ use photondb_base::{Cancel, SystemClock};
 use photondb_catalog::{CheckProgress, CheckReport, Principal, incomplete_tables};
 use photondb_exec::StoredFunctions;
 use photondb_exec::plugin::Registry;
+use photondb_member::GROUPS_FOLDER;
 use photondb_mesh::MemberFiles;
 use photondb_server::cold::TierError;
 use photondb_server::database::open_plugins;
@@ -31,7 +33,7 @@ enum MeaningError {
     #[error(transparent)]
     Catalog(#[from] photondb_catalog::CatalogError),
     #[error(transparent)]
-    System(#[from] std::io::Error),
+    System(#[from] io::Error),
     #[error(transparent)]
     Open(#[from] OpenError),
     #[error(transparent)]
@@ -54,21 +56,10 @@ pub fn run(directory: &Path, accepts_loss: bool) -> ExitCode {
             return ExitCode::FAILURE;
         }
     };
-    println!(
-        "{}: {} with {}, {}, {}; checkpoint at {}, log up to {}",
-        directory.display(),
-        counted(report.trees, "tree"),
-        counted(report.entries, "entry"),
-        counted(report.nodes, "node"),
-        counted(report.values, "value"),
-        report.checkpoint_position,
-        report.log_position
-    );
-    for problem in &report.problems {
-        println!("  {problem}");
-    }
-    if report.problem_count > 0 {
-        let problems = counted(report.problem_count, "problem");
+    print_files(directory, &report);
+    let problem_count = report.problem_count + check_groups(directory);
+    if problem_count > 0 {
+        let problems = counted(problem_count, "problem");
         println!("{problems} found; documents and indexes were not compared.");
         return ExitCode::FAILURE;
     }
@@ -88,6 +79,70 @@ pub fn run(directory: &Path, accepts_loss: bool) -> ExitCode {
             ExitCode::FAILURE
         }
     }
+}
+
+fn print_files(directory: &Path, report: &photondb_storage::CheckReport) {
+    println!(
+        "{}: {} with {}, {}, {}; checkpoint at {}, log up to {}",
+        directory.display(),
+        counted(report.trees, "tree"),
+        counted(report.entries, "entry"),
+        counted(report.nodes, "node"),
+        counted(report.values, "value"),
+        report.checkpoint_position,
+        report.log_position
+    );
+    for problem in &report.problems {
+        println!("  {problem}");
+    }
+}
+
+/// Checks the files of this server's replicas of Raft groups. Returns the number of problems.
+fn check_groups(directory: &Path) -> u64 {
+    let folder = directory.join(GROUPS_FOLDER);
+    let engines = match group_engines(&folder) {
+        Ok(engines) => engines,
+        Err(error) => {
+            println!("{}: {error}", folder.display());
+            return 1;
+        }
+    };
+    let mut problem_count = 0;
+    for engine in &engines {
+        match check(engine) {
+            Ok(report) => {
+                print_files(engine, &report);
+                problem_count += report.problem_count;
+            }
+            Err(error) => {
+                println!("{}: {error}", engine.display());
+                problem_count += 1;
+            }
+        }
+    }
+    if !engines.is_empty() {
+        let groups = counted(engines.len() as u64, "group");
+        println!(
+            "{groups}: only the files were checked, so the documents of partitioned tables are not counted."
+        );
+    }
+    problem_count
+}
+
+/// The folders with the trees of groups. A replica that is still being copied has none.
+fn group_engines(folder: &Path) -> io::Result<Vec<PathBuf>> {
+    let mut engines = Vec::new();
+    if folder.try_exists()? {
+        for entry in std::fs::read_dir(folder)? {
+            let group = entry?.path();
+            let engine = group.join("data");
+            if group.is_dir() && engine.try_exists()? {
+                engines.push(engine);
+            }
+        }
+    }
+    engines.sort();
+    Ok(engines)
 }
 
 /// Accepts the loss of data whose log files are missing.

@@ -14,13 +14,14 @@ use crate::session::{Session, SessionArguments};
 pub const EXAMPLES: &str = "\
 Examples:
   photondb jobs
-      List running queries and index builds.
+      List running queries, index builds and moves of tables.
   photondb jobs kill 00000000-0000-0000-0000-00000000002a
       Stop a query. Its client gets an error.";
 
 const COLUMNS: [&str; 7] = ["id", "type", "seconds", "user", "client", "memory_bytes", "what"];
-/// The type of jobs that can be stopped.
 const QUERY: &str = "query";
+/// The type of the job of a table that moves to other groups.
+pub const MOVE: &str = "table_move";
 
 /// Arguments of `photondb jobs`.
 #[derive(Debug, Args)]
@@ -37,7 +38,7 @@ pub struct JobsArguments {
 enum JobsVerb {
     /// Print the running jobs; this is the default
     List,
-    /// Stop a query
+    /// Stop a query, or cancel the move of a table
     Kill {
         /// The id of its job
         id: String,
@@ -54,8 +55,8 @@ pub fn run(arguments: &JobsArguments) -> ExitCode {
                 arguments.output.list(&COLUMNS, rows.iter().map(describe))
             }
             Some(JobsVerb::Kill { id }) => {
-                kill(&mut session, id)?;
-                arguments.output.report(&format!("Stopped query {id}"), &[("stopped", id.as_str().into())])
+                let what = kill(&mut session, id)?;
+                arguments.output.report(&format!("Stopped {what} {id}"), &[("stopped", id.as_str().into())])
             }
         }
     })
@@ -69,15 +70,15 @@ fn describe(job: &Datum) -> Datum {
     let percent = info("progress").as_number().unwrap_or_default() * 100.0;
     let what = match kind.as_str() {
         Some(QUERY) => info("query"),
+        Some(MOVE) => Datum::string(format!("{table}, {percent:.0} %")),
         Some("backfill") => {
             let [from, to] = ["source_server", "destination_server"].map(text);
             Datum::string(format!("{table} from {from} to {to}, {percent:.0} %"))
         }
         _ => Datum::string(format!("{} of {table}, {percent:.0} %", text("index"))),
     };
-    let id = field(job, &["id"]).as_array().and_then(|id| id.get(1)).unwrap_or(Datum::Null);
     Datum::object([
-        ("id", id),
+        ("id", id_of(job)),
         ("type", kind),
         ("seconds", field(job, &["duration_sec"])),
         ("user", info("user")),
@@ -87,14 +88,26 @@ fn describe(job: &Datum) -> Datum {
     ])
 }
 
-fn kill(session: &mut Session, id: &str) -> Result<(), CommandError> {
-    let key = Term::array(&[QUERY.into(), id.into()]);
-    let job = Term::db("rethinkdb").table_of("jobs").get(key);
-    if session.run(&job)?.is_null() {
-        return Err(CommandError::Refused(format!("there is no query {id}; `photondb jobs` lists them")));
+/// The id of a job without its type.
+pub fn id_of(job: &Datum) -> Datum {
+    field(job, &["id"]).as_array().and_then(|id| id.get(1)).unwrap_or(Datum::Null)
+}
+
+/// Returns what it has stopped.
+fn kill(session: &mut Session, id: &str) -> Result<&'static str, CommandError> {
+    for (kind, what) in [(QUERY, "query"), (MOVE, "move")] {
+        let job = Term::db("rethinkdb").table_of("jobs").get(Term::array(&[kind.into(), id.into()]));
+        if session.run(&job)?.is_null() {
+            continue;
+        }
+        let summary = session.run(&job.delete())?;
+        if let Some(error) = summary.get("first_error") {
+            return Err(CommandError::Refused(plain_text(&error)));
+        }
+        if kind == MOVE && summary.get("skipped") == Some(Datum::Number(1.0)) {
+            return Err(CommandError::Refused(format!("the move {id} has already ended")));
+        }
+        return Ok(what);
     }
-    match session.run(&job.delete())?.get("first_error") {
-        Some(error) => Err(CommandError::Refused(plain_text(&error))),
-        None => Ok(()),
-    }
+    Err(CommandError::Refused(format!("there is no query {id}; `photondb jobs` lists them")))
 }

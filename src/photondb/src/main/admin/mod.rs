@@ -6,6 +6,7 @@ pub mod check;
 pub mod cluster;
 pub mod create;
 pub mod encryption;
+pub mod groups;
 pub mod index;
 pub mod index_rebuild;
 pub mod jobs;

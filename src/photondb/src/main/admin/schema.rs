@@ -8,6 +8,7 @@ use photondb_datum::Datum;
 use photondb_reql::{ErrorKind, TermType};
 use photondb_table::Declarations;
 
+use crate::admin::groups::{Partitioning, move_table};
 use crate::admin::status::count_documents;
 use crate::command_error::{self, CommandError};
 use crate::confirm::Confirmation;
@@ -29,6 +30,8 @@ Examples:
   photondb table create --db shop orders
   photondb table list --db shop -o ndjson
   photondb table info shop.people
+  photondb table partition shop.orders --shards 6
+      Move a table of a cluster into six Raft groups, and wait for that. It stays in use.
   photondb table drop shop.people
       Drop a table after a confirmation. --yes skips it.";
 
@@ -107,6 +110,26 @@ enum TableVerb {
         #[arg(value_name = "[DB.]TABLE")]
         table: TableArgument,
     },
+    /// Move a table of a cluster into Raft groups, one for each shard
+    Partition {
+        /// Its name; its database is that of --db, or else `test`
+        #[arg(value_name = "[DB.]TABLE")]
+        table: TableArgument,
+        #[command(flatten)]
+        partitioning: Partitioning,
+        /// Return at once, while the cluster moves the table
+        #[arg(long)]
+        no_wait: bool,
+    },
+    /// Move a partitioned table back to the root group, with a copy on every server
+    Unpartition {
+        /// Its name; its database is that of --db, or else `test`
+        #[arg(value_name = "[DB.]TABLE")]
+        table: TableArgument,
+        /// Return at once, while the cluster moves the table
+        #[arg(long)]
+        no_wait: bool,
+    },
 }
 
 /// Runs `photondb db`.
@@ -170,8 +193,13 @@ fn work_on_tables(session: &mut Session, arguments: &TableArguments) -> Result<(
             let contents = match info.and_then(|info| count_documents(session, &table.term(), &info)) {
                 Ok(Datum::Null) => "the query of its view".to_owned(),
                 Ok(count) => counted(count.as_number().unwrap_or_default() as u64, "document"),
-                // Dropping needs no permission to read.
-                Err(error) if error.query().is_some_and(|error| error.kind == ErrorKind::Permission) => {
+                // Dropping needs neither permission to read, nor available groups.
+                Err(error)
+                    if error.query().is_some_and(|error| {
+                        error.kind == ErrorKind::Permission
+                            || error.message.starts_with("Cannot perform read")
+                    }) =>
+                {
                     "all its documents".to_owned()
                 }
                 Err(error) => return Err(error),
@@ -179,6 +207,12 @@ fn work_on_tables(session: &mut Session, arguments: &TableArguments) -> Result<(
             confirmation.ask(&format!("drop table {table} with {contents}"))?;
             session.run(&Term::db(&table.database).table_drop(table.table.as_str()))?;
             output.report(&format!("Dropped table {table}"), &[("dropped", table.to_string().into())])
+        }
+        TableVerb::Partition { table, partitioning, no_wait } => {
+            move_table(session, &db.table(table)?, Some(partitioning), *no_wait, *output)
+        }
+        TableVerb::Unpartition { table, no_wait } => {
+            move_table(session, &db.table(table)?, None, *no_wait, *output)
         }
         TableVerb::Info { table } => print_info(session, &db.table(table)?, *output),
     }

@@ -1,4 +1,4 @@
-//! `photondb status`: prints the state of a server, its tables and its issues.
+//! `photondb status`: prints the state of a server, its tables, its groups and its issues.
 
 use std::process::ExitCode;
 
@@ -7,6 +7,7 @@ use photondb_catalog::describes_plain_view;
 use photondb_client::Term;
 use photondb_datum::Datum;
 
+use crate::admin::groups;
 use crate::command_error::{self, CommandError};
 use crate::output::{OutputArguments, OutputFormat, counted, plain_text, write_all};
 use crate::session::{Session, SessionArguments};
@@ -35,16 +36,21 @@ pub fn run(arguments: &StatusArguments) -> ExitCode {
     command_error::run(|| {
         let mut session = arguments.session.open()?;
         let servers = system_rows(&mut session, "server_status")?;
-        let tables = describe_tables(&mut session)?;
+        let groups = groups::optional_rows(&mut session, "groups")?.unwrap_or_default();
+        let tables = describe_tables(&mut session, &groups)?;
         let issues = system_rows(&mut session, "current_issues")?;
         if arguments.output.format() == OutputFormat::Table {
-            return print(&servers, tables, &issues, arguments.output);
+            return print(&servers, tables, groups, &issues, arguments.output);
         }
-        arguments.output.record(vec![
+        let mut fields = vec![
             ("servers", Datum::array(servers)),
             ("tables", Datum::array(tables)),
             ("issues", Datum::array(issues)),
-        ])
+        ];
+        if !groups.is_empty() {
+            fields.push(("groups", Datum::array(groups)));
+        }
+        arguments.output.record(fields)
     })
 }
 
@@ -59,19 +65,27 @@ pub fn field(row: &Datum, path: &[&str]) -> Datum {
     path.iter().fold(row.clone(), |row, name| row.get(name).unwrap_or(Datum::Null))
 }
 
-fn describe_tables(session: &mut Session) -> Result<Vec<Datum>, CommandError> {
+fn describe_tables(session: &mut Session, groups: &[Datum]) -> Result<Vec<Datum>, CommandError> {
     let mut rows = Vec::new();
     let stats = system_rows(session, "stats")?;
     for status in system_rows(session, "table_status")? {
         let (database, name) = (field(&status, &["db"]), field(&status, &["name"]));
         let (Some(database), Some(name)) = (database.as_str(), name.as_str()) else { continue };
         let table = Term::db(database).table_of(name);
-        let info = session.run(&table.info())?;
+        // Counting would wait for an unavailable group and then fail, just when the status is needed.
+        let (info, documents) = if groups.iter().any(|group| is_unavailable_for(group, database, name)) {
+            let config = Term::db(SYSTEM_DATABASE).table_of("table_config").get(field(&status, &["id"]));
+            (session.run(&config)?, Datum::Null)
+        } else {
+            let info = session.run(&table.info())?;
+            let documents = count_documents(session, &table, &info)?;
+            (info, documents)
+        };
         let sizes = sizes_of(&stats, &field(&status, &["id"]));
         let indexes = info.get("indexes").and_then(|indexes| Some(indexes.as_array()?.len()));
         rows.push(Datum::object([
             ("table", Datum::string(format!("{database}.{name}"))),
-            ("documents", count_documents(session, &table, &info)?),
+            ("documents", documents),
             ("bytes_estimated", field(&sizes, &["document_bytes_estimated"])),
             ("primary_key", field(&info, &["primary_key"])),
             ("indexes", Datum::Number(indexes.unwrap_or_default() as f64)),
@@ -81,6 +95,12 @@ fn describe_tables(session: &mut Session) -> Result<Vec<Datum>, CommandError> {
     }
     rows.sort_by_key(|row| row.get("table").map(|name| plain_text(&name)));
     Ok(rows)
+}
+
+fn is_unavailable_for(group: &Datum, database: &str, table: &str) -> bool {
+    field(group, &["state"]).as_str() == Some("unavailable")
+        && field(group, &["db"]).as_str() == Some(database)
+        && field(group, &["tables"]).as_array().into_iter().flatten().any(|name| name.as_str() == Some(table))
 }
 
 /// The number of documents in a table, given its `info`. Null for a plain view, which only SQL can count.
@@ -101,6 +121,7 @@ fn sizes_of(stats: &[Datum], table: &Datum) -> Datum {
 fn print(
     servers: &[Datum],
     tables: Vec<Datum>,
+    groups: Vec<Datum>,
     issues: &[Datum],
     output: OutputArguments,
 ) -> Result<(), CommandError> {
@@ -122,6 +143,10 @@ fn print(
     write_all(&text)?;
     if !tables.is_empty() {
         output.list(&COLUMNS, tables)?;
+    }
+    if !groups.is_empty() {
+        write_all(&format!("groups   {}\n", groups.len()))?;
+        output.list(&groups::COLUMNS, groups)?;
     }
     match issues.len() {
         0 => write_all("No issues.\n"),

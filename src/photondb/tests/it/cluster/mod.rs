@@ -3,6 +3,7 @@
 mod admission;
 mod certificates;
 mod fluxion;
+mod group_tools;
 mod https;
 mod membership;
 mod pods;

@@ -1,0 +1,108 @@
+//! The commands and metrics for partitioned tables.
+
+use std::fs;
+use std::process::{Command, Output};
+use std::thread;
+
+use tempfile::TempDir;
+
+use super::shards::{create, run};
+use super::{PROGRAM, Server, cluster, request, wait, wait_for_line};
+
+fn command(server: &Server, line: &str) -> Output {
+    let address = format!("127.0.0.1:{}", server.driver_port);
+    Command::new(PROGRAM).args(line.split(' ')).args(["-c", &address]).output().expect("it runs")
+}
+
+/// Repeats a command until it succeeds and prints a text. Returns its output with single spaces.
+fn prints(server: &Server, line: &str, expected: &str) -> String {
+    wait(&format!("`{expected}` from `{line}`"), || {
+        let output = command(server, line);
+        let text = String::from_utf8_lossy(&output.stdout).split_whitespace().collect::<Vec<_>>().join(" ");
+        (output.status.success() && text.contains(expected)).then_some(text)
+    })
+}
+
+fn wait_for_metrics(server: &Server, expected: &[&str]) {
+    let port = wait_for_line(server, "HTTP connections on port ").parse().expect("a port");
+    wait(&expected.join(", "), || {
+        let metrics = request(port, "GET /_metrics", "Accept: text/plain", "");
+        expected.iter().all(|expected| metrics.lines().any(|line| line == *expected)).then_some(())
+    });
+}
+
+fn place_on_eve(server: &Server, table: &str) {
+    let settings = "{partition: 'key', shards: [{primary_replica: 'eve', replicas: ['eve']}]}";
+    assert_eq!(run(server, &format!("r.table('{table}').config().update({settings})('errors')")), "0");
+}
+
+#[test]
+fn table_is_partitioned_listed_and_returned() {
+    let folder = TempDir::new().expect("a folder");
+    let [ann, bob, _eve] = cluster(folder.path());
+    prints(&bob, "table partition scores --shards 2 --by prefix", "Table test.scores is in 2 groups");
+    assert_eq!(run(&bob, "r.db('rethinkdb').table('groups')('state').count(s => s.ne('filling'))"), "2");
+    prints(&bob, "table partition scores --shards 2 --no-wait -o ndjson", r#""partition":"prefix""#);
+    prints(&bob, "groups -o ndjson", r#""ready_replicas":["ann","bob","eve"]"#);
+    prints(&bob, "groups -o csv", ",ready,");
+    prints(&bob, "status -o table", "groups 2");
+    prints(&bob, "top --once", "3/3 1 test.scores");
+    wait_for_metrics(&ann, &[r#"photondb_groups{state="ready"} 2"#, "photondb_table_moves 0"]);
+    prints(&bob, "table unpartition scores", "is in the root group");
+    assert_eq!(run(&bob, "[r.db('rethinkdb').table('groups').count(), r.table('scores').count()]"), "[0,1]");
+}
+
+#[test]
+fn unavailable_group_is_reported_and_its_files_are_checked() {
+    let folder = TempDir::new().expect("a folder");
+    let [ann, bob, mut eve] = cluster(folder.path());
+    create(&ann, "notes");
+    prints(&ann, "index create notes words --text text", "words");
+    place_on_eve(&ann, "notes");
+    run(&ann, "r.table('notes').wait()");
+    let group = run(&ann, "r.db('rethinkdb').table('groups')(0)('id')");
+    let metric =
+        |name: &str, value: u32| format!(r#"photondb_group_{name}{{db="test",group="{group}"}} {value}"#);
+    wait_for_metrics(&eve, &[&metric("leader", 1), &metric("unavailable", 0), &metric("rows", 600)]);
+    wait_for_metrics(&ann, &[&metric("leader", 0), &metric("replicas", 1), &metric("ready_replicas", 1)]);
+    eve.stop();
+    wait_for_metrics(&ann, &[&metric("unavailable", 1)]);
+    prints(&bob, "status -o ndjson", r#""state":"unavailable""#);
+
+    // This move cannot end, because its source is unavailable.
+    let id = run(&ann, "r.table('notes').config()('id')").replace('"', "");
+    thread::scope(|scope| {
+        let waiting = scope.spawn(|| command(&bob, "table unpartition notes"));
+        prints(&bob, "groups moves -o csv", &format!("{id},test,notes,"));
+        prints(&bob, &format!("jobs kill {id}"), "Stopped move");
+        let output = waiting.join().expect("it ends");
+        assert!(String::from_utf8_lossy(&output.stderr).contains("was cancelled"), "{output:?}");
+    });
+
+    prints(&bob, "table drop notes --yes", "Dropped");
+
+    let check = |is_sound: bool| {
+        let output = Command::new(PROGRAM).arg("check").arg(&eve.directory).output().expect("it runs");
+        assert_eq!(output.status.success(), is_sound, "{output:?}");
+        assert!(String::from_utf8_lossy(&output.stdout).contains(&format!("groups/{group}/data: ")));
+    };
+    check(true);
+    let file = eve.directory.join(format!("groups/{group}/data/data"));
+    let mut bytes = fs::read(&file).expect("the data file");
+    let superblocks_end = 2 * 4096;
+    bytes[superblocks_end..].fill(0xff);
+    fs::write(file, bytes).expect("written");
+    check(false);
+}
+
+#[test]
+fn single_server_has_no_groups() {
+    let folder = TempDir::new().expect("a folder");
+    let mut server = Server::new(folder.path(), "ann");
+    server.start_alone();
+    run(&server, "r.tableCreate('notes', {shards: 2})");
+    let output = command(&server, "table partition notes --shards 2 --replicas 1");
+    assert!(String::from_utf8_lossy(&output.stderr).contains("only a cluster has groups"), "{output:?}");
+    prints(&server, "table unpartition notes", "is in the root group");
+    assert_eq!(run(&server, "r.table('notes').config()('shards').count()"), "2");
+}
