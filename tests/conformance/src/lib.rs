@@ -18,5 +18,5 @@ mod vector;
 
 pub use expected_failures::{ExpectedFailures, ListError};
 pub use replay::{Check, FileReport};
-pub use suite::{Report, SuiteError, run_all, run_on};
+pub use suite::{Report, SuiteError, run_all, run_on, run_on_cluster};
 pub use vector::{Vector, VectorError, VectorFile};

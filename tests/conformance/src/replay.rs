@@ -3,7 +3,7 @@
 use std::collections::{HashMap, VecDeque};
 use std::time::{Duration, Instant};
 
-use photondb_test_support::{Connection, Response, SupportError, kind};
+use photondb_test_support::{Connection, PartitionedCluster, Response, SupportError, kind};
 use serde_json::Value;
 
 use crate::judge::{has_recorded_message, judge};
@@ -54,10 +54,10 @@ impl FileReport {
     }
 }
 
-/// Runs `file` with the server on `port`.
-pub fn play(port: u16, file: &VectorFile) -> FileReport {
+/// Runs `file` with the server on `port`, and multiplies the time limits by a factor.
+pub fn play(port: u16, file: &VectorFile, timeout_factor: u32) -> FileReport {
     let start = Instant::now();
-    let mut player = Player::new(port);
+    let mut player = Player::new(port, timeout_factor);
     if let Err(error) = player.reset(file.uses_scratch_table) {
         eprintln!("{}: emptying the server: {error}", file.name);
     }
@@ -66,7 +66,7 @@ pub fn play(port: u16, file: &VectorFile) -> FileReport {
     for vector in &file.vectors {
         player.backtrace = None;
         player.message_agrees = None;
-        let outcome = if start.elapsed() > FILE_TIMEOUT {
+        let outcome = if start.elapsed() > FILE_TIMEOUT * timeout_factor {
             Err("not run: the file took too long".to_owned())
         } else {
             player.step(vector).unwrap_or_else(|error| {
@@ -98,6 +98,8 @@ struct Cursor {
 
 struct Player {
     port: u16,
+    query_timeout: Duration,
+    fetch_timeout: Duration,
     connections: HashMap<String, Connection>,
     cursors: HashMap<usize, Cursor>,
     bindings: Bindings,
@@ -111,9 +113,11 @@ struct Player {
 type Verdict = Result<(), String>;
 
 impl Player {
-    fn new(port: u16) -> Self {
+    fn new(port: u16, timeout_factor: u32) -> Self {
         Self {
             port,
+            query_timeout: QUERY_TIMEOUT * timeout_factor,
+            fetch_timeout: FETCH_TIMEOUT * timeout_factor,
             connections: HashMap::new(),
             cursors: HashMap::new(),
             bindings: Bindings::new(),
@@ -130,16 +134,17 @@ impl Player {
 
     fn connection(&mut self, user: &str) -> Result<&mut Connection, SupportError> {
         if !self.connections.contains_key(user) {
-            let connection = Connection::open(self.port, user, "", QUERY_TIMEOUT)?;
+            let connection = Connection::open(self.port, user, "", self.query_timeout)?;
             self.connections.insert(user.to_owned(), connection);
         }
         Ok(self.connections.get_mut(user).expect("it was put there"))
     }
 
-    /// Removes everything except an empty database `test`.
+    /// Removes everything except an empty database `test`, and the anchor of a partitioned cluster.
     fn reset(&mut self, with_scratch_table: bool) -> Result<(), SupportError> {
+        let timeout = self.query_timeout;
         let connection = self.connection(ADMIN)?;
-        let mut run = |term: String| connection.run(&format!("[1,{term},{{}}]"), QUERY_TIMEOUT);
+        let mut run = |term: String| connection.run(&format!("[1,{term},{{}}]"), timeout);
         let databases = names(run("[59,[]]".into())?.response);
         for database in databases.iter().filter(|name| !["rethinkdb", "test"].contains(&name.as_str())) {
             run(format!("[58,[{}]]", Value::from(database.as_str())))?;
@@ -148,7 +153,9 @@ impl Player {
             run("[57,[\"test\"]]".into())?;
         }
         for table in names(run("[62,[[14,[\"test\"]]]]".into())?.response) {
-            run(format!("[61,[[14,[\"test\"]],{}]]", Value::from(table)))?;
+            if table != PartitionedCluster::ANCHOR {
+                run(format!("[61,[[14,[\"test\"]],{}]]", Value::from(table)))?;
+            }
         }
         if with_scratch_table {
             run("[54,[[15,[[14,[\"rethinkdb\"]],\"_debug_scratch\"]]]]".into())?;
@@ -159,21 +166,22 @@ impl Player {
     fn step(&mut self, vector: &Vector) -> Result<Verdict, SupportError> {
         let user = vector.user.as_deref().unwrap_or(ADMIN);
         let query = vector.query.as_ref().map(|raw| fill(raw.get(), &self.bindings)).unwrap_or_default();
+        let timeout = self.query_timeout;
         match vector.operation {
             Operation::Sleep => {
                 std::thread::sleep(Duration::from_secs_f64(vector.seconds.unwrap_or(0.0)));
                 Ok(Ok(()))
             }
-            Operation::Setup => self.connection(user)?.run(&query, QUERY_TIMEOUT).map(|_| Ok(())),
+            Operation::Setup => self.connection(user)?.run(&query, timeout).map(|_| Ok(())),
             Operation::Query => {
-                let response = self.connection(user)?.run(&query, QUERY_TIMEOUT)?.response;
+                let response = self.connection(user)?.run(&query, timeout)?.response;
                 self.backtrace.clone_from(&response.backtrace);
                 self.message_agrees = has_recorded_message(vector, &response, &self.bindings);
                 Ok(judge(vector, &response, &mut self.bindings))
             }
             Operation::Noreply => self.connection(user)?.send(&query).map(|_| Ok(())),
             Operation::NoreplyWait => {
-                let response = self.connection(user)?.noreply_wait(QUERY_TIMEOUT)?;
+                let response = self.connection(user)?.noreply_wait(timeout)?;
                 Ok(expect_kind(&response, kind::WAIT_COMPLETE))
             }
             Operation::Open => self.open(vector, user, &query),
@@ -182,9 +190,10 @@ impl Player {
     }
 
     fn open(&mut self, vector: &Vector, user: &str, query: &str) -> Result<Verdict, SupportError> {
+        let timeout = self.query_timeout;
         let connection = self.connection(user)?;
         let token = connection.send(query)?;
-        let response = connection.receive(token, QUERY_TIMEOUT)?;
+        let response = connection.receive(token, timeout)?;
         let is_error = response.is_error();
         let message = response.message().to_owned();
         let mut cursor = Cursor { user: user.to_owned(), token, rows: VecDeque::new(), end: None };
@@ -210,9 +219,9 @@ impl Player {
         };
         let (rows_wanted, timeout) = match (vector.operation, vector.limit) {
             (Operation::Close, _) => return connection.send_stop(cursor.token).map(Ok),
-            (Operation::Fetch, Some(limit)) => (limit, FETCH_TIMEOUT),
+            (Operation::Fetch, Some(limit)) => (limit, self.fetch_timeout),
             (Operation::Fetch, None) => (usize::MAX, COLLECT_TIME),
-            _ => (usize::MAX, QUERY_TIMEOUT),
+            _ => (usize::MAX, self.query_timeout),
         };
         let end = Instant::now() + timeout;
         while cursor.end.is_none() && cursor.rows.len() < rows_wanted {

@@ -10,6 +10,8 @@ use crate::vector::VectorFile;
 
 /// Maximum number of servers. Files that wait for changefeeds leave the processor to the others.
 const SERVERS_MAX: usize = 4;
+/// Creating a table in a cluster may take elections.
+const CLUSTER_TIMEOUT_FACTOR: u32 = 6;
 
 /// The results of all files.
 #[derive(Debug)]
@@ -58,7 +60,12 @@ impl Report {
 
 /// Runs `files` one after the other with the server on a port.
 pub fn run_on(port: u16, files: &[VectorFile]) -> Report {
-    Report { files: files.iter().map(|file| play(port, file)).collect() }
+    Report { files: files.iter().map(|file| play(port, file, 1)).collect() }
+}
+
+/// Runs a file with the cluster on a port, with longer time limits.
+pub fn run_on_cluster(port: u16, file: &VectorFile) -> FileReport {
+    play(port, file, CLUSTER_TIMEOUT_FACTOR)
 }
 
 /// Runs `files` with new servers.
@@ -91,7 +98,7 @@ fn work(
             eprintln!("the server died; its output:\n{}", server.output());
             server = Server::start(&folder.data())?;
         }
-        let report = play(server.port(), file);
+        let report = play(server.port(), file, 1);
         reports.lock().unwrap_or_else(PoisonError::into_inner).push(report);
     }
     Ok(())

@@ -2,4 +2,5 @@
 
 mod claims;
 mod compatibility_page;
+mod partitioned;
 mod recorded_answers;

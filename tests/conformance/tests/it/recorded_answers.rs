@@ -19,7 +19,7 @@ const MESSAGES_MIN: usize = 3_680;
 /// more.
 const BACKTRACES_MIN: usize = 3_730;
 
-const ONLY_VARIABLE: &str = "PHOTONDB_CONFORMANCE_ONLY";
+pub const ONLY_VARIABLE: &str = "PHOTONDB_CONFORMANCE_ONLY";
 const BLESS_VARIABLE: &str = "PHOTONDB_BLESS";
 const BINARY_VARIABLE: &str = "PHOTONDB_BIN";
 
@@ -69,7 +69,7 @@ fn judge(report: &Report, expected: &ExpectedFailures) {
 }
 
 /// Writes the counts directly to stderr, because the test runner hides printed text of passed tests.
-fn show_counts(report: &Report) {
+pub fn show_counts(report: &Report) {
     let mut text = String::new();
     for file in &report.files {
         let (passes, checks) = (file.passes(), file.checks.len());
@@ -98,6 +98,6 @@ fn show_failures(report: &Report, expected: &ExpectedFailures) {
     }
 }
 
-fn folder() -> PathBuf {
+pub fn folder() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).to_path_buf()
 }

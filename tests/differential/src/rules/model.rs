@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use photondb_datum::{Datum, ObjectBuilder, Text, key};
 
-use super::clause::{CONDITIONS, Clause, Condition, elements};
+use super::clause::{CONDITIONS, Clause, Condition, Origin, elements};
 use super::subject::USER;
 use crate::Dice;
 
@@ -46,6 +46,12 @@ impl Model {
         let owned = |owner: &Clause| rows.iter().filter(|row| owner.holds(row)).count();
         let rows_max = owner.as_ref().filter(|_| dice.chance(50)).map(|owner| owned(owner) + 1);
         Self { owner, rows_max, read, writes }
+    }
+
+    /// Rules that allow everything.
+    pub(super) fn unrestricted() -> Self {
+        let all = Clause { field: None, origin: Origin::Literal, values: "database".into(), condition: None };
+        Self { owner: None, rows_max: None, read: vec![all], writes: [WriteRule::Visible; 3] }
     }
 
     pub(super) fn is_visible(&self, row: &Datum) -> bool {

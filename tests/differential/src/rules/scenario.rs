@@ -58,26 +58,44 @@ impl Scenario {
 
     /// Replaces the rows and rules of a [prepared](prepare) database, and the copy.
     pub fn begin(&mut self, subject: &mut dyn Subject, seed: u64) -> Result<(), String> {
+        self.populate(subject, seed, Model::draw)?;
+        let mut members = Vec::new();
+        let mut changes = Vec::new();
+        for table in &self.tables {
+            let (rules, more) = table.model.stored(table.name);
+            members.extend(more);
+            changes.push(set_rules(table.name, rules));
+        }
+        fill(subject, "members", members.into_iter())?;
+        changes.iter().try_for_each(|change| written(change, subject.administer(change)))
+    }
+
+    /// Replaces only the rows, for a subject whose user is not restricted.
+    pub fn begin_without_rules(&mut self, subject: &mut dyn Subject, seed: u64) -> Result<(), String> {
+        self.populate(subject, seed, |_, _| Model::unrestricted())
+    }
+
+    fn populate(
+        &mut self,
+        subject: &mut dyn Subject,
+        seed: u64,
+        draw: fn(&Dice, &[Datum]) -> Model,
+    ) -> Result<(), String> {
         let dice = Dice::new(seed);
-        let (mut members, mut changes) = (Vec::new(), Vec::new());
         self.tables.clear();
         for name in TABLES {
             let rows: BTreeMap<Datum, Datum> = (0..KEYS_DRAWN)
                 .map(|_| population::key(&dice))
                 .map(|key| (key.clone(), population::row(&dice, key)))
                 .collect();
-            let model = Model::draw(&dice, &rows.values().cloned().collect::<Vec<_>>());
+            let model = draw(&dice, &rows.values().cloned().collect::<Vec<_>>());
             let rows: BTreeMap<_, _> =
                 rows.into_iter().map(|(key, row)| (key, poisoned(&dice, &model, row))).collect();
             fill(subject, name, rows.values().cloned())?;
             fill(&mut self.copy, name, rows.values().filter(|row| model.is_visible(row)).cloned())?;
-            let (rules, more) = model.stored(name);
-            members.extend(more);
-            changes.push(set_rules(name, rules));
             self.tables.push(Table { name, model, rows });
         }
-        fill(subject, "members", members.into_iter())?;
-        changes.iter().try_for_each(|change| written(change, subject.administer(change)))
+        Ok(())
     }
 
     /// Runs the random read, write or changefeed of a seed. Returns a report if the database differs from the copy.

@@ -95,6 +95,7 @@ fn run_error(error: RunError) -> ReqlError {
 pub struct Remote {
     admin: Connection,
     port: u16,
+    user_name: &'static str,
     /// Opened when the user exists.
     user: Option<Connection>,
 }
@@ -102,11 +103,16 @@ pub struct Remote {
 impl Remote {
     /// Connects to a driver port of this machine.
     pub fn connect(port: u16) -> Result<Self, ReqlError> {
-        Ok(Self { admin: connect(port, "admin")?, port, user: None })
+        Self::connect_as(port, USER)
+    }
+
+    /// The same with another user than [`USER`].
+    pub fn connect_as(port: u16, user_name: &'static str) -> Result<Self, ReqlError> {
+        Ok(Self { admin: connect(port, "admin")?, port, user_name, user: None })
     }
 
     fn connections(&mut self) -> Result<(&mut Connection, &mut Connection), ReqlError> {
-        let user = self.user.take().map_or_else(|| connect(self.port, USER), Ok)?;
+        let user = self.user.take().map_or_else(|| connect(self.port, self.user_name), Ok)?;
         Ok((&mut self.admin, self.user.insert(user)))
     }
 }

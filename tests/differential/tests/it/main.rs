@@ -4,4 +4,5 @@ mod agreement;
 mod changes;
 mod cold;
 mod columns;
+mod partitioned;
 mod rules;

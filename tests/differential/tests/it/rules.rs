@@ -23,10 +23,19 @@ use crate::agreement::number;
 const CASES: u64 = 50;
 /// Far longer than any step takes.
 const PATIENCE: Duration = Duration::from_secs(120);
+/// Arguments for servers whose limits are no obstacle on a busy machine.
+pub const WIDE_LIMITS: [&str; 6] = [
+    "--restricted-rate",
+    "1000000",
+    "--restricted-time-ms",
+    "120000",
+    "--restricted-rows-read",
+    "1000000000",
+];
 
 /// Runs some sets of rules, with the given seeds unless the environment names others. `begun` is called when the rules of
 /// a set are stored.
-fn judge(
+pub fn judge(
     subject: &mut dyn Subject,
     options: &DatabaseOptions,
     (first, sample): (u64, u64),
@@ -51,7 +60,7 @@ fn judge(
 }
 
 #[track_caller]
-fn assert_agreed(judged: Result<Tally, String>) {
+pub fn assert_agreed(judged: Result<Tally, String>) {
     let tally = judged.unwrap_or_else(|reports| panic!("the rules differ from the copy:\n{reports}"));
     let is_varied = tally.answered_reads * 2 > tally.reads
         && [tally.changed_rows, tally.refused_rows, tally.feed_rows].iter().all(|rows| *rows > 0);
@@ -145,18 +154,10 @@ fn rules_hold_without_their_hidden_indexes() {
 #[ignore = "needs a cluster"]
 fn rules_hold_through_a_follower() {
     let folder = tempfile::tempdir().expect("a folder");
-    let limits = [
-        "--restricted-rate",
-        "1000000",
-        "--restricted-time-ms",
-        "120000",
-        "--restricted-rows-read",
-        "1000000000",
-    ];
     let connect =
         |server: &photondb_test_support::Server| Remote::connect(server.port()).expect("a connection");
     let create = |first: &_| prepare(&mut connect(first)).expect("the tables are created");
-    let cluster = Cluster::start(folder.path(), None, &limits, create).expect("a cluster");
+    let cluster = Cluster::start(folder.path(), None, &WIDE_LIMITS, create).expect("a cluster");
     let follower = &cluster.members[(cluster.leader().expect("a leader") + 1) % 3];
     let mut subject = connect(follower.server.as_ref().expect("it runs"));
     assert_agreed(judge(&mut subject, &DatabaseOptions::in_memory(), (300_000, 2), &|| {}));
