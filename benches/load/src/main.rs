@@ -9,6 +9,7 @@ mod cost;
 mod error;
 mod feeds;
 mod floor;
+mod growth;
 mod http;
 mod idle;
 mod keys;
@@ -88,6 +89,10 @@ struct Arguments {
     /// Start two clusters of three, and run each workload on a table with one shard and on one with eight
     #[arg(long, conflicts_with = "cluster")]
     shards: bool,
+    /// Start clusters of three, six and nine, and measure what their busiest server needs to insert --documents rows, singly and
+    /// in hundreds. The larger ones have a partition and --connections for each server
+    #[arg(long, conflicts_with_all = ["cluster", "shards", "json"])]
+    growth: bool,
     /// Start a cluster of three with so many replicated tables, and measure the processor time of each idle server
     #[arg(long, value_name = "TABLES", conflicts_with_all = ["cluster", "shards", "floor"])]
     idle: Option<u32>,
@@ -162,6 +167,9 @@ fn measure(arguments: &Arguments) -> Result<(), LoadError> {
     };
     let postgres = arguments.postgres.clone().zip(arguments.postgres_pid);
     let postgres = postgres.map(|(connection, process)| Postgres { connection, process });
+    if arguments.growth {
+        return growth::compare(&plan);
+    }
     if arguments.transactions {
         return transactions::compare(&plan, postgres.as_ref());
     }

@@ -68,6 +68,11 @@ impl Replicas {
         self
     }
 
+    /// The tag for which a server can have replicas.
+    pub(crate) fn tag_of(&self, server: &Server) -> Option<&Text> {
+        self.used().map(|(tag, _)| tag).find(|tag| server.tags.contains(tag))
+    }
+
     /// The tags that have replicas.
     fn used(&self) -> impl Iterator<Item = (&Text, usize)> {
         self.counts.iter().map(|(tag, count)| (tag, *count)).filter(|(_, count)| *count > 0)

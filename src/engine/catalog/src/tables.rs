@@ -260,7 +260,7 @@ pub(crate) fn create(
             let shards = place(&edit.state, &work, None, options.shards, &options.replicas)?;
             edit.state.work = Some(Arc::new(work)).filter(|_| !edit.state.others.is_empty());
             if options.partition.is_some() {
-                edit.state.shared_shards(parent.id, shards, &[])
+                edit.state.shared_shards(parent.id, shards, &options.replicas, &[])
             } else {
                 shards
             }

@@ -13,6 +13,9 @@ use crate::restorer::{Destination, Restorer};
 use crate::server::{Cause, configure, items, method};
 use crate::target::{Target, UNFINISHED, names};
 
+/// How long an empty table may take to move to its servers.
+const PLACEMENT_SECONDS_MAX: f64 = 120.0;
+
 /// When a table gets its `ttl`.
 #[derive(PartialEq)]
 pub(crate) enum Expiry {
@@ -116,7 +119,7 @@ impl<D: Destination> Restorer<'_, D> {
             false => target.columns.table_options(),
         };
         options.push(("primary_key", target.primary_key.as_str().into()));
-        // The servers of the saved shards may not exist here, so only their number is kept.
+
         let partition = target.saved_config("partition");
         let saved_shards =
             partition.as_ref().and_then(|_| items(target.saved_config("shards")).len().try_into().ok());
@@ -149,7 +152,30 @@ impl<D: Destination> Restorer<'_, D> {
         if let Some(sql) = &target.sql_settings {
             configure(self.destination, &target.term(), &Datum::object([("sql", sql.clone())]))?;
         }
+        if saved_shards.is_some() && self.options.shards.or(self.options.replicas).is_none() {
+            self.place_partitions(target)?;
+        }
         Ok(is_marked)
+    }
+
+    /// Puts an empty table on the servers that it had, which may have been chosen to keep its rows in a region.
+    fn place_partitions(&mut self, target: &Target) -> Result<(), D::Error> {
+        let shards = Datum::object(target.saved_config("shards").map(|shards| ("shards", shards)));
+        let wait = Term::call(TermType::Wait, &[target.term()], &[])
+            .option("timeout", &Datum::Number(PLACEMENT_SECONDS_MAX));
+        match configure(self.destination, &target.term(), &shards).and_then(|()| self.destination.run(&wait))
+        {
+            Err(error) if D::cause(&error) == Cause::Fatal => return Err(error),
+            Err(_) => {
+                let text = format!(
+                    "the partitions of table {} cannot have their former servers, and are placed regardless of tags",
+                    self.label(target)
+                );
+                self.report.add(Severity::Note, text);
+            }
+            Ok(_) => {}
+        }
+        Ok(())
     }
 }
 

@@ -58,8 +58,13 @@ impl<D: Destination> Restorer<'_, D> {
     pub(crate) fn create_indexes(&mut self, target: &Target) -> Result<(), D::Error> {
         let table = target.term();
         let present = items(target.existed.then(|| self.destination.run(&table.index_status())).transpose()?);
+        // Partitions only accept the unique indexes that their declarations create.
+        let declared = items(target.saved_config("partition").and(target.saved("unique_keys")));
         for index in target.description.iter().flat_map(|saved| &saved.indexes) {
             let name = index.name.as_str();
+            if declared.iter().any(|key| text(key, "name").as_deref() == Some(name)) {
+                continue;
+            }
             let known = present.iter().find(|status| text(status, "index").as_deref() == Some(name));
             let mut create = || {
                 if known.and_then(|status| status.get("function")).as_ref() == Some(&index.function) {

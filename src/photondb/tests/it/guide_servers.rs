@@ -123,6 +123,18 @@ fn regions() {
 }
 
 #[test]
+#[ignore = "needs a cluster"]
+fn partitions() {
+    let mut terminal = Terminal::new();
+    terminal.follow("partitions.md");
+    assert_eq!(terminal.query("", "r.db('rethinkdb').table('groups').count()"), 4);
+    assert_eq!(
+        terminal.query("", "[r.table('ticks').count(), r.table('orders').config()('partition')]"),
+        serde_json::json!([1000, "prefix"])
+    );
+}
+
+#[test]
 fn ports_with_certificates() {
     let made = rcgen::generate_simple_self_signed(["localhost", "127.0.0.1", "photondb"].map(str::to_owned))
         .expect("a certificate");

@@ -129,6 +129,11 @@ class Installation:
         self.connect(Redis, self.admin).write("first")
         self.connect(Fluxion, Login("", "secret-of-fluxion", is_key=True)).write("a" * 60)
 
+    def partition_notes(self, replicas):
+        self.run(f"r.table('notes').reconfigure(shards=2, replicas={replicas}, partition='key')")
+        self.run("r.table('notes').wait()")
+        assert len(self.system_table("groups")) == 2
+
     def run(self, query):
         return self.driver.send(query)
 

@@ -447,13 +447,19 @@ def run_cell(site, check, protocol):
         site.close_clients()
 
 
-def main():
+def main(is_partitioned=False):
     check_columns()
     results = []
     with contextlib.ExitStack() as cleanup:
         site = Installation(cleanup, sys.argv[1:])
-        for check, applies in ROWS:
-            for protocol in filter(applies, PROTOCOLS):
+        rows, protocols = ROWS, PROTOCOLS
+        if is_partitioned:
+            site.partition_notes(replicas=1)
+            # Such a table has no change log.
+            rows = [(check, applies) for check, applies in ROWS if applies is not reads_log]
+            protocols = [protocol for protocol in PROTOCOLS if protocol.language.database == "test"]
+        for check, applies in rows:
+            for protocol in filter(applies, protocols):
                 cell = f"{check.__name__} {protocol.__name__}"
                 if re.search(os.environ.get("CELLS", ""), cell):
                     results.append(run_cell(site, check, protocol))

@@ -102,6 +102,10 @@ def main():
         site.administer("finish-upgrade")
         replace_under_load(site, site.leader(), PROGRAM, acknowledged)
         check_servers(site, acknowledged)
+        print("a partitioned table", flush=True)
+        site.partition_notes(replicas=3)
+        replace_under_load(site, site.leader(), PROGRAM, acknowledged)
+        check_servers(site, acknowledged)
     print(sum(map(len, acknowledged.values())), "writes were kept")
 
 

@@ -43,6 +43,12 @@ fn at_a_follower() {
 }
 
 #[test]
+#[ignore = "long run"]
+fn at_a_follower_with_partitions() {
+    run("partitioned.py", 2);
+}
+
+#[test]
 fn failures_are_the_same_at_a_leader_a_follower_and_a_proxy() {
     run("failures.py", 4);
 }

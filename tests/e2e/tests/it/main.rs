@@ -31,6 +31,7 @@ mod migrate;
 mod openapi;
 mod outcomes;
 mod packaging;
+mod partitions;
 mod plugins;
 mod process;
 mod proxy;

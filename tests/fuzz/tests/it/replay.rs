@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::{fs, panic, thread};
 
 use photondb_base::limits::THREAD_STACK_BYTES;
+use photondb_base::{Random, SeededRandom};
 use photondb_fuzz::{TARGETS, Target};
 
 #[test]
@@ -50,6 +51,23 @@ fn seeds_of_sql_peers_are_valid_messages() {
     for (name, is_answer) in [("execute", false), ("rows", true), ("error", true)] {
         let bytes = fs::read(folder.join(name)).expect(name);
         assert_eq!(photondb_sql_session::reencode_peer_message(&bytes, is_answer).expect(name), bytes);
+    }
+}
+
+#[test]
+fn messages_of_groups_are_read_whole_or_not_at_all() {
+    let is_well_formed = |bytes: &[u8]| photondb_groups::is_well_formed(bytes.to_vec().into());
+    let random = SeededRandom::new(1);
+    for name in ["raft", "read", "report"] {
+        let bytes = fs::read(Target::named("groups").expect("a target").corpus().join(name)).expect(name);
+        assert!(is_well_formed(&bytes), "{name}");
+        assert!((0..bytes.len()).all(|end| !is_well_formed(&bytes[..end])), "{name}");
+        for _ in 0..5000 {
+            let damage = |byte: &u8| {
+                if random.below(6) == 0 { random.below(256) as u8 >> random.below(8) } else { *byte }
+            };
+            is_well_formed(&bytes.iter().map(damage).collect::<Vec<_>>());
+        }
     }
 }
 

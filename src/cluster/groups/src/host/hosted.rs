@@ -246,7 +246,7 @@ impl Hosted {
             );
             self.measure();
             groups.report();
-            tracing::debug!(group = self.store.id, term, "this server leads a group");
+            tracing::info!(group = self.store.id, term, "this server leads a partition");
         }
         Ok(())
     }

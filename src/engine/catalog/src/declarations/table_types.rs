@@ -148,7 +148,29 @@ pub(crate) fn follow_types(old: &State, edit: &mut Edit) -> Result<()> {
         let changes = TableEdit { name, database: Some(origin.database), ..TableEdit::default() };
         tables::configure(edit, id, changes, IndexId(0), &[], 0)?;
     }
-    Ok(())
+    follow_partitions(old, edit)
+}
+
+/// Keeps deleted rows in the groups of their table.
+fn follow_partitions(old: &State, edit: &mut Edit) -> Result<()> {
+    let placement = |table: &Table| table.partitioning.by.map(|by| (by, table.shards.clone()));
+    let mut followers = Vec::new();
+    for table in old.changed_tables(&edit.state).into_iter().filter_map(|(_, after)| after) {
+        let origin = edit.state.origin_of(table).unwrap_or(table);
+        if let Some(deleted) =
+            edit.state.deleted_rows_of(origin).filter(|deleted| placement(deleted) != placement(origin))
+        {
+            let changes = TableEdit {
+                partition: Some(origin.partitioning.by),
+                shards: Some(origin.shards.clone()),
+                ..TableEdit::default()
+            };
+            followers.push((deleted.id, changes));
+        }
+    }
+    followers
+        .into_iter()
+        .try_for_each(|(id, changes)| tables::configure(edit, id, changes, IndexId(0), &[], 0))
 }
 
 /// A table without rules is closed, which is its state during a restore.

@@ -94,7 +94,7 @@ fn check_keys(state: &State, table: &Table) -> Result<()> {
             .find(|index| index.kind.is_unique() && !(by == PartitionBy::Prefix && includes_prefix(index)))
         {
             let reason = format!(
-                "`{}` cannot be unique across partitions. Use one shard, or `partition: \"prefix\"` and a unique key that includes the first column of the primary key",
+                "`{}` cannot be unique across partitions. Use one shard, or `partition: \"prefix\"` and a UNIQUE constraint (one of `unique_keys`) that includes the first column of the primary key",
                 index.name
             );
             return Err(refusal(state, table, &reason));

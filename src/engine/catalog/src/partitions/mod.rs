@@ -4,13 +4,14 @@
 //! [steps](PartitionStep) that lead there. Tables of a database with the same shards share a set of groups.
 
 mod checks;
+mod servers;
 mod steps;
 
 use std::ops::Range;
 use std::sync::Arc;
 
-use photondb_base::{DatabaseId, TableId};
-use photondb_datum::{Datum, DatumRef, Text};
+use photondb_base::TableId;
+use photondb_datum::{Datum, DatumRef};
 use photondb_storage::{Snapshot, TreeId};
 use photondb_table::{PartitionBy, PartitionLayout};
 
@@ -209,49 +210,5 @@ impl State {
             shard.with_primary(primary)
         });
         shards.collect()
-    }
-
-    /// Replaces newly chosen shards by those of another partitioned table of the database, if they are as many, and on servers
-    /// with the same tags. `current` are the shards that the table is meant to leave.
-    pub fn shared_shards(
-        &self,
-        database: DatabaseId,
-        chosen: Vec<ShardConfig>,
-        current: &[ShardConfig],
-    ) -> Vec<ShardConfig> {
-        let others = self.partitioned_tables().filter(|other| {
-            other.database == database && other.partitioning.by.is_some() && other.shards != current
-        });
-        let shape = self.shape(&chosen);
-        others
-            .map(|other| &other.shards)
-            .find(|shards| self.shape(shards) == shape)
-            .cloned()
-            .unwrap_or(chosen)
-    }
-
-    /// For each shard, the tags of each replica, whether it is the primary one, and whether it is non-voting.
-    fn shape(&self, shards: &[ShardConfig]) -> Vec<Vec<(&[Text], bool, bool)>> {
-        let of_shard = |shard: &ShardConfig| {
-            let servers = shard.replicas.iter().filter_map(|id| self.server_by_id(*id));
-            let mut replicas: Vec<_> = servers
-                .map(|server| {
-                    (server.tags.as_slice(), server.id == shard.primary, shard.nonvoting.contains(&server.id))
-                })
-                .collect();
-            replicas.sort();
-            replicas
-        };
-        let mut shape: Vec<_> = shards.iter().map(of_shard).collect();
-        shape.sort();
-        shape
-    }
-
-    /// The replicas of each partition if none are given: three, as far as there are servers.
-    pub fn default_partition_replicas(&self) -> usize {
-        let is_usable = |server: &&Arc<crate::Server>| {
-            self.is_connected(server.id) && server.tags.iter().any(|tag| *tag == *crate::DEFAULT_TAG)
-        };
-        self.servers().filter(is_usable).count().clamp(1, 3)
     }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use photondb_catalog::{Permission, Replicas, State, Table, is_temporary_database};
+use photondb_catalog::{Permission, State, Table, is_temporary_database};
 use photondb_sql_plan::{ast, expected_table_type, identifier, table_name};
 use photondb_sql_value::{Error, Result, SqlState, parse_bool};
 use photondb_table::cold::{FlushPolicy, LOCAL_STORAGE};
@@ -204,15 +204,13 @@ fn place(draft: &mut Draft<'_>, [partition, shards, replicas]: [Option<String>; 
     let kept = current.filter(|_| by.is_some()).map_or(&[][..], |old| &old.shards);
     let shards = number("shards", &shards)?.unwrap_or(kept.len().max(1));
     let replicas = number("replicas", &replicas)?.filter(|_| !state.members().is_empty());
-    let replicas = replicas
-        .or(kept.first().map(|shard| shard.replicas.len()))
-        .unwrap_or_else(|| state.default_partition_replicas());
+    let replicas = state.replicas_like(kept, replicas);
     let chosen = draft
         .host
         .catalog()
-        .shards(draft.old.as_deref(), shards, &Replicas::count(replicas))
+        .shards(draft.old.as_deref(), shards, &replicas)
         .map_err(crate::errors::catalog_error)?;
-    draft.settings.placement = Some((by, state.shared_shards(draft.database, chosen, kept)));
+    draft.settings.placement = Some((by, state.shared_shards(draft.database, chosen, &replicas, kept)));
     Ok(())
 }
 

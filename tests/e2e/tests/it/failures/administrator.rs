@@ -49,6 +49,8 @@ impl Trial<'_> {
     /// Carries out a step, and waits until the cluster has settled and all writers have continued.
     pub fn administer(&mut self, step: Step) {
         let server = self.random.below(SERVERS as u64) as usize;
+        let moves = self.servers.is_partitioned && matches!(step, Step::Reconfigure | Step::Move);
+        self.servers.is_moving.store(moves, Ordering::SeqCst);
         match step {
             Step::Reconfigure => {
                 let [shards, replicas] = [SHARDS_MAX, SERVERS as u64].map(|max| 1 + self.random.below(max));
@@ -105,6 +107,8 @@ impl Trial<'_> {
 
     /// Gives all shards enough replicas for the loss of servers.
     pub fn require_replicas(&self, server: usize, count: usize) {
+        // A Raft group of two has no quorum without one of them.
+        let count = if self.servers.is_partitioned { SERVERS } else { count };
         let config = self.ask(server, json!([174, [table()]]));
         let shards = config["shards"].as_array().expect("shards");
         let has_few =
@@ -127,7 +131,7 @@ impl Trial<'_> {
         connection.value(&term.to_string())
     }
 
-    fn ask(&self, server: usize, term: Value) -> Value {
+    pub fn ask(&self, server: usize, term: Value) -> Value {
         self.try_ask(server, &term).unwrap_or_else(|error| panic!("{term}: {error}"))
     }
 

@@ -20,6 +20,10 @@ pub const PERFECT: Link = Link { delay: Duration::ZERO, lost: 0, is_cut: false }
 pub struct Servers {
     /// The driver port of each server, or 0 while its clients have to expect failures.
     ports: [AtomicU16; SERVERS],
+    /// Whether the table is partitioned.
+    pub is_partitioned: bool,
+    /// Whether it moves to other groups, which ends its feeds.
+    pub is_moving: AtomicBool,
     /// Whether the writers should end.
     pub is_over: AtomicBool,
     /// Whether the test has failed, so that all clients should end.

@@ -8,9 +8,9 @@ use photondb_test_support::{Connection, SupportError};
 use serde_json::{Value, json};
 
 use super::clients::{Progress, Servers};
-use super::writer::table;
+use super::writer::{id, table};
 
-/// The key of the last document.
+/// Replaces the number in the key of the last document of a writer.
 pub const LAST: &str = "last";
 
 /// A changefeed, from its begin to its end.
@@ -31,7 +31,7 @@ pub fn follow(server: usize, servers: &Servers, writers: &[Progress]) -> Vec<Fee
         let mut feed = Feed { from: Vec::new(), seen: Vec::new(), is_complete: false };
         let failed = receive(&mut connection, servers, writers, &mut feed);
         assert!(
-            failed.is_none() || !servers.is_up(server),
+            failed.is_none() || !servers.is_up(server) || servers.is_moving.load(Ordering::SeqCst),
             "the feed of server {server} has ended after {} changes: {failed:?}",
             feed.seen.len()
         );
@@ -42,7 +42,7 @@ pub fn follow(server: usize, servers: &Servers, writers: &[Progress]) -> Vec<Fee
     feeds
 }
 
-/// Receives changes until the last document arrives, or the connection ends.
+/// Receives changes until the last documents arrive, or the connection ends.
 fn receive(
     connection: &mut Connection,
     servers: &Servers,
@@ -50,6 +50,7 @@ fn receive(
     feed: &mut Feed,
 ) -> Option<String> {
     let query = json!([1, [152, [table()]], {}]);
+    let mut finished = 0;
     let Ok(token) = connection.send(&query.to_string()) else { return Some("not sent".to_owned()) };
     while !servers.has_failed.load(Ordering::SeqCst) {
         let response = match connection.receive(token, Duration::from_secs(1)) {
@@ -66,12 +67,16 @@ fn receive(
         }
         for change in &response.rows {
             let document = &change["new_val"];
-            if document["id"] == LAST {
-                feed.is_complete = true;
-                return None;
+            if document["id"][1] == LAST {
+                finished += 1;
+                continue;
             }
             let number = |field: &str| document[field].as_u64();
             feed.seen.push(number("writer").zip(number("number")).unwrap_or_else(|| panic!("{change}")));
+        }
+        if finished == writers.len() {
+            feed.is_complete = true;
+            return None;
         }
         if let Err(error) = connection.send_continue(token) {
             return Some(error.to_string());
@@ -100,7 +105,7 @@ impl Feed {
     }
 }
 
-/// The document with which the feeds end.
-pub fn last_document() -> Value {
-    json!({"id": LAST})
+/// The documents with which the feeds end.
+pub fn last_documents(writers: usize) -> Value {
+    json!([2, (0..writers).map(|writer| json!({"id": id(writer, LAST)})).collect::<Vec<_>>()])
 }

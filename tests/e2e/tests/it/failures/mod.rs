@@ -13,6 +13,7 @@ mod administrator;
 mod clients;
 mod follower;
 mod mishaps;
+mod partitioned;
 mod reader;
 mod writer;
 
@@ -24,7 +25,7 @@ use std::time::Duration;
 
 use self::administrator::{STEPS, Step};
 use self::clients::{EndClients, PATIENCE, PERFECT, Progress, SERVERS, Servers};
-use self::follower::{Feed, follow, last_document};
+use self::follower::{Feed, follow, last_documents};
 use self::mishaps::MISHAPS;
 use self::reader::read;
 use self::writer::{Written, table, write};
@@ -76,14 +77,17 @@ struct Trial<'a> {
 /// How many servers have begun to lead. On a busy machine, there can be more than one for a failure.
 fn leaderships(cluster: &Cluster) -> usize {
     let running = cluster.members.iter().filter_map(|member| member.server.as_ref());
-    running.map(|server| server.output().matches("this server leads the cluster").count()).sum()
+    running.map(|server| server.output().matches("this server leads").count()).sum()
 }
 
 impl Trial<'_> {
-    /// Lets the leader fail and return. Returns for how long the clients of the other servers could not write.
+    /// Lets the leader fail and return, or any server if the table is partitioned. Returns for how long the clients of the other servers could not write.
     fn fail(&mut self, kind: Kind) -> Duration {
         thread::sleep(Duration::from_millis(self.random.below(PEACE_MS_MAX)));
-        let leader = self.cluster.leader().expect("a leader");
+        let leader = match self.servers.is_partitioned && self.random.below(2) == 0 {
+            true => self.random.below(SERVERS as u64) as usize,
+            false => self.cluster.leader().expect("a leader"),
+        };
         let others: Vec<usize> = (0..SERVERS).filter(|server| *server != leader).collect();
         let clients = self.writers.iter().enumerate().filter(|(writer, _)| writer % SERVERS != leader);
         let clients: Vec<&Progress> = clients.map(|(_, progress)| progress).collect();
@@ -149,7 +153,9 @@ impl Trial<'_> {
     fn finish(&self) -> Vec<BTreeSet<u64>> {
         let mut connection = self.servers.connect(0).expect("a connection");
         connection.timeout = PATIENCE;
-        connection.value(&json!([56, [table(), last_document()]]).to_string()).expect("stored");
+        connection
+            .value(&json!([56, [table(), last_documents(self.writers.len())]]).to_string())
+            .expect("stored");
         let rows = connection.value(&table().to_string()).expect("all documents");
         let mut stored = vec![BTreeSet::new(); self.writers.len()];
         for row in rows.as_array().expect("an array") {
@@ -193,8 +199,12 @@ fn number(name: &str) -> Option<u64> {
 
 #[test]
 fn clients_survive_failures_of_the_leader() {
+    fail_in_each_way(false);
+}
+
+fn fail_in_each_way(is_partitioned: bool) {
     let (count, only) = (number("PHOTONDB_FAILURES").unwrap_or(1), variable("PHOTONDB_FAILURE_KIND"));
-    with_clients(|trial| {
+    with_clients(is_partitioned, |trial| {
         for (name, kind) in KINDS.iter().filter(|(name, _)| only.as_deref().is_none_or(|only| only == *name))
         {
             print(name, (0..count).map(|_| trial.fail(*kind)).collect());
@@ -204,7 +214,11 @@ fn clients_survive_failures_of_the_leader() {
 
 #[test]
 fn clients_survive_random_administration() {
-    with_clients(|trial| {
+    administer_at_random(false);
+}
+
+fn administer_at_random(is_partitioned: bool) {
+    with_clients(is_partitioned, |trial| {
         let steps = [&STEPS[..], &MISHAPS.map(Step::Suffer)].concat();
         let mut steps = steps.repeat(number("PHOTONDB_FAILURES").unwrap_or(1) as usize);
         while !steps.is_empty() {
@@ -216,7 +230,7 @@ fn clients_survive_random_administration() {
 }
 
 /// Does something to a cluster while clients use it, and checks what they have seen.
-fn with_clients(work: impl FnOnce(&mut Trial<'_>)) {
+fn with_clients(is_partitioned: bool, work: impl FnOnce(&mut Trial<'_>)) {
     let _turn = crate::cluster_turn();
     let seed = number("PHOTONDB_FAILURE_SEED").unwrap_or_else(photondb_sample::seed);
     println!("PHOTONDB_FAILURE_SEED={seed}");
@@ -227,11 +241,15 @@ fn with_clients(work: impl FnOnce(&mut Trial<'_>)) {
         assert_eq!(created.expect("a table")["tables_created"], Value::from(1));
     };
     let cluster = Cluster::start(folder.path(), Some(&network), &[], create).expect("a cluster");
-    let servers = Servers::default();
+    let mut servers = Servers::default();
+    servers.is_partitioned = is_partitioned;
     let writers: Vec<Progress> = (0..SERVERS * WRITERS_EACH).map(|_| Progress::default()).collect();
     let random = SeededRandom::new(seed);
     let mut trial = Trial { cluster, network, random, servers: &servers, writers: &writers };
     (0..SERVERS).for_each(|server| trial.note_port(server));
+    if is_partitioned {
+        trial.move_table(Some(SERVERS), |_| {});
+    }
     thread::scope(|scope| {
         let (servers, writers) = (&servers, &writers);
         let _clients = EndClients(servers);

@@ -29,8 +29,9 @@ pub fn table() -> Value {
     json!([15, ["writes"]])
 }
 
-pub fn id(writer: usize, number: u64) -> String {
-    format!("{writer}-{number}")
+/// All documents of a writer have the same prefix, so feeds keep their order in a partitioned table, too.
+pub fn id(writer: usize, number: impl Into<Value>) -> Value {
+    json!([2, [writer, number.into()]])
 }
 
 /// Writes at a server until the test is over.

@@ -1,5 +1,5 @@
-//! Transactions are strictly serializable at all servers of a cluster, beside plain writes and index builds, with a sharded
-//! table, and while leaders are killed.
+//! Transactions are strictly serializable at all servers of a cluster, beside plain writes and index builds, with sharded and partitioned
+//! tables, and while leaders are killed.
 
 mod workload;
 
@@ -77,6 +77,17 @@ fn wait_for_commits(workload: &Workload, styles: &[Style]) {
 
 #[test]
 fn transactions_are_serializable_while_leaders_are_killed() {
+    kill_leaders(&["shards: 3, replicas: 2"]);
+}
+
+/// Two tables have different groups, and the third one stays in the root.
+#[test]
+fn transactions_across_partitions_are_serializable() {
+    kill_leaders(&["shards: 3, replicas: 3, partition: 'key'", "shards: 2, replicas: 3, partition: 'key'"]);
+}
+
+/// `placements` are the options of `reconfigure` for the first tables.
+fn kill_leaders(placements: &[&str]) {
     use Style::{Interactive, OneQuery, Plain};
     const STYLES: [Style; 7] =
         [OneQuery, OneQuery, Interactive, Interactive, Interactive, Interactive, Plain];
@@ -87,10 +98,14 @@ fn transactions_are_serializable_while_leaders_are_killed() {
     let _turn = crate::cluster_turn();
     let folder = tempfile::tempdir().expect("a folder");
     let mut cluster = Cluster::start(folder.path(), None, &[], create_tables).expect("a cluster");
-    let primaries = "r.table('t0').config()('shards')('primary_replica').distinct().count()";
-    let shard = format!("r.table('t0').reconfigure({{shards: 3, replicas: 2}}).do(_ => {primaries}.eq(3))");
-    until(running(&cluster, 0), &shard);
-    until(running(&cluster, 0), "r.table('t0').wait()('ready').eq(1)");
+    for (number, placement) in placements.iter().enumerate() {
+        let table = format!("r.table('t{number}')");
+        let is_spread = format!(
+            "{table}.config()('shards')('primary_replica').do(p => p.distinct().count().eq(p.count()))"
+        );
+        until(running(&cluster, 0), &format!("{table}.reconfigure({{{placement}}}).do(_ => {is_spread})"));
+        until(running(&cluster, 0), &format!("{table}.wait()('ready').eq(1)"));
+    }
     let workload = Workload::new((0..3).map(|member| running(&cluster, member).port()));
     run(&workload, &STYLES, || {
         for round in 0..photondb_sample::size(2, 10, "killed leaders") {

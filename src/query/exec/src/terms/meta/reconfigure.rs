@@ -60,7 +60,7 @@ pub(crate) fn reconfigure(call: &Invocation<'_>) -> Result<Value> {
         let mut shards = catalog.shards(Some(table), placement.shards.unwrap_or(1), &replicas)?;
         if partition.is_some() {
             let current = table.partitioning.by.map_or(&[][..], |_| &table.shards);
-            shards = catalog.state().shared_shards(table.database, shards, current);
+            shards = catalog.state().shared_shards(table.database, shards, &replicas, current);
         }
         outcome.place(call, table, (shards, partition), dry_run)?;
     }

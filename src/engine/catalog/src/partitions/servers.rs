@@ -1,0 +1,135 @@
+//! How the servers of partitions are chosen, beyond the rules for all shards.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use photondb_base::DatabaseId;
+use photondb_datum::Text;
+
+use crate::{DEFAULT_TAG, Replicas, Server, ServerId, ShardConfig, State};
+
+impl State {
+    /// Replaces the shards that were `chosen` for some replicas by those of another partitioned table of the database, if these fit as
+    /// well. `current` are the shards that the table is meant to leave.
+    pub fn shared_shards(
+        &self,
+        database: DatabaseId,
+        chosen: Vec<ShardConfig>,
+        replicas: &Replicas,
+        current: &[ShardConfig],
+    ) -> Vec<ShardConfig> {
+        let others = self.partitioned_tables().filter(|other| {
+            other.database == database && other.partitioning.by.is_some() && other.shards != current
+        });
+        let shape = |shards: &[ShardConfig]| -> Vec<_> {
+            shards
+                .iter()
+                .map(|shard| roles(shard, |server| replicas.tag_of(self.server_by_id(server)?)))
+                .collect()
+        };
+        let wanted = shape(&chosen);
+        let shared = others.map(|other| &other.shards).find(|shards| shape(shards) == wanted);
+        shared.cloned().unwrap_or_else(|| self.evened_out(chosen, replicas))
+    }
+
+    /// Moves secondary replicas between servers with the same tag, until no move makes their numbers more equal.
+    fn evened_out(&self, mut shards: Vec<ShardConfig>, replicas: &Replicas) -> Vec<ShardConfig> {
+        while let Some((number, from, to)) = self.evening_move(&shards, replicas) {
+            let shard = &mut shards[number];
+            let servers = shard.replicas.iter_mut().chain(&mut shard.nonvoting);
+            servers.filter(|server| **server == from).for_each(|server| *server = to);
+            shard.sort();
+        }
+        shards
+    }
+
+    /// A shard, one of its secondary replicas, and a server with at least two replicas fewer.
+    fn evening_move(
+        &self,
+        shards: &[ShardConfig],
+        replicas: &Replicas,
+    ) -> Option<(usize, ServerId, ServerId)> {
+        let load = |server| shards.iter().filter(|shard| shard.replicas.contains(&server)).count();
+        let connected = self.servers().filter(|server| self.is_connected(server.id));
+        let loads: Vec<_> = connected.map(|server| (server, load(server.id))).collect();
+        let mut pairs = loads.iter().flat_map(|from| loads.iter().map(move |to| (from, to)));
+        pairs.find_map(|((from, more), (to, fewer))| {
+            if *more < fewer + 2 || replicas.tag_of(from) != replicas.tag_of(to) {
+                return None;
+            }
+            let can_move = |shard: &ShardConfig| {
+                shard.primary != from.id
+                    && shard.replicas.contains(&from.id)
+                    && !shard.replicas.contains(&to.id)
+            };
+            Some((shards.iter().position(can_move)?, from.id, to.id))
+        })
+    }
+
+    /// The replicas for a request that names no tags. They keep the tags that the `current` shards were evidently placed by.
+    pub fn replicas_like(&self, current: &[ShardConfig], count: Option<usize>) -> Replicas {
+        let Some(first) = current.first() else {
+            return Replicas::count(count.unwrap_or_else(|| self.default_partition_replicas()));
+        };
+        let count = count.unwrap_or(first.replicas.len());
+        let tags = |server| {
+            self.server_by_id(server)
+                .into_iter()
+                .flat_map(|server| &server.tags)
+                .filter(|tag| tag.as_str() != DEFAULT_TAG)
+        };
+        let roles_of = |shard| roles(shard, |server| tags(server).next());
+        let pattern = roles_of(first);
+        if count == pattern.len()
+            && pattern.iter().all(|role| role.tag.is_some())
+            && current.iter().all(|shard| roles_of(shard) == pattern)
+        {
+            let mut counts = BTreeMap::new();
+            pattern
+                .iter()
+                .filter_map(|role| role.tag)
+                .for_each(|tag| *counts.entry(tag.clone()).or_default() += 1);
+            let nonvoting =
+                pattern.iter().filter(|role| role.is_nonvoting).filter_map(|role| role.tag.cloned());
+            return Replicas::by_tag(counts)
+                .with_primary_tag(tags(first.primary).next().cloned())
+                .with_nonvoting_tags(nonvoting.collect());
+        }
+        let is_common = |tag: &&Text| {
+            current
+                .iter()
+                .flat_map(|shard| &shard.replicas)
+                .all(|server| tags(*server).any(|own| own == *tag))
+        };
+        tags(first.primary)
+            .find(is_common)
+            .map_or_else(|| Replicas::count(count), |tag| Replicas::by_tag([(tag.clone(), count)]))
+    }
+
+    /// The replicas of each partition if none are given: three, as far as there are servers.
+    pub fn default_partition_replicas(&self) -> usize {
+        let is_usable = |server: &&Arc<Server>| {
+            self.is_connected(server.id) && server.tags.iter().any(|tag| *tag == *DEFAULT_TAG)
+        };
+        self.servers().filter(is_usable).count().clamp(1, 3)
+    }
+}
+
+/// A replica without the identity of its server.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Role<'a> {
+    tag: Option<&'a Text>,
+    is_primary: bool,
+    is_nonvoting: bool,
+}
+
+fn roles<'a>(shard: &ShardConfig, tag: impl Fn(ServerId) -> Option<&'a Text>) -> Vec<Role<'a>> {
+    let role = |server: &ServerId| Role {
+        tag: tag(*server),
+        is_primary: *server == shard.primary,
+        is_nonvoting: shard.nonvoting.contains(server),
+    };
+    let mut roles: Vec<_> = shard.replicas.iter().map(role).collect();
+    roles.sort();
+    roles
+}
