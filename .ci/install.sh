@@ -98,6 +98,22 @@ install_programs() {
   install_cargo_tool cargo-nextest 0.9.132
 }
 
+# Lints and builds the module of `@photondb/wasm`. It has its own build folder, because its compiler may be another one.
+build_wasm() {
+  local triple=wasm32-unknown-unknown path=$PATH
+  if [ ! -d "$(rustc --print target-libdir --target $triple)" ]; then
+    if command -v micromamba >/dev/null; then
+      from_conda rust-wasm "$tools/rust-wasm/bin/cargo" rust=1.96.0 "rust-std-$triple=1.96.0" || return "$NOT_RUN"
+      path=$tools/rust-wasm/bin:$PATH
+    else
+      rustup target add $triple || return "$NOT_RUN"
+    fi
+  fi
+  local cargo=(env "PATH=$path" "CARGO_TARGET_DIR=$target/webassembly" cargo)
+  export PHOTONDB_WASM=$target/webassembly/$triple/wasm/photondb_wasm.wasm
+  (cd bindings/wasm && "${cargo[@]}" clippy --profile wasm --target $triple --no-deps -- -D warnings && "${cargo[@]}" wasm)
+}
+
 # Builds the program of the last release from its commit, and keeps it for later runs.
 build_last_release() {
   if [ -n "${PHOTONDB_EARLIER_BIN:-}" ]; then return; fi

@@ -59,6 +59,11 @@ pub(crate) enum Error {
 pub(crate) type Result<T> = std::result::Result<T, Error>;
 
 impl Error {
+    /// A mistake in the arguments or options of a query.
+    pub(crate) fn invalid(error: ReqlError) -> Self {
+        Self::Invalid(error.message)
+    }
+
     pub(crate) fn unknown_operation(name: &str) -> Self {
         Self::Invalid(format!("This handle has no operation `{name}`."))
     }

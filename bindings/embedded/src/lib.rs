@@ -24,7 +24,6 @@ mod process;
 mod query;
 mod session;
 mod sync;
-mod template;
 mod tree;
 
 pub use call::Call;

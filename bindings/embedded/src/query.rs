@@ -2,7 +2,8 @@
 
 use photondb_datum::Datum;
 use photondb_datum::json::{self, ParseLimits};
-use photondb_reql::{ErrorKind, ReqlError, TermType, encode_value};
+use photondb_reql::template::Template;
+use photondb_reql::{ErrorKind, ReqlError};
 use photondb_server::protocol::{QueryAnswer, RowCursor};
 
 use crate::cursor::{Cursor, JsonRows, Source};
@@ -10,13 +11,9 @@ use crate::error::{Error, Result};
 use crate::handle::Reply;
 use crate::instance::components;
 use crate::session::Session;
-use crate::template::Template;
 
 /// Maximum size of a sequence that is returned whole, in bytes of JSON. Strings in Node.js can have twice as many.
 const RESULT_BYTES_MAX: usize = 256 << 20;
-/// Run options that drivers carry out, or that change the form of the response.
-const DRIVER_OPTIONS: [&str; 6] =
-    ["binary_format", "geometry_format", "group_format", "noreply", "profile", "time_format"];
 
 /// Returns a value, all rows of a sequence, or the cursor of a changefeed.
 pub(crate) async fn run(session: &Session, text: &str, arguments: &str) -> Result<Reply> {
@@ -40,7 +37,7 @@ pub(crate) async fn cursor(session: &Session, text: &str, arguments: &str) -> Re
 
 async fn start(session: &Session, text: &str, arguments: &str) -> Result<QueryAnswer> {
     let client = session.client().await?;
-    let wire = Template::cached(text)?.fill(arguments, &session.options)?;
+    let wire = Template::cached(text)?.fill(arguments, &session.options).map_err(Error::invalid)?;
     match client.run_wire_on(components(client.context())?, wire.into()).await {
         // Only the arguments have not been parsed before.
         Err(error) if error.kind == ErrorKind::Client && !arguments.is_empty() => {
@@ -66,31 +63,4 @@ async fn read_all(first: Vec<Datum>, mut rest: Option<RowCursor>) -> Result<Repl
         rest = batch.more.then_some(cursor);
     }
     rows.finish().map(Reply::Text)
-}
-
-/// Converts an object of run options to its wire form. The value of `db` is a name.
-pub(crate) fn encode_options(text: &str) -> Result<Vec<u8>> {
-    let options = json::parse(text.as_bytes(), ParseLimits::default())?;
-    let options =
-        options.as_object().ok_or_else(|| Error::Invalid("Options must be an object.".to_owned()))?;
-    let mut wire = vec![b'{'];
-    for (name, value) in options.iter() {
-        if DRIVER_OPTIONS.contains(&name.as_str()) {
-            return Err(Error::Invalid(format!("The option `{name}` needs a driver's connection.")));
-        }
-        if wire.len() > 1 {
-            wire.push(b',');
-        }
-        json::write_string(name.as_str(), &mut wire);
-        wire.push(b':');
-        if name.as_str() == "db" {
-            wire.extend_from_slice(format!("[{},[", TermType::Db.id()).as_bytes());
-            encode_value(&value, &mut wire);
-            wire.extend_from_slice(b"]]");
-        } else {
-            encode_value(&value, &mut wire);
-        }
-    }
-    wire.push(b'}');
-    Ok(wire)
 }

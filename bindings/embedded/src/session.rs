@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use photondb_catalog::ADMIN;
 use photondb_datum::json::{self, ParseLimits};
+use photondb_reql::template::encode_options;
 use photondb_server::protocol::{ClientSession, Identity, LoginError};
 use tokio::sync::OnceCell;
 
@@ -73,7 +74,7 @@ impl Session {
         let session = |credential, options| Ok(Self::handle(Arc::clone(&self.lease), credential, options));
         match operation {
             "cursor" => query::cursor(self, text, json).await,
-            "options" => session(self.credential.clone(), query::encode_options(json)?),
+            "options" => session(self.credential.clone(), encode_options(json).map_err(Error::invalid)?),
             "user" => session(Credential::User(text.to_owned()), self.options.clone()),
             "token" => session(Credential::Token(text.to_owned()), self.options.clone()),
             "signed" => session(Credential::signed(text, json)?, self.options.clone()),

@@ -1,6 +1,13 @@
-import { PhotonError } from "./error";
-import { call, callAsync, type Handle } from "./native";
-import { decode } from "./values";
+// `bindings/wasm` shares this file, so it uses nothing of Node.js.
+
+import { PhotonError } from "./error.js";
+
+/** The source of a cursor. */
+export interface Batches<T> {
+  /** Null after the end. */
+  next(): Promise<T[] | null>;
+  close(): void;
+}
 
 /** Receives rows until it is ended. */
 export interface Subscription {
@@ -10,31 +17,31 @@ export interface Subscription {
 /** The rows of a sequence, the changes of a feed, or the events of a tree. Leaving a `for await` loop closes it. */
 export class Cursor<T> implements AsyncIterableIterator<T> {
   /** Undefined after the end. */
-  #handle: Handle | undefined;
+  #batches: Batches<T> | undefined;
   /** The next row is the last item. */
   #rows: T[] = [];
   #fetching: Promise<void> | undefined;
 
-  constructor(handle: Handle) {
-    this.#handle = handle;
+  constructor(batches: Batches<T>) {
+    this.#batches = batches;
   }
 
   /** Waits for the next row. Meanwhile, the process stays alive. */
   async next(): Promise<IteratorResult<T, undefined>> {
     while (this.#rows.length === 0) {
-      if (!this.#handle) return { done: true, value: undefined };
-      await (this.#fetching ??= this.#fetch(this.#handle));
+      if (!this.#batches) return { done: true, value: undefined };
+      await (this.#fetching ??= this.#fetch(this.#batches));
     }
     return { done: false, value: this.#rows.pop() as T };
   }
 
-  async #fetch(handle: Handle): Promise<void> {
+  async #fetch(batches: Batches<T>): Promise<void> {
     try {
-      const rows = decode<T[] | null>(await callAsync(handle, "next", ""));
-      if (rows === null) this.#handle = undefined;
-      else if (this.#handle) this.#rows = rows.reverse();
+      const rows = await batches.next();
+      if (rows === null) this.#batches = undefined;
+      else if (this.#batches) this.#rows = rows.reverse();
     } catch (error) {
-      if (this.#handle) throw error;
+      if (this.#batches) throw error;
     } finally {
       this.#fetching = undefined;
     }
@@ -58,8 +65,8 @@ export class Cursor<T> implements AsyncIterableIterator<T> {
 
   /** Ends the query, and the loops that wait for it. */
   close(): void {
-    if (this.#handle) call(this.#handle, "close", "");
-    this.#handle = undefined;
+    this.#batches?.close();
+    this.#batches = undefined;
     this.#rows = [];
   }
 

@@ -1,13 +1,16 @@
 import { Socket } from "node:net";
 import { fileURLToPath } from "node:url";
 
-import { Cursor } from "./cursor";
+import type { Cursor } from "./cursor";
 import { connect, type Driver } from "./driver";
 import { PhotonError, refuseOptions } from "./error";
-import { call, callAsync, type Handle, type Reply, root } from "./native";
+import { call, callAsync, type Handle, openCursor, type Reply, root } from "./native";
+import { addOptions, type RunOptions } from "./run-options";
 import { nativeOptions, Sync, type TableSyncOptions, type TreeSyncOptions } from "./sync";
 import { Tree } from "./tree";
 import { decode, encodeArguments, encodeJson } from "./values";
+
+export type { RunOptions };
 
 /** Options for a directory. If the process has opened it already, its cache stays as it is. */
 export interface OpenOptions {
@@ -21,15 +24,6 @@ export interface OpenOptions {
   sync?: TableSyncOptions | TreeSyncOptions;
 }
 
-/** The options of `run` in drivers. */
-export interface RunOptions {
-  db?: string;
-  durability?: "hard" | "soft";
-  readMode?: string | { transaction: string };
-  arrayLimit?: number;
-  [name: string]: unknown;
-}
-
 /** The arguments with which any driver connects to a port of `listen`. */
 export interface Address {
   host: string;
@@ -39,7 +33,7 @@ export interface Address {
 }
 
 function result<T>(reply: Reply): T {
-  return typeof reply === "string" ? decode(reply) : (new Cursor(reply) as T);
+  return typeof reply === "string" ? decode(reply) : (openCursor(reply) as T);
 }
 
 function openSocket(handle: Handle, operation: "connect" | "socket"): Socket {
@@ -71,17 +65,12 @@ export class Session {
 
   /** Like {@link run}, but reads the rows in batches. */
   async cursor<T = unknown>(query: string, ...values: unknown[]): Promise<Cursor<T>> {
-    return new Cursor(await callAsync<Handle>(this.#handle, "cursor", query, encodeArguments(values)));
+    return openCursor(await callAsync<Handle>(this.#handle, "cursor", query, encodeArguments(values)));
   }
 
   /** A session for text queries with further options. It opens no trees or connections. */
   withOptions(options: RunOptions): Session {
-    // Leaving it out would lift the rules for a request without a user.
-    if ("auth" in options && options.auth === undefined) {
-      throw new TypeError("The option `auth` is undefined. A visitor is `{uid: null}`.");
-    }
-    const all = { ...this.#options };
-    for (const [name, value] of Object.entries(options)) all[name.replace(/[A-Z]/g, "_$&").toLowerCase()] = value;
+    const all = addOptions(this.#options, options);
     return new Session(call<Handle>(this.#handle, "options", "", encodeJson(all)), all);
   }
 

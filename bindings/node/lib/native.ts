@@ -5,7 +5,9 @@ import { setImmediate } from "node:timers/promises";
 import { isMainThread } from "node:worker_threads";
 
 import { binaryPath } from "./binaries";
+import { Cursor } from "./cursor";
 import { type ErrorCode, PhotonError } from "./error";
+import { decode } from "./values";
 
 /** The process, a session, a tree or a cursor. */
 export type Handle = { readonly native: "handle" };
@@ -96,4 +98,12 @@ export async function callAsync<T extends Reply = string>(
 ): Promise<T> {
   inbox ??= new Inbox();
   return checked<T>(await inbox.start(handle, operation, checkText(text), json));
+}
+
+/** Reads the rows behind a handle. */
+export function openCursor<T>(handle: Handle): Cursor<T> {
+  return new Cursor({
+    next: async () => decode<T[] | null>(await callAsync(handle, "next", "")),
+    close: () => call(handle, "close", ""),
+  });
 }

@@ -1,5 +1,5 @@
-import { Cursor } from "./cursor";
-import { call, type Handle } from "./native";
+import type { Cursor } from "./cursor";
+import { call, type Handle, openCursor } from "./native";
 import { encodeJson } from "./values";
 
 type Bound = string | number | boolean | null;
@@ -67,12 +67,12 @@ export class Tree {
 
   /** A `put` with the current value, and then an event for each write. */
   watch(path = "/", query: TreeQuery = {}): Cursor<TreeEvent> {
-    return new Cursor(call<Handle>(this.#handle, "watch", path, encodeQuery(query)));
+    return openCursor(call<Handle>(this.#handle, "watch", path, encodeQuery(query)));
   }
 
   /** The whole value, now and after each write. */
   values<T = unknown>(path = "/", query: TreeQuery = {}): Cursor<T | null> {
-    return new Cursor(call<Handle>(this.#handle, "values", path, encodeQuery(query)));
+    return openCursor(call<Handle>(this.#handle, "values", path, encodeQuery(query)));
   }
 
   /** The text of the rules. */

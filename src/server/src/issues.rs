@@ -6,10 +6,10 @@ use photondb_base::IdentifierFormat;
 use photondb_catalog::{ADMIN, AUTH_DATABASE, ClusterMember, Rollup, State, Table};
 use photondb_datum::Datum;
 use photondb_storage::{DiskSpace, Health, StorageError};
+use photondb_system::{ViewStatus, skipped_documents};
 use photondb_table::ReadOp;
 
 use crate::backups::{Finished, Outcome};
-use crate::system::table_views::ViewStatus;
 use crate::system::{Sources, current_issues};
 
 /// Free space in bytes below which a disk counts as nearly full.
@@ -331,7 +331,7 @@ fn stopped_rollups(sources: &Sources) -> Vec<Issue> {
 fn of_views(sources: &Sources) -> Vec<Issue> {
     let state = sources.catalog.state();
     let issues = state.unsettled_tables().filter_map(|table| {
-        let status = ViewStatus::read(sources, &state, table)?;
+        let status = ViewStatus::read(&sources.tables, &state, table)?;
         let (database, name) = (state.database_name(table), &table.name);
         let (kind, problem, detail) = match (status.progress.error, status.skipped) {
             (Some(error), _) => {
@@ -361,7 +361,8 @@ fn empty_rollups(sources: &Sources) -> Vec<Issue> {
     let mut issues = Vec::new();
     for table in state.unsettled_tables() {
         for rollup in &table.rollups {
-            let Some(skipped) = skipped_documents(sources, table, rollup).filter(|count| *count > 0) else {
+            let Some(skipped) = skipped_documents(&sources.tables, table, rollup).filter(|count| *count > 0)
+            else {
                 continue;
             };
             // A target whose results expire can be empty for that reason.
@@ -388,12 +389,6 @@ fn empty_rollups(sources: &Sources) -> Vec<Issue> {
         }
     }
     issues
-}
-
-/// The number of documents that a rollup has left out. `None` until it has read all of them.
-pub(crate) fn skipped_documents(sources: &Sources, table: &Table, rollup: &Rollup) -> Option<u64> {
-    sources.shards.index_progress(table.id, rollup.id).ok().filter(|progress| progress.ready)?;
-    sources.shards.index_skipped(table.id, rollup.id).ok()?
 }
 
 #[cfg(test)]

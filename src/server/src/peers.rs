@@ -6,6 +6,7 @@ use std::time::{Duration, SystemTime};
 use photondb_base::{IdentifierFormat, TableId};
 use photondb_catalog::{ClusterMember, Principal, ServerId, State, Table};
 use photondb_datum::Datum;
+use photondb_system::ShardState;
 use uuid::Uuid;
 
 /// How well a server follows the leader.
@@ -21,15 +22,6 @@ pub struct ReplicaProgress {
     /// The number of shards of which it has all documents, among those of tables with several. `None` if it has never
     /// reported that to this server.
     pub shards: Option<u64>,
-}
-
-/// Which servers have the documents of a shard.
-#[derive(Clone, Debug, Default)]
-pub struct ShardState {
-    /// The connected servers that lack some of them.
-    pub incomplete: Vec<ServerId>,
-    /// Whether only servers that cannot be reached have some of them.
-    pub is_unavailable: bool,
 }
 
 /// A table whose documents this server is copying, because shards have been placed on it.

@@ -20,6 +20,7 @@ mod process;
 mod resp;
 mod script;
 mod server;
+mod sources;
 mod volumes;
 mod workspace;
 
@@ -33,6 +34,7 @@ pub use process::Process;
 pub use resp::{RedisServer, RespClient, redis_program};
 pub use script::{Script, ScriptOutput};
 pub use server::{Server, ServerOptions};
+pub use sources::copy_sources;
 pub use volumes::Volumes;
 pub use workspace::{installed_program, server_binary, target_root, workspace_root};
 

@@ -4,6 +4,9 @@ use std::cell::RefCell;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering};
 
+use crate::platform::IS_WASM;
+use crate::scheduler::Scheduler;
+
 const RUNNING: u8 = 0;
 const CANCELLED: u8 = 1;
 const TERMINATED: u8 = 2;
@@ -30,7 +33,11 @@ impl Cancel {
     }
 
     /// Whether the work should stop.
+    #[inline]
     pub fn is_cancelled(&self) -> bool {
+        if IS_WASM {
+            Scheduler::poll_watchdogs();
+        }
         self.0.load(Ordering::Acquire) != RUNNING
     }
 

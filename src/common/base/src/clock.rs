@@ -1,7 +1,8 @@
 //! Time as a trait, so that tests and simulations can control it.
 
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::{Instant, SystemTime, UNIX_EPOCH};
+
+use crate::platform::{Instant, unix_time};
 
 /// A source of time.
 pub trait Clock: Send + Sync {
@@ -25,7 +26,7 @@ impl Default for SystemClock {
 
 impl Clock for SystemClock {
     fn now_seconds(&self) -> f64 {
-        SystemTime::now().duration_since(UNIX_EPOCH).map_or(0.0, |d| d.as_secs_f64())
+        unix_time().as_secs_f64()
     }
 
     fn monotonic_us(&self) -> u64 {

@@ -1,7 +1,7 @@
 //! The foundation of all other crates: typed ids, time and randomness as traits, shared limits,
-//! cancellation, varints, and budgets for work that must be short.
+//! cancellation, background work, varints, and budgets for work that must be short.
 //!
-//! Invariants: nothing here blocks or allocates without a bound. Ids of different kinds of things
+//! Invariants: only the scheduler blocks, and nothing allocates without a bound. Ids of different kinds of things
 //! cannot be mixed up.
 //!
 //! Does not know about: values, disks, networks, the language.
@@ -13,7 +13,9 @@ mod index_kind;
 pub mod inline_budget;
 pub mod limits;
 mod log_positions;
+pub mod platform;
 mod random;
+mod scheduler;
 pub mod stack;
 pub mod varint;
 
@@ -23,3 +25,4 @@ pub use id::{DatabaseId, IdentifierFormat, IndexId, LogPosition, TableId, TreeId
 pub use index_kind::{IndexFlags, IndexKind};
 pub use log_positions::{LogId, LogPositions};
 pub use random::{Random, SeededRandom, SystemRandom};
+pub use scheduler::{Scheduler, Task};

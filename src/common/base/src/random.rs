@@ -31,11 +31,7 @@ pub struct SystemRandom(SeededRandom);
 
 impl Default for SystemRandom {
     fn default() -> Self {
-        let seed = getrandom::u64().unwrap_or_else(|_| {
-            std::time::SystemTime::now()
-                .duration_since(std::time::UNIX_EPOCH)
-                .map_or(1, |d| d.as_nanos() as u64)
-        });
+        let seed = getrandom::u64().unwrap_or_else(|_| crate::platform::unix_time().as_nanos() as u64);
         Self(SeededRandom::new(seed))
     }
 }

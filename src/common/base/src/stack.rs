@@ -1,5 +1,7 @@
 //! Growing the stack for recursion over nested values and queries.
 
+use crate::platform::IS_WASM;
+
 /// Recursion over fewer levels does not check the stack.
 const SHALLOW_DEPTH_MAX: usize = 100;
 /// Remaining stack in bytes below which recursion continues on a new one. Enough for
@@ -12,7 +14,7 @@ const NEW_STACK_BYTES: usize = 8 * 1024 * 1024;
 /// is left of the current one. For shallow values this costs one comparison.
 #[inline]
 pub fn descend<R>(depth: usize, work: impl FnOnce() -> R) -> R {
-    if is_shallow(depth) {
+    if IS_WASM || is_shallow(depth) {
         return work();
     }
     stacker::maybe_grow(STACK_LEFT_BYTES_MIN, NEW_STACK_BYTES, work)

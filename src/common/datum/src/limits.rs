@@ -26,5 +26,9 @@ pub(crate) const DEPTH_USUAL: usize = 500;
 /// Fails if packing a deeply nested value has copied too many bytes. Each level copies its content
 /// to make space for a header.
 pub(crate) fn check_copied(bytes: usize) -> Result<(), DatumError> {
-    if bytes > NESTED_BYTES_MAX { Err(DatumError::NestingTooDeep { max: DEPTH_USUAL }) } else { Ok(()) }
+    if bytes as u64 > NESTED_BYTES_MAX {
+        Err(DatumError::NestingTooDeep { max: DEPTH_USUAL })
+    } else {
+        Ok(())
+    }
 }

@@ -21,3 +21,13 @@ pub use key::{Key, OVERHEAD_BYTES};
 pub use ring::{KeyRing, WRAPPED_KEY_BYTES, missing_key, needless_key};
 pub use stream::{ChunkDecoder, SealedReader, SealedWriter, is_sealed, open_file};
 pub use temporary::{TemporaryFile, seal_temporary_files, temporary_key};
+
+cfg_select! {
+    unix => {
+        pub use std::os::unix::fs::FileExt;
+    }
+    _ => {
+        mod positioned;
+        pub use positioned::FileExt;
+    }
+}

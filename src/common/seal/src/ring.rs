@@ -2,7 +2,6 @@
 
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Read, Write};
-use std::os::unix::fs::{MetadataExt, PermissionsExt, fchown};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 
@@ -171,7 +170,11 @@ fn prepend_key(path: &Path) -> io::Result<usize> {
         Err(error) if error.kind() == ErrorKind::NotFound => String::new(),
         Err(error) => return Err(error),
         Ok(old) if !old.is_file() => return Err(io::Error::other("it is not a regular file")),
+        #[cfg(not(unix))]
+        Ok(_) => return Err(ErrorKind::Unsupported.into()),
+        #[cfg(unix)]
         Ok(old) => {
+            use std::os::unix::fs::{MetadataExt, PermissionsExt, fchown};
             // The server's user must still be able to read what an administrator writes.
             let is_for_group = old.mode() & 0o044 == 0o040;
             if is_for_group || old.uid() != draft.as_file().metadata()?.uid() {

@@ -2,11 +2,11 @@
 
 use std::fs::File;
 use std::io::{self, ErrorKind, Read, Seek, SeekFrom, Write};
-use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use crate::FileExt;
 use crate::key::{Key, OVERHEAD_BYTES};
 
 /// Small, because a sort has many files open, each with two chunks in memory.

@@ -5,7 +5,7 @@ use std::ops::Bound;
 use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
-use photondb_base::{Clock, LogPosition, TreeId};
+use photondb_base::{Clock, LogPosition, Random, SystemRandom, TreeId};
 use photondb_storage::cold::{COLD_FILES, COLD_GENERATION, has_cold_stubs, without_cold_stubs};
 use photondb_storage::stub::{Fetcher, STUB_RANGES, first_keys, has_stubs, is_exchange};
 use photondb_storage::{
@@ -81,6 +81,21 @@ impl BackupStream {
         // Keeps the log for later increments.
         engine.keep_history()?;
         let (snapshot, mark) = durable_snapshot(engine)?;
+        Self::at_mark(snapshot, mark, clock, stubs)
+    }
+
+    /// Begins a base that no increment can follow, for an engine without a log on disk.
+    pub fn of_snapshot(snapshot: Arc<dyn Snapshot>, clock: &dyn Clock) -> Result<Self, BackupError> {
+        let mark = LogMark { position: snapshot.position(), chain: SystemRandom::default().next_u64() };
+        Self::at_mark(snapshot, mark, clock, Stubs::Fetched)
+    }
+
+    fn at_mark(
+        snapshot: Arc<dyn Snapshot>,
+        mark: LogMark,
+        clock: &dyn Clock,
+        stubs: Stubs,
+    ) -> Result<Self, BackupError> {
         let time_ms = now_ms(clock);
         let mut trees = snapshot.trees()?;
         trees.retain(|(tree, _)| {

@@ -40,7 +40,12 @@ impl Default for MemoryEngine {
 impl MemoryEngine {
     /// An empty engine.
     pub fn new() -> Self {
-        Self::with_state(State::new(Root::default(), LogPosition(0), None))
+        Self::after(LogPosition(0))
+    }
+
+    /// An empty engine whose log continues after a position, for restored trees that contain positions.
+    pub fn after(position: LogPosition) -> Self {
+        Self::with_state(State::new(Root::default(), position, None))
     }
 
     /// An independent engine with the current trees. Both share every node until one of them changes it.

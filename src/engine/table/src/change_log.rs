@@ -7,7 +7,8 @@ use std::fmt;
 use std::hash::{BuildHasher, RandomState};
 
 use bytes::Bytes;
-use photondb_base::{TreeId, varint};
+use photondb_base::platform::IS_WASM;
+use photondb_base::{Random, SystemRandom, TreeId, varint};
 use photondb_datum::{Datum, packed};
 use photondb_storage::{Batch, StorageError, pushed_number};
 
@@ -89,7 +90,9 @@ pub struct ChangePosition {
 
 impl ChangePosition {
     pub(crate) fn of_new_commit() -> Self {
-        Self { number: 0, tag: RandomState::new().hash_one(0) }
+        // `RandomState` has no random seed in WebAssembly.
+        let tag = if IS_WASM { SystemRandom::default().next_u64() } else { RandomState::new().hash_one(0) };
+        Self { number: 0, tag }
     }
 
     /// Reads the text that readers receive.

@@ -3,9 +3,9 @@
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
-use std::time::{SystemTime, UNIX_EPOCH};
 
 use parking_lot::Mutex;
+use photondb_base::platform::unix_time;
 use photondb_base::{Random, SystemRandom};
 use uuid::Uuid;
 
@@ -57,7 +57,7 @@ impl IdKind {
 
     /// The text of a new id.
     pub fn generate(self) -> io::Result<String> {
-        let now_ms = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |time| time.as_millis() as u64);
+        let now_ms = unix_time().as_millis() as u64;
         Ok(match self {
             Self::Snowflake => SNOWFLAKES.lock().next(now_ms)?.to_string(),
             Self::UuidV7 => uuid_from_bits(ascending_bits(now_ms)).to_string(),

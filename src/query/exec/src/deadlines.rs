@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use photondb_base::{Cancel, Clock};
+use photondb_base::{Cancel, Clock, Scheduler, Task};
 use photondb_reql::ReqlError;
 use rustc_hash::FxHashMap;
 
@@ -26,6 +26,7 @@ struct State {
     next_number: u64,
     idle_ticks: u32,
     is_watched: bool,
+    watchdog: Option<Task>,
 }
 
 /// The result of work with a deadline.
@@ -66,7 +67,7 @@ impl Deadlines {
     fn register(self: &Arc<Self>, deadline_us: u64, cancel: &Cancel) -> Result<Registration<'_>, ReqlError> {
         let mut state = self.state.lock();
         if !state.is_watched {
-            self.watch()?;
+            state.watchdog = Some(self.watch()?);
             state.is_watched = true;
         }
         let number = state.next_number;
@@ -76,15 +77,11 @@ impl Deadlines {
         Ok(Registration { deadlines: self, number })
     }
 
-    fn watch(self: &Arc<Self>) -> Result<(), ReqlError> {
+    fn watch(self: &Arc<Self>) -> Result<Task, ReqlError> {
         let this = Arc::downgrade(self);
-        let work = move || {
-            while this.upgrade().is_some_and(|this| this.terminate_late_work()) {
-                std::thread::sleep(TICK);
-            }
-        };
-        let started = std::thread::Builder::new().name("deadlines".to_owned()).spawn(work);
-        started.map(drop).map_err(|error| ReqlError::op_failed(format!("Cannot start the query: {error}.")))
+        let step = move || this.upgrade()?.terminate_late_work().then_some(TICK);
+        let started = Scheduler::current().watchdog("deadlines", TICK, step);
+        started.map_err(|error| ReqlError::op_failed(format!("Cannot start the query: {error}.")))
     }
 
     /// Returns whether the thread is still needed.

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use photondb_base::inline_budget;
 use photondb_base::limits::THREAD_STACK_BYTES;
+use photondb_base::platform::IS_WASM;
 use photondb_datum::{Datum, DatumError, Text};
 use photondb_plan::{Call, Constancy, Expression, Operation, Slot};
 use photondb_reql::{TermId, TermType};
@@ -23,8 +24,9 @@ use crate::value::{Kind, Value};
 /// If less than this is left of the stack, evaluation continues on a new one. Enough to compare or
 /// write the most deeply nested value, and for the frames of a term.
 const STACK_LEFT_BYTES_MIN: usize = 4 * 1024 * 1024;
-/// Maximum number of stacks for an evaluation. The most deeply nested query needs a few.
-const STACKS_MAX: usize = 32;
+/// Maximum number of stacks for an evaluation. The most deeply nested query needs a few. In WebAssembly, whose call
+/// stack can neither grow nor be measured, each nested term counts as one.
+const STACKS_MAX: usize = if IS_WASM { 256 } else { 32 };
 
 thread_local! {
     static STACKS: Cell<usize> = const { Cell::new(0) };
@@ -109,6 +111,10 @@ fn term(env: &Arc<Environment>, expression: &Expression, call: &Call, frame: Fra
 
 /// Runs work that may need much stack. Fails if the number of stacks exceeds the limit.
 fn with_stack<T>(work: impl FnOnce() -> Result<T>) -> Result<T> {
+    if IS_WASM {
+        let _level = Stack::take()?;
+        return work();
+    }
     if stacker::remaining_stack().is_some_and(|left| left >= STACK_LEFT_BYTES_MIN) {
         return work();
     }

@@ -340,7 +340,7 @@ pub(crate) fn is_global(option: &str) -> bool {
 /// Checks the value of an option that sets a limit.
 fn limit(what: &str, value: Value) -> Result<usize> {
     let limit = value.into_integer()?;
-    let positive = usize::try_from(limit).ok().filter(|limit| *limit > 0);
+    let positive = value::to_count(limit).filter(|limit| *limit > 0);
     positive.ok_or_else(|| EvalError::logic(format!("Illegal {what} `{limit}`.  (Must be >= 1.)")))
 }
 

@@ -8,9 +8,9 @@ mod meter;
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
-use std::time::Instant;
 
 use parking_lot::Mutex;
+use photondb_base::platform::Instant;
 use photondb_datum::Datum;
 use photondb_reql::TermId;
 

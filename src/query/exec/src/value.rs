@@ -258,3 +258,9 @@ pub(crate) fn integer(datum: &Datum) -> Result<i64> {
     };
     Err(EvalError::logic(format!("Number not an integer{beyond}: {}", exact_number(n))))
 }
+
+/// An integer as a count or position, unless it is negative. With 32 bits, larger ones than any memory holds are lowered.
+#[inline]
+pub(crate) fn to_count(integer: i64) -> Option<usize> {
+    usize::try_from(integer.min(isize::MAX as i64)).ok()
+}

@@ -28,6 +28,7 @@ pub mod public;
 mod scope;
 mod scope_stack;
 mod shape;
+pub mod template;
 mod term;
 mod term_decoder;
 mod term_table;

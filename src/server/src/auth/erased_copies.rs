@@ -7,6 +7,7 @@ use std::time::Duration;
 use photondb_base::{Cancel, TableId};
 use photondb_catalog::{ADMIN, State, Table};
 use photondb_reql::ReqlError;
+use photondb_system::tables_read_by;
 use photondb_table::TableError;
 use serde_json::{Value, json};
 use tokio::runtime::Handle;
@@ -19,7 +20,6 @@ use crate::context::Context;
 use crate::database::OpenDatabase;
 use crate::protocol::Identity;
 use crate::sql_text::open_channel;
-use crate::system::sql_views::tables_read_by;
 
 /// Interval at which a running `REFRESH` checks whether the erasure is cancelled.
 const CANCEL_INTERVAL: Duration = Duration::from_millis(50);

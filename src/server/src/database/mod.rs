@@ -200,6 +200,12 @@ impl DatabaseOwner {
             backups,
             is_read_replica,
             executor: OnceLock::new(),
+            tables: Arc::new(photondb_system::Sources {
+                catalog: Arc::clone(&catalog),
+                shards: Arc::clone(&shards),
+                engine: Arc::clone(&engine),
+                cluster: process.clone(),
+            }),
             process: Arc::clone(&process),
         });
         if is_single {

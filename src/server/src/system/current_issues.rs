@@ -8,9 +8,9 @@ use photondb_datum::Datum;
 use photondb_reql::ReqlError;
 use photondb_storage::KeyRange;
 use photondb_storage::stub::STUB_RANGES;
+use photondb_system::Availability;
 use uuid::Uuid;
 
-use super::table_status::Availability;
 use super::{Sources, SystemTable, database_label, table_label};
 use crate::issues::{Issue, issues};
 
@@ -48,7 +48,7 @@ pub(crate) fn rows(sources: &Sources, format: IdentifierFormat) -> Vec<Datum> {
         let is_any_missing = has_stubs || state.members().iter().any(|member| !member.is_connected);
         let tables = state.tables().filter(|table| is_any_missing || table.shards.len() > 1);
         let issue = |table: &Arc<Table>| {
-            let availability = Availability::of(sources, &state, table);
+            let availability = Availability::of(&sources.tables, &state, table);
             incomplete_table(&state, table, &availability, format)
                 .or_else(|| single_copy(&state, table, &availability, format))
         };

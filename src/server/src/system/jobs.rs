@@ -8,10 +8,10 @@ use photondb_catalog::State;
 use photondb_datum::Datum;
 use photondb_exec::{SystemWrite, TransactionStatus};
 use photondb_reql::{Query, ReqlError, decode_query};
+use photondb_system::ViewStatus;
 use photondb_table::IndexLayout;
 use uuid::Uuid;
 
-use super::table_views::ViewStatus;
 use super::{Sources, SystemTable, database_label, number, table_label};
 use crate::disclosure::{RecordedQuery, restrict};
 use crate::jobs::Job;
@@ -52,7 +52,7 @@ impl SystemTable for JobsTable {
         );
         let state = self.0.catalog.state();
         for table in state.unsettled_tables() {
-            let view = ViewStatus::read(&self.0, &state, table);
+            let view = ViewStatus::read(&self.0.tables, &state, table);
             rows.extend(view.and_then(|view| view.job(&state, format, &servers)));
             // The layout also has the hidden indexes, with names such as `rule on author`.
             let of_rules = |id| table.rule_indexes().iter().any(|index| index.id == id);

@@ -6,9 +6,6 @@ mod cluster_config;
 mod cold;
 mod connections;
 pub(crate) mod current_issues;
-mod db_config;
-mod debug_scratch;
-mod fields;
 mod jobs;
 mod leader_rows;
 mod logs;
@@ -18,35 +15,29 @@ mod replication;
 mod secrets;
 mod server_config;
 mod server_status;
-mod shards;
 mod slow_queries;
-pub(crate) mod sql_views;
 mod stats;
 mod stats_history;
 mod sync_clients;
-mod table_config;
-mod table_identities;
-mod table_permissions;
-mod table_rules;
-mod table_status;
-pub(crate) mod table_views;
 mod users;
-mod watchers;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
-use photondb_base::{Cancel, IdentifierFormat, LogPosition, TableId, inline_budget};
-use photondb_catalog::{
-    ADMIN, Applied, Catalog, CatalogError, ErrorClass, Principal, Role, State, StateObserver, Table,
-};
+use photondb_base::{Cancel, IdentifierFormat, TableId, inline_budget};
+use photondb_catalog::{ADMIN, Applied, Catalog, CatalogError, Principal, Role, State, StateObserver, Table};
 use photondb_datum::{Datum, pseudo};
 use photondb_exec::plugin::Plugins;
 use photondb_exec::{Executor, SystemTables, SystemWrite, Transactions, system_table_id};
 use photondb_feed::{RowTable, RowTables, Wake};
-use photondb_reql::{Entity, ErrorKind, Reason, ReqlError};
+use photondb_reql::{Entity, Reason, ReqlError};
 use photondb_storage::{DiskSpace, Engine};
+use photondb_system::{
+    Availability, DbConfig, DebugScratch, LISTED, POLL_PERIOD, PRIMARY_KEY, ShardState, SystemTable,
+    TableConfig, TableStatus, UNLISTED, Watchers, database_label, fields, find_row, number, refused,
+    table_label,
+};
 use photondb_table::{Shards, TableError, TableStatistics};
 use uuid::Uuid;
 
@@ -57,7 +48,6 @@ use crate::process::ProcessState;
 pub use audit_log::audit_records;
 use leader_rows::LeaderRows;
 pub use permissions::permissions_of;
-use watchers::Watchers;
 
 /// Returns the free space of the disk, if it can be determined.
 pub type MeasureDisk = Box<dyn Fn() -> Option<DiskSpace> + Send + Sync>;
@@ -84,41 +74,10 @@ pub struct Sources {
     pub is_read_replica: bool,
     /// Runs the queries that a write to a system table entails.
     pub(crate) executor: OnceLock<Weak<Executor>>,
+    /// The part that describes databases and tables.
+    pub(crate) tables: Arc<photondb_system::Sources>,
     /// Jobs, counters, logs and peers.
     pub process: Arc<ProcessState>,
-}
-
-/// A table of the `rethinkdb` database.
-trait SystemTable: Send + Sync {
-    fn name(&self) -> &'static str;
-
-    /// Whether rows can change without a write, so that changefeeds must poll the table.
-    fn changes_without_writes(&self) -> bool {
-        false
-    }
-
-    /// Returns the rows. `format` selects names or ids for servers, databases and tables.
-    fn rows(&self, format: IdentifierFormat) -> Result<Vec<Datum>, ReqlError>;
-
-    /// Returns the rows in which this server describes itself. Other servers of the cluster ask for them.
-    fn own_rows(&self, _format: IdentifierFormat) -> Result<Vec<Datum>, ReqlError> {
-        Ok(Vec::new())
-    }
-
-    /// Whether `return_changes` shows an updated row as it was written, instead of as it is read.
-    fn returns_updates_as_written(&self) -> bool {
-        false
-    }
-
-    /// Returns the row with a primary key; null if there is none.
-    fn row(&self, key: &Datum, format: IdentifierFormat) -> Result<Datum, ReqlError> {
-        Ok(find_row(self.rows(format)?, key))
-    }
-
-    /// Writes a row. The old and the new row may both be null.
-    fn write(&self, _write: &SystemWrite<'_>) -> Result<(), ReqlError> {
-        Err(ReqlError::op_failed(format!("It's illegal to write to the `rethinkdb.{}` table.", self.name())))
-    }
 }
 
 /// The tables of the `rethinkdb` database.
@@ -136,49 +95,6 @@ struct Watched {
     leader: LeaderRows,
 }
 
-/// The primary key of all system tables.
-const PRIMARY_KEY: &str = "id";
-
-fn find_row(rows: Vec<Datum>, key: &Datum) -> Datum {
-    rows.into_iter().find(|row| row.get(PRIMARY_KEY).as_ref() == Some(key)).unwrap_or(Datum::Null)
-}
-
-/// Interval at which changefeeds poll tables whose rows change without a write.
-const POLL_PERIOD: Duration = Duration::from_secs(1);
-
-/// The tables that `tableList` returns.
-const LISTED: [&str; 12] = [
-    "cluster_config",
-    "current_issues",
-    "db_config",
-    "jobs",
-    "logs",
-    "permissions",
-    "server_config",
-    "server_status",
-    "stats",
-    "table_config",
-    "table_status",
-    "users",
-];
-
-/// Tables that `tableList` does not return: one for debugging, and those that RethinkDB does not
-/// have.
-const UNLISTED: [&str; 12] = [
-    "_debug_scratch",
-    "audit_log",
-    "cold_status",
-    "connections",
-    "plugin_code",
-    "plugins",
-    "replication",
-    "secrets",
-    "slow_queries",
-    "stats_history",
-    "sync_clients",
-    "storages",
-];
-
 /// Returns the ids of the tables for which users may have permissions.
 pub(crate) fn system_table_ids() -> BTreeMap<TableId, &'static str> {
     LISTED.iter().chain(&UNLISTED).map(|name| (system_table_id(name), *name)).collect()
@@ -188,7 +104,7 @@ impl SystemCatalog {
     /// Creates all tables.
     pub fn new(sources: Arc<Sources>) -> Self {
         let tables: Vec<Box<dyn SystemTable>> = vec![
-            Box::new(debug_scratch::DebugScratch::default()),
+            Box::new(DebugScratch::default()),
             Box::new(audit_log::AuditLogTable(Arc::clone(&sources))),
             Box::new(cluster_config::ClusterConfigTable(Arc::clone(&sources))),
             Box::new(cold::ColdStatus(Arc::clone(&sources))),
@@ -196,7 +112,7 @@ impl SystemCatalog {
             Box::new(sync_clients::SyncClientsTable(Arc::clone(&sources))),
             Box::new(connections::ConnectionsTable(Arc::clone(&sources))),
             Box::new(current_issues::CurrentIssues(Arc::clone(&sources))),
-            Box::new(db_config::DbConfig(Arc::clone(&sources))),
+            Box::new(DbConfig(Arc::clone(&sources.tables))),
             Box::new(jobs::JobsTable(Arc::clone(&sources))),
             Box::new(logs::LogsTable(Arc::clone(&sources))),
             Box::new(permissions::PermissionsTable::new(Arc::clone(&sources), system_table_ids())),
@@ -209,8 +125,8 @@ impl SystemCatalog {
             Box::new(slow_queries::SlowQueriesTable(Arc::clone(&sources))),
             Box::new(stats::Stats::new(Arc::clone(&sources))),
             Box::new(stats_history::StatsHistory(Arc::clone(&sources))),
-            Box::new(table_config::TableConfig(Arc::clone(&sources))),
-            Box::new(table_status::TableStatus(Arc::clone(&sources))),
+            Box::new(TableConfig(Arc::clone(&sources.tables))),
+            Box::new(TableStatus(Arc::clone(&sources.tables))),
             Box::new(users::Users(Arc::clone(&sources))),
         ];
         let watchers = Arc::new(Watchers::default());
@@ -405,13 +321,22 @@ impl SystemTables for SystemCatalog {
 
 impl SystemCatalog {
     fn has_lost_shard(&self, table: &Table) -> bool {
-        table_status::Availability::of(&self.sources, &self.sources.catalog.state(), table)
-            .has_unavailable_shard()
+        Availability::of(&self.sources.tables, &self.sources.catalog.state(), table).has_unavailable_shard()
     }
 }
 
 fn not_repaired(reason: impl ToString) -> ReqlError {
     ReqlError::op_failed(format!("The table was not repaired: {}.", reason.to_string().trim_end_matches('.')))
+}
+
+impl photondb_system::Cluster for ProcessState {
+    fn has_peers(&self) -> bool {
+        self.peers().is_some()
+    }
+
+    fn shards(&self, state: &State, table: &Table) -> Option<Vec<ShardState>> {
+        self.peers().map(|peers| peers.shards(state, table))
+    }
 }
 
 impl Sources {
@@ -428,15 +353,8 @@ impl Sources {
         if self.catalog.state().role(user) == Some(Role::System) { ADMIN } else { user }
     }
 
-    /// Waits until a change of the catalog is durable, and returns its result.
     fn wait_until_durable<T>(&self, applied: Result<Applied<T>, CatalogError>) -> Result<T, ReqlError> {
-        let Applied { outcome, position } = applied.map_err(|error| refused(&error))?;
-        self.wait_for_position(position)?;
-        Ok(outcome)
-    }
-
-    fn wait_for_position(&self, position: LogPosition) -> Result<(), ReqlError> {
-        self.engine.wait_durable(position).map_err(|error| ReqlError::op_indeterminate(error.to_string()))
+        self.tables.wait_until_durable(applied)
     }
 
     /// The rows in which all servers of the cluster describe themselves, beginning with this one.
@@ -516,41 +434,10 @@ impl Sources {
     }
 }
 
-/// The name or the id of a table's database.
-fn database_label(state: &State, table: &Table, format: IdentifierFormat) -> Datum {
-    match format {
-        IdentifierFormat::Name => Datum::String(state.database_name(table)),
-        IdentifierFormat::Uuid => Datum::string(table.database.to_string()),
-    }
-}
-
-/// The name or the id of a table.
-fn table_label(table: &Table, format: IdentifierFormat) -> Datum {
-    match format {
-        IdentifierFormat::Name => Datum::String(table.name.clone()),
-        IdentifierFormat::Uuid => Datum::string(table.id.to_string()),
-    }
-}
-
-fn refused(error: &CatalogError) -> ReqlError {
-    let kind = match error.class() {
-        _ if error.is_outcome_unknown() => ErrorKind::OpIndeterminate,
-        ErrorClass::Logic => ErrorKind::QueryLogic,
-        ErrorClass::OpFailed => ErrorKind::OpFailed,
-        ErrorClass::Permission => ErrorKind::Permission,
-        ErrorClass::Internal => ErrorKind::Internal,
-    };
-    ReqlError::new(kind, error.to_string()).because(error.reason())
-}
-
 /// Converts a system time to a ReQL time.
 fn time(at: std::time::SystemTime) -> Datum {
     let seconds = at.duration_since(std::time::UNIX_EPOCH).map_or(0.0, |since| since.as_secs_f64());
     pseudo::time((seconds * 1000.0).round() / 1000.0, "+00:00")
-}
-
-fn number(count: u64) -> Datum {
-    Datum::Number(count as f64)
 }
 
 /// Converts bytes to megabytes.

@@ -8,6 +8,7 @@ use photondb_catalog::{Server, ServerEdit, ServerId, State};
 use photondb_datum::{Datum, Text};
 use photondb_exec::SystemWrite;
 use photondb_reql::ReqlError;
+use photondb_system::connected;
 
 use super::fields::{self, Fields, within};
 use super::{Sources, SystemTable, megabytes};
@@ -68,11 +69,6 @@ impl SystemTable for ServerConfig {
         }
         Ok(())
     }
-}
-
-/// The servers that can be reached, beginning with this one.
-pub(super) fn connected(state: &State) -> impl Iterator<Item = &Arc<Server>> {
-    state.servers().filter(|server| state.is_connected(server.id))
 }
 
 fn describe(server: &Server) -> Datum {

@@ -1,17 +1,14 @@
 //! A copy of the SDK next to the packages of its lock file, so that nothing is written to the sources.
 
-use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
 use photondb_admin::Browser;
-use photondb_test_support::{JavascriptClient, Script, server_binary, workspace_root};
+use photondb_test_support::{JavascriptClient, Script, copy_sources, server_binary, workspace_root};
 
 const SOURCES: &str = "bindings/typescript";
 /// The pages whose code the tests run.
 const GUIDES: &str = "docs/guide";
-/// The folders that a developer's own runs leave in the sources.
-const GENERATED: [&str; 3] = ["data", "dist", "node_modules"];
 /// Long enough for a busy machine, and longer than the tests' own limits, so that they stop their servers.
 const TIMEOUT: Duration = Duration::from_secs(3600);
 
@@ -68,18 +65,4 @@ impl Package {
 fn assert_passes(command: Command) {
     let output = Script::new(command, TIMEOUT).run().expect("the program can be started");
     assert!(output.success, "{}\n{}", output.stdout, output.stderr);
-}
-
-fn copy_sources(from: &Path, to: &Path) -> std::io::Result<()> {
-    std::fs::create_dir_all(to)?;
-    for entry in std::fs::read_dir(from)? {
-        let name = entry?.file_name();
-        let (from, to) = (from.join(&name), to.join(&name));
-        if !from.is_dir() {
-            std::fs::copy(from, to)?;
-        } else if !GENERATED.iter().any(|generated| name == *generated) {
-            copy_sources(&from, &to)?;
-        }
-    }
-    Ok(())
 }

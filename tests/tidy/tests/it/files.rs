@@ -77,6 +77,7 @@ fn all_manifests_have_one_version() {
     for (path, line) in [
         ("package.json", format!("\"version\": \"{version}\"")),
         ("bindings/typescript/package.json", format!("\"version\": \"{version}\"")),
+        ("bindings/wasm/package.json", format!("\"version\": \"{version}\"")),
         ("helm/photondb/Chart.yaml", format!("version: {version}\nappVersion: \"{version}\"")),
         ("CHANGELOG.md", format!("## {version}")),
     ] {

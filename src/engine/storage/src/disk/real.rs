@@ -2,16 +2,14 @@
 
 use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io;
-use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::{Mutex, RwLock, RwLockReadGuard};
-use photondb_seal::KeyRing;
-use rustix::io::Errno;
+use photondb_seal::{FileExt, KeyRing};
 
-use super::{Disk, DiskFile, DiskSpace, FileLock, ScratchDisk, Traffic};
+use super::{Disk, DiskFile, FileLock, ScratchDisk, Traffic};
 use crate::error::StorageError;
 use crate::sealing::check_key_file;
 
@@ -170,7 +168,8 @@ impl RealDisk {
     }
 }
 
-impl DiskSpace {
+#[cfg(unix)]
+impl super::DiskSpace {
     /// The space of the disk that contains a directory, if it is known.
     pub fn measure(directory: &Path) -> Option<Self> {
         Self::from_statistics(&rustix::fs::statvfs(directory).ok()?)
@@ -210,7 +209,13 @@ fn is_not_writable(error: &io::Error) -> bool {
 
 /// Whether the process or the system has no free file descriptor.
 fn is_out_of_descriptors(error: &io::Error) -> bool {
-    matches!(Errno::from_io_error(error), Some(Errno::MFILE | Errno::NFILE))
+    cfg_select! {
+        unix => {
+            use rustix::io::Errno;
+            matches!(Errno::from_io_error(error), Some(Errno::MFILE | Errno::NFILE))
+        }
+        _ => { error.kind() == io::ErrorKind::QuotaExceeded }
+    }
 }
 
 impl Disk for RealDisk {
@@ -254,8 +259,9 @@ impl Disk for RealDisk {
         self.handle.sync_all()
     }
 
-    fn space(&self) -> Option<DiskSpace> {
-        DiskSpace::from_statistics(&rustix::fs::fstatvfs(&self.handle).ok()?)
+    #[cfg(unix)]
+    fn space(&self) -> Option<super::DiskSpace> {
+        super::DiskSpace::from_statistics(&rustix::fs::fstatvfs(&self.handle).ok()?)
     }
 
     fn traffic(&self) -> Traffic {
@@ -310,7 +316,10 @@ impl DiskFile for RealFile {
 
     fn allocated_bytes(&self) -> io::Result<u64> {
         // POSIX leaves the unit open, but Linux and the BSDs count in 512 bytes.
-        Ok(self.file.metadata()?.blocks() * 512)
+        cfg_select! {
+            unix => Ok(std::os::unix::fs::MetadataExt::blocks(&self.file.metadata()?) * 512),
+            _ => self.length(),
+        }
     }
 
     fn set_length(&self, length: u64) -> io::Result<()> {
@@ -321,6 +330,7 @@ impl DiskFile for RealFile {
     #[cfg(target_os = "linux")]
     fn punch_hole(&self, offset: u64, length: u64) -> io::Result<()> {
         use rustix::fs::{FallocateFlags, fallocate};
+        use rustix::io::Errno;
         let _open = self.gate.enter()?;
         let flags = FallocateFlags::PUNCH_HOLE | FallocateFlags::KEEP_SIZE;
         match fallocate(&self.file, flags, offset, length) {

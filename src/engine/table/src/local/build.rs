@@ -15,13 +15,11 @@ use std::ops::Bound;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::thread::JoinHandle;
 use std::time::Duration;
 
 use bytes::Bytes;
 use parking_lot::{Mutex, RwLock};
-use photondb_base::limits::THREAD_STACK_BYTES;
-use photondb_base::{IndexId, IndexKind, TableId, TreeId, inline_budget};
+use photondb_base::{IndexId, IndexKind, Scheduler, TableId, Task, TreeId, inline_budget};
 use photondb_storage::{Batch, Direction, Engine, KeyRange, Purpose, StorageError};
 
 pub(crate) use self::sorted::ChangedKeys;
@@ -62,7 +60,7 @@ struct Queue {
     jobs: VecDeque<Job>,
     /// Number of running threads.
     threads: usize,
-    handles: Vec<JoinHandle<()>>,
+    handles: Vec<Task>,
 }
 
 /// The state in which a build ended.
@@ -172,14 +170,11 @@ impl Builder {
             return;
         }
         let builder = self.clone();
-        let started = std::thread::Builder::new()
-            .name("index-build".to_owned())
-            .stack_size(THREAD_STACK_BYTES)
-            .spawn(move || builder.run());
+        let started = Scheduler::current().spawn("index-build", move || builder.run());
         match started {
             Ok(thread) => {
                 queue.threads += 1;
-                queue.handles.retain(|thread| !thread.is_finished());
+                queue.handles.retain(Task::has_running_thread);
                 queue.handles.push(thread);
             }
             Err(error) => tracing::error!(%error, "could not start a thread for index builds"),

@@ -6,10 +6,11 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use parking_lot::Mutex;
-use photondb_base::{IndexId, TableId, inline_budget};
+use photondb_base::platform::Instant;
+use photondb_base::{IndexId, Scheduler, TableId, inline_budget};
 use photondb_storage::{Engine, StorageError};
 
 use super::build::Builder;
@@ -120,8 +121,8 @@ impl Materializer {
             match self.update_view(table, index, view) {
                 Ok(true) => break,
                 Ok(false) => {}
-                Err(TableError::IndexNotReady(_)) => std::thread::sleep(POLL),
-                Err(_) if index.check_present().is_err() => std::thread::sleep(POLL),
+                Err(TableError::IndexNotReady(_)) => Scheduler::current().wait(POLL),
+                Err(_) if index.check_present().is_err() => Scheduler::current().wait(POLL),
                 Err(error) => return Err(error),
             }
             self.check_wanted(table)?;
@@ -140,7 +141,7 @@ impl Materializer {
         {
             self.check_wanted(source)?;
             if !index.ready.load(Ordering::Acquire) {
-                std::thread::sleep(POLL);
+                Scheduler::current().wait(POLL);
             } else if let Some(_alone) = self.watch.try_exclude(POLL) {
                 match self.roll_up(source, index) {
                     Ok(_) | Err(TableError::NoIndex(_)) => {}

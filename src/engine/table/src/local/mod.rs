@@ -28,7 +28,6 @@ mod narrow;
 mod nearest;
 mod ordered;
 mod outdated;
-mod periodic;
 mod position;
 mod recorder;
 mod remote_scan;

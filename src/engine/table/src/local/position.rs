@@ -4,10 +4,9 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use photondb_base::Clock;
+use photondb_base::{Clock, Scheduler, Task};
 use photondb_storage::Snapshot;
 
-use super::periodic::PeriodicThread;
 use super::scan::Scan;
 use super::stream::StreamContext;
 use crate::limits::SNAPSHOT_SWEEP_MS;
@@ -75,7 +74,7 @@ pub(crate) struct Sweeper {
 struct Watched {
     positions: Vec<Weak<Mutex<Position>>>,
     running: bool,
-    thread: Option<PeriodicThread>,
+    thread: Option<Task>,
 }
 
 impl Sweeper {
@@ -91,8 +90,9 @@ impl Sweeper {
         }
         let sweeper = Arc::downgrade(self);
         let pause = Duration::from_millis(SNAPSHOT_SWEEP_MS);
-        let builder = std::thread::Builder::new().name("snapshot-sweep".to_owned());
-        match PeriodicThread::start(builder, pause, move || sweeper.upgrade()?.sweep().then_some(pause)) {
+        match Scheduler::current()
+            .repeat("snapshot-sweep", pause, move || sweeper.upgrade()?.sweep().then_some(pause))
+        {
             Ok(thread) => {
                 watched.running = true;
                 watched.thread = Some(thread);
@@ -104,7 +104,9 @@ impl Sweeper {
     /// Ends the thread, and waits for it.
     pub(crate) fn stop(&self) {
         let thread = self.watched.lock().thread.take();
-        thread.into_iter().for_each(PeriodicThread::stop);
+        if thread.is_some_and(|thread| thread.join().is_err()) {
+            tracing::error!("a background thread panicked");
+        }
     }
 
     /// Releases the snapshots of all streams that are between two batches.

@@ -5,9 +5,8 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use parking_lot::{Mutex, MutexGuard};
-use photondb_base::limits::THREAD_STACK_BYTES;
+use photondb_base::{Scheduler, Task};
 
-use super::periodic::PeriodicThread;
 use super::table::OpenTable;
 
 /// Tables that need background work.
@@ -24,7 +23,7 @@ pub(crate) struct Watch {
 struct Watched {
     tables: Vec<Weak<OpenTable>>,
     running: bool,
-    thread: Option<PeriodicThread>,
+    thread: Option<Task>,
 }
 
 /// Does background work for tables.
@@ -54,9 +53,8 @@ impl Watch {
         if watched.running || watch.is_stopped() {
             return;
         }
-        let thread = std::thread::Builder::new().name(watch.name.to_owned()).stack_size(THREAD_STACK_BYTES);
         let watcher = Arc::downgrade(watcher);
-        match PeriodicThread::start(thread, FIRST_PAUSE, move || run(&watcher)) {
+        match Scheduler::current().repeat(watch.name, FIRST_PAUSE, move || run(&watcher)) {
             Ok(thread) => {
                 watched.running = true;
                 watched.thread = Some(thread);
@@ -88,7 +86,9 @@ impl Watch {
     pub(crate) fn stop(&self) {
         self.stopped.store(true, Ordering::Release);
         let thread = self.watched.lock().thread.take();
-        thread.into_iter().for_each(PeriodicThread::stop);
+        if thread.is_some_and(|thread| thread.join().is_err()) {
+            tracing::error!("a background thread panicked");
+        }
     }
 
     pub(crate) fn is_stopped(&self) -> bool {

@@ -5,6 +5,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use instant_distance::{Builder, Heuristic, Hnsw, Point};
+use photondb_base::platform::IS_WASM;
 use serde::{Serialize, Serializer};
 use thiserror::Error;
 
@@ -201,6 +202,10 @@ fn run(nodes: Vec<Node<'_>>, count: usize) -> Result<(Links, Vec<u32>), BuildCan
         let links = Links::of(&graph, count).expect("the graph of the pinned version of `instant_distance`");
         (links, ids.into_iter().map(|id| id.into_inner()).collect())
     };
+    if IS_WASM {
+        // Rayon uses the calling thread there.
+        return Ok(build());
+    }
     // Without a pool of its own, the build would use one thread for each processor.
     let pool = rayon::ThreadPoolBuilder::new()
         .num_threads(1)

@@ -4,13 +4,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::{Condvar, Mutex};
-use photondb_base::inline_budget;
+use photondb_base::{Scheduler, inline_budget};
 use photondb_datum::Datum;
 use photondb_plan::feed::{FeedKind, FeedRow, FeedStream};
+use photondb_reql::ErrorKind;
 use photondb_table::Budget;
 
 use crate::environment::Environment;
-use crate::error::Result;
+use crate::error::{EvalError, Result};
 use crate::sequence::{RowStream, Stage};
 use crate::tables::TableFeed;
 
@@ -31,9 +32,21 @@ struct Signal {
     changed: Condvar,
 }
 
+/// Fails if no write could happen while a reader waits for changes.
+pub(super) fn check_threads() -> Result<()> {
+    if Scheduler::current().has_threads() {
+        return Ok(());
+    }
+    Err(EvalError::new(
+        ErrorKind::OpFailed,
+        "A term that waits for a changefeed, such as `eqJoin`, `fold` or `count`, is not available in WebAssembly: it needs a thread.",
+    ))
+}
+
 impl FeedRows {
     /// Opens the feeds of `changes()`, with the stages after it.
     pub(crate) fn open(env: &Arc<Environment>, plans: Vec<TableFeed>, stages: Vec<Stage>) -> Result<Self> {
+        check_threads()?;
         // The thread of a connection must not wait, so opening the feed there would be useless.
         inline_budget::before_waiting()?;
         let mut feed = super::open_plans(env, plans, stages)?;

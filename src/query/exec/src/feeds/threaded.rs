@@ -82,6 +82,7 @@ impl ThreadedFeed {
                 "`eqJoin`, `offsetsOf`, `fold` or a `map` over several sequences after `changes`",
             ));
         }
+        super::rows::check_threads()?;
         inline_budget::before_waiting()?;
         let kind = sequence.feed_kind().unwrap_or(FeedKind::Sequence);
         let permit = Permit::take()?;

@@ -2,8 +2,8 @@
 
 use std::cell::Cell;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::Instant;
 
+use photondb_base::platform::Instant;
 use photondb_datum::{Datum, ObjectBuilder, Text};
 
 thread_local! {

@@ -9,7 +9,7 @@ use crate::error::{EvalError, Result};
 use crate::evaluate::Invocation;
 use crate::terms::array::into_array;
 use crate::terms::comparison::operand;
-use crate::value::{Value, integer, number, text, wrong_type};
+use crate::value::{Value, integer, number, text, to_count, wrong_type};
 
 /// Whole numbers below this size are exact.
 const EXACT_INTEGER_END: i64 = 1 << 53;
@@ -119,8 +119,8 @@ fn product(env: &Environment, left: &Datum, right: &Datum) -> Result<Datum> {
 
 /// Repeats the items of an array.
 fn repeated(env: &Environment, items: &Array, factor: &Datum) -> Result<Datum> {
-    let count = usize::try_from(integer(factor)?)
-        .map_err(|_| EvalError::logic("Cannot multiply an ARRAY by a negative number."))?;
+    let count = to_count(integer(factor)?)
+        .ok_or_else(|| EvalError::logic("Cannot multiply an ARRAY by a negative number."))?;
     env.check_new_array_size(items.len().saturating_mul(count))?;
     let mut repeated = Vec::with_capacity(items.len() * count);
     if !items.is_empty() {

@@ -18,7 +18,7 @@ use crate::memory::{Purpose, Reservation};
 use crate::sequence::{FilterDefault, Sequence, Stage};
 use crate::terms::comparison::operand;
 use crate::terms::object::answer_nested;
-use crate::value::{Value, integer, wrong_type};
+use crate::value::{Value, integer, to_count, wrong_type};
 
 /// Memory of an entry in a set, including free entries.
 const SET_ENTRY_BYTES: usize = 2 * size_of::<Datum>();
@@ -138,7 +138,7 @@ fn canonical(index: &Datum, len: usize, places: Places) -> Result<usize> {
     let index = integer(index)?;
     let size = if places == Places::Gaps { len + 1 } else { len } as i64;
     let position = if index < 0 { index + size } else { index };
-    usize::try_from(position).map_err(|_| EvalError::absent(format!("Index out of bounds: {index}")))
+    to_count(position).ok_or_else(|| EvalError::absent(format!("Index out of bounds: {index}")))
 }
 
 fn out_of_bounds(index: usize, len: usize) -> EvalError {

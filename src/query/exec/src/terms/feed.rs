@@ -22,7 +22,7 @@ use crate::sequence::{
 };
 use crate::tables::{DocumentsFeed, Read, TableFeed};
 use crate::terms::nearest;
-use crate::value::{Kind, Row, RowOrigin, TableRef, Value};
+use crate::value::{Kind, Row, RowOrigin, TableRef, Value, to_count};
 
 pub(crate) fn changes(call: &Invocation<'_>) -> Result<Value> {
     if let Some(feed) = live::changes(call)? {
@@ -99,7 +99,7 @@ pub(crate) fn options(call: &Invocation<'_>) -> Result<FeedOptions> {
     };
     if let Some(size) = call.option("changefeed_queue_size")? {
         let size = size.into_integer()?;
-        options.queue_rows_max = usize::try_from(size).ok().filter(|size| *size > 0).ok_or_else(|| {
+        options.queue_rows_max = to_count(size).filter(|size| *size > 0).ok_or_else(|| {
             EvalError::logic(format!("Illegal changefeed queue size `{size}`.  (Must be >= 1.)"))
         })?;
     }

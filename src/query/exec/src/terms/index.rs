@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use photondb_base::{IndexFlags, IndexKind};
+use photondb_base::{IndexFlags, IndexKind, Scheduler};
 use photondb_catalog::{CatalogError, Index, IndexOptions, Table, WriteHookConfig};
 use photondb_datum::{Datum, ObjectBuilder, Text};
 use photondb_reql::index_function::IndexFunction;
@@ -204,7 +204,7 @@ pub(crate) fn index_wait(call: &Invocation<'_>) -> Result<Value> {
             let rows = describe_all(call, &read.table, &indexes)?;
             return call.answer(Datum::array(rows));
         }
-        std::thread::sleep(WAIT_INTERVAL);
+        Scheduler::current().wait(WAIT_INTERVAL);
     }
 }
 

@@ -315,7 +315,7 @@ pub(crate) fn literal_count(env: &Environment, position: &Expression) -> Option<
         _ => return None,
     };
     let is_position = (0.0..COUNT_MAX).contains(&position) && position.fract() == 0.0;
-    is_position.then(|| position as usize + 1)
+    is_position.then(|| (position as usize).saturating_add(1))
 }
 
 /// Evaluates the first argument if it is `orderBy` without an index, with only the first rows in

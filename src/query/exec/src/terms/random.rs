@@ -9,7 +9,7 @@ use crate::error::{EvalError, Result};
 use crate::evaluate::Invocation;
 use crate::memory::{Purpose, Reservation};
 use crate::sequence::Sequence;
-use crate::value::{Kind, Value};
+use crate::value::{Kind, Value, to_count};
 
 /// The namespace of UUIDs that are computed from strings, as in RethinkDB.
 const NAMESPACE: Uuid = Uuid::from_u128(0x9146_1c99_f89d_49d2_af96_d8e2_e14e_9b58);
@@ -83,7 +83,7 @@ pub(crate) fn uuid(call: &Invocation<'_>) -> Result<Value> {
 pub(crate) fn sample(call: &Invocation<'_>) -> Result<Value> {
     let value = call.value(0)?;
     let count = call.value(1)?.into_integer()?;
-    let size = usize::try_from(count).map_err(|_| {
+    let size = to_count(count).ok_or_else(|| {
         EvalError::logic(format!("Number of items to sample must be non-negative, got `{count}`."))
     })?;
     call.env.check_array_size(size)?;

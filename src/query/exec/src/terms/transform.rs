@@ -16,7 +16,7 @@ use crate::sequence::{FilterDefault, Interleave, Sequence, Source, Stage, TableS
 use crate::terms::aggregation::check_map_arity;
 use crate::terms::array::Bounds;
 use crate::terms::{array, binary, grouping, order, string, table};
-use crate::value::{Kind, Value, wrong_type};
+use crate::value::{Kind, Value, to_count, wrong_type};
 
 pub(crate) fn map(call: &Invocation<'_>) -> Result<Value> {
     let last = call.count() - 1;
@@ -248,7 +248,7 @@ fn last(call: &Invocation<'_>, mut sequence: Sequence) -> Result<Option<Datum>> 
 
 fn from_end(index: i64, length: usize) -> Result<usize> {
     let position = if index < 0 { index.saturating_add_unsigned(length as u64) } else { index };
-    usize::try_from(position).map_err(|_| out_of_bounds(index))
+    to_count(position).ok_or_else(|| out_of_bounds(index))
 }
 
 fn out_of_bounds(index: i64) -> EvalError {

@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use parking_lot::{Mutex, RwLock};
-use photondb_base::{Clock, Random};
+use photondb_base::{Clock, Random, Scheduler, Task};
 use photondb_catalog::Principal;
 use photondb_datum::Text;
 use photondb_reql::{ErrorKind, Reason, ReqlError};
@@ -44,6 +44,7 @@ struct State {
     ended: VecDeque<(Uuid, Text, Ending)>,
     /// Whether a thread rolls back expired transactions.
     is_watched: bool,
+    expiry: Option<Task>,
 }
 
 /// Why a transaction is not open any more.
@@ -172,20 +173,17 @@ impl Transactions {
             return Ok(());
         }
         let this = Arc::downgrade(self);
-        let work = move || {
-            loop {
-                std::thread::sleep(EXPIRY_PAUSE);
-                let Some(this) = this.upgrade() else { return };
-                this.end_expired();
-                let mut state = this.state.lock();
-                state.is_watched = !state.open.is_empty();
-                if !state.is_watched {
-                    return;
-                }
-            }
+        let step = move || {
+            let this = this.upgrade()?;
+            this.end_expired();
+            let mut state = this.state.lock();
+            state.is_watched = !state.open.is_empty();
+            state.is_watched.then_some(EXPIRY_PAUSE)
         };
-        let started = std::thread::Builder::new().name("transactions".to_owned()).spawn(work);
-        started.map_err(|error| ReqlError::op_failed(format!("Cannot begin a transaction: {error}.")))?;
+        let task = Scheduler::current()
+            .repeat("transactions", EXPIRY_PAUSE, step)
+            .map_err(|error| ReqlError::op_failed(format!("Cannot begin a transaction: {error}.")))?;
+        state.expiry = Some(task);
         state.is_watched = true;
         Ok(())
     }

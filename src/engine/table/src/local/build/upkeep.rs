@@ -3,10 +3,8 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::thread::JoinHandle;
 
-use photondb_base::limits::THREAD_STACK_BYTES;
-use photondb_base::{IndexKind, TreeId};
+use photondb_base::{IndexKind, Scheduler, Task, TreeId};
 use photondb_storage::{Batch, MemoryLoan};
 
 use super::{Builder, Job};
@@ -21,7 +19,7 @@ use crate::local::table::{OpenIndex, OpenTable};
 pub(super) struct UpkeepQueue {
     indexes: VecDeque<(Arc<OpenTable>, Arc<OpenIndex>)>,
     is_running: bool,
-    thread: Option<JoinHandle<()>>,
+    thread: Option<Task>,
 }
 
 /// Access to an index for [`IndexMethod::keep_up`](crate::IndexMethod::keep_up).
@@ -137,10 +135,7 @@ impl Builder {
             return;
         }
         let builder = self.clone();
-        let started = std::thread::Builder::new()
-            .name("index-upkeep".to_owned())
-            .stack_size(THREAD_STACK_BYTES)
-            .spawn(move || builder.run_upkeep());
+        let started = Scheduler::current().spawn("index-upkeep", move || builder.run_upkeep());
         match started {
             Ok(thread) => {
                 queue.is_running = true;
@@ -188,7 +183,7 @@ impl Builder {
     }
 
     /// The thread of upkeeps, to wait for its end.
-    pub(super) fn take_upkeep_thread(&self) -> Option<JoinHandle<()>> {
+    pub(super) fn take_upkeep_thread(&self) -> Option<Task> {
         self.upkeep.lock().thread.take()
     }
 }

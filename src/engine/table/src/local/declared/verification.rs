@@ -5,7 +5,7 @@
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use photondb_base::{TableId, inline_budget};
+use photondb_base::{Scheduler, TableId, inline_budget};
 use photondb_datum::{Datum, Text};
 use photondb_storage::StorageError;
 
@@ -153,7 +153,7 @@ fn wait_for_indexes(
                 let with_values = index.failure().and_then(|failure| failure.with_values.clone());
                 return Ok(Some(with_values.unwrap_or_else(|| error.clone().into())));
             }
-            std::thread::sleep(WAIT_INTERVAL);
+            Scheduler::current().wait(WAIT_INTERVAL);
         }
     }
     Ok(None)

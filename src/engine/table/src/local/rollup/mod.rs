@@ -16,10 +16,11 @@ use std::collections::BTreeMap;
 use std::ops::Bound;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use bytes::Bytes;
 use parking_lot::RwLock;
+use photondb_base::platform::Instant;
 use photondb_base::{IndexId, TableId};
 use photondb_datum::key;
 use photondb_storage::{Batch, Cursor, Direction, Durability, KeyRange, Snapshot};

@@ -17,10 +17,10 @@ mod state;
 use std::ops::Bound;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, OnceLock};
-use std::time::Instant;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
+use photondb_base::platform::Instant;
 use photondb_base::{LogPosition, TreeId};
 use photondb_datum::{Datum, Text};
 use photondb_storage::{Batch, Direction, Engine, KeyRange};

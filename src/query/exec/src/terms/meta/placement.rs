@@ -5,7 +5,7 @@ use photondb_datum::{Datum, Text};
 
 use crate::error::{EvalError, Result};
 use crate::evaluate::Invocation;
-use crate::value::{Value, integer};
+use crate::value::{Value, integer, to_count};
 
 /// The shards and replicas of a table.
 pub(super) struct Placement {
@@ -57,7 +57,7 @@ impl Placement {
 
 fn shards(value: Value) -> Result<usize> {
     let site = value.site;
-    let shards = usize::try_from(value.into_integer()?).ok().filter(|shards| *shards > 0);
+    let shards = to_count(value.into_integer()?).filter(|shards| *shards > 0);
     shards.ok_or_else(|| EvalError::logic("Every table must have at least one shard.").at(site))
 }
 
@@ -72,8 +72,8 @@ fn counts(datum: &Datum, has_primary_tag: bool, has_nonvoting_tags: bool) -> Res
                 ));
             }
             let count = |datum: &Datum| {
-                usize::try_from(integer(datum)?)
-                    .map_err(|_| EvalError::logic("Can't have a negative number of replicas"))
+                to_count(integer(datum)?)
+                    .ok_or_else(|| EvalError::logic("Can't have a negative number of replicas"))
             };
             tags.iter().map(|(name, value)| Ok((tag(name)?, count(&value)?))).collect()
         }
@@ -86,7 +86,8 @@ fn counts(datum: &Datum, has_primary_tag: bool, has_nonvoting_tags: bool) -> Res
                 )));
             }
             // RethinkDB takes a negative number for a very large one, of which there are too few servers.
-            let count = integer(datum)? as usize;
+            let count = integer(datum)?;
+            let count = to_count(count).unwrap_or(count as usize);
             Ok(vec![(Text::from_static(DEFAULT_TAG), count)])
         }
         other => Err(wrong_type("OBJECT or NUMBER", other)),

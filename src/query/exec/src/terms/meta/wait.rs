@@ -1,10 +1,10 @@
 //! `wait`: waits until tables are available.
 
 use std::sync::Arc;
-use std::thread::sleep;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use photondb_base::{IdentifierFormat, inline_budget};
+use photondb_base::platform::Instant;
+use photondb_base::{IdentifierFormat, Scheduler, inline_budget};
 use photondb_catalog::Table;
 use photondb_datum::Datum;
 
@@ -42,7 +42,10 @@ pub(crate) fn wait(call: &Invocation<'_>) -> Result<Value> {
         }
         call.env.check_cancelled()?;
         inline_budget::before_waiting()?;
-        sleep(WAIT_INTERVAL);
+        let scheduler = Scheduler::current();
+        scheduler.wait(WAIT_INTERVAL);
+        // Views are filled by periodic steps.
+        scheduler.step();
     }
 }
 

@@ -13,15 +13,14 @@ use photondb_reql::ReqlError;
 use photondb_storage::stub::has_stubs;
 
 use super::table_views::ViewStatus;
-use super::{Sources, SystemTable, database_label};
-use crate::issues::skipped_documents;
-use crate::peers::ShardState;
+use super::{ShardState, Sources, SystemTable, database_label};
 
 const READY: &str = "ready";
 const BACKFILLING: &str = "backfilling";
 const DISCONNECTED: &str = "disconnected";
 
-pub(super) struct TableStatus(pub(super) Arc<Sources>);
+/// The table `table_status`.
+pub struct TableStatus(pub Arc<Sources>);
 
 impl SystemTable for TableStatus {
     fn name(&self) -> &'static str {
@@ -32,7 +31,7 @@ impl SystemTable for TableStatus {
         let has_worker = |table: &Arc<Table>| {
             !table.rollups.is_empty() || table.view.is_some() || table.sync.change_log.is_some()
         };
-        self.0.process.peers().is_some() || self.0.catalog.state().unsettled_tables().any(has_worker)
+        self.0.cluster.has_peers() || self.0.catalog.state().unsettled_tables().any(has_worker)
     }
 
     fn rows(&self, format: IdentifierFormat) -> Result<Vec<Datum>, ReqlError> {
@@ -94,7 +93,7 @@ fn describe_rollup(sources: &Sources, state: &State, table: &Table, rollup: &Rol
 }
 
 /// The condition of a table's replicas.
-pub(super) struct Availability {
+pub struct Availability {
     shards: Vec<Shard>,
     /// Whether several servers store different documents of the table.
     is_divided: bool,
@@ -111,9 +110,9 @@ struct Shard {
 }
 
 impl Availability {
-    pub(super) fn of(sources: &Sources, state: &State, table: &Table) -> Self {
-        let peers = sources.process.peers();
-        let stored = peers.map_or_else(|| former_shards(sources, table), |peers| peers.shards(state, table));
+    /// Determines it for a table.
+    pub fn of(sources: &Sources, state: &State, table: &Table) -> Self {
+        let stored = sources.cluster.shards(state, table).unwrap_or_else(|| former_shards(sources, table));
         let mut stored = stored.into_iter();
         let is_divided = stored.len() > 1 && state.members().len() > 1;
         let shard = |config: &ShardConfig| Shard::of(state, config, &stored.next().unwrap_or_default());
@@ -121,12 +120,12 @@ impl Availability {
     }
 
     /// Whether only servers that cannot be reached have some of the documents.
-    pub(super) fn has_unavailable_shard(&self) -> bool {
+    pub fn has_unavailable_shard(&self) -> bool {
         self.shards.iter().any(|shard| shard.is_unavailable)
     }
 
     /// Whether a shard is stored on a single one of several servers.
-    pub(super) fn has_single_copy(&self) -> bool {
+    pub fn has_single_copy(&self) -> bool {
         self.is_divided && self.shards.iter().any(|shard| shard.is_single)
     }
 
@@ -135,7 +134,7 @@ impl Availability {
     }
 
     /// The servers of replicas that cannot be reached.
-    pub(super) fn disconnected(&self) -> Vec<ServerId> {
+    pub fn disconnected(&self) -> Vec<ServerId> {
         let lost = self.replicas().filter(|(_, condition)| *condition == DISCONNECTED);
         let mut lost: Vec<ServerId> = lost.map(|(server, _)| *server).collect();
         lost.sort_unstable_by_key(|server| Reverse(*server));
@@ -144,7 +143,7 @@ impl Availability {
     }
 
     /// The fields that rows of `table_status` and issues have in common.
-    pub(super) fn fields(&self, state: &State, format: IdentifierFormat) -> [(&'static str, Datum); 3] {
+    pub fn fields(&self, state: &State, format: IdentifierFormat) -> [(&'static str, Datum); 3] {
         let label = |server: &ServerId| state.server_label(*server, format);
         let shards = self.shards.iter().map(|shard| {
             let replicas = shard.replicas.iter().map(|(server, condition)| {
@@ -220,4 +219,10 @@ fn condition(state: &State, server: ServerId) -> &'static str {
         // It still copies changes.
         Some(_) => BACKFILLING,
     }
+}
+
+/// The number of documents that a rollup has left out. `None` until it has read all of them.
+pub fn skipped_documents(sources: &Sources, table: &Table, rollup: &Rollup) -> Option<u64> {
+    sources.shards.index_progress(table.id, rollup.id).ok().filter(|progress| progress.ready)?;
+    sources.shards.index_skipped(table.id, rollup.id).ok()?
 }

@@ -15,7 +15,8 @@ use super::{Sources, SystemTable, refused};
 /// The field of a database that `CREATE DATABASE` or `CREATE SCHEMA` has made.
 const KIND: &str = "sql";
 
-pub(super) struct DbConfig(pub(super) Arc<Sources>);
+/// The table `db_config`.
+pub struct DbConfig(pub Arc<Sources>);
 
 impl SystemTable for DbConfig {
     fn name(&self) -> &'static str {

@@ -7,13 +7,18 @@ use std::cell::RefCell;
 use std::collections::HashMap;
 use std::rc::Rc;
 
+use photondb_base::{Random, SystemRandom};
 use photondb_datum::Datum;
-use photondb_reql::text::TextQuery;
-use photondb_reql::{Ast, Node, ReqlError, TermId, TermType, encode};
-use photondb_server::auth::random_bytes;
+use photondb_datum::json::{self, ParseLimits};
 
-use crate::error::{Error, Result};
+use crate::text::TextQuery;
+use crate::{Ast, Node, ReqlError, TermId, TermType, encode, encode_value};
 
+type Result<T> = std::result::Result<T, ReqlError>;
+
+/// Run options that drivers carry out, or that change the form of the response.
+const DRIVER_OPTIONS: [&str; 6] =
+    ["binary_format", "geometry_format", "group_format", "noreply", "profile", "time_format"];
 /// Maximum number of templates that a thread keeps. When it is reached, they are all removed.
 const CACHED_MAX: usize = 512;
 /// Longer texts, in bytes, probably contain their data and are not repeated.
@@ -23,7 +28,8 @@ thread_local! {
     static CACHE: RefCell<HashMap<Box<str>, Rc<Template>>> = RefCell::default();
 }
 
-pub(crate) struct Template {
+/// A parsed text.
+pub struct Template {
     parameters: usize,
     /// The text before the first gap.
     head: String,
@@ -34,7 +40,8 @@ pub(crate) struct Template {
 }
 
 impl Template {
-    pub(crate) fn cached(text: &str) -> Result<Rc<Self>> {
+    /// Parses a text, unless this thread has done so recently.
+    pub fn cached(text: &str) -> Result<Rc<Self>> {
         if let Some(template) = CACHE.with_borrow(|cache| cache.get(text).cloned()) {
             return Ok(template);
         }
@@ -57,7 +64,7 @@ impl Template {
             _ => (Vec::new(), ast.root()),
         };
         // Parameters are encoded as strings that no query can contain, at which the result is cut.
-        let mark = format!("{:032x}", u128::from_le_bytes(random_bytes()));
+        let mark = format!("{:032x}", SystemRandom::default().next_u128());
         let mut marked = Ast::with_capacity(ast.len());
         for id in (0..).map(TermId::from_index).take(ast.len()) {
             let variable = (ast.term_type(id) == TermType::Var).then(|| ast.variable(id)).flatten();
@@ -82,10 +89,10 @@ impl Template {
     }
 
     /// Returns the query. `arguments` has a line of JSON for each parameter, and `options` is in the wire form.
-    pub(crate) fn fill(&self, arguments: &str, options: &[u8]) -> Result<Vec<u8>> {
+    pub fn fill(&self, arguments: &str, options: &[u8]) -> Result<Vec<u8>> {
         let values: Vec<&str> = arguments.lines().collect();
         if values.len() != self.parameters {
-            return Err(Error::Invalid(format!(
+            return Err(ReqlError::client(format!(
                 "The query takes {} argument(s), but has received {}. Arguments need a function: `id => r.table('t').get(id)`.",
                 self.parameters,
                 values.len()
@@ -121,4 +128,31 @@ fn write_literal(json: &[u8], wire: &mut Vec<u8>) {
         }
     }
     wire.extend_from_slice(&json[copied..]);
+}
+
+/// Converts an object of run options to its wire form. The value of `db` is a name.
+pub fn encode_options(text: &str) -> Result<Vec<u8>> {
+    let options = json::parse(text.as_bytes(), ParseLimits::default())?;
+    let options =
+        options.as_object().ok_or_else(|| ReqlError::client("Options must be an object.".to_owned()))?;
+    let mut wire = vec![b'{'];
+    for (name, value) in options.iter() {
+        if DRIVER_OPTIONS.contains(&name.as_str()) {
+            return Err(ReqlError::client(format!("The option `{name}` needs a driver's connection.")));
+        }
+        if wire.len() > 1 {
+            wire.push(b',');
+        }
+        json::write_string(name.as_str(), &mut wire);
+        wire.push(b':');
+        if name.as_str() == "db" {
+            wire.extend_from_slice(format!("[{},[", TermType::Db.id()).as_bytes());
+            encode_value(&value, &mut wire);
+            wire.extend_from_slice(b"]]");
+        } else {
+            encode_value(&value, &mut wire);
+        }
+    }
+    wire.push(b'}');
+    Ok(wire)
 }

@@ -1,12 +1,13 @@
 //! The shards of a table in the rows of `table_config`.
 
+use std::sync::Arc;
+
 use photondb_base::{IdentifierFormat, TableId};
-use photondb_catalog::{ServerId, ShardConfig, State, Table};
+use photondb_catalog::{Server, ServerId, ShardConfig, State, Table};
 use photondb_datum::{Datum, Text};
 use photondb_reql::{Entity, Reason, ReqlError};
 
 use super::fields::{self, Fields, items, within};
-use super::server_config::connected;
 
 /// The servers that a row may name: those of the table's current shards, and the connected ones.
 pub(super) struct ServerNames<'a> {
@@ -104,4 +105,9 @@ impl<'a> ServerNames<'a> {
     fn name(&self, id: ServerId) -> Text {
         self.state.server_by_id(id).map(|server| server.name.clone()).unwrap_or_default()
     }
+}
+
+/// The servers that can be reached, beginning with this one.
+pub fn connected(state: &State) -> impl Iterator<Item = &Arc<Server>> {
+    state.servers().filter(|server| state.is_connected(server.id))
 }

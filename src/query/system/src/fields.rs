@@ -9,13 +9,14 @@ use photondb_reql::ReqlError;
 use std::sync::Arc;
 
 /// The fields of a row. Fields that are not read are errors.
-pub(super) struct Fields<'a> {
+pub struct Fields<'a> {
     row: &'a Object,
     left: BTreeSet<Text>,
 }
 
 impl<'a> Fields<'a> {
-    pub(super) fn of(row: &'a Datum) -> Result<Self, ReqlError> {
+    /// Fails unless the row is an object.
+    pub fn of(row: &'a Datum) -> Result<Self, ReqlError> {
         let Datum::Object(object) = row else {
             return Err(ReqlError::op_failed(format!("Expected an object; got {}", row.print())));
         };
@@ -23,23 +24,23 @@ impl<'a> Fields<'a> {
     }
 
     /// Reads an optional field.
-    pub(super) fn take(&mut self, name: &str) -> Option<Datum> {
+    pub fn take(&mut self, name: &str) -> Option<Datum> {
         self.left.remove(&Text::from(name));
         self.row.get(name)
     }
 
     /// Reads a required field.
-    pub(super) fn require(&mut self, name: &str) -> Result<Datum, ReqlError> {
+    pub fn require(&mut self, name: &str) -> Result<Datum, ReqlError> {
         self.take(name).ok_or_else(|| ReqlError::op_failed(format!("Expected a field named `{name}`.")))
     }
 
     /// Reads a field that is optional only in new rows.
-    pub(super) fn require_unless(&mut self, is_new: bool, name: &str) -> Result<Option<Datum>, ReqlError> {
+    pub fn require_unless(&mut self, is_new: bool, name: &str) -> Result<Option<Datum>, ReqlError> {
         if is_new { Ok(self.take(name)) } else { self.require(name).map(Some) }
     }
 
     /// Returns an error if there are unread fields.
-    pub(super) fn finish(self) -> Result<(), ReqlError> {
+    pub fn finish(self) -> Result<(), ReqlError> {
         if self.left.is_empty() {
             return Ok(());
         }
@@ -49,12 +50,12 @@ impl<'a> Fields<'a> {
 }
 
 /// Adds the name of the field to an error.
-pub(super) fn within(field: &str) -> impl Fn(ReqlError) -> ReqlError + '_ {
+pub fn within(field: &str) -> impl Fn(ReqlError) -> ReqlError + '_ {
     move |error| ReqlError { message: format!("In `{field}`: {}", error.message), ..error }
 }
 
 /// Adds the name of the table to an error about the whole row.
-pub(super) fn wrong_format(table: &str) -> impl Fn(ReqlError) -> ReqlError + '_ {
+pub fn wrong_format(table: &str) -> impl Fn(ReqlError) -> ReqlError + '_ {
     move |error| ReqlError {
         message: format!(
             "The change you're trying to make to `rethinkdb.{table}` has the wrong format. {}",
@@ -65,7 +66,7 @@ pub(super) fn wrong_format(table: &str) -> impl Fn(ReqlError) -> ReqlError + '_ 
 }
 
 /// Reads a string.
-pub(super) fn text(datum: &Datum) -> Result<Text, ReqlError> {
+pub fn text(datum: &Datum) -> Result<Text, ReqlError> {
     match datum {
         Datum::String(text) => Ok(text.clone()),
         other => Err(ReqlError::op_failed(format!("Expected a string; got {}", other.print()))),
@@ -73,7 +74,7 @@ pub(super) fn text(datum: &Datum) -> Result<Text, ReqlError> {
 }
 
 /// Reads an array.
-pub(super) fn items(datum: &Datum) -> Result<Vec<Datum>, ReqlError> {
+pub fn items(datum: &Datum) -> Result<Vec<Datum>, ReqlError> {
     match datum {
         Datum::Array(items) => Ok(items.to_vec()),
         other => Err(ReqlError::op_failed(format!("Expected an array, got {}", other.print()))),
@@ -81,7 +82,7 @@ pub(super) fn items(datum: &Datum) -> Result<Vec<Datum>, ReqlError> {
 }
 
 /// Reads a name. `kind` is used in error messages.
-pub(super) fn name(datum: &Datum, kind: &str) -> Result<Text, ReqlError> {
+pub fn name(datum: &Datum, kind: &str) -> Result<Text, ReqlError> {
     let Datum::String(text) = datum else {
         return Err(ReqlError::op_failed(format!("Expected a {kind}; got {}", datum.print())));
     };
@@ -96,17 +97,13 @@ pub(super) fn name(datum: &Datum, kind: &str) -> Result<Text, ReqlError> {
 }
 
 /// Reads a UUID.
-pub(super) fn uuid<T>(datum: &Datum, parse: impl FnOnce(&str) -> Option<T>) -> Result<T, ReqlError> {
+pub fn uuid<T>(datum: &Datum, parse: impl FnOnce(&str) -> Option<T>) -> Result<T, ReqlError> {
     let id = datum.as_str().and_then(parse);
     id.ok_or_else(|| ReqlError::op_failed(format!("Expected a UUID; got {}", datum.print())))
 }
 
 /// Reads the name or the id of a database.
-pub(super) fn database(
-    datum: &Datum,
-    state: &State,
-    format: IdentifierFormat,
-) -> Result<Arc<Database>, ReqlError> {
+pub fn database(datum: &Datum, state: &State, format: IdentifierFormat) -> Result<Arc<Database>, ReqlError> {
     match format {
         IdentifierFormat::Name => {
             let name = name(datum, "database name")?;
@@ -122,7 +119,7 @@ pub(super) fn database(
 }
 
 /// Reads one of two strings.
-pub(super) fn one_of<T: Copy>(datum: &Datum, choices: [(&str, T); 2]) -> Result<T, ReqlError> {
+pub fn one_of<T: Copy>(datum: &Datum, choices: [(&str, T); 2]) -> Result<T, ReqlError> {
     let chosen = choices.iter().find(|(word, _)| datum.as_str() == Some(word));
     let [(first, _), (second, _)] = choices;
     chosen.map(|(_, value)| *value).ok_or_else(|| {

@@ -22,7 +22,8 @@ use super::table_rules::{define_rules, stored_rules};
 use super::table_views::{Source, define_views};
 use super::{Sources, SystemTable, refused};
 
-pub(super) struct TableConfig(pub(super) Arc<Sources>);
+/// The table `table_config`.
+pub struct TableConfig(pub Arc<Sources>);
 
 /// The contents of a row that is being written. Fields that are optional in new rows may be
 /// missing.

@@ -60,7 +60,7 @@ fn find_reader(state: &State, database: &Text, is_wanted: impl Fn(&str) -> bool)
 }
 
 /// The tables that a view of SQL names.
-pub(crate) fn tables_read_by<'a>(state: &'a State, view: &Table) -> Vec<&'a Arc<Table>> {
+pub fn tables_read_by<'a>(state: &'a State, view: &Table) -> Vec<&'a Arc<Table>> {
     let Some(query) = view.sql_view_query() else { return Vec::new() };
     let mut tables = Vec::new();
     for database in state.databases() {

@@ -109,17 +109,18 @@ fn invalid(rule: &ViewRule, reason: &str) -> ReqlError {
 }
 
 /// The condition of a view.
-pub(crate) struct ViewStatus<'a> {
+pub struct ViewStatus<'a> {
     table: &'a Table,
     source: &'a Table,
-    pub(crate) progress: IndexProgress,
+    /// How far it is filled.
+    pub progress: IndexProgress,
     /// The number of documents and groups for which the query fails. `None` until the view is complete.
-    pub(crate) skipped: Option<u64>,
+    pub skipped: Option<u64>,
 }
 
 impl<'a> ViewStatus<'a> {
     /// `None` if the table is no view.
-    pub(crate) fn read(sources: &Sources, state: &'a State, table: &'a Table) -> Option<Self> {
+    pub fn read(sources: &Sources, state: &'a State, table: &'a Table) -> Option<Self> {
         let view = table.view.as_ref()?;
         let index = ViewLayout::index_id(view.tree);
         let skipped = sources.shards.index_skipped(table.id, index).ok().flatten();
@@ -138,7 +139,7 @@ impl<'a> ViewStatus<'a> {
     }
 
     /// The row in `jobs`, while this server fills the view.
-    pub(super) fn job(&self, state: &State, format: IdentifierFormat, servers: &Datum) -> Option<Datum> {
+    pub fn job(&self, state: &State, format: IdentifierFormat, servers: &Datum) -> Option<Datum> {
         const KIND: &str = "view_construction";
         if self.progress.ready || self.progress.rows_total == 0 {
             return None;

@@ -14,7 +14,7 @@ use super::SystemTable;
 const SCRATCH_ROWS_MAX: usize = 10_000;
 
 #[derive(Default)]
-pub(super) struct DebugScratch {
+pub struct DebugScratch {
     rows: Mutex<BTreeMap<Datum, Datum>>,
 }
 
