@@ -4,6 +4,8 @@ import { isDocument, mapValues, toBase64 } from "../../typescript/src/values.js"
 
 /** The module's limit for values. */
 const DEPTH_MAX = 500;
+/** What remains of an emoji when a text is cut within it. */
+const LONE_SURROGATE = /\p{Surrogate}/u;
 
 function tagOf(value: unknown): string {
   return Object.prototype.toString.call(value).slice("[object ".length, -1);
@@ -18,6 +20,7 @@ export function bytesOf(value: unknown): Uint8Array | undefined {
 }
 
 function convert(value: unknown, name: string, depth: number): unknown {
+  if (typeof value === "string" && LONE_SURROGATE.test(value)) throw new TypeError("Half of a surrogate pair cannot be stored.");
   if (value === null || typeof value === "string" || typeof value === "boolean" || Number.isFinite(value)) return value;
   if (depth === DEPTH_MAX) throw new TypeError(`A value contains itself, or is nested deeper than ${DEPTH_MAX} levels.`);
   const inner = (part: unknown, field = name) => convert(part, field, depth + 1);

@@ -5,12 +5,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use photondb_base::Cancel;
+use photondb_base::platform::Instant;
 use photondb_datum::Datum;
-use photondb_exec::{ResultStream, terminated};
+use photondb_exec::{BatchLimits, ResultStream, terminated};
 use photondb_frames::ResponseNote;
 use photondb_plan::feed::{FeedKind, FeedRow, FeedStream};
 use photondb_reql::{ErrorKind, ReqlError};
-use photondb_table::Budget;
 
 /// An open sequence or changefeed.
 pub(crate) struct Cursor {
@@ -20,7 +20,10 @@ pub(crate) struct Cursor {
     is_requested: bool,
     /// Whether there may be work.
     is_woken: Arc<AtomicBool>,
+    /// When a feed that has had no rows wants to be read again.
+    due: Option<Instant>,
     is_first: bool,
+    limits: BatchLimits,
 }
 
 pub(crate) enum Source {
@@ -35,8 +38,16 @@ pub(crate) struct Batch {
 
 impl Cursor {
     /// A cursor whose first batch is requested.
-    pub(crate) fn new(source: Source, cancel: Cancel) -> Self {
-        Self { source, cancel, is_requested: true, is_woken: Arc::new(AtomicBool::new(true)), is_first: true }
+    pub(crate) fn new(source: Source, limits: BatchLimits, cancel: Cancel) -> Self {
+        Self {
+            source,
+            cancel,
+            is_requested: true,
+            is_woken: Arc::new(AtomicBool::new(true)),
+            due: None,
+            is_first: true,
+            limits,
+        }
     }
 
     pub(crate) fn request(&mut self) {
@@ -46,11 +57,10 @@ impl Cursor {
 
     /// The time until [`Cursor::advance`] has work, unless a write comes first.
     pub(crate) fn due_in(&self) -> Option<Duration> {
-        match &self.source {
-            _ if self.is_woken.load(Ordering::Relaxed) => Some(Duration::ZERO),
-            Source::Feed(feed) if self.is_requested => feed.due_in(),
-            _ => None,
+        if self.is_woken.load(Ordering::Relaxed) {
+            return Some(Duration::ZERO);
         }
+        self.due.map(|due| due.saturating_duration_since(Instant::now()))
     }
 
     /// Returns the requested batch, unless a feed has to wait for it.
@@ -60,27 +70,30 @@ impl Cursor {
         let mut batch = Batch { rows: Vec::new(), has_more: true };
         match &mut self.source {
             Source::Stream(stream) => {
-                while batch.has_more && batch.rows.is_empty() && !self.cancel.is_cancelled() {
-                    batch.has_more = stream.next_batch(&Budget::default(), &mut batch.rows)?;
-                }
+                let limits = if self.is_first { self.limits.first() } else { self.limits };
+                batch.has_more = limits.pull(stream.as_mut(), &self.cancel, &mut batch.rows)?;
             }
             Source::Feed(feed) if self.is_first => {
-                batch.has_more = feed.first_batch(&Budget::default(), &mut changes)?;
+                batch.has_more = feed.first_batch(&self.limits.budget(), &mut changes)?;
                 let is_woken = Arc::clone(&self.is_woken);
                 feed.on_ready(Arc::new(move || is_woken.store(true, Ordering::Relaxed)));
             }
             Source::Feed(feed) if self.is_requested => {
-                batch.has_more = feed.next_batch(&Budget::default(), &mut changes)?
+                batch.has_more = feed.next_batch(&self.limits.budget(), &mut changes)?
             }
             // Feeds of the same query may wait for this one.
             Source::Feed(feed) => feed.prepare(),
         }
-        if self.cancel.is_terminated() {
+        if self.is_requested && self.cancel.is_terminated() {
             return Err(terminated(ErrorKind::OpFailed));
         }
         batch.rows.extend(changes.into_iter().map(FeedRow::into_datum));
         let is_ready = std::mem::take(&mut self.is_first) || !batch.has_more || !batch.rows.is_empty();
         self.is_requested &= !is_ready;
+        self.due = match &self.source {
+            Source::Feed(feed) if self.is_requested => feed.due_in().map(|pause| Instant::now() + pause),
+            _ => None,
+        };
         Ok(is_ready.then_some(batch))
     }
 

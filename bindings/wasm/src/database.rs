@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use photondb_base::{Cancel, Scheduler};
 use photondb_datum::Datum;
-use photondb_exec::{Executor, Outcome, Principal, Request};
+use photondb_exec::{BatchLimits, Executor, Outcome, Principal, Request};
 use photondb_frames::{HEADER_BYTES, ResponseNote, ResponseType, ResponseWriter, Token, write_error};
 use photondb_reql::template::{Template, encode_options};
 use photondb_reql::{ErrorKind, Query, ReqlError, StartQuery, TermType, decode_query_within};
@@ -22,6 +22,9 @@ use crate::services::assemble;
 const GROWING: [TermType; 5] =
     [TermType::Insert, TermType::Update, TermType::Replace, TermType::IndexCreate, TermType::TableCreate];
 
+/// Leaves a terminated query the time to end by itself.
+const ABORT_AFTER_MIN: Duration = Duration::from_secs(5);
+
 /// The limits of a database.
 #[derive(Clone, Copy)]
 #[non_exhaustive]
@@ -32,11 +35,18 @@ pub struct Options {
     pub timeout: Duration,
     /// Called before a query that adds data, which it can refuse.
     pub before_growth: fn() -> Result<(), ReqlError>,
+    /// Called within work that cannot be terminated, such as the build of an index, after twice the timeout.
+    pub abort: fn(),
 }
 
 impl Default for Options {
     fn default() -> Self {
-        Self { memory_bytes: 1 << 30, timeout: Duration::from_secs(60), before_growth: || Ok(()) }
+        Self {
+            memory_bytes: 1 << 30,
+            timeout: Duration::from_secs(60),
+            before_growth: || Ok(()),
+            abort: || (),
+        }
     }
 }
 
@@ -96,8 +106,7 @@ impl Database {
 
     /// Does the background work that is due, and returns the batches of feeds.
     pub fn step(&mut self) -> Vec<Reply> {
-        self.scheduler.step();
-        self.scheduler.clone().scope(|| self.settle())
+        self.call(|this| this.scheduler.step())
     }
 
     /// The time until the next [`Database::step`]. `None` if there is no background work.
@@ -106,10 +115,21 @@ impl Database {
     }
 
     fn answer(&mut self, id: u32, work: impl FnOnce(&mut Self) -> Result<(), ReqlError>) -> Vec<Reply> {
-        self.scheduler.clone().scope(|| {
-            if let Err(error) = work(self) {
-                self.fail(id, &error);
+        self.call(|this| {
+            if let Err(error) = work(this) {
+                this.fail(id, &error);
             }
+        })
+    }
+
+    fn call(&mut self, work: impl FnOnce(&mut Self)) -> Vec<Reply> {
+        let Options { timeout, abort, .. } = self.options;
+        let _watchdog = self.scheduler.watchdog("abort", ABORT_AFTER_MIN.max(timeout * 2), move || {
+            abort();
+            None
+        });
+        self.scheduler.clone().scope(|| {
+            work(self);
             self.settle()
         })
     }
@@ -152,6 +172,7 @@ impl Database {
         if GROWING.iter().any(|term| query.ast.has(*term)) {
             (self.options.before_growth)()?;
         }
+        let limits = BatchLimits::of(&query);
         let cancel = Cancel::default();
         let principal = Principal::embedded_admin();
         let request = Request { query, principal, cancel: cancel.clone(), memory: Arc::default() };
@@ -165,7 +186,7 @@ impl Database {
             Outcome::Stream(stream) => Source::Stream(stream),
             Outcome::Feed(feed) => Source::Feed(feed),
         };
-        self.advance(id, Cursor::new(source, cancel), profile)
+        self.advance(id, Cursor::new(source, limits, cancel), profile)
     }
 
     /// Replies with the next batch if there is one, and keeps the cursor unless it has ended.

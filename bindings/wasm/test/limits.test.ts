@@ -1,6 +1,9 @@
+import { readFileSync } from "node:fs";
+
 import { expect, test } from "vitest";
 
-import { node, open, withTable } from "./project.js";
+import { Instance } from "../lib/instance.js";
+import { installed, node, open, withTable } from "./project.js";
 
 const FILL = "(count, text) => r.table('t').insert(r.range(count).map(n => ({text: text})))('inserted')";
 const TEXT = "x".repeat(1000);
@@ -33,6 +36,7 @@ test("a full database is read, exported, loaded and emptied", async () => {
 test("a query that exhausts the memory is undone", async () => {
   const db = await withTable({ memoryLimitMb: 128 });
   await db.run(FILL, 5000, TEXT);
+  await expect(db.run("r.range(3e6).map(n => ({n: n})).orderBy('n').count()")).rejects.toThrow(/32 MiB.*memoryLimitMb/);
   const idle = await db.cursor("r.table('t').changes()");
   const waiting = (await db.cursor("r.table('t').changes()")).next().catch(String);
   await db.run("r.now()");
@@ -57,6 +61,34 @@ test("endless queries and results end", async () => {
   const db = await withTable({ timeoutMs: 2000 });
   await expect(db.run("r.range(1e15).sum()")).rejects.toThrow("stopped after 2000 ms");
   await expect(db.run("r.range().filter(n => n.lt(0))")).rejects.toThrow("stopped after 2000 ms");
-  expect(await db.run("r.tableList()")).toEqual(["t"]);
+  await db.run(FILL, 1, TEXT);
+  await expect(db.run("r.table('t').indexCreate('i', row => r.range(1e15).sum())")).rejects.toThrow("Out of time");
+  expect(await db.run("[r.table('t').count(), r.table('t').indexList()]")).toEqual([1, []]);
   await expect((await open()).run("text => r.range().map(n => text)", TEXT)).rejects.toThrow("Read it with `cursor`");
+});
+
+test("the data survives wherever the call stack overflows", async () => {
+  const db = await withTable();
+  await db.run(FILL, 100, TEXT);
+  const module = await WebAssembly.compile(readFileSync(installed.resolve("@photondb/wasm/photondb.wasm")));
+  const query = `{}\0\0[r.table('t').delete(), r.range(499).fold(0, (inner, n) => ({a: inner})).do(x => x.merge(x)).toJSON()]`;
+  const settings = { module, memoryLimitMb: 128, timeoutMs: 60_000 };
+  let pieces = [await db.export()];
+  // Compiling a function at its first call needs more stack than running it.
+  new Instance(settings, pieces).query("run", 1, query);
+  for (let spareFrames = 100; spareFrames < 300; spareFrames++) {
+    const instance = new Instance(settings, pieces);
+    let unwound = 0;
+    const descend = (): unknown => {
+      try {
+        return descend();
+      } catch (error) {
+        if (unwound++ === spareFrames) return instance.query("run", 1, query);
+        throw error;
+      }
+    };
+    expect(descend).toThrow("call stack");
+    pieces = instance.rescue();
+  }
+  expect(await (await open(Buffer.concat(pieces))).run("r.table('t').count()")).toBe(100);
 });

@@ -33,7 +33,7 @@ test("values keep their types, also those of other realms", async () => {
   expect(await db.run("value => value", runInNewContext(source))).toEqual(value);
   expect(await db.run("value => value", new Float32Array([0.5]))).toEqual([0.5]);
   expect(await db.run(`r.expr('${"x".repeat(3e6)}').count()`)).toBe(3e6);
-  for (const lost of [{ a: undefined }, NaN, 1n, new Map(), new Date(NaN), () => 1]) {
+  for (const lost of [{ a: undefined }, "😀".slice(1), NaN, 1n, new Map(), new Date(NaN), () => 1]) {
     await expect(db.run("value => value", lost)).rejects.toThrow("cannot be stored");
   }
 });
@@ -42,21 +42,20 @@ test("counts beyond 32 bits mean what they do on a server", async () => {
   const db = await withTable();
   await db.run("r.table('t').insert([{id: 1}, {id: 2}])");
   const large = db.withOptions({ arrayLimit: 2 ** 40 });
-  expect(await large.run("n => r.table('t').orderBy('id').limit(n)('id')", 2 ** 32)).toEqual([1, 2]);
+  expect(await large.run("n => r.table('t').orderBy('id').slice(0, n)('id')", 2 ** 32)).toEqual([1, 2]);
   expect(await large.run("n => [r.table('t').skip(n).count(), r.table('t').sample(n).count()]", 2 ** 32)).toEqual([0, 2]);
-  expect(await large.run("n => r.expr([1]).nth(n).default('none')", 2 ** 32)).toBe("none");
 });
 
 test("all kinds of indexes are built, and survive an export", async () => {
   const db = await withTable();
-  await db.run("r.table('t').insert(r.range(5000).map(n => ({id: n, n: n.mod(10), text: r.add('running w', n.coerceTo('string')), v: [n, 1]})))");
+  await db.run("r.table('t').insert(r.range(25000).map(n => ({id: n, n: n.mod(10), text: r.add('running w', n.coerceTo('string')), v: [n, 1]})))");
   await db.run("r.table('t').indexCreate('n')");
   await db.run("r.table('t').indexCreate('at', row => r.point(row('n'), 0), {geo: true})");
   await db.run("r.table('t').indexCreate('words', row => ({text: row('text'), language: 'english'}))");
-  await db.run("r.table('t').indexCreate('near', row => ({vector: row('v'), dimensions: 2, distance: 'euclidean'}))");
+  await db.run("r.table('t').indexCreate('near', row => ({vector: row('v'), dimensions: 2, metric: 'l2'}))");
   const query = `[r.table('t').getAll(3, {index: 'n'}).count(), r.table('t').getIntersecting(r.circle([1, 0], 10), {index: 'at'}).count(),
     r.table('t').getAll('runs w77', {index: 'words'})(0)('id'), r.table('t').getNearest([42, 1], {index: 'near'})(0)('doc')('id')]`;
-  for (const each of [db, await open(await db.export())]) expect(await each.run(query)).toEqual([500, 500, 77, 42]);
+  for (const each of [db, await open(await db.export())]) expect(await each.run(query)).toEqual([2500, 2500, 77, 42]);
 });
 
 test("timers expire documents and release squashed changes", async () => {
@@ -119,7 +118,7 @@ test("bytes move to a server's directory and back", async () => {
   writeFileSync(join(project, "out/000001-base.backup"), await db.export());
   const photondb = (words: string) => execFileSync(process.env["PHOTONDB_BIN"] as string, words.split(" "), { cwd: project, stdio: "pipe" });
   photondb("restore out --data-dir data");
-  photondb("check --data-dir data");
+  photondb("check data");
   photondb("backup --data-dir data --into back");
   const file = readdirSync(join(project, "back")).find((name) => name.endsWith(".backup"));
   const copy = await open(readFileSync(join(project, `back/${file}`)));

@@ -3,7 +3,7 @@
 //! In a cluster, the leader reports them. If the majority is lost, each server does.
 
 use photondb_base::IdentifierFormat;
-use photondb_catalog::{ADMIN, AUTH_DATABASE, ClusterMember, Rollup, State, Table};
+use photondb_catalog::{ADMIN, AUTH_DATABASE, ClusterMember, State};
 use photondb_datum::Datum;
 use photondb_storage::{DiskSpace, Health, StorageError};
 use photondb_system::{ViewStatus, skipped_documents};

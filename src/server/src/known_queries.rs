@@ -9,10 +9,9 @@ use std::sync::Arc;
 
 use photondb_base::Cancel;
 use photondb_catalog::Principal;
-use photondb_exec::{Answer, Executor, Failure, PreparedQuery, Request};
+use photondb_exec::{Answer, BatchLimits, Executor, Failure, PreparedQuery, Request};
 use photondb_reql::{Bindings, Shape, StartQuery, TERMS};
 
-use crate::batch::BatchLimits;
 use crate::limits::{INLINE_QUERY_BYTES_MAX, KNOWN_QUERIES_MAX, QUERIES_PER_LESSON};
 
 /// The beginning of the wire form of all queries that can be cached.

@@ -22,7 +22,6 @@ mod audit;
 pub mod auth;
 mod backend;
 pub mod backups;
-pub mod batch;
 mod box_future;
 pub mod cold;
 mod configuration_log;

@@ -5,6 +5,8 @@ use std::time::Duration;
 use photondb_base::inline_budget::InlineBudget;
 use photondb_base::limits::{INLINE_BYTES_MAX, INLINE_ROWS_MAX};
 
+pub use photondb_exec::FEED_BATCH_ROWS_MAX;
+
 /// Maximum number of concurrent queries of a connection. Further ones wait in the socket.
 pub const QUERIES_PER_CONNECTION_MAX: usize = 1024;
 /// Maximum number of open cursors and feeds of a connection.
@@ -50,8 +52,6 @@ pub const QUERIES_PER_LESSON: usize = 8;
 /// How much a query may read before it is moved to a worker.
 pub const INLINE_BUDGET: InlineBudget =
     InlineBudget { rows_max: INLINE_ROWS_MAX, bytes_max: INLINE_BYTES_MAX };
-/// Maximum number of rows in a batch of a feed.
-pub const FEED_BATCH_ROWS_MAX: usize = 1024;
 /// Number of feeds of a connection after which responses are sent and other tasks can run.
 pub const FEEDS_PER_TURN_MAX: usize = 1024;
 /// Maximum size of a response in bytes. The remaining rows of a batch are sent with the next one.

@@ -12,14 +12,15 @@ use bytes::Bytes;
 use photondb_base::Cancel;
 use photondb_base::inline_budget::run_inline;
 use photondb_catalog::Principal;
-use photondb_exec::{Answer, Executor, Failure, MemoryUse, Request, RestrictedLimits, ResultStream};
+use photondb_exec::{
+    Answer, BatchLimits, Executor, Failure, MemoryUse, Request, RestrictedLimits, ResultStream,
+};
 use photondb_reql::{Bindings, Query, ReqlError, StartQuery, decode_query};
 use photondb_storage::{Acknowledgement, StagedWrite};
 
 use crate::access::request_too_large;
 use crate::admission::Admitted;
 use crate::auth::SessionLease;
-use crate::batch::BatchLimits;
 use crate::context::Context;
 use crate::database::OpenDatabase;
 use crate::known_queries::{self, KnownQuery};

@@ -19,6 +19,8 @@ thread_local! {
     static TOTAL_BYTES: Cell<usize> = const { Cell::new(0) };
     /// The limit of the running call.
     static LIMIT_BYTES: Cell<usize> = const { Cell::new(usize::MAX) };
+    /// The use up to which the memory has been grown.
+    static GROWN_BYTES: Cell<usize> = const { Cell::new(0) };
     static RESERVE: Cell<Vec<u8>> = const { Cell::new(Vec::new()) };
     /// The unused addresses of [`allocate_fresh`].
     static FRESH: Cell<(usize, usize)> = const { Cell::new((0, 0)) };
@@ -98,6 +100,24 @@ fn count(freed: usize, taken: usize) {
         host::throw("ReqlResourceLimitError", "Out of memory: this needs a higher `memoryLimitMb`.");
     }
     USED_BYTES.set(used);
+    if used > GROWN_BYTES.get() {
+        grow_ahead(used);
+    }
+}
+
+/// The system's allocator grows the memory page by page, and each time the host may collect its garbage. It keeps a freed block.
+#[cold]
+fn grow_ahead(used: usize) {
+    let bytes = PAGE_BYTES + used / 16;
+    GROWN_BYTES.set(used.saturating_add(bytes));
+    let Ok(layout) = Layout::array::<u8>(bytes) else { return };
+    // SAFETY: the layout is not empty, and the block returns with it.
+    with_system(|| unsafe {
+        let block = std::hint::black_box(System.alloc(layout));
+        if !block.is_null() {
+            System.dealloc(block, layout);
+        }
+    });
 }
 
 fn checked(block: *mut u8) -> *mut u8 {

@@ -34,6 +34,7 @@ extern "C" fn open(memory_megabytes: usize, timeout_ms: u32, has_input: u32) {
         memory_bytes,
         timeout: Duration::from_millis(timeout_ms.into()),
         before_growth: heap::before_growth,
+        abort: || host::throw("ReqlResourceLimitError", "Out of time: this needs a higher `timeoutMs`."),
     };
     let engine = if has_input == 0 { Ok(MemoryEngine::new()) } else { load(host::Input) };
     match engine.and_then(|engine| Database::open(engine, options)) {
@@ -98,7 +99,12 @@ fn call(work: impl FnOnce(&mut Database) -> Vec<Reply>) {
     BEFORE.set(Some(database.snapshot()));
     heap::apply_limit();
     for reply in work(&mut database) {
-        host::respond(reply.id, reply.error.map_or("", ErrorKind::name), reply.json());
+        let code = match reply.error {
+            None => "",
+            Some(ErrorKind::Client) => "Invalid",
+            Some(kind) => kind.name(),
+        };
+        host::respond(reply.id, code, reply.json());
     }
     host::schedule(database.due_in());
     heap::lift_limit();

@@ -66,7 +66,7 @@ fn steps_expire_documents_and_answer_feeds() {
     check(database, "r.table('t').config().update({ttl: {field: 'at', seconds: 0}})('replaced')", "1");
     check(database, "r.table('t').get(7).update({at: r.now()})('replaced')", "1");
     assert_eq!(
-        rows(&database.run(FEED, "r.table('t').changes()('old_val')('id')", "", "{}")[0]),
+        rows(&database.run(FEED, "r.table('t').changes({squash: 0.01})('old_val')('id')", "", "{}")[0]),
         parse("[]")
     );
     assert!(database.send(FEED, CONTINUE).is_empty());
@@ -101,7 +101,7 @@ fn what_needs_a_server_is_refused() {
         "r.js('1')",
         "r.http('127.0.0.1').default(1)",
         "r.table('t').changes().eqJoin('id', r.table('t'))",
-        "r.table('t').changes().limit(1).count()",
+        "r.table('t').changes().offsetsOf(1)",
         "r.table('t').config().update({cold: {}})",
         "r.db('rethinkdb').table('users')",
     ] {

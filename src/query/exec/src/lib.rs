@@ -36,6 +36,7 @@
 //!    order.
 
 mod after_writes;
+mod batch_limits;
 mod chain;
 mod cheap;
 mod deadlines;
@@ -77,6 +78,7 @@ mod typed;
 mod value;
 mod view;
 
+pub use batch_limits::{BatchLimits, FEED_BATCH_ROWS_MAX};
 pub use declarations::DeclarationTarget;
 pub use environment::terminated;
 pub use error::query_error;

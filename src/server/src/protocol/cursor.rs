@@ -1,13 +1,12 @@
 //! Cursors for the remaining rows of a sequence.
 
 use photondb_datum::Datum;
-use photondb_exec::ResultStream;
+use photondb_exec::{BatchLimits, ResultStream};
 use photondb_reql::{ReqlError, final_error};
 
 use super::forwarded::ForwardedCursor;
 use super::local_query::CancelOnDrop;
 use super::session::ClientSession;
-use crate::batch::BatchLimits;
 use crate::metrics::Counted;
 use crate::query_runner::QueryRunner;
 

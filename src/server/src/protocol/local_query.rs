@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use photondb_base::Cancel;
 use photondb_datum::Datum;
-use photondb_exec::{Answer, Failure, Outcome, ResultStream, has_written};
+use photondb_exec::{Answer, BatchLimits, Failure, Outcome, ResultStream, has_written};
 use photondb_plan::feed::FeedStream;
 use photondb_reql::{ReqlError, StartQuery};
 use photondb_storage::Acknowledgement;
@@ -13,7 +13,6 @@ use super::feed::{FeedBatch, FeedReader, FeedSource};
 use super::local_feed::LocalFeed;
 use super::query::ClientQuery;
 use super::session::{QueryAnswer, QueryReply};
-use crate::batch::BatchLimits;
 use crate::durability::{apply, wait_for_log};
 use crate::query_runner::{QueryRunner, ReadyQuery, Start, decode_again, failure};
 

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use photondb_base::{IdentifierFormat, TableId};
-use photondb_catalog::{Server, ServerEdit, ServerId, State};
+use photondb_catalog::{Server, ServerEdit, ServerId};
 use photondb_datum::{Datum, Text};
 use photondb_exec::SystemWrite;
 use photondb_reql::ReqlError;

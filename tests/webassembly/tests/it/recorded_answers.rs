@@ -13,13 +13,13 @@ use crate::package::{Package, assert_passes};
 fn chromium_answers_as_recorded() {
     let load = |path| ExpectedFailures::load(&workspace_root().join(path)).expect("the list can be read");
     let of_server = load("tests/conformance/expected_failures.txt");
-    let unavailable = load("tests/webassembly/unavailable.txt");
+    let of_module = load("tests/webassembly/expected_failures.txt");
     let report = replay();
     println!("{} of {} checks pass", report.passes(), report.checks());
     let mut unexpected = Vec::new();
     for file in &report.files {
         for check in file.checks.iter().filter(|check| !of_server.contains(&file.name, check.n)) {
-            if check.failure.is_some() != unavailable.contains(&file.name, check.n) {
+            if check.failure.is_some() != of_module.contains(&file.name, check.n) {
                 let outcome = check.failure.as_deref().unwrap_or("passes, but is listed");
                 unexpected.push(format!("{}:{}  {}\n    {outcome}", file.name, check.n, check.reql));
             }

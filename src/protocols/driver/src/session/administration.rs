@@ -5,7 +5,7 @@ use std::time::Instant;
 
 use bytes::Bytes;
 use photondb_base::Cancel;
-use photondb_exec::{Failure, MemoryUse};
+use photondb_exec::{BatchLimits, Failure, MemoryUse};
 use photondb_reql::ReqlError;
 use photondb_storage::Acknowledgement;
 use photondb_wire::Token;
@@ -14,7 +14,6 @@ use super::Session;
 use super::open_query::OpenQuery;
 use super::start::Started;
 use photondb_server::JobGuard;
-use photondb_server::batch::BatchLimits;
 use photondb_server::database::OpenDatabase;
 
 impl Session {

@@ -6,14 +6,13 @@ use bytes::Bytes;
 use photondb_backup::{BackupError, BackupStream};
 use photondb_base::Cancel;
 use photondb_datum::{Datum, Text};
-use photondb_exec::ResultStream;
+use photondb_exec::{BatchLimits, ResultStream};
 use photondb_reql::ReqlError;
 use photondb_table::Budget;
 use photondb_wire::Token;
 
 use super::Session;
 use super::start::{Started, first_rows};
-use photondb_server::batch::BatchLimits;
 use photondb_server::database::OpenDatabase;
 use photondb_server::{JobGuard, ProcessState};
 

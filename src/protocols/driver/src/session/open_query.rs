@@ -5,11 +5,10 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Instant;
 
 use photondb_base::Cancel;
-use photondb_exec::ResultStream;
+use photondb_exec::{BatchLimits, ResultStream};
 use photondb_wire::Token;
 use tokio::sync::{Mutex, OwnedMutexGuard};
 
-use photondb_server::batch::BatchLimits;
 use photondb_server::metrics::Counted;
 
 /// A running query or an open cursor. Requests for its rows are handled one after the other.

@@ -39,7 +39,7 @@ pub(super) fn check_threads() -> Result<()> {
     }
     Err(EvalError::new(
         ErrorKind::OpFailed,
-        "A term that waits for a changefeed, such as `eqJoin`, `fold` or `count`, is not available in WebAssembly: it needs a thread.",
+        "A term that waits for a changefeed, such as a join or `fold`, is not available in WebAssembly: it needs a thread.",
     ))
 }
 

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use photondb_base::inline_budget;
+use photondb_base::platform::IS_WASM;
 use photondb_datum::{Array, Datum, Guard};
 use photondb_reql::RUN_LATER;
 
@@ -211,6 +212,8 @@ impl MemoryBudget {
             message.push_str(&format!(
                 ", or raise the limit with the `memory_limit` option to `.run` (up to {bound} on this server)"
             ));
+        } else if IS_WASM {
+            message.push_str(", or open the database with a higher `memoryLimitMb`");
         } else {
             message.push_str(", or start the server with a higher `--query-memory-max`");
         }

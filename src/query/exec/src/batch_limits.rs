@@ -1,15 +1,19 @@
 //! Batch sizes of cursors.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use photondb_base::Cancel;
 use photondb_base::limits::{BATCH_BYTES_MAX, BATCH_ROWS_MAX};
+use photondb_base::platform::Instant;
 use photondb_datum::Datum;
-use photondb_exec::{ResultStream, terminated};
 use photondb_reql::{ErrorKind, ReqlError, StartQuery};
 use photondb_table::Budget;
 
-use crate::limits::FEED_BATCH_ROWS_MAX;
+use crate::environment::terminated;
+use crate::request::ResultStream;
+
+/// Maximum number of rows in a batch of a feed.
+pub const FEED_BATCH_ROWS_MAX: usize = 1024;
 
 /// RethinkDB's defaults that differ from the server's own limits.
 const ROWS_MIN_DEFAULT: usize = 8;
