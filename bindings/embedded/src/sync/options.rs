@@ -4,13 +4,13 @@ use std::path::PathBuf;
 
 use photondb_datum::Datum;
 use photondb_datum::json::{self, ParseLimits};
+use photondb_reql::template::Template;
 use photondb_reql::{Query, decode_query};
 use photondb_sync::Shape;
 use photondb_tree::Path;
 use url::Url;
 
 use crate::error::{Error, Result};
-use crate::template::Template;
 
 const TABLE_OPTIONS: [&str; 5] = ["urls", "token", "ca", "follow", "writable"];
 const TREE_OPTIONS: [&str; 4] = ["tree_url", "token", "ca", "paths"];
@@ -78,7 +78,9 @@ impl SyncOptions {
 
 /// Reads a shape as `run` reads a query.
 pub(super) fn parse_shape(text: &str, arguments: &str) -> Result<Shape> {
-    let Query::Start(query) = decode_query(&Template::cached(text)?.fill(arguments, b"{}")?)? else {
+    let Query::Start(query) =
+        decode_query(&Template::cached(text)?.fill(arguments, b"{}").map_err(Error::invalid)?)?
+    else {
         return Err(must_be("follow", "a list of queries"));
     };
     Shape::of(&query.ast).map_err(|error| Error::Invalid(error.message))

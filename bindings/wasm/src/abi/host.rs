@@ -3,6 +3,9 @@
 use std::io::{self, Read};
 use std::time::Duration;
 
+// A dependency only for its feature that takes random bytes from `getrandom`.
+use uuid as _;
+
 mod imports {
     #[link(wasm_import_module = "host")]
     unsafe extern "C" {
