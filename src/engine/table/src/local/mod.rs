@@ -29,7 +29,6 @@ mod nearest;
 mod ordered;
 mod outdated;
 mod partitioned;
-mod periodic;
 mod position;
 mod recorder;
 mod remote_scan;
