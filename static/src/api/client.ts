@@ -48,6 +48,14 @@ export async function request<T>(method: string, path: string, body?: unknown, s
   }
 }
 
+/** Like `request`, for a route whose errors have another form. */
+export async function postJson(path: string, body: unknown, signal?: AbortSignal): Promise<Response> {
+  const headers = { "Content-Type": "application/json", ...(csrfToken && { "X-Csrf-Token": csrfToken }) };
+  const response = await fetch(addressOf(path), { method: "POST", headers, body: JSON.stringify(body), signal: signal ?? null });
+  if (response.status === 401) onUnauthorized();
+  return response;
+}
+
 /** Sends a file and reports the progress, which `fetch` does not support. */
 export function upload<T>(path: string, type: string, file: Blob, onprogress: (part: number) => void, signal: AbortSignal): Promise<T> {
   return new Promise((resolve, reject) => {

@@ -32,7 +32,7 @@
         onauxclick={(event) => event.button === 1 && notebook.close(tab)}
         onkeydown={(event) => pressed(event, index)}
       >
-        {#if tab.run.active || tab.sqlRun.active}<span class="dot"></span>{/if}
+        {#if tab.runs[tab.language].active}<span class="dot"></span>{/if}
         <span class="title">{tab.title}</span>
       </button>
     {/each}

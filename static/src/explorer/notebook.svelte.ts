@@ -1,3 +1,4 @@
+import { GraphqlRun } from "../graphql/run.svelte";
 import { recall, remember } from "../lib/storage";
 import { SqlRun } from "../sql/run.svelte";
 import { languageOf, type Language } from "../sql/text";
@@ -28,6 +29,8 @@ export class Tab {
   text = $state("");
   readonly run = new ScriptRun();
   readonly sqlRun = new SqlRun();
+  readonly graphqlRun = new GraphqlRun();
+  readonly runs = { ReQL: this.run, SQL: this.sqlRun, GraphQL: this.graphqlRun };
   /** The language while the text does not show one. */
   chosenLanguage = $state<Language>("ReQL");
   readonly language = $derived(languageOf(this.text) ?? this.chosenLanguage);
@@ -83,7 +86,7 @@ class Notebook {
     this.keep();
   }
 
-  /** Continues in a language, in a new tab if the text is in the other one. */
+  /** Continues in a language, in a new tab if the text is in another one. */
   choose(language: Language): void {
     if ((languageOf(this.active.text) ?? language) !== language) this.open();
     this.active.chosenLanguage = language;
@@ -91,8 +94,7 @@ class Notebook {
 
   close(tab: Tab): void {
     const index = this.tabs.indexOf(tab);
-    tab.run.abort();
-    tab.sqlRun.abort();
+    for (const run of Object.values(tab.runs)) run.abort();
     // The history keeps the text of a closed tab, also if it was never run.
     if (tab.text.trim() !== "" && !this.history.some(({ text }) => text === tab.text)) {
       this.note({ text: tab.text, at_ms: Date.now(), time_ms: null, rows: null, draft: true });
@@ -126,7 +128,7 @@ class Notebook {
 /** Returns the title of a tab: the first comment, or the query without `r.` and the calls around names. */
 export function titleOf(text: string): string {
   const line = text.split("\n").find((part) => part.trim() !== "")?.trim() ?? "";
-  const comment = /^(?:\/\/|--)\s*(.+)/.exec(line)?.[1];
+  const comment = /^(?:\/\/|--|#)\s*(.+)/.exec(line)?.[1];
   const title = comment ?? line.replace(/^r\./, "").replaceAll(/(?:db|table)\(["'`]([^"'`]*)["'`]\)/g, "$1");
   return title.length > 32 ? `${title.slice(0, 31)}…` : title || "Untitled";
 }

@@ -14,6 +14,7 @@
   import CodeDialog from "../connect/CodeDialog.svelte";
   import ConnectDialog from "../connect/ConnectDialog.svelte";
   import type { DriverLanguage } from "../connect/dialects";
+  import { graphqlSupport } from "../editor/graphql";
   import { markError, reqlSupport } from "../editor/reql";
   import { sqlSupport } from "../editor/sql";
   import { writtenName } from "../explorer/completion";
@@ -27,6 +28,8 @@
   import StatementList from "../explorer/StatementList.svelte";
   import { statementsOf } from "../explorer/statements";
   import TabBar from "../explorer/TabBar.svelte";
+  import GraphqlResults from "../graphql/GraphqlResults.svelte";
+  import { graphqlLossesOf } from "../graphql/text";
   import { catalog } from "../lib/catalog.svelte";
   import { isCommand } from "../lib/keys";
   import { router } from "../lib/router.svelte";
@@ -58,7 +61,8 @@
 
   const tab = $derived(notebook.active);
   const isSql = $derived(tab.language === "SQL");
-  const run = $derived(isSql ? tab.sqlRun : tab.run);
+  const isGraphql = $derived(tab.language === "GraphQL");
+  const run = $derived(tab.runs[tab.language]);
   const runAs = $derived(session.actsAsOthers ? notebook.runAs : null);
   const part = $derived(selection.to > selection.from ? selection : { from: 0, to: tab.text.length });
   const statements = $derived(statementsOf(tab.text, part));
@@ -68,11 +72,12 @@
     if (steps.length > 1 && text === tab.text) return steps[shown]?.statement;
     return statements.findLast(({ pieces }) => (pieces.at(-1)?.from ?? 0) <= selection.from) ?? statements[0];
   });
-  const help = $derived(helpFor && !isSql ? terms.list.find((term) => writtenName(term) === helpFor) : undefined);
+  const help = $derived(helpFor && tab.language === "ReQL" ? terms.list.find((term) => writtenName(term) === helpFor) : undefined);
 
   const languages = {
     ReQL: [reqlSupport(() => knowledgeOf(notebook.database)), placeholder('r.table("users").filter({ active: true })')],
     SQL: [sqlSupport(() => notebook.database), placeholder("SELECT * FROM users WHERE active")],
+    GraphQL: [graphqlSupport(() => notebook.database), placeholder("{ users(where: {active: {eq: true}}) { nodes { id } } }")],
   };
   const language = new Compartment();
   const support = [
@@ -109,8 +114,8 @@
 
   // Changing the language hides a run, so it ends.
   $effect(() => {
-    const hidden = isSql ? tab.run : tab.sqlRun;
-    untrack(() => hidden.abort());
+    const hidden = Object.values(tab.runs).filter((other) => other !== run);
+    untrack(() => hidden.forEach((other) => other.abort()));
   });
 
   $effect(() => {
@@ -130,7 +135,7 @@
   }
 
   async function start(extra: { profile?: boolean } = {}): Promise<void> {
-    const { run: script, sqlRun } = tab;
+    const { run: script, sqlRun, graphqlRun } = tab;
     const text = tab.text.slice(part.from, part.to);
     if (text.trim() === "") return;
     const options = { db: notebook.database, ...(extra.profile || view === "profile" ? { profile: true } : {}) };
@@ -139,13 +144,18 @@
       // The query may have created or dropped tables.
       if (/create|alter|truncate|drop|config|rename/i.test(text)) void catalog.load();
     };
-    if (!isSql) {
+    if (tab.language === "ReQL") {
       if (statements.length === 0) return toasts.fail("There is no query to run. A variable only names a part of one: use it on a further line.");
       if (!(await script.start({ script: tab.text, statements, options, as: runAs ?? "", confirm }))) return;
       const { time_ms, status, rows, kind } = script.run;
       onEnd(time_ms, status === "failed" ? null : rows.length, kind === "feed");
     } else if (runAs?.trim()) {
       toasts.fail(new Error("Only ReQL can run as another user."));
+    } else if (isGraphql) {
+      const losses = graphqlLossesOf(text);
+      if (losses.length > 0 && !(await confirm(losses))) return;
+      await graphqlRun.start(text, notebook.database);
+      onEnd(graphqlRun.time_ms, graphqlRun.error ? null : graphqlRun.count, graphqlRun.status === "live");
     } else {
       const losses = sqlLossesOf(text);
       if (losses.length > 0 && !(await confirm(losses))) return;
@@ -218,7 +228,7 @@
         <button class="button primary" type="button" title="Ctrl or ⌘ Enter" onclick={() => start()}><Play />Run</button>
       {/if}
       <div class="segments" role="group" aria-label="Language">
-        {#each ["ReQL", "SQL"] as const as name (name)}
+        {#each ["ReQL", "SQL", "GraphQL"] as const as name (name)}
           <button type="button" aria-pressed={tab.language === name} onclick={() => (notebook.choose(name), editor?.focus())}>{name}</button>
         {/each}
       </div>
@@ -239,7 +249,7 @@
       {/if}
       <Menu label="Code" about="for your program">
         {#snippet icon()}<Code />{/snippet}
-        {#each DRIVER_LANGUAGES as name (name)}
+        {#each isGraphql ? [] : DRIVER_LANGUAGES as name (name)}
           <button type="button" role="menuitem" onclick={() => (copyingAs = name)}>Copy as {name}…</button>
         {/each}
         <button type="button" role="menuitem" onclick={() => (connecting = true)}>Connect a client…</button>
@@ -274,6 +284,8 @@
     ></div>
     {#if isSql}
       {#key tab}<SqlResults run={tab.sqlRun} />{/key}
+    {:else if isGraphql}
+      {#key tab}<GraphqlResults run={tab.graphqlRun} />{/key}
     {:else}
       <StatementList script={tab.run} />
       <Results run={tab.run.run} located={tab.run} bind:view query={planned?.text ?? tab.text} database={notebook.database} onprofile={() => start({ profile: true })} />
@@ -382,7 +394,7 @@
     }
   }
 
-  @media (width < 600px) {
+  @media (width < 700px) {
     /* The first word of a query selects its language, too. */
     .segments {
       display: none;

@@ -1,7 +1,7 @@
 import type { SqlError } from "../api/sql";
 import type { ErrorBody } from "../api/types";
 
-export type Language = "ReQL" | "SQL";
+export type Language = "ReQL" | "SQL" | "GraphQL";
 
 const VERBS =
   "alter|call|close|comment|copy|create|deallocate|declare|delete|discard|do|drop|execute|explain|fetch|grant|insert|listen|lock|" +
@@ -10,6 +10,7 @@ const VERBS =
 const LEADING = /^(?:[\s(]|\/\*[^]*?\*\/)*/;
 const SQL_START = new RegExp(`^(?:--|(?:${VERBS})\\b)`, "i");
 const REQL_START = /^(?:\/\/|r\s*[.(]|(?:const|let|var)\s)/;
+const GRAPHQL_START = /^(?:#|(?:query|mutation|subscription|fragment)(?:\s*[({]|\s+\w)|\{\s*\w+(?:\s*[({]|\s+[\w}]))/;
 const NAME = String.raw`(?:"[^"]+"|[\p{L}\d_$]+)`;
 const TABLE = new RegExp(String.raw`\b(?:from|join|into|update|table)\s+((?:${NAME}\.)?(${NAME}))(?=(?:\s+(?:as\s+)?(${NAME}))?)`, "giu");
 const LAST_NAME = new RegExp(String.raw`(\b(?:from|join|into|update|table|truncate|references|view)\s+)?(?:(${NAME})\.)?([\p{L}\d_$]*)$`, "iu");
@@ -19,6 +20,7 @@ const CONTEXT_LENGTH = 400;
 /** The language of a query, if its first word shows it. */
 export function languageOf(text: string): Language | null {
   const code = text.replace(LEADING, "");
+  if (GRAPHQL_START.test(code)) return "GraphQL";
   return SQL_START.test(code) ? "SQL" : REQL_START.test(code) ? "ReQL" : null;
 }
 

@@ -26,6 +26,7 @@ mod datum;
 mod declarations;
 mod files;
 mod fluxion;
+mod graphql;
 mod json_oracle;
 mod lua;
 mod pieces;
@@ -70,13 +71,14 @@ pub struct Target {
 }
 
 /// All targets.
-pub const TARGETS: [Target; 29] = [
+pub const TARGETS: [Target; 30] = [
     Target { name: "archive", check: archive::check, input_bytes_max: 8192 },
     Target { name: "backup", check: backup::check, input_bytes_max: 2048 },
     Target { name: "datum", check: datum::check, input_bytes_max: 2048 },
     Target { name: "declarations", check: declarations::check, input_bytes_max: 1024 },
     Target { name: "files", check: files::check, input_bytes_max: 2048 },
     Target { name: "fluxion", check: fluxion::check, input_bytes_max: 1024 },
+    Target { name: "graphql", check: graphql::check, input_bytes_max: 2048 },
     Target { name: "lua", check: lua::check, input_bytes_max: 512 },
     Target { name: "plugin", check: plugin::check, input_bytes_max: 1024 },
     Target { name: "postgres", check: postgres::check, input_bytes_max: 1024 },

@@ -295,6 +295,7 @@ impl Catalog {
         declarations::follow_types(old, &mut edit)?;
         declarations::link(old, &mut edit);
         declarations::check(old, &edit.state)?;
+        crate::graphql::check(old, &edit.state)?;
         views::check(old, &edit.state)?;
         crate::sync::check(old, &edit.state)?;
         Ok(edit)

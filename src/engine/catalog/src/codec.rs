@@ -64,6 +64,8 @@ pub(crate) const FORMAT_VERSION_COLD_TIER: u64 = 4;
 pub(crate) const FORMAT_VERSION_RESHAPINGS: u64 = 5;
 /// The version of directories with a rollup that continues earlier results.
 pub(crate) const FORMAT_VERSION_RESUMED_ROLLUPS: u64 = 5;
+/// The format since which tables can have the setting `graphql`.
+pub(crate) const FORMAT_VERSION_GRAPHQL: u64 = 5;
 /// The format since which foreign keys can be deferrable.
 pub(crate) const FORMAT_VERSION_DEFERRALS: u64 = 5;
 /// The format since which tables can have change logs and merge rules, or be replicas.
@@ -147,13 +149,14 @@ pub(crate) fn put_table(batch: &mut Batch, table: &Table) {
         .then(|| ("views", Datum::array(table.dependents.iter().map(dependent_record))));
     let rules = table.rules.as_ref().map(|rules| ("rules", rules.record()));
     let long_keys = table.long_keys.then_some(("long_keys", Datum::Bool(true)));
+    let graphql = table.graphql.as_ref().map(|settings| ("graphql", settings.describe()));
     let declared = table.declared.as_ref().map(|declared| ("declared", declared.encode()));
     let proposal = table.proposal.as_ref().map(|proposal| ("proposal", proposal.record()));
     let cold = table.cold.as_ref().map(|policy| ("cold", policy.describe()));
     let tiered = table.is_tiered.then_some(("tiered", Datum::Bool(true)));
     let sync = table.sync.record().map(|record| ("sync", record));
     let optional = [sync, cold, tiered, declared, long_keys, proposal, rollups, rules, view, dependents];
-    let record = Datum::object(fields.into_iter().chain(optional.into_iter().flatten()));
+    let record = Datum::object(fields.into_iter().chain(graphql).chain(optional.into_iter().flatten()));
     put(batch, id_key(TABLE, table.id.0), &record);
 }
 
@@ -356,6 +359,7 @@ fn read_table(fields: &Fields<'_>) -> Result<Table> {
         write_acks: if fields.bool("single_ack")? { WriteAcks::Single } else { WriteAcks::Majority },
         durability: if fields.bool("soft")? { Durability::Soft } else { Durability::Hard },
         tree: TreeId(fields.whole("tree")?),
+        graphql: fields.find("graphql").map(crate::graphql::read).transpose()?,
         sync: fields.find("sync").map(SyncSettings::read).transpose()?.unwrap_or_default(),
         is_tiered: fields.find("tiered").is_some(),
         view: fields

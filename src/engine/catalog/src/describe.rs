@@ -39,6 +39,7 @@ impl State {
             view: _,
             dependents: _,
             rules: _,
+            graphql,
             declared: _,
             proposal: _,
             cold: _,
@@ -79,6 +80,7 @@ impl State {
         if let Some(stored) = &table.rules {
             fields.push(("rules", stored.rules.describe()));
         }
+        fields.extend(graphql.as_ref().map(|settings| ("graphql", settings.describe())));
         if table.views().next().is_some() {
             fields.push(("views", Datum::array(table.views().map(|view| view.rule.describe()))));
         }

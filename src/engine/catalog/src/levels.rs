@@ -52,6 +52,8 @@ const LEVEL_RESHAPINGS: u64 = 3;
 const LEVEL_VOLATILE_STREAMS: u64 = 3;
 /// The level since which servers know rollups that continue earlier results.
 const LEVEL_RESUMED_ROLLUPS: u64 = 3;
+/// The level since which servers know the setting `graphql`.
+const LEVEL_GRAPHQL: u64 = 3;
 
 /// The level since which servers know deferred foreign keys, and the kinds of databases.
 const LEVEL_SQL_OBJECTS: u64 = 3;
@@ -87,6 +89,13 @@ impl Edit {
     pub(crate) fn require_long_keys_level(&mut self) -> Result<(), CatalogError> {
         self.state.require_level(LEVEL_LONG_KEYS, "Long keys")?;
         self.state.require_format(FORMAT_VERSION_LONG_KEYS);
+        Ok(())
+    }
+
+    /// The same for the setting `graphql`, which an earlier version would drop.
+    pub(crate) fn require_graphql_level(&mut self) -> Result<(), CatalogError> {
+        self.state.require_level(LEVEL_GRAPHQL, "Tables with `graphql`")?;
+        self.state.require_format(crate::codec::FORMAT_VERSION_GRAPHQL);
         Ok(())
     }
 

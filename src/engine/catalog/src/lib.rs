@@ -35,6 +35,7 @@ mod describe;
 mod directory_record;
 mod error;
 mod expiry;
+pub mod graphql;
 mod indexes;
 mod levels;
 mod load;

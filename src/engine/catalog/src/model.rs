@@ -13,6 +13,7 @@ use photondb_table::{DeclarationLayout, Durability, IndexLayout, TableLayout, Vi
 
 use crate::declarations::Proposal;
 use crate::expiry::Expiry;
+use crate::graphql::GraphqlSettings;
 use crate::permissions::Grants;
 use crate::profiles::UserProfile;
 use crate::role::Role;
@@ -100,6 +101,8 @@ pub struct Table {
     pub dependents: Vec<DependentView>,
     /// Which rows restricted users may read and write. Without rules, the table is closed to them.
     pub rules: Option<TableRules>,
+    /// How GraphQL serves it, if it does.
+    pub graphql: Option<Arc<GraphqlSettings>>,
     /// Its declarations, and the foreign keys that refer to it. `None` if there are neither.
     pub declared: Option<Arc<DeclarationLayout>>,
     /// The change of its declarations that is being verified.

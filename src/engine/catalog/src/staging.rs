@@ -60,7 +60,7 @@ impl Catalog {
 }
 
 /// Gives a staged table its name. It inherits the grants, the rules, the write hook, the expiry, the flush policy,
-/// the merge rules and the views of the table that it replaces. A change log begins anew.
+/// the merge rules, `graphql` and the views of the table that it replaces. A change log begins anew.
 pub(crate) fn publish(edit: &mut Edit, id: TableId, name: Text, replaced: Option<TableId>) -> Result<()> {
     check_name(NameKind::Table, &name)?;
     let find = |edit: &Edit, id| edit.state.table_by_id(id).cloned().ok_or(CatalogError::TableGone);
@@ -72,6 +72,7 @@ pub(crate) fn publish(edit: &mut Edit, id: TableId, name: Text, replaced: Option
         copy_grants(edit, old.database, old.id, id);
         tables::remove(edit, &TableChoice::Id(old.id))?;
         table.write_hook.clone_from(&old.write_hook);
+        table.graphql.clone_from(&old.graphql);
         table.durability = old.durability;
         table.write_acks = old.write_acks;
         table.data = old.data.clone();

@@ -15,6 +15,7 @@ use crate::command::{Command, Edit, TableChoice};
 use crate::declarations::{self, Definition};
 use crate::error::CatalogError;
 use crate::expiry::{Expiry, TimeToLive};
+use crate::graphql::{self, GraphqlSettings};
 use crate::model::{ShardConfig, Table, WriteAcks};
 use crate::names::{NameKind, check_name};
 use crate::placement::{Replicas, check_shards, place};
@@ -57,6 +58,8 @@ pub struct TableOptions {
     pub views: Vec<ViewDefinition>,
     /// Which rows restricted users may read and write.
     pub rules: Option<Rules>,
+    /// How GraphQL serves it, if it does.
+    pub graphql: Option<GraphqlSettings>,
     /// What it declares about its documents.
     pub declarations: Definition,
     /// How others follow it.
@@ -80,6 +83,7 @@ impl Default for TableOptions {
             rollups: Vec::new(),
             views: Vec::new(),
             rules: None,
+            graphql: None,
             declarations: Definition::default(),
             sync: SyncEdit::default(),
         }
@@ -113,6 +117,8 @@ pub struct TableEdit {
     pub views: Option<Vec<ViewDefinition>>,
     /// Which rows restricted users may read and write. The inner `None` closes the table to them.
     pub rules: Option<Option<Rules>>,
+    /// How GraphQL serves it. The inner `None` hides it.
+    pub graphql: Option<Option<GraphqlSettings>>,
     /// What it declares about its documents.
     pub declarations: Option<Definition>,
     /// How others follow it.
@@ -279,6 +285,7 @@ pub(crate) fn create(
         view: None,
         dependents: Vec::new(),
         rules: None,
+        graphql: None,
         declared: None,
         proposal: None,
         cold: None,
@@ -288,6 +295,7 @@ pub(crate) fn create(
     };
     declarations::set_initial(edit, &mut table, options.declarations)?;
     rules::set(edit, &mut table, options.rules, true)?;
+    graphql::set(edit, &mut table, options.graphql)?;
     cold::set_policy(edit, &mut table, options.cold)?;
     sync::set(edit, &mut table, options.sync)?;
     rollup::set(edit, &mut table, options.rollups, rollups)?;
@@ -345,6 +353,7 @@ pub(crate) fn configure(
     if let Some(rules) = changes.rollups {
         rollup::set(edit, &mut table, rules, rollups)?;
     }
+    changes.graphql.map_or(Ok(()), |settings| graphql::set(edit, &mut table, settings))?;
     if let Some(rules) = changes.rules {
         rules::set(edit, &mut table, rules, false)?;
     }

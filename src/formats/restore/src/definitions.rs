@@ -170,6 +170,13 @@ impl<D: Destination> Restorer<'_, D> {
         let data =
             last.iter().position(|(name, _)| name.as_str() == "data").map(|position| last.remove(position).1);
         for (setting, value) in last {
+            let value = match value {
+                // A copy cannot have the GraphQL name of its original.
+                Datum::Object(graphql) if setting == *"graphql" && target.is_renamed() => {
+                    graphql.without("name").into()
+                }
+                other => other,
+            };
             self.set(target, &format!("`{setting}`"), &Datum::object([(setting, value)]))?;
         }
         match target.saved("rules") {

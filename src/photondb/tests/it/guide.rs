@@ -181,6 +181,12 @@ fn sql() {
     assert!(read(&page("sql-admin.md")) >= 5);
 }
 
+#[cfg(feature = "graphql")]
+#[test]
+fn graphql() {
+    assert!(read(&page("graphql.md")) >= 2);
+}
+
 #[cfg(feature = "sql")]
 #[test]
 #[ignore = "needs Node, Python and curl"]

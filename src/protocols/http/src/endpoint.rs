@@ -24,6 +24,8 @@ pub(crate) struct HttpEndpoint {
     pub(crate) live: Arc<LiveFeeds>,
     pub(crate) requests: Arc<Semaphore>,
     pub(crate) answers: Answers,
+    #[cfg(feature = "graphql")]
+    pub(crate) graphql: photondb_graphql::Service,
     /// Held while a query is saved, so that concurrent requests cannot exceed a user's limit.
     pub(crate) saving_query: tokio::sync::Mutex<()>,
 }
@@ -62,6 +64,8 @@ impl Shared {
             live: Arc::new(LiveFeeds::new(server.context.process.capacity.read().lost_feeds_max)),
             requests: Arc::new(Semaphore::new(REQUESTS_MAX)),
             answers: Answers::default(),
+            #[cfg(feature = "graphql")]
+            graphql: photondb_graphql::Service::default(),
             saving_query: tokio::sync::Mutex::default(),
         };
         Arc::new(Self { endpoint, context: Arc::clone(&server.context), server })

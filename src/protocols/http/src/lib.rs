@@ -1,4 +1,4 @@
-//! The HTTP endpoint: queries as JSON, changefeeds, documents as REST resources, login, health
+//! The HTTP endpoint: queries as JSON, GraphQL, changefeeds, documents as REST resources, login, health
 //! checks, metrics, and the admin interface.
 //!
 //! A request is converted to a query of [`photondb_server::protocol`], and the query's result to JSON.
@@ -12,7 +12,7 @@
 //! * Restricted principals reach only the routes that `route_access.rs` lists.
 //! * Every body, wait and collection has a limit in `limits.rs`.
 //! * A request whose client disconnects is cancelled.
-//! * Every response contains the request's id, and all errors are JSON objects of the same form.
+//! * Every response contains the request's id, and all errors are JSON objects of the same form, except those of GraphQL.
 //!
 //! Does not know about: how queries are evaluated, the driver protocol, which server leads a cluster.
 
@@ -30,6 +30,7 @@ mod endpoint;
 mod error;
 mod extract;
 mod forward;
+mod graphql;
 mod health;
 mod keys;
 pub mod limits;

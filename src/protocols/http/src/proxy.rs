@@ -26,7 +26,7 @@ use crate::endpoint::Shared;
 use crate::error::HttpError;
 use crate::limits::HEAD_TIMEOUT;
 use crate::origin::check_host;
-use crate::{access_log, forward, health, metrics, sql};
+use crate::{access_log, forward, graphql, health, metrics, sql};
 
 /// Maximum size of a member's description of a session.
 const SESSION_BYTES_MAX: usize = 16 * 1024 * 1024;
@@ -76,7 +76,13 @@ async fn forward_to_member(
     let peer = Peer::of_request(request.extensions())?;
     let uri = request.uri().clone();
     let forwarded = async { forward::send(forward::connect(&shared, &peer).await?, request, peer).await };
-    Ok(forwarded.await.unwrap_or_else(|failure| sql::forwarding_failure(uri.path(), failure)))
+    Ok(forwarded.await.unwrap_or_else(|failure| {
+        if uri.path().starts_with(graphql::PATH_PREFIX) {
+            graphql::refusal(failure)
+        } else {
+            sql::forwarding_failure(uri.path(), failure)
+        }
+    }))
 }
 
 /// Returns the metrics of this proxy, if a member accepts the credentials of the request.

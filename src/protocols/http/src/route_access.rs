@@ -8,6 +8,8 @@ use crate::error::HttpError;
 /// The routes that restricted principals may use. Each runs queries under row rules, or is about their own login.
 const RESTRICTED: &[(Method, &str)] = &[
     (Method::POST, "/api/query"),
+    (Method::GET, "/api/graphql/{db}"),
+    (Method::POST, "/api/graphql/{db}"),
     (Method::POST, "/v1/api/sql"),
     (Method::POST, "/api/sql"),
     (Method::GET, "/v1/ws"),

@@ -31,8 +31,8 @@ use crate::options::HttpOptions;
 use crate::origin::check_host;
 use crate::transaction_header::TRANSACTION_HEADER;
 use crate::{
-    accounts, backups, bundle, forward, health, keys, live, login, metrics, openapi, parse, query, resources,
-    route_access, sql, sync, terms,
+    accounts, backups, bundle, forward, graphql, health, keys, live, login, metrics, openapi, parse, query,
+    resources, route_access, sql, sync, terms,
 };
 
 /// How long browsers cache the CORS settings.
@@ -42,6 +42,7 @@ pub(crate) fn router(shared: Arc<Shared>, mounts: &[Mount]) -> Router {
     let api = Router::new()
         .route("/api/query", post(query::ask))
         .route("/api/cursors/{id}", get(query::next).delete(query::close))
+        .route("/api/graphql/{db}", graphql::route())
         .route("/api/parse", post(parse::parse))
         .route("/api/terms", get(terms::terms))
         .route("/api/session", get(login::session))

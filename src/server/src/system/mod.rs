@@ -25,6 +25,7 @@ mod stats;
 mod stats_history;
 mod sync_clients;
 mod table_config;
+mod table_graphql;
 mod table_identities;
 mod table_permissions;
 mod table_rules;

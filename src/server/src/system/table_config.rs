@@ -16,6 +16,7 @@ use photondb_table::{Declarations, Durability, MergeRules, Retention, RollupRule
 use super::fields::{self, Fields, within, wrong_format};
 use super::shards::ServerNames;
 use super::sql_views::check_table_rename;
+use super::table_graphql::define_graphql;
 use super::table_identities::NextIdentities;
 use super::table_permissions::{check_move, check_rollups, require};
 use super::table_rules::{define_rules, stored_rules};
@@ -126,6 +127,7 @@ impl TableConfig {
             rollups: row.rollups,
             views,
             rules,
+            graphql: define_graphql(&self.0, state, write, None, &row.database)?,
             declarations: declarations.unwrap_or_default(),
             sync: row.sync,
         };
@@ -166,6 +168,7 @@ impl TableConfig {
         let views =
             (!has_views).then(|| define_views(&self.0, state, write, &source, row.views)).transpose()?;
         let rules = define_rules(state, write, Some(table), &row.database, &table.primary_key, &row.rules)?;
+        let graphql = define_graphql(&self.0, state, write, Some(table), &row.database)?;
         let declarations =
             self.declare(state, write, (table.id, table.database), &row.name, &table.primary_key)?;
         NextIdentities::parse(state, write, table)?.set(&self.0, table)?;
@@ -183,6 +186,7 @@ impl TableConfig {
             rollups: (!has_rollups).then_some(row.rollups),
             views,
             rules: (rules.as_ref() != stored_rules(table)).then_some(rules),
+            graphql: (graphql.as_ref() != table.graphql.as_deref()).then_some(graphql),
             declarations,
             sync: row.sync,
         };
@@ -246,6 +250,7 @@ impl Row {
             .map_err(|error| ReqlError::op_failed(error.to_string()))?;
         let views = ViewRule::parse_all(&fields.take("views").unwrap_or(Datum::Null))
             .map_err(|error| ReqlError::op_failed(error.to_string()))?;
+        fields.take("graphql");
         let rules = fields.take("rules").unwrap_or(Datum::Null);
         let sync = sync_changes(&mut fields, table)?;
         Declarations::SETTINGS.into_iter().for_each(|setting| drop(fields.take(setting)));

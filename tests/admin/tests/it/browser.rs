@@ -29,6 +29,12 @@ fn explorer() {
 
 #[test]
 #[ignore = "needs Chromium"]
+fn graphql() {
+    run("graphql.spec.ts");
+}
+
+#[test]
+#[ignore = "needs Chromium"]
 fn grid() {
     run("grid.spec.ts");
 }

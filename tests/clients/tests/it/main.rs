@@ -5,6 +5,7 @@ mod firebase;
 mod firebase_admin;
 mod fluxion;
 mod go_guide;
+mod graphql;
 mod guide;
 mod import_formats;
 mod job_queue;

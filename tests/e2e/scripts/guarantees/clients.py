@@ -131,7 +131,7 @@ def next_event(stream, wanted):
 
 
 def checked(result):
-    """ReQL reports refused rows in the result of a write."""
+    """ReQL reports refused rows in the result of a write, and GraphQL all errors."""
     if isinstance(result, dict) and result.get("errors"):
         raise Refused(str(result))
     return result
@@ -325,6 +325,43 @@ class Subscriptions(Client):
         return self.receive()
 
 
+class GraphqlOverHttp(Client):
+    listener = "http"
+    language = languages.Graphql()
+    is_connection = False
+    can_follow = False
+
+    def send(self, request):
+        return checked(json.load(self.request("POST", "/api/graphql/test", json.dumps({"query": request}))))
+
+
+class GraphqlSocket(Client):
+    listener = "http"
+    language = languages.Graphql()
+
+    def connect(self):
+        headers = {} if self.login.is_key else authorization(self.login)
+        self.open_socket("/api/graphql/test", headers | {"Sec-WebSocket-Protocol": "graphql-transport-ws"})
+        payload = {"token": self.login.secret} if self.login.is_key else {}
+        self.socket.send(json.dumps({"type": "connection_init", "payload": payload}))
+        self.receive()
+
+    def send(self, request):
+        self.socket.send(json.dumps({"id": "1", "type": "subscribe", "payload": {"query": request}}))
+        answer = self.receive()["payload"]
+        assert self.receive()["type"] == "complete"
+        return checked(answer)
+
+    def follow(self):
+        query = "subscription { notesChanges { new { text } } }"
+        self.socket.send(json.dumps({"id": "2", "type": "subscribe", "payload": {"query": query}}))
+        self.socket.send(json.dumps({"type": "ping"}))
+        self.receive()
+
+    def next_change(self):
+        return self.receive()
+
+
 class Redis(Client):
     listener = "resp"
     language = languages.Keys()
@@ -417,3 +454,4 @@ class Fluxion(Client):
 
 
 PROTOCOLS = Client.__subclasses__()
+GRAPHQL = (GraphqlOverHttp, GraphqlSocket)

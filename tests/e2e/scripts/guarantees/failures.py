@@ -10,7 +10,7 @@ import json
 import re
 import sys
 
-from clients import Postgres, Redis, Refused, Replica, TreeRest, TreeSocket, WebSocket, refusals
+from clients import GraphqlSocket, Postgres, Redis, Refused, Replica, TreeRest, TreeSocket, WebSocket, refusals
 from cluster import PROXY, Cluster
 from installation import wait_until
 from rethinkdb import r
@@ -23,6 +23,7 @@ EXPECTED = {
         "Replica": "Conflict.*exists already",
         "Sql": "23505.*notes_pkey|notes_pkey.*23505",
         "Keys": "^0$",
+        "Graphql": "Duplicate primary key",
     },
     "denied": {
         "Driver": "^ReqlPermissionError",
@@ -30,6 +31,7 @@ EXPECTED = {
         "Reql": "required `write` permission",
         "Replica": "Denied.*required `write` permission",
         "Sql": "42501",
+        "Graphql": "ReqlPermissionsError",
         "Keys": "^NoPermissionError",
         "Tree": "permission_denied|^401",
         "Records": "permission denied",
@@ -43,6 +45,7 @@ EXPECTED = {
         # The connection ends. A rejection would make the replica drop its mutation.
         "Replica": "^closed|'type': 'error'",
         "Sql": "57P03",
+        "Graphql": "NoLeader",
         "Keys": "^ClusterDownError",
         "Tree": "^closed|^503",
         "Records": "was not run",
@@ -54,6 +57,7 @@ EXPECTED = {
         "Replica": "^closed|'type': 'error'",
         "SqlOverHttp": "^502.*08007",
         "Sql": "08007",
+        "Graphql": "LeaderLost",
         "Keys": "unknown outcome",
         "Tree": "^closed|^502",
         "Records": "may or may not",
@@ -138,7 +142,7 @@ def lose_quorum(site, servers):
         for role, server in servers.items()
         for protocol in site.use(server)
         # A proxy relays these to one of the members, which may be killed.
-        if server != PROXY or protocol not in (WebSocket, Replica)
+        if server != PROXY or protocol not in (WebSocket, Replica, GraphqlSocket)
     ]
     for name in site.members.keys() - servers.values():
         site.processes[name].kill()

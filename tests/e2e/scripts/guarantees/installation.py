@@ -11,7 +11,7 @@ import time
 from pathlib import Path
 
 import relay
-from clients import HOST, PATIENCE_S, PROTOCOLS, Driver, Fluxion, Http, Postgres, Redis, TreeRest
+from clients import HOST, PATIENCE_S, PROTOCOLS, Driver, Fluxion, GraphqlSocket, Http, Postgres, Redis, TreeRest
 
 PROGRAM = os.environ["PHOTONDB_BINARY"]
 USERS = "r.db('rethinkdb').table('users')"
@@ -46,6 +46,7 @@ FLAGS = [
 ]
 OWN = "auth.uid == $uid"
 SLOW_RULE = " && ".join(["!newData.val().replace('a', newData.val()).contains('b')"] * 20)
+TEDIOUS_RULES = {"read": [{"where": "(auth, it) => r.range(1e12).sum().gt(0)"}]}
 TREE_RULES = {
     "notes": {"$uid": {".read": OWN, ".write": OWN}},
     "bulk": {".write": True},
@@ -93,6 +94,8 @@ class Process(subprocess.Popen):
 class Installation:
     """A single server, or a cluster of which clients use a follower. The files are in the current folder."""
 
+    protocols = PROTOCOLS
+
     def __init__(self, cleanup, cluster_ports):
         self.cleanup = cleanup
         self.numbers = itertools.count(1)
@@ -122,6 +125,11 @@ class Installation:
             CREATE TABLE notes (id text PRIMARY KEY, author text, text text);
             INSERT INTO notes VALUES ('b', 'bob', 'of-bob'), ('c', 'ann', 'of-ann')""")
         self.run("r.table('notes').config().update({'rules': {'owner': 'author'}})")
+        if GraphqlSocket in self.protocols:
+            self.run("r.table('notes').config().update({'graphql': {}})")
+            self.run("r.table_create('tedious')")
+            self.run("r.table('tedious').insert({'id': 1})")
+            self.run(f"r.table('tedious').config().update({ {'graphql': {}, 'rules': TEDIOUS_RULES} })")
         self.admin_key = self.key("admin")
         tree = self.connect(TreeRest, self.admin_key)
         tree.run(("/.settings/rules", json.dumps({"rules": TREE_RULES})))

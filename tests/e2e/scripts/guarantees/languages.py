@@ -83,6 +83,27 @@ class Sql:
         return f"CREATE USER {name} PASSWORD 'secret-of-{name}'"
 
 
+class Graphql:
+    database = "test"
+    admits_restricted_users = True
+    touch_hidden = duplicate = 'mutation { insertNotes(rows: {id: "b", text: "mine"}) { count } }'
+    # No operation computes, but the rule of this table does.
+    endless = slow = "{ tediousCount }"
+    large = "{ " + " ".join(f'a{n}: notesByKey(key: "c") {{ ...f }}' for n in range(400)) + " }"
+    large += f" fragment f on Notes {{ {'a' * 100_000}: id }}"
+    deep = "{ notes " * DEPTH + "}" * DEPTH
+
+    def read(self, _uid):
+        return "{ notes(first: 1000) { nodes { text } } }"
+
+    def write(self, uid, text):
+        row = f'id: "{uuid.uuid4()}", author: "{uid}", text: "{text}"'
+        return f"mutation {{ insertNotes(rows: {{{row}}}) {{ count }} }}"
+
+    def administer(self, name):
+        return f'mutation {{ insertUsers(rows: {{id: "{name}", password: "secret-of-{name}"}}) {{ count }} }}'
+
+
 class Keys:
     database = "keys"
     admits_restricted_users = False

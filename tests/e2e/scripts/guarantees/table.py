@@ -18,7 +18,7 @@ import traceback
 import uuid
 from pathlib import Path
 
-from clients import PROTOCOLS, Driver, Postgres, Refused, Replica, Subscriptions, TreeSocket, refusals
+from clients import GRAPHQL, PROTOCOLS, Driver, Postgres, Refused, Replica, Subscriptions, TreeSocket, refusals
 from installation import CLOSED, FEW_CONNECTIONS, FEW_QUERIES, OPEN, PROGRAM, USERS, Installation, wait_until
 from languages import Reql
 
@@ -307,7 +307,7 @@ def memory(site, protocol):
 @guarantee()
 def deep_nesting(site, protocol):
     client = site.connect(protocol, least_trusted(site, protocol))
-    refusal(lambda: client.run(protocol.language.deep), "nest|deep|Expected col")
+    refusal(lambda: client.run(protocol.language.deep), "nest|deep|depth|Expected col")
     site.connect(protocol, client.login).read()
 
 
@@ -318,7 +318,7 @@ def audit_log(site, protocol):
     refusal(lambda: site.connect(protocol, wrong, address).read())
     wait_until("the failed login", lambda: re.search(rf"{address}\b", str(site.system_table("audit_log"))))
     # Mutations cannot write to system tables.
-    if protocol.can_write and protocol.language.database == "test" and protocol is not Replica:
+    if protocol.can_write and protocol.language.database == "test" and protocol not in (Replica, *GRAPHQL):
         name = site.name()
         site.connect(protocol, site.admin).run(protocol.language.administer(name))
         wait_until("the new user", lambda: name in str(site.system_table("audit_log")))

@@ -10,7 +10,7 @@ import re
 import sys
 import threading
 
-from clients import PROTOCOLS, Postgres, Replica
+from clients import GRAPHQL, PROTOCOLS, Postgres, Replica
 from cluster import PROXY, Cluster
 from failures import conflict, denied, duplicate, expected, provoke
 from installation import PROGRAM, wait_until
@@ -85,8 +85,8 @@ def check_servers(site, acknowledged):
 def main():
     acknowledged = {}
     with contextlib.ExitStack() as cleanup:
-        # Replicas need a cluster level that the last release lacks.
-        protocols = [protocol for protocol in PROTOCOLS if protocol is not Replica]
+        # Replicas and GraphQL need a cluster level that the last release lacks.
+        protocols = [protocol for protocol in PROTOCOLS if protocol not in (Replica, *GRAPHQL)]
         site = Cluster(cleanup, sys.argv[1:], EARLIER_PROGRAM, protocols=protocols)
         last = site.leader()
         for follower in site.followers():

@@ -47,6 +47,7 @@ impl End {
             Self::Closed | Self::Lost => {}
             Self::Ours(code, reason) => drop(send(socket, [close_frame(code, reason)]).await),
             Self::Refused(code, reason) => {
+                let code = if code == UNAUTHORIZED { P::REFUSED_CLOSE_CODE } else { code };
                 let notice = P::refused(&reason).map(Message::from);
                 drop(send(socket, notice.into_iter().chain([close_frame(code, &reason)])).await);
             }

@@ -34,6 +34,7 @@ impl Login {
 }
 
 /// A message of a client that has not logged in yet.
+#[cfg_attr(not(feature = "graphql"), allow(dead_code))]
 pub(crate) enum FirstMessage {
     /// A login with a key or token.
     Token(String),
@@ -41,6 +42,10 @@ pub(crate) enum FirstMessage {
     UserOfRequest,
     /// It may precede the login.
     Ignored,
+    /// The same, and it has this answer.
+    Answered(&'static str),
+    /// Its protocol says how the socket ends.
+    Ends(End),
     Invalid,
 }
 
@@ -126,7 +131,10 @@ impl Client {
 async fn receive_token<P: Protocol>(socket: &mut WebSocket) -> Result<Option<String>, End> {
     let expected = || {
         let seconds = SOCKET_LOGIN_TIMEOUT.as_secs();
-        unauthorized(&format!("Expected {} within {seconds} seconds.", P::LOGIN_MESSAGE))
+        End::Refused(
+            P::LOGIN_TIMEOUT_CLOSE_CODE,
+            format!("Expected {} within {seconds} seconds.", P::LOGIN_MESSAGE),
+        )
     };
     let receiving = async {
         while let Ok(text) = text_of(socket.recv().await) {
@@ -134,6 +142,8 @@ async fn receive_token<P: Protocol>(socket: &mut WebSocket) -> Result<Option<Str
                 FirstMessage::Token(token) => return Ok(Some(token)),
                 FirstMessage::UserOfRequest => return Ok(None),
                 FirstMessage::Ignored => {}
+                FirstMessage::Answered(answer) => send(socket, [answer]).await?,
+                FirstMessage::Ends(end) => return Err(end),
                 FirstMessage::Invalid => break,
             }
         }

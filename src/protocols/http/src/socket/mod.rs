@@ -38,6 +38,10 @@ pub(crate) trait Protocol: Sized + Send + 'static {
     const LOGIN_MESSAGE: &'static str;
     /// The close code when a login with a password has ended.
     const PASSWORD_CLOSE_CODE: u16 = UNAUTHORIZED;
+    /// The close code that replaces [`UNAUTHORIZED`] when a login is refused or has ended.
+    const REFUSED_CLOSE_CODE: u16 = UNAUTHORIZED;
+    /// The close code when the message that logs in does not arrive.
+    const LOGIN_TIMEOUT_CLOSE_CODE: u16 = UNAUTHORIZED;
 
     /// Reads a message of a client that has not logged in yet.
     fn read_first(text: &str) -> FirstMessage;

@@ -360,6 +360,8 @@ impl Draft<'_> {
         users.extend(old.write_hook.iter().map(|hook| ("write hook".to_owned(), hook.query.to_string())));
         users.extend(old.sync.merge.fields().map(|field| ("merge".to_owned(), field.to_string())));
         users.extend(old.expiry.iter().map(|expiry| ("ttl".to_owned(), expiry.ttl.field.to_string())));
+        let relations = old.graphql.iter().flat_map(|settings| &settings.relations);
+        users.extend(relations.map(|(name, it)| (format!("GraphQL relation {name}"), it.field.to_string())));
         let is_from_reql =
             |id| self.state.table_by_id(id).is_some_and(|view| crate::dependents::view_note(view).is_none());
         let views = old.dependents.iter().filter(|view| is_from_reql(view.target));

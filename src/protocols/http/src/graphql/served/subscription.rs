@@ -1,0 +1,162 @@
+//! A subscription. When its changefeed is interrupted, a list is loaded again, and a stream of changes ends.
+
+use std::convert::Infallible;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::http::StatusCode;
+use bytes::Bytes;
+use photondb_graphql::{LiveResult, OperationKind, Request, Responder};
+use photondb_reql::{ErrorKind, ReqlError};
+use photondb_server::protocol::{FeedReader, QueryAnswer};
+use sha2::{Digest, Sha256};
+use tokio::time::sleep;
+
+use super::failure::Failure;
+use super::runner::{Prepared, Runner};
+use super::socket::{Event, Sink};
+use crate::error::HttpError;
+
+/// How often in a row a list is loaded again without a result.
+const RELOADS_MAX: u32 = 8;
+/// The pause before the first of these, which doubles for each further one.
+const RELOAD_PAUSE: Duration = Duration::from_millis(20);
+
+pub(super) struct Subscription {
+    runner: Runner,
+    request: Request,
+    feed: Feed,
+}
+
+struct Feed {
+    reader: FeedReader,
+    wire: Bytes,
+    result: LiveResult,
+    responder: Arc<Responder>,
+    /// The version of the catalog in which the request was last found valid.
+    version: Option<u64>,
+}
+
+/// What a list keeps when it is loaded again.
+#[derive(Default)]
+struct Progress {
+    last_digest: Option<[u8; 32]>,
+    reloads: u32,
+}
+
+/// Why a changefeed has ended.
+enum Stop {
+    /// Another one may work.
+    Interrupted(HttpError),
+    Failed(Failure),
+}
+
+impl From<Stop> for Failure {
+    fn from(stop: Stop) -> Self {
+        match stop {
+            Stop::Interrupted(error) => error.into(),
+            Stop::Failed(failure) => failure,
+        }
+    }
+}
+
+fn interrupted(why: &str) -> Stop {
+    Stop::Interrupted(ReqlError::op_failed(format!("{why} Subscribe again.")).into())
+}
+
+fn stop(kind: ErrorKind, error: HttpError) -> Stop {
+    if kind == ErrorKind::OpFailed || error.status == StatusCode::TOO_MANY_REQUESTS {
+        Stop::Interrupted(error)
+    } else {
+        Stop::Failed(error.into())
+    }
+}
+
+impl Subscription {
+    pub(super) async fn open(runner: Runner, request: Request, prepared: Prepared) -> Result<Self, Failure> {
+        Ok(Self { feed: Feed::open(&runner, prepared).await?, runner, request })
+    }
+
+    /// Sends results until it fails.
+    pub(super) async fn run(self, sink: Sink) -> Failure {
+        let Self { runner, request, feed } = self;
+        let is_list = feed.result.is_list();
+        let mut progress = Progress::default();
+        let Err(mut stop) = feed.follow(&runner, &request, &sink, &mut progress).await;
+        while is_list && matches!(stop, Stop::Interrupted(_)) && progress.reloads < RELOADS_MAX {
+            sleep(RELOAD_PAUSE * (1 << progress.reloads)).await;
+            progress.reloads += 1;
+            let reloading = async {
+                let prepared = runner.prepare(&request).await.map_err(Stop::Failed)?;
+                Feed::open(&runner, prepared).await?.follow(&runner, &request, &sink, &mut progress).await
+            };
+            Err(stop) = Box::pin(reloading).await;
+        }
+        stop.into()
+    }
+}
+
+impl Feed {
+    async fn open(runner: &Runner, Prepared { kind, query, responder }: Prepared) -> Result<Self, Stop> {
+        let wire = query.wire().clone();
+        let reply = runner.session.run(query).await.map_err(|failure| stop(failure.kind, failure.into()))?;
+        let (QueryAnswer::Feed(reader), OperationKind::Subscription(result)) = (reply.answer, kind) else {
+            return Err(Stop::Failed(
+                HttpError::from(ReqlError::internal("A subscription has no changefeed.")).into(),
+            ));
+        };
+        Ok(Self { reader, wire, result, responder, version: None })
+    }
+
+    async fn follow(
+        mut self,
+        runner: &Runner,
+        request: &Request,
+        sink: &Sink,
+        progress: &mut Progress,
+    ) -> Result<Infallible, Stop> {
+        loop {
+            self.read().await?;
+            self.check_schema(runner, request).await?;
+            for result in self.result.take_results() {
+                let json = runner
+                    .respond(&self.responder, result)
+                    .await
+                    .map_err(|error| Stop::Failed(error.into()))?;
+                progress.reloads = 0;
+                if self.result.is_list() {
+                    let digest = Sha256::digest(&json).into();
+                    if progress.last_digest.replace(digest) == Some(digest) {
+                        continue;
+                    }
+                }
+                self.reader.hold(sink.send(Event::Next(json))).await;
+            }
+        }
+    }
+
+    async fn read(&mut self) -> Result<(), Stop> {
+        let batch = self.reader.next().await.map_err(|error| stop(error.kind, error.into()))?;
+        for row in &batch.rows {
+            self.result
+                .apply(row.datum())
+                .map_err(|_| interrupted("Changes were skipped, because they were not read in time."))?;
+        }
+        if batch.more { Ok(()) } else { Err(interrupted("The changefeed has ended.")) }
+    }
+
+    /// Fails if the schema has lost something that the request selects.
+    async fn check_schema(&mut self, runner: &Runner, request: &Request) -> Result<(), Stop> {
+        let version = runner.shared.metadata().version();
+        if self.version.replace(version) == Some(version) {
+            return Ok(());
+        }
+        let prepared = Box::pin(runner.prepare(request)).await.map_err(Stop::Failed)?;
+        if *prepared.query.wire() == self.wire {
+            self.responder = prepared.responder;
+        } else if self.result.is_list() {
+            return Err(interrupted("The schema has changed."));
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,161 @@
+//! The argument `where`. A comparison with a field that is null or missing is false, and `not` makes it true.
+
+use photondb_catalog::graphql::ExposedField;
+use photondb_datum::{Datum, Text};
+use photondb_reql::{TermId, TermType as T};
+use photondb_table::ScalarType;
+
+use crate::arguments::{Arguments, entries, items};
+use crate::error::{Error, Result};
+use crate::scalars::{is_indexable, is_ordered, to_operand};
+use crate::source::Source;
+use crate::tree::{Tree, Variable};
+
+pub(crate) enum Condition {
+    All(Vec<Self>),
+    Any(Vec<Self>),
+    Not(Box<Self>),
+    /// A column is neither null nor missing.
+    Present(Text),
+    /// A column stands in a relation to a value. For `Contains`, it is an element of that.
+    Compare(Text, T, Datum),
+    /// A column has this type of ReQL.
+    HasType(Text, &'static str),
+}
+
+/// Reads the conditions on one table.
+pub(crate) struct ConditionReader<'a> {
+    pub(crate) source: &'a Source,
+    pub(crate) arguments: &'a Arguments<'a>,
+    pub(crate) is_for_write: bool,
+}
+
+impl ConditionReader<'_> {
+    /// The conditions that must all hold.
+    pub(crate) fn read(&self, value: &Datum) -> Result<Vec<Condition>> {
+        self.arguments.count_condition()?;
+        let mut all = Vec::new();
+        for (name, value) in entries(value) {
+            refuse_null(&name, &value)?;
+            match name.as_str() {
+                "and" => {
+                    for item in items(&value) {
+                        all.extend(self.read(&item)?);
+                    }
+                }
+                "or" => {
+                    let branches = items(&value).into_iter().map(|item| self.read(&item).map(Condition::All));
+                    all.push(Condition::Any(branches.collect::<Result<_>>()?));
+                }
+                "not" => all.push(Condition::All(self.read(&value)?).negated()),
+                _ => self.read_comparisons(self.source.field(&name)?, &value, &mut all)?,
+            }
+        }
+        Ok(all)
+    }
+
+    fn read_comparisons(&self, field: &ExposedField, filter: &Datum, all: &mut Vec<Condition>) -> Result<()> {
+        // This is what JavaScript sends for `{eq: undefined}`.
+        if self.is_for_write && entries(filter).next().is_none() {
+            return Err(Error::Invalid(format!(
+                "In `where`, `{}` has no comparison, so it would match all rows.",
+                field.name
+            )));
+        }
+        let column = || field.column.clone();
+        for (operator, value) in entries(filter) {
+            self.arguments.count_condition()?;
+            refuse_null(&operator, &value)?;
+            let relation = match operator.as_str() {
+                "isNull" => {
+                    let present = Condition::Present(column());
+                    all.push(if value.is_truthy() { present.negated() } else { present });
+                    continue;
+                }
+                "in" => {
+                    let values: Result<Vec<_>> =
+                        items(&value).iter().map(|item| to_operand(field, item)).collect();
+                    all.push(Condition::Compare(column(), T::Contains, values?.into()));
+                    continue;
+                }
+                "eq" => T::Eq,
+                "ne" => T::Ne,
+                _ if !is_ordered(field) => {
+                    return Err(Error::Invalid(format!("`{}` has no order for `{operator}`.", field.name)));
+                }
+                "lt" => T::Lt,
+                "le" => T::Le,
+                "gt" => T::Gt,
+                _ => T::Ge,
+            };
+            let operand = to_operand(field, &value)?;
+            // ReQL orders all values, so that any string is greater than any number.
+            let may_be_mixed =
+                !(field.is_declared && is_indexable(field)) && field.column_type.scalar != ScalarType::BigInt;
+            if may_be_mixed && !matches!(relation, T::Eq | T::Ne) {
+                all.push(Condition::HasType(column(), operand.type_name()));
+            }
+            all.push(Condition::Compare(column(), relation, operand));
+        }
+        Ok(())
+    }
+}
+
+fn refuse_null(name: &str, value: &Datum) -> Result<()> {
+    if value.is_null() {
+        return Err(Error::Invalid(format!(
+            "In `where`, `{name}` is null. Use `isNull` to find null, or leave it out."
+        )));
+    }
+    Ok(())
+}
+
+impl Condition {
+    pub(crate) fn negated(self) -> Self {
+        Self::Not(Box::new(self))
+    }
+
+    /// Whether it is false for all rows without a value in a column.
+    pub(crate) fn excludes_null(&self, column: &Text) -> bool {
+        match self {
+            Self::All(parts) => parts.iter().any(|part| part.excludes_null(column)),
+            Self::Any(parts) => parts.iter().all(|part| part.excludes_null(column)),
+            Self::Not(_) => false,
+            Self::Present(name) | Self::Compare(name, ..) | Self::HasType(name, _) => name == column,
+        }
+    }
+
+    /// A term that never fails.
+    fn term(&self, tree: &Tree, source: &Source, row: Variable) -> TermId {
+        let if_present = |column: &Text, test| {
+            if source.is_required(column) { test } else { tree.term(T::And, [tree.has(row, column), test]) }
+        };
+        match self {
+            Self::All(parts) => tree.term(T::And, parts.iter().map(|part| part.term(tree, source, row))),
+            Self::Any(parts) => tree.term(T::Or, parts.iter().map(|part| part.term(tree, source, row))),
+            Self::Not(inner) => tree.term(T::Not, [inner.term(tree, source, row)]),
+            Self::Present(column) => tree.has(row, column),
+            Self::Compare(column, relation, value) => {
+                let mut operands = [tree.field(row, column), tree.value(value.clone())];
+                if *relation == T::Contains {
+                    operands.reverse();
+                }
+                if_present(column, tree.term(*relation, operands))
+            }
+            Self::HasType(column, name) => {
+                let found = tree.term(T::TypeOf, [tree.field(row, column)]);
+                if_present(column, tree.term(T::Eq, [found, tree.value(*name)]))
+            }
+        }
+    }
+}
+
+/// The rows for which all conditions hold.
+pub(crate) fn filter(tree: &Tree, source: &Source, rows: TermId, conditions: &[Condition]) -> TermId {
+    if conditions.is_empty() {
+        return rows;
+    }
+    tree.each(T::Filter, rows, |row| {
+        tree.term(T::And, conditions.iter().map(|it| it.term(tree, source, row)))
+    })
+}

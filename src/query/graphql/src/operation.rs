@@ -1,0 +1,174 @@
+//! An operation as one query. Its result is an array with an element for each root field, or a changefeed.
+
+use std::cell::Cell;
+use std::sync::Arc;
+
+use apollo_compiler::ExecutableDocument;
+use apollo_compiler::executable::OperationType;
+use apollo_compiler::validation::Valid;
+use photondb_catalog::graphql::RootField;
+use photondb_reql::{READ_MODE, SERIALIZABLE, StartQuery, TermId, TermType as T, TreeBudget};
+
+use crate::access::compound;
+use crate::arguments::{Arguments, items};
+use crate::error::{Error, Result};
+use crate::introspection::Introspection;
+use crate::limits::FIRST_DEFAULT;
+use crate::live::LiveResult;
+use crate::order::Order;
+use crate::request::Request;
+use crate::response::{Output, Responder, Selected};
+use crate::rows::Projection;
+use crate::scalars::to_operand;
+use crate::schema::Schema;
+use crate::selection::{Merged, Planner};
+use crate::service::Target;
+use crate::source::Source;
+use crate::tree::Tree;
+
+/// A request that is ready to run.
+#[non_exhaustive]
+pub struct Operation {
+    /// What it does.
+    pub kind: OperationKind,
+    /// The query, which must run as the principal for which it was prepared.
+    pub query: StartQuery,
+    /// Turns its result into the response.
+    pub responder: Arc<Responder>,
+}
+
+/// What an operation does.
+#[non_exhaustive]
+pub enum OperationKind {
+    /// It reads.
+    Query,
+    /// It writes, in one transaction.
+    Mutation,
+    /// Its query is a changefeed, whose rows become results here.
+    Subscription(LiveResult),
+}
+
+impl Operation {
+    pub(crate) fn new(
+        target: Target<'_>,
+        schema: &Arc<Schema>,
+        document: &Arc<Valid<ExecutableDocument>>,
+        request: &Request,
+        budget: &dyn TreeBudget,
+    ) -> Result<Self> {
+        let name = request.operation_name.as_deref().filter(|name| !name.is_empty());
+        let operation =
+            document.operations.get(name).map_err(|error| Error::Invalid(error.message().to_string()))?;
+        let planner = Planner {
+            sources: &schema.sources,
+            document,
+            principal: target.principal,
+            arguments: Arguments::new(&schema.types, operation, &request.variables, budget)?,
+            tree: Tree::new(target.database),
+            requested_rows: Cell::new(0),
+        };
+        let mut terms = Vec::new();
+        let mut live = None;
+        let fields = planner.object(&[&operation.selection_set], |merged| {
+            let Some(&(root, position)) = schema.roots.get(merged.field.name.as_str()) else {
+                return Ok(Output::Introspection);
+            };
+            let source = &schema.sources[position];
+            let slot = terms.len();
+            let part = |(term, fields)| (term, Output::Part(slot, fields));
+            let (term, output) = match root {
+                RootField::List if operation.is_query() => part(planner.page(source, merged)?),
+                RootField::List | RootField::Changes => {
+                    let plan = if root == RootField::List { Planner::live_list } else { Planner::changes };
+                    let (term, fields, result) = plan(&planner, source, merged)?;
+                    live = Some(result);
+                    part((term, fields))
+                }
+                RootField::ByKey => {
+                    planner.by_key(source, merged).map(|(term, fields)| (term, Output::Row(slot, fields)))?
+                }
+                RootField::Count => {
+                    let rows = planner.access(source, merged.field, false)?.unordered();
+                    (planner.tree.term(T::Count, [rows]), Output::Number(slot))
+                }
+                RootField::Insert | RootField::Update | RootField::Delete => {
+                    part(planner.mutation(root, source, merged)?)
+                }
+            };
+            terms.push(term);
+            Ok(output)
+        })?;
+        let (kind, root) = match (operation.operation_type, live) {
+            (OperationType::Query, _) => (OperationKind::Query, planner.tree.term(T::MakeArray, terms)),
+            (OperationType::Mutation, _) => (OperationKind::Mutation, planner.tree.term(T::MakeArray, terms)),
+            (_, Some(live)) if terms.len() == 1 => (OperationKind::Subscription(live), terms[0]),
+            _ => return Err(Error::invalid("A subscription must select exactly one field.")),
+        };
+        let mut query = planner.tree.finish(root)?;
+        if operation.is_mutation() {
+            query.set_option(READ_MODE, SERIALIZABLE.into());
+        }
+        let introspects = fields.iter().any(|field| matches!(field.output, Output::Introspection));
+        let introspection =
+            introspects.then(|| Introspection::new(schema, document, operation, &planner.arguments));
+        let responder = Arc::new(Responder { fields, introspection, document: Arc::clone(document) });
+        Ok(Self { kind, query, responder })
+    }
+}
+
+impl<'a> Planner<'a> {
+    fn page(&self, source: &'a Source, merged: &Merged<'a>) -> Result<(TermId, Vec<Selected>)> {
+        let tree = &self.tree;
+        let order = Order::read(source, &self.arguments, &self.arguments.get(merged.field, "orderBy")?)?;
+        let cursor = self
+            .arguments
+            .get(merged.field, "after")?
+            .as_str()
+            .map(|it| order.read_cursor(it))
+            .transpose()?;
+        let requested = self.first(merged.field)?;
+        let first = requested.unwrap_or(FIRST_DEFAULT);
+        let mut length = first;
+        let mut projection = Projection::new(source);
+        let fields = self.object(&merged.selections, |merged| {
+            if merged.field.name == "nodes" {
+                return Ok(Output::Nodes(first, self.row(merged, &mut projection)?));
+            }
+            let info = self.object(&merged.selections, |merged| {
+                if merged.field.name == "hasNextPage" {
+                    length = first + 1;
+                    return Ok(Output::HasNextPage(first));
+                }
+                projection.columns.extend(order.keys.iter().map(|key| key.column.clone()));
+                Ok(Output::EndCursor(first, order.clone()))
+            });
+            info.map(Output::Object)
+        })?;
+        self.request_rows(requested.unwrap_or(1), &projection)?;
+        let rows = self.access(source, merged.field, false)?.ordered(&order, cursor.as_deref());
+        Ok((projection.array(tree, tree.term(T::Limit, [rows, tree.number(length)]), first), fields))
+    }
+
+    fn by_key(&self, source: &'a Source, merged: &Merged<'a>) -> Result<(TermId, Vec<Selected>)> {
+        let tree = &self.tree;
+        let key = self.arguments.get(merged.field, "key")?;
+        let key_fields = source.key_fields();
+        let values = if key_fields.len() == 1 { vec![key] } else { items(&key) };
+        if values.len() != key_fields.len() {
+            let names: Vec<_> = key_fields.iter().map(|field| field.name.as_str()).collect();
+            return Err(Error::Invalid(format!("`key` must be the list [{}].", names.join(", "))));
+        }
+        let parts = key_fields.iter().zip(&values).map(|(field, value)| to_operand(field, value));
+        let key = compound(
+            source.is_per_user().then(|| self.uid()).into_iter().chain(parts).collect::<Result<_>>()?,
+        );
+        let mut projection = Projection::new(source);
+        let fields = self.row(merged, &mut projection)?;
+        self.request_rows(1, &projection)?;
+        let document = tree.term(T::Get, [tree.table(source), tree.value(key)]);
+        Ok((
+            if projection.lookups.is_empty() { document } else { projection.optional(tree, document) },
+            fields,
+        ))
+    }
+}

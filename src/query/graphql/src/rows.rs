@@ -1,0 +1,191 @@
+//! The terms that fetch the selected columns and relations of rows.
+//!
+//! A fetched row is its document. If relations are selected, it is an array of the document and their values, so that
+//! no alias can collide with a column.
+
+use std::collections::BTreeSet;
+
+use photondb_catalog::graphql::ExposedRelation;
+use photondb_datum::{Datum, DatumRef, Text};
+use photondb_reql::{TermId, TermType as T};
+
+use crate::condition::{Condition, filter};
+use crate::error::Error;
+use crate::limits::{FIRST_DEFAULT, ROWS_MAX};
+use crate::scalars::is_indexable;
+use crate::source::Source;
+use crate::tree::{Tree, Variable};
+
+/// The types of ReQL that can be looked up, also as the elements of an array.
+const KEY_TYPES: [&str; 5] = ["NUMBER", "STRING", "BOOL", "PTYPE<TIME>", "PTYPE<BINARY>"];
+
+/// What is needed of each row of a table.
+pub(crate) struct Projection<'a> {
+    pub(crate) source: &'a Source,
+    pub(crate) columns: BTreeSet<Text>,
+    pub(crate) needs_document: bool,
+    pub(crate) lookups: Vec<Lookup<'a>>,
+}
+
+/// A selected relation.
+pub(crate) struct Lookup<'a> {
+    pub(crate) relation: &'a ExposedRelation,
+    /// The caller's `uid`, if the index has that before the columns of the relation.
+    pub(crate) prefix: Option<Datum>,
+    pub(crate) conditions: Vec<Condition>,
+    pub(crate) first: Option<usize>,
+    pub(crate) projection: Projection<'a>,
+}
+
+/// The document of a fetched row.
+pub(crate) fn document_of(row: DatumRef<'_>) -> DatumRef<'_> {
+    row.as_array().and_then(|parts| parts.get(0)).unwrap_or(row)
+}
+
+/// Evaluates to `value`, or fails if `count` exceeds the limit of rows.
+pub(crate) fn within_limit(tree: &Tree, count: TermId, value: TermId) -> TermId {
+    let error = tree.term(T::Error, [tree.value(Error::too_many_rows().to_string())]);
+    tree.term(T::Branch, [tree.term(T::Gt, [count, tree.number(ROWS_MAX)]), error, value])
+}
+
+impl<'a> Projection<'a> {
+    pub(crate) fn new(source: &'a Source) -> Self {
+        Self { source, columns: BTreeSet::new(), needs_document: false, lookups: Vec::new() }
+    }
+
+    /// How many rows a fetched row contains with itself, if lists are full, and those without `first` have `usual` rows.
+    pub(crate) fn rows_max(&self, usual: usize) -> usize {
+        let of_lookup = |lookup: &Lookup<'_>| {
+            let length = if lookup.relation.is_list { lookup.first.unwrap_or(usual) } else { 1 };
+            length.saturating_mul(lookup.projection.rows_max(usual))
+        };
+        self.lookups.iter().map(of_lookup).fold(1, usize::saturating_add)
+    }
+
+    fn pluck(&self, tree: &Tree, input: TermId) -> TermId {
+        if self.needs_document {
+            return input;
+        }
+        tree.term(
+            T::Pluck,
+            [input].into_iter().chain(self.columns.iter().map(|name| tree.value(name.clone()))),
+        )
+    }
+
+    fn row(&self, tree: &Tree, row: Variable) -> TermId {
+        let document = self.pluck(tree, tree.variable(row));
+        if self.lookups.is_empty() {
+            return document;
+        }
+        let lookups = self.lookups.iter().map(|lookup| lookup.term(tree, self.source, row));
+        tree.term(T::MakeArray, [document].into_iter().chain(lookups))
+    }
+
+    /// Fetches a document that may be null.
+    pub(crate) fn optional(&self, tree: &Tree, document: TermId) -> TermId {
+        tree.bind(document, |row| {
+            tree.term(T::Branch, [tree.variable(row), self.row(tree, row), tree.null()])
+        })
+    }
+
+    /// Fetches each document of a sequence.
+    pub(crate) fn stream(&self, tree: &Tree, rows: TermId) -> TermId {
+        if self.lookups.is_empty() {
+            self.pluck(tree, rows)
+        } else {
+            tree.each(T::Map, rows, |row| self.row(tree, row))
+        }
+    }
+
+    /// The same as an array. If up to `length` documents can have too many rows, the query counts them as it goes.
+    pub(crate) fn array(&self, tree: &Tree, rows: TermId, length: usize) -> TermId {
+        if length.saturating_mul(self.rows_max(FIRST_DEFAULT)) <= ROWS_MAX {
+            return tree.term(T::CoerceTo, [self.stream(tree, rows), tree.value("array")]);
+        }
+        let step = tree.function(|[done, row]| {
+            tree.bind(self.row(tree, row), |fetched| {
+                tree.bind(tree.term(T::Add, [tree.item(done, 0), self.count(tree, fetched)]), |count| {
+                    let list = tree.term(T::Append, [tree.item(done, 1), tree.variable(fetched)]);
+                    within_limit(
+                        tree,
+                        tree.variable(count),
+                        tree.term(T::MakeArray, [tree.variable(count), list]),
+                    )
+                })
+            })
+        });
+        let start = tree.value(Datum::array([0.into(), Datum::array([])]));
+        tree.term(T::Nth, [tree.term(T::Fold, [rows, start, step]), tree.number(1)])
+    }
+
+    /// The number of rows in a fetched one, with itself.
+    fn count(&self, tree: &Tree, fetched: Variable) -> TermId {
+        let of_lookup = |(position, lookup): (usize, &Lookup<'_>)| {
+            let value = tree.item(fetched, position + 1);
+            let inner = &lookup.projection;
+            if !lookup.relation.is_list {
+                tree.bind(value, |row| {
+                    tree.term(T::Branch, [tree.variable(row), inner.count(tree, row), tree.number(0)])
+                })
+            } else if inner.lookups.is_empty() {
+                tree.term(T::Count, [value])
+            } else {
+                tree.each(T::Sum, value, |row| inner.count(tree, row))
+            }
+        };
+        tree.term(T::Add, [tree.number(1)].into_iter().chain(self.lookups.iter().enumerate().map(of_lookup)))
+    }
+}
+
+impl Lookup<'_> {
+    fn term(&self, tree: &Tree, parent: &Source, row: Variable) -> TermId {
+        let ExposedRelation { columns, index, is_list, .. } = self.relation;
+        let target = self.projection.source;
+        let prefix = self.prefix.iter().map(|uid| tree.value(uid.clone()));
+        let arguments = [
+            tree.table(target),
+            tree.key(prefix.chain(columns.iter().map(|it| tree.field(row, it))).collect()),
+        ];
+        let matches = || {
+            let rows = tree.with_options(T::GetAll, arguments, [("index", tree.value(index.clone()))]);
+            filter(tree, target, rows, &self.conditions)
+        };
+        let found = if *is_list {
+            let first = self.first.unwrap_or(FIRST_DEFAULT);
+            // The entries of one value have the order of their primary keys.
+            self.projection.array(tree, tree.term(T::Limit, [matches(), tree.number(first)]), first)
+        } else if *index == target.table().primary_key && self.conditions.is_empty() {
+            self.projection.optional(tree, tree.term(T::Get, arguments))
+        } else {
+            let only = tree.term(T::Nth, [matches(), tree.number(0)]);
+            self.projection.optional(tree, tree.term(T::Default, [only, tree.null()]))
+        };
+        let guards: Vec<_> =
+            columns.iter().flat_map(|column| key_guards(tree, parent, row, column)).collect();
+        if guards.is_empty() {
+            return found;
+        }
+        tree.term(
+            T::Branch,
+            [tree.term(T::And, guards), found, if *is_list { tree.empty_array() } else { tree.null() }],
+        )
+    }
+}
+
+/// What must hold so that the lookup of a column does not fail.
+fn key_guards(tree: &Tree, source: &Source, row: Variable, column: &Text) -> Vec<TermId> {
+    let mut guards = Vec::from_iter((!source.is_required(column)).then(|| tree.has(row, column)));
+    let is_typed = source.column(column).is_some_and(|field| field.is_declared && is_indexable(field));
+    if !is_typed && !source.indexes[0].columns.contains(column) {
+        let type_of = |value| tree.term(T::TypeOf, [value]);
+        let is_key = |value| {
+            tree.term(T::Contains, [tree.value(Datum::array(KEY_TYPES.map(Datum::from))), type_of(value)])
+        };
+        let is_array = tree.term(T::Eq, [type_of(tree.field(row, column)), tree.value("ARRAY")]);
+        let has_other = tree
+            .each(T::Contains, tree.field(row, column), |it| tree.term(T::Not, [is_key(tree.variable(it))]));
+        let is_compound = tree.term(T::And, [is_array, tree.term(T::Not, [has_other])]);
+        guards.push(tree.term(T::Or, [is_key(tree.field(row, column)), is_compound]));
+    }
+    guards
+}
