@@ -17,7 +17,8 @@ const SETTING: &[u8] = br#"{"relations": {"next": {"field": "j", "table": "t"}},
 
 static SERVICE: LazyLock<Service> = LazyLock::new(Service::default);
 static STATE: LazyLock<Arc<State>> = LazyLock::new(|| {
-    state_with(GraphqlSettings::parse(&parse_json(SETTING).expect("JSON")).expect("a setting")).expect("a table")
+    state_with(GraphqlSettings::parse(&parse_json(SETTING).expect("JSON")).expect("a setting"))
+        .expect("a table")
 });
 
 struct Unlimited;
@@ -31,7 +32,10 @@ impl TreeBudget for Unlimited {
 pub(crate) fn check(bytes: &[u8]) {
     let input = parse_json(bytes).unwrap_or_else(|_| request_of(&String::from_utf8_lossy(bytes)));
     if let Ok(Some(settings)) = GraphqlSettings::parse(&input) {
-        assert_eq!(GraphqlSettings::parse(&settings.describe()).expect("it is read again").as_ref(), Some(&settings));
+        assert_eq!(
+            GraphqlSettings::parse(&settings.describe()).expect("it is read again").as_ref(),
+            Some(&settings)
+        );
         if let Some(state) = state_with(Some(settings)) {
             prepare(&state, &request_of("{ __typename }")).expect("an accepted setting has a valid schema");
         }
@@ -52,7 +56,11 @@ fn request_of(document: &str) -> Datum {
 }
 
 fn prepare(state: &Arc<State>, request: &Datum) -> Result<Operation, Error> {
-    SERVICE.prepare(Target::new(state, &Principal::embedded_admin(), "test"), &Request::read(request)?, &Unlimited)
+    SERVICE.prepare(
+        Target::new(state, &Principal::embedded_admin(), "test"),
+        &Request::read(request)?,
+        &Unlimited,
+    )
 }
 
 /// A catalog with the table `t`. `None` if names clash.
@@ -61,8 +69,10 @@ fn state_with(graphql: Option<GraphqlSettings>) -> Option<Arc<State>> {
     let clock = Arc::new(ManualClock::default());
     let functions = Arc::new(StoredFunctions::new(clock.clone()));
     let shards = Arc::new(LocalShards::new(engine.clone(), functions, clock, LocalShardsOptions::default()));
-    let catalog = Catalog::open(engine, shards, Arc::new(SeededRandom::new(1)), CatalogOptions::default()).expect("a catalog");
-    let created = catalog.edit().create_table("test", "t", TableOptions { graphql, ..TableOptions::default() });
+    let catalog = Catalog::open(engine, shards, Arc::new(SeededRandom::new(1)), CatalogOptions::default())
+        .expect("a catalog");
+    let created =
+        catalog.edit().create_table("test", "t", TableOptions { graphql, ..TableOptions::default() });
     created.is_ok().then(|| catalog.state())
 }
 
@@ -74,8 +84,10 @@ mod tests {
 
     #[test]
     fn spliced_inputs_keep_the_properties() {
-        let corpus = std::fs::read_dir(crate::Target::named("graphql").expect("the target").corpus()).expect("a corpus");
-        let mut inputs: Vec<_> = corpus.map(|file| std::fs::read(file.expect("a file").path()).expect("bytes")).collect();
+        let corpus = std::fs::read_dir(crate::Target::named("graphql").expect("the target").corpus())
+            .expect("a corpus");
+        let mut inputs: Vec<_> =
+            corpus.map(|file| std::fs::read(file.expect("a file").path()).expect("bytes")).collect();
         inputs.sort();
         let random = SeededRandom::new(1);
         let below = |bound: usize| random.next_u64() as usize % bound;

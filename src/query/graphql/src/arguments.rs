@@ -17,6 +17,8 @@ use crate::limits::{CONDITIONS_MAX, REQUEST_BYTES_MAX};
 
 /// Estimated memory for each byte of a variable that is used: its converted value, and the wire form of the query.
 const VARIABLE_BYTES_PER_BYTE: usize = 6;
+/// What a small value counts as, in bytes.
+const VALUE_BYTES_MIN: usize = 128;
 /// Estimated memory of the terms of a condition in bytes.
 const CONDITION_BYTES: usize = 1024;
 
@@ -108,7 +110,7 @@ impl<'a> Arguments<'a> {
 
     /// Counts each use of a value, because variables and fragments can repeat a large one.
     fn count_bytes(&self, value: Datum) -> Result<Datum> {
-        let bytes = value.packed_bytes();
+        let bytes = value.packed_bytes().max(VALUE_BYTES_MIN);
         self.used_bytes.set(self.used_bytes.get() + bytes);
         if self.used_bytes.get() > REQUEST_BYTES_MAX {
             return Err(Error::TooLarge(format!(

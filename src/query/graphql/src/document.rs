@@ -19,7 +19,9 @@ pub(crate) fn parse(schema: &Valid<Schema>, text: &str) -> Result<(Valid<Executa
     check(parser.recursion_reached(), NESTING_MAX, "levels of depth")?;
     let document = parsed.map_err(|invalid| invalid.errors)?;
     measure(&document)?;
-    Ok((document.to_executable_validate(schema).map_err(|invalid| invalid.errors)?, parser.tokens_reached()))
+    // In two steps, an unknown field does not also count as an empty selection.
+    let document = document.to_executable(schema).map_err(|invalid| invalid.errors)?;
+    Ok((document.validate(schema).map_err(|invalid| invalid.errors)?, parser.tokens_reached()))
 }
 
 fn check(count: usize, max: usize, what: &str) -> Result<()> {

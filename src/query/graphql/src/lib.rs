@@ -27,6 +27,7 @@ mod operation;
 mod order;
 mod request;
 mod response;
+mod row_limit;
 mod rows;
 mod scalars;
 mod schema;

@@ -90,7 +90,13 @@ impl<'a> Planner<'a> {
         })?;
         self.request_rows(requested.unwrap_or(1), &projection)?;
         let rows = self.access(source, merged.field, false)?.live(&order)?;
-        let rows = projection.stream(tree, tree.term(T::Limit, [rows, tree.number(first)]));
+        let limit = |rows| tree.term(T::Limit, [rows, tree.number(first)]);
+        // In a changefeed, only a join can follow `limit`.
+        let rows = if projection.lookups.is_empty() {
+            limit(projection.stream(tree, rows))
+        } else {
+            projection.stream(tree, limit(rows))
+        };
         let options = ["include_initial", "include_states"].map(|name| (name, tree.value(true)));
         let result = LiveResult { order: Some(order), rows: Vec::new(), is_ready: false };
         Ok((tree.with_options(T::Changes, [rows], options), fields, result))

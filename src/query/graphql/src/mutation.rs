@@ -11,9 +11,10 @@ use crate::arguments::{entries, items};
 use crate::error::{Error, Result};
 use crate::limits::ROWS_MAX;
 use crate::response::{Output, Selected};
-use crate::rows::{Projection, within_limit};
+use crate::row_limit::{Extent, within_limit};
+use crate::rows::Projection;
 use crate::scalars::to_written;
-use crate::selection::{Merged, Planner};
+use crate::selection::{Merged, Planner, RootTerm};
 use crate::source::Source;
 
 impl<'a> Planner<'a> {
@@ -22,7 +23,7 @@ impl<'a> Planner<'a> {
         root: RootField,
         source: &'a Source,
         merged: &Merged<'a>,
-    ) -> Result<(TermId, Vec<Selected>)> {
+    ) -> Result<(RootTerm<'a>, Vec<Selected>)> {
         let tree = &self.tree;
         let mut projection = Projection::new(source);
         let mut returns_rows = false;
@@ -65,7 +66,7 @@ impl<'a> Planner<'a> {
             });
             tree.term(T::MakeArray, [count()].into_iter().chain(rows))
         });
-        Ok((result, fields))
+        Ok((RootTerm { term: result, rows: returns_rows.then_some((Extent::Written, projection)) }, fields))
     }
 
     fn matches(&self, source: &'a Source, field: &Field) -> Result<TermId> {

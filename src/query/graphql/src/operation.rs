@@ -18,10 +18,11 @@ use crate::live::LiveResult;
 use crate::order::Order;
 use crate::request::Request;
 use crate::response::{Output, Responder, Selected};
+use crate::row_limit::{self, Extent};
 use crate::rows::Projection;
 use crate::scalars::to_operand;
 use crate::schema::Schema;
-use crate::selection::{Merged, Planner};
+use crate::selection::{Merged, Planner, RootTerm};
 use crate::service::Target;
 use crate::source::Source;
 use crate::tree::Tree;
@@ -82,14 +83,14 @@ impl Operation {
                     let plan = if root == RootField::List { Planner::live_list } else { Planner::changes };
                     let (term, fields, result) = plan(&planner, source, merged)?;
                     live = Some(result);
-                    part((term, fields))
+                    part((RootTerm { term, rows: None }, fields))
                 }
                 RootField::ByKey => {
                     planner.by_key(source, merged).map(|(term, fields)| (term, Output::Row(slot, fields)))?
                 }
                 RootField::Count => {
                     let rows = planner.access(source, merged.field, false)?.unordered();
-                    (planner.tree.term(T::Count, [rows]), Output::Number(slot))
+                    (RootTerm { term: planner.tree.term(T::Count, [rows]), rows: None }, Output::Number(slot))
                 }
                 RootField::Insert | RootField::Update | RootField::Delete => {
                     part(planner.mutation(root, source, merged)?)
@@ -99,9 +100,9 @@ impl Operation {
             Ok(output)
         })?;
         let (kind, root) = match (operation.operation_type, live) {
-            (OperationType::Query, _) => (OperationKind::Query, planner.tree.term(T::MakeArray, terms)),
-            (OperationType::Mutation, _) => (OperationKind::Mutation, planner.tree.term(T::MakeArray, terms)),
-            (_, Some(live)) if terms.len() == 1 => (OperationKind::Subscription(live), terms[0]),
+            (OperationType::Query, _) => (OperationKind::Query, planner.array_of(&terms)),
+            (OperationType::Mutation, _) => (OperationKind::Mutation, planner.array_of(&terms)),
+            (_, Some(live)) if terms.len() == 1 => (OperationKind::Subscription(live), terms[0].term),
             _ => return Err(Error::invalid("A subscription must select exactly one field.")),
         };
         let mut query = planner.tree.finish(root)?;
@@ -117,7 +118,13 @@ impl Operation {
 }
 
 impl<'a> Planner<'a> {
-    fn page(&self, source: &'a Source, merged: &Merged<'a>) -> Result<(TermId, Vec<Selected>)> {
+    fn array_of(&self, roots: &[RootTerm<'_>]) -> TermId {
+        let values =
+            roots.iter().map(|root| (root.term, root.rows.as_ref().map(|(extent, rows)| (*extent, rows))));
+        row_limit::array_of(&self.tree, values.collect())
+    }
+
+    fn page(&self, source: &'a Source, merged: &Merged<'a>) -> Result<(RootTerm<'a>, Vec<Selected>)> {
         let tree = &self.tree;
         let order = Order::read(source, &self.arguments, &self.arguments.get(merged.field, "orderBy")?)?;
         let cursor = self
@@ -146,10 +153,11 @@ impl<'a> Planner<'a> {
         })?;
         self.request_rows(requested.unwrap_or(1), &projection)?;
         let rows = self.access(source, merged.field, false)?.ordered(&order, cursor.as_deref());
-        Ok((projection.array(tree, tree.term(T::Limit, [rows, tree.number(length)]), first), fields))
+        let term = projection.array(tree, tree.term(T::Limit, [rows, tree.number(length)]), first);
+        Ok((RootTerm { term, rows: Some((Extent::List(first), projection)) }, fields))
     }
 
-    fn by_key(&self, source: &'a Source, merged: &Merged<'a>) -> Result<(TermId, Vec<Selected>)> {
+    fn by_key(&self, source: &'a Source, merged: &Merged<'a>) -> Result<(RootTerm<'a>, Vec<Selected>)> {
         let tree = &self.tree;
         let key = self.arguments.get(merged.field, "key")?;
         let key_fields = source.key_fields();
@@ -166,9 +174,7 @@ impl<'a> Planner<'a> {
         let fields = self.row(merged, &mut projection)?;
         self.request_rows(1, &projection)?;
         let document = tree.term(T::Get, [tree.table(source), tree.value(key)]);
-        Ok((
-            if projection.lookups.is_empty() { document } else { projection.optional(tree, document) },
-            fields,
-        ))
+        let term = if projection.lookups.is_empty() { document } else { projection.optional(tree, document) };
+        Ok((RootTerm { term, rows: Some((Extent::Row, projection)) }, fields))
     }
 }

@@ -16,8 +16,12 @@ pub struct Request {
 
 /// Parses a body or a message. The result is packed, so it takes about as much memory as its text.
 pub fn parse_json(text: &[u8]) -> Result<Datum> {
-    json::parse_exact(text, ParseLimits { depth_max: NESTING_MAX, ..ParseLimits::default() })
-        .map_err(|error| Error::Invalid(format!("The request is invalid JSON: {error}")))
+    let value = json::parse_exact(text, ParseLimits { depth_max: NESTING_MAX, ..ParseLimits::default() })
+        .map_err(|error| Error::Invalid(format!("The request is invalid JSON: {error}")))?;
+    if value.view().contains_literal() {
+        return Err(Error::invalid("The request contains the pseudo-type LITERAL, which is no value."));
+    }
+    Ok(value)
 }
 
 impl Request {

@@ -10,8 +10,8 @@ use photondb_datum::{Datum, DatumRef, Text};
 use photondb_reql::{TermId, TermType as T};
 
 use crate::condition::{Condition, filter};
-use crate::error::Error;
 use crate::limits::{FIRST_DEFAULT, ROWS_MAX};
+use crate::row_limit::{self, Extent, Rows};
 use crate::scalars::is_indexable;
 use crate::source::Source;
 use crate::tree::{Tree, Variable};
@@ -42,12 +42,6 @@ pub(crate) fn document_of(row: DatumRef<'_>) -> DatumRef<'_> {
     row.as_array().and_then(|parts| parts.get(0)).unwrap_or(row)
 }
 
-/// Evaluates to `value`, or fails if `count` exceeds the limit of rows.
-pub(crate) fn within_limit(tree: &Tree, count: TermId, value: TermId) -> TermId {
-    let error = tree.term(T::Error, [tree.value(Error::too_many_rows().to_string())]);
-    tree.term(T::Branch, [tree.term(T::Gt, [count, tree.number(ROWS_MAX)]), error, value])
-}
-
 impl<'a> Projection<'a> {
     pub(crate) fn new(source: &'a Source) -> Self {
         Self { source, columns: BTreeSet::new(), needs_document: false, lookups: Vec::new() }
@@ -72,13 +66,14 @@ impl<'a> Projection<'a> {
         )
     }
 
-    fn row(&self, tree: &Tree, row: Variable) -> TermId {
+    pub(crate) fn row(&self, tree: &Tree, row: Variable) -> TermId {
         let document = self.pluck(tree, tree.variable(row));
         if self.lookups.is_empty() {
             return document;
         }
-        let lookups = self.lookups.iter().map(|lookup| lookup.term(tree, self.source, row));
-        tree.term(T::MakeArray, [document].into_iter().chain(lookups))
+        let lookups =
+            self.lookups.iter().map(|lookup| (lookup.term(tree, self.source, row), Some(lookup.rows())));
+        row_limit::array_of(tree, [(document, None)].into_iter().chain(lookups).collect())
     }
 
     /// Fetches a document that may be null.
@@ -99,45 +94,23 @@ impl<'a> Projection<'a> {
 
     /// The same as an array. If up to `length` documents can have too many rows, the query counts them as it goes.
     pub(crate) fn array(&self, tree: &Tree, rows: TermId, length: usize) -> TermId {
-        if length.saturating_mul(self.rows_max(FIRST_DEFAULT)) <= ROWS_MAX {
-            return tree.term(T::CoerceTo, [self.stream(tree, rows), tree.value("array")]);
+        if row_limit::rows_max((Extent::List(length), self)) > ROWS_MAX {
+            return row_limit::fetch_all(tree, rows, self);
         }
-        let step = tree.function(|[done, row]| {
-            tree.bind(self.row(tree, row), |fetched| {
-                tree.bind(tree.term(T::Add, [tree.item(done, 0), self.count(tree, fetched)]), |count| {
-                    let list = tree.term(T::Append, [tree.item(done, 1), tree.variable(fetched)]);
-                    within_limit(
-                        tree,
-                        tree.variable(count),
-                        tree.term(T::MakeArray, [tree.variable(count), list]),
-                    )
-                })
-            })
-        });
-        let start = tree.value(Datum::array([0.into(), Datum::array([])]));
-        tree.term(T::Nth, [tree.term(T::Fold, [rows, start, step]), tree.number(1)])
-    }
-
-    /// The number of rows in a fetched one, with itself.
-    fn count(&self, tree: &Tree, fetched: Variable) -> TermId {
-        let of_lookup = |(position, lookup): (usize, &Lookup<'_>)| {
-            let value = tree.item(fetched, position + 1);
-            let inner = &lookup.projection;
-            if !lookup.relation.is_list {
-                tree.bind(value, |row| {
-                    tree.term(T::Branch, [tree.variable(row), inner.count(tree, row), tree.number(0)])
-                })
-            } else if inner.lookups.is_empty() {
-                tree.term(T::Count, [value])
-            } else {
-                tree.each(T::Sum, value, |row| inner.count(tree, row))
-            }
-        };
-        tree.term(T::Add, [tree.number(1)].into_iter().chain(self.lookups.iter().enumerate().map(of_lookup)))
+        tree.term(T::CoerceTo, [self.stream(tree, rows), tree.value("array")])
     }
 }
 
 impl Lookup<'_> {
+    pub(crate) fn rows(&self) -> Rows<'_> {
+        let extent = if self.relation.is_list {
+            Extent::List(self.first.unwrap_or(FIRST_DEFAULT))
+        } else {
+            Extent::Row
+        };
+        (extent, &self.projection)
+    }
+
     fn term(&self, tree: &Tree, parent: &Source, row: Variable) -> TermId {
         let ExposedRelation { columns, index, is_list, .. } = self.relation;
         let target = self.projection.source;

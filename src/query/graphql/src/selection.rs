@@ -8,7 +8,7 @@ use apollo_compiler::{ExecutableDocument, Name};
 use photondb_catalog::Principal;
 use photondb_catalog::graphql::{DOCUMENT_FIELD, ExposedRelation};
 use photondb_datum::Datum;
-use photondb_reql::{ErrorKind, ReqlError, TermType};
+use photondb_reql::{ErrorKind, ReqlError, TermId, TermType};
 use photondb_table::USER_COLUMN;
 
 use crate::access::Access;
@@ -17,6 +17,7 @@ use crate::condition::{Condition, ConditionReader};
 use crate::error::{Error, Result};
 use crate::limits::{FIRST_MAX, ROWS_MAX};
 use crate::response::{Output, Selected};
+use crate::row_limit::Extent;
 use crate::rows::{Lookup, Projection};
 use crate::source::Source;
 use crate::tree::Tree;
@@ -36,6 +37,12 @@ pub(crate) struct Planner<'a> {
 pub(crate) struct Merged<'a> {
     pub(crate) field: &'a Field,
     pub(crate) selections: Vec<&'a SelectionSet>,
+}
+
+/// The term of a root field, with the rows in its value.
+pub(crate) struct RootTerm<'a> {
+    pub(crate) term: TermId,
+    pub(crate) rows: Option<(Extent, Projection<'a>)>,
 }
 
 impl<'a> Planner<'a> {

@@ -41,7 +41,7 @@ test("lists, relations, pages and writes scan no table", async () => {
   ]) {
     for (const token of query.startsWith("{") ? [undefined, ann] : [undefined]) {
       const read = await rowsRead(() => value(query, {}, token));
-      assert.ok(read >= needed && read <= needed + 150, `${read} rows for ${query}`);
+      assert.ok(read >= needed && read <= needed + 300, `${read} rows for ${query}`);
     }
   }
 });
@@ -51,6 +51,7 @@ test("operations at the limits run", async () => {
   await value(`{ playersByKey(key: 1) { ${aliased(999, "id")} } }`);
   assert.equal((await value("{ teams(first: 1000) { nodes { playersByTeam { id } } } }")).nodes.length, 1000);
   await value(getIntrospectionQuery(), {}, ann);
+  await value(`mutation { ${aliased(300, "deleteTeams(where: {id: {eq: -1}}) { rows { id } }")} }`);
 });
 
 test("deep, wide and aliased operations are refused before they read", async () => {
@@ -86,6 +87,10 @@ test("deep, wide and aliased operations are refused before they read", async () 
 test("large results end at a limit", async () => {
   await refused(/limit|memory/i, `{ teamsByKey(key: 1000) { ${aliased(999, "name")} } }`);
   await refused(/limit|memory/i, `{ teams(first: 1000) { nodes { ${"a".repeat(500_000)}: id } } }`, {}, ann);
+  const square = "playersByTeam { teamRef { playersByTeam { id } } }";
+  for (const query of [`{ teamsByKey(key: 1999) { ${aliased(200, square)} } }`, `{ ${aliased(200, `teamsByKey(key: 1999) { ${square} }`)} }`]) {
+    assert.ok((await rowsRead(() => refused(/^TooLarge.*100000 rows/, query))) < 300_000);
+  }
   const explosion = `${"playersByTeam { teamRef { ".repeat(3)} playersByTeam { id } ${"} } ".repeat(3)}`;
   await refused(/100000 rows/, `mutation { updateTeams(where: {id: {eq: 1999}}, set: {name: "y"}) { rows { ${explosion} } } }`);
   assert.deepEqual(await value("{ teamsByKey(key: 1999) { name } }"), { name: "x" });

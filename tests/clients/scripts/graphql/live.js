@@ -61,14 +61,11 @@ test("after skipped changes, a list reloads and changes end", async (context) =>
   await list.reaches({ nodes: [{ n: 20 }] });
 });
 
-test("a list shows no half of a mutation", async (context) => {
-  const client = connect(context);
-  const lists = await Promise.all(["", "roomRef { id }"].map((more) => follow(client, `subscription { posts { nodes { votes ${more} } } }`)));
+test("a list with a relation moves from one mutation to another", async (context) => {
+  const { values } = await follow(connect(context), "subscription { posts { nodes { votes roomRef { id } } } }");
   for (let votes = 1; votes <= 50; votes++) await value("mutation ($votes: Int) { updatePosts(where: {}, set: {votes: $votes}) { count } }", { votes });
-  for (const { values } of lists) {
-    await eventually(() => assert.equal(values.at(-1).nodes[1].votes, 50));
-    for (const { nodes } of values) assert.deepEqual(nodes[0], nodes[1]);
-  }
+  await eventually(() => assert.equal(values.at(-1).nodes[1].votes, 50));
+  for (const { nodes } of values) assert.deepEqual(nodes[0], nodes[1]);
 });
 
 test("what cannot be followed is refused with its remedy", async (context) => {

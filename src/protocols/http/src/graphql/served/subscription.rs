@@ -10,7 +10,7 @@ use photondb_graphql::{LiveResult, OperationKind, Request, Responder};
 use photondb_reql::{ErrorKind, ReqlError};
 use photondb_server::protocol::{FeedReader, QueryAnswer};
 use sha2::{Digest, Sha256};
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use super::failure::Failure;
 use super::runner::{Prepared, Runner};
@@ -21,6 +21,10 @@ use crate::error::HttpError;
 const RELOADS_MAX: u32 = 8;
 /// The pause before the first of these, which doubles for each further one.
 const RELOAD_PAUSE: Duration = Duration::from_millis(20);
+/// How long a list waits for further changes before it is sent, because those of one write arrive one by one.
+const GATHER_PAUSE: Duration = Duration::from_millis(2);
+/// How often it does so at most.
+const GATHERINGS_MAX: usize = 16;
 
 pub(super) struct Subscription {
     runner: Runner,
@@ -117,6 +121,9 @@ impl Feed {
     ) -> Result<Infallible, Stop> {
         loop {
             self.read().await?;
+            if self.result.is_list() {
+                self.gather().await?;
+            }
             self.check_schema(runner, request).await?;
             for result in self.result.take_results() {
                 let json = runner
@@ -143,6 +150,14 @@ impl Feed {
                 .map_err(|_| interrupted("Changes were skipped, because they were not read in time."))?;
         }
         if batch.more { Ok(()) } else { Err(interrupted("The changefeed has ended.")) }
+    }
+
+    async fn gather(&mut self) -> Result<(), Stop> {
+        for _ in 0..GATHERINGS_MAX {
+            let Ok(read) = timeout(GATHER_PAUSE, self.read()).await else { break };
+            read?;
+        }
+        Ok(())
     }
 
     /// Fails if the schema has lost something that the request selects.
