@@ -15,8 +15,8 @@ pub(crate) fn parse(schema: &Valid<Schema>, text: &str) -> Result<(Valid<Executa
     check(text.len(), DOCUMENT_BYTES_MAX, "bytes; pass large values as variables")?;
     let mut parser = Parser::new().token_limit(TOKENS_MAX).recursion_limit(NESTING_MAX);
     let parsed = parser.parse_ast(text, "request");
-    check(parser.tokens_reached(), TOKENS_MAX, "tokens")?;
     check(parser.recursion_reached(), NESTING_MAX, "levels of depth")?;
+    check(parser.tokens_reached(), TOKENS_MAX, "tokens")?;
     let document = parsed.map_err(|invalid| invalid.errors)?;
     measure(&document)?;
     // In two steps, an unknown field does not also count as an empty selection.

@@ -1,5 +1,7 @@
 //! Why a request has no data.
 
+use apollo_compiler::diagnostic::ToCliReport as _;
+use apollo_compiler::parser::{SourceMap, SourceSpan};
 use apollo_compiler::validation::DiagnosticList;
 use photondb_reql::ReqlError;
 
@@ -51,9 +53,12 @@ impl From<ReqlError> for Error {
 
 impl From<DiagnosticList> for Error {
     fn from(list: DiagnosticList) -> Self {
-        let errors = list.iter().take(DIAGNOSTICS_MAX).map(|diagnostic| diagnostic.to_json());
-        Self::Document(
-            errors.map(|it| (it.message, it.locations.first().map(|at| (at.line, at.column)))).collect(),
-        )
-    }
+let first = list.iter().take(DIAGNOSTICS_MAX);
+Self::Document(first.map(|it| (it.error.to_string(), locate(it.sources, it.error.location()))).collect())
+}}
+
+/// A line and a column. The library's columns count bytes, and GraphQL's characters.
+pub(crate) fn locate(sources: &SourceMap, span: Option<SourceSpan>) -> Option<(usize, usize)> {
+let before = sources.get(&span?.file_id())?.source_text().get(..span?.offset())?;
+Some((before.split('\n').count(), before.rsplit('\n').next()?.chars().count() + 1))
 }

@@ -10,7 +10,7 @@ use photondb_datum::{Datum, DatumRef, Text, json};
 use photondb_reql::{ErrorKind, ReqlError, TreeBudget};
 use serde_json::{Value, json};
 
-use crate::error::{Error, Result};
+use crate::error::{Error, Result, locate};
 use crate::introspection::Introspection;
 use crate::limits::{ERRORS_MAX, RESPONSE_BYTES_MAX, ROWS_MAX};
 use crate::order::Order;
@@ -240,8 +240,9 @@ impl<'a> Writer<'a> {
             path.push(Value::from(name.as_str()));
             path.extend(position.map(Value::from));
         }
+let location = locate(&self.document.sources, key.location());
         let locations =
-            Vec::from_iter(key.location().and_then(|span| span.line_column(&self.document.sources)));
+            Vec::from_iter(location.map(|(line, column)| json!({ "line": line, "column": column })));
         let extensions = json!({ "code": ErrorKind::QueryLogic.name() });
         self.errors.push(
             json!({ "message": message, "path": path, "locations": locations, "extensions": extensions }),

@@ -46,7 +46,7 @@ FLAGS = [
 ]
 OWN = "auth.uid == $uid"
 SLOW_RULE = " && ".join(["!newData.val().replace('a', newData.val()).contains('b')"] * 20)
-TEDIOUS_RULES = {"read": [{"where": "(auth, it) => r.range(1e12).sum().gt(0)"}]}
+TEDIOUS_RULES = {"with": {"n": "auth => r.range(1e12).sum()"}, "read": [{"field": "id", "auth": "n"}]}
 TREE_RULES = {
     "notes": {"$uid": {".read": OWN, ".write": OWN}},
     "bulk": {".write": True},
