@@ -62,7 +62,7 @@ def collect(workspace: Path, target: str) -> bytes:
     users: dict[str, set[str]] = defaultdict(set)
     for crate in crates(workspace, target):
         for text in texts_of(crate, rust / "licenses"):
-            users[text.strip()].add(f"{crate['name']} {crate['version']} ({crate['license']})")
+            users[text.strip()].add(f"{crate['name']} {crate['version']} ({crate['license'] or 'see the text'})")
     library = html.unescape(re.sub(r"<[^>]*>", "", (rust / "COPYRIGHT-library.html").read_text("utf-8")))
     users[re.sub(r"\n\s*\n", "\n\n", library).strip()].add("Rust's standard library")
     users[(workspace / "static/dist/licences.md").read_text("utf-8")].add("The admin interface")

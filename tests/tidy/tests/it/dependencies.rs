@@ -69,7 +69,10 @@ fn licences_are_allowed() {
         .collect();
     let mut refused = Vec::new();
     for package in Packages::load().all() {
-        let licence = package.licence.as_deref().unwrap_or("none");
+        let id = format!("{}@{}", package.name, package.version);
+        let mut clarified = policy["licenses"]["clarify"].as_array().into_iter().flatten();
+        let stated = || clarified.find(|entry| entry["crate"].as_str() == Some(&id))?["expression"].as_str();
+        let licence = package.licence.as_deref().or_else(stated).unwrap_or("none");
         if !satisfied(licence, &allowed) {
             refused.push(format!("{} {}: {licence}", package.name, package.version));
         }
