@@ -112,7 +112,7 @@ impl BackupStream {
 
     fn at_mark(
         snapshot: Arc<dyn Snapshot>,
-        external: Vec<ExternalTree>,
+        external: Vec<(TreeId, u64, ExternalEntries)>,
         mark: LogMark,
         clock: &dyn Clock,
         stubs: Stubs,

@@ -306,6 +306,7 @@ impl Catalog {
         declarations::follow_types(old, &mut edit)?;
         declarations::link(old, &mut edit);
         declarations::check(old, &edit.state)?;
+        crate::graphql::check(old, &edit.state)?;
         views::check(old, &edit.state)?;
         partitions::check(old, &edit.state, self.needs_whole_log.load(Ordering::Relaxed))?;
         crate::sync::check(old, &edit.state)?;

@@ -11,6 +11,7 @@ pub mod fields;
 mod shards;
 mod sql_views;
 mod table_config;
+mod table_graphql;
 mod table_identities;
 mod table_permissions;
 mod table_rules;
