@@ -53,12 +53,15 @@ impl From<ReqlError> for Error {
 
 impl From<DiagnosticList> for Error {
     fn from(list: DiagnosticList) -> Self {
-let first = list.iter().take(DIAGNOSTICS_MAX);
-Self::Document(first.map(|it| (it.error.to_string(), locate(it.sources, it.error.location()))).collect())
-}}
+        let first = list.iter().take(DIAGNOSTICS_MAX);
+        Self::Document(
+            first.map(|it| (it.error.to_string(), locate(it.sources, it.error.location()))).collect(),
+        )
+    }
+}
 
 /// A line and a column. The library's columns count bytes, and GraphQL's characters.
 pub(crate) fn locate(sources: &SourceMap, span: Option<SourceSpan>) -> Option<(usize, usize)> {
-let before = sources.get(&span?.file_id())?.source_text().get(..span?.offset())?;
-Some((before.split('\n').count(), before.rsplit('\n').next()?.chars().count() + 1))
+    let before = sources.get(&span?.file_id())?.source_text().get(..span?.offset())?;
+    Some((before.split('\n').count(), before.rsplit('\n').next()?.chars().count() + 1))
 }

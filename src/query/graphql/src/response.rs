@@ -240,7 +240,7 @@ impl<'a> Writer<'a> {
             path.push(Value::from(name.as_str()));
             path.extend(position.map(Value::from));
         }
-let location = locate(&self.document.sources, key.location());
+        let location = locate(&self.document.sources, key.location());
         let locations =
             Vec::from_iter(location.map(|(line, column)| json!({ "line": line, "column": column })));
         let extensions = json!({ "code": ErrorKind::QueryLogic.name() });
