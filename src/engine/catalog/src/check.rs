@@ -62,7 +62,7 @@ pub fn check(
         for table in state.tables_of(database.id) {
             let name = format!("{}.{}", database.name, table.name);
             let mut report_progress = |documents| progress(CheckProgress { table: &name, documents });
-            let found = check_table(snapshot, table.layout(), evaluator, &mut report_progress)?;
+            let found = match table.partitioning.home { Some(_) => TableReport::default(), None => check_table(snapshot, table.layout(), evaluator, &mut report_progress)? };
             report.tables.push((name, found));
         }
     }

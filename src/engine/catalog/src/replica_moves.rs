@@ -41,6 +41,22 @@ pub(crate) fn apply(edit: &mut Edit, id: TableId, moves: &ReplicaMoves) -> Resul
     Ok(())
 }
 
+impl State {
+/// Tags keep the rows of a partitioned table off other servers, so it only moves to those that are like one of its own.
+fn may_store(&self, table: &crate::Table, server: &Server) -> bool {
+let mut own = table.shards.iter().flat_map(|shard| &shard.replicas).filter_map(|id| self.server_by_id(*id)).peekable();
+table.partitioning.by.is_none() || own.peek().is_none() || own.any(|own| own.tags.iter().all(|tag| server.tags.contains(tag)))
+}
+
+/// Whether only servers with other tags could take one of the replicas that a server has of a table.
+pub fn lacks_tagged_successor(&self, table: &crate::Table, leaving: ServerId) -> bool {
+table.shards.iter().filter(|shard| shard.replicas.contains(&leaving)).any(|shard| {
+let mut free = self.servers().filter(|server| !shard.replicas.contains(&server.id)).peekable();
+free.peek().is_some() && !free.any(|server| self.may_store(table, server))
+})
+}
+}
+
 /// A placement after the moves.
 fn moved(state: &State, table: &crate::Table, moves: &ReplicaMoves) -> Vec<ShardConfig> {
     let mut shards = table.shards.clone();
@@ -59,7 +75,7 @@ fn moved(state: &State, table: &crate::Table, moves: &ReplicaMoves) -> Vec<Shard
                 continue;
             }
             let free = targets.iter().filter(|server| !shards[number].replicas.contains(&server.id));
-            let has_other_tags = |server: &Server| known.is_some_and(|from| from.tags != server.tags);
+            let free = free.filter(|server| state.may_store(table, server)); let has_other_tags = |server: &Server| known.is_some_and(|from| from.tags != server.tags);
             if let Some(to) =
                 free.min_by_key(|server| (has_other_tags(server), load(&shards, server.id), server.id))
             {

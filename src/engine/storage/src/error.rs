@@ -89,7 +89,7 @@ pub enum StorageError {
         reason: Arc<str>,
     },
     /// This server no longer leads its cluster. Whether the write takes effect is unknown.
-    #[error("this server no longer leads the cluster, and the write may or may not take effect")]
+    #[error("the leader was lost, and the write may or may not take effect")]
     LeadershipLost,
     /// A value is stored on other servers, none of which has returned it.
     // Applications recognise the words of RethinkDB.

@@ -71,7 +71,8 @@ impl Group<'_> {
         let condition = match leader {
             _ if !self.is_home => "filling",
             None => "unavailable",
-            Some(_) if !has_members => "moving",
+            Some(_) if !wanted.iter().all(|server| state.is_connected(*server)) => "degraded",
+Some(_) if !has_members => "moving",
             Some(_) if members.iter().all(|(_, is_ready)| *is_ready) => "ready",
             Some(_) => "degraded",
         };

@@ -254,4 +254,7 @@ fn tags_keep_rows_off_other_servers() {
     assert_eq!(run(server, "r.table('notes-deleted-rows')('title')"), json!(["b"]));
     let duplicate = client.batch_execute("INSERT INTO notes VALUES (3, 'a')").expect_err("it is unique");
     assert_eq!(duplicate.code().map(|code| code.code()), Some("23505"));
+run(server, "r.table('notes').reconfigure({shards: 2, replicas: {eu: 2}, primaryReplicaTag: 'eu'})");
+let left = site.cluster.members[2].command(&["leave", "--yes"]).expect("it runs");
+assert!(String::from_utf8_lossy(&left.stderr).contains("No other server with the tags"), "{left:?}");
 }

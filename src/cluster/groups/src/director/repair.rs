@@ -90,7 +90,11 @@ impl Groups {
     /// Moves the replicas of a server away. The root's leader calls it repeatedly, until that is done.
     pub fn evacuate(&self, server: ServerId) -> Departure {
         let Ok(director) = self.director() else { return Departure::Waiting };
-        let directory = Directory::of(director.root.catalog.state());
+        let state = director.root.catalog.state();
+if let Some(table) = state.partitioned_tables().find(|table| state.lacks_tagged_successor(table, server)) {
+return Departure::Refused(format!("No other server with the tags of the table `{}.{}` can take its replica. Add one, or reconfigure the table first.", state.database_name(table), table.name));
+}
+let directory = Directory::of(state);
         let mut departure = Departure::Possible;
         for (group, config) in &directory.groups {
             let leader = self.leader(*group);

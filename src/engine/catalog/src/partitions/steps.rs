@@ -1,8 +1,9 @@
 //! The commands that move tables between groups, and groups between servers.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
+use photondb_base::platform::Instant;
 use photondb_base::{Cancel, TableId};
 use photondb_storage::{Batch, Snapshot, TreeId};
 use photondb_table::{PartitionLayout, ShardMap};

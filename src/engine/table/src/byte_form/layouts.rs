@@ -1,4 +1,4 @@
-//! The layouts of tables, which every server with a part of a table follows.
+//! The layouts of tables, which every server with a part of a table follows. Groups store them, so this form must stay readable.
 
 use std::sync::Arc;
 

@@ -19,6 +19,8 @@ pub(crate) struct SizeEstimate(Mutex<Option<Sample>>);
 #[derive(Clone, Copy)]
 struct Sample {
     bytes_per_row: f64,
+/// Number of documents when it was taken. A follower does not count its writes.
+rows: u64,
     /// Number of documents written when it was taken.
     rows_written: u64,
 }
@@ -35,10 +37,10 @@ impl SizeEstimate {
     ) -> Result<u64, StorageError> {
         let mut place = self.0.lock();
         let is_current =
-            |sample: &Sample| rows_written.saturating_sub(sample.rows_written) <= rows / WRITTEN_SHARE;
+            |sample: &Sample| rows_written.saturating_sub(sample.rows_written).max(rows.abs_diff(sample.rows)) <= rows / WRITTEN_SHARE;
         let sample = match place.filter(is_current) {
             Some(sample) => sample,
-            None => Sample { bytes_per_row: bytes_per_row(snapshot, tree, rows)?, rows_written },
+            None => Sample { bytes_per_row: bytes_per_row(snapshot, tree, rows)?, rows, rows_written },
         };
         *place = Some(sample);
         Ok((sample.bytes_per_row * rows as f64).round() as u64)

@@ -5,8 +5,9 @@ mod feeds;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
+use photondb_base::platform::Instant;
 use photondb_base::{TableId, inline_budget};
 use photondb_datum::{Datum, Text};
 use photondb_storage::{Engine, Snapshot, StorageError};
